@@ -79,8 +79,9 @@ static int count_led(const json_t *node)
 
 static void print(const json_t *node, bool json)
 {
-    static const char *const members[] = {"server",  "name",  "state",    "ready_detail",
-                                          "version", "level", "caught_up"};
+    static const char *const members[] = {"server",  "name",        "state",  "ready_detail",
+                                          "version", "level",       "speaks", "caught_up",
+                                          "cluster", "meta_leader", "nodes",  "tls"};
     json_t *brief = json_object();
 
     if (json) {
