@@ -20,3 +20,4 @@ repository: https://example.invalid/millrace
 build_ignore:
   - .ansible
   - inventories/*/.pki
+  - inventories/*/.backups

@@ -3,5 +3,6 @@
 - name: Observe
   hosts: prometheus
   become: true
+  gather_facts: false
   roles:
     - role: observe

@@ -3,4 +3,4 @@
 - name: Restart
   ansible.builtin.import_playbook: rolling.yml
   vars:
-    rolling_version: ""
+    rolling_for: restart

@@ -1,18 +1,22 @@
 ---
-# One node of each site at a time, as the playbooks upgrade, rollback and rolling-restart ask for it.
+# One node of each site at a time, for other playbooks. rolling_for says what for:
 #
-#   rolling_version   the release that is to run; empty: the one that is installed
-#   rolling_noted     true: only nodes that were noted for a restart
+#   upgrade, rollback   nodes that do not run millrace_version
+#   restart             all nodes
+#   changes             nodes that were noted for a restart
 #
-# A site whose node does not get ready goes back to the release before, as a whole. Other sites go on. The run fails in
-# the end, and says what became of each site. Nodes with the fewest leaders come first.
+# A node is touched only while its site is whole. One that does not get ready goes back to the release and the
+# configuration that it ran with. The nodes before it go back to that release too. Other sites go on. The run fails in
+# the end, and says what became of each site.
 - name: Look at all nodes before the first is touched
   hosts: millrace
   become: true
   gather_facts: false
+  roles: [common]
   tasks:
-    - name: Look
-      ansible.builtin.include_tasks: tasks/look.yml
+    - name: Plan
+      ansible.builtin.include_tasks: tasks/plan.yml
+      when: rolling_for != 'changes' or millrace_looks | selectattr('machine.restart_noted') | list | length > 0
 
 - name: First nodes
   ansible.builtin.import_playbook: wave.yml
@@ -42,28 +46,27 @@
   ansible.builtin.import_playbook: wave.yml
   vars: {wave: 9}
 
-- name: Sites that failed
-  hosts: millrace
-  gather_facts: false
-  tasks:
-    - name: Nodes that go back with their site
-      ansible.builtin.group_by:
-        key: rolling_back
-      changed_when: false
-      when:
-        - not ansible_check_mode
-        - rolling_outcome | default('') == 'done' and rolling_from != rolling_to
-        - rolling_outcomes | difference(['done', '']) | length > 0
-
-- name: Go back with the site
-  hosts: rolling_back
+- name: Sites that failed go back as a whole
+  hosts: rolling_wave_*
   become: true
   gather_facts: false
   ignore_unreachable: true
   serial: 1
   tasks:
     - name: Back
-      ansible.builtin.include_tasks: tasks/back.yml
+      ansible.builtin.include_tasks: tasks/node.yml
+      vars:
+        node_goes_back: true
+      when:
+        - rolling_outcome == 'done' and rolling_from != rolling_to
+        - rolling_failures == ['back']
+
+    # Else the next power cut would start them with what has just failed.
+    - name: Configuration that the untouched nodes run with
+      ansible.builtin.shell:
+        cmd: mv /etc/millrace/millraced.yaml.former /etc/millrace/millraced.yaml && rm /run/millrace/restart
+        removes: /run/millrace/restart
+      when: rolling_outcome == '' and rolling_failures | intersect(['back', 'lost']) | length > 0
 
 - name: Outcome
   hosts: millrace
@@ -71,7 +74,7 @@
   tasks:
     - name: What became of the site
       ansible.builtin.assert:
-        that: rolling_outcomes | difference(['done', '']) | length == 0
+        that: rolling_failures | length == 0
         success_msg: "Site {{ rolling_site }} runs {{ rolling_to }}."
-        fail_msg: "{{ rolling_story }}"
-      when: not ansible_check_mode
+        fail_msg: "Site {{ rolling_site }}: {{ rolling_story }}"
+      when: rolling_mates is defined and inventory_hostname == rolling_mates | first and not ansible_check_mode

@@ -1,28 +1,31 @@
 ---
 # From bare machines to sites that run. It may be run again at any time: it changes what differs from the inventory.
-- name: Look before anything is changed
-  hosts: millrace
-  become: true
-  gather_facts: false
-  roles:
-    - role: preflight
-
+# --tags takes a part of it: machine, node, clients, observe.
 - name: Machines and nodes
   hosts: millrace
   become: true
   gather_facts: false
+  force_handlers: true
   roles:
-    - role: install
-    - role: clock
-    - role: tuning
-    - role: firewall
-    - role: pki
-    - role: config
-    - role: service
-    - role: cluster
+    - {role: preflight, tags: always}
+    - {role: disk, tags: machine}
+    - {role: install, tags: machine}
+    - {role: clock, tags: machine}
+    - {role: tuning, tags: machine}
+    - {role: firewall, tags: machine}
+    - {role: backup, tags: machine}
+    - {role: pki, tags: node}
+    - {role: config, tags: node}
+    - {role: service, tags: node}
+    - {role: cluster, tags: node}
+    - {role: access, tags: clients}
 
 - name: Nodes that need a restart for it
   ansible.builtin.import_playbook: rolling.yml
+  tags: node
   vars:
-    rolling_version: ""
-    rolling_noted: true
+    rolling_for: changes
+
+- name: Prometheus
+  ansible.builtin.import_playbook: observe.yml
+  tags: observe

@@ -7,4 +7,6 @@
   tasks:
     - name: Next node
       ansible.builtin.include_tasks: tasks/node.yml
-      when: rolling_outcomes | difference(['done', '']) | length == 0
+      vars:
+        node_goes_back: false
+      when: rolling_failures | length == 0

@@ -3,13 +3,24 @@ import pytest
 
 from lab import Lab
 
+pytest.register_assert_rewrite("fleet")
+
 
 def pytest_addoption(parser):
-    parser.addoption("--sites", type=int, default=2, help="sites of three hosts")
+    parser.addoption("--short", action="store_true", help="one site, and no test that is marked long")
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "long: left out by --short")
+
+
+def pytest_collection_modifyitems(config, items):
+    if config.getoption("--short"):
+        items[:] = [item for item in items if not item.get_closest_marker("long")]
 
 
 @pytest.fixture(scope="session")
 def lab(request):
     lab = Lab()
-    lab.up(request.config.getoption("--sites"), 3)
+    lab.up(1 if request.config.getoption("--short") else 2, 3)
     return lab

@@ -2,7 +2,8 @@
 # Installs what test hosts need, on Debian 12 and 13. Says and does nothing if all of it is there.
 set -eu
 
-packages="systemd-container mmdebstrap nftables iproute2 openssh-client ansible python3-pytest prometheus"
+packages="systemd-container mmdebstrap iproute2 openssh-client ansible python3-cryptography
+    python3-pytest prometheus"
 
 missing=
 for package in $packages; do

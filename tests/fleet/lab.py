@@ -4,7 +4,7 @@
     lab.py run COMMAND...        a lab for one command, which is the controller of all hosts that it boots
     lab.py hold SITES NODES      hosts for work by hand, until this is ended
     lab.py in COMMAND...         a command at the controller of the lab that is held
-    lab.py start|crash|wipe|cut|heal|freeze|thaw HOST       a fault by hand; hosts are called s1n1, s1n2, ... s2n1
+    lab.py start|crash|wipe HOST a fault by hand; hosts are called s1n1, s1n2, ... s2n1
 
 A lab lives in its own pid, mount and network namespace. So it has no way out, two labs never meet, and the kernel
 removes hosts, mounts and links when the first process ends, however it ends. What stays after a SIGKILL are files and
@@ -29,8 +29,9 @@ import time
 
 CACHE = pathlib.Path(os.environ.get("MILLRACE_LAB_CACHE", "/var/tmp/millrace-lab"))
 NETWORK = "198.18"  # RFC 2544 sets it aside for tests.
-PACKAGES = ("systemd,systemd-sysv,dbus,udev,python3,python3-apt,openssh-server,sudo,iproute2,iputils-ping,nftables,"
-            "procps,kmod,ca-certificates,openssl,prometheus")
+# As Debian's installer leaves a machine: chrony has to displace systemd-timesyncd. Prometheus is there, but off.
+PACKAGES = ("systemd,systemd-sysv,systemd-timesyncd,dbus,udev,e2fsprogs,python3,python3-apt,openssh-server,sudo,"
+            "iproute2,prometheus")
 BOOT_SECONDS = 60
 
 # Nothing asks a network that is not there, and no timers that wake up in the middle of a test.
@@ -218,6 +219,15 @@ class Lab:
                 raise TimeoutError(f"{host}: '{command}' fails for {BOOT_SECONDS} s:\n{console[-2000:]}")
             time.sleep(0.1)
 
+    def add_disk(self, host: str, size: int) -> None:
+        """A blank disk as /dev/vdb, until the host or this process ends."""
+        image = self.folder / f"{host}.disk"
+        run("truncate", "--size", str(size), image)
+        device = run("losetup", "--find", "--show", image).strip()
+        number = os.fstat(os.open(device, os.O_RDONLY)).st_rdev
+        run("losetup", "--detach", device)  # It is open, so the kernel does that when its last user is gone.
+        self.ssh(host, f"sudo mknod /dev/vdb b {os.major(number)} {os.minor(number)}")
+
     # ---- Faults ----
 
     def crash(self, host: str) -> None:
@@ -229,28 +239,6 @@ class Lab:
         run("umount", self.folder / host / "root")
         shutil.rmtree(self.folder / host)
         self._mount(host)
-
-    def cut(self, host: str) -> None:
-        """Pulls the network cable; heal() plugs it in again."""
-        run("ip", "link", "set", host, "down")
-
-    def heal(self, host: str) -> None:
-        run("ip", "link", "set", host, "up")
-
-    def freeze(self, host: str) -> None:
-        """Stops the host's time, as a paused virtual machine; thaw() lets it go on."""
-        (groups_of(f"{self.folder.name}/{host}")[-1] / "cgroup.freeze").write_text("1")
-
-    def thaw(self, host: str) -> None:
-        (groups_of(f"{self.folder.name}/{host}")[-1] / "cgroup.freeze").write_text("0")
-
-    def part(self, source: str, target: str) -> None:
-        """Drops what one host sends to another, in this direction only, until mend()."""
-        run("nft", f"add table bridge lab; add chain bridge lab forward {{ type filter hook forward priority 0; }}; "
-                   f"add rule bridge lab forward iifname {source} oifname {target} drop")
-
-    def mend(self) -> None:
-        run("nft", "delete table bridge lab")
 
     # ---- Parts of a host ----
 
@@ -278,6 +266,8 @@ class Lab:
         run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", host, "-f", key)
         (root / "etc/hostname").write_text(host + "\n")
         (root / "etc/hosts").write_text("127.0.0.1 localhost\n" + (self.folder / "hosts").read_text())
+        for python in root.glob("etc/python3.*"):
+            shutil.copy(pathlib.Path(__file__).with_name("host_python.py"), python / "sitecustomize.py")
         trusted = root / "home/deploy/.ssh/authorized_keys"
         shutil.copy(self.folder / "key.pub", trusted)
         shutil.chown(trusted, 1000, 1000)
@@ -309,7 +299,7 @@ def main() -> int:
             signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # The first process inherits what others leave.
             while True:
                 signal.pause()
-        case ["start" | "crash" | "wipe" | "cut" | "heal" | "freeze" | "thaw" as fault, host]:
+        case ["start" | "crash" | "wipe" as fault, host]:
             if "MILLRACE_LAB" not in os.environ:
                 enter_lab([sys.executable, os.path.abspath(__file__), fault, host])
             getattr(Lab(), fault)(host)

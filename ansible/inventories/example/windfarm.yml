@@ -9,4 +9,4 @@ millrace:
         windfarm-3: {ansible_port: 2203, millrace_address: 10.20.0.3, millrace_node_id: 3}
       vars:
         ansible_host: 198.51.100.7
-        millrace_firewall_clients: [10.20.0.0/24]
+        millrace_firewall_clients: [10.20.0.0/24, 192.0.2.5]

@@ -32,26 +32,19 @@ apt() {
         -o Debug::NoLocking=true "$@"
 }
 
-# The newest of each package.
-set --
-for name in millrace millrace-loadgen; do
-    file=$(find "$packages" -maxdepth 1 -name "${name}_*_$arch.deb" | sort -V | tail -n 1)
-    [ -z "$file" ] || set -- "$@" "$(realpath "$file")"
-done
-[ $# -gt 0 ] || { echo "bundle.sh: no millrace_*_$arch.deb in $packages" >&2; exit 1; }
+set -- "$(realpath "$packages")"/millrace_*_"$arch".deb "$(realpath "$packages")"/millrace-loadgen_*_"$arch".deb
+[ -e "$1" ] || { echo "bundle.sh: no millrace_*_$arch.deb in $packages" >&2; exit 1; }
 
 apt update
-# usr-is-merged stands for the layout that machines have since Debian 12.
-apt install --yes --download-only --no-install-recommends chrony nftables openssl usr-is-merged "$@"
-
-# Every machine has what Debian calls essential.
-cd "$work/cache/archives"
-for file in *.deb; do
-    case $(dpkg-deb --field "$file" Package Essential) in
-    *"Essential: yes"* | *"Package: millrace"* | *"Package: usr-is-merged"*) rm "$file" ;;
-    esac
+# For every release that is there, since a site may go back. usr-is-merged stands for the layout of Debian 12 and later.
+for file in "$@"; do
+    [ ! -e "$file" ] ||
+        apt install --yes --download-only --no-install-recommends chrony nftables openssl usr-is-merged "$file"
 done
-tar --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -cf "$work/archive.tar" -- *.deb
+
+cd "$work/cache/archives"
+dpkg-scanpackages . >Packages 2>"$work/scan.log" || { cat "$work/scan.log" >&2; exit 1; }
+tar --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner --mode=0644 -cf "$work/archive.tar" -- Packages *.deb
 if cmp -s "$work/archive.tar" "$archive"; then
     echo "$archive is unchanged"
 else

@@ -1,14 +1,32 @@
 ---
 - name: Way back
   block:
+    - name: What the node says
+      ansible.builtin.command: journalctl --unit millraced --lines 15 --output cat --no-pager
+      register: rolling_log
+      changed_when: false
+      failed_when: false
+
+    - name: Show it
+      ansible.builtin.debug:
+        msg: "{{ rolling_log.stdout | default('The host cannot be reached.') }}"
+
+    - name: Configuration that it ran with
+      ansible.builtin.command:
+        cmd: mv /etc/millrace/millraced.yaml.former /etc/millrace/millraced.yaml
+        removes: /etc/millrace/millraced.yaml.former
+      when: rolling_gate.machine.restart_noted
+
     - name: Change to the release before
       ansible.builtin.include_tasks: change.yml
       vars:
         change_to: "{{ rolling_from }}"
+
     - name: Back
       ansible.builtin.set_fact:
         rolling_outcome: back
   rescue:
-    - name: Neither release runs
-      ansible.builtin.set_fact:
-        rolling_outcome: lost
+    - name: Leave no node drained
+      ansible.builtin.command: millrace node undrain
+      changed_when: true
+      failed_when: false

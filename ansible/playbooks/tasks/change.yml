@@ -3,30 +3,16 @@
 - name: Install it
   ansible.builtin.include_role:
     name: install
-    tasks_from: package.yml
+    tasks_from: package
   vars:
     millrace_install_version: "{{ change_to }}"
-  when: rolling_to != rolling_from
+  when: rolling_for in ['upgrade', 'rollback']
 
-- name: Configuration that it understands
-  ansible.builtin.include_role:
-    name: config
-  vars:
-    millrace_config_version: "{{ change_to }}"
-  when: rolling_to != rolling_from
-
-- name: Let other nodes lead
-  ansible.builtin.command: millrace node drain
-  changed_when: true
-  failed_when: false
-  when: rolling_status.json.version is version('0.2', '>=')
-
+# systemd refuses a unit that has failed too often.
 - name: Restart the node
-  ansible.builtin.systemd:
-    name: millraced
-    state: restarted
-    daemon_reload: true
+  ansible.builtin.shell: systemctl reset-failed millraced; systemctl restart millraced  # noqa: command-instead-of-module
   register: rolling_restart
+  changed_when: true
 
 - name: Wait for it
   ansible.builtin.include_role:
@@ -36,9 +22,6 @@
 
 - name: The host answered all the time
   ansible.builtin.assert:
-    that: not (item.unreachable | default(false))
+    that: "[rolling_restart, millrace_cluster_wait, millrace_cluster_status] | select('unreachable') | list | length == 0"
     fail_msg: "{{ inventory_hostname }} cannot be reached."
     quiet: true
-  loop: "{{ [rolling_restart, millrace_cluster_wait, millrace_cluster_status] }}"
-  loop_control:
-    label: "{{ inventory_hostname }}"

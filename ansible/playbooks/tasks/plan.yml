@@ -1,64 +1,69 @@
 ---
-- name: State of the node
-  ansible.builtin.uri:
-    url: http://127.0.0.1:7403/status
-    return_content: true
-  register: rolling_status
-  until: rolling_status.json.ready | default(false)
-  retries: 10
-  delay: 1
-  check_mode: false
-
-- name: Whether a restart was noted
-  ansible.builtin.shell: |
-    noted=$(stat --format %Y /run/millrace-restart 2>/dev/null) || exit 0
-    [ "$noted" -lt "$(date +%s --date "$(systemctl show --property ExecMainStartTimestamp --value millraced)")" ] || echo noted
-  register: rolling_note
-  changed_when: false
-  check_mode: false
+- name: The site is whole
+  millrace_info:
+    whole_within: 15
+  register: rolling_look
 
 - name: What the node has to do
   ansible.builtin.set_fact:
-    rolling_from: "{{ millrace_installed }}"
+    rolling_from: "{{ node.version }}"
     rolling_to: "{{ to }}"
     rolling_todo: >-
-      {{ to != millrace_installed or to != rolling_status.json.version or rolling_note.stdout == 'noted'
-         or not (rolling_version or rolling_noted | default(false)) }}
+      {{ to != millrace_installed or to != node.version or rolling_for == 'restart'
+         or rolling_for == 'changes' and millrace_machine.restart_noted }}
     rolling_outcome: ""
     rolling_site: "{{ millrace_site }}"
-    rolling_mates: "{{ millrace_nodes | map(attribute='name') | list }}"
-    rolling_leads: "{{ leaders | select('eq', millrace_node_id | int) | length }}"
+    rolling_mates: "{{ millrace_mates }}"
+    # The leader of the site's own state comes last, and before it those that lead most shards.
+    rolling_rank: "{{ [node.meta_leader == node.server, node.leads, inventory_hostname] }}"
   vars:
-    to: "{{ rolling_version or millrace_installed }}"
-    leaders: "{{ rolling_status.json.shards | map(attribute='leader') | list + [rolling_status.json.meta_leader] }}"
+    node: "{{ rolling_look.node }}"
+    to: "{{ millrace_version if rolling_for in ['upgrade', 'rollback'] else millrace_installed }}"
 
-- name: The site can spare a node
+- name: It is the playbook for this direction
   ansible.builtin.assert:
-    that:
-      - rolling_status.json.nodes | rejectattr('up') | length == 0
-      - rolling_mates | difference(ansible_play_hosts) | length == 0
-    fail_msg: >-
-      Nothing is changed at site {{ millrace_site }}: all its nodes have to be up and ready. Look at
-      {{ down or 'the hosts that failed above' }}.
+    that: rolling_to == rolling_from or rolling_for == needed
+    fail_msg: "{{ inventory_hostname }} runs {{ rolling_from }}. The playbook {{ needed }} takes it to {{ rolling_to }}."
     quiet: true
   vars:
-    down: "{{ rolling_status.json.nodes | rejectattr('up') | map(attribute='host') | join(', ') }}"
+    needed: "{{ 'upgrade' if rolling_to is version(rolling_from, '>') else 'rollback' }}"
+
+- name: The release speaks the level of the site
+  ansible.builtin.assert:
+    that: rolling_look.node.level == 1 or rolling_to is version(first_release_of_level[rolling_look.node.level], '>=')
+    fail_msg: >-
+      Site {{ millrace_site }} cannot go back to {{ rolling_to }}: its upgrade is ended, and it has level
+      {{ rolling_look.node.level }}.
+    quiet: true
+  vars:
+    first_release_of_level: {2: "0.2.0"}
+  when: rolling_for == 'rollback'
 
 - name: Packages for the way there and back
   ansible.builtin.include_role:
     name: install
-    tasks_from: fetch.yml
-  loop: "{{ [rolling_to, rolling_from] | unique }}"
+    tasks_from: fetch
+  loop: "{{ [rolling_to, rolling_from] }}"
   loop_control:
     loop_var: millrace_install_version
   when: rolling_to != rolling_from
 
+- name: The site goes on as a whole
+  ansible.builtin.import_role:
+    name: common
+    tasks_from: together
+    rolespec_validate: false
+
 - name: Place in the order
   ansible.builtin.group_by:
-    key: "rolling_wave_{{ order.index(inventory_hostname) + 1 }}"
+    key: "rolling_wave_{{ order.index(rolling_rank) + 1 }}"
   changed_when: false
   vars:
-    order: >-
-      {{ rolling_mates | map('extract', hostvars) | selectattr('rolling_todo')
-         | sort(attribute='rolling_leads,inventory_hostname') | map(attribute='inventory_hostname') | list }}
+    order: "{{ rolling_mates | map('extract', hostvars) | selectattr('rolling_todo') | map(attribute='rolling_rank') | sort }}"
   when: rolling_todo and not ansible_check_mode
+
+- name: What would be done
+  ansible.builtin.debug:
+    msg: "{{ inventory_hostname }} would restart with {{ rolling_to }}."
+  changed_when: true
+  when: rolling_todo and ansible_check_mode

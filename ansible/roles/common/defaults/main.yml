@@ -2,3 +2,5 @@
 millrace_site_group: "{{ group_names | select('match', '^site_') | first | default('') }}"
 millrace_site: "{{ millrace_site_group | regex_replace('^site_', '') | replace('_', '-') }}"
 millrace_packages: "{{ playbook_dir }}/../../build/packages"
+millrace_pki_dir: "{{ inventory_dir }}/.pki"
+millrace_tls_mode: demand

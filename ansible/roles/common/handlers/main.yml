@@ -1,9 +1,4 @@
 ---
-- name: Restart the node later
-  ansible.builtin.shell: |
-    if systemctl is-active --quiet millraced; then touch /run/millrace-restart; fi
-  changed_when: true
-
 # Releases before 0.2 end at a signal to reload. Their unit has no such command.
 - name: Reload the node
   ansible.builtin.shell: |

@@ -26,3 +26,18 @@ argument_specs:
         description: >-
           The folder on the controller that has the packages of Millrace, and the archives of the playbook C(bundle) for
           machines without a network. Without it, where a checkout builds them.
+      millrace_pki_dir:
+        type: path
+        description: >-
+          The folder on the controller with the authority's key and the tokens of clients. Keep a copy in a safe place.
+          Without it, C(.pki) beside the inventory.
+      millrace_tls_mode:
+        type: str
+        default: demand
+        choices: [none, accept, demand]
+        description: >-
+          With C(demand) all speak TLS, and clients have to say who they are. C(accept) also lets in those that do
+          neither; it is the step between C(none) and C(demand) for a site that runs.
+  together:
+    short_description: Takes a whole site out of the run if one of its hosts is out
+    options: {}

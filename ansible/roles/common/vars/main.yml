@@ -3,13 +3,30 @@
 millrace_nodes: >-
   {%- set nodes = [] -%}
   {%- for name in groups[millrace_site_group] | default([]) -%}
-  {%- set vars = hostvars[name] -%}
-  {%- set _ = nodes.append({'id': vars.millrace_node_id | default(0) | int, 'name': name,
-                            'host': vars.millrace_address | default(vars.ansible_host | default(name))}) -%}
+  {%- set of = hostvars[name] -%}
+  {%- set _ = nodes.append({'id': of.millrace_node_id | default(0) | int, 'name': name,
+                            'host': of.millrace_address | default(of.ansible_host | default(name))}) -%}
   {%- endfor -%}
   {{ nodes | sort(attribute='id') }}
+millrace_mates: "{{ groups[millrace_site_group] | default([]) }}"
+# What is done once for a site is done on this host.
+millrace_is_first: "{{ inventory_hostname == millrace_mates | first }}"
+# On the controller. The group names it, since a restored site has another name.
+millrace_site_dir: "{{ millrace_pki_dir }}/{{ millrace_site_group }}"
+millrace_socket: /run/millrace/admin.sock
+millrace_has_tls: "{{ millrace_tls_mode != 'none' and millrace_version is version('0.2', '>=') }}"
 
-millrace_machine: "{{ millrace_common_look.stdout | from_yaml }}"
+# As they were when the play began: this machine, its node if it runs, and the same of the whole site.
+millrace_machine: "{{ millrace_common_look.machine }}"
+millrace_running: "{{ millrace_common_look.node }}"
+millrace_looks: >-
+  {{ millrace_mates | select('in', ansible_play_hosts) | map('extract', hostvars, 'millrace_common_look') | list }}
 millrace_installed: "{{ millrace_machine.installed }}"
 # In check mode, an empty machine stays without the packages, users and services that later tasks name.
 millrace_blank: "{{ ansible_check_mode and millrace_installed == '' }}"
+
+# Notes that a running node needs a restart, and keeps its configuration for the way back. systemd removes the note with
+# its folder when the node stops.
+millrace_note_restart: >-
+  if [ -d /run/millrace ] && [ ! -e /run/millrace/restart ]; then
+  cp -p /etc/millrace/millraced.yaml /etc/millrace/millraced.yaml.former && touch /run/millrace/restart; fi

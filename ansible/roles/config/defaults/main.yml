@@ -1,3 +1,2 @@
 ---
 millrace_settings: {}
-millrace_config_version: "{{ millrace_version }}"

@@ -1,12 +1,13 @@
 ---
 millrace_config_all: >-
-  {{ millrace_config_base | combine({} if millrace_config_version is version('0.2', '<') else millrace_config_newer,
-                                    millrace_settings, recursive=true) }}
+  {{ millrace_config_base | combine(millrace_config_secure if millrace_has_tls else {}, millrace_settings, recursive=true) }}
 millrace_config_base:
   node:
     id: "{{ millrace_node_id | int }}"
     name: "{{ inventory_hostname }}"
     data_dir: /var/lib/millrace
+  listen:
+    host: "{{ '::' if ':' in millrace_nodes[0].host else '0.0.0.0' }}"
   cluster:
     id: "{{ millrace_site }}"
     nodes: "{{ millrace_config_nodes | from_yaml }}"
@@ -14,7 +15,24 @@ millrace_config_nodes: |
   {% for node in millrace_nodes %}
   - {id: {{ node.id }}, host: "{{ node.host }}"}
   {% endfor %}
-# Releases before 0.2 refuse these.
-millrace_config_newer:
-  listen:
-    admin_socket: /run/millrace/admin.sock
+millrace_config_secure:
+  tls:
+    cert: /etc/millrace/tls/node.crt
+    key: /etc/millrace/tls/node.key
+    ca: /etc/millrace/tls/ca.crt
+    deny: /etc/millrace/tls/deny
+    mode: "{{ millrace_tls_mode }}"
+  access:
+    required: "{{ millrace_tls_mode == 'demand' }}"
+
+# Runs before the new file, $0, takes its place: so an interrupted run cannot forget a restart. A release that cannot
+# explain a change is restarted.
+millrace_config_judge: |
+  millraced --config "$0" --check || exit
+  [ -e /var/lib/millrace/log ] || exit 0
+  millraced --explain-change /etc/millrace/millraced.yaml "$0"
+  case $? in
+  0) ;;
+  4) exit 1 ;;
+  *) {{ millrace_note_restart }} ;;
+  esac

@@ -27,5 +27,4 @@
     name: millrace-firewall
     enabled: true
     state: started
-    daemon_reload: true
   when: not millrace_blank

@@ -10,6 +10,10 @@ argument_specs:
       millrace_install_version:
         type: str
         description: The release to install. Without it, C(millrace_version).
+      millrace_install_package:
+        type: str
+        default: millrace
+        description: The name of the package.
   fetch:
     short_description: Copies the package to the machine
     options: *options

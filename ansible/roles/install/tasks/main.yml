@@ -1,17 +1,15 @@
 ---
-- name: What Debian lacks here
-  ansible.builtin.include_tasks: bundle.yml
-  when: millrace_install_bundle is file and not millrace_blank
+- name: What is missing
+  ansible.builtin.command:
+    cmd: /bin/sh -s {{ millrace_install_package }} {{ millrace_install_version }} check
+    stdin: "{{ lookup('ansible.builtin.file', 'install.sh') }}"
+  register: millrace_install_missing
+  changed_when: millrace_install_missing.stdout | length > 0
+  check_mode: false
 
-- name: Clock, firewall and certificates need these
-  ansible.builtin.apt:
-    name: [chrony, nftables, openssl]
-    install_recommends: false
-  when: not millrace_blank
-
-- name: Package on the machine
-  ansible.builtin.include_tasks: fetch.yml
-
-- name: Install it
-  ansible.builtin.include_tasks: package.yml
-  when: not millrace_blank
+- name: Bring it to the machine, and install it
+  ansible.builtin.include_tasks: "{{ millrace_install_step }}"
+  loop: [fetch.yml, package.yml]
+  loop_control:
+    loop_var: millrace_install_step
+  when: millrace_install_missing.changed

@@ -1,25 +1,38 @@
 ---
-- name: Install Prometheus
-  ansible.builtin.apt:
-    name: prometheus
-    install_recommends: false
-
-- name: See whether it is there, which it is not in check mode on a bare machine
+- name: See whether Prometheus is there
   ansible.builtin.stat:
     path: /etc/prometheus/prometheus.yml
   register: millrace_observe_config
 
+- name: Install Prometheus
+  ansible.builtin.apt:
+    name: prometheus
+    install_recommends: false
+    update_cache: true
+  when: not millrace_observe_config.stat.exists and not ansible_check_mode
+
 - name: Configuration
-  when: millrace_observe_config.stat.exists
+  when: millrace_observe_config.stat.exists or not ansible_check_mode
   notify: Reload Prometheus
   block:
-    - name: List of the nodes
-      ansible.builtin.template:
-        src: targets.yml.j2
-        dest: /etc/prometheus/millrace-targets.yml
+    - name: Authorities of the nodes
+      ansible.builtin.copy:
+        src: "{{ millrace_observe_pki }}/trusted.crt"
+        dest: /etc/prometheus/millrace-ca.crt
         owner: root
         group: root
         mode: "0644"
+      when: millrace_observe_secure | length > 0
+
+    - name: Token for each site
+      ansible.builtin.copy:
+        src: "{{ millrace_observe_pki }}/{{ item }}/prometheus.token"
+        dest: /etc/prometheus/millrace-{{ item }}.token
+        owner: root
+        group: prometheus
+        mode: "0640"
+      loop: "{{ millrace_observe_secure }}"
+      diff: false
 
     - name: Alerts
       ansible.builtin.copy:
@@ -41,10 +54,7 @@
         - after: rule_files
           block: "  - /etc/prometheus/millrace-alerts.yml"
         - after: scrape_configs
-          block: |2
-              - job_name: millrace
-                file_sd_configs:
-                  - files: [/etc/prometheus/millrace-targets.yml]
+          block: "{{ lookup('ansible.builtin.template', 'scrape.yml.j2') }}"
       loop_control:
         label: "{{ item.after }}"
 

@@ -6,16 +6,11 @@ argument_specs:
       The node makes its key and a request; the controller signs with the fleet's own authority, which it makes at the
       first run. A certificate is replaced when it comes near its end, names somebody else, does not fit the key, or is
       from another authority. The node takes it over without a restart.
-    options: &options
+    options:
       millrace_domain:
         type: str
         required: true
         description: The trust domain, the first part of all identities. It is never changed.
-      millrace_pki_dir:
-        type: path
-        description: >-
-          The folder on the controller with the authority's key. Keep a copy in a safe place. Without it, C(.pki) beside
-          the inventory.
       millrace_pki_passphrase:
         type: str
         default: ""
@@ -32,9 +27,16 @@ argument_specs:
         type: bool
         default: false
         description: Replaces the certificate in any case.
-      millrace_pki_id:
+      millrace_pki_deny:
+        type: list
+        elements: str
+        default: []
+        description: Serial numbers in hex, and SPIFFE IDs, of certificates that the nodes refuse.
+  rotate:
+    short_description: Takes one step from the authority to a new one, on the controller
+    options:
+      millrace_pki_step:
         type: str
-        description: The identity in the certificate. The nodes expect the one that is set here.
-  authority:
-    short_description: Makes the authority on the controller
-    options: *options
+        required: true
+        choices: [trust, sign, retire]
+        description: C(trust) makes the new authority, C(sign) lets it sign, C(retire) ends the trust in the former one.

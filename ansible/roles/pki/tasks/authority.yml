@@ -1,21 +1,22 @@
 ---
-- name: See whether there is an authority
-  ansible.builtin.stat:
-    path: "{{ millrace_pki_dir }}/ca.crt"
-  register: millrace_pki_there
-  delegate_to: localhost
-  become: false
-
-- name: Make one
+- name: Make an authority
   ansible.builtin.include_tasks: new_authority.yml
-  when: not millrace_pki_there.stat.exists and not ansible_check_mode
+  when: (millrace_pki_dir ~ '/ca.crt') is not file and not ansible_check_mode
   vars:
     folder: "{{ millrace_pki_dir }}"
 
-- name: The authority's certificate
-  community.crypto.x509_certificate_info:
-    path: "{{ millrace_pki_dir }}/ca.crt"
-  register: millrace_pki_authority
+- name: On the controller
   delegate_to: localhost
   become: false
-  when: millrace_pki_there.stat.exists or not ansible_check_mode
+  when: (millrace_pki_dir ~ '/ca.crt') is file
+  block:
+    - name: The authority's certificate
+      community.crypto.x509_certificate_info:
+        path: "{{ millrace_pki_dir }}/ca.crt"
+      register: millrace_pki_authority
+
+    - name: Authorities that nodes and clients trust
+      ansible.builtin.copy:
+        content: "{% for file in millrace_pki_trusted %}{{ lookup('ansible.builtin.file', file) }}\n{% endfor %}"
+        dest: "{{ millrace_pki_dir }}/trusted.crt"
+        mode: "0644"

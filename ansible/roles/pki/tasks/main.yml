@@ -5,4 +5,4 @@
 
 - name: Certificate
   ansible.builtin.include_tasks: node.yml
-  when: not millrace_blank
+  when: millrace_has_tls and not millrace_blank and (millrace_pki_dir ~ '/trusted.crt') is file

@@ -24,7 +24,7 @@
       community.crypto.openssl_csr_pipe:
         privatekey_path: "{{ folder }}/ca.key"
         privatekey_passphrase: "{{ millrace_pki_passphrase or omit }}"
-        common_name: "Millrace {{ millrace_domain }} {{ now(utc=true, fmt='%Y-%m-%d') }}"
+        common_name: "Millrace {{ now(utc=true, fmt='%Y-%m-%d %H:%M:%S') }}"
         use_common_name_for_san: false
         basic_constraints: ["CA:TRUE", "pathlen:0"]
         basic_constraints_critical: true

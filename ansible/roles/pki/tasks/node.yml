@@ -1,33 +1,65 @@
 ---
+- name: Folder of the site on the controller
+  ansible.builtin.file:
+    path: "{{ millrace_site_dir }}"
+    state: directory
+    mode: "0700"
+  delegate_to: localhost
+  become: false
+  when: millrace_site_dir is not directory
+
 - name: Folder of keys
   ansible.builtin.file:
     path: /etc/millrace/tls
     state: directory
-    owner: root
-    group: millrace
-    mode: "0750"
+    mode: "0755"
+  when: not millrace_pki_in_use
 
-# While the authority is replaced, the nodes trust two.
-- name: Authorities that the node trusts
-  ansible.builtin.copy:
-    content: "{% for file in files %}{{ lookup('ansible.builtin.file', file) }}\n{% endfor %}"
-    dest: /etc/millrace/tls/ca.crt
-    owner: root
-    group: millrace
-    mode: "0640"
-  notify: Reload the node
-  vars:
-    files: "{{ query('ansible.builtin.fileglob', millrace_pki_dir ~ '/ca.crt', millrace_pki_dir ~ '/*/ca.crt') }}"
-
+# Exit code 3: there is none, or the controller's authorities do not vouch for it.
 - name: Certificate that fits the key
-  ansible.builtin.shell: |
-    cd /etc/millrace/tls && [ -e node.crt ] || exit 0
-    [ "$(openssl x509 -noout -pubkey -in node.crt)" != "$(openssl pkey -pubout -in node.key)" ] || cat node.crt
+  ansible.builtin.shell:
+    cmd: |
+      openssl verify -no_check_time -CAfile /dev/stdin /etc/millrace/tls/node.crt >&2 || exit 3
+      cd /etc/millrace/tls
+      [ "$(openssl x509 -noout -pubkey -in node.crt)" != "$(openssl pkey -pubout -in node.key)" ] || cat node.crt
+    stdin: "{{ lookup('ansible.builtin.file', millrace_pki_dir ~ '/trusted.crt') }}"
   register: millrace_pki_present
   changed_when: false
+  failed_when: millrace_pki_present.rc not in [0, 3]
   check_mode: false
 
-- name: What it says
+- name: A site that runs keeps its authority and its name
+  ansible.builtin.assert:
+    that:
+      - millrace_pki_present.rc == 0
+      - millrace_pki_names[0] == 'URI:' ~ millrace_running.tls.identity
+    fail_msg: >-
+      {{ inventory_hostname }} runs as {{ millrace_running.tls.identity }}. Its clients would be shut out:
+      {{ 'its authority is not in ' ~ millrace_pki_dir if millrace_pki_present.rc else 'the inventory says ' ~ millrace_pki_names[0] }}.
+    quiet: true
+  when: millrace_pki_in_use
+
+- name: Authorities that the node trusts
+  ansible.builtin.copy:
+    src: "{{ millrace_pki_dir }}/trusted.crt"
+    dest: /etc/millrace/tls/ca.crt
+    owner: root
+    group: root
+    mode: "0644"
+  notify: Reload the node
+
+- name: Certificates that the node refuses
+  ansible.builtin.copy:
+    content: "{{ (millrace_pki_deny + (lookup('ansible.builtin.file', file).split() if file is file else [])) | join('\n') }}\n"
+    dest: /etc/millrace/tls/deny
+    owner: root
+    group: root
+    mode: "0644"
+  notify: Reload the node
+  vars:
+    file: "{{ millrace_site_dir }}/deny"
+
+- name: What the certificate says
   community.crypto.x509_certificate_info:
     content: "{{ millrace_pki_present.stdout }}"
     valid_at:
@@ -35,11 +67,18 @@
   register: millrace_pki_info
   delegate_to: localhost
   become: false
-  when: millrace_pki_present.stdout | length > 0
+  when: millrace_pki_present.stdout | length > 0 and not millrace_pki_renew | bool
+
+- name: A new one is due
+  ansible.builtin.debug:
+    msg: "{{ inventory_hostname }} gets a new key and certificate."
+  register: millrace_pki_due
+  changed_when: true
+  when: >-
+    millrace_pki_info is skipped or not millrace_pki_info.valid_at.soon
+    or millrace_pki_info.subject_alt_name != millrace_pki_names
+    or millrace_pki_info.authority_key_identifier != millrace_pki_authority.subject_key_identifier
 
 - name: New key and certificate
   ansible.builtin.include_tasks: sign.yml
-  when: >-
-    millrace_pki_renew or millrace_pki_info is skipped or not millrace_pki_info.valid_at.soon
-    or 'URI:' ~ millrace_pki_id not in millrace_pki_info.subject_alt_name
-    or millrace_pki_info.authority_key_identifier != millrace_pki_authority.subject_key_identifier
+  when: millrace_pki_due is not skipped and not ansible_check_mode

@@ -6,13 +6,20 @@
     umask 077
     cd /etc/millrace/tls
     openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout node.key.new \
-      -subj '/CN={{ inventory_hostname }}' -addext 'subjectAltName={{ names | join(",") }}' \
-      -addext 'keyUsage=critical,digitalSignature' -addext 'extendedKeyUsage=serverAuth,clientAuth' 2>/dev/null
+      -subj '/CN={{ inventory_hostname[:64] }}' -addext 'subjectAltName={{ millrace_pki_names | join(",") }}' \
+      -addext 'keyUsage=critical,digitalSignature' -addext 'extendedKeyUsage=serverAuth,clientAuth'
   register: millrace_pki_request
   changed_when: true
-  vars:
-    own: "{{ millrace_nodes | selectattr('name', 'eq', inventory_hostname) | first }}"
-    names: ["URI:{{ millrace_pki_id }}", "DNS:{{ inventory_hostname }}", "IP:{{ own.host }}", "DNS:localhost", "IP:127.0.0.1"]
+
+# The certificate says what the request says. A node that was taken over must not get the name of another.
+- name: The request asks for nothing else
+  community.crypto.openssl_csr_info:
+    content: "{{ millrace_pki_request.stdout }}"
+  register: millrace_pki_asked
+  failed_when: >-
+    millrace_pki_asked.subject_alt_name != millrace_pki_names or millrace_pki_asked.basic_constraints is not none
+  delegate_to: localhost
+  become: false
 
 - name: Sign it
   community.crypto.x509_certificate_pipe:
@@ -27,25 +34,38 @@
   delegate_to: localhost
   become: false
   no_log: true
-  when: not ansible_check_mode
 
-- name: Certificate beside the former one
-  ansible.builtin.copy:
-    content: "{{ millrace_pki_signed.certificate }}"
-    dest: /etc/millrace/tls/node.crt.new
-    owner: root
-    group: millrace
-    mode: "0640"
-  when: not ansible_check_mode
-
-- name: Take its place
-  ansible.builtin.shell: |
-    set -eu
-    cd /etc/millrace/tls
-    openssl verify -CAfile ca.crt node.crt.new
-    chown root:millrace node.key.new
-    chmod 0640 node.key.new
-    mv node.key.new node.key
-    mv node.crt.new node.crt
+- name: Take the place of the former pair
+  ansible.builtin.shell:
+    cmd: |
+      set -eu
+      cd /etc/millrace/tls
+      cat >node.crt.new
+      openssl verify -CAfile ca.crt node.crt.new >&2
+      chown root:millrace node.key.new node.crt.new
+      chmod 0640 node.key.new node.crt.new
+      sync node.key.new node.crt.new
+      mv node.key.new node.key
+      mv node.crt.new node.crt
+      sync .
+      openssl x509 -noout -serial -in node.crt
+    stdin: "{{ millrace_pki_signed.certificate }}"
+  register: millrace_pki_placed
   changed_when: true
-  notify: Reload the node
+
+- name: Remember its number, to refuse it when the machine is replaced
+  ansible.builtin.copy:
+    content: "{{ millrace_pki_serial }}\n"
+    dest: "{{ millrace_site_dir }}/node-{{ millrace_node_id }}.serial"
+    mode: "0600"
+  delegate_to: localhost
+  become: false
+
+- name: The node uses it
+  ansible.builtin.shell: systemctl reload millraced && millrace node status --json  # noqa: command-instead-of-module
+  register: millrace_pki_used
+  until: millrace_pki_serial.lstrip('0') | lower in millrace_pki_used.stdout | lower
+  retries: 10
+  delay: 1
+  changed_when: true
+  when: millrace_pki_in_use

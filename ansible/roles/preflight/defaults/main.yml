@@ -2,3 +2,4 @@
 millrace_preflight_memory_mib: 900
 millrace_preflight_disk_mib: 6000
 millrace_preflight_clock_spread_s: 30
+millrace_preflight_may_be_empty: false

@@ -17,3 +17,7 @@ argument_specs:
         type: int
         default: 30
         description: How far the clocks of a site may be apart before chrony brings them together, in seconds.
+      millrace_preflight_may_be_empty:
+        type: bool
+        default: false
+        description: The machine may lack the data that others of its site have. C(replace-node) and C(restore) set it.

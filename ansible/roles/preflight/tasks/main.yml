@@ -20,7 +20,8 @@
       - millrace_machine.system.split(' ')[1] is version('12', '>=')
       - millrace_machine.arch in ['amd64', 'arm64']
       - millrace_machine.memory_mib >= millrace_preflight_memory_mib
-      - millrace_installed != '' or millrace_machine.free_mib >= millrace_preflight_disk_mib
+      - millrace_installed != '' or millrace_disk_device | default('') != ''
+        or millrace_machine.free_mib >= millrace_preflight_disk_mib
     fail_msg: >-
       A node needs Debian 12 or later, amd64 or arm64, {{ millrace_preflight_memory_mib }} MiB of memory and
       {{ millrace_preflight_disk_mib }} MiB free below /var/lib. {{ inventory_hostname }} has {{ millrace_machine }}
@@ -42,16 +43,33 @@
       'date --set', then run this again.
     quiet: true
   vars:
-    leads: >-
-      {{ millrace_nodes | map(attribute='name') | select('in', ansible_play_hosts) | map('extract', hostvars)
-         | map(attribute='millrace_common_look.stdout') | map('from_yaml') | map(attribute='lead_s') | list }}
+    leads: "{{ millrace_looks | map(attribute='machine.lead_s') | list }}"
 
-- name: All hosts of the site passed
+# A node that demands TLS and one without it cannot speak with each other.
+- name: A site that runs changes over to TLS in two steps
   ansible.builtin.assert:
-    that: failed | length == 0
-    fail_msg: "Nothing is changed at site {{ millrace_site }}: {{ failed | join(', ') }} failed."
+    that: "[mode, millrace_tls_mode if millrace_has_tls else 'none'] not in [['off', 'demand'], ['demand', 'none']]"
+    fail_msg: >-
+      Site {{ millrace_site }} runs {{ 'without' if mode == 'off' else 'with' }} TLS. Run this with millrace_tls_mode
+      set to accept first, and change its clients over.
     quiet: true
   vars:
-    failed: >-
-      {{ millrace_nodes | map(attribute='name') | select('in', ansible_play_hosts_all)
-         | reject('in', ansible_play_hosts) | list }}
+    mode: "{{ millrace_running.tls.mode | default('') }}"
+
+# Empty nodes could form a new site beside the old one. A node that still waits for them tells them what it has.
+- name: A new machine in an old site is brought in by the playbook for it
+  ansible.builtin.assert:
+    that: millrace_machine.has_data or states | reject('eq', 'waiting') | list | length == 0
+    fail_msg: >-
+      {{ inventory_hostname }} has no data, but its site has. Run the playbook replace-node with
+      -e millrace_replace={{ inventory_hostname }}.
+    quiet: true
+  vars:
+    states: "{{ millrace_looks | selectattr('machine.has_data') | map(attribute='node.state', default='down') | list }}"
+  when: not millrace_preflight_may_be_empty
+
+- name: The site goes on as a whole
+  ansible.builtin.import_role:
+    name: common
+    tasks_from: together
+    rolespec_validate: false

@@ -1,2 +1,3 @@
 ---
 millrace_service_limits: {}
+millrace_service_rejoin: false

@@ -8,3 +8,7 @@ argument_specs:
         type: dict
         default: {}
         description: "Settings of systemd for the service, as in C({MemoryMax: 1G, CPUAffinity: 0-2})."
+      millrace_service_rejoin:
+        type: bool
+        default: false
+        description: The node starts once with C(--rejoin). The playbook C(replace-node) sets it.

@@ -20,18 +20,23 @@
     owner: root
     group: root
     mode: "0644"
-  notify: Restart the node later
+    # Noted before the file changes, so that an interrupted run cannot forget it.
+    validate: /bin/sh -c {{ millrace_note_restart | quote }} %s
+  register: millrace_service_file
   when: not millrace_blank
 
-# Before the first start: a node that starts with all of it needs no restart.
-- name: Note what needs a restart
+- name: Reload what has changed
   ansible.builtin.meta: flush_handlers
+
+- name: First start in the place of a dead machine
+  ansible.builtin.include_tasks: rejoin.yml
+  when: millrace_service_rejoin and not ansible_check_mode
 
 - name: Start the node, now and with the machine
   ansible.builtin.systemd:
     name: millraced
     enabled: true
     state: started
-    daemon_reload: true
+    daemon_reload: "{{ millrace_service_file.changed }}"
     no_block: true
   when: not millrace_blank

@@ -1,0 +1,13 @@
+---
+# Loads each site from its first node, reads everything back, and prints rate and latency.
+#
+#     ansible-playbook -i INVENTORY playbooks/loadtest.yml -e "millrace_loadgen_options='--duration 60 --verify'"
+- name: Load test
+  hosts: millrace
+  become: true
+  gather_facts: false
+  roles: [common]
+  tasks:
+    - name: Load
+      ansible.builtin.include_role: {name: loadgen}
+      when: millrace_is_first

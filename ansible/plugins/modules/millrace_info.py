@@ -1,0 +1,129 @@
+#!/usr/bin/python
+"""What the roles need to know of a machine and its node, in one round trip."""
+import http.client
+import json
+import os
+import platform
+import shutil
+import subprocess
+import time
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule  # type: ignore
+
+DOCUMENTATION = """
+module: millrace_info
+short_description: Looks at a machine and at the node that runs on it
+description: Changes nothing. It works on a bare machine, and with every release.
+author: The Millrace maintainers
+options:
+  controller_time:
+    description: The controller's clock, in seconds since 1970.
+    type: int
+    default: 0
+  whole_within:
+    description: Waits up to so many seconds until the site is whole and can spare a node. Fails if it does not.
+    type: int
+"""
+
+EXAMPLES = """
+- name: The site can spare a node
+  millrace.edge.millrace_info:
+    whole_within: 30
+"""
+
+RETURN = """
+machine:
+  description: >-
+    The installed release, system, architecture, memory and free space; whether it is a container, has data, and is
+    noted for a restart; how many seconds its clock is ahead of the controller's, with the way to the host.
+  returned: success
+  type: dict
+node:
+  description: What C(millrace node status --json) says. Empty if no node answers.
+  returned: success
+  type: dict
+"""
+
+DATA = "/var/lib/millrace"
+SOCKET = "/run/millrace/admin.sock"
+ADMIN_PORT = 7403
+MIB = 1 << 20
+
+
+def output(*command: str) -> str:
+    """Empty if there is no such program."""
+    if not shutil.which(command[0]):
+        return ""
+    return subprocess.run(command, capture_output=True, text=True, check=False, timeout=60).stdout.strip()
+
+
+def look_at_machine(controller_time: int) -> dict[str, Any]:
+    system = platform.freedesktop_os_release()
+    state, _, version = output("dpkg-query", "-Wf", "${db:Status-Status} ${Version}", "millrace").partition(" ")
+    return {
+        "installed": version.partition("-")[0] if state == "installed" else "",
+        "system": f"{system['ID']} {system.get('VERSION_ID', 0)}",
+        "arch": output("dpkg", "--print-architecture"),
+        "container": output("systemd-detect-virt", "--container") not in ("", "none"),
+        "memory_mib": os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // MIB,
+        "free_mib": shutil.disk_usage(DATA if os.path.isdir(DATA) else "/var/lib").free // MIB,
+        "has_data": os.path.isdir(DATA) and bool(set(os.listdir(DATA)) - {"lost+found"}),
+        "restart_noted": os.path.exists("/run/millrace/restart"),
+        "lead_s": int(time.time()) - controller_time,
+    }
+
+
+def look_at_first_release() -> dict[str, Any]:
+    """It has no admin socket, and tells less."""
+    connection = http.client.HTTPConnection("127.0.0.1", ADMIN_PORT, timeout=5)
+    try:
+        connection.request("GET", "/status")
+        status = json.load(connection.getresponse())
+        same = ("server", "name", "version", "cluster", "ready_detail", "nodes", "meta_leader")
+        return {**{name: status[name] for name in same},
+                "state": "serving" if status["ready"] else "waiting",
+                "leads": sum(shard["leader"] == status["server"] for shard in status["shards"]),
+                "level": status.get("level", 1), "speaks": status.get("speaks", 1),
+                "tls": status.get("tls", {"mode": "off"})}
+    except (OSError, http.client.HTTPException, ValueError, KeyError):
+        return {}
+    finally:
+        connection.close()
+
+
+def look_at_node() -> dict[str, Any]:
+    text = output("millrace", "node", "status", "--json", "--socket", SOCKET) if os.path.exists(SOCKET) else ""
+    return dict(json.loads(text)) if text else look_at_first_release()
+
+
+def troubles_of(node: dict[str, Any]) -> list[str]:
+    """Why the site is not whole, as this node sees it."""
+    if not node:
+        return ["its node does not run"]
+    troubles = [f"node {other['server']} at {other['host']} is down" for other in node["nodes"] if not other["up"]]
+    if node["state"] not in ("serving", "drained"):
+        troubles.append(f"its node is {node['state']}: {node['ready_detail']}")
+    if troubles or len(node["nodes"]) == 1 or "caught_up" not in node:
+        return troubles
+    text = output("millrace", "cluster", "check", "--json", "--node", SOCKET)
+    return list(json.loads(text)["reasons"]) if text else ["'millrace cluster check' gives no answer"]
+
+
+def main() -> None:
+    module = AnsibleModule({"controller_time": {"type": "int", "default": 0}, "whole_within": {"type": "int"}},
+                           supports_check_mode=True)
+    machine = look_at_machine(module.params["controller_time"])
+    node = look_at_node() if machine["installed"] else {}
+    if module.params["whole_within"] is not None:
+        deadline = time.monotonic() + module.params["whole_within"]
+        while troubles := troubles_of(node):
+            if time.monotonic() > deadline:
+                module.fail_json(msg=f"The site is not whole, says {platform.node()}: {'; '.join(troubles)}.")
+            time.sleep(0.2)
+            node = look_at_node()
+    module.exit_json(changed=False, machine=machine, node=node)
+
+
+if __name__ == "__main__":
+    main()

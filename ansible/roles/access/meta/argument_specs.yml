@@ -1,0 +1,40 @@
+---
+argument_specs:
+  main:
+    short_description: Gives clients their roles, limits and tokens
+    description: >-
+      A token is written to C(site_NAME/CLIENT.token) in C(millrace_pki_dir), and nowhere else. Clients that the
+      inventory does not name stay as they are. Roles need level 2, so this ends an upgrade from the first release.
+    options:
+      millrace_clients:
+        type: list
+        elements: dict
+        default: []
+        description: The clients of the site. A reader C(prometheus) is added where the inventory has that group.
+        options:
+          name:
+            type: str
+            required: true
+            description: Its name, as in its certificate if it has one.
+          roles:
+            type: list
+            elements: str
+            required: true
+            choices: [reader, writer, admin]
+            description: What it may do. An empty list removes the client.
+          databases:
+            type: list
+            elements: str
+            description: The databases that it may touch. Without any, all.
+          token:
+            type: bool
+            default: true
+            description: Whether it gets a token. One with a certificate needs none.
+          limits:
+            type: dict
+            description: What it may use. Without a number, there is no limit.
+            options:
+              rows_per_second: {type: int, description: Rows that it writes.}
+              bytes_per_second: {type: int, description: Bytes that it writes.}
+              series_per_minute: {type: int, description: New series that it makes.}
+              connections: {type: int, description: Connections that it has open.}

@@ -1,0 +1,11 @@
+---
+galaxy_info:
+  author: The Millrace maintainers
+  description: Gives clients their roles, limits and tokens
+  license: Apache-2.0
+  min_ansible_version: "2.14"
+  platforms:
+    - name: Debian
+      versions: [all]
+dependencies:
+  - role: common

@@ -1,0 +1,43 @@
+---
+- name: A level that knows clients
+  ansible.builtin.command: millrace cluster finalize --node {{ millrace_socket }}
+  register: millrace_access_level
+  until: millrace_access_level is succeeded
+  retries: 10
+  delay: 1
+  changed_when: true
+  when: millrace_running.level | default(1) < 2
+
+- name: Clients that the site knows
+  ansible.builtin.command: millrace role list --json --node {{ millrace_socket }}
+  register: millrace_access_list
+  changed_when: false
+  check_mode: false
+
+- name: Roles and limits
+  ansible.builtin.command: "{{ '/bin/true' if ansible_check_mode else set_it if item.roles else drop_it }}"
+  loop: "{{ millrace_access_wanted }}"
+  loop_control:
+    label: "{{ item.name }}"
+  changed_when: true
+  check_mode: false
+  when: >-
+    item.roles | sort != millrace_access_now.roles | sort
+    or item.roles | length > 0 and (databases | sort != millrace_access_now.databases | sort or limits != millrace_access_now.limits)
+  vars:
+    databases: "{{ item.databases | default([]) }}"
+    limits: "{{ millrace_access_no_limits | combine(item.limits | default({})) }}"
+    drop_it: millrace role drop {{ item.name | quote }} --node {{ millrace_socket }}
+    set_it: >-
+      millrace role set {{ item.name | quote }} {{ item.roles | join(',') }} --node {{ millrace_socket }}
+      {% for name in databases %} --db {{ name | quote }}{% endfor %}
+      {% for name, value in limits.items() %} --{{ name | replace('_', '-') }} {{ value }}{% endfor %}
+
+- name: Tokens
+  ansible.builtin.include_tasks: token.yml
+  loop: "{{ millrace_access_wanted }}"
+  loop_control:
+    label: "{{ item.name }}"
+  when:
+    - item.roles | length > 0 and item.token | default(true) and not ansible_check_mode
+    - millrace_access_now.tokens == 0 or millrace_access_file is not file

@@ -1,0 +1,5 @@
+---
+millrace_backup_dir: /var/backups/millrace
+millrace_backup_schedule: ""
+millrace_backup_keep: 2
+millrace_backup_to: "{{ inventory_dir }}/.backups"

@@ -1,0 +1,3 @@
+---
+millrace_disk_device: ""
+millrace_disk_type: ext4

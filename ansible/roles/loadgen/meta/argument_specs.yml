@@ -1,0 +1,14 @@
+---
+argument_specs:
+  main:
+    short_description: Loads a site from one of its nodes, and proves what it kept
+    description: >-
+      The load comes through the ports of clients. Its database and its client are both called C(millrace-loadtest), and
+      are removed afterwards. It fails if a request fails, or a row is lost.
+    options:
+      millrace_loadgen_options:
+        type: str
+        default: --duration 10 --rate 10000 --batch 100 --series 1000 --verify
+        description: >-
+          Options of C(millrace-loadgen). Leave C(--verify) out where devices write meanwhile: it takes their rows for
+          doubled ones.

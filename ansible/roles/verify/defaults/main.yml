@@ -1,0 +1,2 @@
+---
+millrace_verify_certificate_days: 30

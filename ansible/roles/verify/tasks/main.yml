@@ -1,0 +1,45 @@
+---
+- name: The site is whole
+  millrace_info:
+    whole_within: 5
+  register: millrace_verify_site
+  failed_when: false
+
+- name: Configuration
+  ansible.builtin.import_role:
+    name: config
+    tasks_from: compare
+
+- name: Package, units, firewall  # noqa: risky-shell-pipe
+  ansible.builtin.shell: |
+    dpkg --verify millrace | sed -En "s,.* (/usr/(bin|lib)/.*),\1 is not that of the package.,p"
+    systemctl is-enabled --quiet millraced || echo "The node does not start with the machine."
+    ! systemctl is-failed --quiet millrace-backup || echo "The last backup has failed."
+    nft list table inet millrace >/dev/null || echo "The firewall is not loaded."
+  register: millrace_verify_machine
+  changed_when: false
+  check_mode: false
+
+- name: Disk, clock, limits
+  ansible.builtin.command: millrace doctor --json --node {{ millrace_socket }}
+  register: millrace_verify_doctor
+  changed_when: false
+  failed_when: false
+  check_mode: false
+
+- name: Findings
+  ansible.builtin.set_fact:
+    millrace_verify_faults: >-
+      {{ others | select | list + millrace_verify_machine.stdout_lines
+         + doctor | selectattr('result', 'eq', 'fail') | map(attribute='detail') | list }}
+    millrace_verify_warnings: "{{ doctor | selectattr('result', 'eq', 'warn') | map(attribute='detail') | list }}"
+  vars:
+    doctor: "{{ millrace_verify_doctor.stdout | default('[]', true) | from_json }}"
+    runs: "{{ millrace_running.version | default('nothing') }}"
+    soon: "{{ now().timestamp() | int + millrace_verify_certificate_days | int * 86400 }}"
+    others:
+      - "{{ millrace_verify_site.msg | default('') }}"
+      - "{{ 'It runs %s, and the inventory wants %s.' % (runs, millrace_version) if runs != millrace_version else '' }}"
+      - "{{ 'The configuration is not what the inventory says.' if millrace_config_compared.changed else '' }}"
+      - "{{ 'A change waits for a restart.' if millrace_machine.restart_noted else '' }}"
+      - "{{ 'The certificate ends soon.' if millrace_running.tls.expires_unix_s | default(soon) | int < soon | int else '' }}"

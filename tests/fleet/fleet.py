@@ -1,0 +1,131 @@
+"""The lab as an operator and the devices see it: an inventory, playbooks, and clients at the controller."""
+import contextlib
+import json
+import os
+import pathlib
+import re
+import signal
+import socket
+import ssl
+import subprocess
+import time
+from typing import Any, Iterator
+
+from lab import NETWORK, Lab, run
+from releases import ROOT, TODAY
+
+BIN = ROOT / "build/release/bin"
+LOGS = ROOT / "build/fleet/logs"
+PASSPHRASE = "seven-herons-at-the-weir"
+LOAD_SECONDS_MAX = 600
+
+
+class Fleet:
+    """Sites are called s1 and s2. What `sites` and `hosts` hold is the inventory of the next playbook."""
+
+    def __init__(self, lab: Lab) -> None:
+        self.lab = lab
+        self.inventory = lab.folder / "inventory"
+        self.pki = self.inventory / ".pki"
+        self.hosts: dict[str, dict[str, Any]] = {name: {"ansible_host": address, "millrace_node_id": int(name[-1])}
+                                                 for name, address in lab.addresses().items()}
+        self.sites: dict[str, dict[str, Any]] = {name[:2]: {"millrace_version": TODAY} for name in self.hosts}
+        self.inventory.mkdir(exist_ok=True)
+        LOGS.mkdir(exist_ok=True)
+
+    def hosts_of(self, site: str) -> list[str]:
+        return [name for name in self.hosts if name.startswith(site)]
+
+    # ---- The operator ----
+
+    def play(self, name: str, *options: str, fails: bool = False, **variables: object) -> str:
+        """Runs a playbook, and returns what it printed, with single blanks between the words. A name with dots is one
+        of the installed collection."""
+        self._write_inventory()
+        log = LOGS / f"{len(os.listdir(LOGS)) + 1:02}-{name}.log"
+        started = time.monotonic()
+        with open(log, "w", encoding="utf-8") as output:
+            code = subprocess.run(
+                ["ansible-playbook", "-i", self.inventory, name if "." in name else f"playbooks/{name}.yml", *options,
+                 "-e", json.dumps(variables)],
+                env={**os.environ, "ANSIBLE_HOME": str(self.lab.folder / "ansible"), "LC_ALL": "C.UTF-8",
+                     "ANSIBLE_SSH_CONTROL_PATH_DIR": "/run/ansible", "ANSIBLE_PIPELINING": "1"},
+                cwd=self.lab.folder if "." in name else ROOT / "ansible",
+                stdin=subprocess.DEVNULL, stdout=output, stderr=output, timeout=600, check=False).returncode
+        print(f"\n  {log.name} {' '.join(options)}: {time.monotonic() - started:.0f} s", end=" ")
+        text = log.read_text()
+        assert (code != 0) == fails, "".join(re.findall(r"^(?:fatal|failed|ERROR).*\n(?: .*\n)*", text, re.M)[:3])
+        return " ".join(text.split())
+
+    def _write_inventory(self) -> None:
+        sites = {f"site_{site}": {"vars": variables, "hosts": {name: self.hosts[name] for name in self.hosts_of(site)}}
+                 for site, variables in self.sites.items()}
+        (self.inventory / "fleet.json").write_text(json.dumps({
+            "all": {"vars": {"ansible_ssh_common_args": f"-F {self.lab.folder}/ssh_config",
+                             "millrace_packages": str(ROOT / "build/fleet/packages"),
+                             "millrace_domain": "example.org",
+                             "millrace_pki_passphrase": PASSPHRASE,
+                             "millrace_firewall_clients": [f"{NETWORK}.0.0/16"],
+                             "millrace_clients": [{"name": "device", "roles": ["reader", "writer"]}]}},
+            "millrace": {"children": sites},
+            "prometheus": {"hosts": {"s1n1": {}}}}))
+
+    def file(self, host: str, path: str) -> pathlib.Path:
+        return self.lab.folder / host / "root" / path.lstrip("/")
+
+    def starts(self, site: str = "s") -> dict[str, int]:
+        """When each daemon was started, by a clock that all hosts share."""
+        return {host: int(self.lab.ssh(host, "systemctl show --value -p ExecMainStartTimestampMonotonic millraced"))
+                for host in self.hosts_of(site)}
+
+    # ---- Clients ----
+
+    def token(self, site: str, client: str = "device") -> str:
+        return (self.pki / f"site_{site}/{client}.token").read_text().strip()
+
+    def _login(self, site: str) -> dict[str, str]:
+        """The environment of a device. It speaks TLS as soon as it has a token."""
+        login = {"MILLRACE_CONFIG": "",
+                 "MILLRACE_NODE": ",".join(f"{self.lab.addresses()[host]}:7400" for host in self.hosts_of(site))}
+        if (self.pki / f"site_{site}/device.token").exists():
+            login.update(MILLRACE_TLS_CA=str(self.pki / "trusted.crt"), MILLRACE_TOKEN=self.token(site))
+        return login
+
+    def command(self, site: str, *arguments: str, data: str = "") -> str:
+        return run(BIN / "millrace", *arguments, env=self._login(site), input=data, timeout=60)
+
+    def nodes(self, site: str) -> list[dict[str, Any]]:
+        return list(json.loads(self.command(site, "status", "--json"))["nodes"])
+
+    def versions(self, site: str) -> list[str]:
+        return [node["version"] for node in self.nodes(site)]
+
+    def certificate(self, host: str) -> dict[str, Any]:
+        """What the node shows on the wire. It has to be valid for its address."""
+        address = self.lab.addresses()[host]
+        context = ssl.create_default_context(cafile=self.pki / "trusted.crt")
+        with context.wrap_socket(socket.create_connection((address, 7401), 10), server_hostname=address) as connection:
+            return dict(connection.getpeercert() or {})
+
+    @contextlib.contextmanager
+    def load(self, *sites: str, protocol: str = "native") -> Iterator[None]:
+        """Devices write meanwhile. No request may fail, and each row has to be there once."""
+        with contextlib.ExitStack() as stack:
+            loads = {}
+            for site in sites:
+                loads[site] = stack.enter_context(subprocess.Popen(
+                    [BIN / "millrace-loadgen", "--db", "load", "--duration", str(LOAD_SECONDS_MAX), "--rate", "1000",
+                     "--batch", "10", "--series", "100", "--fields", "2", "--connections", "1", "--protocol", protocol,
+                     "--verify", "--quiet", "--json", "-"], env=self._login(site), stdout=subprocess.PIPE, text=True))
+                stack.callback(loads[site].kill)
+            yield
+            for site, process in loads.items():
+                assert process.poll() is None, "the load has ended early"
+                process.send_signal(signal.SIGINT)
+                output = process.communicate(timeout=120)[0]
+                assert process.returncode == 0, output
+                result = json.loads(output[output.index("\n{"):])
+                assert result["errors"] == {}, output
+                assert result["verify"]["read"] == result["verify"]["acknowledged"] > 0, output
+                print(f"\n  {site}, {protocol}: {result['verify']['read']} rows, none failed or lost; longest wait "
+                      f"{result['latency_us']['max'] / 1000:.0f} ms at load {os.getloadavg()[0]:.1f}", end=" ")

@@ -1,0 +1,79 @@
+#!/usr/bin/python3
+"""releases.py FOLDER: the packages that were just built, three other releases made of them, and Debian's bundle.
+
+    FIRST    the daemon of commit 60f9892, which had no package; only where build/old has it
+    NEXT     today's daemon under another number
+    BROKEN   a daemon that does not start
+"""
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from typing import Callable
+
+from lab import run
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+FIRST_DAEMON = ROOT / "build/old/bin/millraced"
+DAEMON = "usr/bin/millraced"
+
+FIRST = "0.1.0"
+TODAY = re.findall(r"project\(millrace VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
+NEXT, BROKEN = (digit + TODAY[1:] for digit in "89")  # As long as today's, whose place NEXT takes in the program.
+
+
+def edit(path: pathlib.Path, pattern: str, replacement: str) -> None:
+    path.write_text(re.sub(pattern, replacement, path.read_text(), flags=re.M))
+
+
+def make_first(tree: pathlib.Path) -> None:
+    """Without today's command, and without what only newer daemons know in the unit."""
+    run("strip", "-o", tree / DAEMON, FIRST_DAEMON)
+    (tree / "usr/bin/millrace").unlink()
+    edit(tree / "usr/lib/systemd/system/millraced.service",
+         r"^(WatchdogSec|ExecReload|Environment|FileDescriptorStoreMax)=.*\n", "")
+    (tree.parent / "debian").mkdir()
+    (tree.parent / "debian/control").touch()
+    needs = run("dpkg-shlibdeps", "-O", tree / DAEMON, cwd=tree.parent).strip().partition("=")[2]
+    edit(tree / "DEBIAN/control", "^Depends: ", f"Depends: {needs}, ")
+
+
+def make_next(tree: pathlib.Path) -> None:
+    (tree / DAEMON).write_bytes((tree / DAEMON).read_bytes().replace(f"{TODAY}\0".encode(), f"{NEXT}\0".encode()))
+
+
+def make_broken(tree: pathlib.Path) -> None:
+    (tree / DAEMON).write_text("#!/bin/sh\necho 'this release does not start' >&2\nexit 1\n")
+
+
+def repack(package: pathlib.Path, version: str, change: Callable[[pathlib.Path], None]) -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        tree = pathlib.Path(folder, "tree")
+        run("dpkg-deb", "--raw-extract", package, tree)
+        change(tree)
+        edit(tree / "DEBIAN/control", "^Version: .*", f"Version: {version}")
+        (tree / "DEBIAN/md5sums").unlink()  # dpkg makes it when it installs.
+        run("dpkg-deb", "--root-owner-group", "-Zgzip", "--build", tree, package.parent)
+
+
+def main() -> None:
+    folder = pathlib.Path(sys.argv[1]).resolve()
+    folder.mkdir(parents=True)
+    arch = run("dpkg", "--print-architecture").strip()
+    for name in ("millrace", "millrace-loadgen"):
+        shutil.copy(ROOT / f"build/packages/{name}_{TODAY}_{arch}.deb", folder)
+    package = folder / f"millrace_{TODAY}_{arch}.deb"
+    if FIRST_DAEMON.exists():
+        repack(package, FIRST, make_first)
+    repack(package, NEXT, make_next)
+    repack(package, BROKEN, make_broken)
+    release = run("sh", "-c", ". /etc/os-release; echo $VERSION_CODENAME").strip()
+    subprocess.run(["ansible-playbook", "-i", "localhost,", "playbooks/bundle.yml", "-e",
+                    f"release={release} arch={arch} millrace_packages='{folder}'"],
+                   cwd=ROOT / "ansible", stdin=subprocess.DEVNULL, check=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,289 @@
+"""The life of a fleet. Site s1 begins with today's release, s2 with that of commit 60f9892."""
+import json
+import re
+import ssl
+import time
+import urllib.error
+import urllib.request
+
+import pytest
+
+from fleet import LOGS, PASSPHRASE, Fleet
+from lab import run
+from releases import BROKEN, FIRST, NEXT, ROOT, TODAY
+
+long = pytest.mark.long
+S1, S2 = "--limit=site_s1", "--limit=site_s2"
+DEVICE = {"name": "device", "roles": ["reader", "writer"]}
+PRESS = {"name": "press", "roles": ["writer"], "databases": ["plant"], "limits": {"rows_per_second": 500}}
+
+
+@pytest.fixture(scope="module")
+def fleet(lab):
+    fleet = Fleet(lab)
+    fleet.sites["s1"]["millrace_clients"] = [DEVICE, PRESS]
+    fleet.hosts["s1n3"]["millrace_backup_schedule"] = "yearly"
+    if "s2" in fleet.sites:
+        fleet.sites["s2"]["millrace_version"] = FIRST
+        fleet.hosts["s2n1"]["millrace_disk_device"] = "/dev/vdb"
+        lab.add_disk("s2n1", 8 << 30)
+    return fleet
+
+
+def changes(output):
+    """How many tasks have changed something, on the host with most."""
+    return max(map(int, re.findall(r" changed=(\d+) ", output)))
+
+
+def post(fleet, host, token, scheme="https", database="plant"):
+    """The status of the answer to a row; None if there is no answer."""
+    request = urllib.request.Request(f"{scheme}://{fleet.lab.addresses()[host]}:7401/write?db={database}",
+                                     b"pump,id=7 pressure=4.25 1700000000000000000",
+                                     {"Authorization": f"Token {token}"} if token else {})
+    context = ssl.create_default_context(cafile=fleet.pki / "trusted.crt")
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+    try:
+        return opener.open(request, timeout=20).status
+    except urllib.error.HTTPError as error:
+        return error.code
+    except OSError:
+        return None
+
+
+def rows_of(fleet, site):
+    return fleet.command(site, "export", "--db", "load").splitlines()
+
+
+def expect_watched(fleet):
+    """Prometheus scrapes every node, from now on."""
+    query = f"count(millrace_ready == 1 and timestamp(millrace_ready) > {time.time()}) == {len(fleet.hosts)}"
+    fleet.lab.wait("s1n1", f"promtool query instant http://localhost:9090 '{query}' | grep -q '=>' || ! sleep 1")
+
+
+# ---- From bare machines ----
+
+def test_check_mode_leaves_bare_machines_bare(fleet):
+    assert changes(fleet.play("site", "--check", "--diff")) > 0
+    assert not fleet.pki.exists()
+    assert not any(fleet.file(host, "/var/cache/millrace").exists() for host in fleet.hosts)
+
+
+def test_one_run_makes_sites_that_take_and_answer_rows(fleet):
+    fleet.lab.ssh("s1n1", "sudo sed -i 's/scrape_interval: *15s/scrape_interval: 3s/' /etc/prometheus/prometheus.yml")
+    fleet.play("site", "-vvv", "--diff")
+    print(f"\n  idle: {[node['memory_bytes'] >> 20 for node in fleet.nodes('s1')]} MiB resident", end=" ")
+    for site in fleet.sites:
+        fleet.command(site, "write", "-", "--db", "plant", data="valve,id=1 open=0.75\n")
+        assert "0.75" in fleet.command(site, "query", "--db", "plant", "--table", "valve")
+    assert "s1n3" in fleet.lab.ssh("s1n2", "sudo millrace status")
+
+
+def test_a_second_run_changes_nothing(fleet):
+    before = fleet.starts()
+    assert changes(fleet.play("site")) == 0
+    assert fleet.starts() == before
+
+
+def test_the_site_is_secured_and_watched(fleet):
+    press = fleet.token("s1", "press")
+    assert post(fleet, "s1n2", press) == 204
+    assert post(fleet, "s1n2", press, database="other") == 403
+    assert post(fleet, "s1n2", "") == 401
+    assert post(fleet, "s1n2", press, scheme="http") in (None, 400)
+    assert ("URI", "spiffe://example.org/site/s1/node/2") in fleet.certificate("s1n2")["subjectAltName"]
+    with pytest.raises(TimeoutError):  # The firewall keeps clients from the port for peers.
+        ssl.create_connection((fleet.lab.addresses()["s1n2"], 7402), 0.5)
+    expect_watched(fleet)
+
+
+@long
+def test_the_data_has_a_disk_of_its_own(fleet):
+    assert fleet.lab.ssh("s2n1", "findmnt -no FSTYPE /var/lib/millrace") == "ext4\n"
+    assert "var-lib-millrace.mount" in fleet.lab.ssh("s2n1", "sudo systemctl list-dependencies --plain millraced")
+
+
+def test_the_package_does_not_restart_the_daemon(fleet):
+    before = fleet.starts("s1n2")
+    fleet.lab.ssh("s1n2", f"sudo dpkg --install /var/cache/millrace/millrace_{TODAY}.deb")
+    assert fleet.starts("s1n2") == before
+
+
+@long
+def test_a_load_test_leaves_nothing_behind(fleet):
+    assert "lost 0, doubled 0" in fleet.play("loadtest", S1, millrace_loadgen_options="--duration 1 --verify")
+    assert "loadtest" not in fleet.lab.ssh("s1n1", "sudo millrace db list && sudo millrace role list")
+
+
+# ---- Upgrades ----
+
+def test_an_upgrade_that_fails_goes_back(fleet):
+    with fleet.load("s1"):
+        output = fleet.play("upgrade", S1, fails=True, millrace_version=BROKEN)
+    assert "this release does not start" in output
+    assert output.count(f"went back to {TODAY}") == 1 and output.count("stayed as it was") == 2
+    assert fleet.versions("s1") == [TODAY] * 3
+
+
+@long
+def test_a_bad_site_goes_back_whole_while_a_good_one_leaves_the_first_release(fleet):
+    last = f"s1n{fleet.nodes('s1')[0]['meta_leader']}"
+    sick = fleet.file(last, "/etc/systemd/system/millraced.service.d/sick.conf")
+    sick.write_text(f"[Service]\nExecStartPre=sh -c 'dpkg-query --show millrace | grep -vF {NEXT}'\n")
+    fleet.sites["s1"]["millrace_version"] = NEXT
+    fleet.sites["s2"]["millrace_version"] = TODAY
+    with fleet.load("s1", "s2"):
+        output = fleet.play("upgrade", fails=True)
+    sick.unlink()
+    assert f"Site s2 runs {TODAY}." in output and output.count(f"went back to {TODAY}") == 3
+    assert fleet.versions("s1") == fleet.versions("s2") == [TODAY] * 3
+
+
+@long
+def test_a_site_goes_back_until_its_upgrade_is_ended(fleet):
+    with fleet.load("s2"):
+        output = fleet.play("rollback", fails=True, millrace_version=FIRST)
+    assert f"Site s1 cannot go back to {FIRST}" in output
+    assert fleet.versions("s1") == [TODAY] * 3 and fleet.versions("s2") == [FIRST] * 3
+
+
+def test_the_fleet_is_upgraded_while_devices_write(fleet):
+    fleet.sites["s1"]["millrace_version"] = NEXT
+    leader = f"s1n{fleet.nodes('s1')[0]['meta_leader']}"
+    with fleet.load(*fleet.sites):
+        fleet.play("upgrade", millrace_finalize=True)
+    starts = fleet.starts("s1")
+    assert max(starts, key=starts.get) == leader
+    for site, wanted in fleet.sites.items():
+        assert fleet.versions(site) == [wanted["millrace_version"]] * 3
+        assert all(node["level"] == node["speaks"] for node in fleet.nodes(site))
+
+
+# ---- Changes ----
+
+@long
+def test_a_site_is_not_cut_off_from_its_clients_and_check_mode_finds_nothing_at_the_other(fleet):
+    output = fleet.play("site", "--check", fails=True)
+    assert "Site s2 runs without TLS" in output and changes(output) == 0
+    assert not re.search(r"s1n\d : ok=\d+ changed=0 unreachable=0 failed=[^0]", output)
+
+
+@long
+def test_a_running_site_changes_over_to_tls(fleet):
+    for mode, plain in (("accept", [204]), ("demand", [None, 400])):
+        fleet.sites["s2"]["millrace_tls_mode"] = mode
+        with fleet.load("s2"):
+            fleet.play("site", S2, "--tags=node,clients")
+        assert [node["tls"]["mode"] for node in fleet.nodes("s2")] == [mode] * 3
+        assert post(fleet, "s2n1", "", scheme="http") in plain
+
+
+@long
+def test_a_setting_that_stops_a_node_is_taken_back(fleet):
+    output = fleet.play("site", S2, "--tags=node", fails=True, millrace_settings={"listen": {"admin_port": 22}})
+    assert output.count("went back to what it ran with") == 1
+    assert fleet.versions("s2") == [TODAY] * 3
+    assert not any("admin_port" in fleet.file(host, "/etc/millrace/millraced.yaml").read_text() for host in fleet.hosts)
+
+
+@long
+def test_a_rolling_restart_fails_no_request_over_http(fleet):
+    before = fleet.starts("s1")
+    with fleet.load("s1", protocol="http"):
+        fleet.play("rolling-restart", S1)
+    assert all(start > before[host] for host, start in fleet.starts("s1").items())
+
+
+@long
+def test_certificates_and_authority_change_without_a_restart(fleet):
+    def seen(what, site="s"):
+        return {fleet.certificate(host)[what] for host in fleet.hosts_of(site)}
+
+    starts, serials, issuers = fleet.starts(), seen("serialNumber", "s1"), seen("issuer")
+    with fleet.load("s1"):
+        fleet.play("rotate-certs", S1)
+        assert not seen("serialNumber", "s1") & serials and seen("issuer") == issuers
+        for step, trusted in (("trust", 2), ("sign", 2), ("retire", 1)):
+            fleet.play("rotate-ca", millrace_pki_step=step)
+            assert fleet.file("s2n3", "/etc/millrace/tls/ca.crt").read_text().count("BEGIN") == trusted
+        expect_watched(fleet)
+    assert not seen("issuer") & issuers and fleet.starts() == starts
+
+
+@long
+def test_a_controller_without_the_authority_shuts_nobody_out(fleet, tmp_path):
+    before = fleet.certificate("s1n2")
+    output = fleet.play("rotate-certs", "--limit=s1n2", fails=True, millrace_pki_dir=str(tmp_path))
+    assert "its authority is not in" in output and fleet.certificate("s1n2") == before
+
+
+# ---- Accidents ----
+
+def test_a_host_comes_back_from_a_power_cut(fleet):
+    with fleet.load("s1"):
+        time.sleep(1)
+        fleet.lab.crash("s1n3")
+        fleet.lab.start("s1n3")
+        fleet.lab.wait("s1n3", "sudo millrace node wait --caught-up >/dev/null")
+
+
+@long
+def test_a_dead_machine_is_replaced(fleet):
+    serial = fleet.certificate("s1n2")["serialNumber"]
+    with fleet.load("s1"):
+        time.sleep(1)
+        fleet.lab.crash("s1n2")
+        fleet.lab.wipe("s1n2")
+        fleet.lab.start("s1n2")
+        fleet.lab.wait("s1n2")
+        assert "Run the playbook replace-node" in fleet.play("site", S1, fails=True)
+        fleet.play("replace-node", millrace_replace="s1n2")
+    assert len({tuple(shard["chain"] for shard in node["shards"]) for node in fleet.nodes("s1")}) == 1
+    assert all(serial in fleet.file(host, "/etc/millrace/tls/deny").read_text() for host in fleet.hosts_of("s1"))
+    assert post(fleet, "s1n2", fleet.token("s1", "press")) == 204
+
+
+@long
+def test_the_timer_keeps_the_newest_backups(fleet):
+    folder = fleet.file("s1n3", "/var/backups/millrace")
+    for year in (2001, 2002):
+        (folder / f"{year}-01-01T000000Z").mkdir(parents=True)
+    fleet.lab.ssh("s1n3", "systemctl is-active millrace-backup.timer && sudo systemctl start millrace-backup")
+    older, newer = sorted(folder.iterdir())
+    assert older.name.startswith("2002") and "good" in fleet.command("s1", "fsck", str(newer))
+
+
+@long
+def test_a_site_begins_again_from_its_backup(fleet):
+    rows, token = rows_of(fleet, "s2"), fleet.token("s2")
+    fleet.play("backup", S2)
+    archive, = map(str, fleet.inventory.glob(".backups/site_s2/*"))
+    fleet.lab.ssh("s2n1", "sudo millrace db drop load")
+    fleet.sites["s2"]["millrace_site"] = "s2-b"
+    assert "has data. To erase it" in fleet.play("restore", S2, fails=True, millrace_restore_from=archive)
+    fleet.play("restore", S2, millrace_restore_from=archive, millrace_restore_erase=True)
+    same = sorted(rows_of(fleet, "s2")) == sorted(rows)
+    assert same and len(rows) > 1000
+    assert post(fleet, "s2n2", token) == 204
+
+
+# ---- In the end ----
+
+def test_the_installed_collection_finds_what_was_changed_by_hand_and_nothing_else(fleet, tmp_path):
+    run("ansible-galaxy", "collection", "install", "--no-deps", "-p", fleet.lab.folder / "ansible/collections",
+        ROOT / "ansible", input="")
+    fleet.lab.ssh("s1n2", "echo 'workers: 1' | sudo tee -a /etc/millrace/millraced.yaml /usr/bin/millrace"
+                          " && sudo systemctl stop millrace-firewall")
+    fleet.play("millrace.edge.verify", fails=True, millrace_report=str(tmp_path / "report"))
+    faults = {host: result["faults"] for host, result in json.loads((tmp_path / "report").read_text()).items()}
+    assert faults == {**{host: [] for host in fleet.hosts},
+                      "s1n2": ["The configuration is not what the inventory says.",
+                               "/usr/bin/millrace is not that of the package.", "The firewall is not loaded."]}
+
+
+def test_no_secret_stands_in_a_log(fleet):
+    logs = {path.name: path.read_text() for path in LOGS.iterdir()}
+    logs.update({host: fleet.lab.ssh(host, "sudo journalctl --all") for host in fleet.hosts})
+    secrets = re.compile(f"{PASSPHRASE}|PRIVATE KEY|mrt_[0-9a-f]{{16}}")
+    assert secrets.match(fleet.token("s1"))
+    assert [name for name, text in logs.items() if secrets.search(text)] == []
+    assert [path.name for path in fleet.pki.rglob("*.key")] == ["ca.key"]
