@@ -8,13 +8,20 @@
 #include "client/client_access.h"
 
 static const char usage[] =
-    "millrace role set NAME ROLE[,ROLE] [--db DB]...   make a client, or change its rights\n"
+    "millrace role set NAME ROLE[,ROLE] [options]      make a client, or replace its rights and "
+    "limits\n"
     "millrace role drop NAME                           shut it out; its tokens end\n"
     "millrace role list [--json]                       all clients\n"
     "\n"
     "  --node HOST:PORT[,...]  nodes to connect to (default: $MILLRACE_NODE, 127.0.0.1:7400)\n"
     "  --db DB                 set: only for this database, or for several; without it for all\n"
-    "  --json                  list: as a JSON array\n"
+    "  --rows-per-second N     set: rows that it may write\n"
+    "  --bytes-per-second N    set: bytes of blocks or line protocol that it may write\n"
+    "  --series-per-minute N   set: new series that it may make\n"
+    "  --connections N         set: connections that it may have open\n"
+    "  --json                  list: as a JSON object\n"
+    "\n"
+    "Limits count on each node by itself. 0, or no option, means no limit.\n"
     "\n"
     "ROLE  reader: queries. writer: stores rows. admin: everything, in all databases.\n"
     "\n"
@@ -28,6 +35,8 @@ static const char usage[] =
 struct arguments {
     struct millrace_options connect;
     struct bytes databases;
+    uint64_t limits[ACCESS_LIMITS];
+    bool sets; /* An option was given that only `set` takes. */
     bool json;
 };
 
@@ -37,14 +46,18 @@ static const struct {
 } roles[] = {{"reader", ACCESS_READER}, {"writer", ACCESS_WRITER}, {"admin", ACCESS_ADMIN}};
 
 enum { ROLES = sizeof roles / sizeof *roles };
+enum { OPTION_LIMIT = 256 }; /* Plus an enum access_limit. */
 
 /* ---- Listing ------------------------------------------------------------------------------- */
 
 static json_t *to_json(const struct access_info *info)
 {
     struct reader reader = reader_on(info->databases.data, info->databases.size);
-    json_t *its_roles = json_array(), *databases = json_array();
+    json_t *its_roles = json_array(), *databases = json_array(), *limits = json_object();
 
+    for (enum access_limit i = 0; i < ACCESS_LIMITS; i++)
+        (void)json_object_set_new(limits, access_limit_name(i),
+                                  json_integer((json_int_t)info->limits[i]));
     for (size_t i = 0; i < ROLES; i++)
         if ((info->roles & roles[i].bit) != 0)
             (void)json_array_append_new(its_roles, json_string(roles[i].name));
@@ -55,8 +68,9 @@ static json_t *to_json(const struct access_info *info)
         /* A name that is no UTF-8 has no form in JSON. */
         (void)json_array_append_new(databases, json_stringn(name, size));
     }
-    return json_pack("{s:s%, s:o, s:o, s:i}", "client", info->name.data, (int)info->name.size,
-                     "roles", its_roles, "databases", databases, "tokens", (int)info->token_count);
+    return json_pack("{s:s%, s:o, s:o, s:i, s:o}", "name", info->name.data, info->name.size,
+                     "roles", its_roles, "databases", databases, "tokens", (int)info->token_count,
+                     "limits", limits);
 }
 
 static void print_list(const char *title, const json_t *names, int width)
@@ -77,6 +91,16 @@ static void print_list(const char *title, const json_t *names, int width)
     printf("%-*s", width, at == 0 ? title : text);
 }
 
+static void print_limits(const json_t *limits)
+{
+    for (enum access_limit i = 0; i < ACCESS_LIMITS; i++) {
+        json_int_t value = json_integer_value(json_object_get(limits, access_limit_name(i)));
+
+        if (value != 0)
+            printf("  %s=%lld", access_limit_name(i), (long long)value);
+    }
+}
+
 static int list(const struct bytes *answer, bool as_json)
 {
     struct reader reader = reader_on(answer->data, answer->size);
@@ -94,16 +118,20 @@ static int list(const struct bytes *answer, bool as_json)
         (void)json_array_append_new(clients, to_json(&info));
     }
     if (as_json) {
-        (void)json_dumpf(clients, stdout, JSON_INDENT(2));
+        json_t *root = json_pack("{s:O}", "clients", clients);
+
+        (void)json_dumpf(root, stdout, JSON_INDENT(2));
+        json_decref(root);
         putchar('\n');
     } else {
-        printf("%-24s %-20s %6s  %s\n", "client", "roles", "tokens", "databases");
+        printf("%-24s %-20s %6s  %s\n", "client", "roles", "tokens", "databases, limits");
         json_array_foreach(clients, at, client)
         {
-            printf("%-24s ", json_string_value(json_object_get(client, "client")));
+            printf("%-24s ", json_string_value(json_object_get(client, "name")));
             print_list("", json_object_get(client, "roles"), 20);
             printf(" %6d  ", (int)json_integer_value(json_object_get(client, "tokens")));
             print_list("all", json_object_get(client, "databases"), 0);
+            print_limits(json_object_get(client, "limits"));
             putchar('\n');
         }
     }
@@ -170,8 +198,9 @@ static int run_words(const struct arguments *arguments, int count, char **words)
     } else {
         return cli_usage("role", "set NAME ROLE, drop NAME or list is wanted");
     }
-    if (order.op != ACCESS_SET && order.databases.size > 0)
-        return cli_usage("role", "--db is for set");
+    if (order.op != ACCESS_SET && arguments->sets)
+        return cli_usage("role", "--db and limits are for set");
+    memcpy(order.limits, arguments->limits, sizeof order.limits);
     if (count > 1)
         order.name = (struct slice){words[1], strlen(words[1])};
     return run(arguments, &order);
@@ -179,10 +208,15 @@ static int run_words(const struct arguments *arguments, int count, char **words)
 
 int cli_role(int argc, char **argv)
 {
-    static const struct option options[] = {CLI_CONNECT_OPTIONS,
-                                            {"json", no_argument, NULL, 'j'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {0}};
+    static const struct option options[] = {
+        CLI_CONNECT_OPTIONS,
+        {"rows-per-second", required_argument, NULL, OPTION_LIMIT + ACCESS_ROWS},
+        {"bytes-per-second", required_argument, NULL, OPTION_LIMIT + ACCESS_BYTES},
+        {"series-per-minute", required_argument, NULL, OPTION_LIMIT + ACCESS_SERIES},
+        {"connections", required_argument, NULL, OPTION_LIMIT + ACCESS_CONNECTIONS},
+        {"json", no_argument, NULL, 'j'},
+        {"help", no_argument, NULL, 'h'},
+        {0}};
     struct arguments arguments = {.connect = {.timeout_ms = 10000}};
     int option, code;
 
@@ -193,7 +227,17 @@ int cli_role(int argc, char **argv)
             break;
         case 'D':
             bytes_put_string(&arguments.databases, optarg, strlen(optarg));
+            arguments.sets = true;
             break;
+        case OPTION_LIMIT + ACCESS_ROWS:
+        case OPTION_LIMIT + ACCESS_BYTES:
+        case OPTION_LIMIT + ACCESS_SERIES:
+        case OPTION_LIMIT + ACCESS_CONNECTIONS:
+            arguments.sets = true;
+            if (cli_number(optarg, 0, ACCESS_LIMIT_MAX, &arguments.limits[option - OPTION_LIMIT]))
+                break;
+            bytes_fini(&arguments.databases);
+            return cli_usage("role", "a limit is a number from 0 to 10^12, not \"%s\"", optarg);
         case 'j':
             arguments.json = true;
             break;

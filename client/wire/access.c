@@ -7,6 +7,14 @@
 
 /* ---- Looking up ---------------------------------------------------------------------------- */
 
+const char *access_limit_name(enum access_limit limit)
+{
+    static const char *const names[ACCESS_LIMITS] = {"rows_per_second", "bytes_per_second",
+                                                     "series_per_minute", "connections"};
+
+    return names[limit];
+}
+
 void access_fini(struct access *access)
 {
     for (uint32_t i = 0; i < access->count; i++)
@@ -17,7 +25,8 @@ void access_fini(struct access *access)
 
 enum err access_copy(const struct access *access, struct access *ret_copy)
 {
-    struct access copy = {.clients = calloc(access->count + 1, sizeof *copy.clients)};
+    struct access copy = {.clients = calloc(access->count + 1, sizeof *copy.clients),
+                          .next_slot = access->next_slot};
     bool failed = copy.clients == NULL;
 
     for (uint32_t i = 0; i < access->count && !failed; i++) {
@@ -158,6 +167,24 @@ static struct slice take_string(struct reader *reader, size_t max)
     return slice;
 }
 
+static void put_limits(const uint64_t limits[ACCESS_LIMITS], struct bytes *out)
+{
+    for (size_t i = 0; i < ACCESS_LIMITS; i++)
+        bytes_put_u64(out, limits[i]);
+}
+
+/* Returns the greatest of them. */
+static uint64_t take_limits(struct reader *reader, uint64_t limits[ACCESS_LIMITS])
+{
+    uint64_t greatest = 0;
+
+    for (size_t i = 0; i < ACCESS_LIMITS; i++) {
+        limits[i] = reader_u64(reader);
+        greatest = limits[i] > greatest ? limits[i] : greatest;
+    }
+    return greatest;
+}
+
 void access_put_order(const struct access_order *order, struct bytes *out)
 {
     bytes_put_u8(out, order->op);
@@ -165,11 +192,13 @@ void access_put_order(const struct access_order *order, struct bytes *out)
     bytes_put_u8(out, order->roles);
     bytes_put_string(out, order->databases.data, order->databases.size);
     bytes_put_string(out, order->token.data, order->token.size);
+    put_limits(order->limits, out);
 }
 
 enum err access_get_order(const void *bytes, size_t size, struct access_order *ret)
 {
     struct reader reader = reader_on(bytes, size);
+    uint64_t greatest;
     bool sets, adds;
 
     ret->op = reader_u8(&reader);
@@ -177,6 +206,7 @@ enum err access_get_order(const void *bytes, size_t size, struct access_order *r
     ret->roles = reader_u8(&reader);
     ret->databases = take_string(&reader, size);
     ret->token = take_string(&reader, size);
+    greatest = take_limits(&reader, ret->limits);
     if (!reader_done(&reader))
         return err_set(ERR_INVALID, "ACCESS frame of %zu bytes: a field is missing or left over",
                        size);
@@ -196,6 +226,8 @@ enum err access_get_order(const void *bytes, size_t size, struct access_order *r
                        NAME(ret->name), (int)ACCESS_DATABASES_BYTES);
     if ((ret->roles & ACCESS_ADMIN) != 0 && ret->databases.size != 0)
         return err_set(ERR_INVALID, "client %.*s: an admin has all databases", NAME(ret->name));
+    if (greatest > (sets ? ACCESS_LIMIT_MAX : 0))
+        return err_set(ERR_INVALID, "client %.*s: a limit is out of range", NAME(ret->name));
     if (ret->token.size != (adds ? ACCESS_HASH_SIZE : 0))
         return err_set(ERR_INVALID, "client %.*s: a token's hash of %zu bytes", NAME(ret->name),
                        ret->token.size);
@@ -204,11 +236,21 @@ enum err access_get_order(const void *bytes, size_t size, struct access_order *r
 
 /* ---- Changing ------------------------------------------------------------------------------ */
 
+/* A token is added again if the answer was lost with a leader. */
+static bool changes_nothing(const struct access *access, const struct access_order *order)
+{
+    const struct access_client *client = find(access, order->name);
+
+    return order->op == ACCESS_LIST ||
+           (order->op == ACCESS_ADD_TOKEN && client != NULL &&
+            access_by_token(access, (const uint8_t *)order->token.data) == client);
+}
+
 enum err access_check(const struct access *access, const struct access_order *order)
 {
     const struct access_client *client = find(access, order->name);
 
-    if (order->op == ACCESS_LIST)
+    if (changes_nothing(access, order))
         return ERR_OK;
     if (order->op == ACCESS_SET && client == NULL && access->count == ACCESS_CLIENTS_MAX)
         return err_set(ERR_LIMIT, "there are %d clients already", (int)ACCESS_CLIENTS_MAX);
@@ -226,6 +268,18 @@ enum err access_check(const struct access *access, const struct access_order *or
     return ERR_OK;
 }
 
+/* There is a free one, since access_check() has counted the clients. */
+static uint32_t take_slot(struct access *access)
+{
+    bool taken[ACCESS_CLIENTS_MAX] = {false};
+
+    for (uint32_t i = 0; i < access->count; i++)
+        taken[access->clients[i].slot] = true;
+    while (taken[access->next_slot % ACCESS_CLIENTS_MAX])
+        access->next_slot++;
+    return access->next_slot++ % ACCESS_CLIENTS_MAX;
+}
+
 /* Add a client without anything. */
 static struct access_client *add(struct access *access, struct slice name)
 {
@@ -234,8 +288,9 @@ static struct access_client *add(struct access *access, struct slice name)
     if (clients == NULL)
         return NULL;
     access->clients = clients;
-    clients += access->count++;
-    *clients = (struct access_client){0};
+    clients += access->count;
+    *clients = (struct access_client){.slot = take_slot(access)};
+    access->count++;
     memcpy(clients->name, name.data, name.size);
     return clients;
 }
@@ -255,6 +310,7 @@ static enum err set(struct access *access, const struct access_order *order)
     bytes_fini(&client->databases);
     client->databases = databases;
     client->roles = order->roles;
+    memcpy(client->limits, order->limits, sizeof client->limits);
     return ERR_OK;
 }
 
@@ -263,7 +319,7 @@ enum err access_apply(struct access *access, const struct access_order *order)
     struct access_client *client = find(access, order->name);
     enum err err = access_check(access, order);
 
-    if (err != ERR_OK || order->op == ACCESS_LIST)
+    if (err != ERR_OK || changes_nothing(access, order))
         return err;
     if (order->op == ACCESS_SET)
         return set(access, order);
@@ -292,6 +348,7 @@ void access_put(const struct access *access, bool hashes, struct bytes *out)
         bytes_put_string(out, client->name, strlen(client->name));
         bytes_put_u8(out, client->roles);
         bytes_put_string(out, client->databases.data, client->databases.size);
+        put_limits(client->limits, out);
         bytes_put_u8(out, client->token_count);
         if (hashes)
             bytes_put(out, client->tokens, (size_t)client->token_count * ACCESS_HASH_SIZE);
@@ -301,13 +358,16 @@ void access_put(const struct access *access, bool hashes, struct bytes *out)
 enum err access_get_info(struct reader *reader, struct access_info *ret_info)
 {
     struct access_info info;
+    uint64_t greatest;
 
     info.name = take_string(reader, ACCESS_NAME_MAX);
     info.roles = reader_u8(reader);
     info.databases = take_string(reader, ACCESS_DATABASES_BYTES);
+    greatest = take_limits(reader, info.limits);
     info.token_count = reader_u8(reader);
     if (reader->bad || !is_name(info.name) || !are_roles(info.roles) ||
-        !are_databases(info.databases) || info.token_count > ACCESS_TOKENS_MAX)
+        !are_databases(info.databases) || info.token_count > ACCESS_TOKENS_MAX ||
+        greatest > ACCESS_LIMIT_MAX)
         return err_set(ERR_INVALID, "a client makes no sense");
     *ret_info = info;
     return ERR_OK;
@@ -331,6 +391,7 @@ static enum err get_client(struct reader *reader, struct access *access)
     order.name = info.name;
     order.roles = info.roles;
     order.databases = info.databases;
+    memcpy(order.limits, info.limits, sizeof order.limits);
     err = access_apply(access, &order);
     if (err != ERR_OK)
         return err;

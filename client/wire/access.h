@@ -1,5 +1,5 @@
 /*
- * access.h - who may do what: clients, their roles, databases and tokens.
+ * access.h - who may do what: clients, their roles, databases, tokens and limits.
  *
  *    client "press-7"   roles writer | databases plant, shop | tokens of 32 random bytes, hashed
  *
@@ -33,6 +33,13 @@ enum {
 /* Bits: a client may have several roles. docs/security.md has what each may do. */
 enum access_role { ACCESS_READER = 1, ACCESS_WRITER = 2, ACCESS_ADMIN = 4, ACCESS_ROLES = 7 };
 
+/* What a client may use of each node (node/worker/allowance.h). The numbers are sent. */
+enum access_limit { ACCESS_ROWS, ACCESS_BYTES, ACCESS_SERIES, ACCESS_CONNECTIONS, ACCESS_LIMITS };
+#define ACCESS_LIMIT_MAX UINT64_C(1000000000000)
+
+/** The name of a limit in JSON and in refusals, such as "rows_per_second". Static memory. */
+const char *access_limit_name(enum access_limit limit);
+
 struct access_client {
     char name[ACCESS_NAME_MAX + 1];
     uint8_t roles; /* Bits of enum access_role. */
@@ -40,12 +47,16 @@ struct access_client {
     uint8_t tokens[ACCESS_TOKENS_MAX][ACCESS_HASH_SIZE]; /* The older one first. */
     /* Owned. Names of databases, each a string (bytes_put_string()); none: all databases. */
     struct bytes databases;
+    uint64_t limits[ACCESS_LIMITS]; /* By enum access_limit; 0: none. */
+    /* Below ACCESS_CLIENTS_MAX, and this client's alone while it exists. Copied, but not stored. */
+    uint32_t slot;
 };
 
 /** All clients. A zeroed struct is empty and valid. */
 struct access {
     struct access_client *clients; /* Owned. */
     uint32_t count;
+    uint32_t next_slot; /* Slots are given in turn, so that a freed one rests before its reuse. */
 };
 void access_fini(struct access *access);
 /** ERR_NO_MEMORY. */
@@ -66,7 +77,7 @@ struct access_key {
 
 /** Find the client that a key belongs to now. NULL: none. */
 const struct access_client *access_find(const struct access *access, const struct access_key *key);
-/** Whether who has this key may do what needs one of these roles, for this database. An admin may
+/** Whether the holder of this key may do what needs one of these roles, for this database. An admin may
  * do everything. ERR_DENIED says why not. */
 MUST_CHECK enum err access_judge(const struct access *access, const struct access_key *key,
                                  unsigned roles, struct slice database);
@@ -84,19 +95,20 @@ bool access_allows(const struct access_client *client, unsigned roles, struct sl
 
 /* What a frame ACCESS asks for; the numbers are sent. */
 enum access_op {
-    ACCESS_SET = 1,        /* Make the client, or change its roles and databases. */
+    ACCESS_SET = 1,        /* Make the client, or replace its roles, databases and limits. */
     ACCESS_DROP = 2,       /* Remove the client and its tokens. */
-    ACCESS_ADD_TOKEN = 3,  /* Give it another token. */
+    ACCESS_ADD_TOKEN = 3,  /* Give it another token, unless it has that one. */
     ACCESS_DROP_TOKEN = 4, /* End its older token. */
     ACCESS_LIST = 5,       /* Changes nothing. */
 };
 
 struct access_order {
-    uint8_t op;             /* enum access_op */
-    struct slice name;      /* Empty for ACCESS_LIST. */
-    uint8_t roles;          /* For ACCESS_SET; else 0. */
-    struct slice databases; /* For ACCESS_SET, as in struct access_client; else empty. */
-    struct slice token;     /* For ACCESS_ADD_TOKEN, its hash; else empty. */
+    uint8_t op;                     /* enum access_op */
+    struct slice name;              /* Empty for ACCESS_LIST. */
+    uint8_t roles;                  /* For ACCESS_SET; else 0. */
+    struct slice databases;         /* For ACCESS_SET, as in struct access_client; else empty. */
+    struct slice token;             /* For ACCESS_ADD_TOKEN, its hash; else empty. */
+    uint64_t limits[ACCESS_LIMITS]; /* For ACCESS_SET; else 0. */
 };
 void access_put_order(const struct access_order *order, struct bytes *out);
 /** ERR_INVALID names the field. Strings are borrowed from the payload. */
@@ -119,6 +131,7 @@ struct access_info {
     struct slice name;
     uint8_t roles, token_count;
     struct slice databases;
+    uint64_t limits[ACCESS_LIMITS];
 };
 /** Read the next client of a list without hashes, after its count. ERR_INVALID. */
 MUST_CHECK enum err access_get_info(struct reader *reader, struct access_info *ret_info);

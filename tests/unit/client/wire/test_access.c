@@ -60,6 +60,7 @@ Test(access, a_token_changes_without_a_gap)
 {
     fill();
     cr_assert_eq(apply(ACCESS_ADD_TOKEN, "press-7", 0, SLICE(""), "new"), ERR_OK);
+    cr_assert_eq(apply(ACCESS_ADD_TOKEN, "press-7", 0, SLICE(""), "new"), ERR_OK, "a retry");
     cr_assert_str_eq(by_token("old")->name, "press-7");
     cr_assert_str_eq(by_token("new")->name, "press-7");
     cr_assert_eq(apply(ACCESS_ADD_TOKEN, "press-7", 0, SLICE(""), "third"), ERR_LIMIT);
@@ -86,32 +87,39 @@ Test(access, there_are_so_many_clients)
     }
     cr_assert_eq(apply(ACCESS_SET, "more", ACCESS_READER, SLICE(""), NULL), ERR_LIMIT);
     cr_assert_eq(apply(ACCESS_SET, "c7", ACCESS_WRITER, SLICE(""), NULL), ERR_OK);
+    cr_assert_eq(apply(ACCESS_DROP, "c7", 0, SLICE(""), NULL), ERR_OK);
+    cr_assert_eq(apply(ACCESS_SET, "more", ACCESS_READER, SLICE(""), NULL), ERR_OK);
+    cr_assert_eq(access_by_name(&book, SLICE("more"))->slot, 7);
+    cr_assert_eq(access_by_name(&book, SLICE("c8"))->slot, 8);
     access_fini(&book);
 }
 
 Test(access, an_order_that_makes_no_sense_is_refused)
 {
     static const struct access_order good[] = {
-        {ACCESS_SET, {"a.B-1_", 6}, ACCESS_READER | ACCESS_WRITER, {"\1x", 2}, {NULL, 0}},
-        {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, {NULL, 0}, {NULL, 0}},
-        {ACCESS_DROP, {"a", 1}, 0, {NULL, 0}, {NULL, 0}},
-        {ACCESS_ADD_TOKEN, {"a", 1}, 0, {NULL, 0}, {"0123456789abcdef0123456789abcdef", 32}},
-        {ACCESS_LIST, {NULL, 0}, 0, {NULL, 0}, {NULL, 0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_WRITER, {NULL, 0}, {NULL, 0}, {1, ACCESS_LIMIT_MAX, 3, 4}},
+        {ACCESS_SET, {"a.B-1_", 6}, ACCESS_READER | ACCESS_WRITER, {"\1x", 2}, {NULL, 0}, {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, {NULL, 0}, {NULL, 0}, {0}},
+        {ACCESS_DROP, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}},
+        {ACCESS_ADD_TOKEN, {"a", 1}, 0, {NULL, 0}, {"0123456789abcdef0123456789abcdef", 32}, {0}},
+        {ACCESS_LIST, {NULL, 0}, 0, {NULL, 0}, {NULL, 0}, {0}},
     };
     static const struct access_order bad[] = {
-        {0, {"a", 1}, 0, {NULL, 0}, {NULL, 0}},
-        {ACCESS_LIST + 1, {"a", 1}, 0, {NULL, 0}, {NULL, 0}},
-        {ACCESS_SET, {"", 0}, ACCESS_READER, {NULL, 0}, {NULL, 0}},
-        {ACCESS_SET, {"a b", 3}, ACCESS_READER, {NULL, 0}, {NULL, 0}},
-        {ACCESS_SET, {"a\0b", 3}, ACCESS_READER, {NULL, 0}, {NULL, 0}},
-        {ACCESS_SET, {"a", 1}, 0, {NULL, 0}, {NULL, 0}},
-        {ACCESS_SET, {"a", 1}, 8, {NULL, 0}, {NULL, 0}},
-        {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\0", 1}, {NULL, 0}},
-        {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\5plan", 5}, {NULL, 0}},
-        {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, {"\1x", 2}, {NULL, 0}},
-        {ACCESS_DROP, {"a", 1}, ACCESS_READER, {NULL, 0}, {NULL, 0}},
-        {ACCESS_ADD_TOKEN, {"a", 1}, 0, {NULL, 0}, {"short", 5}},
-        {ACCESS_LIST, {"a", 1}, 0, {NULL, 0}, {NULL, 0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_WRITER, {NULL, 0}, {NULL, 0}, {0, ACCESS_LIMIT_MAX + 1}},
+        {ACCESS_DROP, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {1}},
+        {0, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}},
+        {ACCESS_LIST + 1, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}},
+        {ACCESS_SET, {"", 0}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}},
+        {ACCESS_SET, {"a b", 3}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}},
+        {ACCESS_SET, {"a\0b", 3}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}},
+        {ACCESS_SET, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}},
+        {ACCESS_SET, {"a", 1}, 8, {NULL, 0}, {NULL, 0}, {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\0", 1}, {NULL, 0}, {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\5plan", 5}, {NULL, 0}, {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, {"\1x", 2}, {NULL, 0}, {0}},
+        {ACCESS_DROP, {"a", 1}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}},
+        {ACCESS_ADD_TOKEN, {"a", 1}, 0, {NULL, 0}, {"short", 5}, {0}},
+        {ACCESS_LIST, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}},
     };
     struct access_order back;
     struct bytes bytes = {0};
@@ -124,6 +132,7 @@ Test(access, an_order_that_makes_no_sense_is_refused)
         cr_assert(slice_equal(back.name, good[i].name));
         cr_assert(slice_equal(back.databases, good[i].databases));
         cr_assert(slice_equal(back.token, good[i].token));
+        cr_assert_arr_eq(back.limits, good[i].limits, sizeof back.limits);
         for (size_t size = 0; size < bytes.size; size++)
             cr_assert_eq(access_get_order(bytes.data, size, &back), ERR_INVALID);
     }
