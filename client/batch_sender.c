@@ -85,7 +85,9 @@ static void forget_requests(struct io *io, struct batch_sender *sender)
  * to send on. */
 static bool choose_session(struct io *io, struct batch_sender *sender)
 {
-    struct session *session = sender->leader ? site_session_of(io, sender->leader) : NULL;
+    struct session *session = io_is_local(&io->options) ? site_session_any(io)
+                              : sender->leader          ? site_session_of(io, sender->leader)
+                                                        : NULL;
 
     if (!session || !session_is_ready(session)) {
         if (session)

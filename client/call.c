@@ -40,7 +40,7 @@ static void restart(struct io *io, struct call *call, enum err code, uint32_t at
 {
     bool at_once = hint != 0 && hint != call->hint && call->attempts == 0;
 
-    if (call->server != 0) {
+    if (call->server != 0 || call->once) {
         finish(io, call, code);
         return;
     }
@@ -48,7 +48,7 @@ static void restart(struct io *io, struct call *call, enum err code, uint32_t at
     call->session = NULL;
     if (call->on_restart)
         call->on_restart(call->ctx);
-    call->hint = hint;
+    call->hint = io_is_local(&io->options) ? 0 : hint;
     call->attempts++;
     call->retry_ns = io->now_ns;
     if (!at_once)

@@ -21,6 +21,8 @@ enum millrace_code client_access(struct millrace *m, const struct access_order *
                                  struct bytes *ret_answer)
 {
     struct call call = {.type = FRAME_ACCESS,
+                        /* A repeat would end the newer token too. */
+                        .once = order->op == ACCESS_DROP_TOKEN,
                         .timeout_ns = m->timeout_ns,
                         .on_answer = on_answer,
                         .ctx = ret_answer};

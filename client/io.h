@@ -48,6 +48,12 @@ struct io_options {
     void *ctx;
 };
 
+/** Whether the site is reached through a node's admin socket. That node passes requests on. */
+static inline bool io_is_local(const struct io_options *options)
+{
+    return session_address_is_path(&options->seeds[0]);
+}
+
 /* Written by the I/O thread, except rows_written, which the caller's thread writes. Read by any
  * thread, relaxed. */
 struct io_counts {

@@ -58,7 +58,7 @@ struct session *site_session_of(struct io *io, uint64_t server)
 
 struct session *site_session_any(struct io *io)
 {
-    if (session_address_is_path(&io->options.seeds[0])) {
+    if (io_is_local(&io->options)) {
         session_open(io->sessions[0], io->now_ns);
         return session_is_ready(io->sessions[0]) ? io->sessions[0] : NULL;
     }

@@ -56,11 +56,43 @@ static char *join_statuses(const struct message_topology *topology, char *texts[
     return json;
 }
 
+/* Ask the nodes whose text is missing: directly, or `through` the node of the admin socket. */
+static enum err ask_missing(struct millrace *m, const struct message_topology *topology,
+                            bool through, char *texts[])
+{
+    struct call calls[TOPOLOGY_NODES_MAX] = {0};
+    uint32_t count = 0;
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < topology->nodes; i++) {
+        struct call call = {.type = FRAME_STATUS,
+                            .once = true,
+                            .timeout_ns = STATUS_WAIT_NS,
+                            .on_answer = on_status,
+                            .ctx = (void *)&texts[i]};
+        struct bytes bytes = {0};
+
+        if (texts[i])
+            continue;
+        if (through) {
+            bytes_put_u64(&bytes, topology->node[i].server);
+            call.payload = buf_from(&bytes);
+            bytes_fini(&bytes);
+        }
+        call.server = call.payload ? 0 : topology->node[i].server;
+        calls[count++] = call;
+    }
+    if (count > 0)
+        err = io_call(m->io, calls, count);
+    for (uint32_t i = 0; i < count; i++)
+        buf_unref(calls[i].payload);
+    return err;
+}
+
 static enum err status_of_all(struct millrace *m, char **ret_json)
 {
     struct message_topology *topology = malloc(sizeof *topology);
     char *texts[TOPOLOGY_NODES_MAX] = {NULL};
-    struct call calls[TOPOLOGY_NODES_MAX] = {0};
     bool answered = false;
     char *json = NULL;
     enum err err;
@@ -68,13 +100,9 @@ static enum err status_of_all(struct millrace *m, char **ret_json)
     if (!topology)
         return err_set(ERR_NO_MEMORY, "a status");
     io_topology(m->io, topology);
-    for (uint32_t i = 0; i < topology->nodes; i++)
-        calls[i] = (struct call){.type = FRAME_STATUS,
-                                 .server = topology->node[i].server,
-                                 .timeout_ns = STATUS_WAIT_NS,
-                                 .on_answer = on_status,
-                                 .ctx = &texts[i]};
-    err = io_call(m->io, calls, topology->nodes);
+    if (io_is_local(&m->io->options))
+        (void)ask_missing(m, topology, true, texts); /* Nodes of level 1 answer only directly. */
+    err = ask_missing(m, topology, false, texts);
     for (uint32_t i = 0; i < topology->nodes; i++)
         answered = answered || texts[i] != NULL;
     if (answered || err != ERR_DENIED) { /* Which nodes did not answer, the status shows. */

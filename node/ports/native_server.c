@@ -241,7 +241,7 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
         (struct route){.kind = ROUTE_WRITE, .origin = worker, .done = write_done};
     write->request.shard = entry.shard;
     write->request.entry = buf_ref(payload);
-    write->request.local_only = true; /* Clients find the leader by themselves. */
+    write->request.local_only = !conn->admin; /* Other clients find the leader by themselves. */
     if (limits != NULL) {
         write->request.limited = true;
         write->request.key = *limits;
@@ -328,7 +328,7 @@ static void order_done(struct route *route)
 }
 
 static void serve_order(struct native_conn *conn, const struct frame_header *header,
-                        const struct buf *payload)
+                        const struct buf *payload, uint64_t at)
 {
     struct native_order *order = calloc(1, sizeof *order);
     enum err err = order == NULL
@@ -342,6 +342,7 @@ static void serve_order(struct native_conn *conn, const struct frame_header *hea
         return;
     }
     order->conn = conn;
+    order->request.at = at;
     order->number = header->request;
     order->request.route =
         (struct route){.kind = ROUTE_ORDER, .origin = conn->server->worker, .done = order_done};
@@ -351,6 +352,25 @@ static void serve_order(struct native_conn *conn, const struct frame_header *hea
 }
 
 /* ---- Orders to this node ------------------------------------------------------------------- */
+
+/* Users of the admin socket have no identity to show to other nodes, so this one asks for them. */
+static void serve_status(struct native_conn *conn, const struct frame_header *header,
+                         const struct buf *payload)
+{
+    struct worker *worker = conn->server->worker;
+    struct reader reader = reader_on(payload->bytes, payload->size);
+    uint64_t server = reader_u64(&reader);
+    struct bytes bytes = {0};
+
+    if (!conn->admin || !reader_done(&reader) || server == worker->node->server) {
+        status_json(worker, &bytes);
+        frame_conn_send_bytes(&conn->frames, FRAME_STATUS_OK, header->request, &bytes);
+    } else if (node_find_server(worker->node, server) < 0) {
+        native_refuse(conn, header->request, err_set(ERR_NOT_FOUND, "there is no such node"), 0);
+    } else {
+        serve_order(conn, header, payload, server);
+    }
+}
 
 static void drain(struct native_conn *conn, uint64_t number, const struct buf *payload)
 {
@@ -407,7 +427,7 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     case FRAME_DELETE:
     case FRAME_FINALIZE:
     case FRAME_ACCESS:
-        serve_order(conn, header, payload);
+        serve_order(conn, header, payload, 0);
         break;
     case FRAME_WRITE:
         serve_write(conn, header, payload);
@@ -419,8 +439,7 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
         native_query_cancel(conn, header->request);
         break;
     case FRAME_STATUS:
-        status_json(conn->server->worker, &bytes);
-        frame_conn_send_bytes(&conn->frames, FRAME_STATUS_OK, header->request, &bytes);
+        serve_status(conn, header, payload);
         break;
     case FRAME_SCRUB:
         bytes_put_u64(&bytes, scrub_ask(conn->server->worker->node->scrub));

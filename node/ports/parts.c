@@ -78,6 +78,7 @@ enum err parts_open(struct worker *worker)
 {
     enum err err = ingest_new(worker, &worker->ingest);
 
+    worker->status = status_json;
     if (err == ERR_OK)
         err = native_new(worker, &worker->native);
     if (err == ERR_OK)

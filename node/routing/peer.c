@@ -205,6 +205,18 @@ static void serve_order(struct worker *worker, uint64_t from, const struct frame
     router_order(worker, &order->request);
 }
 
+static void serve_status(struct worker *worker, uint64_t from, uint64_t number)
+{
+    struct bytes bytes = {0};
+
+    if (worker->status == NULL) {
+        refuse(worker, from, number, err_set(ERR_UNAVAILABLE, "the node starts"));
+        return;
+    }
+    worker->status(worker, &bytes);
+    send_bytes(worker, from, FRAME_STATUS_OK, number, &bytes, true);
+}
+
 /* ---- Queries ------------------------------------------------------------------------------- */
 
 struct peer_query {
@@ -355,6 +367,9 @@ bool peer_serve(struct worker *worker, uint64_t from, const struct frame_header 
     case FRAME_FINALIZE:
     case FRAME_ACCESS:
         serve_order(worker, from, header, payload);
+        return true;
+    case FRAME_STATUS:
+        serve_status(worker, from, header->request);
         return true;
     case FRAME_SHARD_QUERY:
         serve_query(worker, from, header->request, payload);

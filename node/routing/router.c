@@ -148,7 +148,7 @@ static bool is_for_leader(const struct route *route, uint32_t *ret_group)
         return true;
     case ROUTE_ORDER:
         *ret_group = ((const struct order_request *)route)->group;
-        return true;
+        return ((const struct order_request *)route)->at == 0;
     case ROUTE_QUERY:
         *ret_group = ((const struct query_request *)route)->shard + 1;
         return ((const struct query_request *)route)->at == 0;
@@ -317,19 +317,23 @@ void router_declare(struct worker *worker, struct declare_request *request)
 static enum err check_level(const struct worker *worker, uint64_t server, uint16_t type)
 {
     uint32_t level = links_level(worker->links, server);
+    /* STATUS is older, but at level 1 only clients ask for it. */
+    uint32_t needed = type == FRAME_STATUS ? 2 : level_of_frame(type);
 
-    if (level == 0 || level >= level_of_frame(type))
+    if (level == 0 || level >= needed)
         return ERR_OK; /* Without a connection, links_frame() says so. */
     return err_set(ERR_VERSION,
                    "node %" PRIu64 " has to do this, and speaks level %" PRIu32 " of %" PRIu32
                    ": upgrade it first",
-                   server, level, level_of_frame(type));
+                   server, level, needed);
 }
 
 void router_order(struct worker *worker, struct order_request *request)
 {
     bool exists = request->group < worker->node->groups;
-    uint64_t server = exists && !request->local_only ? elsewhere(worker, request->group) : 0;
+    uint64_t server = request->at != 0                 ? request->at
+                      : exists && !request->local_only ? elsewhere(worker, request->group)
+                                                       : 0;
 
     if (!begin(worker, &request->route))
         return;
@@ -475,6 +479,7 @@ void router_frame(struct worker *worker, uint64_t from, const struct frame_heade
     case FRAME_DELETE_OK:
     case FRAME_FINALIZE_OK:
     case FRAME_ACCESS_OK:
+    case FRAME_STATUS_OK:
     case FRAME_SHARD_ROWS:
     case FRAME_SHARD_PART:
     case FRAME_SHARD_END:

@@ -86,11 +86,12 @@ struct declare_request {
 
 /** What an operator wants in a group's log: in that of the meta group a change to databases
  * (FRAME_DATABASE), to clients (FRAME_ACCESS) or to the level (FRAME_FINALIZE), in that of a shard
- * a delete (FRAME_DELETE). */
+ * a delete (FRAME_DELETE). With `at`, the status of another node (FRAME_STATUS). */
 struct order_request {
     struct route route;
     uint16_t frame;       /* The type of the frame that asks. */
     uint32_t group;       /* 0: the order is for the meta group. */
+    uint64_t at;          /* Ask this other server; 0: the leader of the group. */
     struct bytes message; /* Owned: an encoded struct message_database or message_delete. */
     bool local_only;      /* Answer ERR_NOT_LEADER instead of asking the node that leads. */
     struct bytes answer;  /* Owned. The result: the payload of the answer's frame. */

@@ -98,6 +98,8 @@ struct worker {
     struct router router; /* The requests of this worker that other nodes have. */
     /* router_declare(). Shards call it here, since the router is above them. */
     void (*declare)(struct worker *worker, struct declare_request *request);
+    /* status_json(), for other nodes that ask; NULL: the ports are not open yet. */
+    void (*status)(struct worker *worker, struct bytes *json);
     struct query_run *queries; /* Queries of clients that are under way (node/routing/query.c). */
     uint32_t query_count;      /* Number of queries in the list `queries`. */
     struct peer_query *peer_queries;      /* Queries of other nodes that are not answered. */
