@@ -1,25 +1,20 @@
 /* Rows as line protocol over HTTP/1.1: one request at a time on each connection, kept alive. */
-#include <errno.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/time.h>
 #include <unistd.h>
 
 #include "client/wire/line_protocol.h"
+#include "loadgen/channel.h"
 #include "loadgen/run.h"
 #include "storage/base/bytes.h"
 #include "storage/base/clk.h"
 
-enum { ANSWER_MAX = 64 * 1024, TIMEOUT_S = 20, RECONNECT_US = 50000 };
+enum { ANSWER_MAX = 64 * 1024, RECONNECT_US = 50000 };
 
 struct http {
     struct run_writer *writer;
-    int fd; /* The socket; -1: not connected. */
+    struct channel channel;
     uint32_t node;
     struct bytes body;
     /* Owned. Table and tags of each series of this writer, as text; NULL: not used yet. */
@@ -32,63 +27,10 @@ struct http {
 
 /* ---- The connection ------------------------------------------------------------------------ */
 
-static int connect_to(const struct addrinfo *address)
-{
-    struct timeval timeout = {.tv_sec = TIMEOUT_S};
-    int on = 1;
-    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-
-    if (fd < 0)
-        return -1;
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
-    (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
-    if (connect(fd, address->ai_addr, address->ai_addrlen) != 0) {
-        (void)close(fd);
-        return -1;
-    }
-    return fd;
-}
-
-static int open_socket(const struct run_node *node)
-{
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *found;
-    char port[8];
-    int fd = -1;
-
-    (void)snprintf(port, sizeof port, "%u", node->http_port);
-    if (getaddrinfo(node->host, port, &hints, &found) != 0)
-        return -1;
-    for (const struct addrinfo *at = found; at != NULL && fd < 0; at = at->ai_next)
-        fd = connect_to(at);
-    freeaddrinfo(found);
-    return fd;
-}
-
 static void disconnect(struct http *http)
 {
-    if (http->fd >= 0)
-        (void)close(http->fd);
-    http->fd = -1;
+    channel_close(&http->channel);
     http->node = (http->node + 1) % http->writer->run->node_count;
-}
-
-static bool send_all(int fd, const void *bytes, size_t size)
-{
-    const char *at = bytes;
-
-    while (size > 0) {
-        ssize_t sent = send(fd, at, size, MSG_NOSIGNAL);
-
-        if (sent < 0 && errno == EINTR)
-            continue;
-        if (sent <= 0)
-            return false;
-        at += sent;
-        size -= (size_t)sent;
-    }
-    return true;
 }
 
 /* Read one whole answer. Returns its status, or -1. The body is at *ret_body, NUL-terminated. */
@@ -97,15 +39,14 @@ static int read_answer(struct http *http, const char **ret_body)
     size_t have = 0;
 
     for (;;) {
-        ssize_t got = recv(http->fd, http->answer + have, ANSWER_MAX - 1 - have, 0);
+        size_t got = 0;
         const char *end, *length, *last;
         unsigned long body_size = 0;
 
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got <= 0)
+        if (channel_receive(&http->channel, http->answer + have, ANSWER_MAX - 1 - have, &got) !=
+            ERR_OK)
             return -1;
-        have += (size_t)got;
+        have += got;
         http->answer[have] = '\0';
         end = strstr(http->answer, "\r\n\r\n");
         if (end == NULL) {
@@ -132,6 +73,9 @@ static int read_answer(struct http *http, const char **ret_body)
 static enum millrace_code code_of(int status)
 {
     switch (status) {
+    case 401:
+    case 403:
+        return MILLRACE_DENIED;
     case 429:
         return MILLRACE_BUSY;
     case 503:
@@ -152,26 +96,32 @@ static bool post(struct http *http)
 {
     struct run_writer *writer = http->writer;
     const char *body = "";
-    char head[512], text[RUN_TEXT_MAX];
+    const char *token = login_token(&writer->run->login);
+    char head[1024], text[RUN_TEXT_MAX];
     int size, status;
 
-    for (uint32_t tries = 0; http->fd < 0 && tries < writer->run->node_count; tries++) {
-        http->fd = open_socket(&writer->run->nodes[http->node]);
-        if (http->fd < 0)
+    if (channel_is_outdated(&http->channel, writer->run->tls))
+        channel_close(&http->channel);
+    for (uint32_t tries = 0; !http->channel.open && tries < writer->run->node_count; tries++) {
+        const struct run_node *node = &writer->run->nodes[http->node];
+
+        if (channel_open(&http->channel, node->host, node->http_port, writer->run->tls) != ERR_OK)
             disconnect(http); /* The next node may be up. */
     }
-    if (http->fd < 0) {
-        run_error(writer, MILLRACE_IO, strerror(errno));
+    if (!http->channel.open) {
+        run_error(writer, MILLRACE_IO, err_detail());
         (void)usleep(RECONNECT_US);
         return false;
     }
-    size =
-        snprintf(head, sizeof head,
-                 "POST /write?db=%s&precision=ns HTTP/1.1\r\nHost: %s\r\n"
-                 "User-Agent: millrace-loadgen\r\nContent-Length: %zu\r\n\r\n",
-                 writer->run->plan.database, writer->run->nodes[http->node].host, http->body.size);
-    if (size < 0 || !send_all(http->fd, head, (size_t)size) ||
-        !send_all(http->fd, http->body.data, http->body.size) ||
+    size = snprintf(head, sizeof head,
+                    "POST /write?db=%s&precision=ns HTTP/1.1\r\nHost: %s%s%s\r\n"
+                    "User-Agent: millrace-loadgen\r\nContent-Length: %zu\r\n\r\n",
+                    writer->run->plan.database, writer->run->nodes[http->node].host,
+                    token != NULL ? "\r\nAuthorization: Token " : "", token != NULL ? token : "",
+                    http->body.size);
+    if (size < 0 || (size_t)size >= sizeof head ||
+        channel_send(&http->channel, head, (size_t)size) != ERR_OK ||
+        channel_send(&http->channel, http->body.data, http->body.size) != ERR_OK ||
         (status = read_answer(http, &body)) < 0) {
         run_error(writer, MILLRACE_IO, "the connection broke before the answer came");
         disconnect(http);
@@ -374,7 +324,6 @@ void *http_writer(void *arg)
         return NULL;
     }
     http->writer = writer;
-    http->fd = -1;
     http->node = writer->number % writer->run->node_count;
     for (uint32_t f = 0; f < plan->fields; f++) {
         const char *name = workload_field(&writer->run->workload, f, http->names[f]);
@@ -387,8 +336,7 @@ void *http_writer(void *arg)
         replay(http);
     else
         generate(http);
-    if (http->fd >= 0)
-        (void)close(http->fd);
+    channel_close(&http->channel);
     for (uint32_t i = 0; i < own; i++)
         free(http->heads[i]);
     free(http->heads);

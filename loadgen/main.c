@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/net/tls.h"
 #include "loadgen/run.h"
 #include "storage/base/clk.h"
 
@@ -42,8 +43,10 @@ static bool find_nodes(struct run *run)
     json_t *root;
     size_t at;
 
-    if (millrace_status(run->client, 0, &text) != MILLRACE_OK)
+    if (millrace_status(run->client, 0, &text) != MILLRACE_OK) {
+        fprintf(stderr, "millrace-loadgen: status: %s\n", millrace_last_error(run->client));
         return false;
+    }
     root = json_loads(text, 0, NULL);
     free(text);
     json_array_foreach(json_object_get(root, "nodes"), at, node)
@@ -124,6 +127,10 @@ int main(int argc, char **argv)
         fprintf(stderr, "millrace-loadgen: %s\n", millrace_last_error(NULL));
         return EXIT_UNREACHED;
     }
+    if (login_init(&run.login, NULL) != ERR_OK || login_tls(&run.login, &run.tls) != ERR_OK) {
+        fprintf(stderr, "millrace-loadgen: %s\n", err_detail());
+        return EXIT_UNREACHED;
+    }
     run.writers = calloc(run.plan.connections, sizeof *run.writers);
     if (run.writers == NULL || !find_nodes(&run) || (run.plan.replay != NULL && !map_replay(&run)))
         return EXIT_UNREACHED;
@@ -140,6 +147,8 @@ int main(int argc, char **argv)
     for (uint32_t w = 0; w < run.plan.connections; w++)
         ledger_fini(&run.writers[w].ledger);
     free(run.writers);
+    tls_free(run.tls);
+    login_fini(&run.login);
     (void)millrace_close(run.client);
     return code;
 }

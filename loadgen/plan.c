@@ -14,6 +14,7 @@ static const char usage[] =
     "127.0.0.1:7400]\n"
     "  --tls-ca FILE               speak TLS, with nodes that this CA vouches for\n"
     "  --tls-cert FILE, --tls-key FILE    the certificate of the load generator\n"
+    "  --token TOKEN               or its token; either needs the roles reader and writer\n"
     "  --db NAME                   database                        [default]\n"
     "  --protocol native|http      blocks by libmillrace, or line protocol over HTTP    [native]\n"
     "  --workload random|rows|tsbs|replay FILE                     [rows]\n"
@@ -118,6 +119,8 @@ static int take(struct plan *plan, int option, const char *value)
         return setenv("MILLRACE_TLS_CERT", value, 1) == 0 ? -1 : EXIT_USAGE;
     case 'K':
         return setenv("MILLRACE_TLS_KEY", value, 1) == 0 ? -1 : EXIT_USAGE;
+    case 'T':
+        return setenv("MILLRACE_TOKEN", value, 1) == 0 ? -1 : EXIT_USAGE;
     case 'D':
         plan->database = value;
         return -1;
@@ -165,6 +168,7 @@ static const struct option options[] = {
     {"tls-ca", required_argument, NULL, 'A'},
     {"tls-cert", required_argument, NULL, 'C'},
     {"tls-key", required_argument, NULL, 'K'},
+    {"token", required_argument, NULL, 'T'},
     {"db", required_argument, NULL, 'D'},
     {"protocol", required_argument, NULL, 'p'},
     {"workload", required_argument, NULL, 'w'},
@@ -193,8 +197,6 @@ static int finish(struct plan *plan, int argc, char **argv)
         return wrong("verify", "", "goes with workloads that are generated, not with replay");
     if (optind < argc)
         return wrong("", argv[optind], "is not an option");
-    if (plan->http && getenv("MILLRACE_TLS_CA") != NULL)
-        return wrong("protocol", "http", "goes without TLS");
     if (plan->workload == WORKLOAD_TSBS)
         plan->fields = 10;
     if (plan->series < plan->connections)

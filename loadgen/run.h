@@ -16,6 +16,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
+#include "client/login.h"
 #include "client/millrace.h"
 #include "loadgen/ledger.h"
 #include "loadgen/plan.h"
@@ -50,6 +51,8 @@ struct run {
     struct plan plan;
     struct workload workload;
     struct millrace *client; /* For status and reading back. Main thread. */
+    struct login login;      /* For HTTP; libmillrace finds the same by itself. */
+    struct tls *tls;         /* Owned, for HTTPS; NULL: plain HTTP. */
     struct run_node nodes[PLAN_NODES_MAX];
     uint32_t node_count;
     uint64_t start_ns, end_ns;   /* When the writers start and stop. Monotonic. */
