@@ -39,6 +39,7 @@ add_library(sanitizers INTERFACE)
 if(SANITIZE)
     target_compile_options(sanitizers INTERFACE
         -O1 -fsanitize=${SANITIZE} -fno-sanitize-recover=all -fno-omit-frame-pointer
+        -g1 # Reports need lines, not variables, which take a fifth of the time to compile.
         -UNDEBUG) # With DCHECK(), also where the build type is one for speed.
     target_link_options(sanitizers INTERFACE -fsanitize=${SANITIZE})
 endif()
@@ -123,7 +124,11 @@ add_custom_target(programs DEPENDS
     millraced millrace_cli millrace-loadgen millrace_shared millrace_static example)
 add_subdirectory(node/package) # Installs what the folders above have built.
 
+# Who builds only what is shipped needs no test library.
 include(CTest)
-if(BUILD_TESTING)
+pkg_check_modules(CRITERION IMPORTED_TARGET criterion)
+if(BUILD_TESTING AND CRITERION_FOUND)
     add_subdirectory(tests)
+elseif(BUILD_TESTING AND (SANITIZE OR CMAKE_BUILD_TYPE STREQUAL Debug))
+    message(FATAL_ERROR "The tests need Criterion: run tests/support/install_deps.sh")
 endif()

@@ -20,7 +20,7 @@ esac
 step() { printf '\n== %s\n' "$*"; }
 
 step "Installing what is missing, building (release)"
-tests/support/install_deps.sh
+tests/support/install_deps.sh build
 mkdir -p build
 for task in "cmake --preset release" \
     "cmake --build --preset release --target millraced millrace_cli millrace-loadgen"; do
@@ -50,6 +50,7 @@ PORTS
 do port=$((port + 100)); done
 MILLRACE_NODE=127.0.0.1:$port,127.0.0.1:$((port + 10)),127.0.0.1:$((port + 20))
 export MILLRACE_NODE
+export MILLRACE_CONFIG= # The file of an installed package is for another site.
 
 stop() {
     if [ "$keep" = no ]; then
@@ -106,7 +107,7 @@ if [ "$keep" = yes ]; then
 
 The cluster runs on. Try
 
-    export MILLRACE_NODE=$MILLRACE_NODE
+    export MILLRACE_NODE=$MILLRACE_NODE MILLRACE_CONFIG=
     $bin/millrace query --table mem --last
     curl -i 'http://127.0.0.1:$((port + 1))/write?precision=s' --data-binary 'room,place=hall temp=21.5'
     $bin/millrace query --table room --format csv

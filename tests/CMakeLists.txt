@@ -1,7 +1,6 @@
 # A test is added by adding its file: tests/unit/FOLDER/test_MODULE.c becomes unit.FOLDER.MODULE and
 # links the target of FOLDER; tests/stress/*_stress.c, tests/fuzz/fuzz_*.c, tests/bench/bench_*.c
 # link the targets whose headers they include.
-pkg_check_modules(CRITERION REQUIRED IMPORTED_TARGET criterion)
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
 
 add_subdirectory(support)

@@ -1,14 +1,30 @@
 #!/bin/sh
 # Installs what building and testing needs, on Debian 12 and 13. Says and does nothing if all of it
 # is there. Which servers packages come from is the machine's own configuration.
+#
+#   install_deps.sh [PURPOSE...]      what the programs need, and more for each purpose;
+#                                     default: package test lint
 set -eu
 
 packages="
-    cmake ninja-build gcc g++ mold clang clang-format pkg-config libc6-dev
-    dpkg-dev file lintian man-db
-    python3 python3-pytest python3-pytest-xdist libcriterion-dev
+    cmake ninja-build gcc pkg-config libc6-dev python3
     libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev libyaml-dev
-    libjansson-dev libssl-dev zlib1g-dev libhttp-parser-dev curl iproute2"
+    libjansson-dev libssl-dev zlib1g-dev libhttp-parser-dev"
+
+[ $# != 0 ] || set -- package test lint
+for purpose in "$@"; do
+    case $purpose in
+    build) more= ;;
+    package) more="dpkg-dev file" ;;
+    arm64) more="gcc-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
+    test) more="g++ mold clang clang-format libcriterion-dev python3-pytest python3-pytest-xdist
+        curl git iproute2 man-db openssl" ;;
+    lint) more="ansible ansible-lint clang-tidy flake8 lintian mypy shellcheck systemd" ;;
+    debian) more="mmdebstrap qemu-user" ;;
+    *) echo "$purpose: unknown; known are build, package, arm64, test, lint, debian" >&2; exit 2 ;;
+    esac
+    packages="$packages $more"
+done
 
 # libraft: ownership rules change in the next release, and 0.15 loses acknowledged entries.
 raft_version=0.22.1
@@ -22,6 +38,7 @@ missing_of() {
 
 # The sanitizers' and libFuzzer's runtime has clang's version in its name.
 clang_runtime() {
+    case $packages in *" clang "*) ;; *) return ;; esac
     depends=$(dpkg-query -W -f '${Depends}' clang 2>/dev/null ||
         apt-cache show --no-all-versions clang 2>/dev/null)
     version=$(printf '%s\n' "$depends" | sed -n 's/.*clang-\([0-9][0-9]*\).*/\1/p' | head -n 1)
@@ -47,7 +64,7 @@ if [ "$(id -u)" != 0 ]; then
     command -v sudo >/dev/null || { echo "run this as root: packages are missing" >&2; exit 1; }
 fi
 apt() {
-    $as_root env DEBIAN_FRONTEND=noninteractive apt-get -q -y "$@"
+    $as_root env DEBIAN_FRONTEND=noninteractive apt-get -q -y -o DPkg::Lock::Timeout=300 "$@"
 }
 
 # Debian 12 has the right libraft in its backports only. The line for them is made from the one

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Build millraced of the first release into build/old/bin, once: upgrades are tested from it.
-# Without optimization, which takes a third of the time. A clone that has no such commit, and cannot
+# Without optimization and debug information, for speed. A clone that has no such commit, and cannot
 # fetch it, gets no program, and the tests say that they are skipped.
 #
 #   tests/support/old_release.sh
@@ -19,5 +19,6 @@ fi
 rm -rf "$old"
 mkdir -p "$old/source"
 git archive "$commit" | tar -x -C "$old/source"
-cmake -G Ninja -S "$old/source" -B "$old" -D CMAKE_BUILD_TYPE=Debug
+cmake -G Ninja -S "$old/source" -B "$old" -D CMAKE_BUILD_TYPE=Debug -D CMAKE_C_FLAGS_DEBUG= \
+    -D BUILD_TESTING=OFF
 cmake --build "$old" --target millraced
