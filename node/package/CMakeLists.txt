@@ -2,6 +2,7 @@
 #
 #   cmake --install build/release          all that was built, below /usr/local
 #   cmake --workflow --preset package      .deb packages and a tar archive, in build/packages/
+#   node/package/build.sh                  the same for amd64 and arm64
 #
 # A component is a package. client/CMakeLists.txt installs those of the library. The same source
 # gives the same bytes: the time in all files is that of the changelog's newest entry.
@@ -13,6 +14,7 @@ install(TARGETS millraced millrace_cli OPTIONAL COMPONENT daemon)
 install(TARGETS millrace-loadgen OPTIONAL COMPONENT loadgen)
 install(FILES sysusers.conf DESTINATION lib/sysusers.d RENAME millrace.conf COMPONENT daemon)
 install(FILES tmpfiles.conf DESTINATION lib/tmpfiles.d RENAME millrace.conf COMPONENT daemon)
+install(PROGRAMS first-certs.sh DESTINATION share/millrace COMPONENT daemon)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(man ${CMAKE_CURRENT_BINARY_DIR}/man)
@@ -47,6 +49,7 @@ if(NOT DPKG_DEB OR NOT CMAKE_INSTALL_PREFIX STREQUAL /usr)
 endif()
 
 set(CPACK_PACKAGE_NAME millrace)
+set(CPACK_SYSTEM_NAME linux-${CMAKE_SYSTEM_PROCESSOR}) # In the name of the tar archive.
 set(CPACK_PACKAGE_VENDOR Millrace)
 set(CPACK_PACKAGE_DIRECTORY ${PROJECT_SOURCE_DIR}/build/packages)
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
@@ -54,6 +57,7 @@ set(CPACK_SET_DESTDIR ON) # For /etc.
 set(CPACK_STRIP_FILES ON)
 set(CPACK_COMPONENTS_ALL daemon library development loadgen)
 set(CPACK_PROJECT_CONFIG_FILE ${CMAKE_CURRENT_BINARY_DIR}/cpack.cmake)
+set(CPACK_POST_BUILD_SCRIPTS ${CMAKE_CURRENT_SOURCE_DIR}/archive.cmake)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_COMPRESSION_TYPE xz)
@@ -93,7 +97,7 @@ set(CPACK_DEBIAN_DAEMON_PACKAGE_CONTROL_EXTRA
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/postinst
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/prerm
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/postrm)
-set(CPACK_DEBIAN_DAEMON_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, \
+set(CPACK_DEBIAN_DAEMON_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, openssl, \
 systemd | systemd-standalone-sysusers | systemd-sysusers, \
 systemd | systemd-standalone-tmpfiles | systemd-tmpfiles")
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
@@ -101,8 +105,9 @@ set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY >=)
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/triggers)
 install(FILES debian/libmillrace0.overrides DESTINATION share/lintian/overrides RENAME libmillrace0
     COMPONENT library EXCLUDE_FROM_ALL)
+# The last two: on Debian 13, `pkg-config --static` names them for OpenSSL.
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
-    "libmillrace0 (= ${PROJECT_VERSION}), libjansson-dev, libssl-dev, libuv1-dev")
+    "libmillrace0 (= ${PROJECT_VERSION}), libjansson-dev, libssl-dev, libuv1-dev, libzstd-dev, zlib1g-dev")
 
 # The newest entry names the version and the time.
 set(changelog ${CMAKE_CURRENT_SOURCE_DIR}/debian/changelog)
@@ -117,5 +122,12 @@ endif()
 execute_process(COMMAND gzip -9nc ${changelog} COMMAND_ERROR_IS_FATAL ANY
     OUTPUT_FILE ${CMAKE_CURRENT_BINARY_DIR}/changelog.gz)
 file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/cpack.cmake "set(ENV{SOURCE_DATE_EPOCH} ${Timestamp})\n")
+
+if(CMAKE_CROSSCOMPILING) # dpkg-shlibdeps looks at the libraries of the other architecture.
+    set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS
+        ${CMAKE_SYSROOT}/usr/lib/${CMAKE_LIBRARY_ARCHITECTURE})
+    file(APPEND ${CMAKE_CURRENT_BINARY_DIR}/cpack.cmake
+        "set(ENV{DEB_HOST_ARCH} ${CPACK_DEBIAN_PACKAGE_ARCHITECTURE})\n")
+endif()
 
 include(CPack)

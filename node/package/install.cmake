@@ -5,9 +5,11 @@ if(CMAKE_INSTALL_PREFIX STREQUAL /usr)
 endif()
 
 configure_file(${CMAKE_CURRENT_LIST_DIR}/millraced.service.in
-    $ENV{DESTDIR}${CMAKE_INSTALL_PREFIX}/lib/systemd/system/millraced.service @ONLY)
+    $ENV{DESTDIR}${CMAKE_INSTALL_PREFIX}/lib/systemd/system/millraced.service
+    @ONLY NO_SOURCE_PERMISSIONS)
 
 # A configuration that is there already stays.
 if(NOT EXISTS $ENV{DESTDIR}${config}/millraced.yaml)
-    file(COPY ${CMAKE_CURRENT_LIST_DIR}/millraced.yaml DESTINATION $ENV{DESTDIR}${config})
+    configure_file(${CMAKE_CURRENT_LIST_DIR}/millraced.yaml.in
+        $ENV{DESTDIR}${config}/millraced.yaml @ONLY NO_SOURCE_PERMISSIONS)
 endif()

@@ -1,0 +1,13 @@
+#!/bin/sh
+# Builds all packages into build/packages/: for this machine's architecture and for arm64. Installs
+# what is missing.
+set -eu
+cd "$(dirname "$0")/../.."
+umask 022 # The modes of folders go into the archives.
+
+tests/support/install_deps.sh package
+cmake --workflow --preset package
+if [ "$(dpkg --print-architecture)" != arm64 ]; then
+    tests/support/install_deps.sh arm64
+    cmake --workflow --preset package-arm64
+fi

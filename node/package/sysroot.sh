@@ -1,0 +1,38 @@
+#!/bin/sh
+# sysroot.sh ARCHITECTURE FOLDER: unpacks the libraries that Millrace is built with into a new folder.
+# apt asks the servers that this machine is set up for, but keeps its state apart: the machine stays
+# as it is, and no root is needed.
+set -eu
+architecture=$1 folder=$2
+
+work=$(mktemp -d "$folder.XXXXXX")
+trap 'rm -rf "$work"' EXIT
+root=$work/root
+mkdir -p "$work/lists/partial" "$work/archives/partial" "$root/DEBIAN" "$root/usr/lib"
+ln -s usr/lib "$root/lib"
+: >"$work/status"
+
+apt() {
+    apt-get -qq -o Dir::State="$work" -o Dir::State::Status="$work/status" -o Dir::Cache="$work" \
+        -o APT::Architecture="$architecture" -o APT::Architectures="$architecture" \
+        -o APT::Sandbox::User="$(id -un)" -o Debug::NoLocking=true "$@"
+}
+apt update
+apt install --download-only --no-install-recommends \
+    libc6-dev libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev \
+    libyaml-dev libjansson-dev libssl-dev zlib1g-dev libhttp-parser-dev \
+    'libraft-dev=0.22.1*' 'libraft0=0.22.1*'
+
+for package in "$work"/archives/*.deb; do
+    dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink -C "$root"
+    dpkg-deb --control "$package" "$package.control"
+done
+# From these, dpkg-shlibdeps learns which package has which library.
+cat "$work"/archives/*.control/symbols >"$root/DEBIAN/symbols"
+cat "$work"/archives/*.control/shlibs >"$root/DEBIAN/shlibs"
+
+# An absolute link would lead out of the folder.
+find "$root" -lname '/*' | while read -r link; do
+    ln -sfnr "$root$(readlink "$link")" "$link"
+done
+mv -T "$root" "$folder"
