@@ -1,0 +1,13 @@
+#!/bin/sh
+# inspect.sh ARCHITECTURE: what lintian says of the packages in build/packages/, and systemd of the
+# unit in them. Fails at a warning, and at an exposure above 1.5.
+set -eu
+cd "$(dirname "$0")/../.."
+ending=$(dpkg-parsechangelog -l node/package/debian/changelog -S Version)_$1.deb
+
+lintian --fail-on error,warning build/packages/*_"$ending"
+
+tree=$(mktemp -d)
+trap 'rm -rf "$tree"' EXIT
+dpkg-deb --extract "build/packages/millrace_$ending" "$tree"
+systemd-analyze security --offline=true --threshold=15 "$tree/usr/lib/systemd/system/millraced.service"
