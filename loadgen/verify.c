@@ -132,6 +132,7 @@ static bool is_expected(const struct workload *workload, const struct millrace_v
 
     if (workload_is_integer(workload))
         return value->type == MILLRACE_INT_TYPE && value->as.i == expected;
+    /* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): the very bits must come back. */
     return value->type == MILLRACE_FLOAT_TYPE && memcmp(&value->as.f, &number, sizeof number) == 0;
 }
 

@@ -173,7 +173,7 @@ static void judge(struct cli_doctor *doctor, uint64_t times_ns[SYNCS])
     double median_ms, most_ms;
 
     qsort(times_ns, SYNCS, sizeof *times_ns, compare);
-    median_ms = (double)times_ns[SYNCS / 2] / 1e6;
+    median_ms = (double)times_ns[SYNCS / 2] / 1e6; /* NOLINT(bugprone-integer-division) */
     most_ms = (double)times_ns[SYNCS - 1] / 1e6;
     if (times_ns[SYNCS / 2] < SYNC_FAST_NS)
         cli_doctor_say(doctor, CLI_DOCTOR_WARN, "sync",

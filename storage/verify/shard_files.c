@@ -4,6 +4,7 @@
 
 #include "storage/compaction/manifest.h"
 
+/* NOLINTNEXTLINE(misc-redundant-expression) */
 static_assert(sizeof SHARD_FILES_MANIFEST == sizeof MANIFEST_NAME, "they are the same");
 
 enum err shard_files_each(const struct disk *disk, const char *dir, uint32_t shard,

@@ -208,7 +208,7 @@ def main():
         "memory_bytes": {"max": max(second["memory_bytes"] for second in seconds),
                          "last": seconds[-1]["memory_bytes"]},
         "bytes_per_value": sealed_bytes / (load["acknowledged_points"] * sealed_rows / rows)
-                           if sealed_rows else None,
+        if sealed_rows else None,
         "disk_bytes_written_per_point": written / 3 / load["acknowledged_points"],
         "write_amplification": max(one["write_amplification"] for one in status),
         "segments": sum(shard["segments"] for shard in shards),

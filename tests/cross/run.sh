@@ -26,7 +26,7 @@ describe() {
 
 install() {
     # shellcheck disable=SC2086  # A list of words.
-    [ -z "$(dpkg-query -W -f '${db:Status-Status}\n' $packages 2>&1 | grep -vx installed)" ] && return
+    dpkg-query -W -f '${db:Status-Status}\n' $packages 2>&1 | grep -qvx installed || return 0
     as_root=
     [ "$(id -u)" = 0 ] || as_root=sudo
     # shellcheck disable=SC2086

@@ -11,7 +11,7 @@ import struct
 import time
 
 from cluster import BIN, replica_files, total, wait_until
-from test_repair_log import HEADER, MAGIC, end_of, flip, logs, read, write_rows
+from test_repair_log import HEADER, MAGIC, flip, logs, read, write_rows
 
 SEED = int(os.environ.get("SEED", random.randrange(1 << 32)))
 ROUNDS = int(os.environ.get("DAMAGES", "3"))

@@ -4,7 +4,6 @@ import hashlib
 import json
 import os
 import random
-import shutil
 import time
 
 import pytest

@@ -95,8 +95,7 @@ def test_a_good_directory_is_good_and_stays_as_it_is(stopped):
 
     infos = json.loads(tool("segment", "info", "--json", *segments).stdout)
     assert sum(info["rows"] for info in infos) == report["rows"]
-    assert {table["table"] for info in infos for table in info["tables"]} == {"default/t0",
-                                                                            "default/t1"}
+    assert {table["table"] for info in infos for table in info["tables"]} == {"default/t0", "default/t1"}
     for info in infos:
         parts = sum(column["bytes"] for table in info["tables"] for column in table["columns"])
         assert 0 < parts < info["bytes"]

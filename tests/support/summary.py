@@ -2,10 +2,11 @@
 """Add up what check.sh has run: the JUnit files of CTest and pytest, and steps that failed.
 
 A unit test program counts as the Criterion tests in it, a pytest file as its test functions,
-everything else as one. A step that failed without a failed test counts as one failure. Skipped
-tests count as nothing, but are named.
+everything else as one. A step that failed without a failed test counts as one failure; a linter or
+an inspection that passed, as one test. Skipped tests count as nothing, but are named.
 
-    summary.py LOGS             prints each failure with its last lines, then "N passed, N failed"; exits 1 if any failed
+    summary.py LOGS             prints each failure with its last lines, then "N passed, N failed";
+                                exits 1 if any failed
     summary.py --self-test      shows that failures of every kind are counted
 """
 import pathlib
@@ -57,6 +58,8 @@ def add_up(logs):
     passed, failed, lines = 0, 0, []
     steps = logs / "failed-steps"
     failed_steps = steps.read_text().split() if steps.exists() else []
+    if (logs / "passed-steps").exists():
+        passed += len(re.findall(r"^lint-|-inspect", (logs / "passed-steps").read_text(), re.MULTILINE))
     for path in sorted(logs.glob("*.xml")):
         bad_here = 0
         for case in tree.parse(path).iter("testcase"):
@@ -109,7 +112,12 @@ def self_test():
             if tuple(found) != expected or ("SEED=7" in xml) != ("    SEED=7" in lines):
                 failures += 1
                 print(f"{xml} {steps}: expected {expected}, found {found}, {lines}")
-    print(f"self-test: {len(cases)} cases, {failures} failures")
+    with tempfile.TemporaryDirectory() as scratch:
+        pathlib.Path(scratch, "passed-steps").write_text("dev-build-all\nlint-mypy\npackage-inspect\n")
+        if add_up(pathlib.Path(scratch)) != (2, 0, []):
+            failures += 1
+            print("linters and inspections count as tests, builds do not")
+    print(f"self-test: {len(cases) + 1} cases, {failures} failures")
     return 1 if failures else 0
 
 

@@ -1,0 +1,35 @@
+#!/bin/sh
+# lint.sh LINTER: runs one linter over all files that it is for, and fails at any finding.
+#
+#   lint.sh shellcheck | flake8 | mypy | ansible-lint
+#   lint.sh clang-tidy           all C but the tests, without the analyzer, which is slow
+#   lint.sh clang-tidy FILE...   these files, with the analyzer
+#
+# shellcheck disable=SC2046  # Lists of files, none with a blank in its name.
+set -eu
+cd "$(dirname "$0")/.."
+
+files() {
+    find . \( -name build -o -name '.?*' ! -name .ci \) -prune -o -type f "$@" -print
+}
+
+linter=${1:?usage: lint.sh LINTER}
+shift
+case $linter in
+shellcheck)
+    shellcheck $(awk '/^#!.*[\/ ](ba)?sh$/ {print FILENAME} {nextfile}' $(files)) $(files -name '*.bash')
+    ;;
+flake8) flake8 ;;
+mypy)
+    MYPYPATH=docs:tests:tests/bench:tests/fleet:tests/integration \
+        mypy --cache-dir build/mypy --explicit-package-bases --ignore-missing-imports \
+        $(files -name '*.py' ! -name 'test_*' ! -name conftest.py)
+    ;;
+ansible-lint) cd ansible && ansible-lint --offline --profile production ;;
+clang-tidy)
+    [ $# != 0 ] || set -- '--checks=-clang-analyzer-*' $(files -name '*.c' ! -path './tests/*')
+    clang-tidy --quiet "$@" -- -std=gnu11 -I. -Iclient -fno-caret-diagnostics -D_GNU_SOURCE \
+        -DMILLRACE_VERSION_TEXT='"0"' -DSIMD_TABLE=simd_kernels_scalar
+    ;;
+*) echo "$linter: unknown" >&2; exit 2 ;;
+esac
