@@ -191,12 +191,13 @@ static enum err copy_to(struct cli_copy *copy, const char *path)
 
     if (err != ERR_OK)
         return err;
-    copy->to = target.partial;
     for (unsigned i = 0; i < TRIES_MAX; i++) {
         if (mkdir(target.partial, 0700) != 0)
             return err_set(ERR_IO, "%s: %s%s", target.partial, strerror(errno),
                            errno == EEXIST ? ": left by a copy that did not end; remove it" : "");
+        copy->to = target.partial;
         err = cli_copy_run(copy);
+        copy->to = NULL;
         if (err == ERR_OK)
             err = publish(&target, copy->link);
         if (err != ERR_OK)
