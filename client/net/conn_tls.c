@@ -1,5 +1,6 @@
 #include "client/net/conn_tls.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 
@@ -16,7 +17,7 @@
  *         '--> REFUSED
  *
  * LOOKING waits for the first byte of an accepted connection, GREETING for the other side's part of
- * the greeting, OPEN for its bytes. PLAIN: the user goes on without TLS; REFUSED: he may not.
+ * the greeting, OPEN for its bytes. PLAIN: the user goes on without TLS; REFUSED: it may not.
  */
 enum { LOOKING, GREETING, OPEN, OVER, PLAIN, REFUSED, STATE_COUNT };
 
@@ -28,6 +29,9 @@ static const struct sm_state states[STATE_COUNT] = {
     [PLAIN] = {"plain", SM_FINAL},
     [REFUSED] = {"refused", SM_FINAL},
 };
+
+/* One look takes the files over, and the next finds them in each connection. */
+static_assert(2 * TLS_LOOK_MS < 10000, "open connections are cut within 10 s");
 
 /* The first bytes of TLS: the kinds of records that a greeting may begin with. */
 enum { RECORD_ALERT = 21, RECORD_GREETING = 22 };
@@ -148,7 +152,7 @@ static void end(struct conn_tls *of, enum err err)
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
-/* Give the user what has come, as long as he reads. */
+/* Give the user what has come, as long as it reads. */
 static enum err hand_out(struct conn_tls *of)
 {
     struct conn *conn = of->conn;
@@ -276,7 +280,7 @@ bool conn_tls_wants_bytes(struct conn_tls *of)
 
 /* ---- Time ---------------------------------------------------------------------------------- */
 
-/* If our files have changed, check the other side with what they say now. */
+/* If our files have changed, check the other side with what they say now. Time passes in any case. */
 static enum err check_again(struct conn_tls *of)
 {
     struct tls_keys *keys;
@@ -284,7 +288,8 @@ static enum err check_again(struct conn_tls *of)
 
     tls_look(of->tls);
     keys = tls_take(of->tls);
-    err = keys == of->checked ? ERR_OK : tls_keys_check(keys, of->stream.session);
+    err = keys == of->checked ? tls_keys_check_end(of->stream.session, time(NULL))
+                              : tls_keys_check(keys, of->stream.session);
     tls_keys_unref(of->checked);
     of->checked = keys;
     return err;

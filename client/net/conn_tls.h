@@ -11,8 +11,8 @@
  *           What is written is held twice until the socket has taken it: by the user, and
  *           encrypted.
  * TIME      A greeting may take CONN_TLS_GREETING_MS.
- * KEYS      Every TLS_LOOK_MS the other side is checked again if our files have changed. If it
- *           would not be let in today, the user's end() is called.
+ * KEYS      Every TLS_LOOK_MS the other side is checked again, against the time and our files. If
+ *           it would not be let in today, the user's end() is called.
  * Thread    The loop's.
  */
 #ifndef CLIENT_NET_CONN_TLS_H

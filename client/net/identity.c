@@ -95,7 +95,7 @@ static enum err check_uses(X509 *certificate)
         return err_set(ERR_INVALID, "the certificate's key usage lacks digitalSignature");
     if ((uses & (KU_KEY_CERT_SIGN | KU_CRL_SIGN)) != 0)
         return err_set(ERR_INVALID, "the certificate's key may sign certificates");
-    if ((flags & EXFLAG_XKUSAGE) != 0 && (X509_get_extended_key_usage(certificate) & both) != both)
+    if ((flags & EXFLAG_XKUSAGE) == 0 || (X509_get_extended_key_usage(certificate) & both) != both)
         return err_set(ERR_INVALID, "the certificate's extended key usage lacks serverAuth or "
                                     "clientAuth");
     return ERR_OK;

@@ -6,7 +6,7 @@
  *
  * RULES    A certificate has exactly one URI among its names, and that is the identity. Its common
  *          name and addresses say nothing. It signs no others: no CA, no such key usage. Its key
- *          may sign; if it lists extended uses, then both sides of TLS are among them.
+ *          may sign, and both sides of TLS are among its extended uses.
  * LIMITS   255 bytes for the domain, 63 for SITE and C: letters, digits, '.', '-' and '_', so that
  *          an identity can stand in a log or a path as it is. N is from 1 to 65535, as node.id.
  * TRUST    None: whether the certificate is to be believed, tls_keys.h decides.

@@ -46,7 +46,7 @@ struct listener { /* Zeroed, it is valid and closed. */
     /* Set by the user, when it is open. */
     struct tls *tls;    /* Borrowed; NULL: connections are not encrypted. */
     enum tls_side side; /* Who connects here. */
-    bool tls_demand;    /* Who does without TLS is refused. Otherwise he goes on without it. */
+    bool tls_demand;    /* Connections without TLS are refused. */
     /* A connection waits, and conn_accept() takes it. Until then no other one is reported. */
     void (*ready)(struct listener *listener);
     void (*closed)(struct listener *listener);

@@ -209,6 +209,15 @@ enum err tls_keys_check(const struct tls_keys *keys, const SSL *session)
     return err;
 }
 
+enum err tls_keys_check_end(const SSL *session, time_t now)
+{
+    const X509 *certificate = SSL_get0_peer_certificate(session);
+
+    if (certificate != NULL && X509_cmp_time(X509_get0_notAfter(certificate), &now) < 0)
+        return err_set(ERR_INVALID, "the certificate has expired");
+    return ERR_OK;
+}
+
 void tls_keys_peer(const SSL *session, struct identity *ret_identity)
 {
     X509 *certificate = SSL_get0_peer_certificate(session);
@@ -259,6 +268,9 @@ static enum err load_own(struct tls_keys *keys, const struct tls_files *files)
         return file_failed(files->cert);
     if (SSL_CTX_use_PrivateKey_file(keys->context, files->key, SSL_FILETYPE_PEM) != 1)
         return file_failed(files->key);
+    /* A key of another algorithm is taken as that of a second certificate, which is missing. */
+    if (SSL_CTX_get0_certificate(keys->context) == NULL)
+        return err_set(ERR_INVALID, "%s: key type mismatch", files->key);
     return check_own(keys, files);
 }
 

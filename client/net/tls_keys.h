@@ -11,7 +11,7 @@
  *           would believe it. Its dates are left to them, since a machine has to start while its
  *           clock is wrong after a power cut.
  * WHO       A certificate is believed if a CA of `ca` vouches for it today, and it is not denied.
- *           Who has a certificate talks only to his own site. See also identity.h.
+ *           A program with a certificate talks only to its own site. See also identity.h.
  * STRENGTH  112 bits at least: RSA of 2048, curves of 224, no SHA-1.
  * Thread    Any. Counted: the last owner frees it.
  */
@@ -21,6 +21,7 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <time.h>
 
 #include "client/net/identity.h"
 
@@ -33,7 +34,7 @@ enum {
 struct ssl_st;     /* OpenSSL's SSL. */
 struct ssl_ctx_st; /* OpenSSL's SSL_CTX. */
 
-/** Who is at the other end, and which versions of TLS are spoken with him. */
+/** Who is at the other end, and which versions of TLS are spoken with it. */
 enum tls_side {
     TLS_TO_NODE,     /* We connected to a node. 1.3. */
     TLS_FROM_NODE,   /* A node connected to us, and shows its certificate. 1.3. */
@@ -70,6 +71,8 @@ MUST_CHECK enum err tls_keys_session(struct tls_keys *keys, enum tls_side side,
 /** Check the other side of a running session once more, now with these keys. ERR_INVALID: it would
  * not be let in today. */
 MUST_CHECK enum err tls_keys_check(const struct tls_keys *keys, const struct ssl_st *session);
+/** The cheap part of that. ERR_INVALID: its certificate has expired by `now`. */
+MUST_CHECK enum err tls_keys_check_end(const struct ssl_st *session, time_t now);
 
 /** Who the other side is. Its URI is "" if it has no certificate. */
 void tls_keys_peer(const struct ssl_st *session, struct identity *ret_identity);

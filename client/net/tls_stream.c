@@ -22,6 +22,8 @@ static int read_cb(BIO *bio, char *room, int size)
     size_t take = (size_t)size < stream->in_size ? (size_t)size : stream->in_size;
 
     BIO_clear_retry_flags(bio);
+    if (stream->updates > TLS_STREAM_UPDATES_MAX)
+        return -1;
     if (take == 0) {
         BIO_set_retry_read(bio);
         return -1;
@@ -47,6 +49,18 @@ static long ctrl_cb(BIO *bio, int command, long number, void *arg)
     (void)number;
     (void)arg;
     return command == BIO_CTRL_FLUSH;
+}
+
+static void message_cb(int sent, int version, int type, const void *bytes, size_t size,
+                       SSL *session, void *arg)
+{
+    struct tls_stream *stream = arg;
+
+    (void)version;
+    (void)session;
+    if (!sent && type == SSL3_RT_HANDSHAKE && size > 0 &&
+        *(const uint8_t *)bytes == SSL3_MT_KEY_UPDATE)
+        stream->updates++;
 }
 
 static BIO_METHOD *method;
@@ -77,6 +91,8 @@ enum err tls_stream_open(struct tls_stream *stream, struct tls_keys *keys, enum 
     bio = method == NULL ? NULL : BIO_new(method);
     if (bio == NULL)
         return err_set(ERR_NO_MEMORY, "a TLS session");
+    SSL_set_msg_callback(stream->session, message_cb);
+    (void)SSL_set_msg_callback_arg(stream->session, stream);
     BIO_set_data(bio, stream);
     BIO_set_init(bio, 1);
     SSL_set_bio(stream->session, bio, bio); /* Owns it from now on. */
@@ -120,6 +136,8 @@ enum err tls_stream_greet(struct tls_stream *stream, bool *ret_done)
 /* Why there was nothing to read. ERR_OK: it wants more bytes. */
 static enum err nothing_read(struct tls_stream *stream)
 {
+    if (stream->updates > TLS_STREAM_UPDATES_MAX)
+        return err_set(ERR_IO, "TLS: over %d key updates without data", TLS_STREAM_UPDATES_MAX);
     switch (SSL_get_error(stream->session, 0)) {
     case SSL_ERROR_WANT_READ:
         return ERR_OK;
@@ -138,8 +156,10 @@ enum err tls_stream_read(struct tls_stream *stream, uint8_t *room, size_t size, 
     if (stream->ended.code != ERR_OK)
         return err_restore(&stream->ended);
     ERR_clear_error();
-    while (have < size && SSL_read_ex(stream->session, room + have, size - have, &got) == 1)
+    while (have < size && SSL_read_ex(stream->session, room + have, size - have, &got) == 1) {
         have += got;
+        stream->updates = 0;
+    }
     if (have < size)
         err = nothing_read(stream);
     if (err != ERR_OK && have > 0) {
@@ -195,6 +215,7 @@ enum err tls_stream_write(struct tls_stream *stream, const uv_buf_t *parts, unsi
         size += parts[i].len;
     ERR_clear_error();
     renew_key(stream, size);
+    stream->updates = 0;
     err = make_room(stream, size);
     for (unsigned i = 0; i < count; i++) {
         const char *at = parts[i].base;

@@ -26,6 +26,9 @@
  * ones. */
 #define TLS_STREAM_KEY_BYTES (UINT64_C(16) << 30)
 
+/* Key updates in a row that the other side may send without data. Each one costs time. */
+enum { TLS_STREAM_UPDATES_MAX = 32 };
+
 struct tls_stream {
     struct ssl_st *session;
     struct tls_keys *keys; /* Owned: a count. */
@@ -33,6 +36,7 @@ struct tls_stream {
     size_t in_size;
     struct bytes out;      /* Owned. */
     uint64_t keyed_bytes;  /* How many bytes were written with the current key. */
+    uint32_t updates;      /* Key updates of the other side since data last went either way. */
     struct err_note ended; /* Why nothing more can be read; ERR_OK: more may come. */
 };
 

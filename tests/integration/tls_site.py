@@ -89,11 +89,27 @@ def crc32c(data):
     return crc ^ 0xFFFFFFFF
 
 
-def hello():
-    """A client's greeting. Every native or peer port answers it, be it with a refusal."""
-    payload = (1).to_bytes(4, "little") + bytes([1]) + bytes(8 + 8 + 4) + b"\x04test"
-    rest = len(payload).to_bytes(4, "little") + (1).to_bytes(2, "little") + bytes(2) + bytes(8)
+def frame(kind, payload=b"", size=None):
+    """With `size`, it announces more than it has."""
+    rest = (size or len(payload)).to_bytes(4, "little") + kind.to_bytes(2, "little") + bytes(2) + bytes(8)
     return b"MRF1" + crc32c(rest + payload).to_bytes(4, "little") + rest + payload
+
+
+def hello(agent=b"test level 2"):
+    """A client's greeting. Every native or peer port answers it, be it with a refusal."""
+    return frame(1, (1).to_bytes(4, "little") + bytes([1]) + bytes(8 + 8 + 4) + bytes([len(agent)]) + agent)
+
+
+def read_frame(secure, question):
+    """Type and payload of the answer."""
+    secure.sendall(question)
+    with secure.makefile("rb") as file:
+        header = file.read(24)
+        return header[12], file.read(int.from_bytes(header[8:12], "little"))
+
+
+def connect(port, context, **options):
+    return context.wrap_socket(socket.create_connection(("127.0.0.1", port), timeout=30), **options)
 
 
 def ask(port, context, question=None, whole=False):

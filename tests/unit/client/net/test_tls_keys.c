@@ -225,3 +225,16 @@ Test(tls_keys, serve_ten_thousand_requests_for_new_ones)
     tls_stream_close(&to);
     tls_keys_unref(keys);
 }
+
+Test(tls_keys, notice_a_certificate_that_expires_in_a_running_session)
+{
+    struct tls_keys *keys = load();
+    struct tls_stream from, to;
+
+    cr_assert_eq(meet(keys, keys, TLS_FROM_NODE, &from, &to), ERR_OK, "%s", err_detail());
+    cr_assert_eq(tls_keys_check_end(to.session, (time_t)keys->expires_s - 1), ERR_OK);
+    cr_assert_eq(tls_keys_check_end(to.session, (time_t)keys->expires_s + 1), ERR_INVALID);
+    tls_stream_close(&from);
+    tls_stream_close(&to);
+    tls_keys_unref(keys);
+}
