@@ -220,3 +220,43 @@ Test(meta_level, the_golden_entry_raises_the_level)
     cr_assert_eq(memcmp(proposed[0]->bytes, golden, size), 0);
     close_meta();
 }
+
+static void expect_press(const struct access *access)
+{
+    static const uint64_t limits[ACCESS_LIMITS] = {1000, 1 << 20, 60, 4};
+
+    cr_assert_eq(access->count, 1);
+    cr_assert_str_eq(access->clients->name, "press-7");
+    cr_assert(access_allows(access->clients, ACCESS_WRITER, (struct slice){"plant", 5}));
+    cr_assert_not(access_allows(access->clients, ACCESS_WRITER, (struct slice){"gone", 4}));
+    cr_assert_arr_eq(access->clients->limits, limits, sizeof limits);
+}
+
+Test(meta_level, the_golden_file_with_a_client_is_read_and_written)
+{
+    struct meta_state state;
+    struct bytes bytes = {0};
+    uint8_t golden[512];
+    size_t size = read_golden("meta_v3_clients.bin", golden, sizeof golden);
+
+    cr_assert_eq(meta_decode(golden, size, &state), ERR_OK);
+    expect_press(&state.access);
+    cr_assert_not_null(access_by_token(&state.access, golden + size - ACCESS_HASH_SIZE));
+    meta_encode(&state, &bytes);
+    cr_assert_eq(bytes.size, size);
+    cr_assert_arr_eq(bytes.data, golden, size);
+    meta_state_fini(&state);
+    bytes_fini(&bytes);
+}
+
+Test(meta_level, the_golden_entry_makes_a_client)
+{
+    struct buf *entry = buf_new(256);
+
+    entry->size = (uint32_t)read_golden("entry_access_v1.bin", entry->bytes, entry->capacity);
+    open_site();
+    cr_assert_eq(meta_apply(meta, 1, entry), ERR_OK, "%s", err_detail());
+    expect_press(&meta_state(meta)->access);
+    buf_unref(entry);
+    close_meta();
+}
