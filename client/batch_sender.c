@@ -236,8 +236,12 @@ static uint64_t put_off(struct io *io, struct batch_sender *sender,
                         const struct message_error *error, enum err code)
 {
     uint64_t leader = sender->leader;
-    uint64_t retry_ns = fail(io, sender, error->retry_ms, err_detail());
+    uint64_t retry_ns;
 
+    /* Shards share the client's limits. One that waited longer each time would never get a turn. */
+    if (error->reason == REASON_CLIENT_LIMIT)
+        sender->failures = 0;
+    retry_ns = fail(io, sender, error->retry_ms, err_detail());
     if (code != ERR_NOT_LEADER && code != ERR_UNAVAILABLE)
         return retry_ns;
     sender->leader = error->leader;

@@ -34,7 +34,7 @@ static_assert((int)FIELD_STRING == (int)MILLRACE_STRING_TYPE, "public types foll
 enum millrace_code client_fail(struct millrace *m, enum err err)
 {
     snprintf(m->error, sizeof m->error, "%s", err_detail());
-    return (enum millrace_code)err;
+    return io_code(&m->io->options, err);
 }
 
 const char *millrace_last_error(const struct millrace *m)
@@ -171,15 +171,12 @@ static enum err log_in(struct millrace *m, const struct millrace_options *option
     return err;
 }
 
-enum millrace_code millrace_open(const struct millrace_options *options, struct millrace **ret)
-{
-    return millrace_open_as(options, NULL, ret);
-}
-
-enum millrace_code millrace_open_as(const struct millrace_options *options,
-                                    const struct millrace_login *login, struct millrace **ret)
+static enum millrace_code open_client(const struct millrace_options *options,
+                                      const struct millrace_login *login, bool knows_denied,
+                                      struct millrace **ret)
 {
     struct io_options io = {
+        .knows_denied = knows_denied,
         .inflight = or_default(options->inflight, INFLIGHT),
         .linger_ns = or_default(options->linger_ms, LINGER_MS) * MS_NS,
         .timeout_ns = or_default(options->timeout_ms, TIMEOUT_MS) * MS_NS,
@@ -204,10 +201,21 @@ enum millrace_code millrace_open_as(const struct millrace_options *options,
 
         err_save(&note, err);
         free_client(m);
-        return (enum millrace_code)err_restore(&note);
+        return io_code(&io, err_restore(&note));
     }
     *ret = m;
     return MILLRACE_OK;
+}
+
+enum millrace_code millrace_open(const struct millrace_options *options, struct millrace **ret)
+{
+    return open_client(options, NULL, false, ret);
+}
+
+enum millrace_code millrace_open_as(const struct millrace_options *options,
+                                    const struct millrace_login *login, struct millrace **ret)
+{
+    return open_client(options, login, true, ret);
 }
 
 enum millrace_code millrace_close(struct millrace *m)

@@ -36,7 +36,7 @@ static void tell(struct io *io, const struct batch *batch, enum err code, const 
 {
     struct io_counts *counts = &io->counts;
     struct millrace_ack ack = {
-        .code = (enum millrace_code)code,
+        .code = io_code(&io->options, code),
         .shard = batch->shard,
         .sequence = batch->item.sequence,
         .rows = batch->rows,

@@ -41,12 +41,19 @@ struct io_options {
     uint32_t seed_count;
     struct tls *tls;   /* Borrowed; NULL: it is not spoken. */
     const char *token; /* Borrowed; NULL: there is none. */
+    bool knows_denied; /* The program was built with MILLRACE_DENIED. */
     uint32_t inflight;
     uint64_t linger_ns;
     uint64_t timeout_ns;
     void (*on_ack)(void *ctx, const struct millrace_ack *ack);
     void *ctx;
 };
+
+/** An error as the program is told it. */
+static inline enum millrace_code io_code(const struct io_options *options, enum err err)
+{
+    return err == ERR_DENIED && !options->knows_denied ? MILLRACE_INVALID : (enum millrace_code)err;
+}
 
 /** Whether the site is reached through a node's admin socket. That node passes requests on. */
 static inline bool io_is_local(const struct io_options *options)

@@ -116,21 +116,28 @@ static enum err take_write_answer(struct io *io, struct batch_sender *sender,
                    (unsigned)header->type);
 }
 
-/* All nodes have the same rights, so where one denies even the topology, the others will. After any
- * other error, it is asked for again when it is needed. */
+/* All nodes have the same rights, so where one denies us at the start, the others will. */
+static void note_denied(struct io *io, struct slice why)
+{
+    pthread_mutex_lock(&io->mutex);
+    err_save(&io->denied, err_set(ERR_DENIED, "%.*s", (int)why.size, why.data));
+    io->hopeless = true;
+    pthread_cond_broadcast(&io->changed);
+    pthread_mutex_unlock(&io->mutex);
+}
+
+/* Once there is a topology, it is asked for again when it is needed. */
 static enum err take_no_topology(struct io *io, const struct frame_header *header,
                                  const uint8_t *payload)
 {
     struct message_error error;
     enum err err = message_get_error(payload, header->size, &error);
 
-    if (err != ERR_OK || error.code != ERR_DENIED || io->shards != 0)
+    if (err != ERR_OK || io->shards != 0)
         return err;
-    pthread_mutex_lock(&io->mutex);
-    err_save(&io->denied, err_set(ERR_DENIED, "%.*s", (int)error.text.size, error.text.data));
-    io->hopeless = true;
-    pthread_cond_broadcast(&io->changed);
-    pthread_mutex_unlock(&io->mutex);
+    if (sender_answer_of(error.code, error.retry_ms) != SENDER_REFUSED)
+        return err_set(ERR_UNAVAILABLE, "refused: %.*s", (int)error.text.size, error.text.data);
+    note_denied(io, error.text);
     return ERR_OK;
 }
 
@@ -160,7 +167,9 @@ static void closed_cb(void *ctx, struct session *session)
     for (uint32_t i = 0; i < io->shards; i++)
         batch_sender_lost(io, &io->senders[i], session);
     call_lost(io, session);
-    if (io->shards == 0)
+    if (io->shards == 0 && session_was_denied(session))
+        note_denied(io, (struct slice){session_why(session), strlen(session_why(session))});
+    else if (io->shards == 0)
         note_hopeless(io);
 }
 

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "client/net/tls.h"
-#include "client/wire/quote.h"
 
 static const struct {
     const char *variable;
@@ -101,9 +100,9 @@ static enum err take_line(struct login *login, char *line, const char *path, uns
             return ERR_OK;
         }
     }
-    return err_set(ERR_INVALID,
-                   "%s:%u: \"%s\": want node, tls-ca, tls-cert, tls-key or token = value", path,
-                   number, quote((struct slice){line, strlen(line)}).text);
+    /* The line is not shown, since it may hold a token. */
+    return err_set(ERR_INVALID, "%s:%u: want node, tls-ca, tls-cert, tls-key or token = value",
+                   path, number);
 }
 
 static enum err take_file(struct login *login)

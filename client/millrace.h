@@ -61,7 +61,7 @@ enum millrace_code {
     MILLRACE_SEQUENCE = 16,
     MILLRACE_VERSION = 17,
     MILLRACE_TOO_OLD = 18,
-    MILLRACE_DENIED = 19
+    MILLRACE_DENIED = 19 /* After millrace_open_as(); users of millrace_open() get INVALID. */
 };
 
 /* The type of a field of a table is decided for the whole site by its first row. */
@@ -139,7 +139,7 @@ struct millrace_login {
     size_t size; /* sizeof(struct millrace_login): later versions have more members. */
     const char *tls_ca, *tls_cert, *tls_key, *token; /* As `millrace token add` has printed it. */
 };
-/** As millrace_open(), which is the same with `login` NULL. */
+/** As millrace_open(), with a login or NULL. */
 MILLRACE_API enum millrace_code millrace_open_as(const struct millrace_options *options,
                                                  const struct millrace_login *login,
                                                  struct millrace **ret);

@@ -74,6 +74,7 @@ struct session {
     uint64_t pinged_ns; /* When the last ping was sent; 0: its answer has come. */
     uint64_t retry_ns;
     uint32_t failures;
+    bool denied;
     char why[SESSION_HOST_MAX + ERR_DETAIL_MAX + 16];
 };
 
@@ -203,6 +204,11 @@ const struct session_address *session_address(const struct session *session)
 const char *session_why(const struct session *session)
 {
     return session->why;
+}
+
+bool session_was_denied(const struct session *session)
+{
+    return session->denied;
 }
 
 uint32_t session_failures(const struct session *session)
@@ -369,8 +375,10 @@ static enum err take_greeting(struct session *session, const struct frame_header
     struct message_error error;
     enum err err;
 
-    if (header->type == FRAME_ERROR && message_get_error(payload, header->size, &error) == ERR_OK)
+    if (header->type == FRAME_ERROR && message_get_error(payload, header->size, &error) == ERR_OK) {
+        session->denied = error.code == ERR_DENIED;
         return err_set(ERR_UNAVAILABLE, "refused: %.*s", (int)error.text.size, error.text.data);
+    }
     if (header->type == FRAME_AUTH_OK && session->hello.version != 0)
         return become_ready(session, &session->hello);
     if (header->type != FRAME_HELLO_OK)
@@ -480,6 +488,7 @@ void session_open(struct session *session, uint64_t now_ns)
         conn_init_local(&session->conn, session->loop, &events);
     else
         conn_init(&session->conn, session->loop, &events);
+    session->denied = false;
     session->conn_open = true;
     session->opened_ns = session->heard_ns = now_ns;
     session->hello = (struct message_hello_ok){0};

@@ -80,6 +80,8 @@ void session_expect(struct session *session, uint64_t server);
 const struct session_address *session_address(const struct session *session);
 /** Why the session last closed, with its address; "": it never did. */
 const char *session_why(const struct session *session);
+/** Whether the node denied the last attempt: it does not know the token. */
+bool session_was_denied(const struct session *session);
 /** How many attempts to connect have failed in a row. */
 uint32_t session_failures(const struct session *session);
 

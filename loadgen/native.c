@@ -146,7 +146,7 @@ void *native_writer(void *arg)
         native->values[f].type =
             workload_is_integer(&writer->run->workload) ? MILLRACE_INT_TYPE : MILLRACE_FLOAT_TYPE;
     }
-    code = millrace_open(&options, &native->client);
+    code = millrace_open_as(&options, NULL, &native->client);
     if (code != MILLRACE_OK) {
         run_error(writer, code, millrace_last_error(NULL));
     } else {

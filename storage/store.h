@@ -90,6 +90,8 @@ MUST_CHECK enum err store_admit_opened(struct store *store, struct buf *entry,
 /** After ERR_TOO_OLD: the cutoff of the refused row's database, in ns. The sender has to leave out
  * rows from before it, for good: a cutoff never moves back. */
 int64_t store_refused_before(const struct store *store);
+/** How many series the shard has, with those of admitted entries. */
+uint32_t store_series(const struct store *store);
 /** After ERR_LIMIT: key_hash() of the name of the database that takes no new series; 0: the shard
  * takes none at all. */
 uint64_t store_refused_database(const struct store *store);

@@ -354,6 +354,11 @@ enum err store_admit(struct store *store, struct buf *entry, uint32_t shards, bo
     return err;
 }
 
+uint32_t store_series(const struct store *store)
+{
+    return catalog_total(store->catalog);
+}
+
 int64_t store_refused_before(const struct store *store)
 {
     return store->refused_before_ns;

@@ -100,7 +100,7 @@ void cli_note_table(const char *command, struct millrace *m, const char *databas
 
 int cli_open(const char *command, const struct millrace_options *options, struct millrace **ret)
 {
-    enum millrace_code code = millrace_open(options, ret);
+    enum millrace_code code = millrace_open_as(options, NULL, ret);
 
     return code == MILLRACE_OK ? CLI_OK : cli_failed(command, NULL, code);
 }

@@ -103,8 +103,15 @@ static enum err take_header(struct frame_reader *reader, void *arg)
 
     if (err == ERR_TOO_LARGE)
         memcpy(header, reader->head, sizeof *header);
-    else if (err != ERR_OK || header->size <= reader->payload_max)
+    else if (err != ERR_OK)
         return err;
+    if (reader->wants != NULL && !reader->wants(arg, header)) {
+        reader->head_size = 0;
+        reader->skip = header->size;
+        return ERR_OK;
+    }
+    if (header->size <= reader->payload_max)
+        return ERR_OK;
     err = err_set(ERR_TOO_LARGE,
                   "a frame of type %u with %" PRIu32 " bytes; at most %" PRIu32 " are taken here",
                   (unsigned)header->type, header->size, reader->payload_max);

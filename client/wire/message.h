@@ -57,6 +57,7 @@ enum message_reason {
     REASON_NONE = 0,
     REASON_DATABASE_FULL = 1, /* One database takes no new series: `about` is the key_hash() of its
                                * name. */
+    REASON_CLIENT_LIMIT = 2,  /* The client is at a limit: `about` is its enum access_limit. */
 };
 
 struct message_error {

@@ -1,8 +1,8 @@
 /*
- * http_access.c - who sends a request, and whether he may: decided before a byte of the body is
+ * http_access.c - who sends a request, and with what rights: decided before a byte of the body is
  * looked at.
  *
- *    Authorization: Token T, Bearer T, Basic (any name, T)    else    ?p=T    else his certificate
+ *    Authorization: Token T, Bearer T, Basic (any name, T)    else    ?p=T    else the certificate
  */
 #include <string.h>
 #include <strings.h>
@@ -81,14 +81,24 @@ bool http_access_allows(struct http_conn *conn, unsigned roles, struct slice dat
 {
     const struct http_handlers *handlers = &conn->server->handlers;
     struct access_key *key = &conn->request.key;
-    bool known = false;
+    enum err err;
 
     if (handlers->judge == NULL)
         return true;
     if (key->kind == ACCESS_NOBODY)
         find_key(conn, key);
-    if (handlers->judge(handlers->ctx, key, roles, database, &known) == ERR_OK)
-        return true;
-    http_refuse(conn, known ? HTTP_STATUS_FORBIDDEN : HTTP_STATUS_UNAUTHORIZED, "%s", err_detail());
-    return false;
+    if (conn->seat != NULL)
+        conn->known_ms = conn->request.since_ms;
+    err = handlers->judge(handlers->ctx, key, roles, database, &conn->seat);
+    if (err == ERR_DENIED)
+        http_refuse(conn, conn->seat != NULL ? HTTP_STATUS_FORBIDDEN : HTTP_STATUS_UNAUTHORIZED,
+                    "%s", err_detail());
+    else if (err != ERR_OK)
+        http_refuse(conn, HTTP_STATUS_SERVICE_UNAVAILABLE, "%s", err_detail());
+    return err == ERR_OK;
+}
+
+bool http_access_is_stranger(const struct http_conn *conn)
+{
+    return conn->server->handlers.judge != NULL && conn->seat == NULL;
 }

@@ -82,6 +82,14 @@ static void resume(struct http_conn *conn)
     decide(conn);
 }
 
+static const char *refusal_headers(unsigned status)
+{
+    if (status == HTTP_STATUS_UNAUTHORIZED) /* Some send a password only when they are asked. */
+        return "WWW-Authenticate: Basic realm=\"millrace\"\r\n"
+               "WWW-Authenticate: Bearer realm=\"millrace\"\r\n";
+    return status == HTTP_STATUS_SERVICE_UNAVAILABLE ? "Retry-After: 1\r\n" : NULL;
+}
+
 /* Choose the next state after each call of the parser. */
 static void decide(struct http_conn *conn)
 {
@@ -93,10 +101,7 @@ static void decide(struct http_conn *conn)
         conn_read(&conn->conn, false);
         http_write_reset(conn);
         request->keep_alive = false;
-        http_route_error(conn, request->refuse_status,
-                         request->refuse_status == HTTP_STATUS_UNAUTHORIZED
-                             ? "WWW-Authenticate: Bearer\r\n"
-                             : NULL,
+        http_route_error(conn, request->refuse_status, refusal_headers(request->refuse_status),
                          request->refuse_text);
     } else if (request->inflate_more) {
         conn_read(&conn->conn, false);
@@ -196,7 +201,7 @@ void http_answer(struct http_conn *conn, const struct http_answer *answer)
 {
     uv_buf_t part;
 
-    if (conn->server->draining)
+    if (conn->server->draining || http_access_is_stranger(conn))
         conn->request.keep_alive = false;
     move(conn, HTTP_WRITING);
     bytes_clear(&conn->out);
@@ -307,6 +312,8 @@ void http_conn_close(struct http_conn *conn)
     if (conn->sm.now == HTTP_CLOSING)
         return;
     reset_request(conn);
+    if (conn->seat != NULL)
+        conn->server->handlers.leave(conn->seat);
     *conn->link = conn->next;
     if (conn->next != NULL)
         conn->next->link = conn->link;
@@ -341,6 +348,7 @@ void http_conn_accept(struct http_server *server)
     conn->server = server;
     sm_init(&conn->sm, states, HTTP_STATES, HTTP_READING);
     conn->since_ms = uv_now(server->loop);
+    conn->known_ms = conn->since_ms;
     http_parser_init(&conn->parser, HTTP_REQUEST);
     conn->parser.data = conn;
     conn->link = &server->conns;

@@ -4,7 +4,7 @@
  *   http_server.c  listening, limits, time
  *   http_conn.c    one connection: bytes to requests, answers to bytes, states
  *   http_request.c the request: what http_parser finds, checked and collected
- *   http_access.c  who sends a request, and whether he may
+ *   http_access.c  who sends a request, and with what rights
  *   http_route.c   paths and methods; the short pages
  *   http_write.c   line protocol: parameters, dialects of answers
  */
@@ -99,6 +99,8 @@ struct http_conn {
     struct conn_write out_write;
     /* When the current state began; while idle, when the last answer was written. */
     uint64_t since_ms;
+    uint64_t known_ms;      /* When it was accepted, or last had a seat. */
+    struct allowance *seat; /* Of the client that it is counted for; NULL: none. */
     struct http_request request;
     struct http_write write;
 };
@@ -175,6 +177,8 @@ void http_access_header(struct http_request *request);
 /** Whether the sender has one of these roles for this database. Otherwise the request is
  * refused. */
 bool http_access_allows(struct http_conn *conn, unsigned roles, struct slice database);
+/** Whether identity is required, and no client has claimed the connection. */
+bool http_access_is_stranger(const struct http_conn *conn);
 
 /* ---- http_write.c -------------------------------------------------------------------------- */
 

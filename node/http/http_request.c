@@ -129,7 +129,8 @@ static void check_headers(struct http_conn *conn)
                     "the body has %" PRIu64 " bytes, at most %" PRIu64
                     " are taken (limits.body_bytes): send it in parts",
                     conn->parser.content_length, max);
-    else if (request->is_gzip && gzip_new(max, &request->gzip) != ERR_OK)
+    else if (request->is_gzip && request->route->body != NULL &&
+             gzip_new(max, &request->gzip) != ERR_OK)
         http_refuse(conn, HTTP_STATUS_SERVICE_UNAVAILABLE, "%s", err_detail());
 }
 
@@ -144,14 +145,12 @@ static int headers_complete_cb(http_parser *parser)
     request->in_headers = false;
     request->in_body = true;
     request->keep_alive = http_should_keep_alive(parser) != 0;
-    check_headers(conn);
-    if (request->refuse_status == 0) {
-        request->route = http_route_find(conn);
-        if (request->route->roles != 0)
-            (void)http_access_allows(conn, request->route->roles, (struct slice){"", 0});
-        if (request->refuse_status == 0 && request->route->begin != NULL)
-            request->route->begin(conn);
-    }
+    request->route = http_route_find(conn);
+    if (request->route->roles == 0 ||
+        http_access_allows(conn, request->route->roles, (struct slice){"", 0}))
+        check_headers(conn);
+    if (request->refuse_status == 0 && request->route->begin != NULL)
+        request->route->begin(conn);
     if (request->refuse_status == 0 && request->expects) {
         /* The socket's buffer is empty, so it takes these bytes. If not, the sender goes on after a
          * while without them. */

@@ -155,9 +155,11 @@ static void not_found(struct http_conn *conn)
 #define METHOD(method) (1u << HTTP_##method)
 
 static const struct http_route data_routes[] = {
-    {"/write", METHOD(POST), http_write_begin, http_write_body, http_write_end, 0},
-    {"/api/v2/write", METHOD(POST), http_write_begin, http_write_body, http_write_end, 0},
-    {"/api/v3/write_lp", METHOD(POST), http_write_begin, http_write_body, http_write_end, 0},
+    {"/write", METHOD(POST), http_write_begin, http_write_body, http_write_end, ACCESS_WRITER},
+    {"/api/v2/write", METHOD(POST), http_write_begin, http_write_body, http_write_end,
+     ACCESS_WRITER},
+    {"/api/v3/write_lp", METHOD(POST), http_write_begin, http_write_body, http_write_end,
+     ACCESS_WRITER},
     {"/ping", METHOD(GET) | METHOD(HEAD), NULL, NULL, ping, 0},
     {"/health", METHOD(GET) | METHOD(HEAD), NULL, NULL, health, 0},
     {"/ready", METHOD(GET) | METHOD(HEAD), NULL, NULL, ready, 0},

@@ -20,7 +20,7 @@ struct http_route {
     void (*body)(struct http_conn *conn, const char *text, size_t size);
     /* Called when the whole request has come. Calls http_answer(), now or later. */
     void (*end)(struct http_conn *conn);
-    /* Bits of enum access_role, one of which is needed; 0: none, or begin() asks. */
+    /* Bits of enum access_role, one of which is needed; 0: none. */
     uint8_t roles;
 };
 

@@ -13,10 +13,15 @@ static void sweep_cb(uv_timer_t *timer)
 {
     struct http_server *server = timer->data;
     uint64_t now_ms = uv_now(server->loop);
+    uint32_t strangers = 0;
 
     for (struct http_conn *conn = server->conns, *next; conn != NULL; conn = next) {
         next = conn->next;
-        http_conn_check_time(conn, now_ms);
+        if (http_access_is_stranger(conn) &&
+            access_stranger_is_late(now_ms - conn->known_ms, strangers++))
+            http_conn_close(conn);
+        else
+            http_conn_check_time(conn, now_ms);
     }
     if (server->accept_later && server->listener.open)
         http_conn_accept(server);

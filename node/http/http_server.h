@@ -13,6 +13,8 @@
  * BOUNDS         Request line 2 KiB, headers 16 KiB, body body_bytes (also inflated), connections
  *                counted over all servers of the node. Headers have to be there after 10 s, a body
  *                has to come at 1 KiB/s or more; an idle connection is closed after idle_ms.
+ * STRANGERS      With judge(), a connection that no client has claimed gets one answer and little
+ *                time (client/wire/access.h), and nothing is inflated for it.
  * REFUSALS       A refusal may be sent before the whole body has come. The server then drops what
  *                is still on its way, and closes the connection.
  * Thread         The worker's.
@@ -52,10 +54,11 @@ struct http_handlers {
     /* ERR_OK: writes can be acknowledged now, and `why` may have a note. After an error it says
      * what is missing. */
     enum err (*ready)(void *ctx, char *why, size_t room);
-    /* ERR_DENIED: who has this key has none of the roles for this database. *ret_known: he is a
-     * client of the site. NULL: everybody may do everything. */
+    /* Whether the holder of this key has one of the roles for this database: ERR_DENIED, or an error that may pass. Moves the connection's seat to that client, as gate_seat() does. NULL: everybody may do everything. */
     enum err (*judge)(void *ctx, const struct access_key *key, unsigned roles,
-                      struct slice database, bool *ret_known);
+                      struct slice database, struct allowance **seat);
+    /* Gives the seat back, when the connection ends. */
+    void (*leave)(struct allowance *seat);
     void (*metrics)(void *ctx, struct bytes *out);
     /* Write the status as JSON. For the admin port. */
     void (*status)(void *ctx, struct bytes *json);

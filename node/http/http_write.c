@@ -167,6 +167,7 @@ static enum err begin(struct http_conn *conn)
         err = read_manner(conn);
     if (err != ERR_OK)
         return err;
+    options.allowance = conn->seat;
     options.all_or_nothing = conn->write.whole;
     return handlers->ingest_begin(handlers->ingest, &options, done_cb, conn, &conn->write.ingest);
 }

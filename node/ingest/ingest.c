@@ -106,8 +106,13 @@ static void learn_ids(void *ctx, uint32_t shard, const uint64_t *cache_tags, con
     for (uint32_t i = 0; i < count; i++) {
         struct cached_series *series = series_cache_by_tag(&ingest->cache, cache_tags[i]);
 
-        if (series != NULL && series->shard == shard)
-            series->id = ids[i];
+        if (series == NULL || series->shard != shard)
+            continue;
+        series->id = ids[i];
+        if (series->payer != 0 && ids[i] != BLOCK_ID_NONE && ids[i] >= series->new_from)
+            allowance_charge(&ingest->worker->node->allowances[series->payer - 1], ACCESS_SERIES, 1,
+                             clk_now_ns());
+        series->payer = 0;
     }
 }
 
@@ -140,6 +145,27 @@ static enum err too_many_bytes(const struct ingest *ingest)
 {
     return err_set(ERR_BUSY, "%llu bytes of rows wait already (limits.inflight_bytes)",
                    (unsigned long long)bytes_held(ingest));
+}
+
+bool ingest_allows(struct ingest_request *request, enum access_limit rate)
+{
+    uint32_t retry_ms = 0;
+
+    if (allowance_check(request->allowance, rate, request->began_ns, &retry_ms) == ERR_OK)
+        return true;
+    /* ERR_BUSY would be 429, and some agents drop their rows after any 4xx. */
+    ingest_fail(request, ERR_UNAVAILABLE, err_detail());
+    request->result.retry_s = (retry_ms + 999) / 1000;
+    return false;
+}
+
+static void check_allowance(struct ingest_request *request)
+{
+    uint32_t retry_ms;
+
+    if (ingest_allows(request, ACCESS_ROWS) && ingest_allows(request, ACCESS_BYTES) &&
+        allowance_check(request->allowance, ACCESS_SERIES, request->began_ns, &retry_ms) != ERR_OK)
+        request->checking = true;
 }
 
 /* ---- Ending -------------------------------------------------------------------------------- */
@@ -214,7 +240,7 @@ static void drop_carry(struct ingest_request *request, size_t size)
         memmove(request->carry.data, request->carry.data + size, request->carry.size);
 }
 
-/* For all_or_nothing, check all lines before any is stored. ERR_END: a line waits for types;
+/* Check all lines before any is stored. ERR_END: a line waits for types;
  * ERR_INVALID: a line is bad. */
 static enum err check_all(struct ingest_request *request)
 {
@@ -241,7 +267,7 @@ static enum err check_all(struct ingest_request *request)
 /* Parse as much of the kept text as possible. */
 static void parse_kept(struct ingest_request *request)
 {
-    if (request->state.now == INGEST_OPEN && request->all_or_nothing && !request->text_ended)
+    if (request->state.now == INGEST_OPEN && request->checking && !request->text_ended)
         return;
     if (request->state.now == INGEST_OPEN && request->checking) {
         enum err err = check_all(request);
@@ -324,6 +350,8 @@ enum err ingest_begin(struct ingest *ingest, const struct ingest_options *option
     sm_init(&request->state, states, INGEST_STATES, INGEST_OPEN);
     line_parser_init(&request->parser, options->time_unit_ns);
     request->parser.size_max = node->options.limits.line_bytes;
+    request->allowance = options->allowance;
+    check_allowance(request);
     ingest->requests++;
     *ret_request = request;
     return ERR_OK;
@@ -344,7 +372,7 @@ void ingest_text(struct ingest_request *request, const char *text, size_t size, 
         parse_kept(request);
         return;
     }
-    if (request->carry.size == 0 && state->now == INGEST_OPEN && !request->all_or_nothing) {
+    if (request->carry.size == 0 && state->now == INGEST_OPEN && !request->checking) {
         /* Usually the text is parsed in place, and only an incomplete last line is kept. */
         size_t used = size > 0 || last ? ingest_parse(request, text, size) : 0;
 

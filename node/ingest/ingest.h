@@ -9,6 +9,9 @@
  *        ^                                                                       |
  *        '---------------- done, once every block with a row of it is answered <-'
  *
+ * LIMITS   A request of a client that is at a limit ends with ERR_UNAVAILABLE, and none of its rows
+ *          is stored. At that for new series the text is checked first, and passes if this worker
+ *          knows the ids of all its series.
  * Thread   The worker's.
  */
 #ifndef NODE_INGEST_INGEST_H
@@ -19,6 +22,7 @@
 #include "storage/base/err.h"
 #include "storage/base/types.h"
 
+struct allowance;
 struct ingest;
 struct ingest_request;
 
@@ -53,6 +57,7 @@ struct ingest_options {
     /* One bad line refuses the whole request, and nothing is stored. The text has to come in one
      * call. */
     bool all_or_nothing;
+    struct allowance *allowance; /* Of the client; NULL: there are no limits. */
 };
 
 /** Begin a request. ERR_BUSY: too many bytes are in flight, try again later (429); ERR_NOT_FOUND:

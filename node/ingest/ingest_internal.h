@@ -59,7 +59,9 @@ struct ingest_request {
     void *ctx;
     struct slice database; /* Points into `database_name`. */
     bool all_or_nothing;
-    bool checking;     /* The text is only checked, for all_or_nothing. Nothing is stored yet. */
+    struct allowance *allowance; /* Of the client; NULL: there are no limits. */
+    uint32_t rows;               /* Rows that were parsed, and are not charged yet. */
+    bool checking;     /* The whole text is collected and checked before any of it is stored. */
     bool text_ended;   /* There will be no more text. */
     uint32_t pending;  /* Number of shares in blocks that are not settled. */
     uint32_t lines;    /* Number of newlines before the text that is parsed next. */
@@ -94,5 +96,7 @@ size_t ingest_parse(struct ingest_request *request, const char *text, size_t siz
 void ingest_resume(struct ingest_request *request, uint64_t resume_ms);
 /** The request has failed for good. Text that is not parsed yet is dropped. */
 void ingest_fail(struct ingest_request *request, enum err code, const char *text);
+/** Whether the client has anything left of a rate. Otherwise the request has failed. */
+bool ingest_allows(struct ingest_request *request, enum access_limit rate);
 
 #endif

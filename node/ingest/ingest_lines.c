@@ -9,6 +9,7 @@
 #include "client/wire/message.h"
 #include "node/ingest/ingest_internal.h"
 #include "storage/base/check.h"
+#include "storage/base/clk.h"
 #include "storage/base/metric.h"
 
 enum { ASK_AGAIN_MS = 50, ASK_AGAIN_MS_MAX = 1000, DECLARE_GIVE_UP_MS = 10000 };
@@ -20,6 +21,8 @@ static void reject_line(struct ingest_request *request, enum err code)
     struct ingest_result *result = &request->result;
     struct slice raw = request->parser.raw;
 
+    if (request->checking && !request->all_or_nothing)
+        return; /* The line comes again when the others are stored. */
     metric_add(METRIC_INGEST_REJECTED, 1);
     result->rejected++;
     if (result->error_count < INGEST_ERRORS_MAX) {
@@ -211,6 +214,7 @@ static enum err put_row(struct block_sender *sender, struct ingest_request *requ
         block_builder_undo_row(sender->builder);
     else if (sender->share_count > shares)
         request->pending++;
+    request->rows += err == ERR_OK;
     return err;
 }
 
@@ -237,6 +241,19 @@ static enum err check_age(const struct ingest_request *request, uint32_t shard, 
     return ERR_OK;
 }
 
+/* The series may be new. Only its id will tell, since this worker knows just those that it has seen. False: the request has failed. */
+static bool allows_series(struct ingest_request *request, struct cached_series *series)
+{
+    const struct node *node = request->ingest->worker->node;
+
+    if (request->checking)
+        return ingest_allows(request, ACCESS_SERIES);
+    if (series->payer == 0)
+        series->new_from = atomic_load_explicit(&node->series[series->shard], memory_order_relaxed);
+    series->payer = (uint32_t)(request->allowance - node->allowances) + 1;
+    return true;
+}
+
 /* Store the row of a line. ERR_END: the line waits for types. */
 static enum err take_line(struct ingest_request *request, const struct line *line)
 {
@@ -254,6 +271,9 @@ static enum err take_line(struct ingest_request *request, const struct line *lin
     err = find_series(request, line, &series);
     if (err == ERR_OK)
         err = check_age(request, series->shard, time_ns);
+    if (err == ERR_OK && series->id == BLOCK_ID_NONE && request->allowance != NULL &&
+        !allows_series(request, series))
+        return ERR_OK; /* This is not the fault of the line. */
     if (err == ERR_OK)
         err = check_fields(request, series->table, line);
     if (err != ERR_OK || request->checking)
@@ -289,5 +309,12 @@ size_t ingest_parse(struct ingest_request *request, const char *text, size_t siz
         }
     }
     request->lines = parser->lines;
+    if (request->allowance != NULL && !request->checking) {
+        uint64_t now_ns = clk_now_ns();
+
+        allowance_charge(request->allowance, ACCESS_ROWS, request->rows, now_ns);
+        allowance_charge(request->allowance, ACCESS_BYTES, (uint64_t)(parser->at - text), now_ns);
+    }
+    request->rows = 0;
     return request->state.now == INGEST_FAILED ? size : (size_t)(parser->at - text);
 }

@@ -1,12 +1,14 @@
 /*
- * native_access.c - who is at the other end of a native connection, and which frames he may send.
+ * native_access.c - who is at the other end of a native connection, and which frames it may send.
  *
  * Rights are looked up for each frame, so a change counts for open connections too.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "client/net/token.h"
 #include "node/ports/native_internal.h"
+#include "node/worker/gate.h"
 
 /* What frames need one of these roles. Those that are not listed are an admin's. */
 static const struct {
@@ -26,33 +28,66 @@ static const struct {
 
 static const struct slice no_database = {"", 0};
 
-void native_access_greet(struct native_conn *conn)
+static bool is_stranger(const struct native_conn *conn)
+{
+    return conn->key.kind != ACCESS_TRUSTED && conn->seat == NULL;
+}
+
+static enum err take_seat(struct native_conn *conn)
+{
+    enum err err = gate_seat(conn->server->worker, &conn->key, &conn->seat);
+
+    conn->frames.reader.payload_max =
+        is_stranger(conn) ? NATIVE_STRANGER_PAYLOAD : FRAME_PAYLOAD_MAX;
+    return err;
+}
+
+enum err native_access_greet(struct native_conn *conn)
 {
     const struct identity *identity = conn_identity(&conn->frames.conn);
+    const struct worker *worker = conn->server->worker;
+    bool named = identity != NULL && identity->node == 0;
+    enum err err;
 
+    (void)snprintf(conn->name, sizeof conn->name, "%.*s", (int)ACCESS_NAME_MAX,
+                   named ? identity->uri + identity->name_at : "");
     conn->key = (struct access_key){0};
-    if (conn->admin || !conn->server->worker->node->options.access.required) {
+    if (conn->admin || !worker->node->options.access.required) {
         conn->key.kind = ACCESS_TRUSTED;
-    } else if (identity != NULL && identity->node == 0) {
+    } else if (named) {
         conn->key.kind = ACCESS_CERTIFICATE;
-        (void)strncpy(conn->key.name, identity->uri + identity->name_at, ACCESS_NAME_MAX);
+        memcpy(conn->key.name, conn->name, sizeof conn->name);
     }
+    err = take_seat(conn);
+    /* A client of level 1 has no token to show, and one that is early had better try another node. */
+    if (err == ERR_OK && (conn->level < 2 || (named && !worker->access_current)))
+        err = native_access_judge(conn, ACCESS_ROLES, no_database);
+    return err;
 }
 
 enum err native_access_token(struct native_conn *conn, const struct buf *payload)
 {
+    const struct worker *worker = conn->server->worker;
     struct access_key key = {.kind = ACCESS_TOKEN};
+    bool trusted = conn->key.kind == ACCESS_TRUSTED;
     enum err err = token_hash((const char *)payload->bytes, payload->size, key.hash);
+    const struct access_client *client;
 
-    if (err != ERR_OK || conn->key.kind == ACCESS_TRUSTED)
+    if (err != ERR_OK || conn->admin)
         return err;
-    if (access_find(&conn->server->worker->access, &key) == NULL)
-        return err_set(ERR_DENIED, "this site does not know this token");
-    conn->key = key;
-    return ERR_OK;
+    /* All nodes have to find the same name, or a batch that is sent again has another producer. */
+    client = access_find(&worker->access, &key);
+    if (client == NULL)
+        return trusted && worker->access_current
+                   ? ERR_OK
+                   : gate_judge(worker, &key, ACCESS_ROLES, no_database);
+    memcpy(conn->name, client->name, sizeof conn->name);
+    if (!trusted)
+        conn->key = key;
+    return take_seat(conn);
 }
 
-enum err native_access_check(const struct native_conn *conn, uint16_t type)
+static enum err check_type(const struct native_conn *conn, uint16_t type)
 {
     for (size_t i = 0; i < sizeof needs / sizeof *needs; i++) {
         if (needs[i].type == type)
@@ -62,9 +97,67 @@ enum err native_access_check(const struct native_conn *conn, uint16_t type)
     return native_access_judge(conn, ACCESS_ADMIN, no_database);
 }
 
+bool native_access_wants(void *frames, const struct frame_header *header)
+{
+    struct native_conn *conn = frames;
+    enum err err = ERR_OK;
+
+    if (!conn->greeted && header->type != FRAME_HELLO)
+        frame_conn_close(frames, "no HELLO at the start");
+    if (is_stranger(conn) && conn->frames.out_bytes > NATIVE_STRANGER_OUT)
+        frame_conn_close(frames, "a stranger does not take its answers");
+    if (conn->frames.conn.closing)
+        return false;
+    if (is_stranger(conn))
+        err = take_seat(conn);
+    if (err == ERR_OK)
+        err = check_type(conn, header->type);
+    if (err != ERR_OK)
+        native_refuse(conn, header->request, err, err == ERR_DENIED ? 0 : NATIVE_RETRY_MS);
+    return err == ERR_OK;
+}
+
+void native_access_tick(struct native_server *server, uint64_t now_ms)
+{
+    bool changed = server->access_changes != server->worker->access_changes;
+    uint32_t strangers = 0;
+
+    server->access_changes = server->worker->access_changes;
+    for (struct native_conn *conn = server->conns; conn != NULL; conn = conn->next) {
+        if (changed && take_seat(conn) != ERR_OK)
+            frame_conn_close(&conn->frames, err_detail());
+        else if (!is_stranger(conn))
+            conn->since_ms = now_ms;
+        else if (access_stranger_is_late(now_ms - conn->since_ms, strangers++))
+            frame_conn_close(&conn->frames,
+                             conn->greeted ? "no identity in time" : "no HELLO in time");
+    }
+}
+
+enum err native_access_producer(const struct native_conn *conn, struct entry_header header,
+                                struct buf *entry)
+{
+    char text[sizeof header.producer + sizeof conn->name];
+    uint8_t hash[TOKEN_HASH_SIZE];
+    enum err err;
+
+    if (conn->name[0] == '\0' || header.producer == 0)
+        return ERR_OK;
+    memcpy(text, &header.producer, sizeof header.producer);
+    memcpy(text + sizeof header.producer, conn->name, sizeof conn->name);
+    err = token_hash(text, sizeof header.producer + strlen(conn->name), hash);
+    if (err != ERR_OK)
+        return err;
+    memcpy(&header.producer, hash, sizeof header.producer);
+    header.producer |= 1; /* 0 would mean that there is none. */
+    entry_stamp(&header);
+    memcpy(entry->bytes, &header, sizeof header);
+    return ERR_OK;
+}
+
 enum err native_access_judge(const struct native_conn *conn, unsigned roles, struct slice database)
 {
-    return access_judge(&conn->server->worker->access, &conn->key, roles, database);
+    return gate_judge(conn->server->worker, &conn->key, roles, database);
 }
 
 enum err native_access_declare(const struct native_conn *conn, const struct buf *payload)

@@ -15,6 +15,8 @@
 
 /* When to come back with a request for which there was no room. */
 enum { NATIVE_RETRY_MS = 100 };
+/* Limits in bytes for a stranger: the payload of a frame, and answers that it does not take. */
+enum { NATIVE_STRANGER_PAYLOAD = 4096, NATIVE_STRANGER_OUT = 64 * 1024 };
 
 struct native_query;
 
@@ -22,11 +24,13 @@ struct native_conn {
     struct frame_conn frames; /* First, so that a pointer to it is one to the connection. */
     struct native_server *server;
     struct native_conn *next, **at; /* In the server's list. */
-    uint64_t since_ms;
+    uint64_t since_ms;              /* When it was accepted, or last seen to be no stranger's. */
     bool admin; /* It came over the admin socket, so whoever uses it may do everything. */
     bool greeted;
-    struct access_key key; /* Who uses it. Set with the HELLO. */
-    uint32_t level;        /* What the client speaks (client/wire/level.h). */
+    struct access_key key;          /* Who uses it. Set with the HELLO. */
+    struct allowance *seat;         /* Of the client that it is counted for; NULL: none. */
+    char name[ACCESS_NAME_MAX + 1]; /* Of its client, even where none is required; "": none. */
+    uint32_t level;                 /* What the client speaks (client/wire/level.h). */
     /* Number of requests that are not answered. The struct is freed after the last one. */
     uint32_t requests;
     uint64_t inflight; /* Bytes of writes and declarations that are not answered. */
@@ -45,8 +49,9 @@ struct native_server {
     struct native_port clients; /* listen.native_port. */
     struct native_port admin;   /* listen.admin_socket; open in worker 0 alone. */
     bool closing;
-    struct native_conn *conns;
-    uint32_t handles; /* Number of listeners and connections that are not freed yet. */
+    struct native_conn *conns; /* The newest first. */
+    uint64_t access_changes;   /* The worker's, when the seats were last looked at. */
+    uint32_t handles;          /* Number of listeners and connections that are not freed yet. */
     void (*closed)(struct worker *worker);
 };
 
@@ -56,13 +61,20 @@ void native_refuse(struct native_conn *conn, uint64_t number, enum err code, uin
 
 /* ---- native_access.c ----------------------------------------------------------------------- */
 
+/* The errors are those of node/worker/gate.h. */
+
 /** The client has greeted: see by the connection who it is. */
-void native_access_greet(struct native_conn *conn);
-/** Take a token, in place of what was known before. ERR_DENIED: nobody has it. */
+MUST_CHECK enum err native_access_greet(struct native_conn *conn);
+/** Take a token, in place of what was known before. */
 MUST_CHECK enum err native_access_token(struct native_conn *conn, const struct buf *payload);
-/** Whether the client may send frames of this type at all. ERR_DENIED. */
-MUST_CHECK enum err native_access_check(const struct native_conn *conn, uint16_t type);
-/** Whether the client has one of these roles for a database. ERR_DENIED. */
+/** Whether the client of this frame_conn may send a frame of this type. Otherwise it is refused. */
+bool native_access_wants(void *frames, const struct frame_header *header);
+/** Close the connections of strangers that have had their time. */
+void native_access_tick(struct native_server *server, uint64_t now_ms);
+/** Make the producer of an entry the client's own, so that no other can use up its numbers. `header` is a copy of the entry's. ERR_NO_MEMORY. */
+MUST_CHECK enum err native_access_producer(const struct native_conn *conn,
+                                           struct entry_header header, struct buf *entry);
+/** Whether the client has one of these roles for a database. */
 MUST_CHECK enum err native_access_judge(const struct native_conn *conn, unsigned roles,
                                         struct slice database);
 /** The same for the payload of a DECLARE. */

@@ -17,11 +17,8 @@
 #define NATIVE_AGENT "millraced " MILLRACE_VERSION_TEXT LEVEL_SAID
 
 enum {
-    /* A client has to greet within this time, since it takes one of limits.connections. */
-    HELLO_MS = 5000,
-    HELLO_BYTES_MAX = 4096, /* Limit for the payload of a frame before HELLO. */
-    INFLIGHT_PARTS = 16,    /* One connection may have a 16th of the bytes in flight. */
-    REQUEST_BYTES = 1024,   /* What a request counts in addition to its payload. */
+    INFLIGHT_PARTS = 16,  /* One connection may have a 16th of the bytes in flight. */
+    REQUEST_BYTES = 1024, /* What a request counts in addition to its payload. */
 };
 
 /* ---- Life of a connection ------------------------------------------------------------------ */
@@ -61,6 +58,7 @@ static void conn_closed(struct frame_conn *frames, const char *why)
         conn->next->at = conn->at;
     atomic_fetch_sub(&conn->server->worker->node->connections, 1);
     metric_sub(METRIC_CONN_OPEN, 1);
+    allowance_leave(conn->seat);
     conn->gone = true;
     native_query_abandon_all(conn);
     free_if_unused(conn);
@@ -109,14 +107,15 @@ static void hello(struct native_conn *conn, const struct frame_header *header,
     if (err == ERR_OK && message.version != PROTOCOL_VERSION)
         err = err_set(ERR_VERSION, "client speaks version %u, this node %d", message.version,
                       (int)PROTOCOL_VERSION);
+    if (err == ERR_OK) {
+        conn->level = level_of(message.agent);
+        err = native_access_greet(conn);
+    }
     if (err != ERR_OK) {
         native_refuse(conn, header->request, err, 0);
         return;
     }
     conn->greeted = true;
-    conn->level = level_of(message.agent);
-    native_access_greet(conn);
-    conn->frames.reader.payload_max = FRAME_PAYLOAD_MAX;
     message_put_hello_ok(&answer, &bytes);
     frame_conn_send_bytes(&conn->frames, FRAME_HELLO_OK, header->request, &bytes);
 }
@@ -224,6 +223,8 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
     if (err == ERR_OK && atomic_load(&node->inflight_bytes) > node->options.limits.inflight_bytes)
         err = err_set(ERR_BUSY, "%llu bytes of writes wait already (limits.inflight_bytes)",
                       (unsigned long long)atomic_load(&node->inflight_bytes));
+    if (err == ERR_OK)
+        err = native_access_producer(conn, entry, payload);
     if (err == ERR_OK) {
         write = calloc(1, sizeof *write);
         if (write == NULL)
@@ -242,6 +243,7 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
     write->request.shard = entry.shard;
     write->request.entry = buf_ref(payload);
     write->request.local_only = !conn->admin; /* Other clients find the leader by themselves. */
+    write->request.allowance = conn->seat;
     if (limits != NULL) {
         write->request.limited = true;
         write->request.key = *limits;
@@ -399,14 +401,9 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     struct native_conn *conn = (struct native_conn *)frames;
     struct bytes bytes = {0};
 
-    if (!conn->greeted && header->type != FRAME_HELLO) {
-        frame_conn_close(frames, "no HELLO at the start");
+    /* Once more, since rights may have ended while the payload came. */
+    if (!native_access_wants(frames, header))
         return;
-    }
-    if (header->type != FRAME_HELLO && native_access_check(conn, header->type) != ERR_OK) {
-        native_refuse(conn, header->request, ERR_DENIED, 0);
-        return;
-    }
     switch (header->type) {
     case FRAME_HELLO:
         hello(conn, header, payload);
@@ -484,7 +481,8 @@ static void accept_one(struct native_port *port)
     server->handles++;
     metric_add(METRIC_CONN_OPEN, 1);
     err = frame_conn_accept(&conn->frames, &port->listener, &events);
-    conn->frames.reader.payload_max = HELLO_BYTES_MAX;
+    conn->frames.reader.payload_max = NATIVE_STRANGER_PAYLOAD;
+    conn->frames.reader.wants = native_access_wants;
     /* An administrator gets in, however many clients there are. */
     if (atomic_fetch_add(&node->connections, 1) >= node->options.limits.connections &&
         err == ERR_OK && !conn->admin)
@@ -552,10 +550,7 @@ void native_tick(struct native_server *server, uint64_t now_ms)
         accept_one(&server->clients);
     if (server->admin.accept_later && server->admin.listener.open)
         accept_one(&server->admin);
-    for (struct native_conn *conn = server->conns; conn != NULL; conn = conn->next) {
-        if (!conn->greeted && now_ms - conn->since_ms > HELLO_MS)
-            frame_conn_close(&conn->frames, "no HELLO in time");
-    }
+    native_access_tick(server, now_ms);
 }
 
 void native_stop_listening(struct native_server *server)

@@ -23,7 +23,7 @@ struct native_server;
 MUST_CHECK enum err native_new(struct worker *worker, struct native_server **ret_server);
 /** To be called at the end of a turn: send what was queued. */
 void native_flush(struct native_server *server);
-/** Close connections that did not greet in time. */
+/** Close connections that did not greet, or show who they are, in time. */
 void native_tick(struct native_server *server, uint64_t now_ms);
 /** Take no more clients. The admin socket stays open. */
 void native_stop_listening(struct native_server *server);

@@ -7,6 +7,7 @@
 #include "node/ports/native_server.h"
 #include "node/ports/status_report.h"
 #include "node/routing/query.h"
+#include "node/worker/gate.h"
 
 /* ---- What the HTTP servers ask ------------------------------------------------------------- */
 
@@ -23,12 +24,11 @@ static enum err http_ready(void *ctx, char *why, size_t room)
 }
 
 static enum err http_judge(void *ctx, const struct access_key *key, unsigned roles,
-                           struct slice database, bool *ret_known)
+                           struct slice database, struct allowance **seat)
 {
-    struct worker *worker = ctx;
+    enum err err = gate_seat(ctx, key, seat);
 
-    *ret_known = access_find(&worker->access, key) != NULL;
-    return access_judge(&worker->access, key, roles, database);
+    return err != ERR_OK ? err : gate_judge(ctx, key, roles, database);
 }
 
 static void http_metrics(void *ctx, struct bytes *out)
@@ -61,6 +61,7 @@ static enum err open_http(struct worker *worker, bool admin, struct http_server 
         .ctx = worker,
         .ready = http_ready,
         .judge = options->access.required ? http_judge : NULL,
+        .leave = allowance_leave,
         .metrics = http_metrics,
         .status = http_status,
         .ingest = admin ? NULL : worker->ingest,

@@ -156,11 +156,20 @@ static void explain_limit(struct shard *shard, struct write_request *request)
     fill_ids(shard, request);
 }
 
+/* When a write that found no room may come back. */
+static uint32_t busy_ms(const struct write_request *request)
+{
+    const struct answer *answer = &request->route.answer;
+
+    return answer->reason == REASON_CLIENT_LIMIT ? answer->retry_ms : RETRY_BUSY_MS;
+}
+
 /* Check everything that can be wrong with a write, before it is proposed. */
 static void admit(struct shard *shard, struct write_request *request, struct block_view *view,
                   struct block *block)
 {
     struct node *node = shard->worker->node;
+    uint32_t series = store_series(shard->store);
     enum err err;
 
     if (log_writer_is_short(node->writer)) {
@@ -188,13 +197,17 @@ static void admit(struct shard *shard, struct write_request *request, struct blo
             queue_waiting(shard, request);
         return;
     }
-    err = shard_propose(shard, request->entry, &request->wait_index);
+    series = store_series(shard->store) - series;
+    err = series > 0 ? shard_check_rate(shard, request, ACCESS_SERIES) : ERR_OK;
+    if (err == ERR_OK)
+        err = shard_propose(shard, request->entry, &request->wait_index);
     if (err != ERR_OK) {
         store_retract(shard->store);
-        router_fail(shard->worker, &request->route, err, RETRY_BUSY_MS);
+        router_fail(shard->worker, &request->route, err, busy_ms(request));
         return;
     }
     request->proposed_ns = clk_now_ns();
+    shard_charge(request, view->header.rows, series);
     queue_waiting(shard, request);
 }
 
@@ -376,7 +389,11 @@ void shard_resume(struct shard *shard)
             router_answer(shard->worker, &request->route);
             continue;
         }
-        err = open_block(shard, request, &view, &block);
+        err = shard_check_rate(shard, request, ACCESS_ROWS);
+        if (err == ERR_OK)
+            err = shard_check_rate(shard, request, ACCESS_BYTES);
+        if (err == ERR_OK)
+            err = open_block(shard, request, &view, &block);
         if (err == ERR_OK)
             err = shard_check_access(shard, request, &view, block);
         if (err == ERR_OK)
@@ -387,7 +404,7 @@ void shard_resume(struct shard *shard)
                 admit(shard, request, &view, block);
             else
                 router_fail(shard->worker, &request->route, err,
-                            err == ERR_NO_MEMORY || err == ERR_BUSY ? RETRY_BUSY_MS : 0);
+                            err == ERR_NO_MEMORY || err == ERR_BUSY ? busy_ms(request) : 0);
         }
         block_free(block);
     }
@@ -403,6 +420,8 @@ void shard_write(struct shard *shard, struct write_request *request)
     CHECK(shard->store != NULL);
     if (err == ERR_OK && header.kind != ENTRY_BLOCK)
         err = err_set(ERR_INVALID, "an entry of kind %u is not for writing", header.kind);
+    if (err == ERR_OK && header.size == sizeof header)
+        err = err_set(ERR_INVALID, "an entry without a block");
     if (err == ERR_OK && header.shard != shard->number - 1)
         err = err_set(ERR_INVALID, "entry for shard %u sent to shard %u", header.shard,
                       shard->number - 1);
@@ -473,6 +492,8 @@ enum err shard_apply(struct shard *shard, uint64_t index, struct buf *payload)
     err = store_apply(shard->store, index, payload, &outcome, &job);
     if (err != ERR_OK)
         return err;
+    atomic_store_explicit(&shard->worker->node->series[shard->number - 1],
+                          store_series(shard->store), memory_order_relaxed);
     if (index >= shard->seal_index)
         shard->seal_index = 0;
     if (job != NULL) {

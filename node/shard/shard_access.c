@@ -1,7 +1,10 @@
 /*
- * Writes of clients that have a right to some databases only.
+ * Writes of clients: held to their databases and their limits.
  */
+#include "client/wire/message.h"
 #include "node/shard/shard_internal.h"
+#include "node/worker/gate.h"
+#include "storage/base/clk.h"
 #include "storage/block/block_reader.h"
 
 /* Which database a key belongs to; it begins with its name. */
@@ -14,7 +17,7 @@ static enum err judge(const struct shard *shard, const struct access_key *key, c
     name.data = reader_string(&reader, NAME_SIZE_MAX, &name.size);
     if (name.size == 0) /* An empty name would stand for any. */
         return err_set(ERR_INVALID, "a series without a database");
-    return access_judge(&shard->worker->access, key, ACCESS_WRITER, name);
+    return gate_judge(shard->worker, key, ACCESS_WRITER, name);
 }
 
 enum err shard_check_access(const struct shard *shard, const struct write_request *request,
@@ -26,6 +29,7 @@ enum err shard_check_access(const struct shard *shard, const struct write_reques
 
     if (!request->limited)
         return ERR_OK;
+    /* That covers series that are named by id: admission holds each to its section's table. */
     for (uint32_t s = 0; s < block_sections(block) && err == ERR_OK; s++) {
         const struct block_section *section = block_section(block, s);
 
@@ -35,4 +39,28 @@ enum err shard_check_access(const struct shard *shard, const struct write_reques
     while (err == ERR_OK && block_view_next_key(view, &at, &key, &size))
         err = judge(shard, &request->key, key, size);
     return err;
+}
+
+enum err shard_check_rate(const struct shard *shard, struct write_request *request,
+                          enum access_limit rate)
+{
+    struct answer *answer = &request->route.answer;
+    enum err err;
+
+    /* A batch whose answer was lost is paid for. */
+    if (request->allowance == NULL || store_has_applied(shard->store, request->entry))
+        return ERR_OK;
+    err = allowance_check(request->allowance, rate, clk_now_ns(), &answer->retry_ms);
+    if (err != ERR_OK) {
+        answer->reason = REASON_CLIENT_LIMIT;
+        answer->about = rate;
+    }
+    return err;
+}
+
+void shard_charge(const struct write_request *request, uint32_t rows, uint32_t series)
+{
+    allowance_charge(request->allowance, ACCESS_ROWS, rows, request->proposed_ns);
+    allowance_charge(request->allowance, ACCESS_BYTES, request->entry->size, request->proposed_ns);
+    allowance_charge(request->allowance, ACCESS_SERIES, series, request->proposed_ns);
 }

@@ -77,6 +77,9 @@ static void put_on_board(struct shard *shard, const struct board_group *board)
 {
     struct node *node = shard->worker->node;
 
+    if (shard->number > 0)
+        atomic_store_explicit(&node->series[shard->number - 1], (uint32_t)board->store.series,
+                              memory_order_relaxed);
     uv_mutex_lock(&node->board_lock);
     node->board[shard->number] = *board;
     uv_mutex_unlock(&node->board_lock);
@@ -93,6 +96,26 @@ static void tick_before_start(struct shard *shard, struct board_group *board)
         return;
     shard->kept_after = UINT64_MAX;
     log_port_keep_after(shard->worker->log, shard->number, UINT64_MAX);
+}
+
+static void set_current(struct worker *worker, void *yes)
+{
+    worker->access_current = yes != NULL;
+}
+
+/* For the meta group: tell the workers whether they know all clients (node/worker/gate.h). */
+static void tell_current(struct shard *shard, const struct group_state *state)
+{
+    struct worker *worker = shard->worker;
+    bool caught_up = state->applied > 0 && state->applied == state->last && state->behind == 0;
+    /* Once it has caught up, entries on their way do not count: their orders are not answered. */
+    bool current = state->leader != 0 && !state->lacks && (caught_up || worker->access_current);
+
+    if (current == worker->access_current)
+        return;
+    /* By mail, so that it does not overtake the clients themselves. */
+    for (uint32_t i = 0; i < worker->node->worker_count; i++)
+        worker_call(worker, &worker->node->workers[i], set_current, current ? shard : NULL);
 }
 
 static void tick(struct shard *shard, bool its_turn, uint64_t now_ms)
@@ -126,6 +149,7 @@ static void tick(struct shard *shard, bool its_turn, uint64_t now_ms)
     if (shard->meta != NULL) {
         shard_save_for_log(shard, &board.group, now_ms);
         meta_tick(shard->meta, now_ms);
+        tell_current(shard, &board.group);
     } else if (may_propose && shard->seal_index == 0) {
         shard_seal_tick(shard, &board, its_turn, now_ms);
     }

@@ -18,6 +18,7 @@
 #include <uv.h>
 
 #include "node/settings/options.h"
+#include "node/worker/allowance.h"
 #include "replication/log/log_writer.h"
 #include "replication/raft/group.h"
 #include "storage/base/bytes.h"
@@ -97,6 +98,9 @@ struct node {
     _Atomic uint64_t inflight_bytes;
     /* Number of native and HTTP connections. Limited by limits.connections. */
     atomic_uint connections;
+    struct allowance allowances[ACCESS_CLIENTS_MAX]; /* By the slot of a client. */
+    /* By shard: how many series this node's replica has. Ids from there on are new ones. */
+    _Atomic uint32_t series[NODE_GROUPS_MAX];
     struct seal_ask *seal_asks; /* Owned, by place in cluster.nodes and group. */
     /* Owned, by place in cluster.nodes and group: when that node last said that files of the group
      * are damaged there (worker_now_ms()); 0: they are not. */

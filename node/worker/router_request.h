@@ -23,6 +23,7 @@
 #include "storage/base/err.h"
 #include "storage/query/query.h"
 
+struct allowance;
 struct buf;
 struct worker;
 
@@ -59,6 +60,7 @@ struct write_request {
     bool local_only;   /* Answer ERR_NOT_LEADER instead of asking the node that leads. */
     bool limited;      /* Rows are only for databases to which `key` has a right. */
     struct access_key key;
+    struct allowance *allowance; /* Charged by the shard; NULL: none. Only with `local_only`. */
     /* The result. */
     bool duplicate;    /* The block had been stored before, under the same sequence. */
     uint64_t index;    /* Index of the log entry; 0: the block is a duplicate. */

@@ -110,6 +110,8 @@ struct worker {
 
     struct schema_map schema; /* A copy of what the meta group has decided. */
     struct access access;     /* The same: who may do what. */
+    uint64_t access_changes;  /* How often `access` was replaced. */
+    bool access_current;      /* It has all that the site has decided (gate.h). */
     struct ingest *ingest;
     struct native_server *native;
     struct http_server *http;

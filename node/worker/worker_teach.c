@@ -109,7 +109,13 @@ static void run_access_lesson(struct worker *worker, void *arg)
 
     access_fini(&worker->access);
     worker->access = *lesson;
+    worker->access_changes++;
     free(lesson);
+    for (uint32_t i = 0; worker->number == 0 && i < worker->access.count; i++) {
+        const struct access_client *client = &worker->access.clients[i];
+
+        allowance_set(&worker->node->allowances[client->slot], client->limits);
+    }
 }
 
 void worker_teach_access(struct worker *from, struct worker *to, const struct access *access)

@@ -34,6 +34,10 @@
       "Bytes received from peers")                                                                \
     X(METRIC_TLS_REFUSED, counter, "millrace_tls_refused_total",                                  \
       "Connections refused for want of TLS or of a good certificate")                             \
+    X(METRIC_ACCESS_DENIED, counter, "millrace_access_denied_total",                              \
+      "Requests denied for want of an identity or a right")                                       \
+    X(METRIC_ACCESS_LIMITED, counter, "millrace_access_limited_total",                            \
+      "Times that a client was found at one of its limits")                                       \
     X(METRIC_RAFT_ELECTIONS, counter, "millrace_raft_elections_total",                            \
       "Times that a shard of this node became leader")                                            \
     X(METRIC_INGEST_ROWS, counter, "millrace_ingest_rows_total", "Rows acknowledged")             \

@@ -1,121 +1,349 @@
-"""Who may do what: the table in docs/security.md, tried out, and the limits to some databases."""
+"""Who may do what, and how much: the table in docs/security.md tried out, databases, tokens, limits."""
 import base64
+import contextlib
+import http.client
+import json
 import pathlib
 import re
+import shutil
 import subprocess
-import urllib.error
-import urllib.request
 
 import pytest
 
-from cluster import BIN, ENVIRONMENT
+from cluster import BIN, ENVIRONMENT, Cluster, wait_until
+from tls_site import Pki, ask, configure, connect, frame, hello, read_frame, settings, uri
 
 PAGE = pathlib.Path(__file__).parents[2] / "docs/security.md"
-WHO = ["nobody", "reader", "writer", "admin"]
+ROLES = ["reader", "writer", "admin"]
+RATES = ["rows-per-second", "bytes-per-second", "series-per-minute"]
+ERROR, WRITE, STATUS, AUTH = 3, 10, 15, 30  # Frames.
+INVALID, BUSY, DENIED = 5, 8, 19  # Codes.
 ROW = "pump,id=7 v=1i 1700000000000000000\n"
 
 
 class Site:
-    """A site that wants to know who asks, with a token for each role."""
+    """A site that demands TLS and identity. Each role has a token, and a certificate "ROLE.crt"."""
 
     def __init__(self, cluster):
         self.cluster = cluster
         self.node = cluster.nodes[0]
-        self.tokens = {"nobody": ""}
-        self.admin("cluster", "finalize")
-        for role in WHO[1:]:
-            self.admin("role", "set", role, role)
-            self.tokens[role] = self.admin("token", "add", role).strip()
-        self.run("admin", "write", "-", "--db", "plant", data=ROW)
+        self.pki = Pki(cluster.dir / "pki")
+        self.tokens = {}
+        self.certificates = {"node": "node2"}
+        for role in ROLES:
+            self.pki.leaf(role, uri(f"client/{role}"))
+            self.certificates[f"{role}.crt"] = role
+        for node in cluster.nodes:
+            self.pki.node(node.number)
+            configure(node, "access: {required: true}\n" + settings(self.pki, node, "demand"))
+            node.context = self.pki.context("admin")
+        config = cluster.dir / "client.conf"
+        config.write_text(f"tls-ca = {self.pki.path('ca.crt')}\n")
+        self.environment = dict(ENVIRONMENT, MILLRACE_CONFIG=str(config))
+        cluster.start()
+        wait_until(lambda: self.command("cluster", "finalize", "--node", self.node.dir / "admin.sock").returncode == 0,
+                   "the site is not finalized")
+        for role in ROLES:
+            self.add(role, role)
+        self.admin("write", "-", "--db", "plant", data=ROW)
 
-    def admin(self, *arguments):
+    def command(self, *arguments, data=None, program="millrace"):
+        return subprocess.run([BIN / program, *arguments], capture_output=True, text=True, timeout=60,
+                              input=data, env=self.environment, check=False)
+
+    def admin(self, *arguments, node=None, data=None):
         """A command over the admin socket of a node."""
-        result = subprocess.run([BIN / "millrace", *arguments, "--node", self.node.dir / "admin.sock"],
-                                capture_output=True, text=True, timeout=60, env=ENVIRONMENT, check=False)
+        result = self.command(*arguments, "--node", (node or self.node).dir / "admin.sock", data=data)
         assert result.returncode == 0, result
         return result.stdout
 
+    def add(self, name, *rights):
+        self.admin("role", "set", name, *rights)
+        self.tokens[name] = self.admin("token", "add", name).strip()
+
+    def flags(self, who):
+        if who in self.certificates:
+            return self.pki.flags(self.certificates[who])
+        return ["--token", self.tokens.get(who, "")]
+
+    def context(self, who):
+        return self.pki.context(self.certificates.get(who))
+
     def run(self, who, *arguments, data=None):
-        """Whether a command works with that token; otherwise it is denied."""
-        result = subprocess.run([BIN / "millrace", *arguments, "--node", self.cluster.natives()],
-                                capture_output=True, text=True, timeout=60, input=data, check=False,
-                                env=dict(ENVIRONMENT, MILLRACE_TOKEN=self.tokens[who]))
-        assert result.returncode == 0 or "denied" in result.stderr or "this site" in result.stderr, result
+        """Whether a command works; otherwise it is denied."""
+        result = self.command(*arguments, "--node", self.cluster.natives(), *self.flags(who), data=data)
+        assert result.returncode == 0 or "denied" in result.stderr, result
         return result.returncode == 0
 
-    def get(self, who, path, port=None, headers=None, data=None):
-        """Whether a request works with that token."""
-        token = self.tokens[who]
-        headers = headers or ({"Authorization": f"Token {token}"} if token else {})
-        request = urllib.request.Request(f"http://127.0.0.1:{port or self.node.http}{path}", data=data,
-                                         headers=headers)
-        try:
-            with urllib.request.urlopen(request, timeout=20) as answer:
-                return answer.status < 300
-        except urllib.error.HTTPError as error:
-            assert error.code == (403 if token else 401), (error.code, error.read())
-            return False
+    def load(self, who, *arguments):
+        """The summary of a verified load."""
+        result = self.command("--nodes", self.cluster.natives(), "--quiet", "--verify", "--json", "-", "--series", "20",
+                              *self.flags(who), *arguments, program="millrace-loadgen")
+        assert result.returncode == 0, result
+        return json.loads(result.stdout[result.stdout.index("\n{"):])
+
+    def https(self, who, port=None):
+        return contextlib.closing(
+            http.client.HTTPSConnection("127.0.0.1", port or self.node.http, timeout=20, context=self.context(who)))
+
+    def request(self, who, path, port=None, headers=None, data=None, over=None):
+        """The answer, with its body as `text`."""
+        token = {"Authorization": f"Token {self.tokens[who]}"} if who in self.tokens else {}
+        with contextlib.nullcontext(over) if over else self.https(who, port) as connection:
+            connection.request("POST" if data else "GET", path, data, headers or token)
+            answer = connection.getresponse()
+            answer.text = answer.read().decode()
+            return answer
+
+    def get(self, who, path, **options):
+        """Whether a request works; otherwise it is denied."""
+        answer = self.request(who, path, **options)
+        assert answer.status in (200, 204, 401 if who in ("nobody", "node") else 403), answer.text
+        assert ("WWW-Authenticate" in answer.headers) == (answer.status == 401)
+        return answer.status < 300
 
 
-@pytest.fixture
-def site(make_cluster):
-    cluster = make_cluster(settings="access: {required: true}\n")
-    cluster.start()
-    return Site(cluster)
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    """Shared by tests that leave its nodes and its three clients as they are."""
+    cluster = Cluster(tmp_path_factory.mktemp("access"))
+    try:
+        site = Site(cluster)
+        yield site
+    finally:
+        codes = cluster.close()
+    assert codes == [0, 0, 0], [node.tail() for node in cluster.nodes]
+    for path in (node.log for node in cluster.nodes):
+        assert "mrt_" not in path.read_text(), f"a token in {path}"
 
+
+# ---- Programs ------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("protocol", ["native", "http"])
+@pytest.mark.parametrize("who", ["admin", "admin.crt"])
+def test_the_load_generator_logs_in(site, who, protocol):
+    result = site.load(who, "--protocol", protocol, "--db", f"{who}-{protocol}", "--duration", "0.3",
+                       "--batch", "500", "--rate", "20000")
+    assert result["errors"] == {} and result["verify"]["read"] > 0
+
+
+def test_the_admin_socket_of_a_follower_reaches_the_whole_site(site):
+    node = next(node for node in site.cluster.nodes if node.status()["meta_leader"] != node.number)
+    path = node.dir / "admin.sock"
+    status = json.loads(site.admin("status", "--json", node=node))
+    assert [each["server"] for each in status["nodes"]] == [1, 2, 3]
+    wait_until(lambda: site.command("cluster", "check", "--node", path).returncode == 0, "no node may go")
+    assert site.command("doctor", node.dir, "--node", path).stdout.count("is ready") == 3
+    assert site.command("node", "status", "--socket", path).returncode == 0
+    site.admin("role", "set", "listed", "reader,writer", "--db", "plant", "--connections", "4", node=node)
+    site.admin("token", "add", "listed", node=node)
+    assert json.loads(site.admin("role", "list", "--json", node=node))["clients"][-1] == {
+        "name": "listed", "roles": ["reader", "writer"], "databases": ["plant"], "tokens": 1,
+        "limits": {"rows_per_second": 0, "bytes_per_second": 0, "series_per_minute": 0, "connections": 4}}
+
+
+# ---- Roles ---------------------------------------------------------------------------------------
 
 # By the first column of the table.
 OPERATIONS = {
     "`/ping`, `/health`, `/ready`": lambda site, who: [
         site.get(who, path) for path in ("/ping", "/health", "/ready")],
     "`/metrics`, `/status`, `millrace status`": lambda site, who: [
-        site.get(who, "/metrics"), site.get(who, "/status", site.node.admin), site.run(who, "status")],
+        site.get(who, "/metrics"), site.get(who, "/status", port=site.node.admin), site.run(who, "status")],
     "queries, exports": lambda site, who: [
         site.run(who, "query", "--db", "plant", "--table", "pump"),
         site.run(who, "export", "--db", "plant", "--table", "pump")],
     "writing rows, over HTTP too": lambda site, who: [
         site.run(who, "write", "-", "--db", "plant", data=ROW),
-        site.get(who, "/write?db=plant", data=ROW.encode())],
+        *(site.get(who, path, data=ROW) for path in ("/write?db=plant", "/api/v2/write", "/api/v3/write_lp"))],
     "databases, deletes, scrubs, levels, roles, tokens": lambda site, who: [
         site.run(who, "db", "create", f"of-{who}"),
+        site.run(who, "db", "list"),
         site.run(who, "delete", "--db", "plant", "--table", "nothing", "--all"),
         site.run(who, "scrub", "--no-wait"),
         site.run(who, "cluster", "finalize"),
+        site.run(who, "role", "list"),
         site.run(who, "role", "set", f"made-by-{who}", "reader"),
-        site.run(who, "token", "add", f"made-by-{who}") if who == "admin" else False],
+        site.run(who, "token", "add", f"made-by-{who}")],
+    "the port for peers": lambda site, who: [bool(ask(site.node.peer, site.context(who)))],
 }
 
 
-def test_the_table_of_the_manual_is_true(site):
-    table = re.search(r"\| what \| nobody .*?\n\n", PAGE.read_text(), re.S)[0].splitlines()[2:]
-    rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in table if line]
+@pytest.mark.parametrize("who", ["nobody", "node", *ROLES, *(f"{role}.crt" for role in ROLES)])
+def test_the_table_of_the_manual_is_true(site, who):
+    table = re.search(r"\| what \| nobody .*?\n\n", PAGE.read_text(), re.S)[0].splitlines()
+    head, _, *rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in table if line]
     assert [row[0] for row in rows] == list(OPERATIONS)
-    for what, *allowed in rows:
-        for who, answer in zip(WHO, allowed):
-            got = OPERATIONS[what](site, who)
-            assert got == [answer == "yes"] * len(got), (what, who, got)
+    for row in rows:
+        got = OPERATIONS[row[0]](site, who)
+        assert set(got) == {row[head.index(who.removesuffix(".crt"))] == "yes"}, (row[0], got)
 
 
 def test_a_client_keeps_to_its_databases(site):
-    site.admin("role", "set", "reader", "reader,writer", "--db", "plant", "--db", "shop")
-    assert site.run("reader", "query", "--db", "plant", "--table", "pump")
-    assert site.run("reader", "write", "-", "--db", "shop", data=ROW)
-    assert site.get("reader", "/write?db=shop", data=ROW.encode())
-    assert not site.run("reader", "query", "--db", "other", "--table", "pump")
-    assert not site.run("reader", "write", "-", "--db", "other", data=ROW)
-    assert not site.get("reader", "/write?db=other", data=ROW.encode())
-    assert site.run("admin", "db", "list")
+    site.add("shop", "reader,writer", "--db", "till", "--db", "shop")
+    for database, allowed in (("shop", True), ("plant", False)):  # The site knows this series of plant.
+        assert site.run("shop", "write", "-", "--db", database, data=ROW) == allowed
+        assert site.run("shop", "query", "--db", database, "--table", "pump") == allowed
+        for node in site.cluster.nodes:  # Two of them pass the row on.
+            assert site.get("shop", f"/write?db={database}", port=node.http, data=ROW) == allowed
+    assert not site.run("shop", "delete", "--db", "shop", "--table", "pump", "--all")
+    assert not site.run("shop", "db", "list")
 
 
 def test_a_token_comes_in_all_dialects_and_ends_when_it_is_dropped(site):
-    token = site.tokens["writer"]
+    site.add("agent", "reader,writer")
+    token = site.tokens["agent"]
     basic = base64.b64encode(f"anybody:{token}".encode()).decode()
-    for headers in ({"Authorization": f"Token {token}"}, {"Authorization": f"Bearer {token}"},
-                    {"Authorization": f"Basic {basic}"}):
-        assert site.get("writer", "/api/v2/write?bucket=plant", headers=headers, data=ROW.encode())
-    assert site.get("writer", f"/write?db=plant&u=anybody&p={token}", headers={"X": "y"}, data=ROW.encode())
-    new = site.admin("token", "add", "writer").strip()
-    site.admin("token", "drop", "writer")
-    assert not site.run("writer", "write", "-", "--db", "plant", data=ROW)
-    site.tokens["writer"] = new
-    assert site.run("writer", "write", "-", "--db", "plant", data=ROW)
+    for value in (f"Token {token}", f"Bearer {token}", f"Basic {basic}"):
+        assert site.get("nobody", "/api/v2/write?bucket=plant", headers={"Authorization": value}, data=ROW)
+    assert site.get("nobody", f"/write?db=plant&u=anybody&p={token}", data=ROW)
+    assert token not in site.request("nobody", f"/absent?p={token}").text
+    with connect(site.node.native, site.context("nobody")) as secure:
+        read_frame(secure, hello())
+        read_frame(secure, frame(AUTH, token.encode()))
+        new = site.admin("token", "add", "agent").strip()
+        assert read_frame(secure, frame(STATUS))[0] == STATUS + 1
+        site.admin("token", "drop", "agent")
+        wait_until(lambda: read_frame(secure, frame(STATUS))[0] == ERROR, "an open connection keeps its rights")
+    assert not site.run("agent", "write", "-", "--db", "plant", data=ROW)
+    site.tokens["agent"] = new
+    assert site.run("agent", "write", "-", "--db", "plant", data=ROW)
+
+
+def test_a_stranger_is_refused_before_its_payload_comes(site):
+    with connect(site.node.native, site.context("nobody")) as secure:
+        read_frame(secure, hello())
+        kind, payload = read_frame(secure, frame(WRITE, size=16_000_000))
+        assert (kind, payload[0]) == (ERROR, DENIED)
+    question = b"POST /write?db=% HTTP/1.1\r\nContent-Encoding: gzip\r\nContent-Length: 1000\r\n\r\n"
+    assert ask(site.node.http, site.context("nobody"), question).startswith(b"HTTP/1.1 401")
+    answer = site.request("nobody", "/absent", headers={"Content-Encoding": "gzip"}, data="this is no gzip")
+    assert (answer.status, answer.headers["Connection"]) == (404, "close")
+
+
+def test_an_old_client_gets_a_code_that_it_knows(site):
+    with connect(site.node.native, site.context("nobody")) as secure:
+        kind, payload = read_frame(secure, hello(b"libmillrace 0.1.0"))
+        assert (kind, payload[0]) == (ERROR, INVALID) and b"wants to know who asks" in payload
+
+
+# ---- Limits --------------------------------------------------------------------------------------
+
+
+def rows(first, count):
+    return "".join(f"pump,id={i} v=1i\n" for i in range(first, first + count))
+
+
+def count_of(site, database):
+    text = site.admin("query", "--db", database, "--table", "pump", "--field", "v", "--agg", "count", "--format", "csv")
+    return int(text.splitlines()[1].split(",")[-1])
+
+
+def limited(site):
+    """How often the nodes have found a client at a limit."""
+    return sum(int(re.search(r"^millrace_access_limited_total (\d+)", node.get("/metrics")[1], re.M)[1])
+               for node in site.cluster.nodes)
+
+
+def expect_limit(answer, limit):
+    assert answer.status == 503 and int(answer.headers["Retry-After"]) > 0, answer.text
+    assert limit.replace("-", "_") in answer.text
+
+
+@pytest.mark.parametrize("limit", RATES)
+def test_a_rate_puts_http_off_until_it_is_raised(site, limit):
+    """Rows have no time here, so one that is stored twice counts twice."""
+    name, path = f"http-{limit}", f"/write?db=http-{limit}"
+    site.add(name, "writer", f"--{limit}", "1")
+    with site.https(name) as over:
+        assert site.get(name, path, data=rows(0, 1000), over=over), "a large batch gets in"
+        expect_limit(site.request(name, path, data=rows(990, 20), over=over), limit)
+        assert site.get("writer", path, data=rows(2000, 1)), "others go on"
+        site.admin("role", "set", name, "writer")
+        wait_until(lambda: site.request(name, path, data=rows(990, 20), over=over).status == 204, "still limited")
+    assert count_of(site, name) == 1021
+
+
+@pytest.mark.parametrize("limit", RATES)
+def test_a_rate_puts_the_library_off_until_it_is_raised(site, limit, tmp_path):
+    name = f"native-{limit}"
+    site.add(name, "writer", f"--{limit}", "1")
+    (tmp_path / "rows").write_text(rows(0, 20000))  # More than one batch for each shard.
+    before = limited(site)
+    command = [BIN / "millrace", "write", tmp_path / "rows", "--db", name, "--node", site.cluster.natives()]
+    writer = subprocess.Popen(command + site.flags(name), env=site.environment)
+    wait_until(lambda: limited(site) > before, "nothing is refused")
+    site.admin("role", "set", name, "writer")
+    assert writer.wait(timeout=60) == 0
+    assert count_of(site, name) == 20000
+
+
+def test_only_series_that_are_new_to_the_site_count(site):
+    site.admin("write", "-", "--db", "known", data=rows(0, 100))
+    site.add("known", "writer", "--series-per-minute", "1")
+    site.cluster.wait_equal()
+    with site.https("known") as over:
+        for first in (0, 100, 50):  # Known ones, new ones that use the limit up, and known ones.
+            assert site.get("known", "/write?db=known", data=rows(first, 100), over=over)
+        answer = site.request("known", "/write?db=known", data=rows(0, 3) + "bad\n", over=over)
+        assert '"accepted":3,"rejected":1' in answer.text
+        expect_limit(site.request("known", "/write?db=known", data=rows(200, 1), over=over), "series_per_minute")
+    assert site.run("known", "write", "-", "--db", "known", data=rows(0, 200))
+
+
+def test_connections_of_both_protocols_count_together(site):
+    site.add("single", "reader", "--connections", "1")
+    with site.https("single") as over, connect(site.node.native, site.context("nobody")) as secure:
+        assert site.get("single", "/metrics", over=over)
+        expect_limit(site.request("single", "/metrics"), "connections")
+        read_frame(secure, hello())
+        kind, payload = read_frame(secure, frame(AUTH, site.tokens["single"].encode()))
+        assert (kind, payload[0]) == (ERROR, BUSY) and b"limit connections" in payload
+    wait_until(lambda: site.request("single", "/metrics").status == 200, "the connection still counts")
+
+
+# ---- What lasts ----------------------------------------------------------------------------------
+
+
+def test_clients_outlive_restart_rejoin_and_restore(make_cluster, tmp_path):
+    site = Site(make_cluster(shards=1))
+    cluster, node = site.cluster, site.cluster.nodes[2]
+    node.kill()
+    site.add("late", "writer", "--db", "plant", "--rows-per-second", "1000")
+    clients = site.admin("role", "list", "--json")
+
+    def write():
+        try:
+            status = site.request("late", "/write?db=plant", port=node.http, data=ROW).status
+        except OSError:
+            return None
+        assert status in (204, 503), "an agent would drop its rows"
+        return status
+
+    for other in cluster.nodes[:2]:
+        other.kill()
+    node.start()
+    wait_until(lambda: write() == 503, "it does not listen")
+    for other in cluster.nodes[:2]:
+        other.start()
+    wait_until(lambda: write() == 204, "it does not catch up")
+
+    node.kill()
+    shutil.rmtree(node.dir)
+    node.start("--rejoin")
+    wait_until(lambda: write() == 204, "it does not rejoin")
+
+    site.admin("backup", site.node.dir, tmp_path / "copy")
+    for each in cluster.nodes:
+        each.kill()
+    for each in cluster.nodes:
+        shutil.rmtree(each.dir)
+        result = site.command("restore", "--id", str(each.number), "--cluster", "again", tmp_path / "copy", each.dir)
+        assert result.returncode == 0, result
+        each.config.write_text(each.config.read_text().replace("id: test", "id: again"))
+        site.pki.leaf(f"node{each.number}", uri(f"node/{each.number}", site="again"))
+        each.context = site.pki.context()
+    cluster.start()
+    wait_until(lambda: write() == 204, "the restored site does not know the token")
+    assert site.admin("role", "list", "--json") == clients

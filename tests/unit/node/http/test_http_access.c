@@ -7,20 +7,22 @@
 
 #include "client/net/token.h"
 #include "node/http/http_internal.h"
+#include "node/worker/allowance.h"
 
 static struct http_server server;
 static struct http_conn conn = {.server = &server};
 static struct access_key asked;
 static bool is_known;
+static struct allowance allowance;
 
 static enum err judge(void *ctx, const struct access_key *key, unsigned roles,
-                      struct slice database, bool *ret_known)
+                      struct slice database, struct allowance **seat)
 {
     (void)ctx;
     (void)roles;
     (void)database;
     asked = *key;
-    *ret_known = is_known;
+    *seat = is_known ? &allowance : NULL;
     return err_set(ERR_DENIED, "no");
 }
 

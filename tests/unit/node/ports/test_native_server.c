@@ -15,6 +15,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "client/net/token.h"
 #include "client/wire/message.h"
 #include "node/ports/status_report.h"
 #include "node/repair/scrub.h"
@@ -666,5 +667,95 @@ Test(native, abandons_the_queries_of_a_client_that_is_gone)
         turn();
     cr_assert_eq(abandoned_count, 10);
     client = connect_one();
+    close_port();
+}
+
+/* ---- Identity ------------------------------------------------------------------------------ */
+
+/* A site that requires identity has the writers "a" and "b", whose tokens are their names. */
+static void open_as_stranger(void)
+{
+    static struct access_client writers[] = {{.name = "a"}, {.name = "b", .slot = 1}};
+    const struct message_hello hello = {
+        .version = PROTOCOL_VERSION, .role = ROLE_CLIENT, .agent = {"test level 2", 12}};
+    struct bytes bytes = {0};
+
+    for (size_t i = 0; i < 2; i++) {
+        writers[i].roles = ACCESS_WRITER;
+        writers[i].token_count = 1;
+        cr_assert_eq(token_hash(writers[i].name, 1, writers[i].tokens[0]), ERR_OK);
+    }
+    worker.access = (struct access){.clients = writers, .count = 2};
+    node.options.access.required = true;
+    open_port();
+    message_put_hello(&hello, &bytes);
+    ask(FRAME_HELLO, 1, bytes.data, bytes.size);
+    bytes_fini(&bytes);
+    (void)expect(FRAME_HELLO_OK, 1);
+}
+
+static uint64_t producer_of(const char *token)
+{
+    unsigned at = write_count;
+    struct entry_header header;
+
+    ask(FRAME_AUTH, 2, token, 1);
+    (void)expect(FRAME_AUTH_OK, 2);
+    ask_write(3, 1);
+    wait_for_writes(at + 1);
+    cr_assert_eq(entry_check(writes[at]->entry->bytes, writes[at]->entry->size, &header), ERR_OK);
+    answer_write(at, ERR_OK);
+    (void)expect(FRAME_WRITE_OK, 3);
+    return header.producer;
+}
+
+Test(native, a_hello_earns_a_stranger_neither_room_nor_time)
+{
+    static const uint8_t zeros[HELLO_MAX + 1];
+
+    open_as_stranger();
+    ask(FRAME_AUTH, 2, zeros, sizeof zeros);
+    expect_error(2, ERR_TOO_LARGE);
+    native_tick(worker.native, now_ms + HELLO_LATE_MS);
+    expect_end();
+    close_port();
+}
+
+Test(native, denies_a_token_only_when_it_knows_all)
+{
+    open_as_stranger();
+    ask(FRAME_AUTH, 2, "c", 1);
+    expect_error(2, ERR_UNAVAILABLE);
+    worker.access_current = true;
+    ask(FRAME_AUTH, 2, "c", 1);
+    expect_error(2, ERR_DENIED);
+    close_port();
+}
+
+Test(native, gives_each_client_producers_of_its_own)
+{
+    uint64_t of_a;
+
+    open_as_stranger();
+    of_a = producer_of("a");
+    cr_assert_neq(producer_of("b"), of_a);
+    node.options.access.required = false; /* As at a node that has not changed over yet. */
+    say_hello(PROTOCOL_VERSION, ROLE_CLIENT);
+    (void)expect(FRAME_HELLO_OK, 1);
+    cr_assert_eq(producer_of("a"), of_a);
+    close_port();
+}
+
+Test(native, keeps_a_connection_until_its_client_is_dropped)
+{
+    open_as_stranger();
+    (void)producer_of("b");
+    native_tick(worker.native, now_ms += HELLO_LATE_MS);
+    (void)producer_of("b");
+    worker.access.count = 1;
+    worker.access_changes++;
+    native_tick(worker.native, now_ms += HELLO_LATE_MS);
+    expect_end();
+    cr_assert_eq(atomic_load(&node.allowances[1].connections), 0);
     close_port();
 }

@@ -1,0 +1,31 @@
+#include "node/worker/gate.h"
+
+#include "storage/base/metric.h"
+
+enum err gate_judge(const struct worker *worker, const struct access_key *key, unsigned roles,
+                    struct slice database)
+{
+    enum err err = access_judge(&worker->access, key, roles, database);
+
+    if (err == ERR_OK)
+        return ERR_OK;
+    if (!worker->access_current && key->kind != ACCESS_NOBODY)
+        return err_set(ERR_UNAVAILABLE, "this node does not know all clients of the site yet");
+    metric_add(METRIC_ACCESS_DENIED, 1);
+    return err;
+}
+
+enum err gate_seat(const struct worker *worker, const struct access_key *key,
+                   struct allowance **seat)
+{
+    const struct access_client *client = access_find(&worker->access, key);
+    struct allowance *wanted = client == NULL ? NULL : &worker->node->allowances[client->slot];
+    enum err err;
+
+    if (wanted == *seat)
+        return ERR_OK;
+    allowance_leave(*seat);
+    err = wanted == NULL ? ERR_OK : allowance_enter(wanted);
+    *seat = err == ERR_OK ? wanted : NULL;
+    return err;
+}
