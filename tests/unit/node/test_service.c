@@ -64,13 +64,15 @@ static void wait_until_asked(unsigned times)
 
 Test(service, tells_each_state_and_that_a_start_goes_on)
 {
+    char message[200] = "";
     struct service *service;
 
     open_manager("200000");
     service = service_open();
-    for (volatile unsigned i = 0; i < 100000000; i++) /* A start that uses the processor. */
+    /* A start that uses the processor. One that went on would fill the socket, and block. */
+    while (recv(manager, message, sizeof message - 1, MSG_DONTWAIT) < 0 ||
+           strstr(message, "EXTEND_TIMEOUT_USEC=60000000") == NULL)
         ;
-    expect("EXTEND_TIMEOUT_USEC=60000000");
     service_runs(service, alive, &asked);
     expect("READY=1");
     expect("WATCHDOG=1");
