@@ -280,7 +280,8 @@ bool conn_tls_wants_bytes(struct conn_tls *of)
 
 /* ---- Time ---------------------------------------------------------------------------------- */
 
-/* If our files have changed, check the other side with what they say now. Time passes in any case. */
+/* If our files have changed, check the other side with what they say now. Time passes in any
+ * case. */
 static enum err check_again(struct conn_tls *of)
 {
     struct tls_keys *keys;

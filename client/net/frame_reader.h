@@ -27,7 +27,8 @@ struct frame_reader {     /* Valid when zeroed, with payload_max set. */
     /* Called for a frame that exceeds payload_max, and is skipped. err_detail() has the sizes.
      * NULL: such a frame is an error. */
     void (*too_large)(void *arg, const struct frame_header *header);
-    /* Asked for each header, before its size is judged. False: the payload is skipped unseen. NULL: all frames are wanted. */
+    /* Asked for each header, before its size is judged. False: the payload is skipped unseen. NULL:
+     * all frames are wanted. */
     bool (*wants)(void *arg, const struct frame_header *header);
     struct frame_header header;
     uint8_t head[sizeof(struct frame_header)];

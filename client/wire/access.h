@@ -89,7 +89,7 @@ static inline bool access_stranger_is_late(uint64_t age_ms, uint32_t newer)
 
 /** Find the client that a key belongs to now. NULL: none. */
 const struct access_client *access_find(const struct access *access, const struct access_key *key);
-/** Whether the holder of this key may do what needs one of these roles, for this database. An admin may
+/** Whether this key may do what needs one of these roles, for this database. An admin may
  * do everything. ERR_DENIED says why not. */
 MUST_CHECK enum err access_judge(const struct access *access, const struct access_key *key,
                                  unsigned roles, struct slice database);

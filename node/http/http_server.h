@@ -54,7 +54,9 @@ struct http_handlers {
     /* ERR_OK: writes can be acknowledged now, and `why` may have a note. After an error it says
      * what is missing. */
     enum err (*ready)(void *ctx, char *why, size_t room);
-    /* Whether the holder of this key has one of the roles for this database: ERR_DENIED, or an error that may pass. Moves the connection's seat to that client, as gate_seat() does. NULL: everybody may do everything. */
+    /* Whether the holder of this key has one of the roles for this database: ERR_DENIED, or an
+     * error that may pass. Moves the connection's seat to that client, as gate_seat() does. NULL:
+     * everybody may do everything. */
     enum err (*judge)(void *ctx, const struct access_key *key, unsigned roles,
                       struct slice database, struct allowance **seat);
     /* Gives the seat back, when the connection ends. */

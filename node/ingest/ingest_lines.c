@@ -241,7 +241,8 @@ static enum err check_age(const struct ingest_request *request, uint32_t shard, 
     return ERR_OK;
 }
 
-/* The series may be new. Only its id will tell, since this worker knows just those that it has seen. False: the request has failed. */
+/* The series may be new. Only its id will tell, since this worker knows just those that it has
+ * seen. False: the request has failed. */
 static bool allows_series(struct ingest_request *request, struct cached_series *series)
 {
     const struct node *node = request->ingest->worker->node;

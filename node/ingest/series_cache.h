@@ -45,7 +45,8 @@ struct cached_series {
     uint32_t id; /* Id of the series in its shard; BLOCK_ID_NONE: the leader has not told it yet. */
     /* Number of the series in the current block. Valid only if `round` is the sender's. */
     uint32_t handle;
-    /* While there is no id: 1 + the slot of the client that wrote it last; 0: none. That client is charged for a new series if the id turns out to be `new_from` or higher. */
+    /* While there is no id: 1 + the slot of the client that wrote it last; 0: none. That client is
+     * charged for a new series if the id turns out to be `new_from` or higher. */
     uint32_t payer, new_from;
     uint64_t round; /* The sender's round in which `handle` was given. */
 };

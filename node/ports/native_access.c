@@ -59,7 +59,8 @@ enum err native_access_greet(struct native_conn *conn)
         memcpy(conn->key.name, conn->name, sizeof conn->name);
     }
     err = take_seat(conn);
-    /* A client of level 1 has no token to show, and one that is early had better try another node. */
+    /* A client of level 1 has no token to show, and one that is early had better try another
+     * node. */
     if (err == ERR_OK && (conn->level < 2 || (named && !worker->access_current)))
         err = native_access_judge(conn, ACCESS_ROLES, no_database);
     return err;

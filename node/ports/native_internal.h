@@ -71,7 +71,8 @@ MUST_CHECK enum err native_access_token(struct native_conn *conn, const struct b
 bool native_access_wants(void *frames, const struct frame_header *header);
 /** Close the connections of strangers that have had their time. */
 void native_access_tick(struct native_server *server, uint64_t now_ms);
-/** Make the producer of an entry the client's own, so that no other can use up its numbers. `header` is a copy of the entry's. ERR_NO_MEMORY. */
+/** Make the producer of an entry the client's own, so that no other can use up its numbers.
+ * `header` is a copy of the entry's. ERR_NO_MEMORY. */
 MUST_CHECK enum err native_access_producer(const struct native_conn *conn,
                                            struct entry_header header, struct buf *entry);
 /** Whether the client has one of these roles for a database. */

@@ -47,7 +47,8 @@ struct block_view;
 MUST_CHECK enum err shard_check_access(const struct shard *shard,
                                        const struct write_request *request,
                                        const struct block_view *view, const struct block *block);
-/** Whether the writer has anything left of a rate. ERR_BUSY: the request's answer has the reason, and when to retry. */
+/** Whether the writer has anything left of a rate. ERR_BUSY: the request's answer has the reason,
+ * and when to retry. */
 MUST_CHECK enum err shard_check_rate(const struct shard *shard, struct write_request *request,
                                      enum access_limit rate);
 /** Charge the writer for an entry that is proposed, and makes so many series. */

@@ -32,7 +32,8 @@ struct allowance {
 
 void allowance_set(struct allowance *allowance, const uint64_t limits[ACCESS_LIMITS]);
 
-/** Whether anything is left of a rate. NULL has no limits. ERR_BUSY sets *retry_ms, to 1 or more. */
+/** Whether anything is left of a rate. NULL has no limits. ERR_BUSY sets *retry_ms, to 1 or
+ * more. */
 MUST_CHECK enum err allowance_check(const struct allowance *allowance, enum access_limit rate,
                                     uint64_t now_ns, uint32_t *retry_ms);
 /** Count rows, bytes or series. NULL is allowed. */
