@@ -3,10 +3,14 @@ until the upgrade is ended, and then keep the old program out.
 
 MILLRACE_OLD_BIN is the folder of that release's programs (tests/support/old_release.sh builds them).
 """
+import json
 import os
 import pathlib
+import subprocess
 
 import pytest
+
+from cluster import BIN
 
 OLD = os.environ.get("MILLRACE_OLD_BIN")
 pytestmark = pytest.mark.skipif(not OLD, reason="MILLRACE_OLD_BIN names no programs of the first release")
@@ -34,6 +38,10 @@ def expect_level_1(cluster):
     result = cluster.run("cluster", "finalize")
     assert result.returncode == 1 and "upgrade" in result.stderr, result
     assert "nodes, level 1" in cluster.run("status").stdout.splitlines()[0]
+    assert cluster.run("role", "set", "early", "reader").returncode == 1, "an old node would stop at this entry"
+    status = subprocess.check_output([BIN / "millrace", "status", "--json", "--node",
+                                      cluster.nodes[0].dir / "admin.sock"], timeout=60)
+    assert len(json.loads(status)["nodes"]) == 3, "old nodes are asked directly"
 
 
 @pytest.mark.parametrize("protocol", ["native", "http"])  # Clients find leaders; nodes pass rows on.
