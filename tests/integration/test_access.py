@@ -279,6 +279,12 @@ def test_a_rate_puts_the_library_off_until_it_is_raised(site, limit, tmp_path):
     assert count_of(site, name) == 20000
 
 
+def test_a_load_above_its_limit_loses_and_doubles_nothing(site):
+    site.add("eager", "reader,writer", "--rows-per-second", "1000")
+    result = site.load("eager", "--db", "eager", "--duration", "0.5", "--rate", "12000", "--batch", "100")
+    assert result["errors"] == {} and result["verify"]["acknowledged"] == result["verify"]["read"] > 0
+
+
 def test_only_series_that_are_new_to_the_site_count(site):
     site.admin("write", "-", "--db", "known", data=rows(0, 100))
     site.add("known", "writer", "--series-per-minute", "1")
