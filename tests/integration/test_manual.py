@@ -16,6 +16,7 @@ import urllib.parse
 import pytest
 
 from cluster import BIN, ENVIRONMENT
+from tls_site import Pki, uri
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 EXAMPLE = re.compile(r"^```sh run\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", re.DOTALL | re.M)
@@ -109,8 +110,11 @@ def test_excerpts_of_the_example_program_are_in_it():
 def test_three_nodes_run_with_the_configuration_of_the_manual(tmp_path):
     config = block("docs/install.md", "yaml")
     assert config.startswith("node: {id: 1,")
+    pki = Pki(tmp_path)
     for n in "123":
-        (tmp_path / f"{n}.yaml").write_text(config.replace("{id: 1,", f"{{id: {n},", 1))
+        pki.leaf(f"node{n}", uri(f"node/{n}", site="plant-7") + f",IP:10.0.0.{n}")
+        own = config.replace("{id: 1,", f"{{id: {n},", 1).replace("tls/node.", f"tls/node{n}.")
+        (tmp_path / f"{n}.yaml").write_text(own.replace("/etc/millrace/tls", str(tmp_path)))
     # Here the nodes share one machine.
     said = run_alone("""
         for n in 1 2 3; do
@@ -118,8 +122,8 @@ def test_three_nodes_run_with_the_configuration_of_the_manual(tmp_path):
             millraced --config $n.yaml --set node.data_dir=$PWD/$n --set listen.host=10.0.0.$n \
                 --set listen.admin_host=10.0.0.$n 2>$n.log &
         done
-        until curl -sf http://10.0.0.2:7401/ready; do sleep 0.1; done
-        until millrace status --node 10.0.0.1:7400; do sleep 0.1; done
+        until curl -sf --cacert ca.crt https://10.0.0.2:7401/ready; do sleep 0.1; done
+        until millrace status --node $PWD/1/admin.sock; do sleep 0.1; done
         kill $(jobs -p)
         wait
         """, tmp_path)
