@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/check.h"
+
 #define NAME(slice) (int)(slice).size, (slice).data
 
 /* ---- Looking up ---------------------------------------------------------------------------- */
@@ -375,7 +377,7 @@ enum err access_get_info(struct reader *reader, struct access_info *ret_info)
 
 static enum err get_client(struct reader *reader, struct access *access)
 {
-    struct access_info info;
+    struct access_info info = {.name = {"", 0}};
     struct access_order order = {.op = ACCESS_SET};
     struct access_client *client;
     const uint8_t *tokens;
@@ -396,6 +398,7 @@ static enum err get_client(struct reader *reader, struct access *access)
     if (err != ERR_OK)
         return err;
     client = find(access, info.name);
+    CHECK(client != NULL);
     memcpy(client->tokens, tokens, size);
     client->token_count = info.token_count;
     return ERR_OK;
