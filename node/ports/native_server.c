@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/wire/level.h"
 #include "client/wire/message.h"
@@ -564,6 +565,9 @@ void native_close(struct native_server *server, void (*closed)(struct worker *wo
     server->closed = closed;
     server->handles++; /* Keeps the server until the loop below has ended. */
     native_stop_listening(server);
+    /* Some programs that copy a data directory fail at a socket. */
+    if (server->admin.listener.open)
+        (void)unlink(server->worker->node->options.listen.admin_socket);
     (void)listener_close(&server->admin.listener, listener_closed);
     for (struct native_conn *conn = server->conns; conn != NULL; conn = conn->next) {
         frame_conn_flush(&conn->frames);

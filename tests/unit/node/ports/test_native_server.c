@@ -378,7 +378,7 @@ Test(native, lets_an_administrator_in_when_it_is_full)
     (void)close(clients[0]);
     (void)close(clients[1]);
     close_port();
-    cr_assert_eq(unlink(node.options.listen.admin_socket), 0);
+    cr_assert_neq(unlink(node.options.listen.admin_socket), 0, "it went with the port");
     cr_assert_eq(rmdir(folder), 0);
 }
 
