@@ -111,7 +111,8 @@ def test_manual_leads_to_a_secured_site_of_three(tree: pathlib.Path) -> None:
         for N in 1 2 3; do
             {ready.strip().replace(".1:", ".$N:")} --silent --fail --retry 60 --retry-delay 1 --retry-all-errors
         done
-        TOKEN=$({{ {admin.replace("millrace/admin", "admin1")} }} | tail -n 1)
+        {{ {admin.replace("millrace/admin", "admin1")} }} >said
+        TOKEN=$(tail -n 1 said)
         sleep 1 # Until the token counts on all nodes.
         {use} ! millrace query --table room --token ''
     """.replace("/tls/", "/tls$N/"))
