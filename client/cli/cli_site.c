@@ -22,13 +22,14 @@ enum err cli_site_init(struct cli_site *site, const char *dir)
 {
     const char *given = getenv("MILLRACED");
     char self[CLI_SITE_PATH_MAX - NAMES_MAX];
+    char absolute[PATH_MAX]; /* realpath() may fill that much. */
     ssize_t size;
 
     if (mkdir(dir, 0755) != 0 && errno != EEXIST)
         return err_set(ERR_IO, "make %s: %s", dir, strerror(errno));
-    if (!realpath(dir, self) || strlen(self) >= sizeof self - NAMES_MAX)
+    if (!realpath(dir, absolute) || strlen(absolute) >= sizeof self - NAMES_MAX)
         return err_set(ERR_IO, "%s: %s", dir, errno ? strerror(errno) : "the path is too long");
-    snprintf(site->dir, sizeof site->dir, "%s", self);
+    snprintf(site->dir, sizeof site->dir, "%s", absolute);
 
     size = readlink("/proc/self/exe", self, sizeof self - 1);
     self[size > 0 ? size : 0] = '\0';
