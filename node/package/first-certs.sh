@@ -22,7 +22,8 @@ certificate() { # NAME OPTION...
     shift
     openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$name.key"
     openssl req -config /dev/null -new -x509 -days 36500 -subj "/O=Millrace/CN=$name" \
-        -key "$name.key" -out "$name.crt" -addext subjectKeyIdentifier=hash "$@"
+        -key "$name.key" -out "$name.crt" -addext subjectKeyIdentifier=hash "$@" 2>said ||
+        { cat said >&2; exit 1; } # OpenSSL 3.5 also warns when all is well.
 }
 certificate ca -addext basicConstraints=critical,CA:TRUE -addext keyUsage=critical,keyCertSign
 certificate node -CA ca.crt -CAkey ca.key -addext authorityKeyIdentifier=keyid \
