@@ -27,7 +27,11 @@ mypy)
     ;;
 ansible-lint) cd ansible && ansible-lint --offline --profile production ;;
 clang-tidy)
-    [ $# != 0 ] || set -- '--checks=-clang-analyzer-*' $(files -name '*.c' ! -path './tests/*')
+    case $* in
+    "") set -- '--checks=-clang-analyzer-*' $(files -name '*.c' ! -path './tests/*') ;;
+    *storage/base/err.c*) ;; # It defines what the header below stands in for.
+    *) set -- --extra-arg=-includetests/support/analyzer.h --extra-arg=-Wno-unused-value "$@" ;;
+    esac
     clang-tidy --quiet "$@" -- -std=gnu11 -I. -Iclient -fno-caret-diagnostics -D_GNU_SOURCE \
         -DMILLRACE_VERSION_TEXT='"0"' -DSIMD_TABLE=simd_kernels_scalar
     ;;

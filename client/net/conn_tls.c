@@ -232,7 +232,7 @@ uv_buf_t conn_tls_room(void)
 {
     char *room = malloc(CONN_TLS_READ_BYTES);
 
-    return uv_buf_init(room, room == NULL ? 0 : CONN_TLS_READ_BYTES);
+    return (uv_buf_t){.base = room, .len = room == NULL ? 0 : CONN_TLS_READ_BYTES};
 }
 
 /* The socket has ended. In TLS the other side would have said so before. */

@@ -399,6 +399,7 @@ static enum err get_client(struct reader *reader, struct access *access)
         return err;
     client = find(access, info.name);
     CHECK(client != NULL);
+    CHECK(client != NULL);
     memcpy(client->tokens, tokens, size);
     client->token_count = info.token_count;
     return ERR_OK;
