@@ -33,4 +33,4 @@
       ansible.builtin.assert:
         that: verify_result.faults | length == 0
         success_msg: "{{ ['No faults.'] + verify_result.warnings }}"
-        fail_msg: "{{ verify_result.faults | join(' ') }}"
+        fail_msg: "{{ verify_result.faults }}"

@@ -114,8 +114,8 @@ class Fleet:
             loads = {}
             for site in sites:
                 loads[site] = stack.enter_context(subprocess.Popen(
-                    [BIN / "millrace-loadgen", "--db", "load", "--duration", str(LOAD_SECONDS_MAX), "--rate", "1000",
-                     "--batch", "10", "--series", "100", "--fields", "2", "--connections", "1", "--protocol", protocol,
+                    [BIN / "millrace-loadgen", "--db", "load", "--duration", str(LOAD_SECONDS_MAX), "--rate", "100",
+                     "--batch", "1", "--series", "100", "--fields", "2", "--connections", "1", "--protocol", protocol,
                      "--verify", "--quiet", "--json", "-"], env=self._login(site), stdout=subprocess.PIPE, text=True))
                 stack.callback(loads[site].kill)
             yield

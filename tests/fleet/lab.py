@@ -168,6 +168,7 @@ class Lab:
     def up(self, sites: int, nodes: int) -> None:
         """Boots all hosts and returns when each answers ssh."""
         run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.folder / "key")
+        pathlib.Path("/proc/sys/net/ipv4/ip_forward").write_text("1")  # Of the lab: its sites reach each other.
         for site in range(1, sites + 1):
             run("ip", "link", "add", f"br{site}", "type", "bridge")
             run("ip", "addr", "add", f"{NETWORK}.{site}.1/24", "dev", f"br{site}")

@@ -36,7 +36,7 @@ def changes(output):
 
 
 def post(fleet, host, token, scheme="https", database="plant"):
-    """The status of the answer to a row; None if there is no answer."""
+    """The status of the answer to a row."""
     request = urllib.request.Request(f"{scheme}://{fleet.lab.addresses()[host]}:7401/write?db={database}",
                                      b"pump,id=7 pressure=4.25 1700000000000000000",
                                      {"Authorization": f"Token {token}"} if token else {})
@@ -46,8 +46,6 @@ def post(fleet, host, token, scheme="https", database="plant"):
         return opener.open(request, timeout=20).status
     except urllib.error.HTTPError as error:
         return error.code
-    except OSError:
-        return None
 
 
 def rows_of(fleet, site):
@@ -75,7 +73,7 @@ def test_one_run_makes_sites_that_take_and_answer_rows(fleet):
     for site in fleet.sites:
         fleet.command(site, "write", "-", "--db", "plant", data="valve,id=1 open=0.75\n")
         assert "0.75" in fleet.command(site, "query", "--db", "plant", "--table", "valve")
-    assert "s1n3" in fleet.lab.ssh("s1n2", "sudo millrace status")
+    assert fleet.lab.ssh("s1n2", "sudo millrace status").count(" up ") == 3
 
 
 def test_a_second_run_changes_nothing(fleet):
@@ -89,17 +87,28 @@ def test_the_site_is_secured_and_watched(fleet):
     assert post(fleet, "s1n2", press) == 204
     assert post(fleet, "s1n2", press, database="other") == 403
     assert post(fleet, "s1n2", "") == 401
-    assert post(fleet, "s1n2", press, scheme="http") in (None, 400)
+    assert post(fleet, "s1n2", press, scheme="http") == 403
     assert ("URI", "spiffe://example.org/site/s1/node/2") in fleet.certificate("s1n2")["subjectAltName"]
     with pytest.raises(TimeoutError):  # The firewall keeps clients from the port for peers.
         ssl.create_connection((fleet.lab.addresses()["s1n2"], 7402), 0.5)
     expect_watched(fleet)
 
 
+def test_dashboard_and_alerts_ask_for_what_nodes_tell(fleet):
+    files = ROOT / "ansible/roles/observe/files"
+    panels = json.loads((files / "dashboard.json").read_text())["panels"]
+    queries = [target["expr"] for panel in panels for target in panel.get("targets", [])]
+    told = fleet.lab.ssh("s1n1", "promtool query labels http://localhost:9090 __name__").split()
+    asked = re.findall(r"millrace_\w+", " ".join(queries) + (files / "alerts.yml").read_text())
+    assert queries and set(asked) - set(told) == set()
+    query = " or ".join(f"({query})" for query in queries).replace("$__rate_interval", "1m").replace("$site", "s1")
+    assert "=>" in fleet.lab.ssh("s1n1", f"promtool query instant http://localhost:9090 '{query}'")
+
+
 @long
 def test_the_data_has_a_disk_of_its_own(fleet):
     assert fleet.lab.ssh("s2n1", "findmnt -no FSTYPE /var/lib/millrace") == "ext4\n"
-    assert "var-lib-millrace.mount" in fleet.lab.ssh("s2n1", "sudo systemctl list-dependencies --plain millraced")
+    assert "/var/lib/millrace" in fleet.lab.ssh("s2n1", "systemctl show -p RequiresMountsFor millraced")
 
 
 def test_the_package_does_not_restart_the_daemon(fleet):
@@ -169,12 +178,12 @@ def test_a_site_is_not_cut_off_from_its_clients_and_check_mode_finds_nothing_at_
 
 @long
 def test_a_running_site_changes_over_to_tls(fleet):
-    for mode, plain in (("accept", [204]), ("demand", [None, 400])):
+    for mode, plain in (("accept", 204), ("demand", 403)):
         fleet.sites["s2"]["millrace_tls_mode"] = mode
         with fleet.load("s2"):
             fleet.play("site", S2, "--tags=node,clients")
         assert [node["tls"]["mode"] for node in fleet.nodes("s2")] == [mode] * 3
-        assert post(fleet, "s2n1", "", scheme="http") in plain
+        assert post(fleet, "s2n1", "", scheme="http") == plain
 
 
 @long
@@ -275,6 +284,8 @@ def test_the_installed_collection_finds_what_was_changed_by_hand_and_nothing_els
                           " && sudo systemctl stop millrace-firewall")
     fleet.play("millrace.edge.verify", fails=True, millrace_report=str(tmp_path / "report"))
     faults = {host: result["faults"] for host, result in json.loads((tmp_path / "report").read_text()).items()}
+    for host in faults.keys() - {"s2n1"}:  # The doctor is right: only that host has a disk.
+        assert faults[host].pop().startswith("file system: overlay")
     assert faults == {**{host: [] for host in fleet.hosts},
                       "s1n2": ["The configuration is not what the inventory says.",
                                "/usr/bin/millrace is not that of the package.", "The firewall is not loaded."]}

@@ -32,7 +32,7 @@ argument_specs:
             description: Whether it gets a token. One with a certificate needs none.
           limits:
             type: dict
-            description: What it may use. Without a number, there is no limit.
+            description: What it may use of each node. Without a number, there is no limit.
             options:
               rows_per_second: {type: int, description: Rows that it writes.}
               bytes_per_second: {type: int, description: Bytes that it writes.}

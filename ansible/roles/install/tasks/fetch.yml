@@ -19,7 +19,8 @@
     - {src: "{{ millrace_install_bundle }}", dest: /var/cache/millrace/debian.tar}
   loop_control:
     label: "{{ item.src | basename }}"
-  when: item.src is file
+  # One bundle serves all releases.
+  when: item.src is file and (item.src != millrace_install_bundle or millrace_install_version == millrace_version)
 
 - name: Without it on the controller
   when: millrace_install_source is not file

@@ -31,10 +31,12 @@
   ansible.builtin.set_fact:
     millrace_verify_faults: >-
       {{ others | select | list + millrace_verify_machine.stdout_lines
-         + doctor | selectattr('result', 'eq', 'fail') | map(attribute='detail') | list }}
-    millrace_verify_warnings: "{{ doctor | selectattr('result', 'eq', 'warn') | map(attribute='detail') | list }}"
+         + fails | map(attribute='check') | zip(fails | map(attribute='detail')) | map('join', ': ') | list }}
+    millrace_verify_warnings: "{{ warns | map(attribute='check') | zip(warns | map(attribute='detail')) | map('join', ': ') | list }}"
   vars:
     doctor: "{{ millrace_verify_doctor.stdout | default('[]', true) | from_json }}"
+    fails: "{{ doctor | selectattr('result', 'eq', 'fail') | list }}"
+    warns: "{{ doctor | selectattr('result', 'eq', 'warn') | list }}"
     runs: "{{ millrace_running.version | default('nothing') }}"
     soon: "{{ now().timestamp() | int + millrace_verify_certificate_days | int * 86400 }}"
     others:
