@@ -25,7 +25,7 @@ mypy)
         mypy --cache-dir build/mypy --explicit-package-bases --ignore-missing-imports \
         $(files -name '*.py' ! -name 'test_*' ! -name conftest.py)
     ;;
-ansible-lint) cd ansible && ansible-lint --offline --profile production ;;
+ansible-lint) cd ansible && ansible-lint --offline --nocolor --profile production ;;
 clang-tidy)
     case $* in
     "") set -- '--checks=-clang-analyzer-*' $(files -name '*.c' ! -path './tests/*') ;;
