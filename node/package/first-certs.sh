@@ -1,6 +1,7 @@
 #!/bin/sh
 # first-certs.sh FOLDER: certificates for the site of one node that FOLDER/millraced.yaml comes with,
-# and a client.conf that trusts them. Does nothing where there is a certificate or a key already.
+# and a client.conf that trusts them. Does nothing where there is a certificate or a key already,
+# or where the settings name none: a site without TLS would be cut off from its clients.
 #
 # The key of the CA is thrown away, so it vouches for this node alone. Nobody can renew the
 # certificate then, which is why it lasts a hundred years.
@@ -8,6 +9,7 @@ set -eu
 config=$(realpath "${1:?usage: first-certs.sh FOLDER}")
 tls=$config/tls
 
+grep -qF tls/node.crt "$config/millraced.yaml" || exit 0
 for file in ca.crt node.crt node.key; do
     if [ -e "$tls/$file" ] || [ -L "$tls/$file" ]; then exit 0; fi
 done

@@ -132,6 +132,17 @@ def test_first_install_keeps_a_key_that_is_there(tree: pathlib.Path) -> None:
         {INSTALL} cat /etc/millrace/tls/*""") == "mine\n"
 
 
+def test_first_install_leaves_a_node_without_tls_its_clients(tree: pathlib.Path) -> None:
+    assert "4.25" in inside(tree, """dpkg --purge millrace >&2
+        mkdir -p /etc/millrace
+        printf '%s\\n' 'node: {id: 1, data_dir: /var/lib/millrace}' \\
+            'cluster: {id: old, nodes: [{id: 1, host: 127.0.0.1}]}' >/etc/millrace/millraced.yaml
+        dpkg --force-confold --install /packages/millrace_*.deb >&2
+        millraced --config /etc/millrace/millraced.yaml >&2 &
+        millrace node wait --socket /var/lib/millrace/admin.sock >&2
+    """ + WRITE + QUERY)
+
+
 def test_purge_keeps_the_data_unless_told_otherwise(tree: pathlib.Path) -> None:
     inside(tree, START + WRITE)
     inside(tree, "apt-get -y purge millrace")
