@@ -35,6 +35,10 @@ def changes(output):
     return max(map(int, re.findall(r" changed=(\d+) ", output)))
 
 
+def hosts_that(output, did):
+    return len(set(re.findall(rf"s\dn\d {re.escape(did)}", output)))
+
+
 def post(fleet, host, token, scheme="https", database="plant"):
     """The status of the answer to a row."""
     request = urllib.request.Request(f"{scheme}://{fleet.lab.addresses()[host]}:7401/write?db={database}",
@@ -129,7 +133,7 @@ def test_an_upgrade_that_fails_goes_back(fleet):
     with fleet.load("s1"):
         output = fleet.play("upgrade", S1, fails=True, millrace_version=BROKEN)
     assert "this release does not start" in output
-    assert output.count(f"went back to {TODAY}") == 1 and output.count("stayed as it was") == 2
+    assert hosts_that(output, f"went back to {TODAY}") == 1 and hosts_that(output, "stayed as it was") == 2
     assert fleet.versions("s1") == [TODAY] * 3
 
 
@@ -143,7 +147,7 @@ def test_a_bad_site_goes_back_whole_while_a_good_one_leaves_the_first_release(fl
     with fleet.load("s1", "s2"):
         output = fleet.play("upgrade", fails=True)
     sick.unlink()
-    assert f"Site s2 runs {TODAY}." in output and output.count(f"went back to {TODAY}") == 3
+    assert f"Site s2 runs {TODAY}." in output and hosts_that(output, f"went back to {TODAY}") == 3
     assert fleet.versions("s1") == fleet.versions("s2") == [TODAY] * 3
 
 
@@ -189,7 +193,7 @@ def test_a_running_site_changes_over_to_tls(fleet):
 @long
 def test_a_setting_that_stops_a_node_is_taken_back(fleet):
     output = fleet.play("site", S2, "--tags=node", fails=True, millrace_settings={"listen": {"admin_port": 22}})
-    assert output.count("went back to what it ran with") == 1
+    assert hosts_that(output, "went back to what it ran with") == 1
     assert fleet.versions("s2") == [TODAY] * 3
     assert not any("admin_port" in fleet.file(host, "/etc/millrace/millraced.yaml").read_text() for host in fleet.hosts)
 

@@ -114,7 +114,7 @@ def main() -> None:
     module = AnsibleModule({"controller_time": {"type": "int", "default": 0}, "whole_within": {"type": "int"}},
                            supports_check_mode=True)
     machine = look_at_machine(module.params["controller_time"])
-    node = look_at_node() if machine["installed"] else {}
+    node = look_at_node()
     if module.params["whole_within"] is not None:
         deadline = time.monotonic() + module.params["whole_within"]
         while troubles := troubles_of(node):

@@ -12,4 +12,4 @@
   loop: [fetch.yml, package.yml]
   loop_control:
     loop_var: millrace_install_step
-  when: millrace_install_missing.changed
+  when: millrace_install_missing.stdout | length > 0

@@ -27,6 +27,12 @@
       {{ millrace_preflight_disk_mib }} MiB free below /var/lib. {{ inventory_hostname }} has {{ millrace_machine }}
     quiet: true
 
+- name: A node that runs is from the package
+  ansible.builtin.assert:
+    that: millrace_installed != '' or millrace_running | length == 0
+    fail_msg: "{{ inventory_hostname }} runs a node that was installed by hand. docs/upgrading.md says how it gets the package."
+    quiet: true
+
 - name: A node that runs is upgraded by the playbook for it
   ansible.builtin.assert:
     that: millrace_installed in ['', millrace_version]
