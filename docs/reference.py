@@ -161,7 +161,7 @@ def renew(text: str, reference: Reference) -> str:
     return PART.sub(lambda found: f"{found[1]}\n{reference.parts[found[2]]}\n{found[3]}", text)
 
 
-def unknown_names(text: str, reference: Reference, functions: str) -> typing.Iterator[str]:
+def unknown_names(text: str, reference: Reference, others: str) -> typing.Iterator[str]:
     """Settings and metrics in `quotes` that no node has."""
     sections = {path.split(".")[0] for path in reference.settings if "." in path}
     for name in QUOTED.findall(text):
@@ -169,7 +169,7 @@ def unknown_names(text: str, reference: Reference, functions: str) -> typing.Ite
         if key and section in sections and key not in FILES and name not in reference.settings:
             yield f"there is no setting {name}"
         if (name.startswith("millrace_") and name not in reference.metrics
-                and name not in functions):
+                and name not in others):
             yield f"there is no metric {name}"
 
 
@@ -179,11 +179,11 @@ def anchors(text: str) -> set[str]:
             for heading in re.findall(r"^#+ (.*)$", text, re.MULTILINE)}
 
 
-def faults_of(page: pathlib.Path, reference: Reference, functions: str) -> typing.Iterator[str]:
+def faults_of(page: pathlib.Path, reference: Reference, others: str) -> typing.Iterator[str]:
     text = page.read_text()
     if renew(text, reference) != text:
         yield "its reference is stale: run docs/reference.py build/dev/bin"
-    yield from unknown_names(text, reference, functions)
+    yield from unknown_names(text, reference, others)
     for target, heading in LINK.findall(text):
         linked = page.parent / target if target else page
         if "://" in target:
@@ -196,10 +196,11 @@ def faults_of(page: pathlib.Path, reference: Reference, functions: str) -> typin
 
 def check(root: pathlib.Path, reference: Reference) -> list[str]:
     header = root / "client/millrace.h"
-    functions = header.read_text() if header.exists() else ""
+    # Functions of the library and variables of the playbooks begin as metrics do.
+    others = "".join(path.read_text() for path in [header, *root.glob("ansible/roles/*/meta/*.yml")] if path.exists())
     pages = sorted([*root.glob("*.md"), *root.glob("*/README.md"), *root.glob("docs/**/*.md")])
     faults = [f"{page.relative_to(root)}: {fault}"
-              for page in pages for fault in faults_of(page, reference, functions)]
+              for page in pages for fault in faults_of(page, reference, others)]
     found = {name for page in pages for _, name, _ in PART.findall(page.read_text())}
     return faults + [f"no page has the reference of {name}"
                      for name in sorted(set(reference.parts) - found)]
