@@ -23,6 +23,8 @@ enum {
     SLOW_TICK_MS = 100,
     /* Longer than an election, so another node leads by then in any case. */
     HAND_OVER_MS_MAX = 1000,
+    /* Time for writes over HTTP that are under way. Their clients may not send them again. */
+    WRITES_MS_MAX = 3000,
     /* Time for HTTP clients to send one more request: its answer tells them to go elsewhere. */
     LAST_ANSWER_MS = 100,
     /* So long nobody was there to take over. It is more than a link needs to come back. */
@@ -226,29 +228,49 @@ static bool hand_over(struct worker *worker)
     return some;
 }
 
+/* Whether the worker has handed over and answered what it can, or has had its time for that. */
+static bool is_through(struct worker *worker, uint64_t waited_ms)
+{
+    bool alone = worker->node->options.cluster.node_count == 1;
+
+    if (waited_ms > HAND_OVER_MS_MAX)
+        return ingest_is_idle(worker->ingest);
+    /* Other nodes may stop as well. Then there is nothing to wait for. */
+    if (!alone && leads_any(worker) && (hand_over(worker) || waited_ms <= NOBODY_MS))
+        return false;
+    return is_done(worker) && (waited_ms > LAST_ANSWER_MS || !parts_have_clients(worker));
+}
+
+/* No worker closes before all are through: its links bring the answers to requests of the others,
+ * and its groups tell them who leads. */
+static void leave_step(struct worker *worker)
+{
+    struct node *node = worker->node;
+    uint64_t waited_ms = worker_now_ms() - worker->phase_since_ms;
+    bool through = is_through(worker, waited_ms);
+
+    if (through && !worker->counted_through)
+        atomic_fetch_add(&node->workers_through, 1);
+    if (!through && worker->counted_through)
+        atomic_fetch_sub(&node->workers_through, 1);
+    worker->counted_through = through;
+    if (waited_ms > HAND_OVER_MS_MAX)
+        atomic_store(&node->closing, true);
+    if (atomic_load(&node->workers_through) < node->worker_count && waited_ms <= WRITES_MS_MAX)
+        return;
+    if (waited_ms > HAND_OVER_MS_MAX && node->options.cluster.node_count > 1 && leads_any(worker))
+        log_warn("worker %u: leadership was not taken over within %d ms", worker->number,
+                 (int)HAND_OVER_MS_MAX);
+    close_all(worker);
+}
+
 /* Runs every few milliseconds while the worker stops. */
 static void stop_step(uv_timer_t *timer)
 {
     struct worker *worker = timer->data;
-    bool alone = worker->node->options.cluster.node_count == 1;
-    uint64_t waited_ms = worker_now_ms() - worker->phase_since_ms;
 
-    if (worker->phase == WORKER_HANDING_OVER) {
-        bool leads = !alone && leads_any(worker);
-
-        /* Other nodes may stop as well. Then there is nothing to wait for. */
-        if (leads && !hand_over(worker) && waited_ms > NOBODY_MS)
-            leads = false;
-        if (leads && waited_ms > HAND_OVER_MS_MAX)
-            log_warn("worker %u: leadership was not taken over within %d ms", worker->number,
-                     (int)HAND_OVER_MS_MAX);
-        if (waited_ms > HAND_OVER_MS_MAX)
-            atomic_store(&worker->node->closing, true);
-        if ((!leads && is_done(worker) &&
-             (waited_ms > LAST_ANSWER_MS || !parts_have_clients(worker))) ||
-            waited_ms > HAND_OVER_MS_MAX)
-            close_all(worker);
-    }
+    if (worker->phase == WORKER_HANDING_OVER)
+        leave_step(worker);
     if (worker->phase == WORKER_CLOSING && is_idle(worker) && !worker->counted_idle) {
         worker->counted_idle = true;
         atomic_fetch_add(&worker->node->workers_idle, 1);

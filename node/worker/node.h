@@ -68,12 +68,13 @@ struct node {
     uint64_t log_read_ns; /* When the log was replayed. */
     struct {
         uint64_t records, bytes;
-    } replayed;               /* How much of the log was replayed at the start. */
-    atomic_bool draining;     /* An administrator wants the node to lead nothing. */
-    atomic_bool stopping;     /* No new work is taken. */
-    atomic_bool closing;      /* Queries that still run are canceled. */
-    atomic_bool again;        /* When the node has stopped, it starts in the same process. */
-    atomic_uint workers_idle; /* Workers that have stopped, and wait for the others. */
+    } replayed;                  /* How much of the log was replayed at the start. */
+    atomic_bool draining;        /* An administrator wants the node to lead nothing. */
+    atomic_bool stopping;        /* No new work is taken. */
+    atomic_bool closing;         /* Queries that still run are canceled. */
+    atomic_bool again;           /* When the node has stopped, it starts in the same process. */
+    atomic_uint workers_through; /* Workers that stop, and have nothing left to answer. */
+    atomic_uint workers_idle;    /* Workers that have stopped, and wait for the others. */
 
     /* ---- Parts ---- */
 

@@ -75,6 +75,7 @@ struct worker {
     uv_async_t stop_bell;      /* Rung by worker_stop(). */
     uv_timer_t stop_timer;     /* Drives the steps of stopping. */
     uint32_t closing;          /* Parts that still have open handles. */
+    bool counted_through;      /* The worker is counted in node->workers_through. */
     bool counted_idle;         /* The worker is counted in node->workers_idle. */
 
     /* ---- The log and other nodes ---- */

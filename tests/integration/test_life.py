@@ -186,6 +186,22 @@ def test_who_connects_during_a_restart_waits_for_its_end(make_cluster, manager):
     assert sorted(map(port_of, manager.kept)) == ports
 
 
+def test_a_node_that_stops_keeps_its_links_for_a_write_under_way(make_cluster):
+    cluster = make_cluster(workers=4)
+    cluster.start()
+    node = cluster.nodes[0]
+    body = "".join(f"pump,id={number} v=1\n" for number in range(100)).encode()
+    with socket.create_connection(("127.0.0.1", node.http), 30) as device:
+        device.sendall(b"POST /write HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: %d\r\n\r\n" % len(body))
+        assert device.recv(1000).startswith(b"HTTP/1.1 100")
+        node.process.terminate()
+        time.sleep(0.3)
+        assert "the link broke" not in cluster.nodes[1].tail(), "answers to the node would be lost"
+        device.sendall(body)
+        assert device.recv(1000).startswith(b"HTTP/1.1 204")
+    assert node.process.wait(30) == 0
+
+
 @pytest.mark.parametrize("protocol", ["native", "http"])
 def test_a_site_that_restarts_node_by_node_fails_no_request(cluster, tmp_path, protocol):
     wait_until(lambda: leads(cluster.nodes[0]), "leaders are not balanced")
