@@ -4,6 +4,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -152,6 +153,13 @@ enum err channel_receive(struct channel *channel, void *room, size_t size, size_
     if (err == ERR_OK)
         *ret_size = got;
     return err;
+}
+
+bool channel_has_ended(const struct channel *channel)
+{
+    struct pollfd ended = {.fd = channel->fd, .events = POLLRDHUP};
+
+    return channel->open && poll(&ended, 1, 0) > 0;
 }
 
 bool channel_is_outdated(const struct channel *channel, struct tls *tls)

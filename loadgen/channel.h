@@ -34,5 +34,7 @@ MUST_CHECK enum err channel_receive(struct channel *channel, void *room, size_t 
                                     size_t *ret_size);
 /** Whether the files of `tls` have changed since it was opened, so that a node may soon cut it. */
 bool channel_is_outdated(const struct channel *channel, struct tls *tls);
+/** Whether the node has closed it. HTTP clients look before they use a connection again. */
+bool channel_has_ended(const struct channel *channel);
 
 #endif

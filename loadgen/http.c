@@ -100,6 +100,8 @@ static bool post(struct http *http)
     char head[1024], text[RUN_TEXT_MAX];
     int size, status;
 
+    if (channel_has_ended(&http->channel))
+        disconnect(http);
     if (channel_is_outdated(&http->channel, writer->run->tls))
         channel_close(&http->channel);
     for (uint32_t tries = 0; !http->channel.open && tries < writer->run->node_count; tries++) {

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """How long writers wait when a site restarts node by node: bench_restart.py BIN [--rounds N] [--json FILE]
 
-Each round restarts one of three nodes with SIGTERM, under a fixed rate of rows from clients that know
+Each round restarts one of three nodes with SIGTERM, under 400 single rows a second from clients that know
 all nodes. The longest latency of the round, from the time at which a row was due to its answer, is the
 gap. Beside it: the longest latency of the same load without a restart. No request may fail and no row
 be lost, or the program fails.
@@ -21,7 +21,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "integra
 def load(cluster, directory, victim, protocol):
     """The longest latency in ms of four seconds of load, with a restart in the middle."""
     summary = directory / "load.json"
-    process = cluster.load("--duration", "4", "--rate", "5000", "--batch", "50", "--series", "1000",
+    process = cluster.load("--duration", "4", "--rate", "400", "--batch", "1", "--series", "1000",
                            "--protocol", protocol, "--verify", "--json", str(summary))
     time.sleep(1.5)
     if victim:
