@@ -21,9 +21,11 @@ static void expect_same(const struct meta_state *state)
     CHECK(meta_decode(again.data, again.size, &back) == ERR_OK);
     CHECK(back.applied == state->applied);
     CHECK(back.level == state->level);
+    CHECK(back.access.count == state->access.count);
     CHECK(back.map.count == state->map.count);
     CHECK(back.map.database_count == state->map.database_count);
     schema_map_fini(&back.map);
+    access_fini(&back.access);
     bytes_fini(&again);
 }
 
@@ -43,6 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (meta_decode(bytes, size, &state) == ERR_OK) {
         expect_same(&state);
         schema_map_fini(&state.map);
+        access_fini(&state.access);
     }
     free(bytes);
     return 0;
