@@ -283,6 +283,9 @@ static void take_write(struct fake_site *site, struct fake_conn *conn, uint64_t 
     case FAKE_REFUSE:
         reply_error(conn, request, ERR_INVALID, 0, 0, "refused by the script");
         break;
+    case FAKE_DENY:
+        reply_error(conn, request, ERR_DENIED, 0, 0, "denied by the script");
+        break;
     case FAKE_TOO_OLD:
         if (!refuse_old(site, conn, request, entry, size))
             store(site, conn, request, &header, entry,

@@ -31,6 +31,7 @@ enum fake_deed {
     FAKE_IGNORE,          /* Lost: never answered. */
     FAKE_BUSY,            /* Refused for now. */
     FAKE_REFUSE,          /* Refused for good: invalid. */
+    FAKE_DENY,            /* Refused for good: the client has no right. */
     FAKE_TOO_OLD,         /* Refused if it has a row before fake_site_keep_from(), else stored. */
     FAKE_FORGET,          /* The producer is forgotten first, then the rules apply. */
 };

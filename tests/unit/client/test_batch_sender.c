@@ -363,6 +363,27 @@ Test(batch_sender, stores_once_what_was_not_answered_yet_when_a_later_batch_is_r
     fake_site_stop(site);
 }
 
+static enum fake_deed deny_first(void *ctx, uint64_t at, const struct entry_header *header)
+{
+    (void)ctx;
+    (void)header;
+    return at == 0 ? FAKE_DENY : FAKE_STORE;
+}
+
+Test(batch_sender, tells_a_program_of_the_first_release_no_code_that_it_lacks)
+{
+    struct fake_script script = {.on_write = deny_first};
+    struct fake_site *site = fake_site_start(1, 1, &script);
+    struct millrace *m = open_client(site, 20000);
+
+    write_rows(m, 0, 1);
+    cr_assert_eq(millrace_flush(m, 20000), MILLRACE_INVALID);
+    cr_assert_eq(ledger.codes[0], MILLRACE_INVALID);
+    cr_assert_not_null(strstr(millrace_last_error(m), "denied by the script"));
+    cr_assert_eq(millrace_close(m), MILLRACE_OK);
+    fake_site_stop(site);
+}
+
 static enum fake_deed keep_young(void *ctx, uint64_t at, const struct entry_header *header)
 {
     (void)ctx;
