@@ -1,4 +1,5 @@
 """The life of a fleet. Site s1 begins with today's release, s2 with that of commit 60f9892."""
+import concurrent.futures
 import json
 import re
 import ssl
@@ -77,6 +78,8 @@ def test_one_run_makes_sites_that_take_and_answer_rows(fleet):
     for site in fleet.sites:
         fleet.command(site, "write", "-", "--db", "plant", data="valve,id=1 open=0.75\n")
         assert "0.75" in fleet.command(site, "query", "--db", "plant", "--table", "valve")
+    for host in fleet.hosts_of("s2"):  # For a later test. The clock is this machine's: -x leaves it alone.
+        fleet.lab.ssh(host, "sudo systemd-run --quiet chronyd -n -x")
     assert fleet.lab.ssh("s1n2", "sudo millrace status").count(" up ") == 3
 
 
@@ -207,6 +210,17 @@ def test_a_rolling_restart_fails_no_request_over_http(fleet):
 
 
 @long
+def test_a_device_that_knows_one_node_waits_for_its_start(fleet):
+    before, answers = fleet.starts("s1n2"), set()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        restart = pool.submit(fleet.lab.ssh, "s1n2", "sudo systemctl restart millraced && sudo millrace node wait")
+        while not restart.done():
+            answers.add(post(fleet, "s1n2", fleet.token("s1")))
+    assert "serving" in restart.result() and fleet.starts("s1n2") != before
+    assert answers == {204}
+
+
+@long
 def test_certificates_and_authority_change_without_a_restart(fleet):
     def seen(what, site="s"):
         return {fleet.certificate(host)[what] for host in fleet.hosts_of(site)}
@@ -280,6 +294,12 @@ def test_a_site_begins_again_from_its_backup(fleet):
 
 
 # ---- In the end ----
+
+@long
+def test_without_a_time_server_two_nodes_follow_the_third(fleet):
+    for host in ("s2n2", "s2n3"):
+        fleet.lab.wait(host, f"chronyc -n tracking | grep -qF '({fleet.lab.addresses()['s2n1']})' || ! sleep 1")
+
 
 def test_the_installed_collection_finds_what_was_changed_by_hand_and_nothing_else(fleet, tmp_path):
     run("ansible-galaxy", "collection", "install", "--no-deps", "-p", fleet.lab.folder / "ansible/collections",

@@ -56,10 +56,10 @@
 
 - name: Place in the order
   ansible.builtin.group_by:
-    key: "rolling_wave_{{ order.index(rolling_rank) + 1 }}"
+    key: "rolling_wave_{{ ranks.index(rolling_rank) + 1 }}"
   changed_when: false
   vars:
-    order: "{{ rolling_mates | map('extract', hostvars) | selectattr('rolling_todo') | map(attribute='rolling_rank') | sort }}"
+    ranks: "{{ rolling_mates | map('extract', hostvars) | selectattr('rolling_todo') | map(attribute='rolling_rank') | sort }}"
   when: rolling_todo and not ansible_check_mode
 
 - name: What would be done
