@@ -137,7 +137,7 @@ static enum err decode_level(struct reader *reader, uint32_t version, uint32_t *
 {
     uint32_t level = version == META_VERSION_1 ? 1 : reader_u32(reader);
 
-    if (reader->bad || level == 0)
+    if (reader->bad || (version != META_VERSION_1 && level < 2))
         return err_set(ERR_CORRUPT, "the level of the site is damaged");
     if (level > LEVEL)
         return err_set(ERR_VERSION,

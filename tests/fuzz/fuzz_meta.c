@@ -24,8 +24,7 @@ static void expect_same(const struct meta_state *state)
     CHECK(back.access.count == state->access.count);
     CHECK(back.map.count == state->map.count);
     CHECK(back.map.database_count == state->map.database_count);
-    schema_map_fini(&back.map);
-    access_fini(&back.access);
+    meta_state_fini(&back);
     bytes_fini(&again);
 }
 
@@ -44,8 +43,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     if (meta_decode(bytes, size, &state) == ERR_OK) {
         expect_same(&state);
-        schema_map_fini(&state.map);
-        access_fini(&state.access);
+        meta_state_fini(&state);
     }
     free(bytes);
     return 0;
