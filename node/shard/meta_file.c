@@ -106,7 +106,7 @@ static enum err decode_databases(struct reader *reader, struct schema_map *map)
         database.series_max = reader_u64(reader);
         database.drop = reader_u64(reader);
         dropped = reader_u8(reader);
-        if (reader->bad || name.size == 0 || dropped > 1)
+        if (reader->bad || name.size == 0 || memchr(name.data, 0, name.size) != NULL || dropped > 1)
             return err_set(ERR_CORRUPT, "database %u of %u is damaged", i, count);
         database.dropped = dropped == 1;
         err = schema_map_set_database(map, name, &database);
