@@ -49,13 +49,6 @@ if(FUZZ)
     target_link_options(sanitizers INTERFACE -fsanitize=address,undefined)
 endif()
 
-# Hundreds of test programs: mold links each in a tenth of the time.
-find_program(MOLD mold)
-if(MOLD AND CMAKE_BUILD_TYPE STREQUAL Debug)
-    # mold 1.10 sometimes lets the read-only part begin in a page that is not mapped.
-    add_link_options(-fuse-ld=mold -Wl,-z,norelro)
-endif()
-
 # The same source gives the same bytes in any folder. ccache can make paths relative: the second map.
 set(no_paths -ffile-prefix-map=${PROJECT_SOURCE_DIR}/= -ffile-prefix-map=../../=)
 if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)

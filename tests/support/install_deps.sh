@@ -17,7 +17,7 @@ for purpose in "$@"; do
     build) more= ;;
     package) more="dpkg-dev file" ;;
     arm64) more="gcc-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
-    test) more="g++ mold clang clang-format libcriterion-dev python3-pytest python3-pytest-xdist
+    test) more="g++ clang clang-format libcriterion-dev python3-pytest python3-pytest-xdist
         curl git iproute2 man-db openssl" ;;
     lint) more="ansible ansible-lint clang-tidy flake8 lintian mypy shellcheck systemd" ;;
     debian) more="mmdebstrap qemu-user" ;;
