@@ -19,7 +19,9 @@ enum {
     /* Records are taken for one write until they have this size. Larger writes are no faster, and
      * the first records in them wait for the last. */
     GROUP_BYTES = 1024 * 1024,
-    /* Batches of a port that are not collected yet. At this limit the next one just grows. */
+    /* A batch of this size takes no more records: the other ports wait for all of it. */
+    BATCH_BYTES = 4 * GROUP_BYTES,
+    /* Batches of a port that are not collected yet. At this limit the next ones wait. */
     IN_FLIGHT_MAX = 64,
     PREPARE_INTERVAL_S = 1, /* How soon files are released, and free space is noticed. */
 };
@@ -30,7 +32,7 @@ struct batch {
     uint32_t capacity;
     uint64_t bytes;
     uint64_t first_stream; /* Stream number of records[0]. The others follow without gaps. */
-    struct batch *next;    /* In the port's list `idle`. */
+    struct batch *next;    /* In the port's list `waiting` or `idle`. */
 };
 
 struct log_port {
@@ -39,7 +41,8 @@ struct log_port {
 
     /* Worker. */
     struct thread_owner owner;
-    struct batch *filling;   /* Owned. What was appended since the last flush; NULL: nothing. */
+    struct batch *waiting;   /* Owned. What was appended and not handed over, oldest first. */
+    struct batch *filling;   /* The last of `waiting`; NULL: there is none. */
     struct batch *idle;      /* Owned. Empty batches, to be used again. */
     uint32_t in_flight;      /* Batches that were flushed and not collected yet. */
     uint64_t last_stream;    /* Stream number of the last record that was appended. */
@@ -111,7 +114,8 @@ static struct batch *take_batch(struct log_port *port)
     return batch;
 }
 
-/* Take a batch of each port in turn until there is enough for one write, or nothing left. */
+/* Take a batch of each port in turn until there is enough for one write, or nothing left. A round
+ * is always finished, or the first ports would starve the others. */
 static size_t gather(struct log_writer *writer)
 {
     uint64_t bytes = 0;
@@ -123,7 +127,7 @@ static size_t gather(struct log_writer *writer)
         mailbox_answer(&writer->ports[p].queued);
     while (more && bytes < GROUP_BYTES) {
         more = false;
-        for (uint32_t p = 0; p < writer->port_count && bytes < GROUP_BYTES; p++) {
+        for (uint32_t p = 0; p < writer->port_count; p++) {
             struct log_port *port = &writer->ports[p];
             struct batch *batch = take_batch(port);
 
@@ -291,6 +295,7 @@ static struct batch *begin_batch(struct log_port *port)
     if (batch == NULL)
         return memory(calloc(1, sizeof *batch), sizeof *batch);
     port->idle = batch->next;
+    batch->next = NULL;
     return batch;
 }
 
@@ -305,8 +310,10 @@ uint64_t log_port_append(struct log_port *port, const struct log_record *record)
     uint64_t bytes = sizeof *record + (record->payload == NULL ? 0 : record->payload->size);
 
     THREAD_OWNED(&port->owner);
-    if (batch == NULL) {
-        batch = port->filling = begin_batch(port);
+    if (batch == NULL || batch->bytes >= BATCH_BYTES) {
+        struct batch **end = batch == NULL ? &port->waiting : &batch->next;
+
+        batch = *end = port->filling = begin_batch(port);
         batch->first_stream = port->last_stream + 1;
     }
     if (batch->count == batch->capacity) {
@@ -327,12 +334,15 @@ uint64_t log_port_append(struct log_port *port, const struct log_record *record)
 void log_port_flush(struct log_port *port)
 {
     THREAD_OWNED(&port->owner);
-    if (port->filling == NULL || port->in_flight == IN_FLIGHT_MAX)
-        return;
-    CHECK(port->in_flight < IN_FLIGHT_MAX);
-    CHECK(mailbox_put(&port->queued, &port->filling));
-    port->filling = NULL;
-    port->in_flight++;
+    while (port->waiting != NULL && port->in_flight < IN_FLIGHT_MAX) {
+        struct batch *batch = port->waiting;
+
+        port->waiting = batch->next;
+        CHECK(mailbox_put(&port->queued, &batch));
+        port->in_flight++;
+    }
+    if (port->waiting == NULL)
+        port->filling = NULL;
 }
 
 void log_port_keep_after(struct log_port *port, uint32_t group, uint64_t index)
@@ -400,12 +410,20 @@ struct log_port *log_writer_port(struct log_writer *writer, uint32_t port)
 
 static void free_batch(struct batch *batch)
 {
-    if (batch == NULL)
-        return;
     for (uint32_t i = 0; i < batch->count; i++)
         buf_unref(batch->records[i].payload);
     free(batch->records);
     free(batch);
+}
+
+static void free_list(struct batch *batch)
+{
+    while (batch != NULL) {
+        struct batch *next = batch->next;
+
+        free_batch(batch);
+        batch = next;
+    }
 }
 
 static void port_fini(struct log_port *port)
@@ -416,13 +434,8 @@ static void port_fini(struct log_port *port)
         free_batch(*(struct batch *const *)slot);
         ring_release(&port->done.ring, 1);
     }
-    while (port->idle != NULL) {
-        struct batch *batch = port->idle;
-
-        port->idle = batch->next;
-        free_batch(batch);
-    }
-    free_batch(port->filling);
+    free_list(port->idle);
+    free_list(port->waiting);
     mailbox_fini(&port->queued);
     mailbox_fini(&port->done);
 }
@@ -521,14 +534,12 @@ free_writer:
 static void write_rest(struct log_writer *writer)
 {
     for (uint32_t p = 0; p < writer->port_count; p++) {
-        struct batch *batch = writer->ports[p].filling;
-
-        if (batch == NULL)
-            continue;
-        writer->taken[0] = (struct taken){&writer->ports[p], batch};
-        writer->taken_count = 1;
-        list_records(writer, batch->count);
-        write_and_sync(writer->log, writer->records, batch->count);
+        for (struct batch *batch = writer->ports[p].waiting; batch != NULL; batch = batch->next) {
+            writer->taken[0] = (struct taken){&writer->ports[p], batch};
+            writer->taken_count = 1;
+            list_records(writer, batch->count);
+            write_and_sync(writer->log, writer->records, batch->count);
+        }
     }
 }
 

@@ -8,7 +8,9 @@
  *                    a second thread, niced, makes the next file and releases old ones
  *
  * BATCHES   While one write is under way, the workers' lists grow. The next write takes them all,
- *           up to about 1 MiB: a disk writes larger ones no faster.
+ *           up to about 1 MiB: a disk writes larger ones no faster. But it takes a list of every
+ *           worker that has one, and a list ends at about 4 MiB: no worker waits for the backlog
+ *           of another.
  * STREAM    A worker's records have stream numbers 1, 2, ... in the order of its appends. They
  *           become durable in this order.
  * ERRORS    An I/O error of the log ends the process with one line in its log and exit code 74

@@ -85,8 +85,10 @@ static inline enum err fixture_replay(void *arg, const struct log_record *record
     struct fixture *fixture = arg;
     uint32_t size = record->payload == NULL ? 0 : record->payload->size;
 
-    for (uint32_t i = 0; i < size; i++)
-        cr_assert_eq(record->payload->bytes[i], fixture_byte(record, i));
+    for (uint32_t i = 0; i < size; i++) {
+        if (record->payload->bytes[i] != fixture_byte(record, i))
+            cr_assert_fail("byte %u of a payload", i);
+    }
     if (fixture->replay_fails_at != 0 && fixture->replayed_count + 1 == fixture->replay_fails_at)
         return err_set(ERR_NO_MEMORY, "the replay has enough");
     cr_assert_lt(fixture->replayed_count, FIXTURE_RECORDS_MAX * 2);

@@ -132,6 +132,55 @@ Test(log_writer, writes_at_the_stop_what_was_appended_and_not_handed_over)
     free(bench);
 }
 
+static sem_t gate;
+
+/* Holds the writing thread after its first write, until the gate is opened. */
+static void wake_and_wait(void *arg, uint32_t port)
+{
+    wake(arg, port);
+    (void)sem_wait(&gate);
+    (void)sem_post(&gate);
+}
+
+/* Port 0 has a backlog of 12 MiB when port 1 gets one record. Returns the MiB written before it. */
+static size_t mib_before_the_other_port(bool flush_each_mib)
+{
+    struct bench bench = {.fixture = fixture_new(1024 * 1024)};
+    struct fixture *fixture = bench.fixture;
+    struct log_port *busy;
+    size_t at = 0;
+
+    cr_assert_eq(sem_init(&gate, 0, 0) + sem_init(&bench.woken, 0, 0), 0);
+    cr_assert_eq(fixture_open(fixture), ERR_OK);
+    cr_assert_eq(log_writer_start(fixture->log, 2, wake_and_wait, &bench, &bench.writer), ERR_OK);
+    busy = log_writer_port(bench.writer, 0);
+    (void)append(busy, 0, 1, 0);
+    log_port_flush(busy);
+    (void)sem_wait(&bench.woken);
+    for (uint64_t i = 1; i <= 48; i++) {
+        (void)append(busy, 0, 1 + i, 256 * 1024);
+        if (i == 48 || (flush_each_mib && i % 4 == 0))
+            log_port_flush(busy);
+    }
+    (void)append(log_writer_port(bench.writer, 1), 1, 1, 0);
+    log_port_flush(log_writer_port(bench.writer, 1));
+    (void)sem_post(&gate);
+    log_writer_stop(bench.writer);
+    fixture_close(fixture);
+    cr_assert_eq(fixture_open(fixture), ERR_OK);
+    cr_assert_eq(fixture->replayed_count, 50);
+    while (fixture->replayed[at].record.group == 0)
+        at++;
+    fixture_free(fixture);
+    return at / 4;
+}
+
+Test(log_writer, a_backlog_of_one_port_does_not_starve_the_next)
+{
+    cr_assert_eq(mib_before_the_other_port(true), 1);
+    cr_assert_eq(mib_before_the_other_port(false), 4);
+}
+
 Test(log_writer, an_error_of_the_disk_ends_the_process_with_74, .exit_code = EX_IOERR)
 {
     struct bench *bench = bench_new(1);
