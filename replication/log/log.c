@@ -137,8 +137,7 @@ static enum err put_record(struct log *log, struct log_record *record)
     log->claiming = log->synced;
     log->records++;
     record->position = header.position;
-    if (record->kind == LOG_ENTRY && record->index > log->current->last_index[record->group])
-        log->current->last_index[record->group] = record->index;
+    log_files_note(log, log->current, record);
     return log_adopt(log, record);
 }
 
@@ -353,6 +352,7 @@ enum err log_sync(struct log *log)
     log->stats.records = log->records;
     log->stats.syncs = log->syncs;
     log->stats.position = log->synced;
+    log_files_cut(log, log->current);
     if (log->snapshots_dirty) {
         log->snapshots_dirty = false;
         for (uint32_t g = 0; g < log->options.groups; g++)

@@ -295,6 +295,35 @@ enum err log_files_ensure_next(struct log *log)
 
 /* ---- Releasing files ----------------------------------------------------------------------- */
 
+void log_files_note(struct log *log, struct log_file *file, const struct log_record *record)
+{
+    struct log_group *group = &log->groups[record->group];
+
+    if (record->kind != LOG_ENTRY && record->kind != LOG_INSTALL)
+        return;
+    if (record->index < group->last && (group->cut == 0 || record->index < group->cut)) {
+        group->cut = record->index;
+        log->cuts_dirty = true;
+    }
+    group->last = record->index;
+    if (record->kind == LOG_ENTRY || record->index < file->last_index[record->group])
+        file->last_index[record->group] = record->index;
+}
+
+void log_files_cut(struct log *log, const struct log_file *file)
+{
+    for (uint32_t g = 0; log->cuts_dirty && g < log->options.groups; g++) {
+        uint64_t cut = log->groups[g].cut;
+
+        for (uint32_t i = 0; cut != 0 && log->files[i] != file; i++) {
+            if (log->files[i]->last_index[g] > cut)
+                log->files[i]->last_index[g] = cut;
+        }
+        log->groups[g].cut = 0;
+    }
+    log->cuts_dirty = false;
+}
+
 static uint64_t bytes_on_disk(const struct log *log)
 {
     uint64_t bytes = log->spare_count * log->options.file_bytes;

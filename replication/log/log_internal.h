@@ -36,8 +36,8 @@ struct log_file {
     uint64_t end;          /* Where its last record ends; 0: it is not full yet. Under the lock. */
     uint32_t readers;      /* Threads that read it, so it must stay. Under the lock. */
     atomic_bool condemned; /* It is damaged: see log_condemn(). */
-    uint64_t last_index[]; /* By group: its highest LOG_ENTRY in here, 0: none. The writing thread
-                              changes it while this is the current file; then it is only read. */
+    uint64_t last_index[]; /* By group: no entry in here that counts is higher; 0: it has none. The
+                              writing thread's while this is the current file; then under the lock. */
 };
 
 struct log_group {
@@ -48,6 +48,10 @@ struct log_group {
     struct log_state_payload snapshot;
     uint8_t *configuration; /* Owned. */
     uint32_t configuration_size;
+
+    /* Writing thread. */
+    uint64_t last; /* Index of the newest LOG_ENTRY or LOG_INSTALL. */
+    uint64_t cut;  /* Entries above it in older files are void at the next sync; 0: none are. */
 
     /* Lock. */
     uint64_t keep_after;      /* Entries up to here are not needed: log_keep_after(). */
@@ -70,6 +74,7 @@ struct log {
     uint16_t life;          /* Number of this start, for records. */
     bool dirty;             /* Something was written since the last sync. */
     bool snapshots_dirty;   /* A snapshot was written since the last sync. */
+    bool cuts_dirty;        /* A group has a `cut`. */
     bool finished;          /* log_finish() was called: nothing may be written any more. */
     struct err_note failed; /* The first error of a write or sync; code ERR_OK: none. */
     uint8_t *stage;         /* Owned, LOG_STAGE_BYTES, aligned: what goes into the next write. */
@@ -116,6 +121,13 @@ MUST_CHECK enum err log_files_ensure_next(struct log *log);
 
 /** Make the next file the current one. There has to be one. Writing thread. */
 void log_files_advance(struct log *log);
+
+/** Note which entries the record brings into `file`, and which ones it makes void. */
+void log_files_note(struct log *log, struct log_file *file, const struct log_record *record);
+
+/** All that was noted is durable: void entries no longer keep the files before `file`. Lock held,
+ * or during recovery. */
+void log_files_cut(struct log *log, const struct log_file *file);
 
 /** Add NNNNNNNN.spare to the spares. */
 MUST_CHECK enum err log_files_add_spare(struct log *log, uint32_t number);

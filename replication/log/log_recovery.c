@@ -320,8 +320,8 @@ static enum err replay_record(struct recovery *recovery, struct log_file *file,
                        recovery->log->options.groups);
     if (header->kind == LOG_STATE)
         return replay_state(recovery, &record);
-    if (header->kind == LOG_ENTRY && header->index > file->last_index[header->group])
-        file->last_index[header->group] = header->index;
+    log_files_note(recovery->log, file, &record);
+    log_files_cut(recovery->log, file); /* log_open() syncs before any file is released. */
     return replay(recovery, &record);
 }
 

@@ -157,6 +157,45 @@ Test(log, keeps_a_file_for_the_one_group_that_needs_it)
     fixture_free(fixture);
 }
 
+/* Group 2 has entries 1 to 10. A record at index 5 makes those behind it void. */
+static void release_after_cut(uint8_t kind, uint32_t files_between, bool restart)
+{
+    struct fixture *fixture = fixture_new(FILE_BYTES);
+    uint64_t last;
+
+    cr_assert_eq(fixture_open(fixture), ERR_OK);
+    for (size_t i = 0; i < 10; i++)
+        fixture_add_entry(fixture, i, 2, i + 1, 10);
+    cr_assert_eq(fixture_write(fixture, 10), ERR_OK);
+    last = fill_files(fixture, 1, 0, 1 + files_between);
+    fixture_add(fixture, 0, kind, 2, 5, 2, 0);
+    cr_assert_eq(fixture_write(fixture, 1), ERR_OK);
+    last = fill_files(fixture, 1, last, 2);
+    fixture_add_entry(fixture, 0, 2, 6, 10);
+    cr_assert_eq(fixture_write(fixture, 1), ERR_OK);
+    last = fill_files(fixture, 1, last, 3);
+    if (restart) {
+        fixture_close(fixture);
+        cr_assert_eq(fixture_open(fixture), ERR_OK);
+    }
+    log_keep_after(fixture->log, 1, last);
+    for (uint64_t index = 4; index <= 5; index++) {
+        uint32_t first, current;
+
+        log_keep_after(fixture->log, 2, index);
+        cr_assert_eq(log_prepare(fixture->log), ERR_OK);
+        log_range(fixture->log, &first, &current);
+        cr_assert_eq(first, index == 4 ? 1 : 2 + files_between); /* That one has entry 6. */
+    }
+    fixture_free(fixture);
+}
+
+Test(log, keeps_no_file_for_entries_that_were_cut)
+{
+    for (uint32_t i = 0; i < 8; i++)
+        release_after_cut(i & 1 ? LOG_INSTALL : LOG_ENTRY, i & 2, i & 4);
+}
+
 /* Not before the states in the next file are on the disk, and so is a record which says that. */
 Test(log, keeps_a_file_until_the_next_one_can_stand_for_it)
 {
