@@ -26,7 +26,7 @@ enum {
 
 /* Both enums use the same numbers, so that an answer's code can be passed on as it is. */
 static_assert((int)ERR_TOO_OLD == (int)MILLRACE_TOO_OLD, "public codes follow enum err");
-static_assert((int)ERR_COUNT == (int)MILLRACE_DENIED + 1, "public codes follow enum err");
+static_assert((int)ERR_PUBLIC_COUNT == (int)MILLRACE_DENIED + 1, "public codes follow enum err");
 static_assert((int)FIELD_STRING == (int)MILLRACE_STRING_TYPE, "public types follow field_type");
 
 /* ---- Errors -------------------------------------------------------------------------------- */

@@ -128,7 +128,7 @@ enum err message_get_hello_ok(const void *bytes, size_t size, struct message_hel
 
 void message_put_error(const struct message_error *message, struct bytes *out)
 {
-    bytes_put_u32(out, message->code);
+    bytes_put_u32(out, err_public((enum err)message->code));
     bytes_put_u64(out, message->leader);
     bytes_put_u32(out, message->retry_ms);
     bytes_put_u64(out, (uint64_t)message->cutoff_ns);
@@ -166,7 +166,7 @@ enum err message_get_error(const void *bytes, size_t size, struct message_error 
     get_reason(&r, ret);
     if (!reader_done(&r))
         return message_malformed("ERROR", size);
-    if (ret->code == ERR_OK || ret->code >= ERR_COUNT)
+    if (ret->code == ERR_OK || ret->code >= ERR_PUBLIC_COUNT)
         return message_out_of_range("ERROR", "code", ret->code);
     return ERR_OK;
 }

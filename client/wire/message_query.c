@@ -179,7 +179,7 @@ void message_query_fini(struct message_query *message)
 
 void message_put_query_end(const struct message_query_end *message, struct bytes *out)
 {
-    bytes_put_u32(out, message->code);
+    bytes_put_u32(out, err_public((enum err)message->code));
     bytes_put_u64(out, message->rows);
     bytes_put_u64(out, message->stale_ms);
     bytes_put_u64(out, message->leader);
@@ -201,7 +201,7 @@ enum err message_get_query_end(const void *bytes, size_t size, struct message_qu
     ret->next.time_ns = (int64_t)reader_u64(&r);
     if (!reader_done(&r))
         return message_malformed("QUERY_END", size);
-    if (ret->code >= ERR_COUNT)
+    if (ret->code >= ERR_PUBLIC_COUNT)
         return message_out_of_range("QUERY_END", "code", ret->code);
     return ERR_OK;
 }

@@ -44,10 +44,20 @@
     X(ERR_SEQUENCE, "sequence")           /* Producer left a gap. */      \
     X(ERR_VERSION, "version")             /* Peer speaks another one. */  \
     X(ERR_TOO_OLD, "too old")             /* Before what is kept. */      \
-    X(ERR_DENIED, "denied")               /* No right to do this. */
+    X(ERR_DENIED, "denied")               /* No right to do this. */      \
+    X(ERR_NO_FILES, "no descriptors")     /* Nothing is damaged: retry. */
 
 #define ERR_CODE(code, name) code,
 enum err { ERR_TABLE(ERR_CODE) ERR_COUNT };
+
+/** The codes below this one are those that clients and peers know. */
+#define ERR_PUBLIC_COUNT ERR_NO_FILES
+
+/** The code as it is sent to another process. */
+static inline enum err err_public(enum err code)
+{
+    return code == ERR_NO_FILES ? ERR_BUSY : code;
+}
 
 enum { ERR_DETAIL_MAX = 256 }; /* Bytes with the final NUL; longer details are cut. */
 

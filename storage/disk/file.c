@@ -17,7 +17,7 @@
 #include "storage/base/check.h"
 #include "storage/base/fault.h"
 
-enum { PAGE = 4096 };
+enum { PAGE = 4096, SECTOR = 512 };
 
 struct file {
     int fd;
@@ -38,6 +38,9 @@ static enum err code_of(int error)
         return ERR_NOT_FOUND;
     case ENOMEM:
         return ERR_NO_MEMORY;
+    case EMFILE:
+    case ENFILE:
+        return ERR_NO_FILES;
     default:
         return ERR_IO;
     }
@@ -60,6 +63,12 @@ static enum err failed_at(const char *what, const struct file *file, uint64_t of
                    size, offset, strerror_r(error, room, sizeof room));
 }
 
+static enum err ends_after(const struct file *file, uint64_t offset, size_t size, size_t done)
+{
+    return err_set(ERR_END, "read %s, %zu bytes at offset %" PRIu64 ": it ends after %zu",
+                   file->path, size, offset, done);
+}
+
 /* ---- One open file ------------------------------------------------------------------------- */
 
 static int open_retrying(const char *path, int how)
@@ -67,6 +76,10 @@ static int open_retrying(const char *path, int how)
     const mode_t mode = 0640; /* For the service and its group only. */
     int fd;
 
+    if (FAULT("disk.open")) {
+        errno = EMFILE;
+        return -1;
+    }
     do {
         fd = open(path, how, mode);
     } while (fd < 0 && errno == EINTR);
@@ -141,9 +154,11 @@ static enum err system_read(struct file *file, uint64_t offset, void *bytes, siz
         if (got < 0)
             return failed_at("read", file, offset, size, errno);
         if (got == 0)
-            return err_set(ERR_END, "read %s, %zu bytes at offset %" PRIu64 ": it ends after %zu",
-                           file->path, size, offset, done);
+            return ends_after(file, offset, size, done);
         done += (size_t)got;
+        /* Only the end of a file is no whole block, and O_DIRECT may refuse to read on there. */
+        if (file->direct && done < size && done % SECTOR != 0)
+            return ends_after(file, offset, size, done);
     }
     if (file->once) {
         uint64_t first = offset / PAGE * PAGE;
@@ -178,7 +193,7 @@ static enum err system_write(struct file *file, uint64_t offset, const void *byt
 
 static enum err system_sync(struct file *file)
 {
-    int result;
+    int result, error;
 
     if (FAULT("disk.sync"))
         return failed("sync", file->path, EIO);
@@ -187,11 +202,10 @@ static enum err system_sync(struct file *file)
     do {
         result = fdatasync(file->fd);
     } while (result < 0 && errno == EINTR);
-    if (result != 0)
-        return failed("sync", file->path, errno);
+    error = errno;
     if (file->once) /* Only advice, so errors do not matter. */
         (void)posix_fadvise(file->fd, 0, 0, POSIX_FADV_DONTNEED);
-    return ERR_OK;
+    return result == 0 ? ERR_OK : failed("sync", file->path, error);
 }
 
 static enum err system_size(struct file *file, uint64_t *ret_size)
@@ -379,6 +393,18 @@ remove_temporary:
     err_save(&note, err);
     (void)disk->remove(disk->ctx, temporary); /* If that fails, the next call overwrites it. */
     return err_restore(&note);
+}
+
+enum err disk_settle(const struct disk *disk, const char *path)
+{
+    struct file *file;
+    enum err err = disk->open(disk->ctx, path, FILE_READ | FILE_ONCE, &file);
+
+    if (err != ERR_OK)
+        return err;
+    err = disk->sync(file);
+    disk->close(file);
+    return err;
 }
 
 enum err disk_read_all(const struct disk *disk, const char *path, size_t max, uint8_t **ret_bytes,

@@ -8,6 +8,8 @@
  * Errors   ERR_IO with path and errno's text; ERR_DISK_FULL for ENOSPC, EDQUOT, EFBIG;
  *          ERR_NOT_FOUND for ENOENT. After a failed write or sync the caller must not try again,
  *          but give up the file: the kernel may have dropped the data.
+ *          ERR_NO_FILES for EMFILE and ENFILE, from open, sync_dir and list. The call has done
+ *          nothing and may be made again. It says nothing about the file or the disk.
  */
 #ifndef STORAGE_DISK_FILE_H
 #define STORAGE_DISK_FILE_H
@@ -35,7 +37,7 @@ struct disk {
     void *ctx;
     enum err (*open)(void *ctx, const char *path, unsigned flags, struct file **ret_file);
     void (*close)(struct file *file);
-    /* Read or write all of `size` bytes. ERR_END: the file ends before. */
+    /* Read or write all of `size` bytes. ERR_END: the file ends before; what it has is read. */
     enum err (*read)(struct file *file, uint64_t offset, void *bytes, size_t size);
     enum err (*write)(struct file *file, uint64_t offset, const void *bytes, size_t size);
     enum err (*sync)(struct file *file); /* fdatasync */
@@ -58,7 +60,8 @@ struct disk {
 };
 
 /**
- * The real disk. Static. Fault points (fault.h): disk.read, disk.write, disk.full, disk.sync.
+ * The real disk. Static. Fault points (fault.h): disk.open, disk.read, disk.write, disk.full,
+ * disk.sync.
  * A write beyond the limit of file sizes raises SIGXFSZ. If a program ignores that signal, it gets
  * ERR_DISK_FULL instead.
  */
@@ -71,6 +74,14 @@ const struct disk *disk_system(void);
  */
 MUST_CHECK enum err disk_replace(const struct disk *disk, const char *dir, const char *name,
                                  const void *bytes, size_t size);
+
+/**
+ * Sync a file that an earlier process wrote, and drop it from the page cache. After a failed sync
+ * the cache may hold what the disk does not; what is read after this call is on the disk.
+ *
+ * Errors   those of open and sync
+ */
+MUST_CHECK enum err disk_settle(const struct disk *disk, const char *path);
 
 /**
  * Read a whole file of at most `max` bytes.

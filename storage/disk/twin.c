@@ -83,6 +83,9 @@ static enum err choose(const struct disk *disk, const char *dir, const char *nam
 
     if (file->err == ERR_NO_MEMORY || other->err == ERR_NO_MEMORY)
         return err_set(ERR_NO_MEMORY, "%s", file->path);
+    /* The half that could not be opened may be the newer one. */
+    if (file->err == ERR_NO_FILES || other->err == ERR_NO_FILES)
+        return err_restore(file->err == ERR_NO_FILES ? &file->note : &other->note);
     if (file->err == ERR_VERSION)
         /* The file is complete, so the copy would not be better. */
         return err_restore(&file->note);

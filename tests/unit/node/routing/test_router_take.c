@@ -196,7 +196,7 @@ Test(router_take, an_error_that_is_none_or_unknown_is_not_taken_for_success)
         memcpy(bytes.data, &codes[i], sizeof codes[i]); /* It stands first. */
         cr_assert_eq(take(&route, FRAME_ERROR, &bytes), ERR_INVALID, "code %u", codes[i]);
     }
-    for (uint32_t code = ERR_OK + 1; code < ERR_COUNT; code++) {
+    for (uint32_t code = ERR_OK + 1; code < ERR_PUBLIC_COUNT; code++) {
         struct message_error message = {.code = code, .text = {"text", 4}};
         struct bytes bytes = {0};
 
