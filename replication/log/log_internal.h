@@ -37,7 +37,7 @@ struct log_file {
     uint32_t readers;      /* Threads that read it, so it must stay. Under the lock. */
     atomic_bool condemned; /* It is damaged: see log_condemn(). */
     uint64_t last_index[]; /* By group: no entry in here that counts is higher; 0: it has none. The
-                              writing thread's while this is the current file; then under the lock. */
+                              writing thread's while this file is current; then under the lock. */
 };
 
 struct log_group {
