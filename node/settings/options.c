@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "client/wire/quote.h"
+#include "node/settings/machine.h"
 #include "node/settings/options_yaml.h"
 #include "node/settings/setting.h"
 #include "storage/base/check.h"
@@ -31,7 +32,7 @@ static bool is_given(const struct options_source *source, const void *field)
 
 static void set_defaults(struct options *options)
 {
-    *options = (struct options){0};
+    *options = (struct options){.memory.limit = BUDGET_LIMIT_MAX};
     for (size_t i = 0; i < setting_count; i++) {
         const char *text = settings[i].initial;
 
@@ -322,7 +323,11 @@ static enum err finish(const struct options_source *source)
     err = check_ports(options);
     if (err == ERR_OK)
         err = check_tls(options);
-    return err == ERR_OK ? check_sizes(options) : err;
+    if (err == ERR_OK)
+        err = check_sizes(options);
+    if (err == ERR_OK)
+        budget_apply(options);
+    return err;
 }
 
 /* ---- Sources in order ---------------------------------------------------------------------- */
@@ -376,6 +381,7 @@ enum err options_load(struct options *ret_options, const char *file, const char 
     enum err err = ERR_OK;
 
     set_defaults(ret_options);
+    ret_options->memory.limit = machine_memory_limit("");
     if (dev != NULL)
         err = preset_dev(&source, dev);
     if (err == ERR_OK && file != NULL)
@@ -482,6 +488,7 @@ enum err options_print(const struct options *options, FILE *out)
         print_value(&settings[i], options, out);
         (void)fputc('\n', out);
     }
+    budget_print(options->memory.limit, out);
     if (fflush(out) != 0 || ferror(out))
         return err_set(ERR_IO, "writing the settings");
     return ERR_OK;

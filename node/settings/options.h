@@ -25,6 +25,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "node/settings/budget.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 #include "storage/base/log_line.h"
@@ -112,6 +113,9 @@ struct options {
         uint32_t erase_after_ms;
         uint64_t last_bytes; /* For the whole node. Each shard has an equal part. */
     } storage;
+    struct {
+        uint64_t limit; /* Bytes of the whole process. Other settings fit it: budget.h. */
+    } memory;
     struct options_limits limits;
     enum log_level log_level;
 };
@@ -129,7 +133,7 @@ struct options {
 MUST_CHECK enum err options_load(struct options *ret_options, const char *file, const char *dev,
                                  const char *const *sets, size_t set_count);
 
-/** As options_load(), for the text of a file, and without the environment. `name` is used in
+/** As options_load(), for the text of a file, without the environment and the machine's memory. `name` is used in
  * messages. */
 MUST_CHECK enum err options_parse(struct options *ret_options, const char *name, const char *text,
                                   size_t size);

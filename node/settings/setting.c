@@ -120,6 +120,11 @@ const struct setting settings[] = {
      "Memory of all shards for the newest values of series that were asked for, 100 bytes a series "
      "and more. It is taken when it is needed. 0: none."},
 
+    {"memory.limit", SETTING_SIZE, AT(memory.limit), BUDGET_LIMIT_MIN, BUDGET_LIMIT_MAX, "",
+     "three quarters of the machine's memory, or the limit of the control group if that is less",
+     "Memory of the whole process. Settings of storage and limits that exceed their share of it "
+     "are lowered."},
+
     {"limits.connections", SETTING_COUNT, AT(limits.connections), 1, 1000000, "1024", NULL,
      "Open connections of clients, native and HTTP together."},
     {"limits.body_bytes", SETTING_SIZE, AT(limits.body_bytes), 64 * KIB, GIB, "32MiB", NULL,

@@ -1,0 +1,99 @@
+#include "node/settings/budget.h"
+
+#include "node/settings/options.h"
+
+#define KIB UINT64_C(1024)
+#define MIB (KIB * 1024)
+
+enum {
+    PROGRAM_MIB = 12,  /* Code, stacks, and the buffers of log, links and scrub. */
+    KERNEL_PARTS = 16, /* A control group counts sockets, page tables and unwritten pages too. */
+    CONNECTION_BYTES = 8 * 1024,
+    TLS_CONNECTION_BYTES = 32 * 1024,
+    SERIES_BYTES = 8, /* What a merge takes for each series of its shard. */
+};
+
+static const struct {
+    const char *name;
+    uint32_t percent;
+    const char *what;
+} budgets[BUDGETS] = {
+    [BUDGET_CONNECTIONS] = {"connections", 4, "open connections"},
+    [BUDGET_FRAMES] = {"frames", 3, "native requests that have come in part"},
+    [BUDGET_INGEST] = {"ingest", 10, "text and rows of HTTP requests"},
+    [BUDGET_INFLIGHT] = {"inflight", 5, "writes that are not answered"},
+    [BUDGET_UNAPPLIED] = {"unapplied", 4, "entries that a follower has not applied"},
+    [BUDGET_HEADS] = {"heads", 22, "rows and new series that are not sealed"},
+    [BUDGET_CATALOG] = {"catalog", 8, "tables over all series of a shard"},
+    [BUDGET_SERIES_CACHE] = {"series_cache", 9, "series that were met in line protocol"},
+    [BUDGET_LAST_VALUES] = {"last_values", 3, "newest values"},
+    [BUDGET_SEGMENTS] = {"segments", 2, "directories of open segments"},
+    [BUDGET_ANSWERS] = {"answers", 10, "results that clients have not taken"},
+    [BUDGET_AGGREGATES] = {"aggregates", 5, "aggregates that wait for other shards"},
+    [BUDGET_POOL] = {"pool", 11, "seals and scans that run"},
+    [BUDGET_COMPACTION] = {"compaction", 4, "merging segments"},
+};
+
+uint64_t budget_bytes(uint64_t limit, enum budget budget)
+{
+    uint64_t whole = limit == 0 ? BUDGET_LIMIT_MAX : limit;
+    uint64_t shared = whole - whole / KERNEL_PARTS - PROGRAM_MIB * MIB;
+
+    return shared / 100 * budgets[budget].percent / (64 * KIB) * (64 * KIB);
+}
+
+uint64_t budget_part(uint64_t limit, enum budget budget, uint32_t parts, uint64_t most)
+{
+    uint64_t part = budget_bytes(limit, budget) / (parts == 0 ? 1 : parts);
+
+    return part < most ? part : most;
+}
+
+const char *budget_name(enum budget budget)
+{
+    return budgets[budget].name;
+}
+
+static void lower(uint64_t *setting, uint64_t most)
+{
+    if (*setting > most)
+        *setting = most;
+}
+
+static void lower_heads(struct options *options)
+{
+    uint64_t heads = budget_bytes(options->memory.limit, BUDGET_HEADS);
+    /* Both settings stay in their ranges. Shards keep to the budget all the same. */
+    uint64_t least = options->cluster.shards < 64 ? 8 * MIB : 128 * KIB * options->cluster.shards;
+
+    lower(&options->storage.head_bytes_max, heads > least ? heads : least);
+    lower(&options->storage.seal_bytes,
+          options->storage.head_bytes_max / options->cluster.shards / 2);
+}
+
+void budget_apply(struct options *options)
+{
+    struct options_limits *limits = &options->limits;
+    uint64_t limit = options->memory.limit;
+    uint32_t connection = options->tls.cert[0] != '\0' ? TLS_CONNECTION_BYTES : CONNECTION_BYTES;
+
+    lower_heads(options);
+    options->storage.series_max =
+        (uint32_t)budget_part(limit, BUDGET_CATALOG, SERIES_BYTES, options->storage.series_max);
+    lower(&options->storage.last_bytes, budget_bytes(limit, BUDGET_LAST_VALUES));
+    lower(&options->storage.compact_memory, budget_bytes(limit, BUDGET_COMPACTION));
+    limits->connections =
+        (uint32_t)budget_part(limit, BUDGET_CONNECTIONS, connection, limits->connections);
+    lower(&limits->inflight_bytes, budget_bytes(limit, BUDGET_INFLIGHT));
+    lower(&limits->body_bytes, limits->inflight_bytes);
+    lower(&limits->query_bytes,
+          budget_bytes(limit, BUDGET_ANSWERS) + budget_bytes(limit, BUDGET_AGGREGATES));
+}
+
+void budget_print(uint64_t limit, FILE *out)
+{
+    (void)fprintf(out, "\n# The budgets of memory.limit. Settings above are lowered to fit.\n");
+    for (enum budget budget = 0; budget < BUDGETS; budget++)
+        (void)fprintf(out, "#   %-12s %9.1f MiB  %s\n", budgets[budget].name,
+                      (double)budget_bytes(limit, budget) / (double)MIB, budgets[budget].what);
+}

@@ -1,0 +1,55 @@
+/*
+ * budget.h - how memory.limit is divided.
+ *
+ *     memory.limit | program, threads | kernel | connections, ingest, ..., background: by shares |
+ *
+ * SETTINGS  A setting that bounds memory is the most that its budget takes. budget_apply() lowers
+ *           it to its share, so all code, and --print-config, see the value in force.
+ * REPLICAS  Budgets decide what a node admits, when a leader orders a seal, and in how many steps
+ *           work is done. They never decide what an entry does, so nodes may have different limits.
+ * Thread    Any.
+ */
+#ifndef NODE_SETTINGS_BUDGET_H
+#define NODE_SETTINGS_BUDGET_H
+
+#include <stdint.h>
+#include <stdio.h>
+
+#define BUDGET_LIMIT_MIN (UINT64_C(48) << 20)
+#define BUDGET_LIMIT_MAX (UINT64_C(64) << 40)
+
+struct options;
+
+enum budget {
+    BUDGET_CONNECTIONS,
+    BUDGET_FRAMES,
+    BUDGET_INGEST,
+    BUDGET_INFLIGHT,
+    BUDGET_UNAPPLIED,
+    BUDGET_HEADS,
+    BUDGET_CATALOG,
+    BUDGET_SERIES_CACHE,
+    BUDGET_LAST_VALUES,
+    BUDGET_SEGMENTS,
+    BUDGET_ANSWERS,
+    BUDGET_AGGREGATES,
+    BUDGET_POOL,
+    BUDGET_COMPACTION,
+    BUDGETS
+};
+
+/** The bytes of a budget, for a whole node with this memory.limit. A limit of 0 counts as the
+ * highest. */
+uint64_t budget_bytes(uint64_t limit, enum budget budget);
+/** One of `parts` equal parts of a budget, but not more than `most`. 0 parts count as one. */
+uint64_t budget_part(uint64_t limit, enum budget budget, uint32_t parts, uint64_t most);
+/** The word for a budget in metrics and docs. Static. */
+const char *budget_name(enum budget budget);
+
+/** Lower the settings that exceed their shares. Good settings stay good, and a second call changes
+ * nothing. */
+void budget_apply(struct options *options);
+/** Write the budgets as comments of a YAML file. */
+void budget_print(uint64_t limit, FILE *out);
+
+#endif

@@ -1,0 +1,134 @@
+#include "node/settings/machine.h"
+
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "node/settings/budget.h"
+
+enum { TEXT_SIZE = 4096, MIB = 1 << 20 };
+
+static FILE *open_in(const char *dir, const char *name)
+{
+    char path[TEXT_SIZE];
+
+    return snprintf(path, sizeof path, "%s/%s", dir, name) < TEXT_SIZE ? fopen(path, "re") : NULL;
+}
+
+/* Lower *least to the number that follows `label` at the start of a line. "max" is none. */
+static void read_limit(const char *dir, const char *name, const char *label, uint64_t *least)
+{
+    FILE *file = open_in(dir, name);
+    size_t skip = strlen(label);
+    char line[128], *end;
+
+    if (file == NULL)
+        return;
+    while (fgets(line, sizeof line, file) != NULL) {
+        uint64_t number;
+
+        if (strncmp(line, label, skip) != 0)
+            continue;
+        number = strtoull(line + skip, &end, 10);
+        if (end != line + skip && number < *least)
+            *least = number;
+    }
+    (void)fclose(file);
+}
+
+/* `dir` is a group's folder, of which the first `top` bytes are the mount point. */
+static void read_upwards(char *dir, size_t top, uint64_t *least)
+{
+    for (char *end = dir + strlen(dir); end != NULL; end = strrchr(dir + top, '/')) {
+        *end = '\0';
+        read_limit(dir, "memory.max", "", least);
+        read_limit(dir, "memory.high", "", least);
+        read_limit(dir, "memory.limit_in_bytes", "", least);
+        read_limit(dir, "memory.stat", "hierarchical_memory_limit ", least);
+    }
+}
+
+/* What is left of a group's path below the group that is mounted. NULL: it is not below it. */
+static const char *below(const char *group, const char *mounted)
+{
+    size_t size = strcmp(mounted, "/") == 0 ? 0 : strlen(mounted);
+
+    if (strncmp(group, mounted, size) != 0 || (group[size] != '/' && group[size] != '\0'))
+        return NULL;
+    return group + size;
+}
+
+/* mountinfo writes blanks and backslashes as \040 and \134. systemd's names have backslashes. */
+static void unescape(char *text)
+{
+    char *out = text;
+
+    for (const char *at = text; *at != '\0'; at++, out++) {
+        *out = *at;
+        if (*at == '\\' && strspn(at + 1, "01234567") >= 3) {
+            *out = (char)((at[1] - '0') * 64 + (at[2] - '0') * 8 + (at[3] - '0'));
+            at += 3;
+        }
+    }
+    *out = '\0';
+}
+
+static void read_group(const char *root, const char *type, const char *group, uint64_t *least)
+{
+    FILE *mounts = open_in(root, "proc/self/mountinfo");
+    char line[TEXT_SIZE], mounted[TEXT_SIZE], point[TEXT_SIZE], dir[TEXT_SIZE];
+
+    if (mounts == NULL)
+        return;
+    while (fgets(line, sizeof line, mounts) != NULL) {
+        const char *rest;
+
+        if (strstr(line, type) == NULL ||
+            sscanf(line, "%*s %*s %*s %4095s %4095s", mounted, point) != 2)
+            continue;
+        unescape(mounted);
+        unescape(point);
+        rest = below(group, mounted);
+        if (rest != NULL && snprintf(dir, sizeof dir, "%s%s%s", root, point, rest) < TEXT_SIZE)
+            read_upwards(dir, strlen(root) + strlen(point), least);
+    }
+    (void)fclose(mounts);
+}
+
+/* A line is NUMBER:CONTROLLERS:PATH. That of version 2 names no controllers. */
+static void read_groups(const char *root, uint64_t *least)
+{
+    FILE *groups = open_in(root, "proc/self/cgroup");
+    char line[TEXT_SIZE];
+
+    if (groups == NULL)
+        return;
+    while (fgets(line, sizeof line, groups) != NULL) {
+        char *controllers = strchr(line, ':');
+        char *path = controllers == NULL ? NULL : strchr(++controllers, ':');
+
+        if (path == NULL)
+            continue;
+        *path++ = '\0';
+        path[strcspn(path, "\n")] = '\0';
+        if (controllers[0] == '\0')
+            read_group(root, " - cgroup2 ", path, least);
+        else if (strstr(controllers, "memory") != NULL)
+            read_group(root, " - cgroup ", path, least);
+    }
+    (void)fclose(groups);
+}
+
+uint64_t machine_memory_limit(const char *root)
+{
+    /* Not /proc/meminfo, which systemd's ProcSubset hides. */
+    long pages = sysconf(_SC_PHYS_PAGES);
+    uint64_t limit = (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE) / 4 * 3;
+
+    if (pages <= 0 || limit > BUDGET_LIMIT_MAX)
+        limit = BUDGET_LIMIT_MAX;
+    read_groups(root, &limit);
+    return limit < BUDGET_LIMIT_MIN ? BUDGET_LIMIT_MIN : limit / MIB * MIB;
+}

@@ -1,0 +1,72 @@
+#include <criterion/criterion.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/settings/budget.h"
+#include "node/settings/options.h"
+
+#define MIB UINT64_C(1048576)
+
+static struct options options, again;
+
+static void parse(unsigned limit_mib, unsigned shards, const char *more)
+{
+    char text[512];
+
+    (void)snprintf(text, sizeof text,
+                   "node: {id: 1, data_dir: d}\nmemory: {limit: %uMiB}\n"
+                   "cluster: {id: a, shards: %u, nodes: [{id: 1, host: h}]}\n%s",
+                   limit_mib, shards, more);
+    cr_assert_eq(options_parse(&options, "text", text, strlen(text)), ERR_OK, "%s", err_detail());
+}
+
+Test(budget, all_together_leave_room_for_the_program)
+{
+    for (uint64_t limit = BUDGET_LIMIT_MIN; limit <= BUDGET_LIMIT_MAX; limit += limit / 3) {
+        uint64_t sum = 0;
+
+        for (enum budget budget = 0; budget < BUDGETS; budget++) {
+            cr_assert_gt(budget_bytes(limit, budget), 0);
+            sum += budget_bytes(limit, budget);
+        }
+        cr_assert_leq(sum, limit - limit / 16 - 12 * MIB);
+    }
+}
+
+Test(budget, the_limit_wins_over_settings_and_lower_ones_stay)
+{
+    parse(256, 4, "storage: {head_bytes_max: 4GiB, seal_bytes: 256MiB, last_bytes: 1MiB}\n");
+    cr_assert_lt(options.storage.head_bytes_max + options.storage.compact_memory +
+                     options.limits.inflight_bytes + options.limits.query_bytes,
+                 192 * MIB);
+    cr_assert_eq(options.storage.last_bytes, MIB);
+    cr_assert_geq(options.storage.series_max, 2000000);
+}
+
+Test(budget, three_gib_lower_no_default)
+{
+    parse(1 << 20, 4, "");
+    again = options;
+    parse(3072, 4, "");
+    cr_assert_arr_eq(&options.storage, &again.storage, sizeof options.storage);
+    cr_assert_arr_eq(&options.limits, &again.limits, sizeof options.limits);
+}
+
+Test(budget, what_is_in_force_can_be_loaded_and_stays)
+{
+    for (unsigned limit_mib = 48; limit_mib < 4096; limit_mib += limit_mib / 2) {
+        for (unsigned shards = 1; shards <= 1024; shards *= 4) {
+            char *text;
+            size_t size;
+            FILE *out = open_memstream(&text, &size);
+
+            parse(limit_mib, shards, "limits: {line_bytes: 1MiB}\n");
+            cr_assert_eq(options_print(&options, out), ERR_OK);
+            cr_assert_eq(fclose(out), 0);
+            cr_assert_eq(options_parse(&again, "printed", text, size), ERR_OK, "%s", err_detail());
+            cr_assert_arr_eq(&options.storage, &again.storage, sizeof options.storage);
+            cr_assert_arr_eq(&options.limits, &again.limits, sizeof options.limits);
+            free(text);
+        }
+    }
+}

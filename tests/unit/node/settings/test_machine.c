@@ -1,0 +1,91 @@
+/* The files of /proc and /sys are played by a folder. */
+#include <criterion/criterion.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "node/settings/budget.h"
+#include "node/settings/machine.h"
+
+static char root[] = "/tmp/millrace-machine.XXXXXX";
+
+static void set_up(void)
+{
+    cr_assert_not_null(mkdtemp(root));
+}
+
+static int remove_one(const char *path, const struct stat *stat, int kind, struct FTW *walk)
+{
+    (void)stat;
+    (void)kind;
+    (void)walk;
+    return remove(path);
+}
+
+static void tear_down(void)
+{
+    (void)nftw(root, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+}
+
+TestSuite(machine, .init = set_up, .fini = tear_down);
+
+static void put(const char *name, const char *text)
+{
+    char path[256];
+    FILE *file;
+
+    (void)snprintf(path, sizeof path, "%s/%s", root, name);
+    for (char *at = path + strlen(root); (at = strchr(at + 1, '/')) != NULL; *at = '/') {
+        *at = '\0';
+        (void)mkdir(path, 0700);
+    }
+    file = fopen(path, "w");
+    cr_assert_not_null(file);
+    (void)fputs(text, file);
+    cr_assert_eq(fclose(file), 0);
+}
+
+static uint64_t limit_mib(void)
+{
+    return machine_memory_limit(root) >> 20;
+}
+
+Test(machine, without_a_limit_it_is_three_quarters_of_the_machine)
+{
+    uint64_t all = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+
+    cr_assert_eq(limit_mib(), all / 4 * 3 >> 20);
+    put("proc/self/cgroup", "nonsense\n:\n0::/\n");
+    put("proc/self/mountinfo", " - cgroup2 \n30 23 0:26 / /cg rw - cgroup2 cgroup2 rw\n");
+    put("cg/memory.max", "max\n");
+    cr_assert_eq(limit_mib(), all / 4 * 3 >> 20);
+}
+
+Test(machine, version_2_has_the_lowest_limit_on_the_way_up)
+{
+    put("proc/self/cgroup", "0::/a.slice/b.service\n");
+    put("proc/self/mountinfo", "30 23 0:26 / /cg rw shared:4 - cgroup2 cgroup2 rw,nsdelegate\n");
+    put("cg/a.slice/b.service/memory.max", "268435456\n");
+    put("cg/a.slice/other.service/memory.max", "1\n");
+    cr_assert_eq(limit_mib(), 256);
+    put("cg/a.slice/memory.high", "134217728\n");
+    cr_assert_eq(limit_mib(), 128);
+    put("cg/memory.max", "4096\n");
+    cr_assert_eq(machine_memory_limit(root), BUDGET_LIMIT_MIN);
+}
+
+Test(machine, version_1_in_a_container_has_its_own_group_mounted)
+{
+    put("proc/self/cgroup", "5:cpu:/other\n4:memory:/box\\x2d1/in\n0::/\n");
+    put("proc/self/mountinfo", "31 23 0:27 /box /wrong rw - cgroup cgroup rw,memory\n"
+                               "32 23 0:27 /box\\134x2d1 /c\\040g rw - cgroup cgroup rw,memory\n");
+    put("wrong/memory.limit_in_bytes", "1\n");
+    put("c g/memory.limit_in_bytes", "9223372036854771712\n");
+    put("c g/in/memory.limit_in_bytes", "268435456\n");
+    cr_assert_eq(limit_mib(), 256);
+    put("c g/in/memory.stat", "cache 0\nhierarchical_memory_limit 104857600\n");
+    cr_assert_eq(limit_mib(), 100);
+}
