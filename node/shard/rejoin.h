@@ -53,7 +53,7 @@ struct fetch_known rejoin_known(struct rejoin *rejoin, uint64_t server, uint64_t
 bool rejoin_is_staging(const struct rejoin *rejoin, uint32_t group);
 /** The group has forgotten what it may have promised, and has no term to tell others. */
 bool rejoin_is_lost(const struct rejoin *rejoin, uint32_t group);
-/** The group may go on with the log that it has: nothing of that log may be removed. */
+/** The group may go on with the log and the state that it has. */
 bool rejoin_keeps_log(const struct rejoin *rejoin, uint32_t group);
 /** What the group starts with, borrowed until rejoin_free(). False: with its own state. */
 bool rejoin_install(const struct rejoin *rejoin, uint32_t group, struct group_install *ret_install);

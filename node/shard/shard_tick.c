@@ -85,17 +85,11 @@ static void put_on_board(struct shard *shard, const struct board_group *board)
     uv_mutex_unlock(&node->board_lock);
 }
 
-/* The group is not started yet. If it will certainly start with another log, tell this one that the
- * group needs none of its files. */
+/* The group is not started yet. It releases nothing from the log, since it may go on with it. */
 static void tick_before_start(struct shard *shard, struct board_group *board)
 {
     board->group.leader = rejoin_leader(shard->worker->node->rejoin, shard->number);
     put_on_board(shard, board);
-    if (shard->kept_after == UINT64_MAX || shard->worker->starts_later ||
-        rejoin_keeps_log(shard->worker->node->rejoin, shard->number))
-        return;
-    shard->kept_after = UINT64_MAX;
-    log_port_keep_after(shard->worker->log, shard->number, UINT64_MAX);
 }
 
 static void set_current(struct worker *worker, void *yes)

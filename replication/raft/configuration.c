@@ -16,6 +16,12 @@ void configuration_address(uint64_t server, char address[CONFIGURATION_ADDRESS_M
 
 enum err configuration_encode(const uint64_t *voters, uint32_t count, struct buf **ret_buf)
 {
+    return configuration_encode_some(voters, count, UINT32_MAX, ret_buf);
+}
+
+enum err configuration_encode_some(const uint64_t *servers, uint32_t count, uint32_t voting,
+                                   struct buf **ret_buf)
+{
     struct raft_configuration configuration;
     struct raft_buffer encoded = {NULL, 0};
     struct buf *buf = NULL;
@@ -24,8 +30,9 @@ enum err configuration_encode(const uint64_t *voters, uint32_t count, struct buf
     for (uint32_t i = 0; i < count; i++) {
         char address[CONFIGURATION_ADDRESS_MAX];
 
-        configuration_address(voters[i], address);
-        if (raft_configuration_add(&configuration, voters[i], address, RAFT_VOTER) != 0)
+        configuration_address(servers[i], address);
+        if (raft_configuration_add(&configuration, servers[i], address,
+                                   (voting >> i & 1) != 0 ? RAFT_VOTER : RAFT_STANDBY) != 0)
             goto close;
     }
     if (raft_configuration_encode(&configuration, &encoded) == 0)

@@ -24,6 +24,11 @@ void configuration_address(uint64_t server, char address[CONFIGURATION_ADDRESS_M
 MUST_CHECK enum err configuration_encode(const uint64_t *voters, uint32_t count,
                                          struct buf **ret_buf);
 
+/** Encode one in which only those vote that have a bit in `voting`, by their place in `servers`.
+ * The others stand by: they get entries, and count for nothing. ERR_NO_MEMORY. */
+MUST_CHECK enum err configuration_encode_some(const uint64_t *servers, uint32_t count,
+                                              uint32_t voting, struct buf **ret_buf);
+
 /** Check that these bytes are a configuration of 1 to GROUP_SERVERS_MAX servers. ERR_INVALID. */
 MUST_CHECK enum err configuration_check(const void *bytes, size_t size);
 

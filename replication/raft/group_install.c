@@ -46,11 +46,16 @@ enum err group_check_install(const struct group_install *install)
     return configuration_check(install->configuration, install->configuration_size);
 }
 
+static bool makes_void(const struct group *group, const struct group_install *install)
+{
+    return group->snapshot.index < install->index || guard_gap(group, install->index);
+}
+
 static enum err check_install(const struct group *group, const struct group_install *install)
 {
     uint64_t known_term = group->raft.current_term;
 
-    if (group->snapshot.index < install->index && known_term > install->until_term &&
+    if (makes_void(group, install) && known_term > install->until_term &&
         known_term > install->term)
         return err_set(ERR_INVALID,
                        "the log knows of term %" PRIu64 ", the others that were asked of %" PRIu64
@@ -59,7 +64,7 @@ static enum err check_install(const struct group *group, const struct group_inst
     return group_check_install(install);
 }
 
-/* Refuse if there is no other voter, since the state cannot have come from one. */
+/* Refuse if there is no other server, since the state cannot have come from one. */
 static enum err check_not_alone(const struct group *group, const struct buf *encoded)
 {
     struct raft_configuration configuration;
@@ -68,7 +73,7 @@ static enum err check_not_alone(const struct group *group, const struct buf *enc
 
     if (err != ERR_OK)
         return err;
-    alone = guard_sole(group, &configuration);
+    alone = configuration.n == 1 && guard_sole(group, &configuration);
     raft_configuration_close(&configuration);
     return alone ? err_set(ERR_INVALID, "a sole voter has nobody to rejoin from") : ERR_OK;
 }
@@ -132,7 +137,7 @@ enum err group_install(struct group *group, const struct group_install *install)
 
     THREAD_OWNED(&group->owner);
     CHECK(!group->started);
-    if (err == ERR_OK && group->snapshot.index < install->index)
+    if (err == ERR_OK && makes_void(group, install))
         err = rejoin(group, install);
     else if (err == ERR_OK && group->raft.current_term < install->until_term)
         adopt_term(group, install->until_term); /* The entries are good, only the term is old. */

@@ -130,7 +130,7 @@ uint64_t group_keep_after(const struct group *group)
 
     THREAD_OWNED(&group->owner);
     if (!group->started)
-        return 0;
+        return guard_keep(group);
     /* The entry at the snapshot's index is kept in memory for its term only. After a restart the
      * snapshot itself tells that: the log need not keep the entry. */
     return first == group->snapshot.index ? first : first - 1;

@@ -184,7 +184,8 @@ static const struct buf *newest_configuration(const struct group *group)
 
 /* The term and vote to start with. A term is written before its entries, so it is not older than
  * the last entry's. Only bootstrap() writes an entry first. */
-static enum err choose_term(struct group *group, uint64_t *ret_term, uint64_t *ret_vote)
+static enum err choose_term(struct group *group, uint64_t *ret_term, uint64_t *ret_vote,
+                            bool *ret_all_vote)
 {
     struct raft_configuration configuration;
     uint64_t term = group->raft.current_term, vote = group->raft.voted_for;
@@ -197,7 +198,8 @@ static enum err choose_term(struct group *group, uint64_t *ret_term, uint64_t *r
         term = last_term;
         vote = 0;
     }
-    if (guard_sole(group, &configuration)) {
+    *ret_all_vote = guard_alone(group, &configuration);
+    if (!*ret_all_vote && guard_sole(group, &configuration)) {
         term++;
         vote = group->options.server;
     }
@@ -209,7 +211,7 @@ static enum err choose_term(struct group *group, uint64_t *ret_term, uint64_t *r
     return ERR_OK;
 }
 
-static struct raft_entry *list_entries(const struct group *group)
+static struct raft_entry *list_entries(const struct group *group, struct buf *instead)
 {
     uint64_t count = mirror_count(&group->mirror);
     struct raft_entry *entries = calloc(count, sizeof *entries);
@@ -222,16 +224,19 @@ static struct raft_entry *list_entries(const struct group *group)
         entries[i].term = slot->term;
         entries[i].type = (enum raft_entry_type)slot->type;
         if (slot->type == GROUP_CHANGE) /* The core only looks into configurations. */
-            entries[i].buf = (struct raft_buffer){slot->payload->bytes, slot->size};
+            entries[i].buf = instead != NULL
+                                 ? (struct raft_buffer){instead->bytes, instead->size}
+                                 : (struct raft_buffer){slot->payload->bytes, slot->size};
     }
     return entries;
 }
 
-static enum err step_start(struct group *group, uint64_t term, uint64_t vote)
+/* `instead` stands for every configuration of the log; NULL: they count. */
+static enum err step_start(struct group *group, uint64_t term, uint64_t vote, struct buf *instead)
 {
     struct raft_event event = {.type = RAFT_START};
     struct raft_snapshot_metadata metadata = {0};
-    struct raft_entry *entries = list_entries(group);
+    struct raft_entry *entries = list_entries(group, instead);
     enum err err = ERR_OK;
     int rv;
 
@@ -242,7 +247,8 @@ static enum err step_start(struct group *group, uint64_t term, uint64_t vote)
         metadata.index = group->snapshot.index;
         metadata.term = group->snapshot.term;
         metadata.configuration_index = group->snapshot.configuration_index;
-        err = configuration_decode(group->snapshot.configuration, &metadata.configuration);
+        err = configuration_decode(instead != NULL ? instead : group->snapshot.configuration,
+                                   &metadata.configuration);
         event.start.metadata = &metadata; /* The core takes over the configuration. */
     }
     if (err == ERR_OK) {
@@ -265,6 +271,8 @@ static enum err step_start(struct group *group, uint64_t term, uint64_t vote)
 enum err group_start(struct group *group, uint64_t applied)
 {
     uint64_t term = 0, vote = 0;
+    struct buf *instead = NULL;
+    bool all_vote = false;
     enum err err = ERR_OK;
 
     THREAD_OWNED(&group->owner);
@@ -278,7 +286,9 @@ enum err group_start(struct group *group, uint64_t applied)
     if (err == ERR_OK)
         err = keep_snapshot_term(group);
     if (err == ERR_OK)
-        err = choose_term(group, &term, &vote);
+        err = choose_term(group, &term, &vote, &all_vote);
+    if (err == ERR_OK && all_vote)
+        err = configuration_encode(group->options.voters, group->options.voter_count, &instead);
     if (err != ERR_OK)
         return err;
 
@@ -287,7 +297,8 @@ enum err group_start(struct group *group, uint64_t applied)
         group->uncommitted_bytes += mirror_at(&group->mirror, index)->size;
     group->commit = group->mirror.first - 1;
     mirror_evict(&group->mirror, applied, GROUP_CHANGE);
-    err = step_start(group, term, vote);
+    err = step_start(group, term, vote, instead);
+    buf_unref(instead);
     if (err != ERR_OK)
         return err;
     CHECK(group->applied >= group->snapshot.index);

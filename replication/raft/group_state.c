@@ -1,3 +1,4 @@
+#include "replication/raft/group_alone.h"
 #include "replication/raft/group_internal.h"
 
 static uint64_t leader_of(const struct group *group)
@@ -36,7 +37,8 @@ static void look_at_peers(const struct group *group, struct group_state *state)
             state->peers[i].online =
                 group->peers[k].heard_ms != 0 &&
                 since_ms(group, group->peers[k].heard_ms) < group->options.election_ms;
-            state->peers[i].non_voting = group->peers[k].non_voting;
+            state->peers[i].non_voting =
+                group->peers[k].non_voting || configuration->servers[i].role != RAFT_VOTER;
             state->peers[i].behind = match < group->peers[k].unread ||
                                      (group->peers[k].behind && match < group->mirror.first);
         }
@@ -67,7 +69,7 @@ void group_state(const struct group *group, struct group_state *ret_state)
                       ? group->leader_commit - group->applied
                       : 0,
         .silent_ms = since_ms(group, group->leader_heard_ms),
-        .non_voting = group->non_voting,
+        .non_voting = group->non_voting || group_stands_by(group, group->options.server),
         .lacks = group->lacks_term != 0 && group->lacks_term == raft->current_term,
         .leading = !group->dead && group_is_leader(group),
         .ready = group_is_ready(group),

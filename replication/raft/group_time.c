@@ -1,5 +1,6 @@
 #include <inttypes.h>
 
+#include "replication/raft/group_alone.h"
 #include "replication/raft/group_read.h"
 #include "replication/raft/guards.h"
 #include "replication/raft/outbox.h"
@@ -145,6 +146,7 @@ void group_tick(struct group *group)
         guard_candidate(group);
         (void)group_step(group, &event);
         group_read_repeat(group);
+        group_take_in(group);
     }
     group_settle(group);
 }

@@ -301,11 +301,23 @@ bool guard_mute(const struct group *group)
            group_term_at(group, stored) <= group->until_term;
 }
 
-/* N8 SOLE, S0. A sole voter elects itself at START, in the stored term. If it had sent entries to a
- * stand-by and then lost them with its unsynced tail, it now makes others with the same index and
- * term. Seen: 43 of 6000 simulated clusters forked.
- * Rule: the only voter writes a new term first and starts with it. */
-bool guard_sole(const struct group *group, const struct raft_configuration *configuration)
+/* KEEP, S1: ours. A group that waits for another server's state goes on with its own entries if it
+ * gives up, or if that state is no newer than its snapshot. Seen: a node that never started again.
+ * Rule: a group that is not started releases nothing. */
+uint64_t guard_keep(const struct group *group)
+{
+    return on(group, GUARD_KEEP) ? 0 : UINT64_MAX;
+}
+
+/* GAP, S1: ours. Version 0.1.0 does release the entries of a group that has lost its state.
+ * Rule: entries that do not follow the snapshot are void. The leader has them. */
+bool guard_gap(const struct group *group, uint64_t index)
+{
+    return on(group, GUARD_GAP) && group->snapshot.index == index &&
+           mirror_count(&group->mirror) > 0 && group->mirror.first > index + 1;
+}
+
+static bool is_sole(const struct group *group, const struct raft_configuration *configuration)
 {
     uint32_t voters = 0, self = 0;
 
@@ -315,7 +327,24 @@ bool guard_sole(const struct group *group, const struct raft_configuration *conf
         voters++;
         self += configuration->servers[i].id == group->options.server;
     }
-    return on(group, GUARD_SOLE) && voters == 1 && self == 1;
+    return voters == 1 && self == 1;
+}
+
+/* ALONE, S0: ours. A server that once went on alone, and rejoins later, comes by the configuration
+ * in which it was the only voter. If it starts there, the core elects it beside the real leader.
+ * Rule: who may not vote is never the only voter. The leader's log has a later configuration. */
+bool guard_alone(const struct group *group, const struct raft_configuration *configuration)
+{
+    return on(group, GUARD_ALONE) && group->non_voting && is_sole(group, configuration);
+}
+
+/* N8 SOLE, S0. A sole voter elects itself at START, in the stored term. If it had sent entries to a
+ * stand-by and then lost them with its unsynced tail, it now makes others with the same index and
+ * term. Seen: 43 of 6000 simulated clusters forked.
+ * Rule: the only voter writes a new term first and starts with it. */
+bool guard_sole(const struct group *group, const struct raft_configuration *configuration)
+{
+    return on(group, GUARD_SOLE) && is_sole(group, configuration);
 }
 
 /* N11 OWNTERM, S0. The core proposes its barrier only if something is uncommitted. A leader without

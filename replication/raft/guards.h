@@ -14,8 +14,8 @@
  *
  *     N10      A configuration that is refused in the middle of a SUBMIT leaves entries behind.
  *     SHRINK1  Some changes of membership are not safe, nor is one of the leader itself (SELF).
- *              This version proposes none. A later one has to propose each RAFT_CHANGE alone, for
- *              one server that is not the leader.
+ *              group_alone.c proposes each RAFT_CHANGE alone, and only to make a voter of one
+ *              server that is not the leader.
  *     N12      The capacity threshold makes a leader without heartbeats: ours stays 0.
  *     INST     A repeated InstallSnapshot leaks memory: none reaches the core.
  */
@@ -49,7 +49,10 @@
     X(BEHIND, 20)      \
     X(PROBE, 21)       \
     X(HINT, 22)        \
-    X(MUTE, 23)
+    X(MUTE, 23)        \
+    X(KEEP, 24)        \
+    X(GAP, 25)         \
+    X(ALONE, 26)
 
 #define GUARD_BIT(name, bit) GUARD_##name = 1u << (bit),
 enum guard { GUARD_TABLE(GUARD_BIT) };
@@ -109,6 +112,12 @@ bool guard_overtake(const struct group *group, bool queued);
 
 /** MUTE: after an install, the log does not have enough yet to vote. */
 bool guard_mute(const struct group *group);
+/** KEEP: up to where the log may release the entries of a group that is not started. */
+uint64_t guard_keep(const struct group *group);
+/** GAP: entries are missing after the snapshot, so an install at `index` makes the rest void. */
+bool guard_gap(const struct group *group, uint64_t index);
+/** ALONE: the core must not start with this configuration, but with all servers as voters. */
+bool guard_alone(const struct group *group, const struct raft_configuration *configuration);
 /** SOLE: start in a new term. */
 bool guard_sole(const struct group *group, const struct raft_configuration *configuration);
 /** OWNTERM: an entry of the term that we lead is committed. */

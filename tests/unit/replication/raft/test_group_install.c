@@ -87,6 +87,26 @@ Test(group_install, writes_the_term_with_our_own_vote_then_the_snapshot)
     solo_free(&solo);
 }
 
+Test(group_install, makes_void_entries_that_do_not_follow_its_snapshot)
+{
+    struct buf *configuration = configuration_of(3);
+    struct group_install install = install_of(configuration);
+    struct solo solo = solo_installed(&install, 0, false);
+    struct log_record *first = &solo.node->records[2];
+
+    append(&solo, 1, 5, INDEX, 4, INDEX, "555", -1);
+    wait_ms(&solo, 3);
+    rig_kill(solo.rig, 2);
+    cr_assert_eq(first->index, INDEX + 1);
+    buf_unref(first->payload); /* Its file was released. */
+    *first = (struct log_record){0};
+    rig_start(solo.rig, 2);
+    cr_assert_eq(rig_state(solo.rig, 2).last, INDEX);
+    cr_assert(rig_state(solo.rig, 2).non_voting);
+    buf_unref(configuration);
+    solo_free(&solo);
+}
+
 Test(group_install, makes_void_what_the_log_had)
 {
     struct buf *configuration = configuration_of(3);
