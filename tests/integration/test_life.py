@@ -132,8 +132,13 @@ def leads(node):
 def test_one_node_may_go_down_when_all_have_everything(cluster):
     wait_until(lambda: cluster.run("cluster", "check").returncode == 0, "no node may go")
     cluster.nodes[2].kill()
-    answer = cluster.run("cluster", "check", "--json")
-    assert answer.returncode == 1 and "2 of 3 nodes" in json.loads(answer.stdout)["reasons"][0]
+
+    def two_are_whole():  # None is while they elect.
+        answer = cluster.run("cluster", "check", "--json")
+        assert answer.returncode == 1
+        return "2 of 3 nodes" in json.loads(answer.stdout)["reasons"][0]
+
+    wait_until(two_are_whole, "the reason is not named")
 
 
 def test_a_site_that_stops_whole_does_not_hand_its_shards_to_and_fro(cluster):
