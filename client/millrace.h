@@ -319,6 +319,9 @@ MILLRACE_API enum millrace_code millrace_finalize(struct millrace *m, uint32_t *
  * it restarts; 0: it may lead again. MILLRACE_INVALID: `m` does not use an admin socket. */
 MILLRACE_API enum millrace_code millrace_drain(struct millrace *m, int on);
 
+/** Vouch for the clocks of the nodes that are up: each counts, even if it went back. */
+MILLRACE_API enum millrace_code millrace_confirm_clock(struct millrace *m);
+
 /* ---- Files --------------------------------------------------------------------------------- */
 
 /** Have every node of the site verify its files now. *ret_json, which is the caller's to free(): a

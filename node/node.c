@@ -12,6 +12,7 @@
 #include "node/ports/keys.h"
 #include "node/repair/rejoin_thread.h"
 #include "node/repair/scrub.h"
+#include "node/routing/clock_watch.h"
 #include "node/settings/change.h"
 #include "node/shard/compactor.h"
 #include "node/shard/meta.h"
@@ -296,6 +297,8 @@ enum err node_start(const struct options *options, bool rejoin, struct node **re
     if (err == ERR_OK)
         err = lock_directory(node);
     if (err == ERR_OK)
+        err = clock_watch_open(node);
+    if (err == ERR_OK)
         err = keys_open(node);
     if (err == ERR_OK)
         err = next_epoch(node);
@@ -385,6 +388,7 @@ void node_stop(struct node *node)
         log_warn("the next start has to look for the log's end: %s", err_detail());
     log_close(node->log);
     keys_close(node);
+    clock_watch_close(node);
     (void)close(node->lock_fd);
     uv_mutex_destroy(&node->board_lock);
     free(node->workers);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/routing/clock_watch.h"
 #include "node/routing/peer.h"
 #include "node/routing/router.h"
 #include "node/shard/rejoin.h"
@@ -68,7 +69,7 @@ static void link_message(void *ctx, uint64_t from, uint32_t group, struct group_
 static void link_frame(void *ctx, uint64_t from, const struct frame_header *header,
                        struct buf *payload)
 {
-    if (!peer_serve(ctx, from, header, payload))
+    if (!peer_serve(ctx, from, header, payload) && !clock_watch_frame(ctx, from, header, payload))
         router_frame(ctx, from, header, payload);
 }
 
@@ -78,6 +79,7 @@ static void link_up(void *ctx, uint64_t server)
 
     if (worker->number == 0)
         log_info("link to node %llu is up", (unsigned long long)server);
+    clock_watch_tick(worker, true);
 }
 
 static void link_down(void *ctx, uint64_t server)

@@ -10,6 +10,7 @@
 #include "node/ports/parts.h"
 #include "node/repair/rejoin_thread.h"
 #include "node/repair/scrub.h"
+#include "node/routing/clock_watch.h"
 #include "node/routing/router.h"
 #include "node/shard/compactor.h"
 #include "node/shard/meta.h"
@@ -162,6 +163,7 @@ static void slow_timer_cb(uv_timer_t *timer)
     uint64_t now_ms = worker_now_ms();
 
     show_life(worker, now_ms);
+    clock_watch_tick(worker, false);
     router_tick(worker, now_ms);
     shard_tick_all(worker, now_ms);
     shard_tell_damage(worker, now_ms);

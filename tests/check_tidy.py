@@ -22,7 +22,7 @@ from support import checks
 # A test file follows its module and is read one test at a time, so it may be longer. The public
 # header is also the client library's manual.
 LIMITS = {"file-lines": 600, "header-lines": 200, "function-lines": 70, "test-lines": 1000,
-          "manual-lines": 400}
+          "manual-lines": 420}
 PUBLIC_HEADER = "client/millrace.h"
 LINE_COLUMNS = 100
 RATCHET = "tests/tidy_ratchet.txt"

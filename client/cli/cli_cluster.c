@@ -13,6 +13,7 @@
 static const char usage[] =
     "millrace cluster check [options]       whether one node may go down now\n"
     "millrace cluster finalize [options]    end an upgrade: all nodes use what is new\n"
+    "millrace cluster confirm-clock         say that the clocks of the nodes are right\n"
     "\n" CLI_CONNECT_HELP "  --json                  the result as a JSON object\n"
     "\n"
     "check: a node may go if every shard keeps a majority of whole replicas without it.\n"
@@ -20,6 +21,9 @@ static const char usage[] =
     "finalize: until then the release before can be installed again on every node. Afterwards it\n"
     "refuses to start. All nodes have to be up. Without this command it happens by itself a day\n"
     "after the last node was upgraded.\n"
+    "\n"
+    "confirm-clock: for sites without NTP. Clocks that were set back count again, and a site of\n"
+    "one node drops what has grown too old while it was off. Look at the clocks first.\n"
     "\n"
     "Exit code 1: no node may go; or a node is down or runs an older release, and nothing is\n"
     "changed.\n"
@@ -82,10 +86,21 @@ static int finalize(struct millrace *m, bool json)
     return code;
 }
 
+static int confirm_clock(struct millrace *m, bool json)
+{
+    enum millrace_code got = millrace_confirm_clock(m);
+
+    if (got != MILLRACE_OK)
+        return cli_failed("cluster", m, got);
+    puts(json ? "{\"confirmed\": true}" : "the clocks are confirmed");
+    return CLI_OK;
+}
+
 static const struct {
     const char *name;
     int (*run)(struct millrace *m, bool json);
-} verbs[] = {{"check", cli_cluster_check}, {"finalize", finalize}};
+} verbs[] = {
+    {"check", cli_cluster_check}, {"finalize", finalize}, {"confirm-clock", confirm_clock}};
 
 static int run(const char *verb, const struct millrace_options *connect, bool json)
 {

@@ -82,6 +82,40 @@ static void print_rejoining(const json_t *groups)
     }
 }
 
+static void print_clock(const json_t *clock)
+{
+    int64_t skew_s = integer(clock, "skew_ms") / 1000;
+    int64_t late_min = integer(clock, "retention_late_s") / 60;
+
+    if (strcmp(string(clock, "site_time"), "unknown") == 0)
+        puts("      clock: the time is not known; lines without one are refused");
+    else if (skew_s != 0)
+        printf("      clock: %+" PRId64 " s off the site's time%s\n", skew_s,
+               json_is_true(json_object_get(clock, "trusted")) ? "" : ", and not used");
+    if (json_is_true(json_object_get(clock, "retention_waits")))
+        puts("      clock: retention waits until most clocks agree");
+    else if (late_min > 10)
+        printf("      clock: retention is %" PRId64
+               " min late; if the clock is right: millrace cluster confirm-clock\n",
+               late_min);
+}
+
+/* In one line, since many sites never have NTP. */
+static void print_unsynchronized(const json_t *nodes)
+{
+    const json_t *node;
+    size_t at, count = 0;
+
+    json_array_foreach(nodes, at, node)
+    {
+        if (json_is_false(json_object_get(json_object_get(node, "clock"), "synchronized")))
+            printf("%s%" PRId64, count++ ? ", " : "      clock: not synchronized on node ",
+                   integer(node, "server"));
+    }
+    if (count > 0)
+        putchar('\n');
+}
+
 static void print_nodes(const json_t *nodes, const json_t *unreachable, bool colours)
 {
     size_t at;
@@ -121,6 +155,7 @@ static void print_nodes(const json_t *nodes, const json_t *unreachable, bool col
                integer(node, "points_per_s"), written);
         if (!ready)
             printf("      not ready: %s\n", string(node, "ready_detail"));
+        print_clock(json_object_get(node, "clock"));
         print_damaged(json_object_get(node, "damaged"));
         print_rejoining(json_object_get(node, "rejoining"));
     }
@@ -258,6 +293,7 @@ static int print_site(const char *text, bool as_json)
         print_level(nodes, json_array_size(unreachable) == 0);
         fputs("\n\n", stdout);
         print_nodes(nodes, unreachable, colours);
+        print_unsynchronized(nodes);
         print_shards(nodes, colours);
     }
     json_decref(site);

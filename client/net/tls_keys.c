@@ -10,6 +10,7 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include "client/net/tls_time.h"
 #include "client/wire/quote.h"
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
@@ -155,11 +156,21 @@ static enum tls_side side_of(const SSL *session)
     return (enum tls_side)(uintptr_t)SSL_get_app_data(session);
 }
 
+static time_t time_for(const struct tls_keys *keys, X509 *certificate)
+{
+    struct identity identity;
+    bool of_node =
+        certificate != NULL && identity_of(certificate, &identity) == ERR_OK && identity.node != 0;
+
+    return tls_time_for(SSL_CTX_get0_certificate(keys->context), certificate, of_node);
+}
+
 /* OpenSSL calls this in place of its own check, which comes first here. */
 static int verify_cb(X509_STORE_CTX *chain, void *arg)
 {
     const SSL *session = X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
 
+    X509_STORE_CTX_set_time(chain, 0, time_for(arg, X509_STORE_CTX_get0_cert(chain)));
     if (X509_verify_cert(chain) != 1)
         return 0;
     if (check_peer(arg, side_of(session), X509_STORE_CTX_get0_cert(chain)) == ERR_OK)
@@ -185,6 +196,8 @@ static enum err check_chain(const struct tls_keys *keys, X509 *certificate, STAC
         (void)X509_VERIFY_PARAM_set1(param, SSL_CTX_get0_param(keys->context));
         X509_VERIFY_PARAM_set_auth_level(param, SSL_CTX_get_security_level(keys->context));
         (void)X509_VERIFY_PARAM_set_flags(param, flags);
+        if ((flags & X509_V_FLAG_NO_CHECK_TIME) == 0) /* A time would win over that flag. */
+            X509_VERIFY_PARAM_set_time(param, time_for(keys, certificate));
         if (X509_verify_cert(chain) != 1)
             err = err_set(ERR_INVALID, "the certificate: %s",
                           X509_verify_cert_error_string(X509_STORE_CTX_get_error(chain)));
@@ -207,6 +220,11 @@ enum err tls_keys_check(const struct tls_keys *keys, const SSL *session)
         err = check_peer(keys, side_of(session), certificate);
     X509_free(certificate);
     return err;
+}
+
+time_t tls_keys_time(const struct tls_keys *keys, const SSL *session)
+{
+    return time_for(keys, SSL_get0_peer_certificate(session));
 }
 
 enum err tls_keys_check_end(const SSL *session, time_t now)

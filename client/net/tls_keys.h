@@ -71,7 +71,9 @@ MUST_CHECK enum err tls_keys_session(struct tls_keys *keys, enum tls_side side,
 /** Check the other side of a running session once more, now with these keys. ERR_INVALID: it would
  * not be let in today. */
 MUST_CHECK enum err tls_keys_check(const struct tls_keys *keys, const struct ssl_st *session);
-/** The cheap part of that. ERR_INVALID: its certificate has expired by `now`. */
+/** The time to check the other side's certificate at (tls_time.h). */
+time_t tls_keys_time(const struct tls_keys *keys, const struct ssl_st *session);
+/** The cheap part of tls_keys_check(). ERR_INVALID: its certificate has expired by `now`. */
 MUST_CHECK enum err tls_keys_check_end(const struct ssl_st *session, time_t now);
 
 /** Who the other side is. Its URI is "" if it has no certificate. */

@@ -64,9 +64,15 @@ enum frame_type {
     FRAME_SHARD_ROWS = 34,  /* rows as columns (columns.h) */
     FRAME_SHARD_PART = 35,  /* a part of an aggregate, encoded */
     FRAME_SHARD_END = 36,
-    FRAME_FETCH = 37,    /* Peers: a piece of a file (fetch.h) */
-    FRAME_FETCH_OK = 38, /* the bytes of the piece */
-    FRAME_DAMAGED = 39,  /* Peers: shards with damaged files; has no answer */
+    FRAME_FETCH = 37,      /* Peers: a piece of a file (fetch.h) */
+    FRAME_FETCH_OK = 38,   /* the bytes of the piece */
+    FRAME_DAMAGED = 39,    /* Peers: shards with damaged files; has no answer */
+    FRAME_CLOCK = 40,      /* Peers: what time it is; empty */
+    FRAME_CLOCK_OK = 41,   /* i64: nanoseconds since 1970; u8, 1: that is plausible */
+    FRAME_CONFIRM = 54,    /* the operator vouches for the clocks; empty */
+    FRAME_CONFIRM_OK = 55, /* empty; not between peers */
+    FRAME_FORGET = 56,     /* to free the types of a table: its key */
+    FRAME_FORGET_OK = 57,  /* empty */
 };
 
 struct frame_header {

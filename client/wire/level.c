@@ -25,5 +25,5 @@ uint32_t level_of(struct slice agent)
 
 uint32_t level_of_frame(uint16_t type)
 {
-    return type >= FRAME_FINALIZE && type < FRAME_RAFT ? 2 : 1;
+    return (type >= FRAME_FINALIZE && type < FRAME_RAFT) || type > FRAME_DAMAGED ? 2 : 1;
 }

@@ -309,7 +309,8 @@ static enum err find_database(struct ingest_request *request)
                        database->name);
     request->database_at = (uint32_t)(database - schema->databases);
     if (database->retention_ns > 0)
-        request->oldest_ns = request->now_ns - (int64_t)database->retention_ns;
+        request->oldest_ns =
+            site_time_before(&request->ingest->worker->node->time, database->retention_ns);
     return ERR_OK;
 }
 
@@ -338,7 +339,7 @@ enum err ingest_begin(struct ingest *ingest, const struct ingest_options *option
     request->ctx = ctx;
     request->all_or_nothing = options->all_or_nothing;
     request->checking = options->all_or_nothing;
-    request->now_ns = clk_wall_ns();
+    request->now_ns = site_time_now(&node->time);
     request->began_ns = clk_now_ns();
     memcpy(request->database_name, options->database, name_size);
     request->database = (struct slice){request->database_name, name_size};

@@ -65,7 +65,7 @@ struct ingest_request {
     bool text_ended;   /* There will be no more text. */
     uint32_t pending;  /* Number of shares in blocks that are not settled. */
     uint32_t lines;    /* Number of newlines before the text that is parsed next. */
-    int64_t now_ns;    /* The time for lines that have none. */
+    int64_t now_ns;    /* The time for lines that have none: site_time_now(). */
     int64_t oldest_ns; /* Earlier rows are refused, because of the database's retention. */
     /* Place of the database in the worker's schema; UINT32_MAX: it is not there yet. */
     uint32_t database_at;

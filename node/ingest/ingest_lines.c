@@ -12,7 +12,12 @@
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
 
-enum { ASK_AGAIN_MS = 50, ASK_AGAIN_MS_MAX = 1000, DECLARE_GIVE_UP_MS = 10000 };
+enum {
+    ASK_AGAIN_MS = 50,
+    ASK_AGAIN_MS_MAX = 1000,
+    DECLARE_GIVE_UP_MS = 10000,
+    TIME_GIVE_UP_MS = 2000
+};
 
 /* ---- Bad lines ----------------------------------------------------------------------------- */
 
@@ -255,15 +260,37 @@ static bool allows_series(struct ingest_request *request, struct cached_series *
     return true;
 }
 
-/* Store the row of a line. ERR_END: the line waits for types. */
+/* A line needs the time, which was not known when its request began. ERR_END: it waits for the
+ * clocks of other nodes; ERR_UNAVAILABLE. */
+static enum err find_time(struct ingest_request *request)
+{
+    request->now_ns = site_time_now(&request->ingest->worker->node->time);
+    if (request->now_ns > SITE_TIME_UNKNOWN)
+        return ERR_OK;
+    if (request->now_ns == SITE_TIME_UNKNOWN ||
+        clk_now_ns() - request->began_ns > TIME_GIVE_UP_MS * NS_PER_MS)
+        return err_set(ERR_UNAVAILABLE, "this node does not know the time: too few clocks agree, "
+                                        "or they went back; see millrace status");
+    sm_move(&request->state, INGEST_ASKING);
+    ingest_resume(request, worker_now_ms() + 1);
+    return ERR_END;
+}
+
+/* Store the row of a line. ERR_END: the line waits for types, or for the time. */
 static enum err take_line(struct ingest_request *request, const struct line *line)
 {
     struct ingest *ingest = request->ingest;
-    int64_t time_ns = line->has_time ? line->time_ns : request->now_ns;
+    int64_t time_ns;
     uint32_t future_ms = ingest->worker->node->options.limits.future_ms;
     struct cached_series *series;
     enum err err;
 
+    if (request->now_ns <= SITE_TIME_UNKNOWN && (!line->has_time || future_ms != 0)) {
+        err = find_time(request);
+        if (err != ERR_OK)
+            return err;
+    }
+    time_ns = line->has_time ? line->time_ns : request->now_ns;
     if (future_ms != 0 && time_ns > request->now_ns &&
         (uint64_t)time_ns - (uint64_t)request->now_ns > (uint64_t)future_ms * 1000000)
         return err_set(ERR_INVALID,
@@ -299,11 +326,11 @@ size_t ingest_parse(struct ingest_request *request, const char *text, size_t siz
         if (err == ERR_OK)
             err = take_line(request, line);
         if (err == ERR_END) {
-            /* The line has asked for types. Parse again from here when they are known. */
+            /* The line waits. Parse again from here when it can go on. */
             const char *again = parser->raw.data;
 
             line_parser_feed(parser, again, (size_t)(end - again), parser->number - 1);
-        } else if (err == ERR_NO_MEMORY || err == ERR_DISK_FULL) {
+        } else if (err == ERR_NO_MEMORY || err == ERR_DISK_FULL || err == ERR_UNAVAILABLE) {
             ingest_fail(request, err, err_detail()); /* This is not the fault of the line. */
         } else if (err != ERR_OK) {
             reject_line(request, err);

@@ -9,6 +9,7 @@
 #include "node/ports/native_internal.h"
 #include "node/ports/status_report.h"
 #include "node/repair/scrub.h"
+#include "node/routing/clock_watch.h"
 #include "node/routing/peer.h"
 #include "node/routing/router.h"
 #include "storage/base/check.h"
@@ -442,6 +443,10 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     case FRAME_SCRUB:
         bytes_put_u64(&bytes, scrub_ask(conn->server->worker->node->scrub));
         frame_conn_send_bytes(&conn->frames, FRAME_SCRUB_OK, header->request, &bytes);
+        break;
+    case FRAME_CONFIRM:
+        clock_watch_confirm(conn->server->worker);
+        frame_conn_send(frames, FRAME_CONFIRM_OK, header->request, NULL);
         break;
     case FRAME_DRAIN:
         drain(conn, header->request, payload);

@@ -12,6 +12,7 @@
 #include "client/wire/level.h"
 #include "node/http/json_text.h"
 #include "node/ports/keys.h"
+#include "node/ports/status_clock.h"
 #include "node/repair/scrub.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/scrub_list.h"
@@ -344,6 +345,7 @@ void status_json(struct worker *worker, struct bytes *out)
     (void)json_object_set_new(root, "meta_applied", json_number(meta.group.applied));
     (void)json_object_set_new(root, "meta_term", json_number(meta.group.term));
     (void)json_object_set_new(root, "meta_ready", json_boolean(meta.group.ready));
+    (void)json_object_set_new(root, "clock", status_clock_json(node));
     (void)json_object_set_new(root, "tls", keys_json(node));
     (void)json_object_set_new(root, "nodes", nodes_json(worker));
     (void)json_object_set_new(root, "shards", shards);
@@ -503,6 +505,7 @@ void status_metrics(struct worker *worker, struct bytes *out)
     put_memory(out);
     put_disk(node, out);
     put_certificate(node, out);
+    status_clock_metrics(node, out);
     put_help(out, "process_cpu_seconds_total", "counter", "CPU time, user and system");
     put_line(out, "process_cpu_seconds_total %.3f\n", cpu_seconds());
     put_help(out, "process_uptime_seconds", "gauge", "Time since the start");

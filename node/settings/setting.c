@@ -139,7 +139,7 @@ const struct setting settings[] = {
      "A query that takes longer is ended."},
     {"limits.query_bytes", SETTING_SIZE, AT(limits.query_bytes), MIB, 64 * GIB, "256MiB", NULL,
      "Memory of one query, its answer included."},
-    {"limits.future", SETTING_TIME, AT(limits.future_ms), 0, 40 * DAY, "24h", NULL,
+    {"limits.future", SETTING_TIME, AT(limits.future_ms), 0, 40 * DAY, "0", NULL,
      "Rows whose time is further ahead than this are refused. 0: no limit."},
 
     {"log_level", SETTING_LEVEL, AT(log_level), 0, 0, "info", NULL,

@@ -1,7 +1,7 @@
 /*
- * What a shard's leader drops, by its clock and what its worker knows of databases: rows that are
- * too old, the oldest ones where a database has too many bytes, and databases that were dropped. It
- * says so in the order of a seal (seal_order.h), which all replicas carry out.
+ * What a shard's leader drops, by the site's time and what its worker knows of databases: rows that
+ * are too old, the oldest ones where a database has too many bytes, and databases that were
+ * dropped. It says so in the order of a seal (seal_order.h), which all replicas carry out.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -22,11 +22,14 @@ static struct slice name_of(const struct schema_database *database)
 }
 
 /* Rows before this time are too old. It is the end of a window, since whole windows are dropped. */
-static int64_t cutoff_by_age(const struct schema_database *database, int64_t window_ns)
+static int64_t cutoff_by_age(const struct shard *shard, const struct schema_database *database,
+                             int64_t window_ns)
 {
-    int64_t oldest_ns = clk_wall_ns() - (int64_t)database->retention_ns;
+    int64_t oldest_ns = site_time_before(&shard->worker->node->time, database->retention_ns);
     int64_t into_ns = oldest_ns % window_ns;
 
+    if (oldest_ns == INT64_MIN)
+        return INT64_MIN;
     return oldest_ns - (into_ns < 0 ? into_ns + window_ns : into_ns);
 }
 
@@ -62,7 +65,7 @@ static bool judge(const struct shard *shard, const struct schema_database *datab
         store_database(shard->store, number, &stored);
         by_bytes_ns = cutoff_by_bytes(shard, database, number, &stored);
         if (database->retention_ns > 0)
-            order.cutoff_ns = cutoff_by_age(database, order.window_ns);
+            order.cutoff_ns = cutoff_by_age(shard, database, order.window_ns);
         /* The oldest row in the head may belong to another database. That costs one needless seal
          * for each window at most. */
         if (stored.time_min_ns >= order.cutoff_ns &&

@@ -19,12 +19,14 @@
 
 #include "node/settings/options.h"
 #include "node/worker/allowance.h"
+#include "node/worker/site_time.h"
 #include "replication/log/log_writer.h"
 #include "replication/raft/group.h"
 #include "storage/base/bytes.h"
 #include "storage/disk/file.h"
 #include "storage/store.h"
 
+struct clock_watch;
 struct compactor;
 struct worker;
 struct meta;
@@ -81,6 +83,7 @@ struct node {
     struct log *log;
     struct log_writer *writer;
     struct compactor *compactor;
+    struct clock_watch *clock;
     struct meta *meta;                   /* The state of the meta group. For worker 0. */
     struct scrub *scrub;                 /* Reads files for damage. */
     struct scrub_list *scrub_list;       /* The damaged files. Owned by the scrub. */
@@ -92,6 +95,7 @@ struct node {
 
     /* The level of the site, as this node has saved it (node/shard/meta_level.c). */
     _Atomic uint32_t level;
+    struct site_time time;
     _Atomic uint64_t *leaders; /* Owned, by group: the server that leads it; 0: unknown. */
     atomic_bool *takes_writes; /* Owned, by group: this node leads it, and has applied its log. */
     _Atomic uint64_t points_per_s; /* Values applied during the last second. Worker 0 writes it. */

@@ -144,7 +144,7 @@ struct pool_job {
 };
 void worker_pool(struct worker *worker, struct pool_job *job);
 
-/** Milliseconds on the monotonic clock. Any thread. */
+/** Milliseconds on a steady clock that runs on while the machine is suspended. Any thread. */
 uint64_t worker_now_ms(void);
 
 /* ---- What workers tell each other of the site (worker_teach.c) ------------------------------- */

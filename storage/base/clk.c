@@ -1,5 +1,6 @@
 #include "storage/base/clk.h"
 
+#include <sys/timex.h>
 #include <time.h>
 
 #include "storage/base/check.h"
@@ -26,9 +27,24 @@ uint64_t clk_coarse_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)(now.tv_nsec / NS_PER_MS);
 }
 
+uint64_t clk_boot_ns(void)
+{
+    struct timespec now = read_clock(CLOCK_BOOTTIME);
+
+    return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
+}
+
 int64_t clk_wall_ns(void)
 {
     struct timespec now = read_clock(CLOCK_REALTIME);
 
     return now.tv_sec * NS_PER_S + now.tv_nsec;
+}
+
+bool clk_is_synchronized(void)
+{
+    struct timex clock = {0};
+    int state = adjtimex(&clock);
+
+    return state >= 0 && state != TIME_ERROR;
 }

@@ -114,6 +114,7 @@ Test(ingest_lines, refuses_lines_that_the_database_does_not_keep)
 
     open_ingest();
     know(&hour);
+    node.time.passed_ns = now_ns;
     (void)snprintf(text, sizeof text, "t,k=a v=0i %lld\nt,k=a v=9i %lld\nt,k=a v=1i\n",
                    now_ns - 3500 * NS_PER_S, now_ns - 3700 * NS_PER_S);
     give(begin(false), text, true);
@@ -151,6 +152,7 @@ Test(ingest_lines, says_what_is_kept_and_what_is_allowed)
     const struct schema_database hour = {.retention_ns = UINT64_C(3600000000000)};
 
     node.options.limits.future_ms = 90000;
+    node.time.passed_ns = clk_wall_ns();
     open_ingest();
     know(&hour);
     give(begin(false), "t,k=a v=0i 5\nt,k=a v=1i 9223372036854775806\nt,k=a v=0i\n", true);

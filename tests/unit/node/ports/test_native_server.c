@@ -19,6 +19,7 @@
 #include "client/wire/message.h"
 #include "node/ports/status_report.h"
 #include "node/repair/scrub.h"
+#include "node/routing/clock_watch.h"
 #include "node/routing/peer.h"
 #include "node/routing/query.h"
 #include "node/routing/router.h"
@@ -40,6 +41,11 @@ static struct write_request *writes[HELD_MAX]; /* Taken in, not answered. */
 static unsigned write_count, run_count, abandoned_count;
 static struct query_run runs[HELD_MAX];
 static enum err query_says;
+
+void clock_watch_confirm(struct worker *of)
+{
+    (void)of;
+}
 
 uint64_t worker_now_ms(void)
 {

@@ -72,7 +72,7 @@ Test(options, needs_little_more_than_the_nodes)
     cr_assert_eq(options.storage.seal_bytes, 32u << 20);
     cr_assert_eq(options.storage.series_max, 10000000);
     cr_assert_eq(options.limits.body_bytes, 32u << 20);
-    cr_assert_eq(options.limits.future_ms, 24u * 3600 * 1000);
+    cr_assert_eq(options.limits.future_ms, 0);
     cr_assert_eq(options.log_level, LOG_INFO);
 }
 
@@ -429,7 +429,7 @@ Test(options, prints_every_setting_with_what_is_allowed)
         cr_assert_not_null(strstr(text, settings[i].help), "%s", settings[i].path);
     }
     cr_assert_not_null(strstr(text, "  # 64KiB to 1GiB; default 32MiB\n  body_bytes: 32MiB\n"));
-    cr_assert_not_null(strstr(text, "  # 0 to 40d; default 24h\n  future: 1d\n"));
+    cr_assert_not_null(strstr(text, "  # 0 to 40d; default 0\n  future: 0\n"));
     free(text);
 }
 

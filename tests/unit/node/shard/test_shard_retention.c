@@ -90,6 +90,7 @@ static void set_up(void)
     replica_init(&replica);
     cr_assert_eq(replica_open(&replica), ERR_OK, "%s", err_detail());
     node.workers = &worker;
+    node.time.passed_ns = clk_wall_ns();
     shard.store = replica.store;
     shard.deletes_end = &shard.deletes;
 }

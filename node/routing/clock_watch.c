@@ -1,0 +1,298 @@
+#include "node/routing/clock_watch.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "client/net/tls_time.h"
+#include "client/wire/level.h"
+#include "storage/base/check.h"
+#include "storage/base/log_line.h"
+
+#define TIME_FILE "time"
+#define ASK_NS    (500 * NS_PER_MS)
+#define SAVE_NS   (60 * NS_PER_S)
+
+enum { TEXT_MAX = 32, PATH_SIZE = 4096 };
+
+struct clock_watch {
+    uv_mutex_t lock;
+    /* Under the lock: */
+    struct site_clock clock;
+    bool synchronized;
+    bool doubted; /* The log has said that this machine's clock is not trusted. */
+    /* Worker 0's: */
+    int64_t asked_ns;
+    int64_t saved_ns; /* What the file has, or is getting. */
+    bool saving;
+    struct pool_job job;
+};
+
+/* ---- The file ------------------------------------------------------------------------------ */
+
+struct newest {
+    const char *dir;
+    int64_t unix_s;
+};
+
+static void note_change(void *arg, const char *name)
+{
+    struct newest *newest = arg;
+    char path[2 * PATH_SIZE];
+    struct stat file;
+
+    (void)snprintf(path, sizeof path, "%s/%s", newest->dir, name);
+    if (stat(path, &file) == 0 && file.st_mtime > newest->unix_s)
+        newest->unix_s = file.st_mtime;
+}
+
+/* The time that was written down; 0: the node is new. */
+static int64_t load(const struct node *node)
+{
+    char path[PATH_SIZE];
+    struct newest newest = {path, 0};
+    uint8_t *text;
+    size_t size;
+
+    (void)snprintf(path, sizeof path, "%s/" TIME_FILE, node->options.node.data_dir);
+    if (disk_read_all(node->disk, path, TEXT_MAX, &text, &size) == ERR_OK) {
+        char *end;
+        long long unix_s = strtoll((const char *)text, &end, 10);
+        bool good = strcmp(end, "\n") == 0 && unix_s > 0 && unix_s <= SITE_CLOCK_LAST_NS / NS_PER_S;
+
+        free(text);
+        if (good)
+            return unix_s * NS_PER_S;
+    }
+    (void)snprintf(path, sizeof path, "%s/log", node->options.node.data_dir);
+    if (node->disk->list(node->disk->ctx, path, note_change, &newest) != ERR_OK ||
+        newest.unix_s < SITE_CLOCK_FIRST_NS / NS_PER_S ||
+        newest.unix_s > SITE_CLOCK_LAST_NS / NS_PER_S)
+        return 0;
+    return newest.unix_s * NS_PER_S;
+}
+
+static void save(const struct node *node, int64_t time_ns)
+{
+    char text[TEXT_MAX];
+
+    (void)snprintf(text, sizeof text, "%" PRId64 "\n", time_ns / NS_PER_S);
+    if (disk_replace(node->disk, node->options.node.data_dir, TIME_FILE, text, strlen(text)) !=
+        ERR_OK)
+        log_every(3600000, LOG_WARN, "the time is not written down: %s", err_detail());
+}
+
+static void save_run(struct pool_job *job)
+{
+    save(job->worker->node, CONTAINER_OF(job, struct clock_watch, job)->saved_ns);
+}
+
+static void save_done(struct pool_job *job)
+{
+    CONTAINER_OF(job, struct clock_watch, job)->saving = false;
+}
+
+/* ---- Looking: under the lock --------------------------------------------------------------- */
+
+static struct clock_state state_of(const struct clock_watch *watch)
+{
+    const struct site_clock *clock = &watch->clock;
+    struct clock_state state = {
+        .source = clock->source, .synchronized = watch->synchronized, .late_ns = -1};
+
+    if (!site_clock_knows(clock->source))
+        return state;
+    state.skew_ns = clock->nodes[clock->own].offset_ns - clock->offset_ns;
+    state.trusted = site_clock_near(state.skew_ns, 0);
+    if (clock->passed_ns != 0)
+        state.late_ns = clock->looked_ns + clock->offset_ns - clock->passed_ns;
+    return state;
+}
+
+static void tell_trust(struct clock_watch *watch)
+{
+    struct clock_state state = state_of(watch);
+
+    if (state.source == SITE_CLOCK_UNHEARD || state.trusted != watch->doubted)
+        return;
+    watch->doubted = !state.trusted;
+    if (state.trusted)
+        log_info("this machine's clock is trusted again");
+    else if (state.source == SITE_CLOCK_UNKNOWN)
+        log_warn("the time is not known: clocks differ, or went back. Set them; if they are right: "
+                 "millrace cluster confirm-clock");
+    else
+        log_warn("this machine's clock is %+" PRId64 " s off the site's time, and is not used",
+                 state.skew_ns / NS_PER_S);
+}
+
+static void look(struct node *node)
+{
+    struct clock_watch *watch = node->clock;
+    struct site_clock *clock = &watch->clock;
+    int64_t wall_ns = clk_wall_ns(), offset_ns;
+    bool knows;
+
+    /* In this order: the kernel calls a clock unsynchronized as soon as somebody sets it. */
+    watch->synchronized = clk_is_synchronized();
+    site_clock_look(clock, wall_ns, watch->synchronized, (int64_t)clk_boot_ns());
+    knows = site_clock_knows(clock->source);
+    offset_ns = clock->source == SITE_CLOCK_UNHEARD ? SITE_TIME_UNHEARD : SITE_TIME_UNKNOWN;
+    atomic_store_explicit(&node->time.offset_ns, knows ? clock->offset_ns : offset_ns,
+                          memory_order_relaxed);
+    atomic_store_explicit(&node->time.passed_ns, clock->passed_ns, memory_order_relaxed);
+    tls_time_set(knows ? site_time_now(&node->time) / NS_PER_S : 0, clock->written_ns / NS_PER_S);
+    tell_trust(watch);
+}
+
+/* ---- Start and stop ------------------------------------------------------------------------ */
+
+enum err clock_watch_open(struct node *node)
+{
+    struct clock_watch *watch = calloc(1, sizeof *watch);
+
+    if (watch == NULL)
+        return err_set(ERR_NO_MEMORY, "the clock");
+    (void)uv_mutex_init(&watch->lock);
+    site_clock_init(&watch->clock, node->options.cluster.node_count,
+                    (uint32_t)node_find_server(node, node->server), load(node),
+                    (int64_t)clk_boot_ns());
+    node->clock = watch;
+    look(node);
+    /* Now, since the log is about to get the date of a clock that nobody has checked. */
+    watch->saved_ns = watch->clock.written_ns;
+    if (watch->saved_ns != 0)
+        save(node, watch->saved_ns);
+    return ERR_OK;
+}
+
+void clock_watch_close(struct node *node)
+{
+    if (node->clock->clock.written_ns != 0)
+        save(node, node->clock->clock.written_ns);
+    uv_mutex_destroy(&node->clock->lock);
+    free(node->clock);
+}
+
+/* ---- Other nodes --------------------------------------------------------------------------- */
+
+/* A node that does not get it is asked again, or shows in the status. */
+static void send_to_all(struct worker *worker, uint16_t type, uint64_t request)
+{
+    const struct node *node = worker->node;
+    struct buf *empty = buf_new(0);
+
+    for (uint32_t i = 0; empty != NULL && i < node->options.cluster.node_count; i++) {
+        uint64_t server = node->options.cluster.nodes[i].id;
+
+        if (links_level(worker->links, server) >= level_of_frame(type))
+            (void)(links_frame(worker->links, server, type, request, empty, true) == ERR_OK);
+    }
+    buf_unref(empty);
+}
+
+void clock_watch_tick(struct worker *worker, bool at_once)
+{
+    struct node *node = worker->node;
+    struct clock_watch *watch = node->clock;
+    int64_t steady_ns = (int64_t)clk_boot_ns(), written_ns;
+
+    if (worker->number != 0 || worker->phase == WORKER_CLOSING)
+        return;
+    uv_mutex_lock(&watch->lock);
+    for (uint32_t i = 0; i < watch->clock.count; i++)
+        watch->clock.nodes[i].mute =
+            links_level(worker->links, node->options.cluster.nodes[i].id) == 1;
+    look(node);
+    written_ns = watch->clock.written_ns;
+    uv_mutex_unlock(&watch->lock);
+    if (at_once || steady_ns - watch->asked_ns >= ASK_NS) {
+        watch->asked_ns = steady_ns;
+        send_to_all(worker, FRAME_CLOCK, (uint64_t)steady_ns);
+    }
+    if (!watch->saving && llabs(written_ns - watch->saved_ns) >= SAVE_NS) {
+        watch->saving = true;
+        watch->saved_ns = written_ns;
+        watch->job = (struct pool_job){.run = save_run, .done = save_done};
+        worker_pool(worker, &watch->job);
+    }
+}
+
+static void answer(struct worker *worker, uint64_t to, uint64_t request)
+{
+    struct clock_watch *watch = worker->node->clock;
+    const struct site_clock_node *own = &watch->clock.nodes[watch->clock.own];
+    struct bytes bytes = {0};
+    struct buf *buf;
+
+    uv_mutex_lock(&watch->lock);
+    look(worker->node);
+    bytes_put_u64(&bytes, (uint64_t)(watch->clock.looked_ns + own->offset_ns));
+    bytes_put_u8(&bytes, own->plausible);
+    uv_mutex_unlock(&watch->lock);
+    buf = buf_from(&bytes);
+    if (buf != NULL) /* If it is not sent, the node asks again. */
+        (void)(links_answer(worker->links, to, FRAME_CLOCK_OK, request, buf, true) == ERR_OK);
+    buf_unref(buf);
+    bytes_fini(&bytes);
+}
+
+static void hear(struct node *node, uint64_t from, uint64_t request, const struct buf *payload)
+{
+    struct reader reader = reader_on(payload->bytes, payload->size);
+    int64_t wall_ns = (int64_t)reader_u64(&reader);
+    bool plausible = reader_u8(&reader) == 1;
+    int place = node_find_server(node, from);
+
+    if (reader.bad || place < 0)
+        return;
+    uv_mutex_lock(&node->clock->lock);
+    site_clock_hear(&node->clock->clock, (uint32_t)place, wall_ns, plausible, (int64_t)request,
+                    (int64_t)clk_boot_ns());
+    look(node);
+    uv_mutex_unlock(&node->clock->lock);
+}
+
+static void confirm(struct node *node)
+{
+    log_info("the operator has confirmed this machine's clock");
+    uv_mutex_lock(&node->clock->lock);
+    look(node); /* A jump just before this must not end the confirmation. */
+    node->clock->clock.confirmed = true;
+    look(node);
+    uv_mutex_unlock(&node->clock->lock);
+}
+
+bool clock_watch_frame(struct worker *worker, uint64_t from, const struct frame_header *header,
+                       const struct buf *payload)
+{
+    if (header->type == FRAME_CLOCK)
+        answer(worker, from, header->request);
+    else if (header->type == FRAME_CLOCK_OK)
+        hear(worker->node, from, header->request, payload);
+    else if (header->type == FRAME_CONFIRM)
+        confirm(worker->node);
+    else
+        return false;
+    return true;
+}
+
+/* ---- Operators ----------------------------------------------------------------------------- */
+
+void clock_watch_confirm(struct worker *worker)
+{
+    confirm(worker->node);
+    send_to_all(worker, FRAME_CONFIRM, 0);
+}
+
+struct clock_state clock_watch_state(struct node *node)
+{
+    struct clock_state state;
+
+    uv_mutex_lock(&node->clock->lock);
+    state = state_of(node->clock);
+    uv_mutex_unlock(&node->clock->lock);
+    return state;
+}
