@@ -121,6 +121,7 @@ enum err shard_new(struct worker *worker, uint32_t number, struct shard **ret_sh
         .heartbeat_ms = node->options.raft.heartbeat_ms,
         .voter_count = node->options.cluster.node_count,
         .inflight_bytes_max = node->options.limits.inflight_bytes,
+        .backlog_bytes_max = node->options.limits.inflight_bytes,
     };
     struct group_io io;
     enum err err;

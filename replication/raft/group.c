@@ -302,6 +302,8 @@ static void note_commit(struct group *group)
             continue;
         CHECK(group->uncommitted_bytes >= slot->size);
         group->uncommitted_bytes -= slot->size;
+        if (group->commit > group->applied)
+            group->backlog_bytes += slot->size;
     }
 }
 
@@ -442,6 +444,7 @@ static void apply_committed(struct group *group)
         uint64_t index = group->applied + 1;
         const struct mirror_slot *slot = mirror_at(&group->mirror, index);
         struct buf *payload;
+        uint32_t size;
         enum err err;
 
         if (slot == NULL || slot->payload == NULL) {
@@ -449,6 +452,7 @@ static void apply_committed(struct group *group)
             break;
         }
         payload = slot->type == GROUP_COMMAND ? slot->payload : NULL;
+        size = slot->size; /* A proposal from inside of the call may move the slot. */
         err = group->io.apply(group->io.ctx, group, index, slot->term, payload);
         if (err == ERR_BUSY)
             break;
@@ -457,6 +461,8 @@ static void apply_committed(struct group *group)
             break;
         }
         CHECK(group->applied == index - 1);
+        CHECK(group->backlog_bytes >= size);
+        group->backlog_bytes -= size;
         group->applied = index;
     }
     group->applying = false;

@@ -48,6 +48,7 @@ struct group_options {
     uint32_t voter_count;
     /* Limit of bytes that are proposed and not committed: group_propose() returns ERR_BUSY. */
     uint64_t inflight_bytes_max;
+    uint64_t backlog_bytes_max; /* A follower with more to apply takes no entries; 0: no limit. */
     uint32_t lag_max;    /* Sealed entries that are kept for servers that lack them; 0: the default.
                             Each takes 48 bytes of memory. */
     uint64_t guards_off; /* Tests only: guards to switch off, bits of enum guard. */

@@ -55,10 +55,11 @@ struct group_peer {
     uint64_t behind_ms; /* When the peer was last told that it is behind; 0: never. */
     uint64_t unread; /* An entry that the peer needs, and that could not be read back; 0: none. */
     uint64_t empty_ms, empty_prev, empty_commit; /* The last AppendEntries without entries. */
-    uint64_t sent_last; /* The last entry for this peer that was given to the link. */
-    bool probing;       /* The peer has refused entries, and accepted none since. */
-    uint32_t forgot;    /* How often the peer has refused what it once acknowledged. */
-    uint64_t forgot_ms; /* When the first of the refusals in `forgot` came. */
+    uint64_t sent_last;            /* The last entry for this peer that was given to the link. */
+    uint64_t offered_prev, offers; /* Entries after the first were sent so often in a row. */
+    bool probing;                  /* The peer has refused entries, and accepted none since. */
+    uint32_t forgot;               /* How often the peer has refused what it once acknowledged. */
+    uint64_t forgot_ms;            /* When the first of the refusals in `forgot` came. */
     struct group_message *waiting, **waiting_tail; /* They wait for their entries, in order. */
 };
 
@@ -100,6 +101,7 @@ struct group {
     uint64_t applied;
     uint64_t commit;            /* The commit index that the core last reported. */
     uint64_t uncommitted_bytes; /* Bytes of all entries after `commit`. */
+    uint64_t backlog_bytes;     /* Bytes of the entries after `applied`, up to `commit`. */
 
     /* The messages. */
     uint64_t gate; /* Stream number of the newest term and vote: messages wait for it. */
@@ -129,6 +131,7 @@ struct group {
     uint32_t lost_tries;      /* How often we may still ask for votes. */
     uint64_t leader_commit;   /* What the leader has committed, as its last AppendEntries said. */
     uint64_t leader_heard_ms; /* When the leader's last AppendEntries came, or else the start. */
+    bool shy;                 /* group_set_shy(). */
     uint64_t lacks_term; /* The leader of this term said that its log begins after ours; 0: none. */
 
     /* After group_install(): what our log must have before we vote. */

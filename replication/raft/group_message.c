@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 
+#include "replication/raft/group_disk.h"
 #include "replication/raft/raft_wire.h"
+#include "storage/block/entry.h"
 
 struct group_message *group_message_new(enum group_message_kind kind, uint64_t term, uint32_t count)
 {
@@ -27,6 +29,36 @@ bool group_message_needs_room(const struct group_message *message)
 {
     return message->kind == GROUP_TIMEOUT_NOW ||
            (message->kind == GROUP_APPEND && message->append.count > 0);
+}
+
+void group_message_cut(struct group_append *append, uint32_t count)
+{
+    while (append->count > count)
+        buf_unref(append->entries[--append->count].payload);
+}
+
+/* What is not known to be an order counts as rows. */
+static bool has_rows(const struct group_entry *entry)
+{
+    struct entry_header header;
+
+    return entry->type == GROUP_COMMAND &&
+           (entry_check(entry->payload->bytes, entry->size, &header) != ERR_OK ||
+            header.kind == ENTRY_BLOCK);
+}
+
+void group_message_fit(struct group_message *message, uint64_t row_bytes)
+{
+    uint64_t bytes = 0;
+
+    if (message->kind != GROUP_APPEND)
+        return;
+    for (uint32_t i = 0; i < message->append.count; i++) {
+        if (has_rows(&message->append.entries[i]))
+            bytes += message->append.entries[i].size;
+        if (bytes > row_bytes)
+            group_message_cut(&message->append, i);
+    }
 }
 
 void group_message_free(struct group_message *message)

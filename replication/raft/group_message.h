@@ -99,5 +99,7 @@ struct group_message {
  * group_message_free(), see raft_wire.h. */
 struct group_message *group_message_new(enum group_message_kind kind, uint64_t term,
                                         uint32_t count);
+/** Keep only the first `count` entries. */
+void group_message_cut(struct group_append *append, uint32_t count);
 
 #endif

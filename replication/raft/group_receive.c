@@ -128,11 +128,27 @@ static void step_appends(struct group *group, struct raft_message *core,
     } while (at < append->count && group_term_at(group, append->prev_index) == append->prev_term);
 }
 
+/* Entries stay in memory until they are written and applied. If that does not keep up, leave
+ * further ones to the leader's log. Only committed entries count: the others may need more entries
+ * before they can go, and the leader limits them. */
+static void limit_backlog(const struct group *group, struct group_append *append)
+{
+    uint64_t bytes_max = group->options.backlog_bytes_max;
+    uint32_t count = 0;
+
+    if (bytes_max == 0 || group->backlog_bytes <= bytes_max)
+        return;
+    while (count < append->count && append->entries[count].type != GROUP_COMMAND)
+        count++;
+    group_message_cut(append, count);
+}
+
 static void receive_append(struct group *group, struct raft_message *core,
                            struct group_message *message)
 {
     const struct group_append *append = &message->append;
 
+    limit_backlog(group, &message->append);
     step_appends(group, core, message);
     /* It fits our log, and brings entries or shows that none are missing: we are not behind. */
     if (append->prev_index > 0 && (append->count > 0 || append->prev_index >= append->commit) &&
@@ -260,6 +276,8 @@ static void receive(struct group *group, uint64_t from, struct group_message *me
     struct raft_event event = {.type = RAFT_RECEIVE};
 
     if (group->non_voting && (message->kind == GROUP_VOTE || message->kind == GROUP_TIMEOUT_NOW))
+        return;
+    if (group->shy && message->kind == GROUP_TIMEOUT_NOW)
         return;
     configuration_address(from, address);
     if (message->kind == GROUP_PING) {

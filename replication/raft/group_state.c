@@ -1,4 +1,5 @@
 #include "replication/raft/group_alone.h"
+#include "replication/raft/group_disk.h"
 #include "replication/raft/group_internal.h"
 
 static uint64_t leader_of(const struct group *group)
@@ -80,4 +81,9 @@ void group_state(const struct group *group, struct group_state *ret_state)
 uint32_t group_number(const struct group *group)
 {
     return group->options.number;
+}
+
+uint64_t group_backlog_bytes(const struct group *group)
+{
+    return group->backlog_bytes;
 }

@@ -1,6 +1,7 @@
 #include <inttypes.h>
 
 #include "replication/raft/group_alone.h"
+#include "replication/raft/group_disk.h"
 #include "replication/raft/group_read.h"
 #include "replication/raft/guards.h"
 #include "replication/raft/outbox.h"
@@ -57,7 +58,7 @@ void group_peer_lost(struct group *group, uint64_t server)
         server == 0 || raft->follower_state.current_leader.id != server)
         return;
     forget_leader(raft);
-    if (raft_role(raft) != RAFT_VOTER)
+    if (raft_role(raft) != RAFT_VOTER || group->shy)
         return;
     group->lost_at_ms = group_clock(group) + turn_ms(group, server);
     group->lost_term = raft->current_term;
@@ -105,6 +106,29 @@ void group_yield(struct group *group)
         group->lost_at_ms = group_clock(group) + group->options.election_ms / LOST_AGAIN;
 }
 
+/* ---- A server that had better not lead ----------------------------------------------------- */
+
+void group_set_shy(struct group *group, bool shy)
+{
+    THREAD_OWNED(&group->owner);
+    group->shy = shy;
+}
+
+/* Let an election timeout pass without a campaign, but be free to vote from now on. */
+static void let_others_try(struct group *group)
+{
+    struct raft *raft = &group->raft;
+    uint64_t now_ms = group_clock(group);
+
+    if (raft->state != RAFT_FOLLOWER || now_ms < group->timeout_ms ||
+        now_ms - group->leader_heard_ms >=
+            (uint64_t)GROUP_SHY_ELECTIONS * group->options.election_ms)
+        return;
+    forget_leader(raft);
+    raft->election_timer_start = now_ms;
+    group->timeout_ms = raft_timeout(raft);
+}
+
 /* ---- Deadlines ----------------------------------------------------------------------------- */
 
 static uint64_t next_ms(const struct group *group)
@@ -141,6 +165,8 @@ void group_tick(struct group *group)
         return;
     if (group->lost_at_ms != 0 && group_clock(group) >= group->lost_at_ms)
         ask_for_votes(group);
+    if (group->shy)
+        let_others_try(group);
     /* All that a follower does on a timeout is to campaign: not while it is non-voting. */
     if (!group->non_voting && group_clock(group) >= group->timeout_ms) {
         guard_candidate(group);

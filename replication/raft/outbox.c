@@ -11,6 +11,9 @@
 /* Bytes of entries being read back at a time, unless it is a single one. */
 enum { LOAD_BYTES_MAX = 4 * 1024 * 1024 };
 
+/* How often in a row a peer is sent the same window of entries. */
+enum { OFFERS_MAX = 8 };
+
 /* Pause between two lines in the log about servers that are behind. */
 enum { BEHIND_LINE_MS = 10000 };
 
@@ -64,12 +67,28 @@ static void fill(struct group *group, struct group_message *message, uint64_t in
     }
 }
 
+/* How many of the core's entries to send. A peer that takes none, since its disk is full or hangs,
+ * would get the whole window with each heartbeat, read back from the log. One entry is enough to
+ * learn when it goes on; for the core the others are lost on the way. */
+static uint32_t count_offered(struct group *group, uint64_t to,
+                              const struct raft_append_entries *core)
+{
+    struct group_peer *peer = group_peer(group, to);
+
+    if (peer == NULL || core->n_entries == 0)
+        return core->n_entries;
+    if (peer->offered_prev != core->prev_log_index)
+        peer->offers = 0;
+    peer->offered_prev = core->prev_log_index;
+    return ++peer->offers > OFFERS_MAX ? 1 : core->n_entries;
+}
+
 /* Split a long AppendEntries into several: each has its own prev, so none is accepted after one
  * that was lost. */
 static void add_append(struct group *group, uint64_t to, const struct raft_append_entries *core)
 {
     uint64_t prev_index = core->prev_log_index, prev_term = core->prev_log_term;
-    uint32_t left = core->n_entries;
+    uint32_t left = count_offered(group, to, core);
 
     if (left > 0 && (mirror_at(&group->mirror, prev_index + 1) == NULL ||
                      mirror_at(&group->mirror, prev_index + left) == NULL)) {
@@ -292,9 +311,7 @@ static bool waits_for(const struct group_peer *peer, uint64_t index)
 
 static void drop_entries(struct group_message *message)
 {
-    for (uint32_t i = 0; i < message->append.count; i++)
-        buf_unref(message->append.entries[i].payload);
-    message->append.count = 0;
+    group_message_cut(&message->append, 0);
     message->missing = 0;
 }
 
@@ -447,6 +464,7 @@ void outbox_reset(struct group *group)
         drop_waiting(peer);
         peer->empty_ms = 0;
         peer->sent_last = 0;
+        peer->offers = 0;
         peer->probing = false;
         peer->forgot = 0;
         peer->behind = false;

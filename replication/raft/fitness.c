@@ -1,0 +1,187 @@
+#include "replication/raft/fitness.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "storage/base/check.h"
+
+enum {
+    SLOW_TIMES = 10,
+    HANG_TIMES = 4,
+    LOW_AT = 2, /* Among sorted delays: all but so many are at least this one. */
+    MEDIAN_AT = FITNESS_LOOKS / 2,
+    PROBE_LOOKS = 10, /* A disk that is known to be bad is tried once a second. */
+    ORDERS_PART = 8,  /* Of a file. In the smallest one that is a thousand writes. */
+};
+
+void fitness_init(struct fitness *fitness, uint32_t nodes, uint32_t self, uint64_t now_ms)
+{
+    CHECK(nodes <= GROUP_SERVERS_MAX);
+    CHECK(self < nodes);
+    *fitness = (struct fitness){.nodes = nodes, .self = self};
+    for (uint32_t i = 0; i < nodes; i++)
+        fitness->heard_ms[i] = now_ms;
+}
+
+/* ---- The others ---------------------------------------------------------------------------- */
+
+void fitness_hear(struct fitness *fitness, uint32_t at, struct fitness_report report,
+                  uint64_t now_ms)
+{
+    CHECK(at < fitness->nodes);
+    fitness->reports[at] = report;
+    fitness->heard_ms[at] = now_ms;
+}
+
+static bool is_there(const struct fitness *fitness, uint32_t at, uint64_t now_ms)
+{
+    return now_ms < fitness->heard_ms[at] + FITNESS_HEARD_MS;
+}
+
+static int compare_delays(const void *left, const void *right)
+{
+    uint32_t a = *(const uint32_t *)left, b = *(const uint32_t *)right;
+
+    return (a > b) - (a < b);
+}
+
+/* If too few have reported, the slowest of them; 0: none has. */
+static uint64_t pace_us(const struct fitness *fitness, uint64_t now_ms)
+{
+    uint32_t delays_us[GROUP_SERVERS_MAX];
+    uint32_t count = 0, majority = fitness->nodes / 2 + 1;
+
+    for (uint32_t i = 0; i < fitness->nodes; i++)
+        if (i != fitness->self && is_there(fitness, i, now_ms) && fitness->reports[i].delay_us > 0)
+            delays_us[count++] = fitness->reports[i].delay_us;
+    if (count == 0)
+        return 0;
+    qsort(delays_us, count, sizeof *delays_us, compare_delays);
+    return delays_us[(count < majority ? count : majority) - 1];
+}
+
+static bool site_is_full(const struct fitness *fitness, uint64_t now_ms)
+{
+    uint32_t full = 0, writing = 0;
+
+    for (uint32_t i = 0; i < fitness->nodes; i++) {
+        if (!is_there(fitness, i, now_ms))
+            continue;
+        full += fitness->reports[i].full;
+        writing += !fitness->reports[i].full && fitness->reports[i].speed != FITNESS_HANGS;
+    }
+    return full > 0 && writing <= fitness->nodes / 2;
+}
+
+/* ---- This disk ----------------------------------------------------------------------------- */
+
+static uint32_t longer(uint32_t a_us, uint32_t b_us)
+{
+    return a_us > b_us ? a_us : b_us;
+}
+
+static bool is_slow(uint64_t delay_us, uint64_t others_us)
+{
+    return others_us > 0 && delay_us >= FITNESS_SLOW_US && delay_us >= SLOW_TIMES * others_us;
+}
+
+static bool is_hang(uint64_t delay_us, uint64_t others_us)
+{
+    return delay_us >= FITNESS_HANG_US && delay_us >= HANG_TIMES * others_us;
+}
+
+static void fall_ill(struct fitness *fitness, enum fitness_speed speed, uint64_t now_ms)
+{
+    if (fitness->speed == FITNESS_WELL) {
+        bool relapse = fitness->hold_ms > 0 &&
+                       now_ms < fitness->bad_ms + fitness->hold_ms + FITNESS_HOLD_MS_MAX;
+
+        fitness->hold_ms = relapse ? 2 * fitness->hold_ms : FITNESS_HOLD_MS;
+        if (fitness->hold_ms > FITNESS_HOLD_MS_MAX)
+            fitness->hold_ms = FITNESS_HOLD_MS_MAX;
+    }
+    fitness->speed = speed;
+    fitness->bad_ms = now_ms;
+}
+
+static void judge_speed(struct fitness *fitness, uint32_t running_us, const uint32_t *sorted_us,
+                        uint64_t others_us, uint64_t now_ms)
+{
+    uint64_t median_us = sorted_us[MEDIAN_AT];
+    bool still_bad = fitness->speed != FITNESS_WELL &&
+                     (is_slow(2 * median_us, others_us) || is_hang(2 * median_us, others_us));
+
+    /* Earlier looks must have seen the wait too. If not, the whole process was held up. */
+    if (is_hang(running_us, others_us) && median_us >= FITNESS_HANG_US / HANG_TIMES)
+        fall_ill(fitness, FITNESS_HANGS, now_ms);
+    else if (is_slow(sorted_us[LOW_AT], others_us) || still_bad)
+        fall_ill(fitness, FITNESS_SLOW, now_ms);
+    else if (now_ms >= fitness->bad_ms + fitness->hold_ms)
+        fitness->speed = FITNESS_WELL;
+}
+
+struct fitness_verdict fitness_judge(struct fitness *fitness, struct fitness_look look,
+                                     uint64_t now_ms)
+{
+    uint64_t others_us = pace_us(fitness, now_ms);
+    uint32_t sorted_us[FITNESS_LOOKS];
+    struct fitness_verdict verdict;
+
+    fitness->delays_us[fitness->looks++ % FITNESS_LOOKS] = longer(look.last_us, look.running_us);
+    memcpy(sorted_us, fitness->delays_us, sizeof sorted_us);
+    qsort(sorted_us, FITNESS_LOOKS, sizeof *sorted_us, compare_delays);
+    judge_speed(fitness, look.running_us, sorted_us, others_us, now_ms);
+
+    verdict.own = (struct fitness_report){look.full, fitness->speed,
+                                          longer(sorted_us[MEDIAN_AT], look.running_us)};
+    fitness_hear(fitness, fitness->self, verdict.own, now_ms);
+    verdict.site_full = site_is_full(fitness, now_ms);
+    verdict.shy = fitness->speed != FITNESS_WELL || (look.full && !verdict.site_full);
+    /* On an idle node one slow write would otherwise stay the last one for ever. */
+    verdict.probe = fitness->speed == FITNESS_WELL ? is_slow(look.last_us, others_us)
+                                                   : fitness->looks % PROBE_LOOKS == 0;
+    return verdict;
+}
+
+/* ---- What follows from it ------------------------------------------------------------------ */
+
+uint64_t fitness_row_bytes(bool site_full, uint64_t room_bytes, uint64_t file_bytes)
+{
+    uint64_t kept_bytes = file_bytes / ORDERS_PART;
+
+    return site_full && room_bytes > kept_bytes ? room_bytes - kept_bytes : 0;
+}
+
+bool fitness_can_be_spared(const struct group_state *state)
+{
+    uint32_t others = 0;
+
+    for (uint32_t i = 0; i < state->servers; i++)
+        others += state->peers[i].server != state->server && state->peers[i].online &&
+                  !state->peers[i].non_voting;
+    return state->leading && others > state->servers / 2;
+}
+
+/* ---- Reports as bytes ---------------------------------------------------------------------- */
+
+void fitness_put_report(const struct fitness_report *report, struct bytes *out)
+{
+    bytes_put_u8(out, report->full);
+    bytes_put_u8(out, (uint8_t)report->speed);
+    bytes_put_u16(out, 0);
+    bytes_put_u32(out, report->delay_us);
+}
+
+enum err fitness_get_report(const void *bytes, size_t size, struct fitness_report *ret_report)
+{
+    struct reader reader = reader_on(bytes, size);
+    uint8_t full = reader_u8(&reader);
+    uint8_t speed = reader_u8(&reader);
+    uint16_t zero = reader_u16(&reader);
+    uint32_t delay_us = reader_u32(&reader);
+
+    if (!reader_done(&reader) || full > 1 || speed > FITNESS_HANGS || zero != 0)
+        return err_set(ERR_INVALID, "%zu bytes are no report of a disk", size);
+    *ret_report = (struct fitness_report){full == 1, (enum fitness_speed)speed, delay_us};
+    return ERR_OK;
+}

@@ -1,0 +1,96 @@
+/*
+ * fitness.h - whether a node's disk is fit to lead and to take rows, judged against the others'.
+ *
+ * No I/O and no clock in here, so the simulator runs this very code. Every FITNESS_TICK_MS a node
+ * looks at its disk, judges, and reports to the others.
+ *
+ * DELAY    What one look sees: the time of the log's last write and sync, or of the one that is
+ *          under way if that is longer.
+ * PACE     The delay of the slowest disk in the best majority without this node. That is how fast
+ *          writes would be if another node led.
+ * SLOW     Ten of the last twelve delays are FITNESS_SLOW_US or more, and ten times the pace. Nodes
+ *          report their median, which rises sooner and falls later than that. So what hits all
+ *          disks at once makes none of them slow.
+ * HANGS    A write is under way for FITNESS_HANG_US, and four times the pace.
+ * WELL     Again after FITNESS_HOLD_MS below half of those limits. Each relapse doubles that time.
+ * FULL     While a majority has room, a full node takes no rows and leads nothing. Otherwise the
+ *          *site* is full: leaders refuse rows, and full nodes take from their reserve those that
+ *          are in a log already, since the orders that free space come after them.
+ *
+ *     report:  u8 1 if full | u8 enum fitness_speed | u16 0 | u32 delay in microseconds
+ *
+ * Thread   One at a time for a struct fitness, which owns no memory.
+ */
+#ifndef REPLICATION_RAFT_FITNESS_H
+#define REPLICATION_RAFT_FITNESS_H
+
+#include "replication/raft/group.h"
+#include "storage/base/bytes.h"
+
+enum {
+    FITNESS_TICK_MS = 100,
+    FITNESS_LOOKS = 12,
+    FITNESS_HEARD_MS = 2000,     /* A node that has not reported for so long is away. */
+    FITNESS_SLOW_US = 20 * 1000, /* Below it, a busy processor makes as much of a difference. */
+    FITNESS_HANG_US = 1000 * 1000,
+    FITNESS_HOLD_MS = 3000,
+    FITNESS_HOLD_MS_MAX =
+        5 * 60 * 1000, /* After so long without trouble, the next is no relapse. */
+};
+
+/* These numbers are sent. */
+enum fitness_speed { FITNESS_WELL = 0, FITNESS_SLOW = 1, FITNESS_HANGS = 2 };
+
+struct fitness_report {
+    bool full;
+    enum fitness_speed speed;
+    uint32_t delay_us; /* 0: not known. */
+};
+
+/** What a node sees of its own disk. */
+struct fitness_look {
+    bool full;
+    uint32_t last_us;    /* The time of the last write and sync; 0: there was none. */
+    uint32_t running_us; /* For how long one is under way; 0: none is. */
+};
+
+struct fitness_verdict {
+    struct fitness_report own; /* For the other nodes. */
+    bool site_full;            /* Some disk is full, and no majority can write. */
+    bool shy;                  /* Other nodes should lead. */
+    bool probe;                /* Write and sync now even if there is nothing to write. */
+};
+
+struct fitness {
+    uint32_t nodes, self; /* The number of nodes, and this one's place among them. */
+    struct fitness_report reports[GROUP_SERVERS_MAX]; /* By place: what that node said last. */
+    uint64_t heard_ms[GROUP_SERVERS_MAX];             /* By place: when it said so. */
+    uint32_t delays_us[FITNESS_LOOKS];                /* Of the last looks, as a ring. */
+    uint64_t looks;                                   /* Number of looks so far. */
+    enum fitness_speed speed;
+    uint64_t bad_ms;  /* When the disk was last seen to be bad. */
+    uint64_t hold_ms; /* For how long it has to be good after that; 0: it was never bad. */
+};
+
+/** Until the others have had the time to report, they count as well. */
+void fitness_init(struct fitness *fitness, uint32_t nodes, uint32_t self, uint64_t now_ms);
+/** The node at that place has reported. For one that is there but cannot, pass a zeroed report. */
+void fitness_hear(struct fitness *fitness, uint32_t at, struct fitness_report report,
+                  uint64_t now_ms);
+/** Every FITNESS_TICK_MS. */
+struct fitness_verdict fitness_judge(struct fitness *fitness, struct fitness_look look,
+                                     uint64_t now_ms);
+
+/** Bytes of rows that a full follower may take, if its log has `room_bytes` left in files of
+ * `file_bytes`. The rest is for orders, votes and the first entries of leaders. */
+uint64_t fitness_row_bytes(bool site_full, uint64_t room_bytes, uint64_t file_bytes);
+/** Whether this server leads, and the others are a majority without it. If they are not, it is of
+ * no use to hand over: the election and every write would still wait for this disk. */
+bool fitness_can_be_spared(const struct group_state *state);
+
+void fitness_put_report(const struct fitness_report *report, struct bytes *out);
+/** Check and read what came from another node. ERR_INVALID. */
+MUST_CHECK enum err fitness_get_report(const void *bytes, size_t size,
+                                       struct fitness_report *ret_report);
+
+#endif
