@@ -16,6 +16,7 @@ struct buf *buf_new(uint32_t capacity)
     atomic_init(&buf->refs, 1);
     buf->size = 0;
     buf->capacity = capacity;
+    buf->account = NULL;
     return buf;
 }
 
@@ -30,6 +31,33 @@ struct buf *buf_from(const struct bytes *bytes)
         memcpy(buf->bytes, bytes->data, bytes->size);
     buf->size = buf->capacity;
     return buf;
+}
+
+void buf_charge(struct buf *buf, struct buf_account *account)
+{
+    if (buf->account != NULL)
+        return;
+    buf->account = account;
+    atomic_fetch_add_explicit(&account->bytes, sizeof *buf + buf->capacity, memory_order_relaxed);
+}
+
+void buf_account_give(struct buf_account *account, uint64_t bytes)
+{
+    /* Ordered as in buf_unref(), for the thread that frees the account's memory. */
+    if (atomic_fetch_sub_explicit(&account->bytes, bytes, memory_order_acq_rel) == bytes &&
+        account->emptied != NULL)
+        account->emptied(account);
+}
+
+static void release(struct buf *buf)
+{
+    struct buf_account *account = buf->account;
+    uint64_t bytes = sizeof *buf + buf->capacity;
+
+    if (account == NULL || account->emptied == NULL)
+        free(buf);
+    if (account != NULL)
+        buf_account_give(account, bytes);
 }
 
 struct buf *buf_ref(struct buf *buf)
@@ -51,5 +79,5 @@ void buf_unref(struct buf *buf)
     before = atomic_fetch_sub_explicit(&buf->refs, 1, memory_order_acq_rel);
     CHECK(before >= 1);
     if (before == 1)
-        free(buf);
+        release(buf);
 }

@@ -20,10 +20,19 @@
 
 struct bytes;
 
+/** Counts bufs until they are freed, wherever they go meanwhile. It has to outlive them. */
+struct buf_account {
+    _Atomic uint64_t bytes;
+    /* NULL: its bufs are from buf_new(). Otherwise their memory is the account's, and this is
+     * called when `bytes` falls to 0. */
+    void (*emptied)(struct buf_account *account);
+};
+
 struct buf {
     _Atomic uint32_t refs;
     uint32_t size;     /* Bytes in use, at most `capacity`. Set by the code that fills `bytes`. */
     uint32_t capacity; /* Bytes that `bytes` can take. */
+    struct buf_account *account; /* Borrowed; NULL: none counts the buf. */
     alignas(CACHE_LINE) uint8_t bytes[];
 };
 
@@ -34,6 +43,12 @@ struct buf *buf_new(uint32_t capacity);
  * NULL: there is no memory, or there was none while the bytes were written (bytes->failed), or they
  * are more than 4 GiB. A caller that sends the buf has to check its own limit. */
 struct buf *buf_from(const struct bytes *bytes);
+
+/** Count the buf in an account, unless it has one. It may be shared, but only one thread at a time
+ * may do this. */
+void buf_charge(struct buf *buf, struct buf_account *account);
+/** Take bytes off an account. Any thread. */
+void buf_account_give(struct buf_account *account, uint64_t bytes);
 
 /** Take one more reference. Returns `buf`. */
 struct buf *buf_ref(struct buf *buf);

@@ -45,6 +45,10 @@
       "Rows refused for their content")                                                           \
     X(METRIC_INGEST_REFUSED, counter, "millrace_ingest_refused_requests_total",                   \
       "Write requests told to come back later")                                                   \
+    X(METRIC_MEMORY_REFUSED, counter, "millrace_memory_refused_total",                            \
+      "Times that a write or a part of a query had to wait for memory")                           \
+    X(METRIC_MEMORY_SPILLED, gauge, "millrace_memory_spilled_bytes",                              \
+      "Files with entries that are not sealed, and for which there is no memory")                 \
     X(METRIC_SEGMENT_SEALED, counter, "millrace_segment_sealed_total", "Segments made of a head") \
     X(METRIC_SEGMENT_DROPPED, counter, "millrace_segment_dropped_total",                          \
       "Segments dropped for their age, their bytes, or with their database")                      \

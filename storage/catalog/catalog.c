@@ -139,6 +139,17 @@ uint32_t catalog_tables(const struct catalog *catalog)
     return catalog->tables;
 }
 
+uint64_t catalog_new_bytes(const struct catalog *catalog)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < catalog->parts->count; i++) {
+        if (catalog->parts->parts[i].young != NULL)
+            bytes += catalog_young_bytes(catalog->parts->parts[i].young);
+    }
+    return bytes;
+}
+
 /* ---- Finding ------------------------------------------------------------------------------- */
 
 /* The oldest part is the largest, so it is searched first. A key is in one part only. */

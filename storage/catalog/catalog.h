@@ -51,6 +51,8 @@ uint32_t catalog_count(const struct catalog *catalog);
 /** Series applied and tentative. */
 uint32_t catalog_total(const struct catalog *catalog);
 uint32_t catalog_tables(const struct catalog *catalog);
+/** Memory of the series that no run has yet, tentative ones too. */
+uint64_t catalog_new_bytes(const struct catalog *catalog);
 
 /** The id of a key, tentative ones too, or CATALOG_NONE. `hash` is key_hash() of it. */
 uint32_t catalog_find(const struct catalog *catalog, const void *key, size_t size, uint64_t hash);

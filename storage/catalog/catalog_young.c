@@ -16,6 +16,7 @@ enum {
     KEYS_CHUNKS = 1 << 14,  /* Chunks of keys: 16 GiB. */
     POSITION_BITS = 34,     /* Chunk number and offset in it. */
     TABLE_BITS = 30,
+    SERIES_BYTES = 26, /* Slot and index. */
 };
 static_assert((uint64_t)KEYS_CHUNKS * CATALOG_CHUNK <= (uint64_t)1 << POSITION_BITS,
               "a slot has to hold every position");
@@ -71,6 +72,11 @@ void catalog_young_unref(struct catalog_young *young)
 uint32_t catalog_young_count(const struct catalog_young *young)
 {
     return young->count;
+}
+
+uint64_t catalog_young_bytes(const struct catalog_young *young)
+{
+    return young->end + (uint64_t)young->count * SERIES_BYTES;
 }
 
 /* ---- Slots and keys ------------------------------------------------------------------------ */

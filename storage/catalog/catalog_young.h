@@ -34,6 +34,8 @@ struct catalog_young *catalog_young_ref(struct catalog_young *young);
 void catalog_young_unref(struct catalog_young *young); /* NULL is allowed. */
 
 uint32_t catalog_young_count(const struct catalog_young *young);
+/** Memory of its series, at most. For the worker. */
+uint64_t catalog_young_bytes(const struct catalog_young *young);
 
 /** The number of a key, or CATALOG_YOUNG_NONE. `hash` is key_hash() of it. */
 uint32_t catalog_young_find(const struct catalog_young *young, struct slice key, uint64_t hash);

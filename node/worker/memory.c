@@ -1,0 +1,99 @@
+#include "node/worker/memory.h"
+
+#include <inttypes.h>
+
+#include "node/settings/options.h"
+#include "storage/base/check.h"
+#include "storage/base/metric.h"
+
+static struct {
+    uint64_t limit;
+    atomic_bool is_short;
+    _Atomic uint64_t heard[OPTIONS_NODES_MAX]; /* 0: that node has told nothing. */
+    struct {
+        alignas(CACHE_LINE) struct buf_account account;
+    } used[BUDGETS];
+} memory = {.limit = BUDGET_LIMIT_MAX};
+
+void memory_open(uint64_t limit)
+{
+    CHECK(limit >= BUDGET_LIMIT_MIN);
+    memory.limit = limit;
+}
+
+uint64_t memory_limit(void)
+{
+    return memory.limit;
+}
+
+uint64_t memory_budget(enum budget budget)
+{
+    return budget_bytes(memory.limit, budget);
+}
+
+/* ---- Counting ------------------------------------------------------------------------------ */
+
+uint64_t memory_used(enum budget budget)
+{
+    return atomic_load_explicit(&memory.used[budget].account.bytes, memory_order_relaxed);
+}
+
+bool memory_fits(enum budget budget, uint64_t more)
+{
+    return !memory_is_short() && memory_used(budget) + more <= memory_budget(budget);
+}
+
+void memory_hold(enum budget budget, uint64_t *counted, uint64_t bytes)
+{
+    if (bytes != *counted) /* If it is less, the difference wraps, and so does the sum. */
+        atomic_fetch_add_explicit(&memory.used[budget].account.bytes, bytes - *counted,
+                                  memory_order_relaxed);
+    *counted = bytes;
+}
+
+void memory_charge(enum budget budget, struct buf *buf)
+{
+    buf_charge(buf, &memory.used[budget].account);
+}
+
+enum err memory_refuse(enum budget budget)
+{
+    metric_add(METRIC_MEMORY_REFUSED, 1);
+    if (memory_is_short())
+        return err_set(ERR_BUSY, "the node is near its memory.limit of %" PRIu64 " MiB",
+                       memory.limit >> 20);
+    return err_set(ERR_BUSY, "the budget \"%s\" of memory.limit is used up for now",
+                   budget_name(budget));
+}
+
+void memory_set_short(bool is_short)
+{
+    atomic_store_explicit(&memory.is_short, is_short, memory_order_relaxed);
+}
+
+bool memory_is_short(void)
+{
+    return atomic_load_explicit(&memory.is_short, memory_order_relaxed);
+}
+
+/* ---- Other nodes --------------------------------------------------------------------------- */
+
+void memory_hear(uint32_t place, uint64_t limit)
+{
+    CHECK(place < OPTIONS_NODES_MAX);
+    if (limit >= BUDGET_LIMIT_MIN)
+        atomic_store_explicit(&memory.heard[place], limit, memory_order_relaxed);
+}
+
+uint64_t memory_site_limit(void)
+{
+    uint64_t lowest = memory.limit;
+
+    for (uint32_t i = 0; i < OPTIONS_NODES_MAX; i++) {
+        uint64_t heard = atomic_load_explicit(&memory.heard[i], memory_order_relaxed);
+
+        if (heard != 0 && heard < lowest)
+            lowest = heard;
+    }
+    return lowest;
+}

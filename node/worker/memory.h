@@ -1,0 +1,53 @@
+/*
+ * memory.h - how much of its budgets (node/settings/budget.h) the process uses.
+ *
+ * Most budgets are kept by their owners, which are made with a size. Those that all workers share
+ * are counted here: frames, ingest, answers, aggregates; and under heads, all entries of shards.
+ *
+ * SHORT    Budgets do not see everything, so memory_watch.h measures the process. While it is near
+ *          its limit nothing fits, until seals and clients have given memory back.
+ * SITE     Every replica holds what a leader admits until the leader orders a seal. So nodes tell
+ *          each other their limits, and leaders go by the lowest.
+ * RACES    Asking and counting are two steps: each thread may exceed a budget by one piece.
+ * Owner    There is one for the process. Until memory_open() it has no limit.
+ * Thread   Any. The atomics are relaxed, since they publish nothing else.
+ */
+#ifndef NODE_WORKER_MEMORY_H
+#define NODE_WORKER_MEMORY_H
+
+#include <stdbool.h>
+
+#include "node/settings/budget.h"
+#include "storage/base/buf.h"
+#include "storage/base/err.h"
+
+/* A frame or a shard's answer of up to so many bytes always passes: large ones must not lock out
+ * the small. */
+enum { MEMORY_SMALL = 16 * 1024 };
+
+/** Set memory.limit, before other threads run. */
+void memory_open(uint64_t limit);
+uint64_t memory_limit(void);
+/** The bytes of a budget of this process. */
+uint64_t memory_budget(enum budget budget);
+
+uint64_t memory_used(enum budget budget);
+/** Whether a budget has room for `more` bytes, and memory is not short. */
+bool memory_fits(enum budget budget, uint64_t more);
+/** A holder has `bytes` of a budget now. *counted is its own: what it had before, at first 0. */
+void memory_hold(enum budget budget, uint64_t *counted, uint64_t bytes);
+/** Count a buf until it is freed: buf_charge(). */
+void memory_charge(enum budget budget, struct buf *buf);
+/** Count a refusal. Returns ERR_BUSY, whose detail names the budget, or that memory is short. */
+enum err memory_refuse(enum budget budget);
+
+void memory_set_short(bool is_short);
+bool memory_is_short(void);
+
+/** The node at this place of cluster.nodes has told its limit. That holds while it is away, too: it
+ * will have to catch up. A limit that no node can have is ignored. */
+void memory_hear(uint32_t place, uint64_t limit);
+/** The lowest limit of all nodes that are known. */
+uint64_t memory_site_limit(void);
+
+#endif

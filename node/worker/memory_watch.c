@@ -1,0 +1,106 @@
+#include "node/worker/memory_watch.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "node/worker/memory.h"
+#include "node/worker/spill.h"
+#include "storage/base/clk.h"
+#include "storage/base/log_line.h"
+
+enum {
+    GROWTH_PER_MS = 4 << 20, /* Bytes: more than a few threads can touch for the first time. */
+    PAUSE_MS_MIN = 5,
+    PAUSE_MS_MAX = 1000,
+    LINE_MS = 60000,
+};
+
+/* jemalloc's. NULL with another allocator. */
+extern int mallctl(const char *name, void *old, size_t *old_size, void *value, size_t value_size)
+    __attribute__((weak));
+
+static struct {
+    int statm; /* Stays open, so that it needs no descriptor when they have run out. -1: none. */
+    uv_thread_t thread;
+    uv_mutex_t lock;
+    uv_cond_t wake;
+    bool stop; /* Under `lock`. */
+} watch;
+
+struct resident {
+    uint64_t all, own; /* Bytes; 0: not known. */
+};
+
+static struct resident measure(void)
+{
+    uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE), all, files;
+    char text[128] = "", *at;
+
+    if (mallctl == NULL || watch.statm < 0 || pread(watch.statm, text, sizeof text - 1, 0) <= 0)
+        return (struct resident){0};
+    (void)strtoull(text, &at, 10);
+    all = strtoull(at, &at, 10);
+    files = strtoull(at, &at, 10);
+    return (struct resident){all * page, (all - files) * page};
+}
+
+/* Returns the pause until the next look, in ms. */
+static uint64_t look(void)
+{
+    uint64_t limit = memory_limit(), pause_ms;
+    struct resident resident = measure();
+
+    spill_tidy(resident.all > limit / 8 * 5);
+    if (resident.all > limit / 8 * 5) {
+        (void)mallctl("arena.4096.purge", NULL, NULL, NULL, 0); /* MALLCTL_ARENAS_ALL. */
+        resident = measure();
+    }
+    memory_set_short(resident.own > limit / 16 * 13);
+    if (memory_is_short())
+        log_every(LINE_MS, LOG_WARN,
+                  "memory is short, writes and large queries wait: %" PRIu64 " of %" PRIu64
+                  " MiB are in use (memory.limit)",
+                  resident.own >> 20, limit >> 20);
+    pause_ms = PAUSE_MS_MIN + (resident.all < limit ? (limit - resident.all) / GROWTH_PER_MS : 0);
+    return pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX;
+}
+
+static void run(void *arg)
+{
+    (void)arg;
+    (void)pthread_setname_np(pthread_self(), "memory");
+    uv_mutex_lock(&watch.lock);
+    while (!watch.stop)
+        (void)uv_cond_timedwait(&watch.wake, &watch.lock, look() * (uint64_t)NS_PER_MS);
+    uv_mutex_unlock(&watch.lock);
+}
+
+enum err memory_watch_start(void)
+{
+    watch.stop = false;
+    watch.statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    if (watch.statm < 0)
+        log_warn("/proc/self/statm cannot be read: only the budgets of memory.limit hold");
+    if (uv_mutex_init(&watch.lock) != 0 || uv_cond_init(&watch.wake) != 0 ||
+        uv_thread_create(&watch.thread, run, NULL) != 0)
+        return err_set(ERR_NO_MEMORY, "no thread to watch the memory");
+    return ERR_OK;
+}
+
+void memory_watch_stop(void)
+{
+    uv_mutex_lock(&watch.lock);
+    watch.stop = true;
+    uv_cond_signal(&watch.wake);
+    uv_mutex_unlock(&watch.lock);
+    (void)uv_thread_join(&watch.thread);
+    uv_cond_destroy(&watch.wake);
+    uv_mutex_destroy(&watch.lock);
+    if (watch.statm >= 0)
+        (void)close(watch.statm);
+    spill_tidy(false);
+}
