@@ -1,6 +1,7 @@
 #include "client/net/listener.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -34,9 +35,16 @@ static void begin(struct listener *listener, void (*ready)(struct listener *list
 
 /* ---- Addresses ----------------------------------------------------------------------------- */
 
-/* libuv has no option for SO_REUSEPORT, so the socket is made here. */
-static enum err open_socket(const struct sockaddr_storage *address, bool shared, const char *name,
-                            int *ret_fd)
+enum sharing { ALONE, FIRST, JOINS };
+
+static pthread_mutex_t sharing_lock = PTHREAD_MUTEX_INITIALIZER;
+static uint16_t sharers[UINT16_MAX + 1]; /* By port: its shared listeners. Under sharing_lock. */
+
+/* libuv has no option for SO_REUSEPORT, so the socket is made here. With that option any process of
+ * the same user may join. So the first socket of a process gets it only when it listens: until then
+ * the kernel refuses it a port on which another one does. */
+static enum err open_socket(const struct sockaddr_storage *address, enum sharing sharing,
+                            const char *name, int *ret_fd)
 {
     socklen_t size =
         address->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
@@ -45,10 +53,13 @@ static enum err open_socket(const struct sockaddr_storage *address, bool shared,
 
     /* With SO_REUSEADDR a restarted node need not wait for old connections to time out. */
     if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
-        (shared && setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) != 0) ||
+        (sharing == JOINS && setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) != 0) ||
         bind(fd, (const struct sockaddr *)address, size) != 0 ||
-        listen(fd, LISTENER_BACKLOG) != 0) {
-        enum err err = err_set(ERR_IO, "listen on %s: %s", name, strerror(errno));
+        listen(fd, LISTENER_BACKLOG) != 0 ||
+        (sharing == FIRST && setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on) != 0)) {
+        enum err err = err_set(
+            ERR_IO, "listen on %s: %s%s", name, strerror(errno),
+            errno == EADDRINUSE ? "; stop the program that has it, or take another port" : "");
 
         if (fd >= 0)
             (void)close(fd);
@@ -56,6 +67,27 @@ static enum err open_socket(const struct sockaddr_storage *address, bool shared,
     }
     *ret_fd = fd;
     return ERR_OK;
+}
+
+static enum err open_shared(struct listener *listener, const struct sockaddr_storage *address,
+                            uint16_t port, int *ret_fd)
+{
+    enum err err = ERR_OK;
+    int fd;
+
+    (void)pthread_mutex_lock(&sharing_lock);
+    fd = listener_kept_take(address);
+    if (fd < 0)
+        err = open_socket(address, sharers[port] > 0 || listener_kept_has(port) ? JOINS : FIRST,
+                          listener->name, &fd);
+    if (err == ERR_OK) {
+        listener->shared_port = listener_kept_port(fd);
+        sharers[listener->shared_port]++;
+        listener_kept_use(fd);
+        *ret_fd = fd;
+    }
+    (void)pthread_mutex_unlock(&sharing_lock);
+    return err;
 }
 
 enum err listener_open(struct listener *listener, uv_loop_t *loop, const char *host, uint16_t port,
@@ -73,14 +105,10 @@ enum err listener_open(struct listener *listener, uv_loop_t *loop, const char *h
         v6 = true;
     }
     (void)snprintf(listener->name, sizeof listener->name, v6 ? "[%s]:%u" : "%s:%u", host, port);
-    fd = shared ? listener_kept_take(&address) : -1;
-    if (fd < 0) {
-        err = open_socket(&address, shared, listener->name, &fd);
-        if (err != ERR_OK)
-            return err;
-    }
-    if (shared)
-        listener_kept_use(fd);
+    err = shared ? open_shared(listener, &address, port, &fd)
+                 : open_socket(&address, ALONE, listener->name, &fd);
+    if (err != ERR_OK)
+        return err;
     listener->local = false;
     CHECK(uv_tcp_init(loop, &listener->tcp) == 0);
     CHECK(uv_tcp_open(&listener->tcp, fd) == 0);
@@ -90,14 +118,9 @@ enum err listener_open(struct listener *listener, uv_loop_t *loop, const char *h
 
 uint16_t listener_port(const struct listener *listener)
 {
-    struct sockaddr_storage address = {0};
-    int size = sizeof address;
+    uv_os_fd_t fd;
 
-    if (!listener->open || listener->local ||
-        uv_tcp_getsockname(&listener->tcp, (struct sockaddr *)&address, &size) != 0)
-        return 0;
-    return ntohs(address.ss_family == AF_INET ? ((const struct sockaddr_in *)&address)->sin_port
-                                              : ((const struct sockaddr_in6 *)&address)->sin6_port);
+    return listener->open && uv_fileno(&listener->handle, &fd) == 0 ? listener_kept_port(fd) : 0;
 }
 
 /* ---- Paths --------------------------------------------------------------------------------- */
@@ -188,6 +211,12 @@ bool listener_close(struct listener *listener, void (*closed)(struct listener *l
         return false;
     if (uv_fileno(&listener->handle, &fd) == 0)
         listener_kept_leave(fd);
+    if (listener->shared_port != 0) {
+        (void)pthread_mutex_lock(&sharing_lock);
+        sharers[listener->shared_port]--;
+        (void)pthread_mutex_unlock(&sharing_lock);
+    }
+    listener->shared_port = 0;
     listener->open = false;
     listener->closed = closed;
     uv_close(&listener->handle, close_cb);

@@ -5,8 +5,9 @@
  *         --> ready(), once for each connection: conn_accept() --> listener_close()
  *
  * SHARED   Every worker has a listener of its own for the same port (SO_REUSEPORT), and the kernel
- *          spreads the connections over them. A port that is not shared can be had once. Shared
- *          sockets can outlive the process: listener_kept.h.
+ *          spreads the connections over them. Only one process shares it: another one fails. A port
+ *          that is not shared can be had once. Shared sockets can outlive the process:
+ *          listener_kept.h.
  * BACKLOG  LISTENER_BACKLOG connections wait in the kernel while a turn of the loop lasts; more are
  *          refused. The kernel's net.core.somaxconn may allow fewer.
  * TLS      With `tls` set, connections are encrypted (conn.h).
@@ -40,7 +41,8 @@ struct listener { /* Zeroed, it is valid and closed. */
         uv_pipe_t pipe;
     };
     bool open;
-    bool local; /* A Unix socket: `pipe` is in use, and not `tcp`. */
+    uint16_t shared_port; /* 0: it is not shared. */
+    bool local;           /* A Unix socket: `pipe` is in use, and not `tcp`. */
     /* For errors: "127.0.0.1:7400", or the end of a path. */
     char name[LISTENER_NAME_MAX];
     /* Set by the user, when it is open. */

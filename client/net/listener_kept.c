@@ -107,6 +107,29 @@ int listener_kept_take(const struct sockaddr_storage *address)
     return found;
 }
 
+uint16_t listener_kept_port(int fd)
+{
+    struct sockaddr_storage address = {0};
+    socklen_t size = sizeof address;
+
+    (void)getsockname(fd, (struct sockaddr *)&address, &size);
+    if (address.ss_family == AF_INET)
+        return ntohs(((const struct sockaddr_in *)&address)->sin_port);
+    return address.ss_family == AF_INET6 ? ntohs(((const struct sockaddr_in6 *)&address)->sin6_port)
+                                         : 0;
+}
+
+bool listener_kept_has(uint16_t port)
+{
+    bool found = false;
+
+    (void)pthread_mutex_lock(&lock);
+    for (unsigned i = 0; i < count && !found; i++)
+        found = listener_kept_port(kept[i].fd) == port;
+    (void)pthread_mutex_unlock(&lock);
+    return found;
+}
+
 void listener_kept_use(int fd)
 {
     (void)pthread_mutex_lock(&lock);

@@ -17,6 +17,7 @@
 #define CLIENT_NET_LISTENER_KEPT_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/socket.h>
 
 enum { LISTENER_KEPT_MAX = 256 };
@@ -32,6 +33,10 @@ void listener_kept_each(void (*each)(void *arg, int fd), void *arg);
 
 /** A kept socket with that address, which is the caller's now; -1: there is none. */
 int listener_kept_take(const struct sockaddr_storage *address);
+/** Whether a kept socket has that port, at any address. */
+bool listener_kept_has(uint16_t port);
+/** The port of a socket; 0: it has none. */
+uint16_t listener_kept_port(int fd);
 /** The caller has a shared socket, and is going to close it after listener_kept_leave(). */
 void listener_kept_use(int fd);
 void listener_kept_leave(int fd);

@@ -100,3 +100,28 @@ Test(listener_kept, takes_nothing_that_does_not_listen)
     cr_assert_lt(close(fd), 0, "it is closed already");
     cr_assert_eq(count_in_use(), 0);
 }
+
+Test(listener_kept, shares_a_port_with_sockets_that_were_left_to_it_and_with_no_others)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct listener listeners[3] = {0};
+    int other = socket(AF_INET, SOCK_STREAM, 0), on = 1;
+    uint16_t port;
+
+    cr_assert_eq(uv_loop_init(&loop), 0);
+    cr_assert_eq(setsockopt(other, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on), 0);
+    cr_assert_eq(bind(other, (struct sockaddr *)&address, sizeof address), 0);
+    cr_assert_eq(listen(other, 1), 0);
+    port = listener_kept_port(other);
+    cr_assert_eq(listener_open(&listeners[0], &loop, "127.0.0.1", port, true, ready), ERR_IO);
+    listener_kept_add(other);
+    /* listen.host has changed to an address that overlaps the kept one. */
+    cr_assert_eq(listener_open(&listeners[0], &loop, "::ffff:127.0.0.1", port, true, ready), ERR_OK,
+                 "%s", err_detail());
+    open_on(&listeners[1], port);
+    open_on(&listeners[2], port); /* One worker more than before. */
+    for (int i = 0; i < 3; i++)
+        cr_assert(listener_close(&listeners[i], closed));
+    turn();
+    cr_assert_eq(uv_loop_close(&loop), 0);
+}
