@@ -6,10 +6,8 @@
 #include <string.h>
 
 #include "storage/base/check.h"
-#include "storage/base/log_line.h"
 #include "storage/catalog/catalog_file.h"
 #include "storage/catalog/catalog_run.h"
-#include "storage/segment/segment_damage.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/store_damage.h"
 #include "storage/store_internal.h"
@@ -23,78 +21,18 @@ enum {
 
 /* ---- Opening ------------------------------------------------------------------------------- */
 
-/* What a walk through the folder finds. */
-struct found {
-    struct store *store;
-    bool data; /* Whether there is a segment or a catalog file. */
-    enum err err;
-};
-
-static bool ends_with(const char *name, const char *end)
-{
-    size_t size = strlen(name);
-    size_t end_size = strlen(end);
-
-    return size > end_size && strcmp(name + size - end_size, end) == 0;
-}
-
-static void look_at(void *arg, const char *name)
-{
-    struct found *found = arg;
-
-    found->data |= ends_with(name, ".mrs") || ends_with(name, CATALOG_FILE_SUFFIX);
-}
-
 /* Start a shard without a manifest. A new shard writes its manifest before anything else, so if
  * there are data files, the manifest was lost. */
 static enum err begin_shard(struct store *store)
 {
     const struct disk *disk = store->options.disk;
-    struct found found = {.store = store};
-    enum err err = disk->list(disk->ctx, store->dir, look_at, &found);
+    enum err err = store_check_empty(store);
 
     if (err != ERR_OK)
         return err;
-    if (found.data)
-        return err_set(ERR_CORRUPT, "%s/%s: missing, and there are data files", store->dir,
-                       MANIFEST_NAME);
     store->sealer.manifest = (struct manifest){.shard = store->options.shard, .next_segment = 1};
     producers_encode(store->producers, &store->sealer.manifest.producers);
     return manifest_save(&store->sealer.manifest, disk, store->dir);
-}
-
-static bool is_named(const struct store *store, const char *name)
-{
-    const struct catalog_files *catalog = &store->sealer.manifest.catalog;
-    char own[SEGMENT_NAME_SIZE];
-    char run[CATALOG_FILE_NAME_SIZE];
-
-    for (uint32_t i = 0; i < catalog->count; i++) {
-        catalog_file_name(&catalog->files[i], run);
-        if (strcmp(name, run) == 0)
-            return true;
-    }
-    for (uint32_t i = 0; i < store->segment_count; i++) {
-        segment_name(segment_info(store->segments[i])->number, own);
-        if (strcmp(name, own) == 0)
-            return true;
-    }
-    return false;
-}
-
-/* Remove a file of ours that is not in the manifest: its seal or compaction did not finish. */
-static void remove_leftover(void *arg, const char *name)
-{
-    struct found *found = arg;
-    const struct disk *disk = found->store->options.disk;
-    char path[PATH_SIZE];
-
-    if (found->err != ERR_OK || is_named(found->store, name) ||
-        !(ends_with(name, ".mrs") || ends_with(name, ".tmp") ||
-          ends_with(name, CATALOG_FILE_SUFFIX)))
-        return;
-    (void)snprintf(path, sizeof path, "%s/%s", found->store->dir, name);
-    found->err = disk->remove(disk->ctx, path);
 }
 
 static enum err load_producers(struct store *store)
@@ -114,8 +52,14 @@ static enum err load_catalog(struct store *store)
     enum err err = ERR_OK;
 
     for (uint32_t i = 0; i < sealer->manifest.catalog.count && err == ERR_OK; i++) {
-        err = catalog_file_open(sealer->disk, store->dir, store->options.shard,
-                                &sealer->manifest.catalog.files[i], &sealer->runs[i]);
+        char name[CATALOG_FILE_NAME_SIZE], path[PATH_SIZE];
+
+        catalog_file_name(&sealer->manifest.catalog.files[i], name);
+        (void)snprintf(path, sizeof path, "%s/%s", store->dir, name);
+        err = disk_settle(sealer->disk, path);
+        if (err == ERR_OK || err == ERR_NOT_FOUND) /* Opening says what is missing. */
+            err = catalog_file_open(sealer->disk, store->dir, store->options.shard,
+                                    &sealer->manifest.catalog.files[i], &sealer->runs[i]);
         if (err == ERR_OK)
             err = catalog_load(store->catalog, sealer->runs[i]);
     }
@@ -152,33 +96,10 @@ static enum err load_databases(struct store *store)
     return err;
 }
 
-static enum err load_segments(struct store *store)
-{
-    const struct manifest *manifest = &store->sealer.manifest;
-    enum err err = ERR_OK;
-
-    store->segments = calloc((size_t)manifest->segment_count + 1, sizeof(struct segment *));
-    if (store->segments == NULL)
-        return err_set(ERR_NO_MEMORY, "%u segments", manifest->segment_count);
-    for (uint32_t i = 0; i < manifest->segment_count && err == ERR_OK; i++) {
-        err = segment_open(store->options.disk, store->dir, store->options.shard,
-                           &manifest->segments[i], &store->segments[i]);
-        if (err == ERR_CORRUPT || err == ERR_IO) {
-            log_error("%s", err_detail());
-            err = segment_placeholder(store->options.disk, store->dir, &manifest->segments[i],
-                                      &store->segments[i]);
-        }
-        if (err == ERR_OK)
-            store->segment_count++;
-    }
-    return err;
-}
-
 static enum err load(struct store *store)
 {
     const struct disk *disk = store->options.disk;
     struct manifest *manifest = &store->sealer.manifest;
-    struct found found = {.store = store};
     enum err err = manifest_load(disk, store->dir, store->options.shard, manifest);
 
     if (err == ERR_NOT_FOUND)
@@ -189,13 +110,7 @@ static enum err load(struct store *store)
         err = load_catalog(store);
     if (err == ERR_OK)
         err = load_databases(store);
-    if (err == ERR_OK)
-        err = load_segments(store);
-    if (err == ERR_OK) {
-        err = disk->list(disk->ctx, store->dir, remove_leftover, &found);
-        err = err == ERR_OK ? found.err : err;
-    }
-    return err;
+    return err == ERR_OK ? store_load_segments(store) : err;
 }
 
 /* Make the folder, and sync the one above it, so that its name survives a crash. */
@@ -391,6 +306,8 @@ void store_stats(const struct store *store, struct store_stats *ret_stats)
         .head_bytes = store->head.bytes,
         .head_rows = store->head.rows,
         .segments = store->segment_count,
+        .segment_bytes = store->segment_bytes,
+        .segment_rows = store->segment_rows,
         .applied_index = store->applied_index,
         .sealed_index = store->sealed_index,
         .rows = store->rows,
@@ -404,17 +321,20 @@ void store_stats(const struct store *store, struct store_stats *ret_stats)
 
     for (uint32_t i = 0; i < store->compactions.count; i++)
         stats.compactions += store->compactions.items[i].input_count > 0;
-    for (uint32_t i = 0; i < store->segment_count; i++) {
-        stats.segment_bytes += segment_info(store->segments[i])->size;
-        stats.segment_rows += segment_info(store->segments[i])->rows;
-    }
     *ret_stats = stats;
 }
 
-static void add_segment(struct snapshot *snapshot, struct segment *segment)
+static void add_segments(struct snapshot *snapshot, const struct store *store,
+                         const struct query *query)
 {
-    for (uint32_t i = 0; i < segment_groups(segment); i++)
-        snapshot->sources[snapshot->source_count++] = snapshot_group(segment_ref(segment), i);
+    bool all = query == NULL || query->about == QUERY_DATABASES;
+
+    for (uint32_t i = 0; i < store->segment_count; i++) {
+        const struct segment_info *info = segment_info(store->segments[i]);
+
+        if (all ? !store_is_gone(store, info) : store_needs(store, query, info))
+            snapshot->segments[snapshot->segment_count++] = segment_ref(store->segments[i]);
+    }
 }
 
 static void add_head(struct snapshot *snapshot, const struct head *head)
@@ -440,26 +360,23 @@ static void add_head(struct snapshot *snapshot, const struct head *head)
     }
 }
 
-struct snapshot *store_snapshot(struct store *store)
+struct snapshot *store_snapshot(struct store *store, const struct query *query)
 {
     struct snapshot *snapshot = calloc(1, sizeof *snapshot);
     size_t sources = store->head.count + 1;
 
     if (snapshot == NULL)
         return NULL;
-    for (uint32_t i = 0; i < store->segment_count; i++)
-        sources += segment_groups(store->segments[i]);
+    snapshot->segments = malloc(((size_t)store->segment_count + 1) * sizeof(struct segment *));
     snapshot->sources = malloc(sources * sizeof *snapshot->sources);
     snapshot->series = calloc(1, sizeof *snapshot->series);
-    if (snapshot->sources == NULL || snapshot->series == NULL ||
+    if (snapshot->segments == NULL || snapshot->sources == NULL || snapshot->series == NULL ||
         cutoffs_copy(&store->cutoffs, &snapshot->cutoffs) != ERR_OK ||
         !snapshot_hide(snapshot, &store->tombstones)) {
         snapshot_free(snapshot);
         return NULL;
     }
-    for (uint32_t i = 0; i < store->segment_count; i++)
-        if (!store_is_gone(store, segment_info(store->segments[i])))
-            add_segment(snapshot, store->segments[i]);
+    add_segments(snapshot, store, query);
     add_head(snapshot, &store->head);
     *snapshot->series = catalog_view(store->catalog);
     return snapshot;

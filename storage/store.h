@@ -29,6 +29,7 @@
 #include "storage/snapshot/cutoffs.h"
 
 struct store;
+struct query;
 struct snapshot; /* storage/snapshot/snapshot.h */
 struct seal_job;
 
@@ -152,9 +153,9 @@ void store_seal_done(struct store *store, struct seal_job *job, bool failed);
 
 /* ---- Looking ------------------------------------------------------------------------------- */
 
-/** What a scan reads: head blocks, segments and series of this moment. NULL: no memory.
- * snapshot_free() it before store_close(). */
-struct snapshot *store_snapshot(struct store *store);
+/** What the scan of a query reads after scan_load(): head blocks, segments and series of this
+ * moment; without a query all. NULL: no memory. snapshot_free() it before store_close(). */
+struct snapshot *store_snapshot(struct store *store, const struct query *query);
 
 struct store_stats {
     uint64_t series, head_blocks, head_bytes, head_rows, segments, segment_bytes, segment_rows;

@@ -344,12 +344,12 @@ static void take_segments(struct store *store, struct seal_job *job)
     CHECK(job->last_index <= store->frozen_index);
     for (uint32_t i = 0; i < store->segment_count; i++) {
         if (is_dropped(job, segment_info(store->segments[i])->number))
-            segment_unref(store->segments[i]);
+            store_drop_segment(store, store->segments[i], "seal.remove");
         else
             segments[count++] = store->segments[i];
     }
     for (uint32_t i = 0; i < job->segment_count; i++)
-        segments[count++] = job->segments[i];
+        segments[count++] = store_count_segment(store, job->segments[i]);
     metric_add(METRIC_SEGMENT_SEALED, job->segment_count);
     metric_add(METRIC_SEGMENT_DROPPED, job->dropped_count);
     free(store->segments);

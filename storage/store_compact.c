@@ -144,7 +144,7 @@ static void replace_segments(struct store *store, struct compact_job *job)
         struct segment *segment = store->segments[i];
 
         if (compactions_have(job->replaced, job->replaced_count, segment_info(segment)->number))
-            segment_unref(segment);
+            store_drop_segment(store, segment, "compact.remove");
         else
             store->segments[count++] = segment;
     }
@@ -159,7 +159,7 @@ static void replace_segments(struct store *store, struct compact_job *job)
     memmove(store->segments + count + 1, store->segments + count,
             (store->segment_count - count) * sizeof(struct segment *));
     segment_set_clean_index(job->segment, job->info.clean_index);
-    store->segments[count] = job->segment;
+    store->segments[count] = store_count_segment(store, job->segment);
     store->segment_count++;
     job->segment = NULL;
 }

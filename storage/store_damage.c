@@ -267,15 +267,14 @@ bool store_lacks_catalog(const struct store *store)
     return store->waiting || store->catalog_damaged;
 }
 
-/* Whether a query needs rows of the segment. Questions about series only need the catalog. */
-static bool needs(const struct store *store, const struct query *query,
-                  const struct segment_info *info)
+bool store_needs(const struct store *store, const struct query *query,
+                 const struct segment_info *info)
 {
-    struct slice database = {query->database, strlen(query->database)};
-
-    return query->about == QUERY_ROWS && info->database < store->databases.count &&
-           slice_equal(store->databases.names[info->database], database) &&
-           info->time_min_ns < query->to_ns && info->time_max_ns >= query->from_ns &&
+    return query->about == QUERY_ROWS && info->time_max_ns >= query->from_ns &&
+           (info->time_min_ns < query->to_ns || query->to_ns == INT64_MAX) &&
+           info->database < store->databases.count &&
+           slice_equal(store->databases.names[info->database],
+                       (struct slice){query->database, strlen(query->database)}) &&
            !store_is_gone(store, info);
 }
 
@@ -283,10 +282,10 @@ enum err store_check_damage(const struct store *store, const struct query *query
 {
     if (store_lacks_catalog(store))
         return err_set(ERR_CORRUPT, "%s: a file of its catalog is damaged", store->dir);
-    for (uint32_t i = 0; i < store->segment_count; i++) {
+    for (uint32_t i = 0; i < store->segment_count && segment_any_damaged(); i++) {
         const struct segment *segment = store->segments[i];
 
-        if (segment_is_damaged(segment) && needs(store, query, segment_info(segment)))
+        if (segment_is_damaged(segment) && store_needs(store, query, segment_info(segment)))
             return err_set(ERR_CORRUPT, "%s: damaged, it has rows that are asked for",
                            segment_path(segment));
     }
@@ -295,7 +294,7 @@ enum err store_check_damage(const struct store *store, const struct query *query
 
 bool store_next_damaged(const struct store *store, uint32_t *at, struct store_file *ret_file)
 {
-    while (*at < store->segment_count) {
+    while (*at < store->segment_count && segment_any_damaged()) {
         const struct segment *segment = store->segments[(*at)++];
 
         if (!segment_is_damaged(segment) || store_is_gone(store, segment_info(segment)))
@@ -338,6 +337,7 @@ bool store_take_segment(struct store *store, struct segment *segment)
         return false;
     }
     segment_set_clean_index(segment, segment_clean_index(store->segments[at]));
+    store->segment_bytes += segment_info(segment)->size - segment_info(store->segments[at])->size;
     segment_unref(store->segments[at]);
     store->segments[at] = segment;
     return true;

@@ -39,6 +39,7 @@ struct store {
     struct head head;
     struct segment **segments; /* Owned, each counted; in log order: manifest.h. */
     uint32_t segment_count;
+    uint64_t segment_bytes, segment_rows; /* Sums over `segments`. */
     struct compactions compactions; /* Segments that were ordered and are not made here yet. */
     struct database_map databases;  /* The databases of the applied series. */
     struct bytes cutoffs;           /* As of applied_index: cutoffs.h. */
@@ -102,6 +103,18 @@ static inline struct cutoff store_cutoff(const struct store *store, struct slice
 {
     return cutoffs_find(&store->cutoffs, database_map_name(table_key));
 }
+
+/** Make the segments that the manifest names, and remove the files that it does not name. */
+MUST_CHECK enum err store_load_segments(struct store *store);
+/** ERR_CORRUPT if the folder, which has no manifest, has data files. */
+MUST_CHECK enum err store_check_empty(const struct store *store);
+/** Add a segment to the store's sums. Returns `segment`. */
+struct segment *store_count_segment(struct store *store, struct segment *segment);
+/** Let go of a segment that the manifest names no more. `point` is for fault.h. */
+void store_drop_segment(struct store *store, struct segment *segment, const char *point);
+/** Whether a query needs rows of the segment. Questions about series only need the catalog. */
+bool store_needs(const struct store *store, const struct query *query,
+                 const struct segment_info *info);
 
 /** Whether all rows of the segment are gone, and its file only waits for the seal that drops it. */
 bool store_is_gone(const struct store *store, const struct segment_info *info);

@@ -16,6 +16,7 @@
 #include "storage/base/metric.h"
 #include "storage/scan/scan_databases.h"
 #include "storage/scan/scan_labels.h"
+#include "storage/scan/scan_load.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/store_damage.h"
 #include "storage/store_last.h"
@@ -101,6 +102,11 @@ static void scan_in_pool(struct pool_job *job)
 {
     struct scan_task *task = CONTAINER_OF(job, struct scan_task, job);
 
+    task->err = scan_load(task->snapshot, task->request->query, &task->limits);
+    if (task->err != ERR_OK) {
+        err_save(&task->note, task->err);
+        return;
+    }
     if (task->request->query->agg != QUERY_RAW)
         task->err = scan_to_aggregate(task);
     else if (task->request->query->about == QUERY_DATABASES)
@@ -125,7 +131,7 @@ static void answer(struct shard *shard, struct query_request *request, enum err 
 {
     if (err != ERR_OK) {
         (void)err_wrap(err, "shard %u", shard->number - 1);
-        router_fail(shard->worker, &request->route, err, 0);
+        router_fail(shard->worker, &request->route, err_public(err), 0);
     } else {
         router_answer(shard->worker, &request->route);
     }
@@ -211,7 +217,7 @@ static void run_scans(struct worker *worker)
         task->err = store_check_damage(task->shard->store, task->request->query);
         if (task->err == ERR_OK) {
             store_last_begin(task->shard->store, task->request->query, &task->found);
-            task->snapshot = store_snapshot(task->shard->store);
+            task->snapshot = store_snapshot(task->shard->store, task->request->query);
             if (task->snapshot == NULL)
                 task->err = err_set(ERR_NO_MEMORY, "a snapshot");
         }

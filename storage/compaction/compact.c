@@ -11,6 +11,7 @@
 #include "storage/catalog/database_map.h"
 #include "storage/compaction/merge.h"
 #include "storage/segment/segment_damage.h"
+#include "storage/segment/segment_hold.h"
 
 enum {
     SPARE_BYTES = 256 * 1024 * 1024, /* Disk space that a compaction leaves to seals and the log. */
@@ -178,7 +179,7 @@ enum err compact_run(struct compact_job *job)
     if (err != ERR_OK || info.rows == 0)
         remove_temporary(job);
     if (err == ERR_OK && info.rows > 0)
-        err = segment_open(job->disk, job->dir, job->shard, &info, &job->segment);
+        err = segment_open_idle(job->disk, job->dir, job->shard, &info, &job->segment);
     if (err != ERR_OK)
         return err_wrap(err, "shard %u: making segment %" PRIu64 " of %u others", job->shard,
                         job->number, job->input_count);
@@ -317,7 +318,5 @@ enum err compact_adopt(struct compact_job *job)
     job->sealed_index = manifest.sealed_index;
     job->adopted = true;
     metric_add(METRIC_SEGMENT_COMPACTED, job->replaced_count);
-    for (uint32_t i = 0; i < job->replaced_count && !FAULT("compact.remove"); i++)
-        seal_remove_file(sealer, job->replaced[i], "");
     return ERR_OK;
 }

@@ -3,15 +3,17 @@
  *
  *      a seal's order names the inputs: the manifest lists them          (pool, compact_order.h)
  *                 |
- *      store_compact_begin(): the oldest order, its inputs kept open     (worker)
+ *      store_compact_begin(): the oldest order, its inputs counted       (worker)
  *                 |
  *      compact_run(): merge --> NNNNNNNN.mrs, synced, renamed            (a thread of its own)
  *                 |
  *      store_compact_ready(): with the databases of this moment          (worker)
  *                 |
- *      compact_adopt(): manifest replaced, files of inputs removed       (pool, between seals)
+ *      compact_adopt(): manifest replaced                                (pool, between seals)
  *                 |
  *      store_compact_done(): readers find it instead of its inputs       (worker)
+ *                 |
+ *      files of the inputs go with their last reader                     (segment_remover.h)
  *
  * SAME      The new file depends on the inputs, and on the deletes and cutoffs up to the order, but
  *           on nothing later. So it is the same however late a replica makes it (ADR 0018).

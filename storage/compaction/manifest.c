@@ -305,16 +305,18 @@ static enum err get_segments(struct manifest *manifest, struct reader *reader)
 
     if (reader->bad || count > reader_left(reader) / MANIFEST_SEGMENT_SIZE)
         return err_set(ERR_CORRUPT, "%u segments do not fit", count);
+    if (count > MANIFEST_SEGMENTS_MAX)
+        return err_set(ERR_LIMIT, "%u segments are more than there can be", count);
+    manifest->segments = malloc(((size_t)count + 1) * sizeof *manifest->segments);
+    if (manifest->segments == NULL)
+        return err_set(ERR_NO_MEMORY, "%u segments", count);
     for (uint32_t i = 0; i < count; i++) {
         struct segment_info info = manifest_get_segment(reader);
-        enum err err;
 
         if (!is_sound(manifest, &info) ||
             (i > 0 && manifest_compare(&manifest->segments[i - 1], &info) >= 0))
             return err_set(ERR_CORRUPT, "segment %u of %u: out of order", i, count);
-        err = manifest_add(manifest, &info);
-        if (err != ERR_OK)
-            return err;
+        manifest->segments[manifest->segment_count++] = info;
     }
     return ERR_OK;
 }

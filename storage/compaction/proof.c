@@ -4,6 +4,7 @@
 
 #include "storage/segment/segment_cursor.h"
 #include "storage/segment/segment_damage.h"
+#include "storage/segment/segment_hold.h"
 #include "storage/snapshot/cutoffs.h"
 
 /* The state of one proof_run(). */
@@ -129,10 +130,13 @@ static enum err ask_group(struct prover *prover, const struct proof_item *item, 
 static enum err ask(struct prover *prover, struct proof_item *item)
 {
     bool hit = false;
-    enum err err = ERR_OK;
+    enum err err = segment_hold(item->segment);
 
+    if (err != ERR_OK)
+        return err;
     for (uint32_t i = 0; err == ERR_OK && !hit && i < segment_groups(item->segment); i++)
         err = ask_group(prover, item, i, &hit);
+    segment_release(item->segment);
     if (err != ERR_OK)
         return err;
     item->asked = true;

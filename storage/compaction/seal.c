@@ -15,6 +15,7 @@
 #include "storage/compaction/compact_order.h"
 #include "storage/compaction/merge.h"
 #include "storage/compaction/seal_parts.h"
+#include "storage/segment/segment_hold.h"
 #include "storage/snapshot/cutoffs.h"
 
 enum { PATH_SIZE = 4096 };
@@ -150,8 +151,8 @@ static enum err add_segment(struct seal_job *job, const struct manifest *manifes
         job->segments = segments;
         job->segment_capacity = capacity;
     }
-    return segment_open(job->sealer->disk, job->sealer->dir, manifest->shard, info,
-                        &job->segments[job->segment_count]);
+    return segment_open_idle(job->sealer->disk, job->sealer->dir, manifest->shard, info,
+                             &job->segments[job->segment_count]);
 }
 
 void seal_remove_file(const struct sealer *sealer, uint64_t number, const char *end)
@@ -384,8 +385,6 @@ static enum err seal_one(struct seal_job *job)
     /* The tombstones that remain are some of the old ones, so the buffer is large enough. */
     bytes_clear(&job->tombstones);
     bytes_put(&job->tombstones, manifest.tombstones.data, manifest.tombstones.size);
-    for (uint32_t i = 0; i < job->dropped_count && !FAULT("seal.remove"); i++)
-        seal_remove_file(sealer, job->dropped[i], "");
     return ERR_OK;
 }
 

@@ -10,9 +10,9 @@
  *                 |
  *      manifest.mrm replaced: from now on it counts
  *                 |
- *      files of dropped segments are removed: a scan that reads one has it open
- *                 |
  *      the head drops the frozen blocks                               (worker, store_seal_done())
+ *                 |
+ *      files of dropped segments go with their last reader            (segment_remover.h)
  *
  * DROPS      An order may raise a database's cutoff, or drop the whole database (seal_order.h). As
  *            soon as it is applied, no reader sees the rows before it (cutoffs.h, snapshot.h). The

@@ -11,10 +11,9 @@ enum {
     JUMP = 128 * 1024, /* Bytes of a window after a jump, because most of it may not be needed. */
 };
 
-/* A file, which is open twice on the disk below. */
 struct file {
     struct paced_disk *paced;
-    struct file *direct, *plain;
+    struct file *direct;
     uint64_t size;
 };
 
@@ -29,13 +28,12 @@ static enum err paced_open(void *ctx, const char *path, unsigned flags, struct f
     if (file == NULL)
         return err_set(ERR_NO_MEMORY, "open %s", path);
     file->paced = paced;
-    err = below->open(below->ctx, path, FILE_READ, &file->plain);
-    if (err != ERR_OK)
-        goto free_file;
     err = below->open(below->ctx, path, FILE_READ | FILE_DIRECT, &file->direct);
     if (err != ERR_OK)
-        goto close_plain;
-    err = below->size(file->plain, &file->size);
+        goto free_file;
+    err = below->size(file->direct, &file->size);
+    if (err == ERR_OK && !below->is_direct(file->direct))
+        err = disk_settle(below, path);
     if (err != ERR_OK)
         goto close_direct;
     *ret_file = file;
@@ -43,8 +41,6 @@ static enum err paced_open(void *ctx, const char *path, unsigned flags, struct f
 
 close_direct:
     below->close(file->direct);
-close_plain:
-    below->close(file->plain);
 free_file:
     free(file);
     return err;
@@ -55,7 +51,6 @@ static void paced_close(struct file *file)
     if (file->paced->of == file)
         file->paced->of = NULL;
     file->paced->below->close(file->direct);
-    file->paced->below->close(file->plain);
     free(file);
 }
 
@@ -77,6 +72,19 @@ static uint64_t window_of(const struct file *file, uint64_t offset)
     return offset / ALIGNMENT * ALIGNMENT;
 }
 
+/* O_DIRECT takes whole blocks only, so ask for more than the file has. */
+static enum err read_last_block(const struct file *file, uint64_t offset, uint8_t *ret_block)
+{
+    const struct disk *below = file->paced->below;
+    enum err err = below->read(file->direct, offset, ret_block, ALIGNMENT);
+    uint64_t size = 0;
+
+    if (err != ERR_END)
+        return err;
+    err = below->size(file->direct, &size);
+    return err == ERR_OK && size < file->size ? ERR_END : err;
+}
+
 /* Read the window for `offset`, up to the end of the file. */
 static enum err fill(struct file *file, uint64_t offset)
 {
@@ -96,7 +104,7 @@ static enum err fill(struct file *file, uint64_t offset)
     if (err == ERR_OK && whole > 0)
         err = paced->below->read(file->direct, start, paced->window, whole);
     if (err == ERR_OK && whole < size)
-        err = paced->below->read(file->plain, start + whole, paced->window + whole, size - whole);
+        err = read_last_block(file, start + whole, paced->window + whole);
     if (err != ERR_OK)
         return err;
     paced->of = file;

@@ -6,8 +6,7 @@
  *                                           '-- then sleep until the rate allows the next one
  *
  * So a scrub sees the bytes on the disk, not those in the cache, and does not evict what queries
- * use. If the file system has no O_DIRECT, and for the last bytes of a file that are less than
- * 4096, it reads through the cache.
+ * use. If the file system has no O_DIRECT, a file is dropped from the cache when it is opened.
  *
  * The table has its own functions to open files for reading, and to close them, read them and get
  * their size. All others are those of the disk below.

@@ -39,10 +39,12 @@ enum err twin_save(const struct disk *disk, const char *dir, const char *name, c
 /* ---- Loading ------------------------------------------------------------------------------- */
 
 static void read_half(const struct disk *disk, const char *dir, const char *name, size_t max,
-                      twin_check check, struct half *half)
+                      twin_check check, bool settle, struct half *half)
 {
     (void)snprintf(half->path, sizeof half->path, "%s/%s", dir, name);
-    half->err = disk_read_all(disk, half->path, max, &half->bytes, &half->size);
+    half->err = settle ? disk_settle(disk, half->path) : ERR_OK;
+    if (half->err == ERR_OK)
+        half->err = disk_read_all(disk, half->path, max, &half->bytes, &half->size);
     if (half->err == ERR_TOO_LARGE || half->err == ERR_END)
         half->err = err_set(ERR_CORRUPT, "%s", err_detail());
     else if (half->err == ERR_OK)
@@ -112,9 +114,11 @@ enum err twin_load(const struct disk *disk, const char *dir, const char *name, s
 
     if (err != ERR_OK)
         return err;
-    read_half(disk, dir, name, max, check, &halves[0]);
-    read_half(disk, dir, copy, max, check, &halves[1]);
+    read_half(disk, dir, name, max, check, true, &halves[0]);
+    read_half(disk, dir, copy, max, check, true, &halves[1]);
     err = choose(disk, dir, name, copy, halves, &good);
+    if (err == ERR_OK) /* The last process may have ended between a rename and its sync. */
+        err = disk->sync_dir(disk->ctx, dir);
     if (err == ERR_OK) {
         *ret_bytes = good->bytes;
         *ret_size = good->size;
@@ -134,8 +138,8 @@ enum err twin_verify(const struct disk *disk, const char *dir, const char *name,
 
     if (err != ERR_OK)
         return err;
-    read_half(disk, dir, name, max, check, &halves[0]);
-    read_half(disk, dir, copy, max, check, &halves[1]);
+    read_half(disk, dir, name, max, check, false, &halves[0]);
+    read_half(disk, dir, copy, max, check, false, &halves[1]);
     free(halves[0].bytes);
     free(halves[1].bytes);
     for (size_t i = 0; i < 2; i++) {

@@ -52,22 +52,17 @@ static enum err count_series(struct databases *databases)
     return err;
 }
 
-/* Count a group. If its segment is not `before`, count the segment as well: its groups follow each
- * other, and are all of one database. */
-static void count_group(struct databases *databases, const struct snapshot_source *source,
-                        const struct segment *before)
+/* The manifest knows all that is asked, so no file is opened. */
+static void count_segment(struct databases *databases, const struct segment_info *info)
 {
-    const struct database_map *map = &databases->map;
     struct figures *figures;
 
-    if (source->table_min >= map->tables)
+    if (info->database >= databases->map.count)
         return;
-    figures = &databases->figures[map->of_table[source->table_min]];
-    add_rows(figures, source->rows, source->time_min_ns, source->time_max_ns);
-    if (source->segment != before) {
-        figures->segments++;
-        figures->bytes += segment_info(source->segment)->size;
-    }
+    figures = &databases->figures[info->database];
+    add_rows(figures, info->rows, info->time_min_ns, info->time_max_ns);
+    figures->segments++;
+    figures->bytes += info->size;
 }
 
 /* ---- The head ------------------------------------------------------------------------------ */
@@ -119,19 +114,17 @@ static enum err count_block(struct databases *databases, const struct snapshot_s
 static enum err count_sources(struct databases *databases)
 {
     const struct snapshot *snapshot = databases->snapshot;
-    const struct segment *before = NULL;
     enum err err = ERR_OK;
 
+    for (uint32_t i = 0; i < snapshot->segment_count; i++)
+        count_segment(databases, segment_info(snapshot->segments[i]));
     for (uint32_t i = 0; i < snapshot->source_count && err == ERR_OK; i++) {
         const struct snapshot_source *source = &snapshot->sources[i];
 
         if (i % BLOCKS_A_CHECK == 0)
             err = scan_check(databases->limits);
-        if (err == ERR_OK && source->segment != NULL)
-            count_group(databases, source, before);
-        else if (err == ERR_OK && source->rows > 0)
+        if (err == ERR_OK && source->segment == NULL && source->rows > 0)
             err = count_block(databases, source);
-        before = source->segment;
     }
     return err;
 }

@@ -468,8 +468,12 @@ static enum err decode_sections(struct scan_decode *decode, scan_decode_cb callb
 
 static enum err decode_source(struct scan_decode *decode, scan_decode_cb callback, void *arg)
 {
-    enum err err = section_open(&decode->reader, decode->source, decode->snapshot->series);
+    enum err err;
 
+    /* The directory of the segment before may be freed, and another table may get its address. */
+    if (decode->source->segment != decode->reader.cursor.segment)
+        decode->asked_of = NULL;
+    err = section_open(&decode->reader, decode->source, decode->snapshot->series);
     if (err == ERR_OK)
         err = decode_sections(decode, callback, arg);
     if (err != ERR_CORRUPT || decode->source->segment != NULL)

@@ -220,9 +220,8 @@ static bool is_narrow(const struct query *query)
            query->page.series_last - query->page.series_first < SERIES_A_CHECK;
 }
 
-/* False if the query's table is not in this shard. */
-static bool find_table(const struct catalog_view *view, const struct query *query,
-                       uint32_t *ret_table)
+bool scan_match_table(const struct catalog_view *view, const struct query *query,
+                      uint32_t *ret_table)
 {
     char key[KEY_SIZE_MAX];
     struct slice database = {query->database, strlen(query->database)};
@@ -253,7 +252,7 @@ enum err scan_match_find(const struct catalog_view *view, const struct query *qu
 
     if (err == ERR_OK && query == NULL)
         err = take_all(&finder);
-    else if (err == ERR_OK && find_table(view, query, &finder.match.table))
+    else if (err == ERR_OK && scan_match_table(view, query, &finder.match.table))
         err = is_narrow(query) ? find_page(&finder, &query->page) : find(&finder, query);
     if (err != ERR_OK) {
         scan_match_fini(&finder.match);

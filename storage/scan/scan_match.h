@@ -28,4 +28,8 @@ MUST_CHECK enum err scan_match_find(const struct catalog_view *view, const struc
                                     const struct scan_limits *limits, struct scan_match *ret_match);
 void scan_match_fini(struct scan_match *match);
 
+/** Find the number of the query's table. False: it is not in this shard. */
+bool scan_match_table(const struct catalog_view *view, const struct query *query,
+                      uint32_t *ret_table);
+
 #endif

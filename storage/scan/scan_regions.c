@@ -28,6 +28,7 @@ enum err scan_regions_init(struct scan_regions *regions, const struct snapshot *
     uint32_t fields = query != NULL && query->field_count > 0 ? query->field_count : 1;
     enum err err;
 
+    CHECK(snapshot->loaded || snapshot->segment_count == 0);
     DCHECK(are_in_log_order(snapshot));
     *regions = (struct scan_regions){
         .query = query,

@@ -35,8 +35,7 @@ bool scan_stream_fits(const struct scan_decode *decode, const struct scan_region
             continue;
         if (source->segment == NULL || (segment != NULL && source->segment != segment))
             return false;
-        if (chunk_bytes(decode, segment_table(source->segment, source->group)->field_count) >
-            decode->limits->memory_bytes)
+        if (chunk_bytes(decode, source->fields) > decode->limits->memory_bytes)
             return false;
         segment = source->segment;
     }

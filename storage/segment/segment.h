@@ -19,8 +19,8 @@
  *           their offset in the file, so that one at a wrong place is noticed.
  * HASH      XXH3-64 of everything that does not depend on LZ4: packed columns, indexes, tables. Two
  *           replicas' segments have the same contents if and only if their hashes are equal.
- * MEMORY    An open segment keeps its directory: 64 bytes for up to 65536 rows. Indexes and frames
- *           are read and checked when a scan needs them (segment_cursor.h).
+ * MEMORY    A held segment (segment_hold.h) keeps its directory: 64 bytes for up to 65536 rows.
+ *           Indexes and frames are read and checked when a scan needs them (segment_cursor.h).
  * DAMAGE    It is reported as ERR_CORRUPT, with file and offset. docs/formats.md has the details.
  *
  * Thread    One at a time for a writer. Any number may read a segment. It is reference-counted, and
@@ -154,7 +154,7 @@ struct segment;
  * Open DIR/NAME and check its header, footer and directory against `info`, which is from the
  * manifest. The caller gets one reference.
  *
- * Errors  ERR_CORRUPT, ERR_NOT_FOUND, ERR_VERSION, ERR_IO, ERR_NO_MEMORY
+ * Errors  ERR_CORRUPT, ERR_NOT_FOUND, ERR_VERSION, ERR_IO, ERR_NO_MEMORY, ERR_NO_FILES
  */
 MUST_CHECK enum err segment_open(const struct disk *disk, const char *dir, uint32_t shard,
                                  const struct segment_info *info, struct segment **ret_segment);
@@ -181,11 +181,12 @@ void segment_unref(struct segment *segment);
 
 const struct segment_info *segment_info(const struct segment *segment);
 uint32_t segment_groups(const struct segment *segment);
+/** A group of a held segment. Borrowed while it is held. */
 const struct segment_group *segment_group(const struct segment *segment, uint32_t at);
-/** The table of a group. Borrowed from the segment. */
+/** The table of a group. Borrowed while the segment is held. */
 const struct segment_table *segment_table(const struct segment *segment, uint32_t group);
 
-/** Read `size` bytes of the file. ERR_CORRUPT: the file has become shorter; ERR_IO. Any thread. */
+/** Read `size` bytes of the file. It is opened if need be: the errors of segment_open(). */
 MUST_CHECK enum err segment_read(const struct segment *segment, uint64_t offset, void *ret_bytes,
                                  size_t size);
 /** The file's path, for messages. */

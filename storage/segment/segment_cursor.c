@@ -10,6 +10,7 @@
 #include "storage/codec/column_time.h"
 #include "storage/segment/segment_damage.h"
 #include "storage/segment/segment_format.h"
+#include "storage/segment/segment_hold.h"
 
 enum { LZ4_RATIO_MAX = 255 }; /* LZ4 never makes more than 255 bytes of one. */
 
@@ -28,6 +29,7 @@ void segment_cursor_fini(struct segment_cursor *cursor)
     bytes_fini(&cursor->piece);
     cursor->columns = NULL;
     cursor->column_capacity = 0;
+    segment_release(cursor->segment);
     cursor->segment = NULL;
 }
 
@@ -152,7 +154,14 @@ enum err segment_cursor_open(struct segment_cursor *cursor, const struct segment
 {
     enum err err;
 
-    cursor->segment = segment;
+    if (segment != cursor->segment) {
+        segment_release(cursor->segment);
+        cursor->segment = NULL;
+        err = segment_hold(segment);
+        if (err != ERR_OK)
+            return err;
+        cursor->segment = segment;
+    }
     cursor->group = segment_group(segment, group);
     cursor->table = segment_table(segment, group);
     for (uint32_t i = 0; i < cursor->column_capacity; i++)

@@ -34,7 +34,7 @@ struct segment_cursor_column {
 };
 
 struct segment_cursor {
-    const struct segment *segment; /* Borrowed until fini or the next open. NULL: none is open. */
+    const struct segment *segment; /* Held until fini or the next open. NULL: none is open. */
     const struct segment_group *group;
     const struct segment_table *table;
     struct segment_chunk chunks[SEGMENT_GROUP_CHUNKS]; /* The chunks of the open group. */
@@ -48,7 +48,7 @@ struct segment_cursor {
 void segment_cursor_fini(struct segment_cursor *cursor);
 
 /** Go to another group and read the part of its index about chunks. ERR_CORRUPT, ERR_IO,
- * ERR_NO_MEMORY, like all functions below. */
+ * ERR_NO_MEMORY, ERR_NO_FILES, like all functions below. */
 MUST_CHECK enum err segment_cursor_open(struct segment_cursor *cursor,
                                         const struct segment *segment, uint32_t group);
 

@@ -14,6 +14,9 @@ void snapshot_free(struct snapshot *snapshot)
         segment_unref(snapshot->sources[i].segment);
     }
     free(snapshot->sources);
+    for (uint32_t i = 0; i < snapshot->segment_count; i++)
+        segment_unref(snapshot->segments[i]);
+    free(snapshot->segments);
     if (snapshot->series != NULL)
         catalog_view_fini(snapshot->series);
     free(snapshot->series);
@@ -33,6 +36,7 @@ struct snapshot_source snapshot_group(struct segment *segment, uint32_t group)
                                     .clean_index = segment_clean_index(segment),
                                     .group = group,
                                     .rows = of->rows,
+                                    .fields = segment_table(segment, group)->field_count,
                                     .time_min_ns = of->time_min_ns,
                                     .time_max_ns = of->time_max_ns,
                                     .series_min = of->series_min,

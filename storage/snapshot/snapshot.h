@@ -5,6 +5,8 @@
  * it is immutable and counted, so sealing goes on meanwhile. It must be freed before the store is
  * closed, since the series borrow the store's catalog.
  *
+ * LOADING   The worker must not wait for the disk, so it only lists the segments. The reader makes
+ *           sources of their groups before it scans rows: scan_load.h.
  * ORDER     Sources are in log order: segments oldest first, then head blocks by index. If two
  *           sources have the same series, time and field, the later one wins.
  * GONE      Sources may still have rows that were dropped: cutoffs and tombstones tell which.
@@ -28,6 +30,7 @@ struct snapshot_source {
     uint32_t size;        /* Head: bytes of the block. */
     uint64_t offset;      /* Head: where the block starts in the entry. */
     uint32_t rows;
+    uint32_t fields; /* Segment: how many fields the table has. */
     int64_t time_min_ns, time_max_ns;
     uint32_t series_min, series_max; /* The smallest and largest id of its series. */
     uint32_t table_min, table_max;   /* Table numbers (catalog.h). A head block may have any table:
@@ -37,6 +40,9 @@ struct snapshot_source {
 struct snapshot {
     struct snapshot_source *sources; /* Owned, in log order. */
     uint32_t source_count;
+    struct segment **segments; /* Owned, each counted, in log order. */
+    uint32_t segment_count;
+    bool loaded;                  /* The groups of `segments` are among the sources. */
     struct catalog_view *series;  /* Owned. */
     struct bytes cutoffs;         /* Owned: cutoffs.h. */
     struct bytes hidden;          /* Owned: the encoded tombstones. */
@@ -46,7 +52,7 @@ struct snapshot {
 
 void snapshot_free(struct snapshot *snapshot); /* NULL is allowed. */
 
-/** A group of a segment as a source, which takes over the caller's reference to the segment. */
+/** A group of a held segment as a source, which takes over the caller's reference to it. */
 struct snapshot_source snapshot_group(struct segment *segment, uint32_t group);
 
 /** Copy a list of tombstones into the snapshot. False: no memory. */

@@ -30,6 +30,7 @@
 #include "storage/store_internal.h"
 #include "storage/store_last.h"
 #include "tests/bench/meter.h"
+#include "tests/support/contents.h"
 
 enum {
     SERIES = 1000000,
@@ -330,7 +331,7 @@ static uint64_t scan_last(struct store *store, const struct query *query)
     uint64_t rows = 0;
 
     store_last_begin(store, query, &found);
-    snapshot = store_snapshot(store);
+    snapshot = contents_snapshot(store);
     CHECK(snapshot != NULL);
     meter_must(scan_found(snapshot, query, &no_limits, count_rows, &rows, &next, &found));
     snapshot_free(snapshot);

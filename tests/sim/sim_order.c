@@ -12,6 +12,7 @@
 #include "storage/block/seal_order.h"
 #include "storage/block/tombstone.h"
 #include "storage/scan/scan.h"
+#include "storage/scan/scan_load.h"
 #include "storage/snapshot/cutoffs.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/store_compact.h"
@@ -135,12 +136,13 @@ struct buf *sim_order_entry(struct sim_replica *replica)
 
 uint64_t sim_order_digest(struct sim_replica *replica)
 {
-    struct snapshot *snapshot = store_snapshot(replica->store.real);
+    struct snapshot *snapshot = store_snapshot(replica->store.real, NULL);
     struct scan_limits limits = {.memory_bytes = 1 << 20, .result_bytes = 1 << 20};
     uint64_t digest = 0, rows;
 
     CHECK(snapshot != NULL);
-    if (scan_digest(snapshot, &limits, &digest, &rows) != ERR_OK)
+    if (scan_load(snapshot, NULL, &limits) != ERR_OK ||
+        scan_digest(snapshot, &limits, &digest, &rows) != ERR_OK)
         sim_found(replica->node->sim, replica, err_detail());
     snapshot_free(snapshot);
     return digest;

@@ -16,6 +16,7 @@
 #include "storage/snapshot/snapshot.h"
 #include "storage/store_internal.h"
 #include "storage/store_last.h"
+#include "tests/support/contents.h"
 #include "tests/support/entries.h"
 #include "tests/support/mem_disk.h"
 #include "tests/support/seed.h"
@@ -147,7 +148,7 @@ static void scan(void)
                                  .last = true,
                                  .page = {true, 0, first, first + 3}};
     store_last_begin(store, &task->query, &task->found);
-    task->snapshot = store_snapshot(store);
+    task->snapshot = contents_snapshot(store);
     CHECK(task->snapshot != NULL);
     hand_over(task);
 }

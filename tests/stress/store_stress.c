@@ -17,6 +17,9 @@
 #include "storage/base/ring.h"
 #include "storage/base/types.h"
 #include "storage/block/block_reader.h"
+#include "storage/scan/scan_load.h"
+#include "storage/segment/segment_cache.h"
+#include "storage/segment/segment_remover.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/store_compact.h"
 #include "storage/store_proof.h"
@@ -85,9 +88,11 @@ static void *help(void *arg)
         } else if (task.compaction != NULL) {
             task.err = task.made ? compact_adopt(task.compaction) : compact_run(task.compaction);
         } else {
-            struct contents contents;
+            struct contents contents = {0};
 
-            task.err = contents_read(task.snapshot, &contents);
+            task.err = scan_load(task.snapshot, NULL, &(struct scan_limits){0});
+            if (task.err == ERR_OK)
+                task.err = contents_read(task.snapshot, &contents);
             if (task.err == ERR_OK && contents.count != task.values)
                 task.err = err_set(ERR_INVALID, "%zu values, not %zu", contents.count, task.values);
             contents_fini(&contents);
@@ -242,7 +247,7 @@ static void work(struct store *store, struct helper *reader, struct helper *seal
             apply(store, make_order(store), sealer);
         }
         if (number % READ_EVERY == 0) {
-            struct task task = {.snapshot = store_snapshot(store),
+            struct task task = {.snapshot = store_snapshot(store, NULL),
                                 .values = ((size_t)number + 1) * HOSTS_AT_ONCE};
 
             CHECK(task.snapshot != NULL);
@@ -279,6 +284,10 @@ int main(int argc, char **argv)
     struct store_stats stats;
     struct store *store;
 
+    /* So small that the threads take files and directories from each other all the time. */
+    segment_cache_limit(SEGMENT_CACHE_FILES, 2);
+    segment_cache_limit(SEGMENT_CACHE_DIRECTORIES, 1000);
+    CHECK(segment_remover_start() == ERR_OK);
     if (argc > 1)
         total = (unsigned)strtoul(argv[1], NULL, 10);
     (void)snprintf(dir, sizeof dir, "%s/store-stress-XXXXXX", above == NULL ? "/tmp" : above);
@@ -297,6 +306,7 @@ int main(int argc, char **argv)
     CHECK(total < 10 * SEAL_EVERY || stats.segments < total / SEAL_EVERY);
     CHECK(total < 10 * SEAL_EVERY || metric_sum(METRIC_SEGMENT_SPARED) > 0);
     store_close(store);
+    segment_remover_stop();
     CHECK(options.disk->list(options.disk->ctx, dir, remove_file, dir) == ERR_OK);
     (void)rmdir(dir);
     (void)printf("%u entries, %llu segments\n", total, (unsigned long long)stats.segments);

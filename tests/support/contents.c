@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/scan/scan_load.h"
 #include "storage/snapshot/section.h"
+#include "storage/store.h"
 
 enum { LINE_SIZE = 1024 };
 
@@ -169,6 +171,15 @@ static int compare_cells(const void *a, const void *b)
     int order = strcmp(left->place, right->place);
 
     return order != 0 ? order : (left->order > right->order) - (left->order < right->order);
+}
+
+struct snapshot *contents_snapshot(struct store *store)
+{
+    struct snapshot *snapshot = store_snapshot(store, NULL);
+
+    CHECK(snapshot != NULL);
+    CHECK(scan_load(snapshot, NULL, &(struct scan_limits){0}) == ERR_OK);
+    return snapshot;
 }
 
 enum err contents_read(const struct snapshot *snapshot, struct contents *ret_contents)

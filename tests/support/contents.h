@@ -15,6 +15,10 @@
 #include "storage/base/err.h"
 
 struct snapshot;
+struct store;
+
+/** A snapshot of everything, ready to be scanned. Aborts if a segment cannot be opened. */
+struct snapshot *contents_snapshot(struct store *store);
 
 struct contents {
     char **lines; /* Owned, sorted. */

@@ -35,7 +35,7 @@ struct file {
     struct mem_disk *disk;
     struct mem_file *node;
     uint64_t epoch;
-    bool writable, direct;
+    bool writable, direct, once;
 };
 
 static void *must(void *memory)
@@ -148,8 +148,12 @@ static enum err open_locked(struct mem_disk *disk, const char *path, unsigned fl
         mem_file_truncate(node, 0);
     }
     file = must(calloc(1, sizeof *file));
-    *file = (struct file){disk, node, disk->epoch, (flags & FILE_WRITE) != 0,
-                          disk->honour_direct && (flags & FILE_DIRECT) != 0};
+    *file = (struct file){disk,
+                          node,
+                          disk->epoch,
+                          (flags & FILE_WRITE) != 0,
+                          disk->honour_direct && (flags & FILE_DIRECT) != 0,
+                          (flags & FILE_ONCE) != 0};
     node->handles++;
     disk->open_files++;
     *ret_file = file;
@@ -173,6 +177,8 @@ static enum err read_locked(struct file *file, uint64_t offset, void *bytes, siz
     check_alignment(file, offset, bytes, size);
     if (err != ERR_OK)
         return err;
+    if (offset < file->node->live.size && size > file->node->live.size - offset)
+        mem_file_read(file->node, offset, bytes, (size_t)(file->node->live.size - offset));
     if (offset > file->node->live.size || size > file->node->live.size - offset)
         return err_set(ERR_END, "read: %zu bytes at %llu, the file has %llu", size,
                        (unsigned long long)offset, (unsigned long long)file->node->live.size);
@@ -336,6 +342,8 @@ static enum err sync_locked(struct file *file)
 
     if (file->epoch == file->disk->epoch)
         mem_file_sync(file->node, err != ERR_OK);
+    if (err == ERR_OK && file->once) /* The cache is dropped: what was lost shows. */
+        mem_file_crash(file->node, MEM_DISK_POWER, NULL);
     return err;
 }
 

@@ -67,7 +67,8 @@ enum mem_disk_call {
 /**
  * The nth (from 1) of the calls in the set `calls` from now on fails with `code`; with `stays`, all
  * later ones of the set too. A failed write leaves its first half; a failed sync leaves pages that
- * no later sync makes durable (unless they are written again), as Linux does. nth 0: no fault.
+ * no later sync makes durable (unless they are written again), as Linux does; they can be read
+ * until the sync of a FILE_ONCE file drops them. nth 0: no fault.
  */
 void mem_disk_fail(struct mem_disk *disk, unsigned calls, uint64_t nth, enum err code, bool stays);
 

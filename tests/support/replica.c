@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "storage/base/check.h"
+#include "storage/scan/scan_load.h"
 #include "storage/store_compact.h"
 #include "storage/store_proof.h"
 
@@ -127,11 +128,13 @@ enum err replica_prove(struct replica *replica, uint64_t erase_index)
 
 enum err replica_read(struct replica *replica, struct contents *ret_contents)
 {
-    struct snapshot *snapshot = store_snapshot(replica->store);
+    struct snapshot *snapshot = store_snapshot(replica->store, NULL);
     enum err err;
 
     CHECK(snapshot != NULL);
-    err = contents_read(snapshot, ret_contents);
+    err = scan_load(snapshot, NULL, &(struct scan_limits){0});
+    if (err == ERR_OK)
+        err = contents_read(snapshot, ret_contents);
     snapshot_free(snapshot);
     return err;
 }

@@ -70,7 +70,7 @@ static void run(struct seal_job *job)
 /* Rows of a table by a scan, and values of all tables by a plain reading: both must agree. */
 static void expect(size_t values, uint64_t rows_of_cpu)
 {
-    struct snapshot *snapshot = store_snapshot(replica.store);
+    struct snapshot *snapshot = contents_snapshot(replica.store);
     struct query query = {.database = "db",
                           .table = "cpu",
                           .from_ns = INT64_MIN,
@@ -201,7 +201,7 @@ Test(drops, who_reads_a_dropped_segment_reads_on)
 
     write("cpu", 0);
     cr_assert_eq(replica_seal(&replica), ERR_OK, "%s", err_detail());
-    snapshot = store_snapshot(replica.store);
+    snapshot = contents_snapshot(replica.store);
     run(order(DAY_NS, 0));
     cr_assert_eq(stats().segments, 0);
     cr_assert_eq(contents_read(snapshot, &contents), ERR_OK, "%s", err_detail());
@@ -298,7 +298,7 @@ Test(drops, deleted_rows_are_gone_and_what_is_written_later_stays)
 
 static int64_t ask(enum query_agg agg)
 {
-    struct snapshot *snapshot = store_snapshot(replica.store);
+    struct snapshot *snapshot = contents_snapshot(replica.store);
     struct query query = {
         .database = "db", .table = "cpu", .from_ns = INT64_MIN, .to_ns = INT64_MAX, .agg = agg};
     struct scan_limits limits = {.memory_bytes = 1 << 20, .result_bytes = 1 << 20};

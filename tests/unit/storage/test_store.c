@@ -606,7 +606,7 @@ Test(store, keeps_a_snapshot_good_while_the_head_is_sealed_away)
     struct contents contents;
 
     replica_write(&replica, &(struct entries_from){0}, &value, 1);
-    snapshot = store_snapshot(replica.store);
+    snapshot = contents_snapshot(replica.store);
     cr_assert_not_null(snapshot);
     cr_assert_eq(replica_seal(&replica), ERR_OK, "%s", err_detail());
     value = cpu("b", 2, 2);

@@ -169,7 +169,7 @@ Test(store_damage, a_shard_starts_with_a_damaged_segment_and_refuses_what_needs_
 
 Test(store_damage, a_reader_flags_what_it_meets)
 {
-    struct snapshot *before = store_snapshot(replica.store);
+    struct snapshot *before = contents_snapshot(replica.store);
     struct contents now;
     struct store_file file;
     uint8_t *bytes;

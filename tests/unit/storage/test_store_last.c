@@ -103,7 +103,7 @@ static void begin(struct beside *beside, const struct query *query)
 {
     *beside = (struct beside){.query = *query};
     store_last_begin(replica.store, query, &beside->found);
-    beside->snapshot = store_snapshot(replica.store);
+    beside->snapshot = contents_snapshot(replica.store);
     cr_assert_not_null(beside->snapshot);
 }
 
@@ -509,7 +509,7 @@ static void check_many(uint32_t series, uint32_t least)
     for (uint32_t n = 0; n < 2 * series; n++) {
         const char *field = n % 2 == 0 ? "i" : "f";
         struct query query = last_of("cpu", NULL);
-        struct snapshot *snapshot = store_snapshot(replica.store);
+        struct snapshot *snapshot = contents_snapshot(replica.store);
         struct lines lines = {0};
         struct last_value value;
         char host[8], want[100] = "";
@@ -727,7 +727,7 @@ static struct query random_query(uint64_t times_from)
 static bool check_query(const struct query *query)
 {
     struct lines known_lines = {0}, lines = {0};
-    struct snapshot *snapshot = store_snapshot(replica.store);
+    struct snapshot *snapshot = contents_snapshot(replica.store);
     bool known;
 
     cr_assert_eq(store_last_query(replica.store, query, &limits, add_lines, &known_lines, &known),

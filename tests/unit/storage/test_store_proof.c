@@ -306,7 +306,7 @@ Test(store_proof, a_segment_is_clean_though_that_was_said_while_it_was_made)
 Test(store_proof, readers_and_mended_files_find_what_they_need)
 {
     uint64_t deleted = delete_host("c", 0, 9);
-    struct snapshot *snapshot = store_snapshot(replica.store);
+    struct snapshot *snapshot = contents_snapshot(replica.store);
     struct segment *again = NULL;
 
     prove(deleted);

@@ -161,7 +161,7 @@ Test(compact, who_reads_an_input_reads_on)
 
     write_sample();
     cr_assert_eq(replica_read(&replica, &before), ERR_OK);
-    snapshot = store_snapshot(replica.store);
+    snapshot = contents_snapshot(replica.store);
     order((uint64_t[]){1, 2, 3}, 3);
     compact();
     cr_assert_eq(contents_read(snapshot, &now), ERR_OK, "%s", err_detail());
@@ -383,9 +383,11 @@ Test(compact, what_was_dropped_before_it_was_made_is_no_damage)
     cr_assert_eq(store_compact_begin(replica.store, &job), ERR_OK);
     cr_assert_not(store_compact_is_stale(replica.store, job));
     cut(INT64_MIN, 1);
-    cr_assert_eq(compact_run(job), ERR_CORRUPT); /* The files are gone. */
+    cr_assert_eq(compact_run(job), ERR_OK); /* The files stay while it needs them. */
     cr_assert(store_compact_is_stale(replica.store, job));
-    store_compact_done(replica.store, job, true);
+    store_compact_ready(replica.store, job);
+    cr_assert_eq(compact_adopt(job), ERR_OK, "%s", err_detail());
+    store_compact_done(replica.store, job, false);
     cr_assert_eq(stats().segments, 1);
     expect_no_orphans(&replica);
 }

@@ -373,7 +373,7 @@ Test(scan, stops_between_two_batches)
     replica_write(&replica, &(struct entries_from){0}, values, ROWS);
     limits.cancel = &cancel;
     for (uint32_t sealed = 0; sealed < 2; sealed++) {
-        struct snapshot *snapshot = store_snapshot(replica.store);
+        struct snapshot *snapshot = contents_snapshot(replica.store);
 
         atomic_store(&cancel, false);
         cr_assert_eq(scan_rows(snapshot, &query, &limits, cancel_it, &cancel), ERR_CANCELED);
@@ -491,7 +491,7 @@ static void write_some(struct replica *replica, uint64_t *chance)
 /* What a scan says of all of a table. */
 static struct lines lines_of_store(struct store *store, const char *table)
 {
-    struct snapshot *snapshot = store_snapshot(store);
+    struct snapshot *snapshot = contents_snapshot(store);
     struct query query = everything();
     struct lines lines = {0};
 
@@ -505,7 +505,7 @@ static struct lines lines_of_store(struct store *store, const char *table)
 
 static uint64_t digest_of_store(struct store *store)
 {
-    struct snapshot *snapshot = store_snapshot(store);
+    struct snapshot *snapshot = contents_snapshot(store);
     uint64_t rows, digest = digest_of(snapshot, &ample, &rows);
 
     snapshot_free(snapshot);
@@ -592,7 +592,7 @@ static void write_history(struct replica *replica, uint64_t *chance, int64_t *no
 static struct lines aggregate_of_store(struct store *store, const struct query *query,
                                        const struct scan_limits *limits)
 {
-    struct snapshot *snapshot = store_snapshot(store);
+    struct snapshot *snapshot = contents_snapshot(store);
     struct lines lines = {0};
     struct aggregate *aggregate;
     struct columns columns;
@@ -703,7 +703,7 @@ Test(scan, keeps_windows_apart_whose_chunks_are_neighbours)
 static struct lines rows_of_store(struct store *store, const struct query *query,
                                   const struct scan_limits *limits)
 {
-    struct snapshot *snapshot = store_snapshot(store);
+    struct snapshot *snapshot = contents_snapshot(store);
     struct lines lines = {0};
 
     cr_assert_eq(scan_rows(snapshot, query, limits, take_lines, &lines), ERR_OK, "%s",
@@ -775,7 +775,7 @@ Test(scan, names_the_segment_that_is_damaged)
     write_some(&replica, &chance);
     cr_assert_eq(replica_seal(&replica), ERR_OK, "%s", err_detail());
     bytes = mem_disk_get(replica.disk, "data/00000001.mrs", &size);
-    snapshot = store_snapshot(replica.store);
+    snapshot = contents_snapshot(replica.store);
     cr_assert_gt(size, HEADER + DIRECTORY_MAX);
     for (size_t at = HEADER; at < size - DIRECTORY_MAX; at++) {
         mem_disk_flip(replica.disk, "data/00000001.mrs", at, 0x10);

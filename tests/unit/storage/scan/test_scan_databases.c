@@ -53,7 +53,7 @@ static enum err take(void *arg, const struct columns *batch)
 static struct answer ask(const char *database)
 {
     struct asked asked = {.database = database};
-    struct snapshot *snapshot = store_snapshot(replica.store);
+    struct snapshot *snapshot = contents_snapshot(replica.store);
 
     cr_assert_not_null(snapshot);
     cr_assert_eq(scan_databases(snapshot, &limits, take, &asked), ERR_OK, "%s", err_detail());
@@ -128,7 +128,7 @@ Test(scan_databases, ends_with_its_deadline)
     struct snapshot *snapshot;
 
     write("cpu", "a", 5);
-    snapshot = store_snapshot(replica.store);
+    snapshot = contents_snapshot(replica.store);
     late.deadline_ns = 1;
     cr_assert_eq(scan_databases(snapshot, &late, take, &asked), ERR_TIMEOUT);
     snapshot_free(snapshot);

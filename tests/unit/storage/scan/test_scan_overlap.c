@@ -94,7 +94,7 @@ static void assert_sums(struct store *store, const struct model *model, int64_t 
                                 .every_ns = EVERY,
                                 .from_ns = from,
                                 .to_ns = to};
-    struct snapshot *snapshot = store_snapshot(store);
+    struct snapshot *snapshot = contents_snapshot(store);
     struct aggregate *aggregate;
     struct columns columns;
 
@@ -161,7 +161,7 @@ static void find(struct store *store, uint64_t budget, struct scan_overlap *ret_
     const struct scan_limits limits = {.memory_bytes = 64 * MIB, .result_bytes = 64 * MIB};
     const struct query query = {
         .database = "db", .table = "cpu", .from_ns = INT64_MIN, .to_ns = INT64_MAX};
-    struct snapshot *snapshot = store_snapshot(store);
+    struct snapshot *snapshot = contents_snapshot(store);
     struct scan_region region = {.from_ns = 0, .last_ns = 1000000};
     struct scan_match match;
     struct scan_decode decode;

@@ -1,0 +1,237 @@
+/*
+ * A store with more segments than the cache takes: what it opens, what it keeps, and what a lack
+ * of descriptors or a failed sync does to it.
+ */
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "storage/scan/scan_load.h"
+#include "storage/segment/segment_cache.h"
+#include "storage/segment/segment_damage.h"
+#include "storage/segment/segment_remover.h"
+#include "storage/store_damage.h"
+#include "tests/support/replica.h"
+
+#define DAY_NS SEAL_WINDOW_DEFAULT_NS
+#define FIRST  "data/00000001.mrs"
+
+enum {
+    FILES = 2,
+    BYTES = 1000,
+    MANY = 300,
+    OPENS = MEM_DISK_OPEN | MEM_DISK_SYNC_DIR | MEM_DISK_LIST
+};
+
+static const struct scan_limits limits = {.memory_bytes = 1 << 20, .result_bytes = 1 << 20};
+static struct replica replica;
+
+static void set_up(void)
+{
+    segment_cache_limit(SEGMENT_CACHE_FILES, FILES);
+    segment_cache_limit(SEGMENT_CACHE_DIRECTORIES, BYTES);
+    replica_init(&replica);
+    cr_assert_eq(replica_open(&replica), ERR_OK);
+}
+
+static void tear_down(void)
+{
+    replica_fini(&replica);
+}
+
+TestSuite(store_segments, .init = set_up, .fini = tear_down);
+
+static void write_row(int64_t time_ns, const char *field)
+{
+    struct entries_value value = {"cpu", "a", time_ns, field, FIELD_INT, 7, NULL, 0};
+
+    replica_write(&replica, &(struct entries_from){0}, &value, 1);
+}
+
+static void make_segments(int count, int64_t step_ns)
+{
+    for (int i = 0; i < count; i++) {
+        write_row(i * step_ns, "v");
+        cr_assert_eq(replica_seal(&replica), ERR_OK, "%s", err_detail());
+    }
+}
+
+static enum err start_again(void)
+{
+    if (replica.store != NULL)
+        replica_close(&replica);
+    return replica_open(&replica);
+}
+
+static void apply(struct buf *entry)
+{
+    enum store_outcome outcome;
+
+    cr_assert_eq(replica_apply(&replica, entry, &outcome), ERR_OK, "%s", err_detail());
+}
+
+/* Scan and free a snapshot. Returns its digest. */
+static uint64_t expect_rows(struct snapshot *snapshot, uint64_t count)
+{
+    uint64_t digest, rows;
+
+    cr_assert_eq(scan_load(snapshot, NULL, &limits), ERR_OK, "%s", err_detail());
+    cr_assert_eq(scan_digest(snapshot, &limits, &digest, &rows), ERR_OK, "%s", err_detail());
+    cr_assert_eq(rows, count);
+    cr_assert_leq(mem_disk_open_files(replica.disk), FILES);
+    cr_assert_leq(segment_cache_weight(SEGMENT_CACHE_DIRECTORIES), BYTES);
+    cr_assert_not(segment_any_damaged());
+    snapshot_free(snapshot);
+    return digest;
+}
+
+/* ---- Many ---------------------------------------------------------------------------------- */
+
+Test(store_segments, a_start_and_a_query_open_only_what_they_need)
+{
+    struct query day = {.database = "db", .table = "cpu", .from_ns = DAY_NS, .to_ns = 2 * DAY_NS};
+    struct snapshot *snapshot;
+    uint64_t opens;
+
+    make_segments(MANY, DAY_NS);
+    opens = mem_disk_calls(replica.disk, MEM_DISK_OPEN);
+    cr_assert_eq(start_again(), ERR_OK);
+    cr_assert_lt(mem_disk_calls(replica.disk, MEM_DISK_OPEN) - opens, MANY * 2 / 3);
+
+    opens = mem_disk_calls(replica.disk, MEM_DISK_OPEN);
+    snapshot = store_snapshot(replica.store, &day);
+    cr_assert_eq(mem_disk_calls(replica.disk, MEM_DISK_OPEN), opens, "the worker does not wait");
+    (void)expect_rows(snapshot, 1);
+    cr_assert_eq(mem_disk_calls(replica.disk, MEM_DISK_OPEN), opens + 1);
+    (void)expect_rows(store_snapshot(replica.store, NULL), MANY);
+}
+
+Test(store_segments, an_old_file_is_missed_at_the_start_and_found_damaged_by_its_reader)
+{
+    const struct disk *disk = mem_disk_table(replica.disk);
+    struct contents contents;
+    struct store_file file;
+    uint32_t at = 0;
+
+    make_segments(MANY, DAY_NS);
+    mem_disk_flip(replica.disk, FIRST, 20, 1);
+    cr_assert_eq(disk->remove(disk->ctx, "data/00000002.mrs"), ERR_OK);
+    cr_assert_eq(start_again(), ERR_OK);
+    cr_assert(store_next_damaged(replica.store, &at, &file));
+    cr_assert_eq(file.number, 2);
+    cr_assert_eq(replica_read(&replica, &contents), ERR_CORRUPT);
+    at = 0;
+    cr_assert(store_next_damaged(replica.store, &at, &file));
+    cr_assert_eq(file.number, 1);
+}
+
+Test(store_segments, a_directory_at_the_address_of_the_last_one_has_fields_of_its_own)
+{
+    uint64_t digest;
+
+    segment_cache_limit(SEGMENT_CACHE_DIRECTORIES, 0);
+    for (int i = 0; i < 26; i++)
+        write_row(i * DAY_NS, (char[]){(char)('a' + i), '\0'});
+    digest = expect_rows(store_snapshot(replica.store, NULL), 26);
+    cr_assert_eq(replica_seal(&replica), ERR_OK);
+    cr_assert_eq(expect_rows(store_snapshot(replica.store, NULL), 26), digest);
+}
+
+Test(store_segments, the_last_time_there_is_belongs_to_a_query_without_an_end)
+{
+    struct query all = {.database = "db", .table = "cpu", .to_ns = INT64_MAX};
+
+    write_row(INT64_MAX, "v");
+    cr_assert_eq(replica_seal(&replica), ERR_OK);
+    (void)expect_rows(store_snapshot(replica.store, &all), 1);
+}
+
+/* ---- Going --------------------------------------------------------------------------------- */
+
+Test(store_segments, merged_files_stay_for_a_reader_that_has_not_opened_them_yet)
+{
+    struct snapshot *snapshot;
+
+    make_segments(4, 1);
+    snapshot = store_snapshot(replica.store, NULL);
+    apply(entries_compact(0, 0, &(struct seal_compaction){.count = 4, .inputs = {1, 2, 3, 4}}, 1));
+    cr_assert_eq(replica_compact(&replica), ERR_OK);
+    (void)expect_rows(snapshot, 4);
+    cr_assert_not(mem_disk_exists(replica.disk, FIRST));
+}
+
+Test(store_segments, dropped_files_stay_for_their_reader_and_go_by_the_remover)
+{
+    struct seal_database all = {.name = {"db", 2}, .window_ns = DAY_NS, .cutoff_ns = 9 * DAY_NS};
+    struct snapshot *snapshot;
+    struct store_stats stats;
+
+    make_segments(4, DAY_NS);
+    snapshot = store_snapshot(replica.store, NULL);
+    cr_assert_eq(segment_remover_start(), ERR_OK);
+    apply(entries_drop(0, 0, &all, 1));
+    store_stats(replica.store, &stats);
+    cr_assert_eq(stats.segments + stats.segment_rows + stats.segment_bytes, 0);
+    (void)expect_rows(snapshot, 4);
+    segment_remover_stop();
+    cr_assert_not(mem_disk_exists(replica.disk, FIRST));
+}
+
+/* ---- Faults -------------------------------------------------------------------------------- */
+
+Test(store_segments, no_open_that_lacks_a_descriptor_makes_damage)
+{
+    enum err err = ERR_NO_FILES;
+    uint64_t nth = 0;
+
+    make_segments(4, DAY_NS);
+    while (err != ERR_OK) {
+        struct contents contents = {0};
+
+        mem_disk_fail(replica.disk, OPENS, ++nth, ERR_NO_FILES, false);
+        err = start_again();
+        if (err == ERR_OK)
+            err = replica_read(&replica, &contents);
+        contents_fini(&contents);
+        cr_assert(err == ERR_OK || err == ERR_NO_FILES, "%s", err_detail());
+        mem_disk_fail(replica.disk, 0, 0, ERR_OK, false);
+        if (replica.store != NULL)
+            (void)expect_rows(store_snapshot(replica.store, NULL), 4);
+    }
+    cr_assert_gt(nth, 20);
+}
+
+/* The page cache has the file as it should be, and the disk has not. */
+static void lose_in_a_failed_sync(const char *path)
+{
+    const struct disk *disk = mem_disk_table(replica.disk);
+    struct file *file;
+    size_t size;
+    uint8_t *bytes = mem_disk_get(replica.disk, path, &size);
+
+    mem_disk_flip(replica.disk, path, 20, 1);
+    cr_assert_eq(disk->open(disk->ctx, path, FILE_WRITE, &file), ERR_OK);
+    cr_assert_eq(disk->write(file, 0, bytes, size), ERR_OK);
+    mem_disk_fail(replica.disk, MEM_DISK_SYNC, 1, ERR_IO, false);
+    cr_assert_eq(disk->sync(file), ERR_IO);
+    disk->close(file);
+    free(bytes);
+}
+
+Test(store_segments, a_start_believes_the_disk_and_not_the_page_cache)
+{
+    char name[CATALOG_FILE_NAME_SIZE], path[64];
+
+    make_segments(1, 1);
+    lose_in_a_failed_sync("data/manifest.mrm");
+    lose_in_a_failed_sync(FIRST);
+    cr_assert_eq(start_again(), ERR_OK);
+    cr_assert(segment_any_damaged());
+    mem_disk_crash(replica.disk, MEM_DISK_POWER, 0);
+    cr_assert_eq(store_check_manifest(replica.store, mem_disk_table(replica.disk)), ERR_OK);
+
+    catalog_file_name(&(struct catalog_file_info){.count = 1}, name);
+    (void)snprintf(path, sizeof path, "data/%s", name);
+    lose_in_a_failed_sync(path);
+    cr_assert_eq(start_again(), ERR_CORRUPT);
+}
