@@ -250,6 +250,7 @@ static void take_signals(sigset_t *ret_signals)
         (void)sigaddset(ret_signals, signals[i]);
     (void)pthread_sigmask(SIG_BLOCK, ret_signals, NULL);
     (void)signal(SIGPIPE, SIG_IGN);
+    (void)signal(SIGXFSZ, SIG_IGN); /* The write fails instead, as on a full disk. */
 }
 
 struct service *service_open(void)

@@ -59,7 +59,6 @@ static enum err fail(struct log *log, enum err err)
 
 static enum err flush_stage(struct log *log)
 {
-    const struct disk *disk = log->options.disk;
     size_t size = log->staged;
 
     log->staged = 0;
@@ -71,7 +70,7 @@ static enum err flush_stage(struct log *log)
     log->dirty = true;
     log->written_bytes += size;
     log->stage_at += size;
-    return disk->write(log->current->part.file, log->stage_at - size, log->stage, size);
+    return log_room_write(log, log->stage_at - size, size);
 }
 
 static enum err stage(struct log *log, const void *bytes, size_t size)
@@ -250,8 +249,11 @@ static enum err next_file(struct log *log)
 {
     enum err err = log_sync(log);
 
-    if (err == ERR_OK)
+    if (err != ERR_OK)
+        return err;
+    do {
         err = log_files_ensure_next(log);
+    } while (log_room_try_again(log, err));
     if (err == ERR_OK && states_bytes(log) > log->options.file_bytes / 4 - LOG_ALIGN)
         err = err_set(ERR_LIMIT, "log %s: files of %" PRIu64 " bytes are too small for %u groups",
                       log->dir, log->options.file_bytes, log->options.groups);
@@ -505,13 +507,13 @@ static enum err log_new(const struct log_options *options, struct log **ret_log)
     return ERR_OK;
 }
 
-/* If only the process died, the records that recovery has replayed may still be in the page cache
- * alone. Sync them before a new record says that they are on the disk. The states that are written
- * then make older files dispensable. */
+/* Recovery has read what is on the disk, so a new record may say that it is. The states that are
+ * written now make older files dispensable. */
 static enum err settle(struct log *log)
 {
     enum err err;
 
+    log_room_find_ballast(log);
     log->dirty = true;
     if ((err = log_sync(log)) != ERR_OK || (err = log_end_remove(log)) != ERR_OK)
         return err;

@@ -22,7 +22,7 @@
  *            before it is needed: a full disk still has space for terms and votes.
  * ERRORS     After a failed write or sync the log takes no more: the kernel may have dropped what
  *            it could not write, so a second try proves nothing. Every later call returns the
- *            error.
+ *            error. Only a write that found no space may be repeated, whole: log_wait_for_room().
  */
 #ifndef REPLICATION_LOG_LOG_H
 #define REPLICATION_LOG_LOG_H
@@ -55,6 +55,13 @@ struct log_record {
     uint64_t position;   /* Set by log_write(). */
 };
 
+/** Files that hold space, to be given back when the disk is full. */
+enum log_ballast {
+    LOG_BALLAST_LOG,   /* For the log itself, where overwriting needs space, and for small files. */
+    LOG_BALLAST_DROPS, /* For seals that drop rows: they write before they remove. */
+    LOG_BALLASTS
+};
+
 struct log_options {
     const struct disk *disk;
     const char *dir;
@@ -66,7 +73,8 @@ struct log_options {
     uint64_t bytes_max;  /* Of all files. Above it the oldest ones go once this node's store holds
                             their entries, even if a follower still lacks them. */
     uint64_t reserve_bytes; /* log_prepare() returns ERR_DISK_FULL while less space is free. */
-    bool read_ahead;        /* At a start, another thread reads the files ahead of the replay. */
+    uint64_t ballast_bytes[LOG_BALLASTS]; /* Parts of the reserve that files hold; 0: none. */
+    bool read_ahead; /* At a start, another thread reads the files ahead of the replay. */
 };
 
 struct log;
@@ -126,6 +134,19 @@ bool log_lacks_next(struct log *log);
  * ERR_NOT_FOUND: its file is gone; ERR_CORRUPT; ERR_IO; ERR_NO_MEMORY. */
 MUST_CHECK enum err log_read(struct log *log, uint64_t position, uint32_t group, uint64_t index,
                              struct buf **ret_payload);
+
+/* ---- A full or slow disk ------------------------------------------------------------------- */
+
+/** When a write finds no space, call `wait` on the writing thread, and try again if it returns
+ * true. NULL, as at first: the log fails. Not while another thread writes. */
+void log_wait_for_room(struct log *log, bool (*wait)(void *arg), void *arg);
+/** Bytes that the files which are there could still take at the last sync. Any thread. */
+uint64_t log_room_bytes(struct log *log);
+/** Remove a ballast; log_prepare() makes it again when the reserve is whole. False: it is gone
+ * already. Any thread that may wait for the disk. */
+bool log_give_ballast(struct log *log, enum log_ballast which);
+/** Write a block that is no record, and sync: to learn how fast the disk is. As log_sync(). */
+MUST_CHECK enum err log_probe(struct log *log);
 
 /* ---- Damage on the disk. Any thread ------------------------------------------------------- */
 

@@ -217,8 +217,8 @@ enum err log_files_create(struct log *log, uint32_t number, uint64_t bytes)
     if (err != ERR_OK)
         return err;
     log_files_path(log, number, "tmp", path);
-    err =
-        disk->open(disk->ctx, path, FILE_WRITE | FILE_CREATE | FILE_TRUNCATE | FILE_DIRECT, &file);
+    err = disk->open(disk->ctx, path,
+                     FILE_WRITE | FILE_CREATE | FILE_TRUNCATE | FILE_DIRECT | FILE_IN_PLACE, &file);
     if (err != ERR_OK)
         return err;
     /* Really write the zeros. In space that is only reserved each sync would have to commit the
@@ -435,12 +435,17 @@ static enum err remove_spares(struct log *log)
 
 enum err log_prepare(struct log *log)
 {
-    const struct disk *disk = log->options.disk;
-    uint64_t free_bytes, total_bytes;
-    enum err err;
+    struct err_note next;
+    uint64_t free_bytes = 0;
+    enum err err = release_all(log);
 
-    if ((err = release_all(log)) != ERR_OK || (err = log_files_ensure_next(log)) != ERR_OK ||
-        (err = disk->free_bytes(disk->ctx, log->dir, &free_bytes, &total_bytes)) != ERR_OK)
+    if (err == ERR_OK)
+        err = log_files_ensure_next(log);
+    if (err != ERR_OK && err != ERR_DISK_FULL)
+        return err;
+    err_save(&next, err);
+    if ((err = log_room_keep_ballast(log, &free_bytes)) != ERR_OK ||
+        (err = err_restore(&next)) != ERR_OK)
         return err;
     if (free_bytes >= log->options.reserve_bytes)
         return ERR_OK;

@@ -3,6 +3,7 @@
  *
  *     log.c            open, write, sync, read
  *     log_files.c      the files: make, recycle, release; the table that all threads look at
+ *     log_room.c       ballast, and writes that wait for space
  *     log_recovery.c   what a start finds in them
  *     log_end.c        where the log ended, written down by an orderly stop
  *     log_verify.c     what a scrub finds in them
@@ -60,8 +61,9 @@ struct log_group {
 
 struct log {
     struct log_options options;
-    char *dir;                /* Owned. options.dir is the same. */
-    struct log_group *groups; /* Owned, options.groups of them. */
+    char *dir;                             /* Owned. options.dir is the same. */
+    struct log_group *groups;              /* Owned, options.groups of them. */
+    atomic_bool has_ballast[LOG_BALLASTS]; /* Any thread: that file is there, and whole. */
 
     /* Writing thread. */
     struct thread_owner owner;
@@ -84,6 +86,8 @@ struct log {
     uint64_t written_bytes;
     uint64_t records;
     uint64_t syncs;
+    bool (*wait)(void *arg); /* log_wait_for_room(). */
+    void *wait_arg;
 
     /* Lock. */
     pthread_mutex_t lock;
@@ -138,6 +142,20 @@ struct log_file *log_files_pin(struct log *log, uint32_t number);
 void log_files_unpin(struct log *log, struct log_file *file);
 
 void log_files_fini(struct log *log);
+
+/* ---- log_room.c ---------------------------------------------------------------------------- */
+
+/** At a start: note which ballast is there. */
+void log_room_find_ballast(struct log *log);
+
+/** Make or give back ballast, as the free space demands. *ret_bytes: free space and ballast. */
+MUST_CHECK enum err log_room_keep_ballast(struct log *log, uint64_t *ret_bytes);
+
+/** Whether to repeat what ended with `err`. May wait for that. Writing thread. */
+bool log_room_try_again(struct log *log, enum err err);
+
+/** Write the first `size` bytes of the stage to the current file. Writing thread. */
+MUST_CHECK enum err log_room_write(struct log *log, uint64_t offset, size_t size);
 
 /* ---- log_recovery.c ------------------------------------------------------------------------ */
 

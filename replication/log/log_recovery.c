@@ -142,7 +142,11 @@ static enum err open_file(struct recovery *recovery, uint32_t number)
     enum err err;
 
     log_files_path(log, number, "log", path);
-    err = disk->open(disk->ctx, path, FILE_WRITE | FILE_DIRECT, &file);
+    /* After a failed sync the page cache may hold records that the disk does not. O_DIRECT alone is
+     * not enough: some file systems lack it, and some accept it and use the cache all the same. */
+    err = disk_settle(disk, path);
+    if (err == ERR_OK)
+        err = disk->open(disk->ctx, path, FILE_WRITE | FILE_DIRECT, &file);
     if (err != ERR_OK)
         return err;
     err = disk->size(file, &size);

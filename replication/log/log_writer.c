@@ -8,82 +8,13 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "replication/log/log_writer_internal.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/base/mailbox.h"
 #include "storage/base/metric.h"
 #include "storage/base/thread.h"
-
-enum {
-    /* Records are taken for one write until they have this size. Larger writes are no faster, and
-     * the first records in them wait for the last. */
-    GROUP_BYTES = 1024 * 1024,
-    /* A batch of this size takes no more records: the other ports wait for all of it. */
-    BATCH_BYTES = 4 * GROUP_BYTES,
-    /* Batches of a port that are not collected yet. At this limit the next ones wait. */
-    IN_FLIGHT_MAX = 64,
-    PREPARE_INTERVAL_S = 1, /* How soon files are released, and free space is noticed. */
-};
-
-struct batch {
-    struct log_record *records; /* Owned, with their payloads. */
-    uint32_t count;
-    uint32_t capacity;
-    uint64_t bytes;
-    uint64_t first_stream; /* Stream number of records[0]. The others follow without gaps. */
-    struct batch *next;    /* In the port's list `waiting` or `idle`. */
-};
-
-struct log_port {
-    struct log_writer *writer;
-    uint32_t number;
-
-    /* Worker. */
-    struct thread_owner owner;
-    struct batch *waiting;   /* Owned. What was appended and not handed over, oldest first. */
-    struct batch *filling;   /* The last of `waiting`; NULL: there is none. */
-    struct batch *idle;      /* Owned. Empty batches, to be used again. */
-    uint32_t in_flight;      /* Batches that were flushed and not collected yet. */
-    uint64_t last_stream;    /* Stream number of the last record that was appended. */
-    uint64_t durable_stream; /* Stream number of the last record that was collected. */
-    uint64_t pending_bytes;  /* Bytes of all records that were not collected yet. */
-
-    /* Slots are struct batch pointers. The thread that takes one out owns the batch. */
-    struct mailbox queued; /* Worker to writer. */
-    struct mailbox done;   /* Writer to worker. Never full: it has IN_FLIGHT_MAX slots. */
-};
-
-struct taken {
-    struct log_port *port;
-    struct batch *batch;
-};
-
-struct log_writer {
-    struct log *log;
-    void (*wake)(void *arg, uint32_t port);
-    void *wake_arg;
-    struct log_port *ports; /* Owned. */
-    uint32_t port_count;
-
-    /* Writing thread. */
-    struct thread thread;
-    struct taken *taken; /* Owned, port_count * IN_FLIGHT_MAX. */
-    size_t taken_count;
-    struct log_record **records; /* Owned: all records of what was taken. */
-    size_t record_capacity;
-
-    /* Preparing thread. */
-    struct thread preparer;
-    pthread_mutex_t lock; /* Guards `kicked` alone. */
-    pthread_cond_t kick;
-    bool kicked;
-
-    /* All threads. */
-    sem_t bell;            /* Posted when a port has a batch, or the threads have to stop. */
-    _Atomic bool stopping; /* The threads end as soon as they have nothing left to do. */
-    _Atomic bool is_short; /* log_writer_is_short(). Written by the preparing thread. */
-};
 
 static _Noreturn void end_process(enum err err)
 {
@@ -93,7 +24,7 @@ static _Noreturn void end_process(enum err err)
     _exit(EX_IOERR);
 }
 
-static void *memory(void *pointer, size_t size)
+void *log_writer_memory(void *pointer, size_t size)
 {
     if (pointer == NULL)
         end_process(err_set(ERR_NO_MEMORY, "log writer: %zu bytes", size));
@@ -151,7 +82,7 @@ static void list_records(struct log_writer *writer, size_t count)
     if (count > writer->record_capacity) {
         size_t size = count * 2 * sizeof(struct log_record *);
 
-        writer->records = memory(realloc(writer->records, size), size);
+        writer->records = log_writer_memory(realloc(writer->records, size), size);
         writer->record_capacity = count * 2;
     }
     for (size_t t = 0; t < writer->taken_count; t++) {
@@ -202,23 +133,68 @@ static void kick_preparer(struct log_writer *writer)
     (void)pthread_mutex_unlock(&writer->lock);
 }
 
+static bool wait_for_room(void *arg)
+{
+    struct log_writer *writer = arg;
+
+    if (!atomic_exchange(&writer->is_stuck, true))
+        log_error("the log waits for space, and writes are refused: %s", err_detail());
+    (void)nanosleep(&(struct timespec){.tv_nsec = ROOM_PAUSE_MS * NS_PER_MS}, NULL);
+    return !atomic_load(&writer->stopping);
+}
+
+/* Write what was gathered, or probe if that is nothing. */
+static void write_timed(struct log_writer *writer, size_t count)
+{
+    uint64_t began_ns = clk_now_ns();
+    enum err err;
+
+    atomic_store(&writer->probe, false);
+    atomic_store(&writer->began_ns, began_ns);
+    if (count > 0)
+        write_and_sync(writer->log, writer->records, count);
+    else if ((err = log_probe(writer->log)) != ERR_OK)
+        end_process(err);
+    atomic_store(&writer->last_ns, clk_now_ns() - began_ns);
+    atomic_store(&writer->began_ns, 0);
+    atomic_store(&writer->is_stuck, false);
+}
+
+struct log_delay log_writer_delay(const struct log_writer *writer)
+{
+    uint64_t now_ns = clk_now_ns(), began_ns = atomic_load(&writer->began_ns);
+
+    return (struct log_delay){atomic_load(&writer->last_ns),
+                              began_ns != 0 && began_ns < now_ns ? now_ns - began_ns : 0};
+}
+
+void log_writer_probe(struct log_writer *writer)
+{
+    if (!atomic_exchange(&writer->probe, true))
+        (void)sem_post(&writer->bell);
+}
+
 static void run_writer(void *arg)
 {
     struct log_writer *writer = arg;
 
+    log_wait_for_room(writer->log, wait_for_room, writer);
     for (;;) {
         bool stopping = atomic_load_explicit(&writer->stopping, memory_order_acquire);
         size_t count = gather(writer);
 
         if (count > 0) {
             list_records(writer, count);
-            write_and_sync(writer->log, writer->records, count);
+            write_timed(writer, count);
             complete(writer);
             /* On a full disk the preparer tries again at its own pace. */
             if (!log_writer_is_short(writer) && log_lacks_next(writer->log))
                 kick_preparer(writer);
         } else if (stopping) {
+            log_wait_for_room(writer->log, NULL, NULL);
             return;
+        } else if (atomic_load(&writer->probe)) {
+            write_timed(writer, 0);
         } else {
             while (sem_wait(&writer->bell) != 0)
                 CHECK(errno == EINTR);
@@ -283,127 +259,8 @@ static void run_preparer(void *arg)
 
 bool log_writer_is_short(const struct log_writer *writer)
 {
-    return atomic_load_explicit(&writer->is_short, memory_order_relaxed);
-}
-
-/* ---- The worker's thread ------------------------------------------------------------------- */
-
-static struct batch *begin_batch(struct log_port *port)
-{
-    struct batch *batch = port->idle;
-
-    if (batch == NULL)
-        return memory(calloc(1, sizeof *batch), sizeof *batch);
-    port->idle = batch->next;
-    batch->next = NULL;
-    return batch;
-}
-
-void log_port_change_thread(struct log_port *port)
-{
-    thread_hand_over(&port->owner);
-}
-
-uint64_t log_port_append(struct log_port *port, const struct log_record *record)
-{
-    struct batch *batch = port->filling;
-    uint64_t bytes = sizeof *record + (record->payload == NULL ? 0 : record->payload->size);
-
-    THREAD_OWNED(&port->owner);
-    if (batch == NULL || batch->bytes >= BATCH_BYTES) {
-        struct batch **end = batch == NULL ? &port->waiting : &batch->next;
-
-        batch = *end = port->filling = begin_batch(port);
-        batch->first_stream = port->last_stream + 1;
-    }
-    if (batch->count == batch->capacity) {
-        uint32_t wanted = batch->capacity == 0 ? 64 : batch->capacity * 2;
-        size_t size = wanted * sizeof *batch->records;
-
-        batch->records = memory(realloc(batch->records, size), size);
-        batch->capacity = wanted;
-    }
-    batch->records[batch->count++] = *record;
-    batch->bytes += bytes;
-    port->pending_bytes += bytes;
-    port->last_stream++;
-    CHECK(batch->first_stream + batch->count == port->last_stream + 1);
-    return port->last_stream;
-}
-
-void log_port_flush(struct log_port *port)
-{
-    THREAD_OWNED(&port->owner);
-    while (port->waiting != NULL && port->in_flight < IN_FLIGHT_MAX) {
-        struct batch *batch = port->waiting;
-
-        port->waiting = batch->next;
-        CHECK(mailbox_put(&port->queued, &batch));
-        port->in_flight++;
-    }
-    if (port->waiting == NULL)
-        port->filling = NULL;
-}
-
-void log_port_keep_after(struct log_port *port, uint32_t group, uint64_t index)
-{
-    log_keep_after(port->writer->log, group, index);
-}
-
-static void reuse(struct log_port *port, struct batch *batch)
-{
-    for (uint32_t i = 0; i < batch->count; i++)
-        buf_unref(batch->records[i].payload);
-    CHECK(port->in_flight > 0);
-    CHECK(port->pending_bytes >= batch->bytes);
-    port->in_flight--;
-    port->pending_bytes -= batch->bytes;
-    batch->count = 0;
-    batch->bytes = 0;
-    batch->next = port->idle;
-    port->idle = batch;
-}
-
-uint64_t log_port_collect(struct log_port *port,
-                          void (*each)(void *arg, const struct log_done *done), void *arg)
-{
-    const void *slot;
-
-    THREAD_OWNED(&port->owner);
-    mailbox_answer(&port->done);
-    while (ring_peek(&port->done.ring, 1, &slot) > 0) {
-        struct batch *batch = *(struct batch *const *)slot;
-
-        ring_release(&port->done.ring, 1);
-        CHECK(batch->first_stream == port->durable_stream + 1);
-        for (uint32_t i = 0; i < batch->count; i++) {
-            const struct log_record *record = &batch->records[i];
-            struct log_done done = {.stream = batch->first_stream + i,
-                                    .group = record->group,
-                                    .kind = record->kind,
-                                    .index = record->index,
-                                    .position = record->position};
-
-            CHECK(done.position != 0); /* The record was written. */
-            each(arg, &done);
-        }
-        port->durable_stream = batch->first_stream + batch->count - 1;
-        CHECK(port->durable_stream <= port->last_stream);
-        reuse(port, batch);
-    }
-    return port->durable_stream;
-}
-
-uint64_t log_port_pending(const struct log_port *port)
-{
-    THREAD_OWNED(&port->owner);
-    return port->pending_bytes;
-}
-
-struct log_port *log_writer_port(struct log_writer *writer, uint32_t port)
-{
-    CHECK(port < writer->port_count);
-    return &writer->ports[port];
+    return atomic_load_explicit(&writer->is_short, memory_order_relaxed) ||
+           atomic_load_explicit(&writer->is_stuck, memory_order_relaxed);
 }
 
 /* ---- Starting and stopping ----------------------------------------------------------------- */

@@ -15,7 +15,7 @@
  *           become durable in this order.
  * ERRORS    An I/O error of the log ends the process with one line in its log and exit code 74
  *           (EX_IOERR). Nothing is acknowledged after it. A disk that fills up is noticed before:
- *           log_writer_is_short().
+ *           log_writer_is_short(). If a write finds no space all the same, it waits for some.
  */
 #ifndef REPLICATION_LOG_LOG_WRITER_H
 #define REPLICATION_LOG_LOG_WRITER_H
@@ -44,6 +44,15 @@ void log_writer_stop(struct log_writer *writer);
 /** The disk is short of space: refuse new rows (ERR_DISK_FULL). There is still space for terms,
  * votes and what is under way. False again within a second after space was freed. Any thread. */
 bool log_writer_is_short(const struct log_writer *writer);
+
+struct log_delay {
+    uint64_t last_ns;    /* The time of the last write with its sync; 0: there was none. */
+    uint64_t running_ns; /* For how long one is under way; 0: none is. */
+};
+/** How fast the disk is. Any thread. */
+struct log_delay log_writer_delay(const struct log_writer *writer);
+/** Measure that again, even if there is nothing to write. Any thread. */
+void log_writer_probe(struct log_writer *writer);
 
 /** The port of one worker, borrowed until log_writer_stop(). */
 struct log_port *log_writer_port(struct log_writer *writer, uint32_t port);

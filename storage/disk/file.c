@@ -5,9 +5,11 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <linux/fs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -21,7 +23,7 @@ enum { PAGE = 4096, SECTOR = 512 };
 
 struct file {
     int fd;
-    bool direct, once;
+    bool direct, once, allocate;
     char path[]; /* For messages. */
 };
 
@@ -86,6 +88,33 @@ static int open_retrying(const char *path, int how)
     return fd;
 }
 
+/* As `chattr +C`. File systems that overwrite in place anyway refuse or ignore it. */
+static void switch_copying_off(int fd)
+{
+    int flags = 0;
+
+    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0 || (flags & FS_NOCOW_FL))
+        return;
+    flags = (flags | FS_NOCOW_FL) & ~(FS_COMPR_FL | FS_NOCOMP_FL); /* Btrfs refuses the mix. */
+    (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
+}
+
+static void keep_in_place(const struct file *file)
+{
+    const char *slash = strrchr(file->path, '/');
+    char dir[PATH_MAX];
+    int fd;
+
+    switch_copying_off(file->fd);
+    (void)snprintf(dir, sizeof dir, "%.*s.", slash == NULL ? 0 : (int)(slash + 1 - file->path),
+                   file->path);
+    fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    switch_copying_off(fd);
+    (void)close(fd);
+}
+
 static enum err system_open(void *ctx, const char *path, unsigned flags, struct file **ret_file)
 {
     size_t path_size = strlen(path) + 1;
@@ -103,6 +132,7 @@ static enum err system_open(void *ctx, const char *path, unsigned flags, struct 
 
     file->direct = (flags & FILE_DIRECT) != 0;
     file->once = (flags & FILE_ONCE) != 0;
+    file->allocate = (flags & FILE_ALLOCATE) != 0;
     file->fd = open_retrying(path, file->direct ? how | O_DIRECT : how);
     if (file->fd < 0 && file->direct && errno == EINVAL) {
         /* The file system has no O_DIRECT. Some create the file before they report that. */
@@ -116,6 +146,8 @@ static enum err system_open(void *ctx, const char *path, unsigned flags, struct 
         return failed("open", path, error);
     }
     memcpy(file->path, path, path_size);
+    if (flags & FILE_IN_PLACE)
+        keep_in_place(file);
     if (file->once && !(flags & FILE_WRITE)) /* Bytes that are read ahead would stay cached. */
         (void)posix_fadvise(file->fd, 0, 0, POSIX_FADV_RANDOM);
     *ret_file = file;
@@ -240,6 +272,13 @@ static enum err system_truncate(struct file *file, uint64_t size)
 {
     int result;
 
+    if (file->allocate && size > 0) {
+        do {
+            result = posix_fallocate(file->fd, 0, (off_t)size);
+        } while (result == EINTR);
+        if (result != 0)
+            return failed("allocate", file->path, result);
+    }
     do {
         result = ftruncate(file->fd, (off_t)size);
     } while (result < 0 && errno == EINTR);

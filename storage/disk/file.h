@@ -31,6 +31,10 @@ enum file_flags {
     FILE_DIRECT = 8,   /* O_DIRECT if the file system has it. */
     FILE_ONCE = 16, /* The file will not be read again soon. Bytes leave the page cache after they
                           are synced, or read, unless they were in there before. */
+    /* For a new file: switch copy-on-write off for it and its folder, if the file system has such a
+     * switch. Overwriting then needs no free space. */
+    FILE_IN_PLACE = 32,
+    FILE_ALLOCATE = 64, /* truncate() takes the space, and leaves no hole. */
 };
 
 struct disk {

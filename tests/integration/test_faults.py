@@ -176,7 +176,7 @@ def test_a_failing_log_ends_the_node_and_loses_nothing(cluster):
     cluster.wait_equal()
 
 
-@pytest.mark.parametrize("fault", ["disk.sync:fail:60", "disk.write:fail:60", "disk.full:fail:60"])
+@pytest.mark.parametrize("fault", ["disk.sync:fail:60", "disk.write:fail:60"])
 def test_a_node_acknowledges_nothing_after_its_log_has_failed(make_cluster, fault):
     cluster = make_cluster(nodes=1, shards=2, workers=2, settings=SMALL_LOG)
     node = cluster.nodes[0]

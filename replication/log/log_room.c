@@ -1,0 +1,148 @@
+/*
+ * What the log does for a full disk: the ballast, writes that wait for space, and the probe.
+ *
+ * BALLAST   Two files that only hold space. A reserve that is merely left free can be taken by any
+ *           other program; these cannot. They count as a part of the reserve, so giving them back
+ *           does not make the disk look less full. They need no sync: a start looks what is there.
+ */
+#include <limits.h>
+#include <string.h>
+
+#include "replication/log/log_internal.h"
+#include "storage/base/check.h"
+#include "storage/base/log_line.h"
+
+static const char *const ballast_names[LOG_BALLASTS] = {"ballast-log", "ballast-drops"};
+
+/* ---- Ballast ------------------------------------------------------------------------------- */
+
+bool log_give_ballast(struct log *log, enum log_ballast which)
+{
+    const struct disk *disk = log->options.disk;
+    char path[PATH_MAX];
+
+    if (!atomic_exchange(&log->has_ballast[which], false))
+        return false;
+    log_files_path_of(log, ballast_names[which], path);
+    if (disk->remove(disk->ctx, path) != ERR_OK)
+        return false;
+    log_warn("%s is given back, since the disk is full", path);
+    return true;
+}
+
+/* Without ballast the log works all the same, and the next log_prepare() tries again. */
+static void make_ballast(struct log *log, enum log_ballast which)
+{
+    const struct disk *disk = log->options.disk;
+    unsigned flags = FILE_WRITE | FILE_CREATE | FILE_TRUNCATE | FILE_ALLOCATE;
+    struct file *file;
+    char path[PATH_MAX];
+    enum err err;
+
+    log_files_path_of(log, ballast_names[which], path);
+    if (disk->open(disk->ctx, path, flags, &file) != ERR_OK)
+        return;
+    err = disk->truncate(file, log->options.ballast_bytes[which]);
+    disk->close(file);
+    if (err == ERR_OK)
+        atomic_store(&log->has_ballast[which], true);
+    else
+        (void)disk->remove(disk->ctx, path);
+}
+
+void log_room_find_ballast(struct log *log)
+{
+    const struct disk *disk = log->options.disk;
+
+    for (int i = 0; i < LOG_BALLASTS; i++) {
+        struct file *file;
+        char path[PATH_MAX];
+        uint64_t size;
+
+        log_files_path_of(log, ballast_names[i], path);
+        if (log->options.ballast_bytes[i] == 0 ||
+            disk->open(disk->ctx, path, FILE_READ, &file) != ERR_OK)
+            continue;
+        atomic_store(&log->has_ballast[i],
+                     disk->size(file, &size) == ERR_OK && size == log->options.ballast_bytes[i]);
+        disk->close(file);
+    }
+}
+
+enum err log_room_keep_ballast(struct log *log, uint64_t *ret_bytes)
+{
+    const struct disk *disk = log->options.disk;
+    uint64_t free_bytes, total_bytes, bytes;
+    enum err err = disk->free_bytes(disk->ctx, log->dir, &free_bytes, &total_bytes);
+
+    if (err != ERR_OK)
+        return err;
+    bytes = free_bytes;
+    for (int i = 0; i < LOG_BALLASTS; i++)
+        bytes += atomic_load(&log->has_ballast[i]) ? log->options.ballast_bytes[i] : 0;
+    if (free_bytes < log->options.ballast_bytes[LOG_BALLAST_LOG])
+        (void)log_give_ballast(log, LOG_BALLAST_LOG);
+    for (int i = 0; i < LOG_BALLASTS && bytes >= log->options.reserve_bytes; i++)
+        if (log->options.ballast_bytes[i] > 0 && !atomic_load(&log->has_ballast[i]))
+            make_ballast(log, (enum log_ballast)i);
+    *ret_bytes = bytes;
+    return ERR_OK;
+}
+
+/* ---- Writing ------------------------------------------------------------------------------- */
+
+uint64_t log_room_bytes(struct log *log)
+{
+    uint64_t bytes = 0;
+
+    (void)pthread_mutex_lock(&log->lock);
+    for (uint32_t i = log->current_at; i < log->file_count; i++)
+        bytes += log->files[i]->part.bytes;
+    if (log_position_file(log->stats.position) == log->files[log->current_at]->part.number)
+        bytes -= log_position_offset(log->stats.position);
+    (void)pthread_mutex_unlock(&log->lock);
+    return bytes;
+}
+
+void log_wait_for_room(struct log *log, bool (*wait)(void *arg), void *arg)
+{
+    log->wait = wait;
+    log->wait_arg = arg;
+}
+
+bool log_room_try_again(struct log *log, enum err err)
+{
+    return err == ERR_DISK_FULL && (log_give_ballast(log, LOG_BALLAST_LOG) ||
+                                    (log->wait != NULL && log->wait(log->wait_arg)));
+}
+
+enum err log_room_write(struct log *log, uint64_t offset, size_t size)
+{
+    enum err err;
+
+    do {
+        err = log->options.disk->write(log->current->part.file, offset, log->stage, size);
+    } while (log_room_try_again(log, err));
+    return err;
+}
+
+/* The zeros go where the next group will. Recovery finds nothing there either way. */
+enum err log_probe(struct log *log)
+{
+    enum err err = ERR_OK;
+
+    THREAD_OWNED(&log->owner);
+    CHECK(!log->finished);
+    CHECK(log->staged == 0);
+    if (log->failed.code != ERR_OK)
+        return err_restore(&log->failed);
+    memset(log->stage, 0, LOG_ALIGN);
+    if (log->at < log->current->part.bytes)
+        err = log_room_write(log, log->at, LOG_ALIGN);
+    if (err != ERR_OK) {
+        err_save(&log->failed, err);
+        return err;
+    }
+    log->dirty = true;
+    return log_sync(log);
+}
