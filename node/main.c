@@ -188,6 +188,7 @@ static int run_once(struct service *service, const struct options *options,
 {
     static struct node *node; /* Static, since a failed start leaves it until the process ends. */
     enum err err = node_start(options, rejoin, &node);
+    int code;
 
     if (err != ERR_OK) {
         log_error("millraced " MILLRACE_VERSION_TEXT " does not start: %s: %s", err_name(err),
@@ -206,9 +207,11 @@ static int run_once(struct service *service, const struct options *options,
         service_starts(service);
     else
         service_stops(service);
+    /* systemd does not start it again after this code: a twin must not wait for its chance. */
+    code = atomic_load(&node->twin) ? EXIT_USAGE : EXIT_SUCCESS;
     node_stop(node);
     log_info("stopped");
-    return EXIT_SUCCESS;
+    return code;
 }
 
 static int run(struct service *service, const struct options *options,

@@ -14,10 +14,12 @@
 #include "node/repair/scrub.h"
 #include "node/routing/clock_watch.h"
 #include "node/settings/change.h"
+#include "node/shard/charter_file.h"
 #include "node/shard/compactor.h"
 #include "node/shard/meta.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/shard.h"
+#include "node/worker/peers.h"
 #include "node/worker_turn.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
@@ -154,11 +156,10 @@ static void close_groups(struct node *node)
     }
 }
 
-/* Replay the log into the groups. */
-static enum err read_log(struct node *node)
+static struct log_options log_options_of(struct node *node, char *dir, size_t size)
 {
-    char dir[4096];
-    struct log_options options = {
+    (void)snprintf(dir, size, "%s/log", node->options.node.data_dir);
+    return (struct log_options){
         .disk = node->disk,
         .dir = dir,
         .node = node->server,
@@ -169,8 +170,24 @@ static enum err read_log(struct node *node)
         .reserve_bytes = RESERVE_BYTES,
         .read_ahead = true,
     };
+}
 
-    (void)snprintf(dir, sizeof dir, "%s/log", node->options.node.data_dir);
+static enum err hold_to_charter(struct node *node)
+{
+    char dir[4096];
+    struct log_options log = log_options_of(node, dir, sizeof dir);
+    struct charter charter = peers_charter(&node->options);
+    enum err err = charter_file_hold(node->options.node.data_dir, &log, &charter);
+
+    return err == ERR_OK ? link_book_new(&charter, &node->book) : err;
+}
+
+/* Replay the log into the groups. */
+static enum err read_log(struct node *node)
+{
+    char dir[4096];
+    struct log_options options = log_options_of(node, dir, sizeof dir);
+
     return log_open(&options, replay, node, &node->log);
 }
 
@@ -301,6 +318,8 @@ enum err node_start(const struct options *options, bool rejoin, struct node **re
     if (err == ERR_OK)
         err = keys_open(node);
     if (err == ERR_OK)
+        err = hold_to_charter(node);
+    if (err == ERR_OK)
         err = next_epoch(node);
     if (err == ERR_OK)
         err = allocate(node);
@@ -388,6 +407,7 @@ void node_stop(struct node *node)
         log_warn("the next start has to look for the log's end: %s", err_detail());
     log_close(node->log);
     keys_close(node);
+    link_book_free(node->book);
     clock_watch_close(node);
     (void)close(node->lock_fd);
     uv_mutex_destroy(&node->board_lock);

@@ -1,8 +1,10 @@
 /*
  * A worker's links: what other nodes send goes to the group, or the router, that it is for.
  */
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "node/routing/clock_watch.h"
 #include "node/routing/peer.h"
@@ -94,11 +96,32 @@ static void link_down(void *ctx, uint64_t server)
         group_peer_lost(shard->group, server);
 }
 
+static bool link_has_begun(void *ctx)
+{
+    const struct worker *worker = ctx;
+
+    return !rejoin_holds(worker->node->rejoin);
+}
+
+static void link_twin(void *ctx, uint64_t server, struct slice where)
+{
+    struct node *node = ((struct worker *)ctx)->node;
+
+    if (atomic_exchange(&node->twin, true))
+        return;
+    log_error("node.id %llu runs already, at %.*s, says node %llu: this second process stops. To "
+              "move a node, stop it, move its directory, and change cluster.nodes on all nodes",
+              (unsigned long long)node->server, (int)where.size, where.data,
+              (unsigned long long)server);
+    (void)kill(getpid(), SIGTERM);
+}
+
 enum err worker_open_links(struct worker *worker)
 {
     const struct options *options = &worker->node->options;
     struct link_options links = {
         .loop = &worker->loop,
+        .book = worker->node->book,
         .server = worker->node->server,
         .cluster = worker->node->cluster,
         .worker = worker->number,
@@ -111,7 +134,9 @@ enum err worker_open_links(struct worker *worker)
                                  .message = link_message,
                                  .frame = link_frame,
                                  .up = link_up,
-                                 .down = link_down};
+                                 .down = link_down,
+                                 .has_begun = link_has_begun,
+                                 .twin = link_twin};
 
     (void)snprintf(links.listen_host, sizeof links.listen_host, "%s", options->listen.host);
     for (uint32_t i = 0; i < options->cluster.node_count; i++) {

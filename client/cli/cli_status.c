@@ -156,6 +156,8 @@ static void print_nodes(const json_t *nodes, const json_t *unreachable, bool col
         if (!ready)
             printf("      not ready: %s\n", string(node, "ready_detail"));
         print_clock(json_object_get(node, "clock"));
+        if (ready && json_string_length(json_object_get(node, "refuses")) > 0)
+            printf("      refuses a node: %s\n", string(node, "refuses"));
         print_damaged(json_object_get(node, "damaged"));
         print_rejoining(json_object_get(node, "rejoining"));
     }

@@ -195,6 +195,16 @@ void conn_read_again(struct conn *conn)
         CHECK(uv_read_stop(&conn->stream) == 0);
 }
 
+struct sockaddr_storage conn_remote(const struct conn *conn)
+{
+    struct sockaddr_storage address = {0};
+    int size = sizeof address;
+
+    CHECK(!conn->local);
+    (void)uv_tcp_getpeername(&conn->tcp, (struct sockaddr *)&address, &size);
+    return address;
+}
+
 void conn_read(struct conn *conn, bool on)
 {
     THREAD_OWNED(&conn->owner);

@@ -114,6 +114,9 @@ MUST_CHECK enum err conn_encrypt(struct conn *conn, struct tls *tls);
 /** Who the other side is, borrowed; NULL: it does without TLS, or has no certificate. */
 const struct identity *conn_identity(const struct conn *conn);
 
+/** The address of the other side of a TCP connection; AF_UNSPEC: it is gone. */
+struct sockaddr_storage conn_remote(const struct conn *conn);
+
 /** Start or stop reading. Cheap if nothing changes. */
 void conn_read(struct conn *conn, bool on);
 

@@ -69,6 +69,8 @@ enum frame_type {
     FRAME_DAMAGED = 39,    /* Peers: shards with damaged files; has no answer */
     FRAME_CLOCK = 40,      /* Peers: what time it is; empty */
     FRAME_CLOCK_OK = 41,   /* i64: nanoseconds since 1970; u8, 1: that is plausible */
+    FRAME_ALIVE = 45,      /* Peers: asks whether a process lives, and answers; empty */
+    FRAME_TWIN = 46,       /* Peers: answers HELLO: where another process with that id runs */
     FRAME_CONFIRM = 54,    /* the operator vouches for the clocks; empty */
     FRAME_CONFIRM_OK = 55, /* empty; not between peers */
     FRAME_FORGET = 56,     /* to free the types of a table: its key */

@@ -16,6 +16,7 @@
 #include "node/repair/scrub.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/scrub_list.h"
+#include "node/worker/peers.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
 
@@ -257,6 +258,9 @@ enum err status_ready(const struct node *node)
         return err_set(ERR_UNAVAILABLE, "the node stops");
     if (log_writer_is_short(node->writer))
         return err_set(ERR_DISK_FULL, "the log's disk is full");
+    if (peers_refused(node, false) >
+        (rejoin_holds(node->rejoin) ? 0 : (node->options.cluster.node_count - 1) / 2))
+        return err_wrap(ERR_UNAVAILABLE, "other nodes are refused");
     if (rejoin_holds(node->rejoin))
         return err_set(ERR_UNAVAILABLE, "the log is empty; other nodes are asked whether this one "
                                         "ran before");
@@ -349,6 +353,8 @@ void status_json(struct worker *worker, struct bytes *out)
     (void)json_object_set_new(root, "tls", keys_json(node));
     (void)json_object_set_new(root, "nodes", nodes_json(worker));
     (void)json_object_set_new(root, "shards", shards);
+    (void)json_object_set_new(root, "refuses",
+                              json_detail(peers_refused(node, false) > 0 ? err_detail() : ""));
     add_scrub(node, root);
     add_rejoining(node, root);
     text = json_dumps(root, JSON_REAL_PRECISION(6));
@@ -499,6 +505,9 @@ void status_metrics(struct worker *worker, struct bytes *out)
              MILLRACE_VERSION_TEXT, node->server);
     put_help(out, "millrace_ready", "gauge", "1 when the node takes writes for all shards");
     put_line(out, "millrace_ready %d\n", status_ready(node) == ERR_OK);
+    put_help(out, "millrace_refused_peers", "gauge",
+             "Nodes with other shards, node ids or storage.producers_max");
+    put_line(out, "millrace_refused_peers %" PRIu32 "\n", peers_refused(node, false));
     put_help(out, "millrace_level", "gauge",
              "Level that the site speaks, as this node has saved it");
     put_line(out, "millrace_level %" PRIu32 "\n", node_level(node));

@@ -20,6 +20,7 @@
 
 #include "client/wire/fetch.h"
 #include "node/repair/rejoin_internal.h"
+#include "node/worker/peers.h"
 #include "node/worker/worker.h"
 #include "storage/base/buf.h"
 #include "storage/base/log_line.h"
@@ -142,7 +143,9 @@ bool rejoin_first_ask(struct rejoin_thread *thread)
                      census.known_by);
             return true;
         }
-        if (is_first(rejoin, &census))
+        if (peers_refused(thread->node, true) > 0)
+            err = ERR_INVALID; /* That node may have the rows of this site. */
+        else if (is_first(rejoin, &census))
             err = begin(rejoin, &census);
         else
             err =

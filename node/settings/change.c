@@ -14,6 +14,7 @@ static const struct {
     {"node.id", CHANGE_NEVER},
     {"cluster.id", CHANGE_NEVER},
     {"cluster.shards", CHANGE_NEVER},
+    {"storage.producers_max", CHANGE_NEVER},
 };
 
 static enum change change_of(const char *path)

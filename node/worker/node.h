@@ -29,6 +29,7 @@
 struct clock_watch;
 struct compactor;
 struct worker;
+struct link_book;
 struct meta;
 struct rejoin;
 struct rejoin_thread;
@@ -75,6 +76,7 @@ struct node {
     atomic_bool stopping;        /* No new work is taken. */
     atomic_bool closing;         /* Queries that still run are canceled. */
     atomic_bool again;           /* When the node has stopped, it starts in the same process. */
+    atomic_bool twin;            /* It stops, since another process runs with its id. */
     atomic_uint workers_through; /* Workers that stop, and have nothing left to answer. */
     atomic_uint workers_idle;    /* Workers that have stopped, and wait for the others. */
 
@@ -83,6 +85,7 @@ struct node {
     struct log *log;
     struct log_writer *writer;
     struct compactor *compactor;
+    struct link_book *book; /* What the links of all workers share. */
     struct clock_watch *clock;
     struct meta *meta;                   /* The state of the meta group. For worker 0. */
     struct scrub *scrub;                 /* Reads files for damage. */

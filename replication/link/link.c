@@ -1,6 +1,8 @@
 #include "replication/link/link.h"
 
+#include <inttypes.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "replication/link/link_internal.h"
@@ -27,6 +29,38 @@ enum err links_check_identity(const struct conn *conn, uint64_t server)
         return ERR_OK;
     return err_set(ERR_INVALID, "it says it is node %llu, with the certificate of %s",
                    (unsigned long long)server, identity->uri);
+}
+
+struct slice links_agent(const struct links *links, char room[LINK_AGENT_MAX])
+{
+    char charter[CHARTER_TEXT_MAX];
+    int size;
+
+    charter_print(link_book_charter(links->options.book), charter);
+    size = snprintf(room, LINK_AGENT_MAX,
+                    "millrace " MILLRACE_VERSION_TEXT " start=%" PRIu64 " begun=%d %s" LEVEL_SAID,
+                    link_book_start(links->options.book),
+                    links->events.has_begun(links->events.ctx), charter);
+    CHECK(size < LINK_AGENT_MAX);
+    return (struct slice){room, (size_t)size};
+}
+
+bool links_differ(const struct links *links, uint64_t server, struct slice agent,
+                  struct link_difference *ret_difference)
+{
+    struct charter other;
+    char where[32];
+
+    (void)snprintf(where, sizeof where, "on node %" PRIu64, server);
+    if (!charter_parse(agent, &other) ||
+        charter_compare(link_book_charter(links->options.book), &other, where) == ERR_OK)
+        return false;
+    ret_difference->begun = charter_number(agent, "begun") != 0;
+    (void)snprintf(ret_difference->text, sizeof ret_difference->text,
+                   "%s. Give all nodes the value that the site began with. To change it: a new "
+                   "site, millrace export, millrace import",
+                   err_detail());
+    return true;
 }
 
 void links_put_frame(struct bytes *out, uint16_t type, const struct bytes *payload)
@@ -211,9 +245,8 @@ enum err links_new(const struct link_options *options, const struct link_events 
 
     err = start_listening(links);
     for (uint32_t i = 0; i < options->peer_count && err == ERR_OK; i++) {
-        err = link_out_start(&links->out[i], links, &options->peers[i]);
-        if (err == ERR_OK)
-            links->options.peer_count++;
+        link_out_start(&links->out[i], links, &options->peers[i]);
+        links->options.peer_count++;
     }
     if (err != ERR_OK) {
         links_close(links, NULL); /* The memory is freed when the loop has closed the handles. */

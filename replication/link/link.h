@@ -17,6 +17,12 @@
  *          Without `tls_demand` peers may also do without: one that does not understand TLS is
  *          connected to in plain, and asked again at the next attempt. So a site changes over node
  *          by node.
+ * CHARTER  Greetings say the node's charter (client/wire/charter.h). With a peer that says another
+ *          one no link comes up. Programs of level 1 say none, and are believed.
+ * TWINS    Greetings also say a random number of the process's start. A node is the process that
+ *          our own connection reaches. If another one greets with its id, it waits while the first
+ *          is asked whether it lives. An answer proves that both run: the second is refused.
+ *          Without one our connection is dead, as after a power cut, and the second is let in.
  */
 #ifndef REPLICATION_LINK_LINK_H
 #define REPLICATION_LINK_LINK_H
@@ -24,6 +30,7 @@
 #include <uv.h>
 
 #include "client/wire/frame.h"
+#include "replication/link/link_book.h"
 #include "replication/raft/group.h"
 
 struct links;
@@ -31,13 +38,14 @@ struct tls;
 
 struct link_peer {
     uint64_t server;
-    char host[64]; /* Name or address, IPv4 or IPv6. A name is looked up again for each attempt. */
+    char host[64]; /* Name or address, IPv4 or IPv6. */
     uint16_t port;
 };
 
 struct link_options {
     uv_loop_t *loop;
-    uint64_t server; /* The server id of this node. */
+    struct link_book *book; /* Borrowed until the links are closed. Its charter has all peers. */
+    uint64_t server;        /* The server id of this node. */
     uint64_t cluster;
     uint32_t worker; /* The number of this worker. */
     struct link_peer peers[GROUP_SERVERS_MAX];
@@ -60,6 +68,9 @@ struct link_events {
     /* Our connection to that server, or its connection to us, was closed. Not called for
      * links_close(). */
     void (*down)(void *ctx, uint64_t server);
+    bool (*has_begun)(void *ctx); /* Whether this node has a log that is not empty. */
+    /* That server knows another living process with our id, at `where`. This one has to stop. */
+    void (*twin)(void *ctx, uint64_t server, struct slice where);
 };
 
 /**

@@ -1,4 +1,5 @@
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,8 +10,8 @@
 #include "storage/base/metric.h"
 
 /*
- * A connection that a peer made: it greets, then we only read. If it does not greet in time, it is
- * closed. If it is not of this site, it is told so first.
+ * A connection that a peer made: it greets, then we only read, and answer probes. If it does not
+ * greet in time, it is closed. If it is not of this site, it is told so first.
  */
 
 /* ---- Leaving ------------------------------------------------------------------------------- */
@@ -41,6 +42,7 @@ void link_in_close(struct link_in *in)
         return;
     conn_close(&in->conn);
     in->server = 0;
+    in->claim = 0;
     if (server != 0 && !in->links->closing)
         in->links->events.down(in->links->events.ctx, server);
 }
@@ -66,12 +68,17 @@ void link_in_check_deadlines(struct links *links)
 
 /* ---- Greeting ------------------------------------------------------------------------------ */
 
+static void answer_probe(struct link_in *in);
+
 static void answer_done(struct conn_write *write, enum err err)
 {
     struct link_in *in = CONTAINER_OF(write, struct link_in, write);
 
+    bytes_clear(&in->answer);
     if (err != ERR_OK || in->leaving)
         link_in_close(in);
+    else if (in->probed && !in->conn.closing)
+        answer_probe(in);
 }
 
 static void send_answer(struct link_in *in, uint16_t type, const struct bytes *payload)
@@ -84,6 +91,22 @@ static void send_answer(struct link_in *in, uint16_t type, const struct bytes *p
         link_in_close(in);
 }
 
+static void answer_probe(struct link_in *in)
+{
+    in->probed = in->answer.size > 0; /* One write at a time. */
+    if (!in->probed)
+        send_answer(in, FRAME_ALIVE, &(struct bytes){0});
+}
+
+/* The next answer is the last. */
+static void begin_leaving(struct link_in *in, const char *why)
+{
+    log_every(1000, LOG_WARN, "a peer's greeting is refused: %s", why);
+    conn_read(&in->conn, false);
+    in->leaving = true;
+    in->claim = 0;
+}
+
 /* Send the reason to the other side, then close. */
 static void turn_away(struct link_in *in, enum err err)
 {
@@ -91,16 +114,14 @@ static void turn_away(struct link_in *in, enum err err)
     struct message_error message = {.code = (uint32_t)err, .text = {why, strlen(why)}};
     struct bytes payload = {0};
 
-    log_every(1000, LOG_WARN, "a peer's greeting is refused: %s", why);
     message_put_error(&message, &payload);
-    conn_read(&in->conn, false);
-    in->leaving = true;
+    begin_leaving(in, why);
     send_answer(in, FRAME_ERROR, &payload);
     bytes_fini(&payload);
 }
 
 static enum err check_hello(const struct link_in *in, const uint8_t *bytes, uint32_t size,
-                            uint64_t *ret_server)
+                            struct message_hello *ret_hello)
 {
     const struct link_options *options = &in->links->options;
     struct message_hello hello;
@@ -116,36 +137,110 @@ static enum err check_hello(const struct link_in *in, const uint8_t *bytes, uint
     if (hello.cluster != options->cluster)
         return err_set(ERR_INVALID, "cluster %016" PRIx64 ", this node is of %016" PRIx64,
                        hello.cluster, options->cluster);
-    if (links_find(in->links, hello.server) == NULL)
-        return err_set(ERR_INVALID, "node %" PRIu64 " is not in cluster.nodes of node %" PRIu64,
-                       hello.server, options->server);
-    err = links_check_identity(&in->conn, hello.server);
-    if (err == ERR_OK)
-        *ret_server = hello.server;
-    return err;
+    *ret_hello = hello;
+    return links_check_identity(&in->conn, hello.server);
 }
 
-static void greet(struct link_in *in, const struct frame_header *header, const uint8_t *bytes)
+static void send_hello_ok(struct link_in *in)
 {
+    char agent[LINK_AGENT_MAX];
     const struct message_hello_ok answer = {.version = PROTOCOL_VERSION,
                                             .cluster = in->links->options.cluster,
                                             .server = in->links->options.server,
                                             .frame_max = FRAME_PAYLOAD_MAX,
-                                            .agent = {LINK_AGENT, sizeof LINK_AGENT - 1}};
+                                            .agent = links_agent(in->links, agent)};
     struct bytes payload = {0};
-    enum err err = header->type == FRAME_HELLO
-                       ? check_hello(in, bytes, header->size, &in->server)
-                       : err_set(ERR_INVALID, "its first frame has type %u", header->type);
 
-    if (err != ERR_OK) {
-        turn_away(in, err);
-        return;
-    }
-    link_out_hurry(links_find(in->links, in->server));
-    in->reader.payload_max = FRAME_PAYLOAD_MAX;
     message_put_hello_ok(&answer, &payload);
     send_answer(in, FRAME_HELLO_OK, &payload);
     bytes_fini(&payload);
+}
+
+static void let_in(struct link_in *in, struct link_out *out)
+{
+    struct sockaddr_storage from = conn_remote(&in->conn);
+
+    in->claim = 0;
+    in->server = out->peer.server;
+    in->reader.payload_max = FRAME_PAYLOAD_MAX;
+    link_book_greeted(in->links->options.book, in->server, in->start, &from);
+    link_out_hurry(out);
+    send_hello_ok(in);
+}
+
+static void turn_twin_away(struct link_in *in, const struct link_out *out)
+{
+    struct sockaddr_storage from = conn_remote(&in->conn);
+    char first[sizeof out->peer.host + 8], second[INET6_ADDRSTRLEN] = "";
+    struct bytes payload = {0};
+    enum err err;
+
+    (void)snprintf(first, sizeof first, "%s:%u", out->peer.host, out->peer.port);
+    (void)uv_ip_name((const struct sockaddr *)&from, second, sizeof second);
+    err = err_set(ERR_INVALID, "node.id %" PRIu64 " runs at %s, and a second time on %s",
+                  out->peer.server, first, second);
+    metric_add(METRIC_LINK_TWINS, 1);
+    if (in->start == 0) { /* A program of level 1 does not know FRAME_TWIN. */
+        turn_away(in, err);
+        return;
+    }
+    begin_leaving(in, err_detail());
+    bytes_put(&payload, first, strlen(first));
+    send_answer(in, FRAME_TWIN, &payload);
+    bytes_fini(&payload);
+}
+
+static bool is_another(const struct link_in *in, const struct link_out *out)
+{
+    return link_out_is_up(out) && out->start != 0 && out->start != in->start;
+}
+
+/* Only a probe that was sent after the greeting proves anything: the answer to an earlier one may
+ * be from before a restart. */
+static void judge_claim(struct link_in *in, struct link_out *out)
+{
+    if (!is_another(in, out))
+        let_in(in, out);
+    else if (out->probes - out->probing >= in->probe)
+        turn_twin_away(in, out);
+    else
+        link_out_probe(out);
+}
+
+void link_in_judge(struct link_out *out)
+{
+    for (struct link_in *in = out->links->incoming; in != NULL; in = in->next) {
+        if (in->claim == out->peer.server)
+            judge_claim(in, out);
+        else if (in->server == out->peer.server && is_another(in, out))
+            refuse(in, "another process has its id now"); /* If it lives, it greets again. */
+    }
+}
+
+static void greet(struct link_in *in, const struct frame_header *header, const uint8_t *bytes)
+{
+    struct message_hello hello = {0};
+    struct link_difference difference;
+    enum err err = header->type == FRAME_HELLO
+                       ? check_hello(in, bytes, header->size, &hello)
+                       : err_set(ERR_INVALID, "its first frame has type %u", header->type);
+    struct link_out *out = links_find(in->links, hello.server);
+
+    if (err != ERR_OK) {
+        turn_away(in, err);
+    } else if (links_differ(in->links, hello.server, hello.agent, &difference)) {
+        begin_leaving(in, difference.text);
+        send_hello_ok(in); /* With our charter it sees the difference itself. */
+    } else if (out == NULL) {
+        turn_away(in,
+                  err_set(ERR_INVALID, "node %" PRIu64 " is not in cluster.nodes of node %" PRIu64,
+                          hello.server, in->links->options.server));
+    } else {
+        in->start = charter_number(hello.agent, "start");
+        in->claim = hello.server;
+        in->probe = out->probes + 1;
+        judge_claim(in, out);
+    }
 }
 
 /* ---- Reading ------------------------------------------------------------------------------- */
@@ -188,12 +283,18 @@ static enum err frame(void *arg, const struct frame_header *header, const uint8_
     if (in->conn.closing || in->leaving)
         return ERR_OK;
     in->links->stats.frames_in++;
+    if (in->claim != 0)
+        return err_set(ERR_INVALID, "it does not wait for the answer to its greeting");
     if (in->server == 0) {
         greet(in, header, bytes);
         return ERR_OK;
     }
     if (header->type == FRAME_RAFT)
         return raft_messages(in, bytes, header->size);
+    if (header->type == FRAME_ALIVE) {
+        answer_probe(in);
+        return ERR_OK;
+    }
     if (header->type == FRAME_HELLO)
         return err_set(ERR_INVALID, "it greets twice");
     return other_frame(in, header, bytes, payload);

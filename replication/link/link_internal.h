@@ -4,6 +4,7 @@
  *     link.c       the listener, the table of peers, opening and closing
  *     link_out.c   our connection to one peer: connecting, greeting
  *     link_queue.c what waits to be sent on it, and how it is cut into frames
+ *     link_book.c  what the links of all workers share
  *     link_in.c    one connection that a peer made
  */
 #ifndef REPLICATION_LINK_LINK_INTERNAL_H
@@ -11,16 +12,12 @@
 
 #include "client/net/conn.h"
 #include "client/net/frame_reader.h"
-#include "client/net/resolve.h"
 #include "client/wire/level.h"
 #include "client/wire/message.h"
 #include "replication/link/link.h"
 #include "replication/link/link_queue.h"
 #include "storage/base/rand.h"
 #include "storage/base/sm.h"
-
-/* What this node calls itself in greetings, and the level that it speaks. */
-#define LINK_AGENT "millrace " MILLRACE_VERSION_TEXT LEVEL_SAID
 
 enum {
     /* Bytes read at a time, into memory that all connections of a worker share. */
@@ -33,6 +30,7 @@ enum {
     /* Pause between attempts to connect. It doubles up to LINK_RETRY_MS_MAX. */
     LINK_RETRY_MS_MIN = 20,
     LINK_RETRY_MS_MAX = 1000,
+    LINK_AGENT_MAX = CHARTER_TEXT_MAX + 128, /* Bytes of what this node says of itself. */
 };
 
 struct link_out {
@@ -41,8 +39,16 @@ struct link_out {
     struct sm state;
     uint32_t level; /* What the peer speaks, by its HELLO_OK. */
     struct conn conn;
-    struct resolve resolve;
-    uv_timer_t timer; /* For the next attempt, or for the deadline of this one. */
+    uint64_t start; /* The number of its start, by its HELLO_OK; 0: it says none. */
+    struct sockaddr_storage address; /* Of this attempt. */
+    uint32_t attempts;               /* Since the link was up, or there was news. */
+    uint32_t news;                   /* link_book_news() when this attempt began. */
+    uint64_t first_ms;               /* When the very first attempt began, by the loop's clock. */
+    uint64_t attempt_ms;             /* When this one did. */
+    uint64_t twin_ms;                /* Since when the peer refuses us as a twin; 0: it does not. */
+    bool probing;                    /* A FRAME_ALIVE is not answered yet. */
+    uint64_t probes;                 /* How many were sent. */
+    uv_timer_t timer; /* For the next attempt, or for the deadline of this one or of a probe. */
     uint32_t retry_ms;
     struct frame_reader reader;
     struct link_queue queue;
@@ -57,10 +63,14 @@ struct link_in {
     struct links *links;
     struct conn conn;
     struct frame_reader reader;
-    uint64_t server; /* The peer's id; 0: it has not greeted yet. */
+    uint64_t server; /* The peer's id; 0: it is not let in yet. */
+    uint64_t start;  /* The number of its start; 0: it says none. */
+    uint64_t claim;  /* The id that it has said, while it waits for a probe; otherwise 0. */
+    uint64_t probe;  /* The number of the first probe that was sent after its greeting. */
     uint64_t deadline_ms;
     struct conn_write write;
-    struct bytes answer; /* Owned: our HELLO_OK or ERROR. */
+    struct bytes answer; /* Owned: the frame that is being written; empty: none is. */
+    bool probed;         /* A FRAME_ALIVE waits for its answer. */
     bool leaving;        /* The connection is closed when the answer is written. */
     struct link_in *next;
     struct link_in *previous;
@@ -89,6 +99,13 @@ struct links {
 /** Append one frame of a greeting to `out`: its header, then its payload. */
 void links_put_frame(struct bytes *out, uint16_t type, const struct bytes *payload);
 
+/** What this node says of itself in a greeting. The slice borrows `room`. */
+struct slice links_agent(const struct links *links, char room[LINK_AGENT_MAX]);
+
+/** Whether the agent of that server says another charter than ours. */
+bool links_differ(const struct links *links, uint64_t server, struct slice agent,
+                  struct link_difference *ret_difference);
+
 /** A handle was closed. After the last one everything is freed, and the links are gone. */
 void links_handle_closed(struct links *links);
 
@@ -99,11 +116,12 @@ MUST_CHECK enum err links_check_identity(const struct conn *conn, uint64_t serve
 
 /* ---- link_out.c ---------------------------------------------------------------------------- */
 
-MUST_CHECK enum err link_out_start(struct link_out *out, struct links *links,
-                                   const struct link_peer *peer);
+void link_out_start(struct link_out *out, struct links *links, const struct link_peer *peer);
 void link_out_close(struct link_out *out);
 /** The peer has just connected to us, so it runs. Connect now, without waiting any longer. */
 void link_out_hurry(struct link_out *out);
+/** Ask the peer of a link that is up whether it lives, unless that is under way. */
+void link_out_probe(struct link_out *out);
 bool link_out_is_up(const struct link_out *out);
 void link_out_flush(struct link_out *out);
 
@@ -111,6 +129,8 @@ void link_out_flush(struct link_out *out);
 
 void link_in_accept(struct links *links);
 void link_in_close(struct link_in *in);
+/** The link came up or went down, or its probe was answered: judge who has greeted with its id. */
+void link_in_judge(struct link_out *out);
 void link_in_check_deadlines(struct links *links);
 
 #endif

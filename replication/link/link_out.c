@@ -5,22 +5,27 @@
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
 
+enum {
+    PROBE_MS_MAX = 2000, /* Time for the answer to a probe: well within that for a greeting. */
+    STUCK_MS = 250,      /* News ends an attempt that has not connected for so long. */
+    TWIN_PATIENCE_MS_MAX = 5000,
+};
+
 /*
- *     WAITING --timer--> RESOLVING --> CONNECTING --> GREETING --HELLO_OK--> UP
- *        ^  ^                |             |             |                   |
- *        |  '----- no name --'             v             v                   v
+ *     WAITING --timer, and an address--> CONNECTING --> GREETING --HELLO_OK--> UP
+ *        ^                                 |             |                   |
+ *        |                                 v             v                   v
  *        '------------ closed ---------- CLOSING <-- error, end, deadline ---'
  *                                          |
  *     links_close(), anywhere -------------'--> CLOSED
  *
- * WAITING for the timer, RESOLVING for a name, CONNECTING for the socket, GREETING for the peer's
- * HELLO_OK (both have a deadline), UP for its end, CLOSING for the socket to be closed.
+ * WAITING for the timer, CONNECTING for the socket, GREETING for the peer's HELLO_OK (both have a
+ * deadline), UP for its end, CLOSING for the socket to be closed.
  */
-enum { WAITING, RESOLVING, CONNECTING, GREETING, UP, CLOSING, CLOSED, STATE_COUNT };
+enum { WAITING, CONNECTING, GREETING, UP, CLOSING, CLOSED, STATE_COUNT };
 
 static const struct sm_state states[STATE_COUNT] = {
-    [WAITING] = {"waiting", SM_TO(RESOLVING) | SM_TO(CLOSED)},
-    [RESOLVING] = {"resolving", SM_TO(WAITING) | SM_TO(CONNECTING) | SM_TO(CLOSED)},
+    [WAITING] = {"waiting", SM_TO(CONNECTING) | SM_TO(CLOSED)},
     [CONNECTING] = {"connecting", SM_TO(GREETING) | SM_TO(CLOSING)},
     [GREETING] = {"greeting", SM_TO(UP) | SM_TO(CLOSING)},
     [UP] = {"up", SM_TO(CLOSING)},
@@ -52,7 +57,6 @@ static void wait_and_retry(struct link_out *out)
 {
     uint32_t wait_ms = out->retry_ms / 2 + (uint32_t)rand_below(&out->links->rand, out->retry_ms);
 
-    sm_move(&out->state, WAITING);
     (void)uv_timer_start(&out->timer, attempt_cb, wait_ms, 0);
     out->retry_ms *= 2;
     if (out->retry_ms > LINK_RETRY_MS_MAX)
@@ -87,17 +91,41 @@ static void closed(struct conn *conn)
     struct link_out *out = CONTAINER_OF(conn, struct link_out, conn);
 
     frame_reader_fini(&out->reader);
-    if (out->links->closing)
+    if (out->links->closing) {
         closed_for_good(out);
-    else
-        wait_and_retry(out);
+        return;
+    }
+    sm_move(&out->state, WAITING);
+    wait_and_retry(out);
+    link_in_judge(out);
 }
 
 /* ---- Greeting ------------------------------------------------------------------------------ */
 
+static enum err make_hello(struct link_out *out)
+{
+    const struct link_options *options = &out->links->options;
+    char agent[LINK_AGENT_MAX];
+    const struct message_hello hello = {.version = PROTOCOL_VERSION,
+                                        .role = ROLE_PEER,
+                                        .cluster = options->cluster,
+                                        .server = options->server,
+                                        .worker = options->worker,
+                                        .agent = links_agent(out->links, agent)};
+    struct bytes payload = {0};
+
+    bytes_clear(&out->hello);
+    message_put_hello(&hello, &payload);
+    links_put_frame(&out->hello, FRAME_HELLO, &payload);
+    bytes_fini(&payload);
+    return out->hello.failed ? err_set(ERR_NO_MEMORY, "link: greeting") : ERR_OK;
+}
+
 static enum err take_hello_ok(struct link_out *out, const uint8_t *bytes, uint32_t size)
 {
     struct message_hello_ok answer;
+    struct link_difference difference;
+    bool differs;
     enum err err = message_get_hello_ok(bytes, size, &answer);
 
     if (err != ERR_OK)
@@ -108,9 +136,15 @@ static enum err take_hello_ok(struct link_out *out, const uint8_t *bytes, uint32
     if (answer.server != out->peer.server)
         return err_set(ERR_INVALID, "it is node %" PRIu64 ": check cluster.nodes", answer.server);
     err = links_check_identity(&out->conn, answer.server);
-    if (err == ERR_OK)
-        out->level = level_of(answer.agent);
-    return err;
+    if (err != ERR_OK)
+        return err;
+    differs = links_differ(out->links, answer.server, answer.agent, &difference);
+    link_book_reached(out->links->options.book, answer.server, &out->address,
+                      differs ? &difference : NULL);
+    out->attempts = 0;
+    out->level = level_of(answer.agent);
+    out->start = charter_number(answer.agent, "start");
+    return differs ? err_set(ERR_INVALID, "%s", difference.text) : ERR_OK;
 }
 
 static void become_up(struct link_out *out)
@@ -120,7 +154,10 @@ static void become_up(struct link_out *out)
     (void)uv_timer_stop(&out->timer);
     sm_move(&out->state, UP);
     out->retry_ms = LINK_RETRY_MS_MIN;
+    out->twin_ms = 0;
+    out->probing = false;
     links->stats.connected++;
+    link_in_judge(out);
     if (links->options.tls != NULL && conn_identity(&out->conn) == NULL &&
         links->options.worker == 0)
         log_warn("peer=%" PRIu64
@@ -139,6 +176,21 @@ static enum err refusal(const uint8_t *bytes, uint32_t size)
                                    message.text.data);
 }
 
+/* While an address changes, some peers may reach one twin and some the other, and both are refused.
+ * Each bears that for as long as it had run before, so the one that came second stops first. */
+static enum err refusal_as_twin(struct link_out *out, const uint8_t *bytes, uint32_t size)
+{
+    const struct link_events *events = &out->links->events;
+    uint64_t borne_ms;
+
+    if (out->twin_ms == 0)
+        out->twin_ms = out->attempt_ms;
+    borne_ms = out->attempt_ms - out->twin_ms;
+    if (borne_ms >= out->twin_ms - out->first_ms || borne_ms >= TWIN_PATIENCE_MS_MAX)
+        events->twin(events->ctx, out->peer.server, (struct slice){(const char *)bytes, size});
+    return err_set(ERR_UNAVAILABLE, "it knows another process with our node.id");
+}
+
 static enum err frame(void *arg, const struct frame_header *header, const uint8_t *bytes,
                       struct buf *payload)
 {
@@ -146,6 +198,14 @@ static enum err frame(void *arg, const struct frame_header *header, const uint8_
     enum err err;
 
     (void)payload;
+    if (header->type == FRAME_ALIVE && out->state.now == UP && out->probing) {
+        (void)uv_timer_stop(&out->timer);
+        out->probing = false;
+        link_in_judge(out);
+        return ERR_OK;
+    }
+    if (header->type == FRAME_TWIN && out->state.now == GREETING)
+        return refusal_as_twin(out, bytes, header->size);
     if (header->type == FRAME_ERROR && out->state.now == GREETING)
         return refusal(bytes, header->size);
     if (header->type != FRAME_HELLO_OK || out->state.now != GREETING)
@@ -234,28 +294,47 @@ static void connect_to(struct link_out *out, const struct sockaddr *address)
     out->plain = false;
 }
 
-static void resolved(struct resolve *resolve, enum err err, const struct sockaddr *address)
-{
-    struct link_out *out = CONTAINER_OF(resolve, struct link_out, resolve);
-
-    if (out->links->closing) {
-        closed_for_good(out);
-    } else if (err != ERR_OK) {
-        log_every(10000, LOG_WARN, "peer=%" PRIu64 " %s: %s", out->peer.server, out->peer.host,
-                  err_detail());
-        wait_and_retry(out);
-    } else {
-        connect_to(out, address);
-    }
-}
-
 static void attempt_cb(uv_timer_t *timer)
 {
     struct link_out *out = timer->data;
+    struct link_book *book = out->links->options.book;
+    uint32_t news = link_book_news(book, out->peer.server);
+    enum err err;
 
-    sm_move(&out->state, RESOLVING);
-    resolve_start(&out->resolve, out->links->options.loop, out->peer.host, out->peer.port,
-                  resolved);
+    out->attempt_ms = uv_now(timer->loop);
+    if (out->first_ms == 0)
+        out->first_ms = out->attempt_ms;
+    if (news != out->news) {
+        out->news = news;
+        out->attempts = 0;
+        out->retry_ms = LINK_RETRY_MS_MIN;
+    }
+    err = link_book_address(book, &out->peer, out->attempts++, &out->address);
+    if (err == ERR_OK)
+        err = make_hello(out);
+    if (err == ERR_OK) {
+        connect_to(out, (const struct sockaddr *)&out->address);
+        return;
+    }
+    if (err != ERR_BUSY || out->retry_ms == LINK_RETRY_MS_MAX)
+        log_every(10000, LOG_WARN, "peer=%" PRIu64 " %s: %s", out->peer.server, out->peer.host,
+                  err_detail());
+    wait_and_retry(out);
+}
+
+/* An attempt may hang at an address that the peer has left, or since its machine was off. */
+static void follow_news(struct link_out *out)
+{
+    const struct link_options *options = &out->links->options;
+
+    if (link_book_news(options->book, out->peer.server) == out->news ||
+        uv_now(options->loop) - out->attempt_ms <
+            (out->state.now == WAITING ? LINK_RETRY_MS_MIN : STUCK_MS))
+        return;
+    if (out->state.now == WAITING)
+        link_out_hurry(out);
+    else
+        leave(out, NULL);
 }
 
 /* ---- Sending ------------------------------------------------------------------------------- */
@@ -291,47 +370,40 @@ static void send_batch(struct link_out *out)
     stats->frames_out += batch->frame_count;
 }
 
+void link_out_probe(struct link_out *out)
+{
+    struct buf *empty;
+
+    if (out->probing)
+        return;
+    out->probing = true;
+    out->probes++;
+    (void)uv_timer_start(&out->timer, deadline_cb, PROBE_MS_MAX, 0);
+    empty = buf_new(0);
+    if (empty == NULL || link_queue_frame(&out->queue, FRAME_ALIVE, 0, empty, true) != ERR_OK)
+        leave(out, "it cannot be asked whether it lives"); /* The next greeting tells. */
+    buf_unref(empty);
+    send_batch(out);
+}
+
 void link_out_flush(struct link_out *out)
 {
+    if (out->state.now == WAITING || out->state.now == CONNECTING)
+        follow_news(out);
     send_batch(out);
 }
 
 /* ---- Starting and stopping ----------------------------------------------------------------- */
 
-static enum err make_hello(struct link_out *out)
+void link_out_start(struct link_out *out, struct links *links, const struct link_peer *peer)
 {
-    const struct link_options *options = &out->links->options;
-    const struct message_hello hello = {.version = PROTOCOL_VERSION,
-                                        .role = ROLE_PEER,
-                                        .cluster = options->cluster,
-                                        .server = options->server,
-                                        .worker = options->worker,
-                                        .agent = {LINK_AGENT, sizeof LINK_AGENT - 1}};
-    struct bytes payload = {0};
-
-    message_put_hello(&hello, &payload);
-    links_put_frame(&out->hello, FRAME_HELLO, &payload);
-    bytes_fini(&payload);
-    return out->hello.failed ? err_set(ERR_NO_MEMORY, "link: greeting") : ERR_OK;
-}
-
-enum err link_out_start(struct link_out *out, struct links *links, const struct link_peer *peer)
-{
-    enum err err;
-
     *out = (struct link_out){.links = links, .peer = *peer, .retry_ms = LINK_RETRY_MS_MIN};
-    err = make_hello(out);
-    if (err != ERR_OK) {
-        bytes_fini(&out->hello);
-        return err;
-    }
     sm_init(&out->state, states, STATE_COUNT, WAITING);
     link_queue_init(&out->queue, links->options.queue_bytes_max);
     (void)uv_timer_init(links->options.loop, &out->timer);
     out->timer.data = out;
     (void)uv_timer_start(&out->timer, attempt_cb, 0, 0);
     links->open += 2; /* The timer and the connection, whatever state it is in. */
-    return ERR_OK;
 }
 
 void link_out_hurry(struct link_out *out)
@@ -353,8 +425,6 @@ void link_out_close(struct link_out *out)
 
     if (state == WAITING)
         closed_for_good(out);
-    else if (state == RESOLVING)
-        resolve_cancel(&out->resolve); /* resolved() is called in any case. */
     else
         leave(out, NULL);
     uv_close((uv_handle_t *)&out->timer, timer_closed_cb);

@@ -29,6 +29,8 @@
     X(METRIC_LOG_WRITES, counter, "millrace_log_writes_total", "Writes to the shared log")        \
     X(METRIC_LOG_SYNCS, counter, "millrace_log_syncs_total", "Syncs of the shared log")           \
     X(METRIC_LOG_BYTES, counter, "millrace_log_bytes_total", "Bytes written to the shared log")   \
+    X(METRIC_LINK_TWINS, counter, "millrace_link_twins_total",                                    \
+      "Connections refused since another process runs with their node.id")                        \
     X(METRIC_LINK_SENT, counter, "millrace_link_sent_bytes_total", "Bytes sent to peers")         \
     X(METRIC_LINK_RECEIVED, counter, "millrace_link_received_bytes_total",                        \
       "Bytes received from peers")                                                                \

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "client/wire/charter.h"
 #include "client/wire/message.h"
 #include "storage/base/check.h"
 
@@ -26,6 +27,7 @@ static enum err again(unsigned which, const void *bytes, size_t size, struct byt
         struct message_database database;
         struct message_database_info database_info;
         struct message_delete delete;
+        struct charter charter;
     } m;
     size_t at = 0;
     enum err err = ERR_END;
@@ -48,6 +50,13 @@ static enum err again(unsigned which, const void *bytes, size_t size, struct byt
     if (which == 6 && (err = message_get_query(bytes, size, &m.query)) == ERR_OK) {
         message_put_query(&m.query.query, m.query.shard, m.query.timeout_ms, out);
         message_query_fini(&m.query);
+    }
+    if (which == ' ' && charter_parse((struct slice){bytes, size}, &m.charter)) {
+        char text[CHARTER_TEXT_MAX];
+
+        charter_print(&m.charter, text);
+        bytes_put(out, text, strlen(text));
+        err = ERR_OK;
     }
     if (which == 9) {
         while ((err = message_get_database_info(bytes, size, &at, &m.database_info)) == ERR_OK)

@@ -12,7 +12,8 @@
 #include "storage/disk/twin.h"
 #include "storage/verify/shard_files.h"
 
-#define META_FILE "meta.mrc"
+#define META_FILE    "meta.mrc"
+#define CHARTER_FILE "charter" /* node/shard/charter_file.h */
 
 enum {
     PATH_SIZE = 4096,
@@ -158,6 +159,17 @@ static enum err copy_meta(const struct cli_copy *copy, uint64_t *ret_stored)
 
 /* ---- The directory ------------------------------------------------------------------------- */
 
+/* A directory of level 1 may have none: a node learns it from log and shards. */
+static enum err copy_charter(const struct cli_copy *copy)
+{
+    struct folder folder;
+    enum err err = open_folder(copy, ".", &folder);
+
+    if (err == ERR_OK)
+        err = copy_name(&folder, CHARTER_FILE);
+    return err == ERR_NOT_FOUND ? ERR_OK : err;
+}
+
 static void find_shard(void *arg, const char *name)
 {
     static const char prefix[] = "shard-";
@@ -195,6 +207,8 @@ enum err cli_copy_run(const struct cli_copy *copy)
         return err_set(ERR_NO_MEMORY, "%" PRIu32 " groups", count);
     err = copy_groups(copy, groups, count);
     free(groups);
+    if (err == ERR_OK)
+        err = copy_charter(copy);
     if (err == ERR_OK) /* fsck and a node lock it. */
         err = disk_replace(disk, copy->to, "lock", "", 0);
     return err;

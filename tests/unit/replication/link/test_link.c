@@ -3,6 +3,10 @@
  */
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
+#include <dlfcn.h>
+#include <inttypes.h>
+#include <semaphore.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,11 +29,15 @@ struct node {
     uint64_t server;
     uint16_t port;
     uint64_t cluster;
+    uint32_t more_shards;
+    const char *address; /* Where it listens; NULL: 127.0.0.1. */
+    const char *name;    /* How others find it; NULL: by address, or as localhost. */
+    struct link_book *book;
     struct links *links;
     struct tls *tls;
     bool tls_demand;
-    uint32_t up, down; /* Calls. */
-    uint32_t messages; /* That came in. */
+    uint32_t up, down, twin; /* Calls. */
+    uint32_t messages;       /* That came in. */
     uint64_t entry_bytes;
     uint64_t last_term;
     uint32_t frames;
@@ -99,6 +107,18 @@ static void down_cb(void *ctx, uint64_t server)
     ((struct node *)ctx)->down++;
 }
 
+static bool has_begun_cb(void *ctx)
+{
+    return ((struct node *)ctx)->server == 1;
+}
+
+static void twin_cb(void *ctx, uint64_t server, struct slice where)
+{
+    cr_assert_eq(server, 1);
+    cr_assert_gt(where.size, 0);
+    ((struct node *)ctx)->twin++;
+}
+
 static void start_node(struct node *node, uint64_t queue_bytes_max)
 {
     struct site *site = node->site;
@@ -110,20 +130,33 @@ static void start_node(struct node *node, uint64_t queue_bytes_max)
                                    .listen_port = node->port,
                                    .tls = node->tls,
                                    .tls_demand = node->tls_demand};
-    const struct link_events events = {
-        .ctx = node, .message = message_cb, .frame = frame_cb, .up = up_cb, .down = down_cb};
+    const struct link_events events = {.ctx = node,
+                                       .message = message_cb,
+                                       .frame = frame_cb,
+                                       .up = up_cb,
+                                       .down = down_cb,
+                                       .has_begun = has_begun_cb,
+                                       .twin = twin_cb};
+    struct charter charter = {.shards = 4 + node->more_shards, .producers_max = 64};
 
     for (uint32_t i = 0; i < site->count; i++) {
         struct link_peer *peer = &options.peers[options.peer_count];
 
+        charter_add_node(&charter, site->nodes[i].server);
         if (site->nodes[i].server == node->server)
             continue;
         *peer = (struct link_peer){
             .server = site->nodes[i].server, .port = site->nodes[i].port, .host = "localhost"};
         if (i % 2 == 0)
             (void)snprintf(peer->host, sizeof peer->host, "127.0.0.1");
+        if (site->nodes[i].name != NULL)
+            (void)snprintf(peer->host, sizeof peer->host, "%s", site->nodes[i].name);
         options.peer_count++;
     }
+    if (node->address != NULL)
+        (void)snprintf(options.listen_host, sizeof options.listen_host, "%s", node->address);
+    cr_assert_eq(link_book_new(&charter, &node->book), ERR_OK);
+    options.book = node->book;
     cr_assert_eq(links_new(&options, &events, &node->links), ERR_OK, "%s", err_detail());
 }
 
@@ -149,6 +182,7 @@ static void closed_cb(void *ctx)
     struct node *node = ctx;
 
     node->links = NULL;
+    link_book_free(node->book);
     node->site->closed++;
 }
 
@@ -483,13 +517,15 @@ static void put_frame(struct bytes *out, uint16_t type, const struct bytes *payl
     bytes_put(out, payload->data, payload->size);
 }
 
+static char agent[64] = "test";
+
 static void put_hello(struct bytes *out, uint8_t role, uint64_t cluster, uint64_t server)
 {
     const struct message_hello hello = {.version = PROTOCOL_VERSION,
                                         .role = role,
                                         .cluster = cluster,
                                         .server = server,
-                                        .agent = {"test", 4}};
+                                        .agent = {agent, strlen(agent)}};
     struct bytes payload = {0};
 
     message_put_hello(&hello, &payload);
@@ -525,6 +561,7 @@ Test(link, garbage_and_strangers_are_closed_and_the_rest_goes_on)
     cr_assert_gt(send_and_wait_for_close(&site, bytes.data, bytes.size), 24);
 
     /* A peer's greeting, then no Raft message, or a second greeting. */
+    (void)snprintf(agent, sizeof agent, "start=%" PRIu64, link_book_start(site.nodes[1].book));
     bytes_clear(&bytes);
     put_hello(&bytes, ROLE_PEER, CLUSTER, 2);
     put_frame(&bytes, FRAME_RAFT, &(struct bytes){.data = garbage, .size = sizeof garbage});
@@ -668,4 +705,155 @@ Test(link, a_node_cannot_pass_for_another_one)
     cr_assert_eq(site.nodes[0].up + site.nodes[1].up, 0);
     site_close(&site);
     close_tls(&site);
+}
+
+/* ---- Charters and twins -------------------------------------------------------------------- */
+
+Test(link, nodes_with_two_charters_do_not_mix_and_both_know_why)
+{
+    struct site site;
+    struct link_difference first, second;
+
+    site_open(&site, 2);
+    site.nodes[1].more_shards = 4;
+    start_node(&site.nodes[0], 1 << 24);
+    start_node(&site.nodes[1], 1 << 24);
+    while (!link_book_differs(site.nodes[0].book, 2, &second) ||
+           !link_book_differs(site.nodes[1].book, 1, &first))
+        turn(&site);
+    cr_assert_eq(site.nodes[0].up + site.nodes[1].up, 0);
+    cr_assert_not_null(strstr(second.text, "cluster.shards is 4 here, but 8 on node 2"));
+    cr_assert(first.begun && !second.begun);
+    stop_node(&site.nodes[1]);
+    site.nodes[1].more_shards = 0;
+    start_node(&site.nodes[1], 1 << 24);
+    wait_until_up(&site);
+    cr_assert_not(link_book_differs(site.nodes[0].book, 2, &second));
+    site_close(&site);
+}
+
+Test(link, a_second_process_with_an_id_is_refused_and_the_first_notices_nothing)
+{
+    struct site site;
+    struct node second = {.site = &site, .server = 2, .cluster = CLUSTER, .port = port_hold()};
+
+    site_open(&site, 2);
+    start_node(&site.nodes[0], 1 << 24);
+    start_node(&site.nodes[1], 1 << 24);
+    wait_until_up(&site);
+    start_node(&second, 1 << 24);
+    while (second.twin < 2 && second.up == 0)
+        turn(&site);
+    cr_assert_eq(second.up, 0);
+    cr_assert_eq(site.nodes[0].down + site.nodes[1].down + site.nodes[1].twin, 0);
+    stop_node(&second);
+    site_close(&site);
+}
+
+Test(link, a_node_gets_in_while_its_old_connections_look_open)
+{
+    struct site site, cut_off; /* The second loop stands still, as a machine without power does. */
+    struct node *before = &cut_off.nodes[1], *after = &site.nodes[1];
+
+    site_open(&site, 2);
+    site_open(&cut_off, 2);
+    cut_off.nodes[0].port = site.nodes[0].port;
+    before->port = after->port;
+    start_node(&site.nodes[0], 1 << 24);
+    start_node(before, 1 << 24);
+    while (site.nodes[0].up == 0 || before->up == 0) {
+        (void)uv_run(&site.loop, UV_RUN_NOWAIT);
+        (void)uv_run(&cut_off.loop, UV_RUN_NOWAIT);
+    }
+    after->port = port_hold();
+    start_node(after, 1 << 24);
+    while (after->up == 0)
+        turn(&site);
+    cr_assert_eq(after->twin, 0);
+    /* It was only frozen. The process at the node's address is the node. */
+    while (after->twin == 0) {
+        (void)uv_run(&site.loop, UV_RUN_NOWAIT);
+        (void)uv_run(&cut_off.loop, UV_RUN_NOWAIT);
+    }
+    cr_assert_eq(before->twin, 0);
+    site_close(&cut_off);
+    site_close(&site);
+}
+
+/* ---- Names --------------------------------------------------------------------------------- */
+
+#define NAME "peer.test"
+
+static const char *_Atomic name_address = "127.0.0.1"; /* NULL: the resolver hangs. */
+static atomic_uint hanging;
+
+/* Stands in for the C library's, which never gets to see NAME. */
+int getaddrinfo(const char *name, const char *service, const struct addrinfo *req,
+                struct addrinfo **pai)
+{
+    int (*real)(const char *, const char *, const struct addrinfo *, struct addrinfo **);
+    void *symbol = dlsym(RTLD_NEXT, "getaddrinfo");
+    const char *asked = strcmp(name, NAME) == 0 ? name_address : name;
+
+    memcpy(&real, &symbol, sizeof real);
+    if (asked != NULL)
+        return real(asked, service, req, pai);
+    hanging++;
+    for (;;)
+        (void)pause();
+}
+
+static void start_named(struct site *site)
+{
+    site_open(site, 2);
+    site->nodes[1].name = NAME;
+    start_node(&site->nodes[0], 1 << 24);
+    start_node(&site->nodes[1], 1 << 24);
+    wait_until_up(site);
+}
+
+static void restart_second(struct site *site)
+{
+    stop_node(&site->nodes[1]);
+    while (links_is_up(site->nodes[0].links, 2))
+        turn(site);
+    start_node(&site->nodes[1], 1 << 24);
+    wait_until_up(site);
+}
+
+Test(link, named_peers_find_each_other_after_a_restart_while_the_resolver_hangs)
+{
+    struct site site;
+
+    start_named(&site);
+    name_address = NULL;
+    site.nodes[0].name = NAME; /* The one that restarts never gets an address for it. */
+    for (int round = 0; round < 3; round++)
+        restart_second(&site);
+    cr_assert_leq(hanging, 1 + 3, "one lookup for each start");
+    site_close(&site);
+}
+
+static void wait_in_pool(uv_work_t *work)
+{
+    (void)sem_wait(work->data);
+}
+
+Test(link, a_name_is_followed_to_a_new_address_while_the_pool_is_full)
+{
+    struct site site;
+    uv_work_t jobs[64];
+    sem_t gate;
+
+    start_named(&site);
+    cr_assert_eq(sem_init(&gate, 0, 0), 0);
+    for (size_t i = 0; i < sizeof jobs / sizeof *jobs; i++) {
+        jobs[i].data = &gate;
+        cr_assert_eq(uv_queue_work(&site.loop, &jobs[i], wait_in_pool, NULL), 0);
+    }
+    name_address = site.nodes[1].address = "127.0.0.2";
+    restart_second(&site);
+    for (size_t i = 0; i < sizeof jobs / sizeof *jobs; i++)
+        (void)sem_post(&gate);
+    site_close(&site);
 }

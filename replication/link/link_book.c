@@ -1,0 +1,252 @@
+#include "replication/link/link_book.h"
+
+#include <netdb.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "replication/link/link.h"
+#include "storage/base/check.h"
+#include "storage/base/clk.h"
+#include "storage/base/rand.h"
+
+struct addresses {
+    struct sockaddr_storage list[LINK_BOOK_ADDRESSES_MAX]; /* Their ports do not count. */
+    uint32_t count;
+};
+
+/* One peer. */
+struct page {
+    struct link_book *book;
+    struct link_peer asked; /* What is looked up. Does not change while `looking`. */
+    bool looking;
+    int status;                   /* What the last getaddrinfo() returned. */
+    struct addresses found;       /* By the last lookup that found any. */
+    struct sockaddr_storage good; /* Where it has answered last; AF_UNSPEC: nowhere. */
+    struct sockaddr_storage from; /* From where it has connected last; AF_UNSPEC: it has not. */
+    uint64_t start;               /* What it said then. */
+    uint32_t news;
+    uint64_t differs_until_ms; /* `difference` counts until then (clk_coarse_ms()). */
+    struct link_difference difference;
+};
+
+struct link_book {
+    struct charter charter;
+    uint64_t start;
+    pthread_mutex_t lock;                 /* Guards what follows. */
+    uint32_t users;                       /* The owner, and each lookup. */
+    struct page pages[CHARTER_NODES_MAX]; /* By place in the charter. */
+};
+
+enum err link_book_new(const struct charter *charter, struct link_book **ret_book)
+{
+    struct link_book *book = calloc(1, sizeof *book);
+
+    if (book == NULL)
+        return err_set(ERR_NO_MEMORY, "links: %zu bytes", sizeof *book);
+    book->charter = *charter;
+    while (book->start == 0)
+        rand_entropy(&book->start, sizeof book->start);
+    (void)pthread_mutex_init(&book->lock, NULL);
+    book->users = 1;
+    for (uint32_t i = 0; i < charter->node_count; i++)
+        book->pages[i].book = book;
+    *ret_book = book;
+    return ERR_OK;
+}
+
+void link_book_free(struct link_book *book)
+{
+    bool last;
+
+    (void)pthread_mutex_lock(&book->lock);
+    last = --book->users == 0;
+    (void)pthread_mutex_unlock(&book->lock);
+    if (!last)
+        return;
+    (void)pthread_mutex_destroy(&book->lock);
+    free(book);
+}
+
+const struct charter *link_book_charter(const struct link_book *book)
+{
+    return &book->charter;
+}
+
+uint64_t link_book_start(const struct link_book *book)
+{
+    return book->start;
+}
+
+static struct page *lock_page(struct link_book *book, uint64_t server)
+{
+    uint32_t at = 0;
+
+    while (at < book->charter.node_count && book->charter.nodes[at] != server)
+        at++;
+    CHECK(at < book->charter.node_count);
+    (void)pthread_mutex_lock(&book->lock);
+    return &book->pages[at];
+}
+
+static void unlock_page(struct page *page)
+{
+    (void)pthread_mutex_unlock(&page->book->lock);
+}
+
+/* ---- Addresses ----------------------------------------------------------------------------- */
+
+static bool is_same_host(const struct sockaddr_storage *a, const struct sockaddr_storage *b)
+{
+    if (a->ss_family != b->ss_family)
+        return false;
+    if (a->ss_family == AF_INET)
+        return ((const struct sockaddr_in *)a)->sin_addr.s_addr ==
+               ((const struct sockaddr_in *)b)->sin_addr.s_addr;
+    return memcmp(((const struct sockaddr_in6 *)a)->sin6_addr.s6_addr,
+                  ((const struct sockaddr_in6 *)b)->sin6_addr.s6_addr,
+                  sizeof(struct in6_addr)) == 0;
+}
+
+static bool has(const struct addresses *addresses, const struct sockaddr_storage *address)
+{
+    for (uint32_t i = 0; i < addresses->count; i++) {
+        if (is_same_host(&addresses->list[i], address))
+            return true;
+    }
+    return false;
+}
+
+static void add(struct addresses *addresses, const struct sockaddr_storage *address)
+{
+    if (address->ss_family != AF_UNSPEC && addresses->count < LINK_BOOK_ADDRESSES_MAX &&
+        !has(addresses, address))
+        addresses->list[addresses->count++] = *address;
+}
+
+static void *look_up(void *arg)
+{
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    struct page *page = arg;
+    struct addresses found = {0};
+    struct addrinfo *answer = NULL;
+    int status = getaddrinfo(page->asked.host, NULL, &hints, &answer);
+
+    for (const struct addrinfo *at = answer; status == 0 && at != NULL; at = at->ai_next) {
+        struct sockaddr_storage address = {0};
+
+        memcpy(&address, at->ai_addr, at->ai_addrlen);
+        add(&found, &address);
+    }
+    if (status == 0)
+        freeaddrinfo(answer);
+    (void)pthread_mutex_lock(&page->book->lock);
+    for (uint32_t i = 0; i < found.count; i++)
+        page->news += !has(&page->found, &found.list[i]);
+    if (found.count > 0) {
+        page->found = found;
+        if (!has(&found, &page->good))
+            page->good.ss_family = AF_UNSPEC;
+    }
+    page->status = status;
+    page->looking = false;
+    unlock_page(page);
+    link_book_free(page->book);
+    return NULL;
+}
+
+/* Not in libuv's pool: seals and queries may fill that, and a resolver that hangs would. */
+static void start_lookup(struct page *page, const struct link_peer *peer)
+{
+    pthread_t thread;
+
+    page->asked = *peer;
+    if (pthread_create(&thread, NULL, look_up, page) != 0) {
+        page->status = EAI_AGAIN;
+        return;
+    }
+    (void)pthread_detach(thread);
+    page->looking = true;
+    page->book->users++;
+}
+
+enum err link_book_address(struct link_book *book, const struct link_peer *peer, uint32_t attempt,
+                           struct sockaddr_storage *ret_address)
+{
+    struct sockaddr_in *v4 = (struct sockaddr_in *)ret_address;
+    struct sockaddr_in6 *v6 = (struct sockaddr_in6 *)ret_address;
+    struct addresses all = {0};
+    struct page *page;
+    int status;
+
+    if (uv_ip4_addr(peer->host, peer->port, v4) == 0 ||
+        uv_ip6_addr(peer->host, peer->port, v6) == 0)
+        return ERR_OK;
+    page = lock_page(book, peer->server);
+    status = page->status;
+    add(&all, &page->good);
+    for (uint32_t i = 0; i < page->found.count; i++)
+        add(&all, &page->found.list[i]);
+    if (page->looking || status != 0)
+        add(&all, &page->from);
+    if (!page->looking)
+        start_lookup(page, peer);
+    unlock_page(page);
+    if (all.count == 0)
+        return err_set(status == 0 ? ERR_BUSY : ERR_IO, "look up the name: %s",
+                       status == 0 ? "no answer yet" : gai_strerror(status));
+    *ret_address = all.list[attempt % all.count];
+    if (ret_address->ss_family == AF_INET)
+        v4->sin_port = htons(peer->port);
+    else
+        v6->sin6_port = htons(peer->port);
+    return ERR_OK;
+}
+
+/* ---- What peers say ------------------------------------------------------------------------ */
+
+uint32_t link_book_news(struct link_book *book, uint64_t server)
+{
+    struct page *page = lock_page(book, server);
+    uint32_t news = page->news;
+
+    unlock_page(page);
+    return news;
+}
+
+void link_book_greeted(struct link_book *book, uint64_t server, uint64_t start,
+                       const struct sockaddr_storage *from)
+{
+    struct page *page = lock_page(book, server);
+
+    page->news += start == 0 || start != page->start;
+    page->start = start;
+    page->from = *from;
+    unlock_page(page);
+}
+
+void link_book_reached(struct link_book *book, uint64_t server,
+                       const struct sockaddr_storage *address,
+                       const struct link_difference *difference)
+{
+    struct page *page = lock_page(book, server);
+
+    page->good = *address;
+    page->differs_until_ms = difference == NULL ? 0 : clk_coarse_ms() + LINK_BOOK_DIFFERENCE_MS;
+    if (difference != NULL)
+        page->difference = *difference;
+    unlock_page(page);
+}
+
+bool link_book_differs(struct link_book *book, uint64_t server,
+                       struct link_difference *ret_difference)
+{
+    struct page *page = lock_page(book, server);
+    bool differs = clk_coarse_ms() < page->differs_until_ms;
+
+    if (differs)
+        *ret_difference = page->difference;
+    unlock_page(page);
+    return differs;
+}
