@@ -49,6 +49,11 @@ uint64_t budget_part(uint64_t limit, enum budget budget, uint32_t parts, uint64_
     return part < most ? part : most;
 }
 
+uint32_t budget_series(uint64_t limit, uint32_t most)
+{
+    return (uint32_t)budget_part(limit, BUDGET_CATALOG, SERIES_BYTES, most);
+}
+
 const char *budget_name(enum budget budget)
 {
     return budgets[budget].name;
@@ -78,8 +83,7 @@ void budget_apply(struct options *options)
     uint32_t connection = options->tls.cert[0] != '\0' ? TLS_CONNECTION_BYTES : CONNECTION_BYTES;
 
     lower_heads(options);
-    options->storage.series_max =
-        (uint32_t)budget_part(limit, BUDGET_CATALOG, SERIES_BYTES, options->storage.series_max);
+    options->storage.series_max = budget_series(limit, options->storage.series_max);
     lower(&options->storage.last_bytes, budget_bytes(limit, BUDGET_LAST_VALUES));
     lower(&options->storage.compact_memory, budget_bytes(limit, BUDGET_COMPACTION));
     limits->connections =

@@ -43,6 +43,8 @@ enum budget {
 uint64_t budget_bytes(uint64_t limit, enum budget budget);
 /** One of `parts` equal parts of a budget, but not more than `most`. 0 parts count as one. */
 uint64_t budget_part(uint64_t limit, enum budget budget, uint32_t parts, uint64_t most);
+/** How many series a shard may have, but not more than `most`. */
+uint32_t budget_series(uint64_t limit, uint32_t most);
 /** The word for a budget in metrics and docs. Static. */
 const char *budget_name(enum budget budget);
 

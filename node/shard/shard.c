@@ -8,6 +8,8 @@
 #include "client/wire/message.h"
 #include "node/shard/meta.h"
 #include "node/shard/shard_internal.h"
+#include "node/shard/shard_memory.h"
+#include "node/worker/memory.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
@@ -206,6 +208,7 @@ static void admit(struct shard *shard, struct write_request *request, struct blo
         router_fail(shard->worker, &request->route, err, busy_ms(request));
         return;
     }
+    memory_charge(BUDGET_HEADS, request->entry);
     request->proposed_ns = clk_now_ns();
     shard_charge(request, view->header.rows, series);
     queue_waiting(shard, request);
@@ -280,6 +283,8 @@ static enum err open_block(const struct shard *shard, const struct write_request
     enum err err = block_view(request->entry->bytes + sizeof(struct entry_header),
                               request->entry->size - sizeof(struct entry_header), true, ret_view);
 
+    if (err == ERR_OK && shard_memory_check_block(ret_view) != ERR_OK)
+        return ERR_TOO_LARGE;
     if (err == ERR_OK)
         err = block_load(ret_view, ret_block);
     if (err != ERR_OK)
@@ -393,6 +398,8 @@ void shard_resume(struct shard *shard)
         if (err == ERR_OK)
             err = shard_check_rate(shard, request, ACCESS_BYTES);
         if (err == ERR_OK)
+            err = shard_memory_admit(shard);
+        if (err == ERR_OK)
             err = open_block(shard, request, &view, &block);
         if (err == ERR_OK)
             err = shard_check_access(shard, request, &view, block);
@@ -407,6 +414,8 @@ void shard_resume(struct shard *shard)
                             err == ERR_NO_MEMORY || err == ERR_BUSY ? busy_ms(request) : 0);
         }
         block_free(block);
+        if (shard->seal_index == 0 && shard_memory_wants_seal(shard) && leads(shard))
+            shard_seal_now(shard);
     }
     shard->resuming = false;
 }
@@ -487,7 +496,8 @@ enum err shard_apply(struct shard *shard, uint64_t index, struct buf *payload)
     if (store_lacks_catalog(shard->store))
         /* Series would get wrong ids. shard_care() tries again when the catalog is mended. */
         return ERR_BUSY;
-    if (stats.sealing && stats.head_bytes > HEAD_OVERRUN * shard_head_bytes_max(shard))
+    if (stats.sealing && (stats.head_bytes > HEAD_OVERRUN * shard_head_bytes_max(shard) ||
+                          shard_memory_is_over(shard)))
         return ERR_BUSY; /* seal_finished() tries again. */
     err = store_apply(shard->store, index, payload, &outcome, &job);
     if (err != ERR_OK)

@@ -65,6 +65,8 @@ void shard_fail_reads(struct shard *shard);
 
 /** Queue a seal. What changes the manifest of a shard runs one after the other. */
 void shard_seal(struct shard *shard, struct seal_job *job);
+/** As the leader, order a seal without waiting for the next tick. */
+void shard_seal_now(struct shard *shard);
 /** Queue a segment that was made of others; shard_compact_end() follows when it is taken in. */
 void shard_adopt(struct shard *shard, struct compact_job *job);
 /** The group whose shard is to seal next, though its head is not full; 0: none is. */

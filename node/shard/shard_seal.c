@@ -6,6 +6,7 @@
 
 #include "node/shard/seal_turn.h"
 #include "node/shard/shard_internal.h"
+#include "node/shard/shard_memory.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
 
@@ -124,6 +125,12 @@ static void propose_seal(struct shard *shard, bool wanted)
     buf_unref(entry);
 }
 
+void shard_seal_now(struct shard *shard)
+{
+    if (shard->worker->phase == WORKER_RUNNING)
+        propose_seal(shard, true);
+}
+
 /* A shard that writes little keeps old files of the shared log from being released. So it seals the
  * little that it has when half of the log's space was written after its oldest rows. */
 static bool holds_the_log(struct shard *shard, const struct store_stats *stats, uint64_t now_ms)
@@ -167,7 +174,8 @@ void shard_seal_tick(struct shard *shard, const struct board_group *board, bool 
 {
     const struct store_stats *stats = &board->store;
     bool wanted =
-        store_wants_seal(shard->store, its_turn) || holds_the_log(shard, stats, now_ms) ||
+        store_wants_seal(shard->store, its_turn) || shard_memory_wants_seal(shard) ||
+        holds_the_log(shard, stats, now_ms) ||
         (!stats->sealing && shard_is_asked(shard, &board->group, stats->sealed_index, now_ms));
 
     if (wanted || shard_looks_for_drops(shard, now_ms))

@@ -109,7 +109,7 @@ struct buf *spill_take(const char *dir, struct buf *entry)
                     memory_budget(BUDGET_INFLIGHT);
     struct buf *spilled = NULL;
 
-    if (memory_used(BUDGET_HEADS) + entry->capacity > most || memory_is_short()) {
+    if (memory_used(BUDGET_HEADS) + entry->size > most || memory_is_short()) {
         (void)pthread_mutex_lock(&spill.fill_lock);
         spilled = copy(dir, entry);
         (void)pthread_mutex_unlock(&spill.fill_lock);

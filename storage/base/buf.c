@@ -38,7 +38,8 @@ void buf_charge(struct buf *buf, struct buf_account *account)
     if (buf->account != NULL)
         return;
     buf->account = account;
-    atomic_fetch_add_explicit(&account->bytes, sizeof *buf + buf->capacity, memory_order_relaxed);
+    buf->charged = buf->size; /* Pages that were never filled take no memory. */
+    atomic_fetch_add_explicit(&account->bytes, sizeof *buf + buf->charged, memory_order_relaxed);
 }
 
 void buf_account_give(struct buf_account *account, uint64_t bytes)
@@ -52,7 +53,7 @@ void buf_account_give(struct buf_account *account, uint64_t bytes)
 static void release(struct buf *buf)
 {
     struct buf_account *account = buf->account;
-    uint64_t bytes = sizeof *buf + buf->capacity;
+    uint64_t bytes = sizeof *buf + buf->charged;
 
     if (account == NULL || account->emptied == NULL)
         free(buf);

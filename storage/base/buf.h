@@ -32,6 +32,7 @@ struct buf {
     _Atomic uint32_t refs;
     uint32_t size;     /* Bytes in use, at most `capacity`. Set by the code that fills `bytes`. */
     uint32_t capacity; /* Bytes that `bytes` can take. */
+    uint32_t charged;  /* What `size` was when the account began to count it. */
     struct buf_account *account; /* Borrowed; NULL: none counts the buf. */
     alignas(CACHE_LINE) uint8_t bytes[];
 };

@@ -100,6 +100,21 @@ void shard_seal(struct shard *shard, struct seal_job *job)
     cr_assert_fail("nothing is sealed here");
 }
 
+static unsigned seals_ordered;
+static uint64_t uncommitted_bytes;
+
+void shard_seal_now(struct shard *shard)
+{
+    shard->seal_index = UINT64_MAX;
+    seals_ordered++;
+}
+
+void group_state(const struct group *group, struct group_state *ret_state)
+{
+    (void)group;
+    *ret_state = (struct group_state){.inflight_bytes = uncommitted_bytes};
+}
+
 uint64_t shard_head_bytes_max(const struct shard *shard)
 {
     (void)shard;
@@ -179,8 +194,12 @@ void worker_teach_cutoff(struct worker *from, struct worker *to, struct slice na
 
 static _Atomic uint64_t leaders[2] = {1, 1};
 static atomic_bool takes_writes[2];
-static struct node node = {
-    .server = 1, .shards = SHARDS, .groups = 2, .leaders = leaders, .takes_writes = takes_writes};
+static struct node node = {.options.storage.series_max = 1000,
+                           .server = 1,
+                           .shards = SHARDS,
+                           .groups = 2,
+                           .leaders = leaders,
+                           .takes_writes = takes_writes};
 static struct shard shard = {.number = 1};
 static struct shard *groups[2] = {NULL, &shard};
 static struct worker worker = {.node = &node, .groups = groups};

@@ -1,0 +1,56 @@
+#include "node/shard/shard_memory.h"
+
+#include <inttypes.h>
+
+#include "node/worker/memory.h"
+#include "storage/store_memory.h"
+
+enum {
+    BLOCK_PARTS = 8, /* An open block may take this part of a node's memory. */
+    SEAL_PARTS = 3,
+    SHORT_PARTS = 16, /* While memory is short, a seal of this part is worth it. */
+};
+
+static uint64_t room_of(const struct shard *shard, uint64_t limit)
+{
+    return budget_part(limit, BUDGET_HEADS, shard->worker->node->shards, UINT64_MAX);
+}
+
+enum err shard_memory_check_block(const struct block_view *view)
+{
+    uint64_t most = memory_site_limit() / BLOCK_PARTS;
+
+    if (view->header.body_raw_size <= most && view->size <= most)
+        return ERR_OK;
+    return err_set(ERR_TOO_LARGE,
+                   "a block has more than the %" PRIu64 " bytes that the lowest memory.limit of "
+                   "the site allows: send fewer rows at a time",
+                   most);
+}
+
+enum err shard_memory_admit(struct shard *shard)
+{
+    uint64_t limit = memory_site_limit();
+    uint32_t series_max = shard->worker->node->options.storage.series_max;
+    struct group_state state;
+
+    store_memory_limit_series(shard->store, budget_series(limit, series_max));
+    group_state(shard->group, &state);
+    if (memory_is_short() ||
+        store_memory(shard->store).bytes + state.inflight_bytes >= room_of(shard, limit))
+        return memory_refuse(BUDGET_HEADS);
+    return ERR_OK;
+}
+
+bool shard_memory_wants_seal(const struct shard *shard)
+{
+    struct store_memory held = store_memory(shard->store);
+    uint64_t room = room_of(shard, memory_site_limit());
+
+    return !held.frozen && held.bytes >= room / (memory_is_short() ? SHORT_PARTS : SEAL_PARTS);
+}
+
+bool shard_memory_is_over(const struct shard *shard)
+{
+    return store_memory(shard->store).bytes > room_of(shard, memory_limit()) / 4 * 5;
+}
