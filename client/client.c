@@ -9,6 +9,7 @@
 #include "client/login.h"
 #include "client/net/tls.h"
 #include "client/wire/quote.h"
+#include "storage/base/clk.h"
 #include "storage/block/block.h"
 
 #define OPEN_WAIT_NS UINT64_C(5000000000)
@@ -273,6 +274,31 @@ static enum err check_types(struct table *table, const struct line_field *fields
     return ERR_OK;
 }
 
+/* A row conflicts with types that the site may have freed since. Ask for those again, at most once
+ * a second. Without an answer they stay. */
+static void doubt_types(struct millrace *m, struct table *table, const struct line_field *fields,
+                        size_t count)
+{
+    enum err err = ERR_OK;
+
+    if (table->doubted_ns != 0 && clk_now_ns() - table->doubted_ns < NS_PER_S)
+        return;
+    for (size_t i = 0; i < count && err == ERR_OK; i++) {
+        struct field *field;
+        enum field_type known;
+
+        err = names_field(table, fields[i].name.data, fields[i].name.size, &field);
+        if (err != ERR_OK || field->type == 0 || field->type == fields[i].type)
+            continue;
+        known = field->type;
+        field->type = 0;
+        err = client_declare(m, table, &fields[i], 1);
+        if (err != ERR_OK)
+            field->type = known;
+    }
+    table->doubted_ns = clk_now_ns();
+}
+
 static enum err wait_for_room(struct millrace *m)
 {
     if (atomic_load_explicit(&m->io->counts.bytes_pending, memory_order_relaxed) < m->room)
@@ -296,6 +322,10 @@ enum err client_write_row(struct millrace *m, uint32_t series_number, int64_t ti
         return err_set(ERR_INVALID, "a row of %zu values: want 1 to %d", count, FIELD_COUNT_MAX);
     table = names_table(m->names, series->table);
     err = check_types(table, fields, count, &known);
+    if (err == ERR_TYPE_CONFLICT) {
+        doubt_types(m, table, fields, count);
+        err = check_types(table, fields, count, &known);
+    }
     if (err == ERR_OK && !known) {
         err = client_declare(m, table, fields, count);
         if (err == ERR_OK)

@@ -10,7 +10,7 @@ static enum err on_deleted(void *ctx, uint16_t type, const uint8_t *payload, siz
     (void)ctx;
     (void)payload;
     (void)size;
-    return type == FRAME_DELETE_OK
+    return type == FRAME_DELETE_OK || type == FRAME_FORGET_OK
                ? ERR_END
                : err_set(ERR_INVALID, "DELETE was answered with a frame of type %u",
                          (unsigned)type);
@@ -63,6 +63,27 @@ static enum err ask(struct millrace *m, const struct bytes *tombstone)
     return err;
 }
 
+/*
+ * All rows of the table are deleted: free its types. A writer may have added rows with the old ones
+ * meanwhile, so delete once more. After that delete each shard asks for the types anew.
+ */
+static enum err free_types(struct millrace *m, struct slice table_key,
+                           const struct bytes *tombstone)
+{
+    struct call call = {.type = FRAME_FORGET, .timeout_ns = m->timeout_ns, .on_answer = on_deleted};
+    struct bytes bytes = {0};
+    enum err err;
+
+    bytes_put(&bytes, table_key.data, table_key.size);
+    call.payload = buf_from(&bytes);
+    bytes_fini(&bytes);
+    err = call.payload ? io_call(m->io, &call, 1) : err_set(ERR_NO_MEMORY, "a delete");
+    buf_unref(call.payload);
+    if (err == ERR_VERSION || err == ERR_INVALID)
+        return ERR_OK; /* Level 1 keeps all types, and its release does not know the frame. */
+    return err == ERR_OK ? ask(m, tombstone) : err;
+}
+
 enum millrace_code millrace_delete(struct millrace *m, const char *table,
                                    const struct millrace_condition *where, size_t where_count,
                                    int64_t from_ns, int64_t to_ns)
@@ -90,6 +111,8 @@ enum millrace_code millrace_delete(struct millrace *m, const char *table,
         else
             err = bytes.failed ? err_set(ERR_NO_MEMORY, "a delete") : ask(m, &bytes);
     }
+    if (err == ERR_OK && tombstone_is_whole(&tombstone))
+        err = free_types(m, tombstone.table_key, &bytes);
     bytes_fini(&bytes);
     return err == ERR_OK ? MILLRACE_OK : client_fail(m, err);
 }

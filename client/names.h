@@ -33,6 +33,7 @@ struct table {
     /* Place of the field to try next, since rows tend to name the same fields in the same order. */
     uint32_t guess;
     struct hash_index by_name;
+    uint64_t doubted_ns; /* When the types were last asked for again, after a conflict; 0: never. */
 };
 
 struct series {

@@ -14,7 +14,7 @@ static const char usage[] =
     "  --all                   needed if neither series nor times are named\n"
     "\n"
     "The rows are gone for every query that begins afterwards. Rows that are written later stay,\n"
-    "also with the same times. Series stay known.\n"
+    "also with the same times. Series stay known. --all frees the types of the fields.\n"
     "\n"
     "TIME  now, -15m, 2026-01-31, 2026-01-31T12:00:00Z, 1700000000s, 1700000000000ms, ...\n"
     "\n"

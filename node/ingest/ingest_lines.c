@@ -316,6 +316,7 @@ size_t ingest_parse(struct ingest_request *request, const char *text, size_t siz
     const char *end = text + size;
 
     CHECK(request->state.now == INGEST_OPEN);
+    series_cache_follow(&request->ingest->cache, request->ingest->worker->schema.forgets);
     line_parser_feed(parser, text, size, request->lines);
     parser->more = !request->text_ended;
     while (request->state.now == INGEST_OPEN) {

@@ -55,6 +55,13 @@ void series_cache_fini(struct series_cache *cache)
     forget_all(cache);
 }
 
+void series_cache_follow(struct series_cache *cache, uint64_t forgets)
+{
+    if (cache->forgets != forgets)
+        forget_all(cache);
+    cache->forgets = forgets;
+}
+
 /* ---- Series -------------------------------------------------------------------------------- */
 
 static uint64_t head_hash(struct slice database, struct slice head)

@@ -75,10 +75,13 @@ struct series_cache {
     uint64_t bytes;
     uint64_t bytes_max;
     uint32_t generation; /* Counts how often the cache was emptied. */
+    uint64_t forgets;    /* That of the schema from which the types are. */
 };
 
 void series_cache_init(struct series_cache *cache, uint64_t bytes_max);
 void series_cache_fini(struct series_cache *cache);
+/** Empty the cache if the schema has forgotten types since the last call. */
+void series_cache_follow(struct series_cache *cache, uint64_t forgets);
 
 static inline const char *cached_series_key(const struct cached_series *series)
 {

@@ -426,6 +426,7 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     case FRAME_DELETE:
     case FRAME_FINALIZE:
     case FRAME_ACCESS:
+    case FRAME_FORGET:
         serve_order(conn, header, payload, 0);
         break;
     case FRAME_WRITE:

@@ -304,6 +304,7 @@ void router_declare(struct worker *worker, struct declare_request *request)
 
     if (!begin(worker, &request->route))
         return;
+    request->forgets = worker->schema.forgets;
     if (request->message.failed)
         router_fail(worker, &request->route, err_set(ERR_NO_MEMORY, "a declaration"), RETRY_MS);
     else if (server == 0 || request->local_only)
@@ -479,6 +480,7 @@ void router_frame(struct worker *worker, uint64_t from, const struct frame_heade
     case FRAME_DELETE_OK:
     case FRAME_FINALIZE_OK:
     case FRAME_ACCESS_OK:
+    case FRAME_FORGET_OK:
     case FRAME_STATUS_OK:
     case FRAME_SHARD_ROWS:
     case FRAME_SHARD_PART:

@@ -294,20 +294,26 @@ static enum err apply_schema(struct meta *meta, const void *body, size_t size)
 static enum err apply_entry(struct meta *meta, uint64_t index, const struct buf *payload)
 {
     struct entry_header header;
+    const uint8_t *body = payload->bytes + sizeof header;
+    size_t size = payload->size - sizeof header;
     enum err err = entry_check(payload->bytes, payload->size, &header);
 
-    if (err == ERR_OK && header.kind == ENTRY_SCHEMA)
-        return apply_schema(meta, payload->bytes + sizeof header, payload->size - sizeof header);
-    if (err == ERR_OK && header.kind == ENTRY_DATABASE)
-        return meta_apply_database(meta, index, payload->bytes + sizeof header,
-                                   payload->size - sizeof header);
-    if (err == ERR_OK && header.kind == ENTRY_ACCESS)
-        return meta_apply_access(meta, index, payload->bytes + sizeof header,
-                                 payload->size - sizeof header);
-    if (err == ERR_OK && header.kind == ENTRY_LEVEL)
-        return meta_apply_level(meta, index, payload->bytes + sizeof header,
-                                payload->size - sizeof header);
-    return err;
+    if (err != ERR_OK)
+        return err;
+    switch (header.kind) {
+    case ENTRY_SCHEMA:
+        return apply_schema(meta, body, size);
+    case ENTRY_DATABASE:
+        return meta_apply_database(meta, index, body, size);
+    case ENTRY_ACCESS:
+        return meta_apply_access(meta, index, body, size);
+    case ENTRY_LEVEL:
+        return meta_apply_level(meta, index, body, size);
+    case ENTRY_FORGET:
+        return meta_apply_forget(meta, index, body, size);
+    default:
+        return ERR_OK;
+    }
 }
 
 enum err meta_apply(struct meta *meta, uint64_t index, struct buf *payload)

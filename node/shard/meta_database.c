@@ -159,6 +159,11 @@ static enum err change(struct meta *meta, uint64_t index, const struct message_d
         database.retention_bytes = message->retention_bytes;
     if (creates || message->sets_series)
         database.series_max = message->series_max;
+    if (!creates && message->sets_retention)
+        database.altered = index;
+    /* Again when it is made: a declaration may have been on its way during the drop. */
+    if (meta->state.level >= 2 && (message->op == DATABASE_DROP || database.dropped))
+        meta_forget_types(meta, message->name, (struct slice){"", 0});
     database.dropped = message->op == DATABASE_DROP;
     if (database.dropped) {
         database.drop = index;

@@ -5,6 +5,7 @@
  *    meta_file.c       what is saved
  *    meta_order.c      orders of operators, from the question to the answer
  *    meta_database.c   databases
+ *    meta_forget.c     types that are freed
  *    meta_access.c     who may do what
  *    meta_level.c      the level of the site
  */
@@ -74,6 +75,15 @@ MUST_CHECK enum err meta_create_default(struct meta *meta, struct slice name);
  * request. */
 MUST_CHECK enum err meta_apply_database(struct meta *meta, uint64_t index, const void *body,
                                         size_t size);
+
+/* ---- Types that are freed (meta_forget.c) --------------------------------------------------- */
+
+/** As schema_map_forget(), in the state and in all workers. */
+void meta_forget_types(struct meta *meta, struct slice database, struct slice table_key);
+/** Propose that the types of a table are forgotten. ERR_VERSION: the site has level 1. */
+void meta_forget(struct meta *meta, struct order_request *request);
+MUST_CHECK enum err meta_apply_forget(struct meta *meta, uint64_t index, const void *body,
+                                      size_t size);
 
 /* ---- Access (meta_access.c) ----------------------------------------------------------------- */
 

@@ -18,6 +18,8 @@ void meta_order(struct meta *meta, struct order_request *request)
 {
     if (request->frame == FRAME_FINALIZE)
         meta_finalize(meta, request);
+    else if (request->frame == FRAME_FORGET)
+        meta_forget(meta, request);
     else if (request->frame == FRAME_ACCESS)
         meta_access(meta, request);
     else

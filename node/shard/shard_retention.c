@@ -148,6 +148,25 @@ enum err shard_check_database(const struct shard *shard, struct slice table_key)
 
 /* ---- Deletes ------------------------------------------------------------------------------- */
 
+/* The key of the table of which a delete removes all rows; empty: it leaves some. */
+static struct slice whole_table(struct slice bytes)
+{
+    struct tombstone tombstone;
+    bool whole = bytes.size > 0 && tombstone_get(bytes.data, bytes.size, &tombstone) == ERR_OK &&
+                 tombstone_is_whole(&tombstone);
+
+    return whole ? tombstone.table_key : (struct slice){"", 0};
+}
+
+/* The site may have freed the table's types, and this node may not have heard of that yet. */
+static void ask_types_again(struct shard *shard, struct slice tombstone)
+{
+    struct slice table_key = whole_table(tombstone);
+
+    if (table_key.size > 0)
+        schema_map_forget(&shard->worker->schema, (struct slice){"", 0}, table_key);
+}
+
 static enum err propose_delete(struct shard *shard, struct order_request *request)
 {
     struct message_delete message;
@@ -157,12 +176,15 @@ static enum err propose_delete(struct shard *shard, struct order_request *reques
     enum err err = message_get_delete(request->message.data, request->message.size, &message);
 
     store_stats(shard->store, &stats);
-    if (err == ERR_OK && stats.tombstones >= TOMBSTONES_MAX)
+    /* A whole table is deleted twice (client/client_delete.c). */
+    if (err == ERR_OK &&
+        stats.tombstones >= (whole_table(message.tombstone).size > 0 ? 2u : 1u) * TOMBSTONES_MAX)
         err = err_set(ERR_LIMIT,
                       "shard %u: %d deletes hide rows that its segments still hold, the most there "
                       "may be",
                       shard->number - 1, (int)TOMBSTONES_MAX);
     if (err == ERR_OK) {
+        ask_types_again(shard, message.tombstone);
         entry = shard_seal_order(shard, message.tombstone, &drops);
         err = entry == NULL ? err_set(ERR_NO_MEMORY, "a delete")
                             : shard_propose(shard, entry, &request->wait_index);
@@ -240,9 +262,12 @@ void shard_teach_cutoffs(struct shard *shard, const struct buf *seal)
     }
     if (seal_order_read(seal, &order) != ERR_OK)
         return; /* The order was refused. */
+    ask_types_again(shard, order.tombstone);
     while (seal_order_next(&order, &database)) {
         if (database.drop == 0 && database.cutoff_ns == INT64_MIN)
             continue;
+        if (database.drop != 0)
+            schema_map_forget(&shard->worker->schema, database.name, (struct slice){"", 0});
         log_info("shard=%u database=\"%.*s\" drops %s", shard->number - 1, (int)database.name.size,
                  database.name.data, database.drop != 0 ? "all rows" : "the oldest rows");
         teach(shard, database.name);

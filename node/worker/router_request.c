@@ -87,7 +87,9 @@ enum err router_learn_types(struct worker *worker, const struct declare_request 
     if (err == ERR_OK && message->count != request->count)
         err = err_set(ERR_UNAVAILABLE, "%u fields were asked for, %u types came", message->count,
                       request->count);
-    for (uint32_t i = 0; err == ERR_OK && i < message->count; i++)
+    /* An answer from before types were forgotten is not kept. They are asked for again. */
+    for (uint32_t i = 0;
+         err == ERR_OK && i < message->count && request->forgets == worker->schema.forgets; i++)
         err = schema_map_add(&worker->schema, message->table_key, message->fields[i].name,
                              (enum field_type)request->types[i]);
     free(message);

@@ -79,6 +79,7 @@ struct declare_request {
     struct bytes message; /* Owned: an encoded struct message_declare. */
     uint8_t *types;       /* Owned. The result: the type of each field of the message. */
     uint32_t count;       /* Entries of `types`. */
+    uint64_t forgets;     /* That of the asker's schema when it asked. */
     uint32_t shard;       /* For the asker: the group whose writes wait for this. */
     bool local_only;      /* Answer ERR_NOT_LEADER instead of asking the node that leads. */
     /* The meta group's, while the request waits in it. */

@@ -114,6 +114,44 @@ enum err schema_map_add(struct schema_map *map, struct slice table_key, struct s
     return ERR_OK;
 }
 
+static bool is_of(const struct schema_field *field, struct slice database, struct slice table_key)
+{
+    struct reader reader = reader_on(field->table_key, field->table_key_size);
+    struct slice name;
+
+    if (database.size == 0)
+        return slice_equal((struct slice){field->table_key, field->table_key_size}, table_key);
+    name.data = reader_string(&reader, NAME_SIZE_MAX, &name.size);
+    return slice_equal(name, database);
+}
+
+void schema_map_forget(struct schema_map *map, struct slice database, struct slice table_key)
+{
+    uint32_t empty = 0;
+
+    map->forgets++;
+    while (empty < map->capacity && map->slots[empty].type != 0)
+        empty++;
+    /* A search ends at a gap, so the fields that stay are put in again. No search passes `empty`:
+     * from there on, each field finds its place among those that are done. */
+    for (uint32_t i = 1; i < map->capacity; i++) {
+        struct schema_field *slot = &map->slots[(empty + i) & (map->capacity - 1)];
+        struct schema_field field = *slot;
+
+        if (field.type == 0)
+            continue;
+        slot->type = 0;
+        if (is_of(&field, database, table_key)) {
+            free((void *)(uintptr_t)field.table_key);
+            map->count--;
+        } else {
+            *find_slot(map->slots, map->capacity, field.hash,
+                       (struct slice){field.table_key, field.table_key_size},
+                       (struct slice){field.name, field.name_size}) = field;
+        }
+    }
+}
+
 /* ---- Databases ----------------------------------------------------------------------------- */
 
 static struct schema_database *find_database(const struct schema_map *map, struct slice name)
@@ -184,6 +222,9 @@ enum err schema_map_set_database(struct schema_map *map, struct slice name,
     own->drop = database->drop;
     own->dropped = database->dropped;
     own->dropped_ms = database->dropped_ms;
+    own->altered = database->altered;
+    if (own->altered > map->altered_max)
+        map->altered_max = own->altered;
     if (own->drop > map->drop_max)
         map->drop_max = own->drop;
     return ERR_OK;

@@ -2,9 +2,9 @@
  * schema_map.h - (table, field) -> type, and databases: what the whole site has agreed on.
  *
  * The meta group's replica owns the map that counts (meta.h); every worker has a copy to look into
- * on the way of a row. A field's type is decided once and never changes, so a copy that lags only
- * knows less. A database that was dropped stays, marked so: its name is refused until it is made
- * again.
+ * on the way of a row. A field's type holds until its table has no rows and is forgotten. A copy
+ * may forget at any time: it asks again. A database that was dropped stays, marked so: its name is
+ * refused until it is made again.
  *
  * Thread    One.
  * Memory    About 40 bytes a field, and the names. schema_map_add() refuses more than
@@ -43,6 +43,7 @@ struct schema_database {
     uint64_t drop;
     bool dropped; /* It was dropped, and not made again since. */
     /* Not shared with other nodes: */
+    uint64_t altered; /* Index of the last order to set the retention; 0: none since the start. */
     uint64_t dropped_ms; /* When this node heard of the drop (worker_now_ms()). */
     /* Owned. For each shard, the time before which rows are refused; NULL: not known. */
     int64_t *cutoffs_ns;
@@ -55,7 +56,9 @@ struct schema_map {
     struct schema_database *databases; /* Owned. Databases keep their places. */
     uint32_t database_count;
     uint32_t dropped_count;
-    uint64_t drop_max; /* The highest `drop` of all databases. */
+    uint64_t drop_max;    /* The highest `drop` of all databases. */
+    uint64_t altered_max; /* The same of `altered`. */
+    uint64_t forgets;     /* How often types were forgotten. */
 };
 
 /** A zeroed struct is empty and valid. */
@@ -67,6 +70,9 @@ unsigned schema_map_find(const struct schema_map *map, struct slice table_key, s
 /** Add a field that is not there yet. ERR_LIMIT, ERR_NO_MEMORY. */
 MUST_CHECK enum err schema_map_add(struct schema_map *map, struct slice table_key,
                                    struct slice field, enum field_type type);
+
+/** Forget the types of a database, or those of a table. The other of the two is empty. */
+void schema_map_forget(struct schema_map *map, struct slice database, struct slice table_key);
 
 /* ---- Databases ----------------------------------------------------------------------------- */
 

@@ -155,6 +155,9 @@ void worker_learn(struct worker *worker, struct slice table_key, struct slice fi
 /** Tell another worker the type of a field. Called on the thread of `from`. */
 void worker_teach(struct worker *from, struct worker *to, struct slice table_key,
                   struct slice field, enum field_type type);
+/** Have the other worker forget types, as schema_map_forget(). */
+void worker_teach_forget(struct worker *from, struct worker *to, struct slice database,
+                         struct slice table_key);
 /** A database was made, altered or dropped: put that into the other worker's copy. */
 void worker_teach_database(struct worker *from, struct worker *to,
                            const struct schema_database *database);

@@ -47,6 +47,35 @@ void worker_teach(struct worker *from, struct worker *to, struct slice table_key
     worker_call(from, to, run_lesson, lesson);
 }
 
+struct forget_lesson {
+    struct slice database, table_key;
+    char names[]; /* The bytes that the slices point to. */
+};
+
+static void run_forget_lesson(struct worker *worker, void *arg)
+{
+    struct forget_lesson *lesson = arg;
+
+    schema_map_forget(&worker->schema, lesson->database, lesson->table_key);
+    free(lesson);
+}
+
+void worker_teach_forget(struct worker *from, struct worker *to, struct slice database,
+                         struct slice table_key)
+{
+    struct forget_lesson *lesson = malloc(sizeof *lesson + database.size + table_key.size);
+
+    if (lesson == NULL) {
+        log_error("no memory to have a worker forget types");
+        abort(); /* With an outdated copy a field could get values of two types. */
+    }
+    memcpy(lesson->names, database.data, database.size);
+    memcpy(lesson->names + database.size, table_key.data, table_key.size);
+    lesson->database = (struct slice){lesson->names, database.size};
+    lesson->table_key = (struct slice){lesson->names + database.size, table_key.size};
+    worker_call(from, to, run_forget_lesson, lesson);
+}
+
 struct database_lesson {
     struct schema_database database; /* All members except the name, which follows. */
     /* The shard that `cutoff_ns` is for; UINT32_MAX: this is about the database itself. */

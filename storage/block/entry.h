@@ -34,6 +34,7 @@ enum entry_kind {
     ENTRY_DATABASE = 4, /* Group 0 only: makes a database (node/shard/meta.h). */
     ENTRY_LEVEL = 5,    /* Group 0 only: raises the level of the site (node/shard/meta.h). */
     ENTRY_ACCESS = 6,   /* Group 0 only: changes who may do what (client/wire/access.h). */
+    ENTRY_FORGET = 7,   /* Group 0 only: frees the types of a table (node/shard/meta.h). */
     ENTRY_KIND_END
 };
 

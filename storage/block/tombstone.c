@@ -1,6 +1,7 @@
 #include "storage/block/tombstone.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "storage/base/check.h"
 
@@ -32,7 +33,16 @@ static bool is_table_key(struct slice key)
     return reader_done(&reader) && database > 0 && table > 0;
 }
 
-enum err tombstone_get(const void *bytes, size_t size, struct tombstone *ret)
+static bool is_database_key(struct slice key)
+{
+    struct reader reader = reader_on(key.data, key.size);
+    size_t database;
+
+    (void)reader_string(&reader, NAME_SIZE_MAX, &database);
+    return reader_done(&reader) && database > 0;
+}
+
+static enum err decode(const void *bytes, size_t size, bool listed, struct tombstone *ret)
 {
     struct reader reader = reader_on(bytes, size);
     struct tombstone tombstone = {.index = 0};
@@ -56,12 +66,25 @@ enum err tombstone_get(const void *bytes, size_t size, struct tombstone *ret)
         negate = reader_u8(&reader);
         tombstone.conditions[i].negate = negate == 1;
     }
-    if (!reader_done(&reader) || negate > 1 || !is_table_key(tombstone.table_key))
+    if (!reader_done(&reader) || negate > 1 ||
+        !(is_table_key(tombstone.table_key) || (listed && is_database_key(tombstone.table_key))))
         return err_set(ERR_INVALID, "a delete of %zu bytes is cut, or names no table", size);
     if (tombstone.first_ns > tombstone.last_ns)
         return err_set(ERR_INVALID, "a delete of no time: it ends before it begins");
     *ret = tombstone;
     return ERR_OK;
+}
+
+enum err tombstone_get(const void *bytes, size_t size, struct tombstone *ret)
+{
+    return decode(bytes, size, false, ret);
+}
+
+/* Names follow their sizes, so a table's key begins with no key but its own and its database's. */
+bool tombstone_has_table(const struct tombstone *tombstone, struct slice table_key)
+{
+    return tombstone->table_key.size <= table_key.size &&
+           memcmp(tombstone->table_key.data, table_key.data, tombstone->table_key.size) == 0;
 }
 
 static struct slice tag_of(const struct key_parts *parts, struct slice name)
@@ -110,7 +133,7 @@ bool tombstones_next(struct reader *list, struct tombstone *ret_tombstone, struc
     if (list->bad)
         return false;
     if (ret_tombstone != NULL) {
-        enum err err = tombstone_get(bytes.data, bytes.size, ret_tombstone);
+        enum err err = decode(bytes.data, bytes.size, true, ret_tombstone);
 
         CHECK(err == ERR_OK);
         ret_tombstone->index = index;
@@ -118,6 +141,17 @@ bool tombstones_next(struct reader *list, struct tombstone *ret_tombstone, struc
     if (ret_bytes != NULL)
         *ret_bytes = bytes;
     return true;
+}
+
+bool tombstones_have_database(const struct bytes *list)
+{
+    struct reader reader = reader_on(list->data, list->size);
+    struct tombstone tombstone;
+
+    while (tombstones_next(&reader, &tombstone, NULL))
+        if (is_database_key(tombstone.table_key))
+            return true;
+    return false;
 }
 
 uint32_t tombstones_count(const struct bytes *list)
@@ -158,7 +192,7 @@ enum err tombstones_check(const void *bytes, size_t size)
         uint64_t index = reader_u64(&reader);
 
         one.data = reader_string(&reader, TOMBSTONE_SIZE_MAX, &one.size);
-        if (reader.bad || index < before || tombstone_get(one.data, one.size, &tombstone) != ERR_OK)
+        if (reader.bad || index < before || decode(one.data, one.size, true, &tombstone) != ERR_OK)
             return err_set(ERR_CORRUPT, "a delete in the list of them is damaged");
         before = index;
     }

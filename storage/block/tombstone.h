@@ -5,7 +5,8 @@
  *     for each: string tag, string value, u8 negate
  *
  * The same bytes are in the DELETE frame, in the order that the leader makes of it (seal_order.h),
- * and in the manifest until no segment has such rows.
+ * and in the manifest until no segment has such rows. Only there may a key end after the name of
+ * the database. It then stands for all tables, and keeps rows gone whose cutoff was taken back.
  */
 #ifndef STORAGE_BLOCK_TOMBSTONE_H
 #define STORAGE_BLOCK_TOMBSTONE_H
@@ -39,6 +40,16 @@ void tombstone_put(const struct tombstone *tombstone, struct bytes *out);
 /** Decode untrusted bytes, which the result borrows. `index` is 0. ERR_INVALID. */
 MUST_CHECK enum err tombstone_get(const void *bytes, size_t size, struct tombstone *ret);
 
+/** Whether the tombstone is about rows of that table. */
+bool tombstone_has_table(const struct tombstone *tombstone, struct slice table_key);
+
+/** Whether it removes all rows of its table. */
+static inline bool tombstone_is_whole(const struct tombstone *tombstone)
+{
+    return tombstone->condition_count == 0 && tombstone->first_ns == INT64_MIN &&
+           tombstone->last_ns == INT64_MAX;
+}
+
 /** Whether a series of the table meets the conditions. */
 bool tombstone_matches(const struct tombstone *tombstone, struct slice series_key);
 
@@ -48,6 +59,8 @@ void tombstones_add(struct bytes *list, uint64_t index, struct slice tombstone);
 /** The next tombstone of a list that has been checked. False: there is none. *ret_bytes is the
  * encoded tombstone. Both results may be NULL. */
 bool tombstones_next(struct reader *list, struct tombstone *ret_tombstone, struct slice *ret_bytes);
+/** Whether one of them is about all tables of a database. */
+bool tombstones_have_database(const struct bytes *list);
 uint32_t tombstones_count(const struct bytes *list);
 /** Decode the tombstones up to log index `upto` into an array, which the caller frees. They borrow
  * from the list. ERR_NO_MEMORY. */

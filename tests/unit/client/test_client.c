@@ -147,6 +147,7 @@ Test(client, refuses_a_value_of_another_type_than_the_site_decided)
     uint32_t series = series_of(m, "a");
 
     fake_site_decide(site, "level", FIELD_INT);
+    fake_site_decide(site, "n", FIELD_INT);
     cr_assert_eq(write_row(m, series, 1), MILLRACE_OK);
     cr_assert_eq(millrace_write(m, series, 2, &text, 1), MILLRACE_TYPE_CONFLICT);
     cr_assert_not_null(strstr(millrace_last_error(m), "integer"), "%s", millrace_last_error(m));
@@ -157,6 +158,22 @@ Test(client, refuses_a_value_of_another_type_than_the_site_decided)
     cr_assert_eq(millrace_flush(m, 10000), MILLRACE_OK);
     cr_assert_eq(fake_site_stored(site, 1), 1);
     cr_assert_eq(fake_site_stored(site, 3), 0, "a refused row leaves nothing behind");
+    cr_assert_eq(millrace_close(m), MILLRACE_OK);
+    fake_site_stop(site);
+}
+
+Test(client, takes_another_type_after_the_site_has_freed_the_first)
+{
+    struct fake_site *site = fake_site_start(1, 1, NULL); /* It keeps no type unless told to. */
+    struct millrace *m = open_with(site, (struct millrace_options){0});
+    struct millrace_value row[] = {millrace_int("n", 1), millrace_string("power", "unavailable")};
+    uint32_t series = series_of(m, "a");
+
+    cr_assert_eq(millrace_write(m, series, 1, row, 2), MILLRACE_OK);
+    cr_assert_eq(millrace_flush(m, 10000), MILLRACE_OK);
+    row[0] = millrace_int("n", 2);
+    row[1] = millrace_double("power", 1);
+    cr_assert_eq(millrace_write(m, series, 2, row, 2), MILLRACE_OK);
     cr_assert_eq(millrace_close(m), MILLRACE_OK);
     fake_site_stop(site);
 }

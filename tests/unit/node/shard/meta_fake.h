@@ -51,6 +51,13 @@ void worker_teach(struct worker *from, struct worker *to, struct slice table_key
     lessons += to->number + 1;
 }
 
+void worker_teach_forget(struct worker *from, struct worker *to, struct slice database,
+                         struct slice table_key)
+{
+    (void)from;
+    schema_map_forget(&to->schema, database, table_key);
+}
+
 void worker_teach_database(struct worker *from, struct worker *to,
                            const struct schema_database *database)
 {

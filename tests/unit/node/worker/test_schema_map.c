@@ -162,3 +162,29 @@ Test(meta, every_flipped_bit_and_every_cut_is_noticed)
     schema_map_fini(&state.map);
     bytes_fini(&bytes);
 }
+
+static struct slice key_of(unsigned database, unsigned table, char room[static 8])
+{
+    (void)snprintf(room, 8, "\1%u\1%u", database % 10, table % 10);
+    return (struct slice){room, 4};
+}
+
+Test(schema_map, finds_all_fields_but_the_forgotten)
+{
+    const struct slice none = {"", 0};
+    struct schema_map map = {0};
+    char key[8];
+
+    for (unsigned i = 0; i < 3000; i++) /* As full as it gets, so that searches are long. */
+        cr_assert_eq(schema_map_add(&map, key_of(i % 3, i % 5, key),
+                                    (struct slice){(char *)&i, sizeof i}, FIELD_INT),
+                     ERR_OK);
+    schema_map_forget(&map, (struct slice){"1", 1}, none);
+    schema_map_forget(&map, none, key_of(2, 4, key));
+    cr_assert_eq(map.count, 1800);
+    for (unsigned i = 0; i < 3000; i++)
+        cr_assert_eq(
+            schema_map_find(&map, key_of(i % 3, i % 5, key), (struct slice){(char *)&i, sizeof i}),
+            i % 3 == 1 || i % 15 == 14 ? 0 : FIELD_INT, "%u", i);
+    schema_map_fini(&map);
+}
