@@ -25,6 +25,8 @@
 #include "storage/base/log_line.h"
 
 enum { RESERVE_BYTES = 128 * 1024 * 1024, EPOCH_FILE_MAX = 64 };
+/* Parts of the reserve that no other program can take. */
+enum { BALLAST_LOG_BYTES = 8 * 1024 * 1024, BALLAST_DROPS_BYTES = 32 * 1024 * 1024 };
 
 /* ---- The data directory -------------------------------------------------------------------- */
 
@@ -168,6 +170,8 @@ static struct log_options log_options_of(struct node *node, char *dir, size_t si
         .file_bytes = node->options.log.file_bytes,
         .bytes_max = node->options.log.bytes_max,
         .reserve_bytes = RESERVE_BYTES,
+        .ballast_bytes =
+            {[LOG_BALLAST_LOG] = BALLAST_LOG_BYTES, [LOG_BALLAST_DROPS] = BALLAST_DROPS_BYTES},
         .read_ahead = true,
     };
 }

@@ -11,23 +11,23 @@
 #include "node/routing/router.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/shard.h"
+#include "node/shard/shard_disk.h"
 #include "node/worker_turn.h"
 #include "replication/raft/raft_wire.h"
 #include "storage/base/log_line.h"
-
-/* Whether to take a message. When the disk is nearly full, the last space is for terms, votes and
- * entries that were taken before. New entries are dropped, and the leader sends them again until
- * there is space. Heartbeats bring none, so they are always taken. */
-static bool has_room_for(const struct worker *worker, const struct group_message *message)
-{
-    return !group_message_needs_room(message) || !log_writer_is_short(worker->node->writer);
-}
 
 struct message_mail {
     uint64_t from;
     uint32_t group;
     struct group_message *message;
 };
+
+static void receive(struct worker *worker, uint64_t from, uint32_t group,
+                    struct group_message *message)
+{
+    shard_disk_fit(worker, message);
+    group_receive(worker->groups[group]->group, from, message);
+}
 
 static void run_message(struct worker *worker, void *arg)
 {
@@ -36,7 +36,7 @@ static void run_message(struct worker *worker, void *arg)
     if (worker->phase == WORKER_CLOSING)
         group_message_free(mail->message);
     else
-        group_receive(worker->groups[mail->group]->group, mail->from, mail->message);
+        receive(worker, mail->from, mail->group, mail->message);
     free(mail);
 }
 
@@ -51,12 +51,12 @@ static void link_message(void *ctx, uint64_t from, uint32_t group, struct group_
         group_message_free(message);
         return;
     }
-    if (!has_room_for(worker, message) || !rejoin_hear(worker->node->rejoin, from)) {
+    if (!rejoin_hear(worker->node->rejoin, from)) {
         group_message_free(message);
         return;
     }
     if (worker->groups[group] != NULL) {
-        group_receive(worker->groups[group]->group, from, message);
+        receive(worker, from, group, message);
         return;
     }
     mail = malloc(sizeof *mail);
@@ -71,7 +71,10 @@ static void link_message(void *ctx, uint64_t from, uint32_t group, struct group_
 static void link_frame(void *ctx, uint64_t from, const struct frame_header *header,
                        struct buf *payload)
 {
-    if (!peer_serve(ctx, from, header, payload) && !clock_watch_frame(ctx, from, header, payload))
+    if (header->type == FRAME_DISK)
+        shard_disk_hear(ctx, from, payload);
+    else if (!peer_serve(ctx, from, header, payload) &&
+             !clock_watch_frame(ctx, from, header, payload))
         router_frame(ctx, from, header, payload);
 }
 

@@ -379,8 +379,10 @@ enum err block_sender_cut(struct block_sender *sender)
 
 enum err block_sender_make_space(struct block_sender *sender)
 {
+    if (atomic_load_explicit(&sender->worker->node->disk_state.full, memory_order_relaxed))
+        return err_set(ERR_DISK_FULL, "this node's disk is full; free space, or write to another");
     if (sender->full)
-        return err_set(ERR_DISK_FULL, "shard %u: its leader's disk is full", sender->shard);
+        return err_set(ERR_DISK_FULL, "shard %u: a disk that it needs is full", sender->shard);
     if (block_builder_rows(sender->builder) < BLOCK_ROWS_MAX - 1 &&
         block_builder_bytes(sender->builder) < BLOCK_SENDER_CUT_BYTES)
         return ERR_OK;

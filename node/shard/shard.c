@@ -166,6 +166,16 @@ static uint32_t busy_ms(const struct write_request *request)
     return answer->reason == REASON_CLIENT_LIMIT ? answer->retry_ms : RETRY_BUSY_MS;
 }
 
+static enum err check_disks(const struct node *node)
+{
+    if (log_writer_is_short(node->writer))
+        return err_set(ERR_DISK_FULL, "node %" PRIu64 ": the log's disk is full; free space on it",
+                       node->server);
+    if (atomic_load_explicit(&node->disk_state.site_full, memory_order_relaxed))
+        return err_set(ERR_DISK_FULL, "no majority of the nodes has disk space; free some");
+    return ERR_OK;
+}
+
 /* Check everything that can be wrong with a write, before it is proposed. */
 static void admit(struct shard *shard, struct write_request *request, struct block_view *view,
                   struct block *block)
@@ -174,9 +184,8 @@ static void admit(struct shard *shard, struct write_request *request, struct blo
     uint32_t series = store_series(shard->store);
     enum err err;
 
-    if (log_writer_is_short(node->writer)) {
-        err = err_set(ERR_DISK_FULL, "node %" PRIu64 ": the log's disk is full; free space on it",
-                      node->server);
+    err = check_disks(node);
+    if (err != ERR_OK) {
         router_fail(shard->worker, &request->route, err, RETRY_FULL_MS);
         return;
     }

@@ -10,6 +10,7 @@
 
 #include "client/wire/fetch.h"
 #include "node/shard/scrub_list.h"
+#include "node/shard/shard_disk.h"
 #include "node/shard/shard_internal.h"
 #include "storage/base/log_line.h"
 #include "storage/compaction/manifest.h"
@@ -175,7 +176,7 @@ void shard_tell_damage(struct worker *worker, uint64_t now_ms)
     for (uint32_t i = 0; damaged != NULL && i < node->groups; i++) {
         uint64_t index = shard_own_ask(node, i);
 
-        if (index == 0 && node_leaves(node))
+        if (index == 0 && (node_leaves(node) || shard_disk_is_unfit(node, i)))
             index = SHARD_ASK_LEAVES;
         if (index != 0)
             damaged->asks[damaged->ask_count++] = (struct fetch_ask){i, index};

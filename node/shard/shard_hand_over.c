@@ -1,6 +1,6 @@
 /*
  * A node that is drained, or that stops, leads nothing: its groups go to other nodes, and those are
- * told to give none back.
+ * told to give none back. So does one whose disk is in trouble (shard_disk.h).
  *
  * It says so with DAMAGED, as a wish for a seal of each group up to its first entry. Nodes of every
  * release take such a wish for a reason not to let a server lead, and that entry is sealed already.
@@ -34,6 +34,15 @@ static uint64_t find_successor(const struct shard *shard, const struct group_sta
     return found;
 }
 
+static const char *reason(const struct node *node, uint32_t group)
+{
+    if (node_leaves(node))
+        return "this one is drained";
+    if (atomic_load(&node->disk_state.full))
+        return "the disk is full here";
+    return atomic_load(&node->seals_fail[group]) ? "seals fail here" : "the disk is slow here";
+}
+
 bool shard_hand_over(struct shard *shard)
 {
     const struct node *node = shard->worker->node;
@@ -48,6 +57,6 @@ bool shard_hand_over(struct shard *shard)
         return true; /* An earlier transfer is under way. */
     if (!atomic_load_explicit(&node->stopping, memory_order_relaxed))
         log_info("group=%" PRIu32 " is handed over to node %" PRIu64 ", since %s", shard->number,
-                 server, node_leaves(node) ? "this one is drained" : "the disk is full here");
+                 server, reason(node, shard->number));
     return true;
 }

@@ -5,6 +5,7 @@
 
 #include "node/shard/meta.h"
 #include "node/shard/rejoin.h"
+#include "node/shard/shard_disk.h"
 #include "node/shard/shard_internal.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
@@ -117,7 +118,7 @@ static void tick(struct shard *shard, bool its_turn, uint64_t now_ms)
     struct node *node = shard->worker->node;
     struct board_group board = {.at_ms = now_ms};
     uint64_t keep_after = group_keep_after(shard->group), sealed;
-    bool may_propose, damaged;
+    bool may_propose, damaged, unfit;
 
     group_state(shard->group, &board.group);
     shard_rejoin_tick(shard, &board.group, now_ms);
@@ -147,9 +148,10 @@ static void tick(struct shard *shard, bool its_turn, uint64_t now_ms)
     } else if (may_propose && shard->seal_index == 0) {
         shard_seal_tick(shard, &board, its_turn, now_ms);
     }
-    if (may_propose && (node_leaves(node) || log_writer_is_short(node->writer)))
+    unfit = shard_disk_tick(shard, &board.group, now_ms);
+    if (may_propose && node_leaves(node))
         (void)shard_hand_over(shard); /* If no other node can lead, this one goes on. */
-    else if (may_propose && !damaged)
+    else if (may_propose && !damaged && !unfit)
         balance(shard, &board.group, now_ms);
 }
 
@@ -158,6 +160,7 @@ void shard_tick_all(struct worker *worker, uint64_t now_ms)
     uint32_t turn = shard_seal_turn(worker->node);
 
     THREAD_OWNED(&worker->owner);
+    shard_disk_judge(worker, now_ms);
     for (struct shard *shard = shard_first(worker); shard != NULL; shard = shard_next(shard))
         tick(shard, turn == shard->number, now_ms);
 }

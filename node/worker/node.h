@@ -19,6 +19,7 @@
 
 #include "node/settings/options.h"
 #include "node/worker/allowance.h"
+#include "node/worker/disk_state.h"
 #include "node/worker/site_time.h"
 #include "replication/log/log_writer.h"
 #include "replication/raft/group.h"
@@ -109,7 +110,9 @@ struct node {
     struct allowance allowances[ACCESS_CLIENTS_MAX]; /* By the slot of a client. */
     /* By shard: how many series this node's replica has. Ids from there on are new ones. */
     _Atomic uint32_t series[NODE_GROUPS_MAX];
-    struct seal_ask *seal_asks; /* Owned, by place in cluster.nodes and group. */
+    struct disk_state disk_state;
+    atomic_bool seals_fail[NODE_GROUPS_MAX]; /* By group: its last seal here has failed. */
+    struct seal_ask *seal_asks;              /* Owned, by place in cluster.nodes and group. */
     /* Owned, by place in cluster.nodes and group: when that node last said that files of the group
      * are damaged there (worker_now_ms()); 0: they are not. */
     _Atomic uint64_t *damage_heard;

@@ -36,8 +36,5 @@ size_t raft_wire_size(const struct group_message *message);
 MUST_CHECK enum err raft_wire_get(struct reader *reader, uint32_t *ret_group,
                                   struct group_message **ret_message);
 void group_message_free(struct group_message *message);
-/** Whether it makes this server's log grow, by entries or by making it the leader: to be dropped
- * while the disk is short of space. */
-bool group_message_needs_room(const struct group_message *message);
 
 #endif
