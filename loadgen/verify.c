@@ -169,7 +169,8 @@ static void check_row(struct run *run, const struct millrace_result *result,
     }
 }
 
-static bool read_slice(struct run *run, int64_t from_ns, int64_t to_ns, struct run_verdict *verdict)
+static enum millrace_code read_slice(struct run *run, int64_t from_ns, int64_t to_ns,
+                                     struct run_verdict *verdict)
 {
     struct millrace_query query = {.table = workload_table(&run->workload),
                                    .from_ns = from_ns,
@@ -177,12 +178,10 @@ static bool read_slice(struct run *run, int64_t from_ns, int64_t to_ns, struct r
                                    .timeout_ms = 60000};
     struct millrace_result *result = NULL;
     struct places places = {0};
+    enum millrace_code code = millrace_query(run->client, &query, &result);
 
-    if (millrace_query(run->client, &query, &result) != MILLRACE_OK) {
-        (void)snprintf(verdict->first, sizeof verdict->first, "reading back failed: %s",
-                       millrace_last_error(run->client));
-        return false;
-    }
+    if (code != MILLRACE_OK)
+        return code;
     if (millrace_result_rows(result) > 0 && !find_columns(run, result, &places)) {
         verdict->invented += millrace_result_rows(result);
         (void)snprintf(verdict->first, sizeof verdict->first,
@@ -192,6 +191,28 @@ static bool read_slice(struct run *run, int64_t from_ns, int64_t to_ns, struct r
             check_row(run, result, &places, row, verdict);
     }
     millrace_result_free(result);
+    return MILLRACE_OK;
+}
+
+/* Slices get smaller until their answers fit the memory of the nodes. */
+static bool read_all(struct run *run, int64_t end_ns, struct run_verdict *verdict)
+{
+    int64_t rows = SLICE_ROWS;
+
+    for (int64_t from = run->workload.start_ns; from < end_ns;) {
+        int64_t to = end_ns - from > rows ? from + rows : end_ns;
+        enum millrace_code code = read_slice(run, from, to, verdict);
+
+        if (code == MILLRACE_OK) {
+            from = to;
+        } else if (code == MILLRACE_LIMIT && rows > 1) {
+            rows /= 2;
+        } else {
+            (void)snprintf(verdict->first, sizeof verdict->first, "reading back failed: %s",
+                           millrace_last_error(run->client));
+            return false;
+        }
+    }
     return true;
 }
 
@@ -205,12 +226,8 @@ bool verify_run(struct run *run, struct run_verdict *ret_verdict)
     for (uint32_t w = 0; w < run->plan.connections; w++)
         longest = run->writers[w].sent > longest ? run->writers[w].sent : longest;
     end_ns = workload_time(&run->workload, 0, longest) + run->plan.connections;
-    for (int64_t from = run->workload.start_ns; from < end_ns; from += SLICE_ROWS) {
-        int64_t to = end_ns - from > SLICE_ROWS ? from + SLICE_ROWS : end_ns;
-
-        if (!read_slice(run, from, to, verdict))
-            return false;
-    }
+    if (!read_all(run, end_ns, verdict))
+        return false;
     for (uint32_t w = 0; w < run->plan.connections; w++) {
         struct ledger_count count = ledger_count(&run->writers[w].ledger);
 

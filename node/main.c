@@ -17,12 +17,16 @@
 #include "node/service.h"
 #include "node/settings/change.h"
 #include "node/settings/options.h"
+#include "node/worker/memory.h"
+#include "node/worker/memory_watch.h"
 #include "node/worker/node.h"
 #include "storage/base/cpu.h"
 #include "storage/base/log_line.h"
 #include "storage/base/turnstile.h"
+#include "storage/segment/segment_cache.h"
 
 enum { EXIT_USAGE = 2, EXIT_RESTART = 3, EXIT_NEVER = 4, SETS_MAX = 64 };
+enum { DIRECTORIES_MAX = 32 << 20 }; /* Bytes for the directories of open segments. */
 
 /* Read by jemalloc. A thread of its own returns unused memory to the system, even while the program
  * allocates nothing. */
@@ -226,11 +230,20 @@ static int run(struct service *service, const struct options *options,
     (void)snprintf(threads, sizeof threads, "%u", options->pool_threads + 1);
     turnstile_open(options->pool_threads);
     (void)setenv("UV_THREADPOOL_SIZE", threads, 1);
+    memory_open(options->memory.limit);
+    segment_cache_limit(SEGMENT_CACHE_DIRECTORIES,
+                        budget_part(memory_limit(), BUDGET_SEGMENTS, 1, DIRECTORIES_MAX));
+    log_info("memory.limit is %llu MiB", (unsigned long long)(memory_limit() >> 20));
+    if (memory_watch_start() != ERR_OK) {
+        log_error("%s", err_detail());
+        return EXIT_FAILURE;
+    }
     do {
         again = false;
         code = run_once(service, options, arguments, rejoin, &again);
         rejoin = false;
     } while (again);
+    memory_watch_stop();
     return code;
 }
 

@@ -201,6 +201,24 @@ bool frame_reader_room(const struct frame_reader *reader, uint8_t **ret_room, si
     return true;
 }
 
+size_t frame_reader_held(const struct frame_reader *reader)
+{
+    return (size_t)(reader->payload == NULL ? 0 : reader->payload->size) +
+           (reader->pieces == NULL ? 0 : reader->pieces->size);
+}
+
+bool frame_reader_drop(struct frame_reader *reader)
+{
+    if (reader->payload == NULL || reader->pieces != NULL ||
+        (reader->header.flags & FRAME_MORE) != 0)
+        return false;
+    reader->skip = reader->payload->capacity - reader->payload->size;
+    reader->head_size = 0;
+    buf_unref(reader->payload);
+    reader->payload = NULL;
+    return true;
+}
+
 struct buf *frame_reader_keep(const struct frame_header *header, const uint8_t *bytes,
                               struct buf *payload)
 {

@@ -63,6 +63,12 @@ MUST_CHECK enum err frame_reader_feed(struct frame_reader *reader, const uint8_t
  * memory. */
 bool frame_reader_room(const struct frame_reader *reader, uint8_t **ret_room, size_t *ret_size);
 
+/** Bytes that have come of frames that are not whole yet. */
+size_t frame_reader_held(const struct frame_reader *reader);
+/** Free the payload that is being filled, and skip the rest of it. Its header stays in
+ * reader->header. False, and nothing is done: there is none, or a frame comes in pieces. */
+bool frame_reader_drop(struct frame_reader *reader);
+
 /** Get a reference to the payload of the frame that was just handed out: to `payload` itself, or to
  * a copy. NULL: there is no memory, and the error's detail says so. */
 struct buf *frame_reader_keep(const struct frame_header *header, const uint8_t *bytes,

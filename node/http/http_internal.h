@@ -79,8 +79,7 @@ enum http_dialect { HTTP_V1, HTTP_V2, HTTP_V3 };
 struct http_write {
     enum http_dialect dialect;
     struct ingest_request *ingest; /* Owned until it is answered or abandoned. */
-    bool whole;                    /* All or nothing, so the whole text is collected first. */
-    struct bytes text;             /* Owned. Its size is counted in server->collected. */
+    bool whole;                    /* All or nothing. */
     /* Why the ingest refused the text. The rest of the body is dropped. */
     struct err_note failed;
 };
@@ -119,8 +118,7 @@ struct http_server {
     void *closed_ctx;
     struct http_conn *conns;
     uint32_t conn_count;
-    uint64_t collected; /* Bytes in http_write.text of all connections together. */
-    time_t date_s;      /* The time that `date` has as text. */
+    time_t date_s; /* The time that `date` has as text. */
     char date[32];
     /* For all connections, since what is read is used before the next read. */
     uint8_t room[HTTP_ROOM];

@@ -64,6 +64,8 @@ struct http_handlers {
     void (*metrics)(void *ctx, struct bytes *out);
     /* Write the status as JSON. For the admin port. */
     void (*status)(void *ctx, struct bytes *json);
+    /* Seconds until a write that found no room should come back, 1 or more. NULL: 1. */
+    uint32_t (*wait_s)(void *ctx);
     /* Takes the rows; NULL: this is the admin port. */
     struct ingest *ingest;
     enum err (*ingest_begin)(struct ingest *ingest, const struct ingest_options *options,

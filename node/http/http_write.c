@@ -172,18 +172,6 @@ static enum err begin(struct http_conn *conn)
     return handlers->ingest_begin(handlers->ingest, &options, done_cb, conn, &conn->write.ingest);
 }
 
-static void fail(struct http_conn *conn, enum err err)
-{
-    struct http_server *server = conn->server;
-
-    err_save(&conn->write.failed, err);
-    if (conn->write.ingest != NULL)
-        server->handlers.ingest_abandon(conn->write.ingest);
-    conn->write.ingest = NULL;
-    server->collected -= conn->write.text.size;
-    bytes_fini(&conn->write.text);
-}
-
 static void answer_result(struct http_conn *conn, const struct ingest_result *result);
 
 static void answer_failure(struct http_conn *conn)
@@ -205,48 +193,21 @@ void http_write_begin(struct http_conn *conn)
     err = begin(conn);
     if (err != ERR_OK && err != ERR_DENIED) /* That is answered already. */
         /* The rest of the body is read and dropped, so that the connection can be kept. */
-        fail(conn, err);
-}
-
-/* Collect the whole text, for accept_partial=false. All connections together may hold two bodies of
- * the greatest size. */
-static void collect(struct http_conn *conn, const char *text, size_t size)
-{
-    struct http_server *server = conn->server;
-
-    if (server->collected + size > 2 * server->options.body_bytes) {
-        fail(conn, err_set(ERR_BUSY, "too much text waits for accept_partial=false"));
-        return;
-    }
-    bytes_put(&conn->write.text, text, size);
-    server->collected = server->collected + (conn->write.text.failed ? 0 : size);
-    if (conn->write.text.failed)
-        fail(conn, err_set(ERR_NO_MEMORY, "no memory for the body"));
+        err_save(&conn->write.failed, err);
 }
 
 void http_write_body(struct http_conn *conn, const char *text, size_t size)
 {
-    if (conn->write.ingest == NULL)
-        return;
-    if (conn->write.whole)
-        collect(conn, text, size);
-    else
+    if (conn->write.ingest != NULL)
         conn->server->handlers.ingest_text(conn->write.ingest, text, size, false);
 }
 
 void http_write_end(struct http_conn *conn)
 {
-    struct http_write *write = &conn->write;
-
-    if (write->ingest == NULL) {
+    if (conn->write.ingest == NULL)
         answer_failure(conn);
-        return;
-    }
-    conn->server->handlers.ingest_text(write->ingest,
-                                       write->text.size > 0 ? (const char *)write->text.data : "",
-                                       write->text.size, true);
-    conn->server->collected -= write->text.size;
-    bytes_fini(&write->text);
+    else
+        conn->server->handlers.ingest_text(conn->write.ingest, "", 0, true);
 }
 
 static void done_cb(void *ctx, const struct ingest_result *result)
@@ -261,8 +222,6 @@ void http_write_reset(struct http_conn *conn)
 {
     if (conn->write.ingest != NULL)
         conn->server->handlers.ingest_abandon(conn->write.ingest);
-    conn->server->collected -= conn->write.text.size;
-    bytes_fini(&conn->write.text);
     conn->write = (struct http_write){0};
 }
 
@@ -283,7 +242,7 @@ static bool all_semantic(const struct ingest_result *result)
 
 /* Senders drop rows after a 400, and repeat them for ever after a 5xx. So an error that may pass
  * must not be a 400, and one that stays must not be a 5xx. */
-static unsigned status_of(const struct ingest_result *result)
+static unsigned status_of(enum http_dialect dialect, const struct ingest_result *result)
 {
     switch (result->code) {
     case ERR_OK:
@@ -301,8 +260,8 @@ static unsigned status_of(const struct ingest_result *result)
         return HTTP_STATUS_NOT_FOUND;
     case ERR_TOO_LARGE:
         return HTTP_STATUS_PAYLOAD_TOO_LARGE;
-    case ERR_BUSY:
-        return HTTP_STATUS_TOO_MANY_REQUESTS;
+    case ERR_BUSY: /* Agents for InfluxDB 1.x drop their rows after a 429. */
+        return dialect == HTTP_V1 ? HTTP_STATUS_SERVICE_UNAVAILABLE : HTTP_STATUS_TOO_MANY_REQUESTS;
     case ERR_UNAVAILABLE:
     case ERR_NOT_LEADER:
     case ERR_TIMEOUT:
@@ -413,9 +372,19 @@ static void put_body(const struct http_write *write, unsigned status, const char
     put(out, "}\n");
 }
 
+static uint32_t retry_of(const struct http_conn *conn, const struct ingest_result *result)
+{
+    const struct http_handlers *handlers = &conn->server->handlers;
+    uint32_t wait_s = 1;
+
+    if (result->code == ERR_BUSY && handlers->wait_s != NULL)
+        wait_s = handlers->wait_s(handlers->ctx);
+    return result->retry_s > wait_s ? result->retry_s : wait_s;
+}
+
 /* Make the headers: Retry-After, and the message as one line of ASCII. */
-static void make_headers(unsigned status, const struct ingest_result *result, const char *message,
-                         char *out, size_t room)
+static void make_headers(unsigned status, uint32_t retry_s, const char *message, char *out,
+                         size_t room)
 {
     char text[ERR_DETAIL_MAX];
     bool transient =
@@ -426,14 +395,13 @@ static void make_headers(unsigned status, const struct ingest_result *result, co
     for (char *at = text; *at != '\0'; at++)
         *at = 0x20 <= *at && *at < 0x7f ? *at : '?';
     if (transient)
-        (void)snprintf(retry, sizeof retry, "Retry-After: %" PRIu32 "\r\n",
-                       result->retry_s > 0 ? result->retry_s : 1);
+        (void)snprintf(retry, sizeof retry, "Retry-After: %" PRIu32 "\r\n", retry_s);
     (void)snprintf(out, room, "%sX-Influxdb-Error: %s\r\n", retry, text);
 }
 
 static void answer_result(struct http_conn *conn, const struct ingest_result *result)
 {
-    unsigned status = status_of(result);
+    unsigned status = status_of(conn->write.dialect, result);
     char message[MESSAGE_MAX], headers[ERR_DETAIL_MAX + 80];
     struct bytes body = {0};
 
@@ -442,7 +410,7 @@ static void answer_result(struct http_conn *conn, const struct ingest_result *re
         return;
     }
     make_message(conn->write.dialect, result, message);
-    make_headers(status, result, message, headers, sizeof headers);
+    make_headers(status, retry_of(conn, result), message, headers, sizeof headers);
     put_body(&conn->write, status, message, result, &body);
     http_answer(conn, &(struct http_answer){.status = status,
                                             .type = "application/json",

@@ -54,13 +54,12 @@ typedef void (*ingest_done_cb)(void *ctx, const struct ingest_result *result);
 struct ingest_options {
     const char *database; /* Copied. */
     int64_t time_unit_ns; /* Unit of the times in the text. */
-    /* One bad line refuses the whole request, and nothing is stored. The text has to come in one
-     * call. */
+    /* One bad line refuses the whole request, and nothing is stored. The text is kept until its end. */
     bool all_or_nothing;
     struct allowance *allowance; /* Of the client; NULL: there are no limits. */
 };
 
-/** Begin a request. ERR_BUSY: too many bytes are in flight, try again later (429); ERR_NOT_FOUND:
+/** Begin a request. ERR_BUSY: too many bytes are in flight, try again later; ERR_NOT_FOUND:
  * there is no such database, and auto_create is off; ERR_NO_MEMORY; ERR_UNAVAILABLE. */
 MUST_CHECK enum err ingest_begin(struct ingest *ingest, const struct ingest_options *options,
                                  ingest_done_cb done, void *ctx,

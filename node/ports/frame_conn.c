@@ -6,6 +6,7 @@
 
 #include "client/net/refusal.h"
 #include "client/wire/message.h"
+#include "node/worker/memory.h"
 #include "storage/base/check.h"
 
 enum {
@@ -13,6 +14,7 @@ enum {
     /* Time after which the kernel checks an idle client, so that one that vanished gives its place
      * back. */
     PROBE_AFTER_S = 60,
+    RETRY_MS = 100, /* When to send a frame again for which there was no memory. */
 };
 
 /* All connections of a thread read into the same memory, since what is read is used before the next
@@ -46,6 +48,7 @@ static enum err take_frame(void *arg, const struct frame_header *header, const u
 
     if (frames->conn.closing)
         return ERR_CANCELED; /* The previous frame made its receiver close the connection. */
+    frames->in_ms = 0;
     payload = frame_reader_keep(header, bytes, payload);
     if (payload == NULL)
         return ERR_NO_MEMORY;
@@ -54,15 +57,42 @@ static enum err take_frame(void *arg, const struct frame_header *header, const u
     return ERR_OK;
 }
 
-/* Tell the sender that its frame is too large. The connection goes on after the payload. */
-static void refuse_payload(void *arg, const struct frame_header *header)
+/* Tell the sender why its frame is passed over. The connection goes on after the payload. */
+static void refuse(struct frame_conn *frames, uint64_t request, enum err code, uint32_t retry_ms)
 {
-    struct message_error message = {.code = ERR_TOO_LARGE,
-                                    .text = {err_detail(), strlen(err_detail())}};
+    struct message_error message = {
+        .code = code, .retry_ms = retry_ms, .text = {err_detail(), strlen(err_detail())}};
     struct bytes bytes = {0};
 
     message_put_error(&message, &bytes);
-    frame_conn_send_bytes(arg, FRAME_ERROR, header->request, &bytes);
+    frame_conn_send_bytes(frames, FRAME_ERROR, request, &bytes);
+}
+
+static void refuse_payload(void *arg, const struct frame_header *header)
+{
+    refuse(arg, header->request, ERR_TOO_LARGE, 0);
+}
+
+static void drop_frame(struct frame_conn *frames)
+{
+    enum err err = memory_refuse(BUDGET_FRAMES);
+
+    if (frame_reader_drop(&frames->reader))
+        refuse(frames, frames->reader.header.request, err, RETRY_MS);
+    else
+        frame_conn_close(frames, err_detail());
+    memory_hold(BUDGET_FRAMES, &frames->in_bytes, 0);
+}
+
+/* What has come counts, not what a header promises: pages take memory when they are filled. The
+ * frame's own bytes do not count against it, so that one of any size gets through in the end. */
+static void count_frame(struct frame_conn *frames)
+{
+    uint64_t others = memory_used(BUDGET_FRAMES) - frames->in_bytes;
+
+    memory_hold(BUDGET_FRAMES, &frames->in_bytes, frame_reader_held(&frames->reader));
+    if (frames->in_bytes > MEMORY_SMALL && others > memory_budget(BUDGET_FRAMES))
+        drop_frame(frames);
 }
 
 static void read_bytes(struct conn *conn, const uint8_t *bytes, size_t size)
@@ -71,6 +101,8 @@ static void read_bytes(struct conn *conn, const uint8_t *bytes, size_t size)
 
     if (frame_reader_feed(&frames->reader, bytes, size, take_frame, frames) != ERR_OK)
         frame_conn_close(frames, err_detail());
+    else
+        count_frame(frames);
 }
 
 static void end(struct conn *conn, enum err err)
@@ -84,6 +116,22 @@ void frame_conn_hold(struct frame_conn *frames, bool hold)
 {
     frames->held = hold;
     update_reading(frames);
+}
+
+/* Whether `bytes` of a budget were kept from others for too long. */
+static bool hoards(uint64_t *since_ms, uint64_t bytes, enum budget budget, uint64_t now_ms)
+{
+    if (*since_ms == 0 || bytes <= MEMORY_SMALL || !memory_is_wanted(budget))
+        *since_ms = now_ms;
+    return now_ms - *since_ms > FRAME_CONN_HOARD_MS;
+}
+
+void frame_conn_tick(struct frame_conn *frames, uint64_t now_ms)
+{
+    if (hoards(&frames->in_ms, frames->in_bytes, BUDGET_FRAMES, now_ms))
+        drop_frame(frames);
+    if (hoards(&frames->out_ms, frames->out_bytes, BUDGET_ANSWERS, now_ms))
+        frame_conn_close(frames, "it does not take its answers, and others wait for the memory");
 }
 
 /* ---- Opening and closing ------------------------------------------------------------------- */
@@ -101,6 +149,7 @@ static void closed(struct conn *conn)
 
     drop_out(frames->out, frames->out_count);
     frame_reader_fini(&frames->reader);
+    memory_hold(BUDGET_FRAMES, &frames->in_bytes, 0);
     frames->out = NULL;
     frames->events.closed(frames, frames->why[0] == '\0' ? NULL : frames->why);
 }
@@ -192,6 +241,7 @@ static void written(struct conn_write *done, enum err err)
 
     CHECK(frames->out_bytes >= done->size);
     frames->out_bytes -= done->size;
+    frames->out_ms = 0;
     drop_out(write->out, write->count);
     free(write);
     if (err != ERR_OK)

@@ -6,6 +6,9 @@
  *
  * LIMITS   Nothing is read while more than FRAME_CONN_OUT_MAX bytes wait to be sent, or while its
  *          user holds it: a client that does not take its answers is asked for no more requests.
+ * MEMORY   A frame that finds the budget of frames used up is answered with ERR_BUSY and passed
+ *          over. So is one that takes FRAME_CONN_HOARD_MS to come while others want the memory. A
+ *          client that leaves its answers lying for as long, while others want that, is closed.
  * ERRORS   A wrong magic or checksum closes the connection. A payload of more than
  *          reader.payload_max bytes is answered with ERR_TOO_LARGE and passed over.
  * Owner    The struct is embedded by its user, who may free it in closed(), not before.
@@ -21,7 +24,7 @@
 #include "storage/base/buf.h"
 #include "storage/base/bytes.h"
 
-enum { FRAME_CONN_OUT_MAX = 8 * 1024 * 1024 };
+enum { FRAME_CONN_OUT_MAX = 8 * 1024 * 1024, FRAME_CONN_HOARD_MS = 10000 };
 
 struct frame_conn;
 
@@ -48,6 +51,8 @@ struct frame_conn {
     struct frame_out *out; /* Owned: the frames that the next flush sends. */
     uint32_t out_count, out_capacity;
     uint64_t out_bytes;       /* Bytes in `out`, and in writes that the socket has not taken yet. */
+    uint64_t in_bytes;        /* What `reader` has of the budget of frames. */
+    uint64_t in_ms, out_ms;   /* Since when others wait for those bytes; 0: from the next tick. */
     bool held;                /* The user takes no frames for now. */
     char why[ERR_DETAIL_MAX]; /* Why it was closed; "": a clean end. */
 };
@@ -63,6 +68,8 @@ void frame_conn_send(struct frame_conn *frames, uint16_t type, uint64_t request,
 void frame_conn_send_bytes(struct frame_conn *frames, uint16_t type, uint64_t request,
                            struct bytes *bytes);
 void frame_conn_flush(struct frame_conn *frames);
+/** Every 100 ms: see MEMORY. */
+void frame_conn_tick(struct frame_conn *frames, uint64_t now_ms);
 /** Stop reading, or go on: this is how the user holds back a client that asks for too much. */
 void frame_conn_hold(struct frame_conn *frames, bool hold);
 /** Close the connection, and drop what is queued. `why` is copied; NULL: a clean end. */

@@ -6,6 +6,7 @@
 
 #include "node/routing/router.h"
 #include "node/shard/shard.h"
+#include "node/worker/memory.h"
 #include "storage/aggregate/aggregate.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
@@ -16,6 +17,7 @@ enum {
     ASK_AGAIN_MS = 50,
     /* If files are damaged on every node, they are mended within this time, or probably never. */
     DAMAGED_MS_MAX = 2000,
+    AGGREGATE_GROWS = 8, /* An aggregate takes about so many times its encoded size. */
 };
 
 struct shard_ask {
@@ -33,6 +35,8 @@ struct query_run {
     struct message_query message;
     struct query_sink sink; /* The sink's `end` is NULL when the query was abandoned. */
     struct aggregate *aggregate;
+    /* Bytes of the budget of aggregates. While it has none of what it needs, no shard is asked. */
+    uint64_t needs, has;
     uint64_t started_ns, deadline_ms;
     uint64_t rows, bytes, stale_ms;
     struct query_place place; /* Where the next page begins. */
@@ -63,6 +67,7 @@ static void free_run(struct query_run *run)
     run->worker->query_count--;
     if (run->aggregate != NULL)
         aggregate_free(run->aggregate);
+    memory_hold(BUDGET_AGGREGATES, &run->has, 0);
     message_query_fini(&run->message);
     free(run);
 }
@@ -88,6 +93,7 @@ static void pass_columns(struct query_run *run, const struct columns *columns)
     } else if (buf == NULL) {
         fail(run, ERR_NO_MEMORY, "no memory for the result");
     } else {
+        memory_charge(BUDGET_ANSWERS, buf);
         run->sink.batch(run->sink.ctx, buf);
         buf_unref(buf);
     }
@@ -143,6 +149,39 @@ static bool end_if_done(struct query_run *run)
     }
     free_run(run);
     return true;
+}
+
+/* ---- Memory of aggregates ------------------------------------------------------------------ */
+
+static uint64_t aggregate_max(const struct node *node)
+{
+    return budget_part(memory_limit(), BUDGET_AGGREGATES, 1, node->options.limits.query_bytes / 2);
+}
+
+/* A query that has memory never waits for more, so no two wait for each other. */
+static bool take_memory(struct query_run *run)
+{
+    if (run->needs > 0 && run->has == 0 && !memory_fits(BUDGET_AGGREGATES, run->needs))
+        return false;
+    memory_hold(BUDGET_AGGREGATES, &run->has, run->needs);
+    return true;
+}
+
+/* Take memory as if all shards answered with as much. Without it the shard is asked again later. */
+static void make_room(struct query_run *run, struct query_request *request)
+{
+    const struct node *node = run->worker->node;
+    struct answer *answer = &request->route.answer;
+    uint64_t needs = request->bytes * node->shards * AGGREGATE_GROWS;
+
+    if (answer->code != ERR_OK || run->aggregate == NULL || request->bytes <= MEMORY_SMALL)
+        return;
+    if (needs > run->needs)
+        run->needs = needs < aggregate_max(node) ? needs : aggregate_max(node);
+    if (take_memory(run))
+        return;
+    answer->code = memory_refuse(BUDGET_AGGREGATES);
+    (void)snprintf(answer->text, sizeof answer->text, "%s", err_detail());
 }
 
 /* ---- A shard's answer ---------------------------------------------------------------------- */
@@ -245,6 +284,7 @@ static void shard_answered(struct route *route)
 
     shard->request = NULL;
     run->under_way--;
+    make_room(run, &asked->request);
     if (answer->code == ERR_OK) {
         shard->answered = true;
         run->left--;
@@ -326,7 +366,7 @@ enum err query_start(struct worker *worker, struct message_query *message,
     if (err == ERR_OK && message->query.agg != QUERY_RAW) {
         /* The aggregate keeps a pointer to the query, so it has to be this copy. */
         run->message = *message;
-        err = aggregate_new(&run->message.query, limits->query_bytes / 2, &run->aggregate);
+        err = aggregate_new(&run->message.query, aggregate_max(worker->node), &run->aggregate);
         if (err != ERR_OK)
             free(run);
     }
@@ -369,6 +409,8 @@ void query_tick(struct worker *worker, uint64_t now_ms)
     shard_scan_tick(worker);
     for (struct query_run *run = worker->queries; run != NULL; run = next) {
         next = run->next;
+        if (!take_memory(run) && now_ms < run->deadline_ms && !atomic_load(&worker->node->closing))
+            continue;
         run->starting = true; /* An answer may come during the loop. It must not free the query. */
         for (uint32_t i = 0; i < worker->node->shards && run->code == ERR_OK; i++) {
             if (run->shards[i].again_ms != 0 && run->shards[i].again_ms <= now_ms)

@@ -8,6 +8,7 @@
 
 #include "client/wire/message.h"
 #include "node/routing/router.h"
+#include "node/worker/memory.h"
 #include "node/worker/worker.h"
 #include "storage/base/buf.h"
 
@@ -69,6 +70,14 @@ static enum err take_order_ok(struct order_request *request, const struct buf *p
     return request->answer.failed ? err_set(ERR_NO_MEMORY, "an order's answer") : ERR_OK;
 }
 
+/* The other node may have more memory, and make an answer that never fits here. */
+static enum err refuse_part(uint64_t bytes)
+{
+    if (bytes <= memory_budget(BUDGET_ANSWERS))
+        return memory_refuse(BUDGET_ANSWERS);
+    return err_set(ERR_LIMIT, "the answer is larger than memory.limit allows; ask for less");
+}
+
 /* Add a part of an answer to its request. ERR_END: there is more to come. */
 static enum err take_query_part(struct worker *worker, struct query_request *request, uint16_t type,
                                 struct buf *payload)
@@ -96,6 +105,9 @@ static enum err take_query_part(struct worker *worker, struct query_request *req
     if (bytes > worker->node->options.limits.query_bytes)
         return err_set(ERR_LIMIT, "the answer is larger than limits.query_bytes, %" PRIu64,
                        worker->node->options.limits.query_bytes);
+    if (bytes > MEMORY_SMALL && !memory_fits(BUDGET_ANSWERS, payload->size))
+        return refuse_part(bytes);
+    memory_charge(BUDGET_ANSWERS, payload);
     parts = realloc(request->parts, (request->part_count + 1) * sizeof *parts);
     if (parts == NULL)
         return err_set(ERR_NO_MEMORY, "a query's answer");

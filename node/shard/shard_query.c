@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "node/shard/shard_internal.h"
+#include "node/worker/memory.h"
 #include "storage/aggregate/aggregate.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
@@ -27,6 +28,7 @@ enum {
     /* Limit for the memory of a page. Rows beyond the page would only be read again for the next
      * one. */
     PAGE_MEMORY = 4 * PAGE_BYTES,
+    PAGES_AT_ONCE = 4, /* So many fit the budget of answers, on whichever node asks. */
 };
 
 struct read_wait {
@@ -44,6 +46,7 @@ struct scan_task {
     struct scan_limits limits;
     /* The last values that were found, so that the next query for them needs no scan. */
     struct last_found found;
+    bool large; /* Its answer found no memory. It runs again when there is room for any answer. */
     enum err err;
     struct err_note note;
 };
@@ -59,12 +62,23 @@ static enum err add_part(struct query_request *request, struct bytes *bytes, boo
     if (parts == NULL)
         return err_set(ERR_NO_MEMORY, "a part of a query's result");
     request->parts = parts; /* Even if the next step fails: the old array is gone. */
+    if (request->bytes + bytes->size > MEMORY_SMALL && !memory_fits(BUDGET_ANSWERS, bytes->size))
+        return memory_refuse(BUDGET_ANSWERS);
     buf = buf_from(bytes);
     if (buf == NULL)
         return err_set(ERR_NO_MEMORY, "%zu bytes of a query's result", bytes->size);
+    memory_charge(BUDGET_ANSWERS, buf);
     request->parts[request->part_count++] = (struct query_part){buf, aggregate};
     request->bytes += bytes->size;
     return ERR_OK;
+}
+
+static void drop_parts(struct query_request *request)
+{
+    while (request->part_count > 0)
+        buf_unref(request->parts[--request->part_count].bytes);
+    request->bytes = 0;
+    request->rows = 0;
 }
 
 static enum err take_batch(void *arg, const struct columns *batch)
@@ -118,8 +132,10 @@ static void scan_in_pool(struct pool_job *job)
         task->err = scan_found(task->snapshot, task->request->query, &task->limits, take_batch,
                                task->request, &task->request->next,
                                task->found.wanted ? &task->found : NULL);
-    if (task->err != ERR_OK)
+    if (task->err != ERR_OK) {
         err_save(&task->note, task->err);
+        drop_parts(task->request);
+    }
 }
 
 /* ---- On the worker ------------------------------------------------------------------------- */
@@ -184,6 +200,32 @@ static void drop_canceled(struct worker *worker)
     }
 }
 
+static void queue_scan(struct scan_task *task)
+{
+    struct worker *worker = task->shard->worker;
+
+    task->next = NULL;
+    *worker->scans_end = task;
+    worker->scans_end = &task->next;
+}
+
+/* Take the first scan off the queue that does not wait for memory. NULL: there is none. */
+static struct scan_task *next_scan(struct worker *worker)
+{
+    for (struct scan_task **at = &worker->scans; *at != NULL; at = &(*at)->next) {
+        struct scan_task *task = *at;
+
+        if (task->large && !memory_fits(BUDGET_ANSWERS, task->limits.result_bytes) &&
+            scan_check(&task->limits) == ERR_OK)
+            continue;
+        *at = task->next;
+        if (*at == NULL)
+            worker->scans_end = at;
+        return task;
+    }
+    return NULL;
+}
+
 static void scan_finished(struct pool_job *job)
 {
     struct scan_task *task = CONTAINER_OF(job, struct scan_task, job);
@@ -199,7 +241,13 @@ static void scan_finished(struct pool_job *job)
     }
     if (task->err == ERR_OK && task->found.wanted)
         store_last_learn(task->shard->store, task->request->query, &task->found);
-    end_scan(task);
+    if (task->err == ERR_BUSY && scan_check(&task->limits) == ERR_OK) {
+        last_found_fini(&task->found);
+        task->large = true;
+        queue_scan(task);
+    } else {
+        end_scan(task);
+    }
     run_scans(worker);
 }
 
@@ -208,12 +256,11 @@ static void scan_finished(struct pool_job *job)
 static void run_scans(struct worker *worker)
 {
     drop_canceled(worker);
-    while (worker->scans != NULL && worker->scans_running < worker->node->options.pool_threads) {
-        struct scan_task *task = worker->scans;
+    while (worker->scans_running < worker->node->options.pool_threads) {
+        struct scan_task *task = next_scan(worker);
 
-        worker->scans = task->next;
-        if (worker->scans == NULL)
-            worker->scans_end = &worker->scans;
+        if (task == NULL)
+            return;
         task->err = store_check_damage(task->shard->store, task->request->query);
         if (task->err == ERR_OK) {
             store_last_begin(task->shard->store, task->request->query, &task->found);
@@ -235,13 +282,18 @@ static struct scan_limits limits_of(const struct shard *shard, struct query_requ
 {
     const struct options_limits *limits = &shard->worker->node->options.limits;
     uint32_t timeout_ms = request->timeout_ms;
+    /* A scan may take this twice: for rows, and for an aggregate. */
+    uint64_t memory =
+        budget_part(memory_limit(), BUDGET_POOL, 2 * shard->worker->node->options.pool_threads,
+                    limits->query_bytes / 2);
+    uint64_t page = budget_part(memory_site_limit(), BUDGET_ANSWERS, PAGES_AT_ONCE, PAGE_BYTES);
     struct scan_limits scan;
 
     if (timeout_ms == 0 || timeout_ms > limits->query_time_ms)
         timeout_ms = limits->query_time_ms;
-    scan = (struct scan_limits){.memory_bytes = limits->query_bytes / 2,
+    scan = (struct scan_limits){.memory_bytes = memory,
                                 .result_bytes = limits->query_bytes / 2,
-                                .page_bytes = PAGE_BYTES,
+                                .page_bytes = page,
                                 .deadline_ns = clk_now_ns() + (uint64_t)timeout_ms * 1000000,
                                 .cancel = &request->canceled,
                                 .stop = &shard->worker->node->closing};
@@ -287,14 +339,13 @@ static void start_scan(struct shard *shard, struct query_request *request)
         .limits = limits,
     };
     metric_add(METRIC_SCAN_OPEN, 1);
-    *shard->worker->scans_end = task;
-    shard->worker->scans_end = &task->next;
+    queue_scan(task);
     run_scans(shard->worker);
 }
 
 void shard_scan_tick(struct worker *worker)
 {
-    drop_canceled(worker);
+    run_scans(worker);
 }
 
 void shard_query(struct shard *shard, struct query_request *request)

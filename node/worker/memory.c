@@ -4,7 +4,10 @@
 
 #include "node/settings/options.h"
 #include "storage/base/check.h"
+#include "storage/base/clk.h"
 #include "storage/base/metric.h"
+
+enum { WANTED_S = 3 }; /* Longer than those who wait take to ask again. */
 
 static struct {
     uint64_t limit;
@@ -12,6 +15,7 @@ static struct {
     _Atomic uint64_t heard[OPTIONS_NODES_MAX]; /* 0: that node has told nothing. */
     struct {
         alignas(CACHE_LINE) struct buf_account account;
+        _Atomic uint64_t wanted_ns; /* Until when the budget counts as wanted. */
     } used[BUDGETS];
 } memory = {.limit = BUDGET_LIMIT_MAX};
 
@@ -38,9 +42,24 @@ uint64_t memory_used(enum budget budget)
     return atomic_load_explicit(&memory.used[budget].account.bytes, memory_order_relaxed);
 }
 
+static void want(enum budget budget)
+{
+    atomic_store_explicit(&memory.used[budget].wanted_ns,
+                          clk_now_ns() + WANTED_S * (uint64_t)NS_PER_S, memory_order_relaxed);
+}
+
+bool memory_is_wanted(enum budget budget)
+{
+    return clk_now_ns() <
+           atomic_load_explicit(&memory.used[budget].wanted_ns, memory_order_relaxed);
+}
+
 bool memory_fits(enum budget budget, uint64_t more)
 {
-    return !memory_is_short() && memory_used(budget) + more <= memory_budget(budget);
+    if (!memory_is_short() && memory_used(budget) + more <= memory_budget(budget))
+        return true;
+    want(budget);
+    return false;
 }
 
 void memory_hold(enum budget budget, uint64_t *counted, uint64_t bytes)
@@ -58,6 +77,7 @@ void memory_charge(enum budget budget, struct buf *buf)
 
 enum err memory_refuse(enum budget budget)
 {
+    want(budget);
     metric_add(METRIC_MEMORY_REFUSED, 1);
     if (memory_is_short())
         return err_set(ERR_BUSY, "the node is near its memory.limit of %" PRIu64 " MiB",

@@ -40,6 +40,8 @@ void memory_hold(enum budget budget, uint64_t *counted, uint64_t bytes);
 void memory_charge(enum budget budget, struct buf *buf);
 /** Count a refusal. Returns ERR_BUSY, whose detail names the budget, or that memory is short. */
 enum err memory_refuse(enum budget budget);
+/** Whether somebody found no room in a budget during the last seconds. */
+bool memory_is_wanted(enum budget budget);
 
 void memory_set_short(bool is_short);
 bool memory_is_short(void);

@@ -122,7 +122,7 @@ Test(http_write, takes_a_body_larger_than_any_buffer, .init = start, .fini = sto
     hang_up(client);
 }
 
-Test(http_write, gives_an_all_or_nothing_text_in_one_piece, .init = start, .fini = stop)
+Test(http_write, keeps_no_copy_of_an_all_or_nothing_text, .init = start, .fini = stop)
 {
     size_t size, body_size = 1024 * 1024;
     char *body = malloc(body_size), *request;
@@ -133,8 +133,8 @@ Test(http_write, gives_an_all_or_nothing_text_in_one_piece, .init = start, .fini
     cr_assert(post(client, request, size));
     wait_answers(client, 1);
     cr_assert_eq(client->status[0], 204);
-    cr_assert_eq(site.ingest.pieces, 1);
-    cr_assert_eq(site.ingest.piece_max, body_size);
+    cr_assert_eq(site.ingest.text.size, body_size);
+    cr_assert_leq(site.ingest.piece_max, 256 * 1024);
     free(body);
     free(request);
     hang_up(client);
@@ -233,8 +233,8 @@ Test(http_write, tells_senders_to_come_back_from_what_may_pass, .init = start, .
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         site.ingest.result =
             (struct ingest_result){.code = cases[i].code, .text = "because\r\nX: y", .retry_s = 7};
-        ASSERT_ANSWER("/write", cases[i].status, "{\"error\":\"because\\u000d\\nX: y\"",
-                      "X-Influxdb-Error: because??X: y\r\n",
+        ASSERT_ANSWER("/write", cases[i].transient ? 503 : cases[i].status,
+                      "{\"error\":\"because\\u000d\\nX: y\"", "X-Influxdb-Error: because??X: y\r\n",
                       cases[i].transient ? "Retry-After: 7\r\n" : "HTTP/1.1 ");
         site.ingest.result = (struct ingest_result){0};
         site.ingest.refuse = cases[i].code;
