@@ -144,12 +144,11 @@ enum store_outcome {
 MUST_CHECK enum err store_apply(struct store *store, uint64_t index, struct buf *entry,
                                 enum store_outcome *ret_outcome, struct seal_job **ret_job);
 
-/**
- * After seal_run(): take over the segments and drop the sealed blocks from the head. Frees the job.
- * If seal_run() failed (`failed` true), the blocks stay in the head, store_wants_seal() asks again
- * some seconds later, and the next job does the rest of this one first.
- */
+/** After seal_run(): take over the segments, drop the sealed blocks, and free the job. If it
+ * `failed`, the blocks stay in the head, and the next job does the rest of this one first. */
 void store_seal_done(struct store *store, struct seal_job *job, bool failed);
+/** Some seconds after a failure: the job once more, without a new order. Otherwise NULL. */
+struct seal_job *store_seal_again(struct store *store);
 
 /* ---- Looking ------------------------------------------------------------------------------- */
 

@@ -15,8 +15,8 @@
 #include "storage/store_damage.h"
 #include "storage/store_internal.h"
 
-/* Seconds until a failed seal is tried again: a full disk rarely has room sooner. */
-enum { SEAL_RETRY_S = 10 };
+/* Seconds until a failed seal is tried again. Each try may write the whole head. */
+enum { SEAL_RETRY_S = 3 };
 
 /* ---- Series -------------------------------------------------------------------------------- */
 
@@ -405,6 +405,14 @@ void store_seal_done(struct store *store, struct seal_job *job, bool failed)
     take_sealed(store);
     if (failed)
         store->seal_retry_ns = clk_now_ns() + SEAL_RETRY_S * (uint64_t)NS_PER_S;
+}
+
+struct seal_job *store_seal_again(struct store *store)
+{
+    if (store->seals == NULL || !store_wants_seal(store, false) || store_lacks_catalog(store))
+        return NULL;
+    store->seals_out++;
+    return store->seals;
 }
 
 bool store_wants_seal(const struct store *store, bool early)

@@ -10,6 +10,27 @@
 
 enum { WRONG_LINE_MS = 60 * 1000 }; /* Pause between two lines about reports that make no sense. */
 
+enum {
+    RESERVE_BYTES = 128 * 1024 * 1024,
+    RESERVE_PART = 8,      /* Of the disk, if that is less. */
+    BALLAST_LOG_PART = 16, /* Of the reserve. */
+    BALLAST_DROPS_PART = 4,
+};
+
+void shard_disk_reserve(const struct node *node, struct log_options *options)
+{
+    const struct disk *disk = node->disk;
+    uint64_t free_bytes, total_bytes, bytes = RESERVE_BYTES;
+
+    if (disk->free_bytes(disk->ctx, node->options.node.data_dir, &free_bytes, &total_bytes) ==
+            ERR_OK &&
+        total_bytes / RESERVE_PART < bytes)
+        bytes = total_bytes / RESERVE_PART;
+    options->reserve_bytes = bytes;
+    options->ballast_bytes[LOG_BALLAST_LOG] = bytes / BALLAST_LOG_PART;
+    options->ballast_bytes[LOG_BALLAST_DROPS] = bytes / BALLAST_DROPS_PART;
+}
+
 static struct fitness *fitness_of(struct node *node, uint64_t now_ms)
 {
     struct fitness *fitness = &node->disk_state.fitness;
@@ -141,6 +162,7 @@ bool shard_disk_tick(struct shard *shard, const struct group_state *state, uint6
     const struct node *node = shard->worker->node;
     bool unfit = shard_disk_is_unfit(node, shard->number);
 
+    shard_seal_again(shard);
     group_set_shy(shard->group, unfit);
     /* An attempt that fails holds writes up for an election timeout. Let them go on in between. */
     if (unfit && fitness_can_be_spared(state) &&

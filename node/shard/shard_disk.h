@@ -12,13 +12,15 @@
 
 #include "node/shard/shard.h"
 
+/** Set the reserve and the ballast of the log, by the size of the disk. Before the workers run. */
+void shard_disk_reserve(const struct node *node, struct log_options *options);
 /** Every 100 ms: judge the disk, and report. Only worker 0 does anything. */
 void shard_disk_judge(struct worker *worker, uint64_t now_ms);
 /** Another node has reported: the payload of a FRAME_DISK, borrowed. */
 void shard_disk_hear(struct worker *worker, uint64_t from, const struct buf *payload);
 /** Cut off the entries of a message that the disk has no room for. */
 void shard_disk_fit(const struct worker *worker, struct group_message *message);
-/** Every tick: if another node had better lead the group, see to that and return true. */
+/** Every tick: repeat a failed seal. If another node had better lead, see to it and say true. */
 bool shard_disk_tick(struct shard *shard, const struct group_state *state, uint64_t now_ms);
 
 /** Another node had better lead the group. Any thread. */

@@ -11,6 +11,7 @@
  *    shard_access.c      writes of clients that have a right to some databases only
  *    shard_compact.c     which segments are merged
  *    shard_damage.c      damaged files, here and at other nodes
+ *    shard_disk.c        disks that are full, slow or failing
  *    shard_log.c         damage in the log
  *    shard_rejoin.c      groups that rejoin, here and at other nodes
  *
@@ -67,6 +68,8 @@ void shard_fail_reads(struct shard *shard);
 void shard_seal(struct shard *shard, struct seal_job *job);
 /** As the leader, order a seal without waiting for the next tick. */
 void shard_seal_now(struct shard *shard);
+/** Every tick, on every replica: repeat a seal that has failed, if it is time. */
+void shard_seal_again(struct shard *shard);
 /** Queue a segment that was made of others; shard_compact_end() follows when it is taken in. */
 void shard_adopt(struct shard *shard, struct compact_job *job);
 /** The group whose shard is to seal next, though its head is not full; 0: none is. */

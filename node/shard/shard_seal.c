@@ -13,7 +13,8 @@
 enum {
     /* Pause between two seals of a shard that only free files of the log. */
     PRESS_AGAIN_MS = 10000,
-    SHARDS_MAX = 1024, /* Limit of cluster.shards. */
+    FAILS_LINE_MS = 60 * 1000, /* Pause between two lines about seals that go on failing. */
+    SHARDS_MAX = 1024,         /* Limit of cluster.shards. */
 };
 
 /* ---- Carrying out -------------------------------------------------------------------------- */
@@ -30,22 +31,55 @@ struct seal_task {
     struct seal_task *next;
 };
 
+/* A seal writes before it removes. So on a full disk one that drops rows gets the ballast. */
+static enum err run_seal(struct log *log, struct seal_job *job)
+{
+    struct err_note note;
+    enum err err = seal_run(job);
+
+    if (err != ERR_DISK_FULL)
+        return err;
+    err_save(&note, err);
+    if (seal_drops_rows(job) && log_give_ballast(log, LOG_BALLAST_DROPS))
+        return seal_run(job);
+    return err_restore(&note);
+}
+
 static void seal_in_pool(struct pool_job *job)
 {
     struct seal_task *task = CONTAINER_OF(job, struct seal_task, job);
 
-    task->err = task->seal != NULL ? seal_run(task->seal) : compact_adopt(task->compaction);
+    task->err = task->seal != NULL ? run_seal(task->shard->worker->node->log, task->seal)
+                                   : compact_adopt(task->compaction);
     if (task->err != ERR_OK)
         err_save(&task->note, task->err);
+}
+
+static atomic_bool *seals_fail(const struct shard *shard)
+{
+    return &shard->worker->node->seals_fail[shard->number];
+}
+
+static void note_outcome(struct shard *shard, const struct seal_task *task)
+{
+    bool failed_before = atomic_exchange(seals_fail(shard), task->err != ERR_OK);
+
+    if (task->err == ERR_OK && failed_before)
+        log_info("shard=%u seals work again", shard->number - 1);
+    else if (failed_before)
+        log_every(FAILS_LINE_MS, LOG_ERROR, "shard=%u seal failed again: %s: %s", shard->number - 1,
+                  err_name(task->err), task->note.detail);
+    else if (task->err != ERR_OK)
+        log_error("shard=%u seal failed, its rows stay in memory and in the log: %s: %s",
+                  shard->number - 1, err_name(task->err), task->note.detail);
 }
 
 static void seal_done(struct shard *shard, struct seal_task *task)
 {
     enum err err;
 
-    if (task->err != ERR_OK && task->err != ERR_CANCELED)
-        log_error("shard=%u seal failed, its rows stay in memory and in the log: %s: %s",
-                  shard->number - 1, err_name(task->err), task->note.detail);
+    if (task->err != ERR_CANCELED)
+        note_outcome(shard, task);
     store_seal_done(shard->store, task->seal, task->err != ERR_OK);
     shard_suspect(shard, task->err);
     if (task->err == ERR_OK) {
@@ -101,6 +135,17 @@ void shard_seal(struct shard *shard, struct seal_job *job)
     queue_task(shard, job, NULL);
 }
 
+void shard_seal_again(struct shard *shard)
+{
+    struct seal_job *job;
+
+    if (!atomic_load(seals_fail(shard)) || shard->worker->phase != WORKER_RUNNING)
+        return;
+    job = store_seal_again(shard->store);
+    if (job != NULL)
+        shard_seal(shard, job);
+}
+
 void shard_adopt(struct shard *shard, struct compact_job *job)
 {
     queue_task(shard, NULL, job);
@@ -118,7 +163,8 @@ static void propose_seal(struct shard *shard, bool wanted)
 
     if (entry == NULL)
         return; /* There is no memory. The next tick tries again. */
-    if (wanted || drops) {
+    /* While seals fail here, further orders would only use up the reserve of the log. */
+    if ((wanted && !atomic_load(seals_fail(shard))) || drops) {
         err = shard_propose(shard, entry, &index);
         shard->seal_index = err == ERR_OK ? index : 0;
     }

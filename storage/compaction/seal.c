@@ -164,7 +164,7 @@ void seal_remove_file(const struct sealer *sealer, uint64_t number, const char *
     segment_name(number, name);
     (void)snprintf(path, sizeof path, "%s/%s%s", sealer->dir, name, end);
     err = sealer->disk->remove(sealer->disk->ctx, path);
-    if (err != ERR_OK) /* The next start removes it. */
+    if (err != ERR_OK && err != ERR_NOT_FOUND) /* The next start removes it. */
         log_warn("%s: it is not needed any more, and could not be removed: %s", path, err_detail());
 }
 
@@ -193,6 +193,8 @@ static enum err write_part(struct seal_job *job, const struct rules *rules,
     if (err == ERR_OK && !empty)
         err = segment_writer_finish(writer, &info);
     segment_writer_free(writer);
+    if (err == ERR_DISK_FULL) /* A smaller seal of another shard may fit, and free space. */
+        seal_remove_file(sealer, info.number, ".tmp");
     if (empty) {
         seal_remove_file(sealer, info.number, ".tmp");
         return ERR_OK;
@@ -401,4 +403,18 @@ enum err seal_run(struct seal_job *job)
             return err;
     }
     return ERR_OK;
+}
+
+bool seal_drops_rows(const struct seal_job *job)
+{
+    for (; job != NULL && !job->sealed; job = job->before) {
+        struct seal_database database;
+        struct seal_order order;
+
+        CHECK(seal_order_read(job->order, &order) == ERR_OK); /* It was, when it was applied. */
+        while (seal_order_next(&order, &database))
+            if (database.drop != 0 || database.cutoff_ns != INT64_MIN)
+                return true;
+    }
+    return false;
 }

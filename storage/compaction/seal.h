@@ -92,6 +92,8 @@ void seal_job_free(struct seal_job *job); /* NULL is allowed. */
  * Thread  Pool. Blocks on the disk.
  */
 MUST_CHECK enum err seal_run(struct seal_job *job);
+/** Whether what seal_run() still has to do drops a database or old rows. The same thread. */
+bool seal_drops_rows(const struct seal_job *job);
 
 /** Remove the file of a segment that is not in the manifest any more, or (`end` ".tmp") of one that
  * was not finished. If that fails, a warning is logged. */
