@@ -319,6 +319,10 @@ MILLRACE_API enum millrace_code millrace_finalize(struct millrace *m, uint32_t *
  * it restarts; 0: it may lead again. MILLRACE_INVALID: `m` does not use an admin socket. */
 MILLRACE_API enum millrace_code millrace_drain(struct millrace *m, int on);
 
+/** Most nodes are gone for good: the site goes on from the one whose admin socket `m` uses, which
+ * restarts. `era`: history.era of its status. MILLRACE_INVALID: it refuses, and says why. */
+MILLRACE_API enum millrace_code millrace_recover(struct millrace *m, uint32_t era, int force);
+
 /** Vouch for the clocks of the nodes that are up: each counts, even if it went back. */
 MILLRACE_API enum millrace_code millrace_confirm_clock(struct millrace *m);
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "node/ports/keys.h"
+#include "node/repair/recovery.h"
 #include "node/repair/rejoin_thread.h"
 #include "node/repair/scrub.h"
 #include "node/routing/clock_watch.h"
@@ -205,6 +206,8 @@ static enum err read_log_or_rejoin(struct node *node)
                         "if the rest of the disk is good, move %s/log away and start with "
                         "--rejoin",
                         node->options.node.data_dir);
+    if (err == ERR_OK && (err = recovery_check_fit(node)) != ERR_OK)
+        log_close(node->log);
     if (err != ERR_CORRUPT || node->options.cluster.node_count == 1)
         return err;
     log_error("%s", err_detail());
@@ -223,6 +226,8 @@ static enum err open_log(struct node *node)
     struct log_stats stats;
     enum err err = read_log_or_rejoin(node);
 
+    if (err == ERR_OK)
+        err = recovery_begin(node);
     if (err != ERR_OK)
         return err;
     node->log_read_ns = clk_now_ns();
@@ -283,6 +288,8 @@ static enum err open_all(struct node *node, bool rejoin)
     uint32_t group;
     enum err err = rejoin_open(node, rejoin, &node->rejoin);
 
+    if (err == ERR_OK)
+        err = recovery_open(node);
     if (err == ERR_OK)
         err = init_workers(node);
     if (err == ERR_OK)
@@ -403,6 +410,7 @@ void node_stop(struct node *node)
     compactor_stop(node->compactor);
     scrub_free(node->scrub);
     rejoin_thread_free(node->rejoin_thread);
+    recovery_close(node);
     rejoin_free(node->rejoin);
     log_writer_stop(node->writer);
     for (uint32_t i = 0; i < node->worker_count; i++)

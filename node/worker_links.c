@@ -12,6 +12,8 @@
 #include "node/shard/rejoin.h"
 #include "node/shard/shard.h"
 #include "node/shard/shard_disk.h"
+#include "node/worker/testify.h"
+#include "node/worker/trust.h"
 #include "node/worker_turn.h"
 #include "replication/raft/raft_wire.h"
 #include "storage/base/log_line.h"
@@ -51,7 +53,7 @@ static void link_message(void *ctx, uint64_t from, uint32_t group, struct group_
         group_message_free(message);
         return;
     }
-    if (!rejoin_hear(worker->node->rejoin, from)) {
+    if (!trust_has(worker->node, from) || !rejoin_hear(worker->node->rejoin, from)) {
         group_message_free(message);
         return;
     }
@@ -71,6 +73,10 @@ static void link_message(void *ctx, uint64_t from, uint32_t group, struct group_
 static void link_frame(void *ctx, uint64_t from, const struct frame_header *header,
                        struct buf *payload)
 {
+    if (header->type == FRAME_WITNESS) {
+        testify_hear(ctx, from, payload);
+        return;
+    }
     if (header->type == FRAME_DISK)
         shard_disk_hear(ctx, from, payload);
     else if (!peer_serve(ctx, from, header, payload) &&
@@ -84,6 +90,7 @@ static void link_up(void *ctx, uint64_t server)
 
     if (worker->number == 0)
         log_info("link to node %llu is up", (unsigned long long)server);
+    testify_link_up(worker, server);
     clock_watch_tick(worker, true);
 }
 

@@ -16,6 +16,7 @@
 #include "node/shard/meta.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/shard.h"
+#include "node/worker/testify.h"
 #include "replication/raft/raft_wire.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
@@ -166,6 +167,7 @@ static void slow_timer_cb(uv_timer_t *timer)
     clock_watch_tick(worker, false);
     router_tick(worker, now_ms);
     shard_tick_all(worker, now_ms);
+    testify_tick(worker, now_ms);
     shard_tell_damage(worker, now_ms);
     parts_tick(worker, now_ms);
 }

@@ -17,21 +17,27 @@ static const char usage[] =
     "millrace node wait [options]           wait until it is as you say\n"
     "millrace node drain [options]          let other nodes lead its shards, until it restarts\n"
     "millrace node undrain [options]        let it lead again\n"
+    "millrace node recover [options]        most nodes are gone for good: go on from this one\n"
     "\n"
     "  --socket PATH           its listen.admin_socket (default: $MILLRACE_NODE if that is a "
     "path,\n"
     "                          else " SOCKET ")\n"
     "  --json                  how the node is, as a JSON object\n"
-    "  --timeout DURATION      for wait and drain: give up after this (default: 30s)\n"
+    "  --timeout DURATION      give up waiting after this (default: 30s)\n"
     "  --state STATE           for wait: serving, waiting, draining, drained or stopping\n"
     "                          (default: serving)\n"
     "  --version VERSION       for wait: it runs this release\n"
     "  --caught-up             for wait: it has all that the other nodes have\n"
+    "  --force                 for recover: even if the site works, or another node has more\n"
     "\n"
     "serving: it takes writes, or knows who does. waiting: it does not, and status says why.\n"
     "drained: it serves, and leads no shard.\n"
     "\n"
-    "Exit code 1: the time is over.\n"
+    "recover: the site keeps all that this node has, and loses what only others have. It serves "
+    "at\n"
+    "once, and takes the other nodes in as they start. What they have is set aside, not removed.\n"
+    "\n"
+    "Exit code 1: the time is over, or the node refuses.\n"
     "\n"
     "Examples\n"
     "  millrace node drain && systemctl restart millraced\n"
@@ -44,6 +50,7 @@ struct goal {
     const char *state;
     const char *version; /* NULL: any. */
     bool caught_up;
+    json_int_t era; /* At least. */
     int64_t timeout_ns;
 };
 
@@ -51,7 +58,7 @@ struct request {
     const char *verb;
     struct millrace_options connect;
     struct goal goal;
-    bool json;
+    bool json, force;
 };
 
 /* ---- How the node is ----------------------------------------------------------------------- */
@@ -79,9 +86,9 @@ static int count_led(const json_t *node)
 
 static void print(const json_t *node, bool json)
 {
-    static const char *const members[] = {"server",  "name",        "state",  "ready_detail",
-                                          "version", "level",       "speaks", "caught_up",
-                                          "cluster", "meta_leader", "nodes",  "tls"};
+    static const char *const members[] = {
+        "server",    "name",    "state",       "ready_detail", "version", "level",  "speaks",
+        "caught_up", "cluster", "meta_leader", "nodes",        "tls",     "history"};
     json_t *brief = json_object();
 
     if (json) {
@@ -116,9 +123,14 @@ static enum millrace_code ask(struct millrace *m, json_t **ret_node)
 
 /* ---- Waiting ------------------------------------------------------------------------------- */
 
+static json_int_t era_of(const json_t *node)
+{
+    return json_integer_value(json_object_get(json_object_get(node, "history"), "era"));
+}
+
 static bool is_reached(const struct goal *goal, const json_t *node)
 {
-    return strcmp(string(node, "state"), goal->state) == 0 &&
+    return strcmp(string(node, "state"), goal->state) == 0 && era_of(node) >= goal->era &&
            (!goal->version || strcmp(string(node, "version"), goal->version) == 0) &&
            (!goal->caught_up || json_is_true(json_object_get(node, "caught_up")));
 }
@@ -205,10 +217,36 @@ static int undrain(const struct request *request)
     return code == CLI_OK ? show(request) : code;
 }
 
+static int recover(const struct request *request)
+{
+    struct request wait = *request;
+    json_t *node = NULL;
+    struct millrace *m;
+    enum millrace_code got;
+    int code = cli_open("node", &request->connect, &m);
+
+    if (code != CLI_OK)
+        return code;
+    got = ask(m, &node);
+    if (got == MILLRACE_OK)
+        got = millrace_recover(m, (uint32_t)era_of(node), request->force);
+    if (got != MILLRACE_OK)
+        code = cli_failed("node", m, got);
+    wait.goal = (struct goal){
+        .state = "serving", .era = era_of(node) + 1, .timeout_ns = request->goal.timeout_ns};
+    json_decref(node);
+    millrace_close(m);
+    return code == CLI_OK ? wait_for(&wait) : code;
+}
+
 static const struct {
     const char *name;
     int (*run)(const struct request *request);
-} verbs[] = {{"status", show}, {"wait", wait_for}, {"drain", drain}, {"undrain", undrain}};
+} verbs[] = {{"status", show},
+             {"wait", wait_for},
+             {"drain", drain},
+             {"undrain", undrain},
+             {"recover", recover}};
 
 static int run(struct request *request)
 {
@@ -239,11 +277,15 @@ static bool is_state(const char *text)
 
 int cli_node(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"socket", required_argument, NULL, 's'},  {"json", no_argument, NULL, 'j'},
-        {"timeout", required_argument, NULL, 't'}, {"state", required_argument, NULL, 'S'},
-        {"version", required_argument, NULL, 'v'}, {"caught-up", no_argument, NULL, 'c'},
-        {"help", no_argument, NULL, 'h'},          {0}};
+    static const struct option options[] = {{"socket", required_argument, NULL, 's'},
+                                            {"json", no_argument, NULL, 'j'},
+                                            {"timeout", required_argument, NULL, 't'},
+                                            {"state", required_argument, NULL, 'S'},
+                                            {"version", required_argument, NULL, 'v'},
+                                            {"caught-up", no_argument, NULL, 'c'},
+                                            {"force", no_argument, NULL, 'f'},
+                                            {"help", no_argument, NULL, 'h'},
+                                            {0}};
     struct request request = {.connect = {.timeout_ms = 5000},
                               .goal = {.state = "serving", .timeout_ns = INT64_C(30000000000)}};
     int option;
@@ -270,6 +312,9 @@ int cli_node(int argc, char **argv)
             break;
         case 'c':
             request.goal.caught_up = true;
+            break;
+        case 'f':
+            request.force = true;
             break;
         case 'h':
             fputs(usage, stdout);

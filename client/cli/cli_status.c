@@ -116,6 +116,18 @@ static void print_unsynchronized(const json_t *nodes)
         putchar('\n');
 }
 
+static void print_history(const json_t *history)
+{
+    const json_t *note;
+    size_t at;
+
+    json_array_foreach(json_object_get(history, "notes"), at, note)
+    {
+        if (json_is_string(note))
+            printf("      %s\n", json_string_value(note));
+    }
+}
+
 static void print_nodes(const json_t *nodes, const json_t *unreachable, bool colours)
 {
     size_t at;
@@ -160,6 +172,7 @@ static void print_nodes(const json_t *nodes, const json_t *unreachable, bool col
             printf("      refuses a node: %s\n", string(node, "refuses"));
         print_damaged(json_object_get(node, "damaged"));
         print_rejoining(json_object_get(node, "rejoining"));
+        print_history(json_object_get(node, "history"));
     }
     json_array_foreach(unreachable, at, node)
         printf("%-5" PRId64 " %-21s %sdown%s\n", (int64_t)json_integer_value(node), "-",

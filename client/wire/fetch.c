@@ -63,18 +63,18 @@ enum err fetch_get_piece(const void *bytes, size_t size, struct fetch_piece *ret
     return ERR_OK;
 }
 
-/* Six zeros fill the answers up to a multiple of 8 bytes. */
-static void put_zeros(struct bytes *out)
+/* Zeros fill the answers up to a multiple of 8 bytes. */
+static void put_zeros(struct bytes *out, int count)
 {
-    for (int i = 0; i < 6; i++)
+    for (int i = 0; i < count; i++)
         bytes_put_u8(out, 0);
 }
 
-static bool zeros_follow(struct reader *reader)
+static bool zeros_follow(struct reader *reader, int count)
 {
     uint8_t zeros = 0;
 
-    for (int i = 0; i < 6; i++)
+    for (int i = 0; i < count; i++)
         zeros |= reader_u8(reader);
     return reader_done(reader) && zeros == 0;
 }
@@ -88,7 +88,8 @@ void fetch_put_state(const struct fetch_state *state, struct bytes *out)
     bytes_put_u64(out, state->snapshot_hash);
     bytes_put_u8(out, state->leads);
     bytes_put_u8(out, state->lost_log);
-    put_zeros(out);
+    bytes_put_u16(out, state->standing_by);
+    put_zeros(out, 4);
 }
 
 enum err fetch_get_state(const void *bytes, size_t size, struct fetch_state *ret)
@@ -103,7 +104,9 @@ enum err fetch_get_state(const void *bytes, size_t size, struct fetch_state *ret
     state.snapshot_hash = reader_u64(&reader);
     leads = reader_u8(&reader);
     lost_log = reader_u8(&reader);
-    if (!zeros_follow(&reader) || leads > 1 || lost_log > 1 || (leads == 1 && lost_log == 1))
+    state.standing_by = reader_u16(&reader);
+    if (!zeros_follow(&reader, 4) || (leads == 0 && state.standing_by != 0) || leads > 1 ||
+        lost_log > 1 || (leads == 1 && lost_log == 1))
         return err_set(ERR_INVALID,
                        "FETCH_OK: a state that leads %u, has lost its log %u, in %zu bytes", leads,
                        lost_log, size);
@@ -118,7 +121,7 @@ void fetch_put_known(const struct fetch_known *known, struct bytes *out)
     bytes_put_u64(out, known->start);
     bytes_put_u8(out, known->knows);
     bytes_put_u8(out, known->begins);
-    put_zeros(out);
+    put_zeros(out, 6);
 }
 
 enum err fetch_get_known(const void *bytes, size_t size, struct fetch_known *ret)
@@ -127,7 +130,7 @@ enum err fetch_get_known(const void *bytes, size_t size, struct fetch_known *ret
     uint64_t start = reader_u64(&reader);
     uint8_t knows = reader_u8(&reader), begins = reader_u8(&reader);
 
-    if (!zeros_follow(&reader) || start == 0 || knows > 1 || begins > 1)
+    if (!zeros_follow(&reader, 6) || start == 0 || knows > 1 || begins > 1)
         return err_set(ERR_INVALID,
                        "FETCH_OK: start %" PRIx64 " that knows %u, begins %u, in %zu bytes", start,
                        knows, begins, size);

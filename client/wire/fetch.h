@@ -4,8 +4,8 @@
  *
  *     FETCH      u32 shard | u8 kind | u64 number, size, hash | u64 offset | u32 length
  *     FETCH_OK   the bytes; of kind 4: u64 term, first, last, snapshot size, snapshot hash
- *                | u8 leads | u8 lost log | 6 zeros; of kind 6: u64 start | u8 knows | u8 begins
- *                | 6 zeros
+ *                | u8 leads | u8 lost log | u16 standing by | 4 zeros; of kind 6: u64 start
+ *                | u8 knows | u8 begins | 6 zeros
  *     DAMAGED    u32 count | u32 shard, ascending, for each
  *                u32 count | u32 group, ascending, u64 log index, for each
  *
@@ -68,7 +68,8 @@ struct fetch_state {
     /* The snapshot can be fetched for some seconds; 0: there is none. */
     uint64_t snapshot_size, snapshot_hash;
     bool leads;
-    bool lost_log; /* The group has lost its log, so it does not know what it promised. */
+    bool lost_log;        /* The group has lost its log, so it does not know what it promised. */
+    uint16_t standing_by; /* Of a leader: a bit for each node that is no voter, by ascending id. */
 };
 void fetch_put_state(const struct fetch_state *state, struct bytes *out);
 MUST_CHECK enum err fetch_get_state(const void *bytes, size_t size, struct fetch_state *ret);

@@ -93,4 +93,8 @@ void native_query_cancel(struct native_conn *conn, uint64_t number);
 /** The connection is gone: end its queries. */
 void native_query_abandon_all(struct native_conn *conn);
 
+/* ---- native_recover.c ---------------------------------------------------------------------- */
+
+void native_recover(struct native_conn *conn, uint64_t number, const struct buf *payload);
+
 #endif

@@ -449,6 +449,9 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
         clock_watch_confirm(conn->server->worker);
         frame_conn_send(frames, FRAME_CONFIRM_OK, header->request, NULL);
         break;
+    case FRAME_RECOVER:
+        native_recover(conn, header->request, payload);
+        break;
     case FRAME_DRAIN:
         drain(conn, header->request, payload);
         break;

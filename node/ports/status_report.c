@@ -13,10 +13,12 @@
 #include "node/http/json_text.h"
 #include "node/ports/keys.h"
 #include "node/ports/status_clock.h"
+#include "node/ports/status_history.h"
 #include "node/repair/scrub.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/scrub_list.h"
 #include "node/worker/peers.h"
+#include "node/worker/trust.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
 
@@ -264,6 +266,8 @@ enum err status_ready(const struct node *node)
     if (rejoin_holds(node->rejoin))
         return err_set(ERR_UNAVAILABLE, "the log is empty; other nodes are asked whether this one "
                                         "ran before");
+    if (trust_check(node, node->server) != ERR_OK)
+        return ERR_UNAVAILABLE;
     if (rejoin_next(node->rejoin, &group))
         return err_set(ERR_UNAVAILABLE, "group %u rejoins, with the state of the other nodes",
                        group);
@@ -357,6 +361,7 @@ void status_json(struct worker *worker, struct bytes *out)
                               json_detail(peers_refused(node, false) > 0 ? err_detail() : ""));
     add_scrub(node, root);
     add_rejoining(node, root);
+    (void)json_object_set_new(root, "history", status_history_json(node));
     text = json_dumps(root, JSON_REAL_PRECISION(6));
     json_decref(root);
     if (text == NULL)
@@ -535,6 +540,7 @@ void status_metrics(struct worker *worker, struct bytes *out)
     put_help(out, "millrace_scrub_last_complete_seconds", "gauge",
              "End of the last pass over all files, since 1970; 0: none since the start");
     put_line(out, "millrace_scrub_last_complete_seconds %" PRIu64 "\n", scrub.complete_unix_s);
+    status_history_metrics(node, out);
     put_shards(node, out);
 }
 

@@ -21,6 +21,7 @@
 #include "client/wire/fetch.h"
 #include "node/repair/rejoin_internal.h"
 #include "node/worker/peers.h"
+#include "node/worker/trust.h"
 #include "node/worker/worker.h"
 #include "storage/base/buf.h"
 #include "storage/base/log_line.h"
@@ -97,8 +98,10 @@ static enum err ask_all(struct rejoin_thread *thread, struct census *ret_census)
 static enum err begin(struct rejoin *rejoin, const struct census *census)
 {
     struct node *node = rejoin->node;
-    enum err err = rejoin_heard_begin(rejoin, census->with);
+    enum err err = node->witness == NULL ? ERR_OK : witness_live(node->witness, 0);
 
+    if (err == ERR_OK)
+        err = rejoin_heard_begin(rejoin, census->with);
     if (err != ERR_OK)
         return err;
     log_info("this node begins for the first time: no other one has heard of it, and %" PRIu32

@@ -10,6 +10,7 @@
 #include "node/repair/rejoin_internal.h"
 #include "node/shard/meta.h"
 #include "node/shard/shard.h"
+#include "node/worker/trust.h"
 #include "node/worker/worker.h"
 #include "storage/base/buf.h"
 #include "storage/base/fault.h"
@@ -56,13 +57,14 @@ static enum err ask_state(struct rejoin_thread *thread, uint32_t group, uint64_t
 }
 
 /* Ask all other nodes about the group. A node that has forgotten its own promises does not
- * count. */
+ * count. One that the leader has not made a voter yet need not answer: it got no promise. */
 static enum err poll(struct rejoin_thread *thread, uint32_t group, struct poll *ret_poll)
 {
     const struct node *node = thread->node;
     bool lost = thread->rejoin->groups[group].began == REJOIN_LOST;
     uint64_t highest = thread->groups[group].own_term;
     struct poll poll = {0};
+    struct err_note silent[OPTIONS_NODES_MAX] = {0};
 
     for (uint32_t i = 0; i < node->options.cluster.node_count; i++) {
         uint64_t server = node->options.cluster.nodes[i].id;
@@ -74,16 +76,25 @@ static enum err poll(struct rejoin_thread *thread, uint32_t group, struct poll *
         err = ask_state(thread, group, server, &state);
         if (err == ERR_CANCELED)
             return err;
+        if (err == ERR_OK)
+            err = trust_check(node, server);
         if (err == ERR_OK && state.lost_log)
             err = err_set(ERR_UNAVAILABLE, "it has lost its own log");
         if (err != ERR_OK && lost)
-            return err_wrap(
-                err, "node %" PRIu64 " has to say which term it is in, as all others have", server);
+            err_save(&silent[i], err);
         if (err != ERR_OK)
             continue;
         if (state.leads && state.term > poll.state.term)
             poll = (struct poll){server, state};
         highest = state.term > highest ? state.term : highest;
+    }
+    for (uint32_t i = 0; i < node->options.cluster.node_count; i++) {
+        uint64_t server = node->options.cluster.nodes[i].id;
+
+        if (silent[i].code != ERR_OK && (poll.state.standing_by & trust_bit(node, server)) == 0)
+            return err_wrap(err_restore(&silent[i]),
+                            "node %" PRIu64 " has to say which term it is in, as all others have",
+                            server);
     }
     if (poll.leader == 0 || poll.state.term < highest)
         return err_set(ERR_UNAVAILABLE, "no node leads in term %" PRIu64, highest);

@@ -9,6 +9,7 @@
 #include "node/repair/rejoin_internal.h"
 #include "node/shard/meta.h"
 #include "node/shard/shard.h"
+#include "node/worker/trust.h"
 #include "node/worker/worker.h"
 #include "storage/base/check.h"
 #include "storage/base/fault.h"
@@ -111,6 +112,11 @@ static bool finish(struct rejoin_thread *thread)
     struct rejoin *rejoin = thread->rejoin;
     enum err err;
 
+    /* The next start has to know which births of this node the others have heard of. */
+    if (thread->node->witness != NULL && witness_save(thread->node->witness, true) != ERR_OK) {
+        log_every(TELL_MS, LOG_ERROR, "groups cannot rejoin: %s", err_detail());
+        return false;
+    }
     (void)pthread_mutex_lock(&rejoin->lock);
     for (uint32_t i = 0; i < rejoin->list.count; i++) {
         if (!rejoin_is_staging(rejoin, i))

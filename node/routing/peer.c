@@ -6,6 +6,7 @@
 #include "client/wire/message.h"
 #include "node/routing/router.h"
 #include "node/shard/shard.h"
+#include "node/worker/trust.h"
 #include "node/worker/worker.h"
 #include "storage/base/buf.h"
 #include "storage/base/check.h"
@@ -273,6 +274,8 @@ static void serve_query(struct worker *worker, uint64_t from, uint64_t number, s
                       worker->node->shards);
         message_query_fini(&query->message);
     }
+    if (err == ERR_OK && (err = trust_check(worker->node, from)) != ERR_OK)
+        message_query_fini(&query->message);
     if (err != ERR_OK) {
         refuse(worker, from, number, err);
         free(query);
@@ -340,6 +343,9 @@ static void serve_fetch(struct worker *worker, uint64_t from, uint64_t number, s
                        ? err_set(ERR_NO_MEMORY, "a piece of a file")
                        : fetch_get_piece(payload->bytes, payload->size, &piece->request.piece);
 
+    /* An empty node has to learn in any case that it is not new. */
+    if (err == ERR_OK && piece->request.piece.kind != FETCH_KIND_KNOWN)
+        err = trust_check(worker->node, from);
     if (err != ERR_OK) {
         refuse(worker, from, number, err);
         free(piece);

@@ -80,7 +80,15 @@ void rejoin_each(struct rejoin *rejoin,
 MUST_CHECK enum err rejoin_check_no_log(const struct node *node);
 /** Rename the damaged log, to log.damaged-EPOCH. ERR_IO. */
 MUST_CHECK enum err rejoin_set_log_aside(const struct node *node);
-/** Remove what was set aside. */
+enum rejoin_keep {
+    REJOIN_KEEP_DAMAGED, /* Damaged logs. */
+    REJOIN_KEEP_STATE,   /* Also the states of all groups. */
+    REJOIN_KEEP_ALL,     /* Also the log. */
+};
+/** Move these into set-aside-EPOCH, for good. After a crash it goes on where it was. ERR_IO,
+ * ERR_DISK_FULL, ERR_NO_MEMORY. */
+MUST_CHECK enum err rejoin_keep_aside(const struct node *node, enum rejoin_keep keep);
+/** Remove the damaged logs. */
 void rejoin_remove_logs(const struct node *node);
 
 #endif

@@ -14,6 +14,7 @@
 
 #define LOG_DIR     "log"
 #define DAMAGED_DIR "log.damaged-"
+#define ASIDE_DIR   "set-aside-"
 
 enum { PATH_SIZE = 4096 };
 
@@ -138,5 +139,73 @@ enum err rejoin_set_log_aside(const struct node *node)
         log_error("the log is set aside as %s, and all groups of this node rejoin, with the state "
                   "of the other nodes",
                   to);
+    return err;
+}
+
+/* ---- Data that may be the last of its kind ------------------------------------------------- */
+
+static bool begins(const char *name, const char *with)
+{
+    return strncmp(name, with, strlen(with)) == 0;
+}
+
+static bool is_kept(const char *name, enum rejoin_keep keep)
+{
+    return begins(name, DAMAGED_DIR) ||
+           (keep >= REJOIN_KEEP_STATE && (begins(name, "shard-") || begins(name, "meta.mrc"))) ||
+           (keep == REJOIN_KEEP_ALL && strcmp(name, LOG_DIR) == 0);
+}
+
+static enum err move_into(const struct node *node, const char *name, const char *dir)
+{
+    const struct disk *disk = node->disk;
+    char from[PATH_SIZE], to[2 * PATH_SIZE];
+    enum err err = disk->make_dir(disk->ctx, dir);
+
+    (void)snprintf(from, sizeof from, "%s/%s", node->options.node.data_dir, name);
+    (void)snprintf(to, sizeof to, "%s/%s", dir, name);
+    return err == ERR_OK ? disk->rename(disk->ctx, from, to) : err;
+}
+
+/* A new machine has folders of shards without a segment, which are not worth keeping. */
+static bool is_empty_shard(const struct node *node, const char *name)
+{
+    char path[PATH_SIZE];
+    struct names names;
+
+    (void)snprintf(path, sizeof path, "%s/%s", node->options.node.data_dir, name);
+    if (!begins(name, "shard-") || list_names(node, path, "", ".mrs", &names) != ERR_OK)
+        return false;
+    free(names.found);
+    return names.count == 0;
+}
+
+enum err rejoin_keep_aside(const struct node *node, enum rejoin_keep keep)
+{
+    const struct disk *disk = node->disk;
+    const char *data = node->options.node.data_dir;
+    char partial[PATH_SIZE], whole[PATH_SIZE];
+    struct names names;
+    enum err err = list_names(node, data, "", "", &names);
+
+    (void)snprintf(partial, sizeof partial, "%s/" ASIDE_DIR "partial", data);
+    (void)snprintf(whole, sizeof whole, "%s/" ASIDE_DIR "%" PRIu32, data, node->epoch);
+    for (uint32_t i = 0; err == ERR_OK && i < names.count; i++) {
+        if (is_kept(names.found[i], keep) &&
+            (keep == REJOIN_KEEP_ALL || !is_empty_shard(node, names.found[i])))
+            err = move_into(node, names.found[i], partial);
+    }
+    free(names.found);
+    if (err != ERR_OK)
+        return err;
+    err = disk->sync_dir(disk->ctx, partial);
+    if (err == ERR_NOT_FOUND)
+        return disk->sync_dir(disk->ctx, data); /* There was nothing, or it has its name. */
+    if (err == ERR_OK)
+        err = disk->rename(disk->ctx, partial, whole);
+    if (err == ERR_OK)
+        err = disk->sync_dir(disk->ctx, data);
+    if (err == ERR_OK)
+        log_warn("%s may hold rows that the site lacks; it stays until you remove it", whole);
     return err;
 }

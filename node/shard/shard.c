@@ -10,6 +10,7 @@
 #include "node/shard/shard_internal.h"
 #include "node/shard/shard_memory.h"
 #include "node/worker/memory.h"
+#include "node/worker/trust.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
@@ -47,8 +48,9 @@ static void set_answer(struct answer *answer, enum err code, uint64_t leader, ui
 
 static bool leads(const struct shard *shard)
 {
-    return group_is_ready(shard->group) && !group_is_moving(shard->group) &&
-           shard->worker->phase != WORKER_CLOSING;
+    return group_is_ready(shard->group) &&
+           trust_has(shard->worker->node, shard->worker->node->server) &&
+           !group_is_moving(shard->group) && shard->worker->phase != WORKER_CLOSING;
 }
 
 bool shard_can_propose(const struct shard *shard, struct answer *ret_answer)

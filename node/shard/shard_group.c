@@ -8,6 +8,7 @@
 
 #include "node/shard/meta.h"
 #include "node/shard/shard_internal.h"
+#include "node/worker/testify.h"
 #include "replication/raft/raft_wire.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
@@ -39,7 +40,7 @@ static void io_send(void *ctx, struct group *group, uint64_t to, struct group_me
     struct shard *shard = ctx;
 
     (void)group;
-    if (shard->worker->phase == WORKER_CLOSING)
+    if (shard->worker->phase == WORKER_CLOSING || !testify_before(shard->worker, to))
         group_message_free(message);
     else
         links_message(shard->worker->links, to, shard->number, message, urgent);

@@ -32,11 +32,13 @@ struct compactor;
 struct worker;
 struct link_book;
 struct meta;
+struct recovery;
 struct rejoin;
 struct rejoin_thread;
 struct scrub;
 struct scrub_list;
 struct tls;
+struct witness;
 
 enum { NODE_GROUPS_MAX = 1025, NODE_WORKERS_MAX = 64 };
 
@@ -93,6 +95,8 @@ struct node {
     struct scrub_list *scrub_list;       /* The damaged files. Owned by the scrub. */
     struct rejoin *rejoin;               /* Groups that have lost their log or state. */
     struct rejoin_thread *rejoin_thread; /* Gets the state of those groups from other nodes. */
+    struct witness *witness;             /* Whom to trust (trust.h); NULL: a site of one node. */
+    struct recovery *recovery;           /* Saves what the witness hears. */
     struct tls *tls;                     /* Our certificate; NULL: the ports do without TLS. */
 
     /* ---- What workers tell everybody ---- */

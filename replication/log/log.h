@@ -176,6 +176,7 @@ struct log_stats {
     uint64_t files, bytes;                  /* On the disk, spare files included. */
     uint64_t written_bytes, records, syncs; /* From the start to the last sync. */
     uint64_t position;                      /* Everything before it is on the disk. */
+    uint64_t opened_at;                     /* The position where it ended when it was opened. */
     bool direct;                            /* Files bypass the page cache (O_DIRECT). */
 };
 /** Any thread. */

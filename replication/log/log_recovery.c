@@ -478,6 +478,7 @@ enum err log_recovery_run(struct log *log, log_replay_cb replay_cb, void *arg)
     log->end = recovery.end;
     log->at = log_align(recovery.end);
     log->synced = log_position(log->current->part.number, log->end);
+    log->stats.opened_at = log->synced;
     log->life = recovery.is_new ? 0 : (uint16_t)(recovery.reader.life + 1);
     CHECK(log->end >= LOG_ALIGN);
     CHECK(log->at <= log->current->part.bytes);

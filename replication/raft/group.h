@@ -183,6 +183,7 @@ struct group_state {
     bool leading, ready;
     bool non_voting;  /* This server may not vote yet: group_may_vote(). */
     bool lacks;       /* The leader's log begins after our last entry: this replica must rejoin. */
+    uint32_t voters;  /* How many of `servers` vote (group_alone.h); 0: it is not started. */
     uint32_t servers; /* Servers in the configuration, this one included: the length of peers[]. */
     struct {
         uint64_t server;

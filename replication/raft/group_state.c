@@ -31,6 +31,8 @@ static void look_at_peers(const struct group *group, struct group_state *state)
             (void)raft_match_index(&group->raft, server, &match);
         state->peers[i].server = server;
         state->peers[i].match = match;
+        state->voters += configuration->servers[i].role == RAFT_VOTER;
+        state->peers[i].non_voting = configuration->servers[i].role != RAFT_VOTER;
         state->peers[i].online = server == group->options.server;
         for (uint32_t k = 0; k < group->peer_count; k++) {
             if (group->peers[k].server != server)
@@ -38,8 +40,7 @@ static void look_at_peers(const struct group *group, struct group_state *state)
             state->peers[i].online =
                 group->peers[k].heard_ms != 0 &&
                 since_ms(group, group->peers[k].heard_ms) < group->options.election_ms;
-            state->peers[i].non_voting =
-                group->peers[k].non_voting || configuration->servers[i].role != RAFT_VOTER;
+            state->peers[i].non_voting |= group->peers[k].non_voting;
             state->peers[i].behind = match < group->peers[k].unread ||
                                      (group->peers[k].behind && match < group->mirror.first);
         }

@@ -1,0 +1,28 @@
+/*
+ * RECOVER: an administrator lets the site go on from this node.
+ */
+#include "node/ports/native_internal.h"
+#include "node/repair/recovery.h"
+#include "node/worker/trust.h"
+
+void native_recover(struct native_conn *conn, uint64_t number, const struct buf *payload)
+{
+    struct node *node = conn->server->worker->node;
+    struct reader reader = reader_on(payload->bytes, payload->size);
+    uint32_t era = reader_u32(&reader);
+    uint8_t force = reader_u8(&reader);
+    enum err err;
+
+    if (!conn->admin)
+        err = err_set(ERR_INVALID, "use the admin socket of the node");
+    else if (!reader_done(&reader) || force > 1)
+        err = err_set(ERR_INVALID, "RECOVER: %u bytes", payload->size);
+    else if (era != trust_era(node)) /* An order that is sent again begins no further era. */
+        err = err_set(ERR_INVALID, "the site is in era %u, not %u", trust_era(node), era);
+    else
+        err = recovery_order(node, force == 1);
+    if (err == ERR_OK)
+        frame_conn_send(&conn->frames, FRAME_RECOVER_OK, number, NULL);
+    else
+        native_refuse(conn, number, err, 0);
+}

@@ -1,0 +1,261 @@
+#include "node/repair/recovery.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "node/shard/meta.h"
+#include "node/shard/rejoin_state.h"
+#include "node/shard/shard.h"
+#include "node/worker/trust.h"
+#include "replication/raft/group_alone.h"
+#include "storage/base/fault.h"
+#include "storage/base/log_line.h"
+#include "storage/base/rand.h"
+
+enum { LINE_MS = 60000 }; /* Pause between two lines in the log about the same trouble. */
+
+static_assert((int)OPTIONS_NODES_MAX <= (int)TESTIMONY_SERVERS_MAX, "a lineage for each");
+
+struct recovery {
+    struct thread thread;
+    atomic_bool stopping;
+};
+
+static struct shard *shard_of(const struct node *node, uint32_t group)
+{
+    return node->workers[node_owner(node, group)].groups[group];
+}
+
+/* ---- The thread ---------------------------------------------------------------------------- */
+
+static void start_again(struct node *node, enum testimony_plan plan)
+{
+    static const char *const reasons[] = {
+        [TESTIMONY_REJOIN] = "it is an old copy, and the others have all",
+        [TESTIMONY_SET_ASIDE] = "the site has gone on without its data",
+        [TESTIMONY_GO_ALONE] = "the site is to go on from it",
+    };
+
+    if (atomic_exchange(&node->again, true))
+        return;
+    log_warn("the node stops and starts: %s", reasons[plan]);
+    (void)kill(getpid(), SIGUSR1);
+}
+
+static void run(void *arg)
+{
+    struct node *node = arg;
+
+    while (!atomic_load(&node->recovery->stopping)) {
+        enum testimony_plan plan = witness_plan(node->witness);
+
+        if (witness_view(node->witness, node->server).old_by != 0 &&
+            trust_check(node, node->server) != ERR_OK)
+            log_every(LINE_MS, LOG_ERROR, "%s; it takes no part: see millrace status",
+                      err_detail());
+        if (witness_save(node->witness, false) != ERR_OK)
+            log_every(LINE_MS, LOG_WARN, "what other nodes say is not written down: %s",
+                      err_detail());
+        else if (plan != TESTIMONY_NO_PLAN)
+            start_again(node, plan);
+        witness_wait(node->witness);
+    }
+}
+
+/* ---- Start and stop ------------------------------------------------------------------------ */
+
+static enum err end_plan(struct node *node)
+{
+    return FAULT("recovery.plan") ? err_set(ERR_IO, "injected before the end of a plan")
+                                  : witness_plan_done(node->witness);
+}
+
+static enum err give_up_data(struct node *node, enum testimony_plan plan)
+{
+    bool blank = witness_view(node->witness, node->server).standing == WITNESS_EMPTY;
+    enum err err;
+
+    rejoin_set_all(node->rejoin, REJOIN_LOST);
+    err = rejoin_save(node->rejoin);
+    if (err == ERR_OK && plan == TESTIMONY_SET_ASIDE) {
+        err = rejoin_keep_aside(node, blank ? REJOIN_KEEP_STATE : REJOIN_KEEP_ALL);
+    } else if (err == ERR_OK) {
+        err = rejoin_set_log_aside(node);
+        if (err == ERR_NOT_FOUND)
+            err = ERR_OK; /* The start before came that far. */
+    }
+    return err == ERR_OK ? end_plan(node) : err;
+}
+
+enum err recovery_open(struct node *node)
+{
+    struct witness_options options = {.disk = node->disk,
+                                      .dir = node->options.node.data_dir,
+                                      .server = node->server,
+                                      .count = node->options.cluster.node_count,
+                                      .epoch = node->epoch};
+    enum testimony_plan plan;
+    enum err err;
+
+    if (options.count == 1)
+        return ERR_OK;
+    for (uint32_t i = 0; i < options.count; i++)
+        options.servers[i] = node->options.cluster.nodes[i].id;
+    rand_entropy(&options.start, sizeof options.start);
+    err = witness_open(&options, &node->witness);
+    if (err != ERR_OK)
+        return err;
+    plan = witness_plan(node->witness);
+    return plan == TESTIMONY_REJOIN || plan == TESTIMONY_SET_ASIDE ? give_up_data(node, plan)
+                                                                   : ERR_OK;
+}
+
+enum err recovery_check_fit(struct node *node)
+{
+    if (node->witness == NULL || node->replayed.records == 0)
+        return ERR_OK;
+    for (uint32_t g = 0; g < node->groups; g++) {
+        const struct shard *shard = shard_of(node, g);
+        uint64_t stored = g == 0 ? meta_applied(shard->meta) : store_applied_index(shard->store);
+        struct group_state log;
+
+        group_state(shard->group, &log);
+        /* No store holds entry 1, the first configuration. */
+        if (node->rejoin->list.entries[g].state == REJOIN_NOT &&
+            ((stored > log.last && stored > log.snapshot) ||
+             (stored < log.snapshot && log.snapshot > 1)))
+            return err_set(ERR_CORRUPT,
+                           "group %" PRIu32 ": the store holds entries up to %" PRIu64
+                           ", but the log has a snapshot at %" PRIu64 " and ends at %" PRIu64
+                           ": one of the two is an older copy",
+                           g, stored, log.snapshot, log.last);
+    }
+    return ERR_OK;
+}
+
+static enum err check_has_all(const struct node *node)
+{
+    for (uint32_t g = 0; g < node->groups; g++) {
+        if (rejoin_is_staging(node->rejoin, g))
+            return err_set(ERR_INVALID,
+                           "the site cannot go on from this node: it lacks the data of group "
+                           "%" PRIu32 "; take another node, or restore a backup",
+                           g);
+    }
+    return ERR_OK;
+}
+
+static enum err go_alone(struct node *node)
+{
+    enum err err = check_has_all(node);
+
+    if (err == ERR_OK)
+        err = rejoin_keep_aside(node, REJOIN_KEEP_DAMAGED);
+    for (uint32_t g = 0; g < node->groups && err == ERR_OK; g++)
+        err = group_go_alone(shard_of(node, g)->group, node->log);
+    if (err == ERR_OK)
+        err = log_sync(node->log);
+    if (err != ERR_OK)
+        return err;
+    rejoin_set_all(node->rejoin, REJOIN_NOT); /* Nobody is left to catch up with. */
+    err = rejoin_save(node->rejoin);
+    if (err == ERR_OK)
+        err = end_plan(node);
+    if (err == ERR_OK)
+        log_warn("the site goes on from this node, in era %" PRIu32, trust_era(node));
+    return err;
+}
+
+/* With an empty log, only groups that have fetched their state start. */
+static bool any_starts(const struct node *node)
+{
+    for (uint32_t g = 0; g < node->groups; g++) {
+        if (node->rejoin->list.entries[g].state == REJOIN_READY)
+            return true;
+    }
+    return node->replayed.records > 0;
+}
+
+enum err recovery_begin(struct node *node)
+{
+    struct log_stats log;
+    enum err err = ERR_OK;
+
+    if (node->witness == NULL)
+        return ERR_OK;
+    if (node->replayed.records == 0)
+        witness_blank(node->witness);
+    if (witness_plan(node->witness) == TESTIMONY_GO_ALONE)
+        err = go_alone(node);
+    if (err != ERR_OK)
+        return err;
+    log_stats(node->log, &log);
+    if (any_starts(node) && witness_live(node->witness, log.opened_at) != ERR_OK)
+        log_warn("a copy made during this start would not be noticed: %s", err_detail());
+    node->recovery = calloc(1, sizeof *node->recovery);
+    if (node->recovery == NULL)
+        return err_set(ERR_NO_MEMORY, "the witness's thread");
+    return thread_start(&node->recovery->thread, "witness", 0, run, node);
+}
+
+void recovery_close(struct node *node)
+{
+    if (node->witness == NULL)
+        return;
+    atomic_store(&node->recovery->stopping, true);
+    witness_wake(node->witness);
+    thread_join(&node->recovery->thread);
+    if (witness_save(node->witness, true) != ERR_OK)
+        log_warn("what other nodes said last is not written down: %s", err_detail());
+    free(node->recovery);
+    witness_free(node->witness);
+    node->witness = NULL;
+}
+
+/* ---- The operator -------------------------------------------------------------------------- */
+
+struct recovery_site recovery_look(struct node *node)
+{
+    struct recovery_site site = {0};
+    struct witness_view own = witness_view(node->witness, node->server);
+    uint32_t count = node->options.cluster.node_count, good = 0;
+    uint64_t most = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        uint64_t server = node->options.cluster.nodes[i].id;
+        struct witness_view view = witness_view(node->witness, server);
+
+        good += view.standing == WITNESS_GOOD || view.standing == WITNESS_STARTS;
+        if (view.standing == WITNESS_AWAY || view.standing == WITNESS_EMPTY)
+            continue;
+        if (view.entries > most || (view.entries == most && server == node->server)) {
+            most = view.entries;
+            site.most = server;
+        }
+    }
+    site.stuck = own.standing != WITNESS_STARTS && good <= count / 2 && !own.led;
+    return site;
+}
+
+enum err recovery_order(struct node *node, bool force)
+{
+    struct recovery_site site;
+    enum err err;
+
+    if (node->witness == NULL)
+        return err_set(ERR_INVALID, "this site has one node: it needs no other to go on");
+    err = check_has_all(node);
+    if (err != ERR_OK)
+        return err;
+    site = recovery_look(node);
+    if (!force && !site.stuck)
+        return err_set(ERR_INVALID, "the site has leaders, or most of its nodes are there: "
+                                    "see millrace status; --force goes on all the same");
+    if (!force && site.most != 0 && site.most != node->server)
+        return err_set(ERR_INVALID,
+                       "node %" PRIu64 " has more than this one: go on from there, or use --force",
+                       site.most);
+    return witness_plan_alone(node->witness);
+}

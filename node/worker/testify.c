@@ -1,0 +1,126 @@
+#include "node/worker/testify.h"
+
+#include <inttypes.h>
+
+#include "client/wire/level.h"
+#include "node/worker/trust.h"
+#include "storage/base/clk.h"
+#include "storage/base/log_line.h"
+
+enum { LINE_MS = 10000 }; /* Pause between two lines in the log about bad testimonies. */
+
+static void note_position(struct node *node)
+{
+    struct log_stats log;
+
+    log_stats(node->log, &log);
+    witness_reach(node->witness, log.position);
+}
+
+/* False: the node at that place should have got a testimony, and has not. */
+static bool tell(struct worker *worker, int at)
+{
+    struct node *node = worker->node;
+    uint64_t server = node->options.cluster.nodes[at].id;
+    struct worker_told told = {witness_shape(node->witness), worker->durable, clk_coarse_ms()};
+    uint32_t level = links_level(worker->links, server);
+    bool sent = level != 0;
+
+    if (level >= level_of_frame(FRAME_WITNESS)) {
+        struct bytes bytes = {0};
+        struct buf *payload;
+
+        note_position(node);
+        witness_say(node->witness, &bytes);
+        payload = buf_from(&bytes);
+        sent = payload != NULL &&
+               links_frame(worker->links, server, FRAME_WITNESS, 0, payload, true) == ERR_OK;
+        buf_unref(payload);
+        bytes_fini(&bytes);
+    }
+    if (sent)
+        worker->testified[at] = told;
+    return sent;
+}
+
+/* Tell those that have not heard the newest shape, or nothing for `ms`. */
+static void tell_all(struct worker *worker, uint64_t ms)
+{
+    for (int at = 0; at < (int)worker->node->options.cluster.node_count; at++) {
+        const struct worker_told *told = &worker->testified[at];
+
+        if (told->shape != witness_shape(worker->node->witness) || clk_coarse_ms() - told->ms >= ms)
+            (void)tell(worker, at);
+    }
+}
+
+void testify_link_up(struct worker *worker, uint64_t server)
+{
+    if (links_level(worker->links, server) < level_of_frame(FRAME_WITNESS))
+        witness_hear_none(worker->node->witness, server);
+    worker->testified[node_find_server(worker->node, server)].shape = 0;
+    tell_all(worker, UINT64_MAX);
+}
+
+void testify_hear(struct worker *worker, uint64_t from, const struct buf *payload)
+{
+    if (witness_hear(worker->node->witness, from, payload->bytes, payload->size) != ERR_OK)
+        log_every(LINE_MS, LOG_ERROR, "node %" PRIu64 " is not understood: %s", from, err_detail());
+    else if (worker->phase != WORKER_CLOSING)
+        tell_all(worker, UINT64_MAX);
+}
+
+bool testify_before(struct worker *worker, uint64_t to)
+{
+    int at = node_find_server(worker->node, to);
+    const struct worker_told *told;
+
+    if (worker->node->witness == NULL)
+        return true;
+    if (at < 0 || !trust_has(worker->node, to))
+        return false;
+    told = &worker->testified[at];
+    if (told->shape == witness_shape(worker->node->witness) &&
+        (told->durable == worker->durable || clk_coarse_ms() - told->ms < TESTIFY_MS))
+        return true;
+    return tell(worker, at);
+}
+
+static struct witness_facts gather_facts(struct node *node, uint64_t now_ms)
+{
+    struct witness_facts facts = {.led = true};
+    uint64_t age_ms = 0;
+    int64_t whole_ms;
+    bool whole = true;
+
+    uv_mutex_lock(&node->board_lock);
+    for (uint32_t g = 0; g < node->groups; g++) {
+        const struct group_state *group = &node->board[g].group;
+        uint64_t ms = (group->leading ? 0 : group->silent_ms) +
+                      (now_ms > node->board[g].at_ms ? now_ms - node->board[g].at_ms : 0);
+
+        facts.entries += group->last;
+        facts.led &= group->leader != 0;
+        whole &= group->commit > 0 && group->applied + group->behind <= group->last;
+        age_ms = ms > age_ms ? ms : age_ms;
+    }
+    uv_mutex_unlock(&node->board_lock);
+    /* A leader that is cut off notices within two election timeouts. */
+    whole_ms =
+        clk_wall_ns() / NS_PER_MS - (int64_t)age_ms - 2 * (int64_t)node->options.raft.election_ms;
+    if (facts.led && whole && whole_ms > 0)
+        facts.whole_s = (uint64_t)whole_ms / 1000;
+    return facts;
+}
+
+void testify_tick(struct worker *worker, uint64_t now_ms)
+{
+    struct node *node = worker->node;
+    struct witness_facts facts;
+
+    if (worker->number != 0 || node->witness == NULL)
+        return;
+    facts = gather_facts(node, now_ms);
+    note_position(node);
+    tell_all(worker, witness_tick(node->witness, &facts, now_ms) ? 0 : WITNESS_SAY_MS);
+}

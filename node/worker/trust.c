@@ -1,0 +1,43 @@
+#include "node/worker/trust.h"
+
+#include <inttypes.h>
+
+bool trust_has(const struct node *node, uint64_t server)
+{
+    return node->witness == NULL || witness_trusts(node->witness, server);
+}
+
+enum err trust_check(const struct node *node, uint64_t server)
+{
+    struct witness_view view;
+
+    if (trust_has(node, server))
+        return ERR_OK;
+    if (!trust_has(node, node->server))
+        server = node->server;
+    view = witness_view(node->witness, server);
+    if (view.old_by != 0)
+        return err_set(ERR_UNAVAILABLE,
+                       "the data directory of node %" PRIu64 " is an old copy: node %" PRIu64
+                       " has heard more of it than it has",
+                       server, view.old_by);
+    if (view.standing == WITNESS_PARTED)
+        return err_set(ERR_UNAVAILABLE,
+                       "nodes %" PRIu64 " and %" PRIu64 " have different histories", server,
+                       node->server);
+    return err_set(ERR_UNAVAILABLE, "node %" PRIu64 " is away, or starts", server);
+}
+
+uint32_t trust_era(const struct node *node)
+{
+    return node->witness == NULL ? 0 : witness_view(node->witness, node->server).era.number;
+}
+
+uint16_t trust_bit(const struct node *node, uint64_t server)
+{
+    uint32_t below = 0;
+
+    for (uint32_t i = 0; i < node->options.cluster.node_count; i++)
+        below += node->options.cluster.nodes[i].id < server;
+    return (uint16_t)(1u << below);
+}

@@ -1,0 +1,190 @@
+#include "replication/witness/testimony.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "storage/base/check.h"
+#include "storage/base/crc32c.h"
+
+#define MAGIC 0x3157524du /* "MRW1" */
+
+enum { VERSION = 1, CRC_AT = 4, SIZE_AT = 8, HEAD_SIZE = 16 };
+enum { FLAG_SURE = 1, FLAG_BLANK = 2, FLAG_LED = 4, FLAGS_ALL = 7 };
+
+/* ---- Bytes --------------------------------------------------------------------------------- */
+
+static void put_era(const struct testimony_era *era, struct bytes *out)
+{
+    bytes_put_u32(out, era->number);
+    bytes_put_u64(out, era->founder);
+    bytes_put_u64(out, era->id);
+}
+
+static void get_era(struct reader *reader, struct testimony_era *era)
+{
+    era->number = reader_u32(reader);
+    era->founder = reader_u64(reader);
+    era->id = reader_u64(reader);
+}
+
+static void put_lineage(const struct lineage *lineage, struct bytes *out)
+{
+    bytes_put_u32(out, lineage->birth);
+    bytes_put_u32(out, lineage->length);
+    for (uint32_t i = 0; i < lineage->length && i < LINEAGE_LIVES; i++) {
+        bytes_put_u64(out, lineage->lives[i].id);
+        bytes_put_u64(out, lineage->lives[i].position);
+    }
+}
+
+static void get_lineage(struct reader *reader, struct lineage *lineage)
+{
+    lineage->birth = reader_u32(reader);
+    lineage->length = reader_u32(reader);
+    for (uint32_t i = 0; i < lineage->length && i < LINEAGE_LIVES; i++) {
+        lineage->lives[i].id = reader_u64(reader);
+        lineage->lives[i].position = reader_u64(reader);
+    }
+}
+
+void testimony_encode(const struct testimony *testimony, struct bytes *out)
+{
+    uint32_t size, crc;
+
+    CHECK(out->size == 0);
+    bytes_put_u32(out, MAGIC);
+    bytes_put_u64(out, 0); /* Checksum and size. */
+    bytes_put_u32(out, VERSION);
+    bytes_put_u64(out, testimony->start);
+    bytes_put_u64(out, testimony->serial);
+    bytes_put_u32(out, testimony->epoch);
+    bytes_put_u8(out, (uint8_t)(testimony->sure * FLAG_SURE | testimony->blank * FLAG_BLANK |
+                                testimony->led * FLAG_LED));
+    bytes_put_u8(out, (uint8_t)testimony->plan);
+    bytes_put_u16(out, (uint16_t)testimony->count);
+    bytes_put_u64(out, testimony->old_by);
+    bytes_put_u64(out, testimony->entries);
+    bytes_put_u64(out, testimony->whole_s);
+    put_era(&testimony->era, out);
+    put_era(&testimony->next_era, out);
+    for (uint32_t i = 0; i < testimony->count; i++) {
+        bytes_put_u64(out, testimony->servers[i]);
+        put_lineage(&testimony->lineages[i], out);
+    }
+    if (out->failed)
+        return;
+    CHECK(out->size <= TESTIMONY_PAGE);
+    size = (uint32_t)out->size;
+    memcpy(out->data + SIZE_AT, &size, sizeof size);
+    crc = crc32c(0, out->data + SIZE_AT, size - SIZE_AT);
+    memcpy(out->data + CRC_AT, &crc, sizeof crc);
+}
+
+static bool get_fields(struct reader *reader, struct testimony *testimony)
+{
+    uint8_t flags, plan;
+
+    testimony->start = reader_u64(reader);
+    testimony->serial = reader_u64(reader);
+    testimony->epoch = reader_u32(reader);
+    flags = reader_u8(reader);
+    plan = reader_u8(reader);
+    testimony->count = reader_u16(reader);
+    if (flags > FLAGS_ALL || plan > TESTIMONY_GO_ALONE || testimony->count > TESTIMONY_SERVERS_MAX)
+        return false;
+    testimony->sure = (flags & FLAG_SURE) != 0;
+    testimony->blank = (flags & FLAG_BLANK) != 0;
+    testimony->led = (flags & FLAG_LED) != 0;
+    testimony->plan = (enum testimony_plan)plan;
+    testimony->old_by = reader_u64(reader);
+    testimony->entries = reader_u64(reader);
+    testimony->whole_s = reader_u64(reader);
+    get_era(reader, &testimony->era);
+    get_era(reader, &testimony->next_era);
+    for (uint32_t i = 0; i < testimony->count; i++) {
+        testimony->servers[i] = reader_u64(reader);
+        if (testimony->servers[i] <= (i == 0 ? 0 : testimony->servers[i - 1]))
+            return false;
+        get_lineage(reader, &testimony->lineages[i]);
+    }
+    return reader_done(reader);
+}
+
+enum err testimony_decode(const void *bytes, size_t size, struct testimony *ret)
+{
+    struct reader reader = reader_on(bytes, size);
+    struct testimony testimony = {0};
+    uint32_t magic = reader_u32(&reader);
+    uint32_t crc = reader_u32(&reader);
+    uint32_t used = reader_u32(&reader);
+    uint32_t version = reader_u32(&reader);
+
+    if (magic != MAGIC || used < HEAD_SIZE || used > size ||
+        crc != crc32c(0, (const uint8_t *)bytes + SIZE_AT, used - SIZE_AT))
+        return err_set(ERR_CORRUPT, "a testimony with a wrong magic, size or checksum");
+    if (version != VERSION)
+        return err_set(ERR_VERSION, "a testimony of version %" PRIu32 ", not %d", version, VERSION);
+    reader = reader_on((const uint8_t *)bytes + HEAD_SIZE, used - HEAD_SIZE);
+    if (!get_fields(&reader, &testimony))
+        return err_set(ERR_CORRUPT, "a testimony of %" PRIu32 " bytes makes no sense", used);
+    *ret = testimony;
+    return ERR_OK;
+}
+
+/* ---- The file ------------------------------------------------------------------------------ */
+
+static enum err open_file(const struct disk *disk, const char *dir, unsigned flags,
+                          struct file **ret_file)
+{
+    char path[PATH_MAX];
+
+    (void)snprintf(path, sizeof path, "%s/" TESTIMONY_FILE, dir);
+    return disk->open(disk->ctx, path, flags, ret_file);
+}
+
+enum err testimony_save(const struct testimony *testimony, const struct disk *disk, const char *dir,
+                        bool both)
+{
+    uint8_t pages[2][TESTIMONY_PAGE] = {{0}};
+    struct bytes bytes = {0};
+    struct file *file;
+    enum err err;
+
+    testimony_encode(testimony, &bytes);
+    err = bytes.failed ? err_set(ERR_NO_MEMORY, "a testimony") : ERR_OK;
+    for (size_t i = 0; i < 2 && !bytes.failed; i++)
+        memcpy(pages[i], bytes.data, bytes.size);
+    bytes_fini(&bytes);
+    if (err == ERR_OK)
+        err = open_file(disk, dir, FILE_WRITE, &file);
+    if (err == ERR_NOT_FOUND)
+        return disk_replace(disk, dir, TESTIMONY_FILE, pages, sizeof pages);
+    if (err != ERR_OK)
+        return err;
+    for (size_t i = 0; i < (both ? 2 : 1) && err == ERR_OK; i++) {
+        err = disk->write(file, i * TESTIMONY_PAGE, pages[i], TESTIMONY_PAGE);
+        if (err == ERR_OK)
+            err = disk->sync(file);
+    }
+    disk->close(file);
+    return err;
+}
+
+enum err testimony_load(const struct disk *disk, const char *dir, struct testimony *ret)
+{
+    uint8_t page[TESTIMONY_PAGE];
+    struct file *file;
+    enum err err = open_file(disk, dir, FILE_READ, &file);
+
+    if (err != ERR_OK)
+        return err;
+    err = ERR_CORRUPT;
+    for (size_t i = 0; i < 2 && err == ERR_CORRUPT; i++) {
+        if (disk->read(file, i * TESTIMONY_PAGE, page, sizeof page) == ERR_OK)
+            err = testimony_decode(page, sizeof page, ret);
+    }
+    disk->close(file);
+    return err == ERR_OK ? ERR_OK : err_wrap(err, "%s/" TESTIMONY_FILE, dir);
+}
