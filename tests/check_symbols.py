@@ -22,7 +22,7 @@ ALSO = {
     "storage/base/types.c": ["field_type_", "key_"],
 }
 
-NOT_OURS = {"main", "malloc_conf"}  # The loader's and jemalloc's.
+NOT_OURS = {"main", "malloc_conf", "mallctl"}  # The loader's and jemalloc's.
 SHARED = "libmillrace.so"
 
 

@@ -54,7 +54,8 @@ typedef void (*ingest_done_cb)(void *ctx, const struct ingest_result *result);
 struct ingest_options {
     const char *database; /* Copied. */
     int64_t time_unit_ns; /* Unit of the times in the text. */
-    /* One bad line refuses the whole request, and nothing is stored. The text is kept until its end. */
+    /* One bad line refuses the whole request, and nothing is stored. The text is kept until its
+     * end. */
     bool all_or_nothing;
     struct allowance *allowance; /* Of the client; NULL: there are no limits. */
 };

@@ -133,8 +133,8 @@ struct options {
 MUST_CHECK enum err options_load(struct options *ret_options, const char *file, const char *dev,
                                  const char *const *sets, size_t set_count);
 
-/** As options_load(), for the text of a file, without the environment and the machine's memory. `name` is used in
- * messages. */
+/** As options_load(), for the text of a file, without the environment and the machine's
+ * memory. `name` is used in messages. */
 MUST_CHECK enum err options_parse(struct options *ret_options, const char *name, const char *text,
                                   size_t size);
 
