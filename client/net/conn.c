@@ -4,6 +4,7 @@
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "client/net/conn_tls.h"
 #include "client/net/local_path.h"
@@ -76,11 +77,15 @@ enum err conn_encrypt(struct conn *conn, struct tls *tls)
 
 enum err conn_accept(struct conn *conn, struct listener *listener)
 {
-    int status;
+    int fd = listener_take(listener), status;
     enum err err;
 
     CHECK(conn->local == listener->local);
-    status = uv_accept(&listener->stream, &conn->stream);
+    if (fd < 0)
+        return failed("accept", UV_EAGAIN);
+    status = conn->local ? uv_pipe_open(&conn->pipe, fd) : uv_tcp_open(&conn->tcp, fd);
+    if (status != 0)
+        (void)close(fd);
     err = status == 0 ? set_options(conn) : failed("accept", status);
     return err == ERR_OK ? encrypt(conn, listener->tls, listener->side, listener->tls_demand) : err;
 }

@@ -13,24 +13,81 @@
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
 
-static void connection_cb(uv_stream_t *stream, int status)
-{
-    struct listener *listener = stream->data;
+enum {
+    ACCEPTS_MAX = 256, /* In one turn of the loop. */
+    PAUSE_MS = 50,
+};
 
-    if (status == 0)
-        listener->ready(listener);
-    else
-        log_every(1000, LOG_WARN, "%s: a connection was not accepted: %s", listener->name,
-                  uv_strerror(status));
+/* ---- Accepting ----------------------------------------------------------------------------- */
+
+static void poll_cb(uv_poll_t *poll, int status, int events);
+
+static void watch(struct listener *listener)
+{
+    if (!uv_is_active(&listener->handle))
+        CHECK(uv_poll_start(&listener->poll, UV_READABLE, poll_cb) == 0);
+}
+
+static void pause_cb(uv_timer_t *timer)
+{
+    watch(timer->data);
+}
+
+/* The socket stays readable, so to go on watching it would take a whole core. */
+static void pause_for(struct listener *listener, int status)
+{
+    log_every(10000, LOG_WARN, "%s: connections wait, none can be accepted: %s", listener->name,
+              uv_strerror(status));
+    (void)uv_poll_stop(&listener->poll);
+    (void)uv_timer_start(&listener->pause, pause_cb, PAUSE_MS, 0);
+}
+
+static void poll_cb(uv_poll_t *poll, int status, int events)
+{
+    struct listener *listener = poll->data;
+
+    (void)events;
+    for (int i = 0; i < ACCEPTS_MAX && status == 0; i++) {
+        listener->accepted_fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        if (listener->accepted_fd >= 0)
+            listener->ready(listener);
+        else if (errno != EINTR && errno != ECONNABORTED)
+            status = uv_translate_sys_error(errno);
+        if (!listener->open)
+            return;
+        if (listener->accepted_fd >= 0) {
+            (void)uv_poll_stop(poll); /* Until listener_take(). */
+            return;
+        }
+    }
+    if (status != 0 && status != UV_EAGAIN)
+        pause_for(listener, status);
+}
+
+int listener_take(struct listener *listener)
+{
+    int fd = listener->open ? listener->accepted_fd : -1;
+
+    if (fd >= 0) {
+        listener->accepted_fd = -1;
+        watch(listener);
+    }
+    return fd;
 }
 
 /* Take over a socket that listens. None of this can fail then. */
-static void begin(struct listener *listener, void (*ready)(struct listener *listener))
+static void begin(struct listener *listener, uv_loop_t *loop, int fd,
+                  void (*ready)(struct listener *listener))
 {
-    listener->handle.data = listener;
+    CHECK(uv_poll_init(loop, &listener->poll, fd) == 0);
+    CHECK(uv_timer_init(loop, &listener->pause) == 0);
+    listener->handle.data = listener->pause.data = listener;
+    listener->handles = 2;
+    listener->fd = fd;
+    listener->accepted_fd = -1;
     listener->ready = ready;
-    CHECK(uv_listen(&listener->stream, LISTENER_BACKLOG, connection_cb) == 0);
     listener->open = true;
+    watch(listener);
 }
 
 /* ---- Addresses ----------------------------------------------------------------------------- */
@@ -110,17 +167,13 @@ enum err listener_open(struct listener *listener, uv_loop_t *loop, const char *h
     if (err != ERR_OK)
         return err;
     listener->local = false;
-    CHECK(uv_tcp_init(loop, &listener->tcp) == 0);
-    CHECK(uv_tcp_open(&listener->tcp, fd) == 0);
-    begin(listener, ready);
+    begin(listener, loop, fd, ready);
     return ERR_OK;
 }
 
 uint16_t listener_port(const struct listener *listener)
 {
-    uv_os_fd_t fd;
-
-    return listener->open && uv_fileno(&listener->handle, &fd) == 0 ? listener_kept_port(fd) : 0;
+    return listener->open ? listener_kept_port(listener->fd) : 0;
 }
 
 /* ---- Paths --------------------------------------------------------------------------------- */
@@ -188,9 +241,7 @@ enum err listener_open_path(struct listener *listener, uv_loop_t *loop, const ch
     (void)snprintf(listener->name, sizeof listener->name, "%s",
                    path + (size < sizeof listener->name ? 0 : size - sizeof listener->name + 1));
     listener->local = true;
-    CHECK(uv_pipe_init(loop, &listener->pipe, 0) == 0);
-    CHECK(uv_pipe_open(&listener->pipe, fd) == 0);
-    begin(listener, ready);
+    begin(listener, loop, fd, ready);
     return ERR_OK;
 }
 
@@ -200,17 +251,15 @@ static void close_cb(uv_handle_t *handle)
 {
     struct listener *listener = handle->data;
 
-    listener->closed(listener);
+    if (--listener->handles == 0)
+        listener->closed(listener);
 }
 
 bool listener_close(struct listener *listener, void (*closed)(struct listener *listener))
 {
-    uv_os_fd_t fd;
-
     if (!listener->open)
         return false;
-    if (uv_fileno(&listener->handle, &fd) == 0)
-        listener_kept_leave(fd);
+    listener_kept_leave(listener->fd);
     if (listener->shared_port != 0) {
         (void)pthread_mutex_lock(&sharing_lock);
         sharers[listener->shared_port]--;
@@ -220,5 +269,9 @@ bool listener_close(struct listener *listener, void (*closed)(struct listener *l
     listener->open = false;
     listener->closed = closed;
     uv_close(&listener->handle, close_cb);
+    uv_close((uv_handle_t *)&listener->pause, close_cb);
+    (void)close(listener->fd);
+    if (listener->accepted_fd >= 0)
+        (void)close(listener->accepted_fd);
     return true;
 }

@@ -10,6 +10,8 @@
  *          listener_kept.h.
  * BACKLOG  LISTENER_BACKLOG connections wait in the kernel while a turn of the loop lasts; more are
  *          refused. The kernel's net.core.somaxconn may allow fewer.
+ * PAUSE    Without descriptors, connections stay in the backlog, and it tries again 20 times a
+ *          second. libuv's own loop would spin once another thread has taken its spare one.
  * TLS      With `tls` set, connections are encrypted (conn.h).
  * PATHS    A Unix socket lets in its owner and its group (mode 0660). The file of a process that
  *            has
@@ -36,13 +38,15 @@ enum {
 struct listener { /* Zeroed, it is valid and closed. */
     union {
         uv_handle_t handle;
-        uv_stream_t stream;
-        uv_tcp_t tcp;
-        uv_pipe_t pipe;
+        uv_poll_t poll;
     };
+    uv_timer_t pause;
+    int fd;
+    int accepted_fd; /* The connection that ready() has told of; -1: none. */
+    uint8_t handles; /* Those of libuv that are not closed yet. */
     bool open;
     uint16_t shared_port; /* 0: it is not shared. */
-    bool local;           /* A Unix socket: `pipe` is in use, and not `tcp`. */
+    bool local;           /* A Unix socket. */
     /* For errors: "127.0.0.1:7400", or the end of a path. */
     char name[LISTENER_NAME_MAX];
     /* Set by the user, when it is open. */
@@ -73,6 +77,9 @@ MUST_CHECK enum err listener_open(struct listener *listener, uv_loop_t *loop, co
  */
 MUST_CHECK enum err listener_open_path(struct listener *listener, uv_loop_t *loop, const char *path,
                                        void (*ready)(struct listener *listener));
+
+/** For conn_accept(): the descriptor that waits, which the caller then owns. -1: none. */
+int listener_take(struct listener *listener);
 
 /** The port that it listens on; 0: it is not open, or a Unix socket. */
 uint16_t listener_port(const struct listener *listener);

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -123,4 +124,30 @@ Test(listener, replaces_the_socket_of_a_dead_process_and_nothing_else)
     end_loop();
     (void)unlink(path);
     (void)rmdir(folder);
+}
+
+Test(listener, without_descriptors_it_pauses_and_loses_no_connection, .timeout = 60)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    int client = socket(AF_INET, SOCK_STREAM, 0), fd;
+    struct listener listener = {0};
+    struct rlimit limit;
+    unsigned turns = 0;
+
+    cr_assert_eq(uv_loop_init(&loop), 0);
+    cr_assert_eq(open_on(&listener, "127.0.0.1", 0, false), ERR_OK);
+    address.sin_port = htons(listener_port(&listener));
+    cr_assert_eq(connect(client, (struct sockaddr *)&address, sizeof address), 0);
+    cr_assert_eq(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    cr_assert_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){3, limit.rlim_max}), 0);
+    for (uint64_t end_ms = uv_now(&loop) + 200; uv_now(&loop) < end_ms; turns++)
+        (void)uv_run(&loop, UV_RUN_ONCE);
+    cr_assert_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    cr_assert_lt(turns, 50); /* A slow machine makes fewer. */
+    while ((fd = listener_take(&listener)) < 0)
+        (void)uv_run(&loop, UV_RUN_ONCE);
+    (void)close(fd);
+    (void)close(client);
+    cr_assert(listener_close(&listener, closed));
+    end_loop();
 }
