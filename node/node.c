@@ -20,14 +20,13 @@
 #include "node/shard/meta.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/shard.h"
+#include "node/shard/shard_disk.h"
 #include "node/worker/peers.h"
 #include "node/worker_turn.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 
-enum { RESERVE_BYTES = 128 * 1024 * 1024, EPOCH_FILE_MAX = 64 };
-/* Parts of the reserve that no other program can take. */
-enum { BALLAST_LOG_BYTES = 8 * 1024 * 1024, BALLAST_DROPS_BYTES = 32 * 1024 * 1024 };
+enum { EPOCH_FILE_MAX = 64 };
 
 /* ---- The data directory -------------------------------------------------------------------- */
 
@@ -170,9 +169,6 @@ static struct log_options log_options_of(struct node *node, char *dir, size_t si
         .groups = node->groups,
         .file_bytes = node->options.log.file_bytes,
         .bytes_max = node->options.log.bytes_max,
-        .reserve_bytes = RESERVE_BYTES,
-        .ballast_bytes =
-            {[LOG_BALLAST_LOG] = BALLAST_LOG_BYTES, [LOG_BALLAST_DROPS] = BALLAST_DROPS_BYTES},
         .read_ahead = true,
     };
 }

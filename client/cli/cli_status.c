@@ -82,6 +82,21 @@ static void print_rejoining(const json_t *groups)
     }
 }
 
+static void print_disk(const json_t *disk)
+{
+    const char *speed = string(disk, "speed");
+
+    if (strcmp(speed, "slow") == 0 || strcmp(speed, "hangs") == 0)
+        printf("      disk: %s, a write takes %" PRId64 " ms; others lead until it is well\n",
+               speed, integer(disk, "delay_us") / 1000);
+    if (json_is_true(json_object_get(disk, "site_full")))
+        puts("      disk: no majority has space; free some, drop a database, or shorten a "
+             "retention");
+    if (integer(disk, "seals_failing") > 0)
+        printf("      disk: seals of %" PRId64 " shards fail; the node's log says why\n",
+               integer(disk, "seals_failing"));
+}
+
 static void print_clock(const json_t *clock)
 {
     int64_t skew_s = integer(clock, "skew_ms") / 1000;
@@ -167,6 +182,7 @@ static void print_nodes(const json_t *nodes, const json_t *unreachable, bool col
                integer(node, "points_per_s"), written);
         if (!ready)
             printf("      not ready: %s\n", string(node, "ready_detail"));
+        print_disk(json_object_get(node, "disk"));
         print_clock(json_object_get(node, "clock"));
         if (ready && json_string_length(json_object_get(node, "refuses")) > 0)
             printf("      refuses a node: %s\n", string(node, "refuses"));

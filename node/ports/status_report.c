@@ -13,6 +13,7 @@
 #include "node/http/json_text.h"
 #include "node/ports/keys.h"
 #include "node/ports/status_clock.h"
+#include "node/ports/status_disk.h"
 #include "node/ports/status_history.h"
 #include "node/repair/scrub.h"
 #include "node/shard/rejoin.h"
@@ -354,6 +355,7 @@ void status_json(struct worker *worker, struct bytes *out)
     (void)json_object_set_new(root, "meta_term", json_number(meta.group.term));
     (void)json_object_set_new(root, "meta_ready", json_boolean(meta.group.ready));
     (void)json_object_set_new(root, "clock", status_clock_json(node));
+    (void)json_object_set_new(root, "disk", status_disk_json(node));
     (void)json_object_set_new(root, "tls", keys_json(node));
     (void)json_object_set_new(root, "nodes", nodes_json(worker));
     (void)json_object_set_new(root, "shards", shards);
@@ -518,6 +520,7 @@ void status_metrics(struct worker *worker, struct bytes *out)
     put_line(out, "millrace_level %" PRIu32 "\n", node_level(node));
     put_memory(out);
     put_disk(node, out);
+    status_disk_metrics(node, out);
     put_certificate(node, out);
     status_clock_metrics(node, out);
     put_help(out, "process_cpu_seconds_total", "counter", "CPU time, user and system");

@@ -7,6 +7,7 @@
 
 #include "client/wire/message.h"
 #include "node/shard/meta.h"
+#include "node/shard/shard_disk.h"
 #include "node/shard/shard_internal.h"
 #include "node/shard/shard_memory.h"
 #include "node/worker/memory.h"
@@ -507,8 +508,9 @@ enum err shard_apply(struct shard *shard, uint64_t index, struct buf *payload)
     if (store_lacks_catalog(shard->store))
         /* Series would get wrong ids. shard_care() tries again when the catalog is mended. */
         return ERR_BUSY;
-    if (stats.sealing && (stats.head_bytes > HEAD_OVERRUN * shard_head_bytes_max(shard) ||
-                          shard_memory_is_over(shard)))
+    if ((stats.sealing || shard_disk_holds_back(shard, payload)) &&
+        (stats.head_bytes > HEAD_OVERRUN * shard_head_bytes_max(shard) ||
+         shard_memory_is_over(shard)))
         return ERR_BUSY; /* seal_finished() tries again. */
     err = store_apply(shard->store, index, payload, &outcome, &job);
     if (err != ERR_OK)

@@ -11,6 +11,7 @@
 #define NODE_SHARD_SHARD_DISK_H
 
 #include "node/shard/shard.h"
+#include "storage/block/entry.h"
 
 /** Set the reserve and the ballast of the log, by the size of the disk. Before the workers run. */
 void shard_disk_reserve(const struct node *node, struct log_options *options);
@@ -27,6 +28,16 @@ bool shard_disk_tick(struct shard *shard, const struct group_state *state, uint6
 static inline bool shard_disk_is_unfit(const struct node *node, uint32_t group)
 {
     return atomic_load(&node->disk_state.shy) || atomic_load(&node->seals_fail[group]);
+}
+
+/** The entry brings rows, and seals fail: it has to wait if the head is full. Others never wait for
+ * that, since they may free the space that the seal needs. `entry` may be NULL. */
+static inline bool shard_disk_holds_back(const struct shard *shard, const struct buf *entry)
+{
+    struct entry_header header;
+
+    return atomic_load(&shard->worker->node->seals_fail[shard->number]) && entry != NULL &&
+           entry_check(entry->bytes, entry->size, &header) == ERR_OK && header.kind == ENTRY_BLOCK;
 }
 
 #endif
