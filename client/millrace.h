@@ -275,7 +275,7 @@ MILLRACE_API enum millrace_type millrace_result_type(const struct millrace_resul
 /** 1 and the value (name and as.s borrowed from the result), or 0 where the row has none. */
 MILLRACE_API int millrace_result_get(const struct millrace_result *result, size_t row,
                                      size_t column, struct millrace_value *ret_value);
-/** Consistency "any": the answer is at most so old. 0 otherwise. */
+/** Consistency "any": the answer is at most so old; UINT64_MAX: of any age. 0 otherwise. */
 MILLRACE_API uint64_t millrace_result_stale_ms(const struct millrace_result *result);
 
 /** Status as JSON; free() it. all = 0: some node's own; 1: {"nodes": [each one's that answers],

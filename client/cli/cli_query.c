@@ -212,7 +212,11 @@ static int run(const struct arguments *arguments)
         print(arguments, result);
         if (millrace_result_rows(result) == 0)
             cli_note_table("query", m, arguments->select.connect.database, arguments->query.table);
-        if (millrace_result_stale_ms(result) > 0)
+        if (millrace_result_stale_ms(result) == UINT64_MAX)
+            cli_error("query", 0,
+                      "rows of any age may be missing: this node has not caught up with a leader "
+                      "since its start");
+        else if (millrace_result_stale_ms(result) > 0)
             cli_error("query", 0, "the answer may be up to %llu ms old",
                       (unsigned long long)millrace_result_stale_ms(result));
         millrace_result_free(result);

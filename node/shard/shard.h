@@ -16,6 +16,7 @@
 #ifndef NODE_SHARD_SHARD_H
 #define NODE_SHARD_SHARD_H
 
+#include "node/shard/replica_age.h"
 #include "node/worker/router_request.h"
 #include "node/worker/worker.h"
 #include "replication/raft/group.h"
@@ -53,8 +54,9 @@ struct shard {
     struct worker *worker;
     uint32_t number; /* Of the group. The shard's own number, as users see it, is one less. */
     struct group *group;
-    struct store *store;   /* NULL in group 0, which has `meta` instead. */
-    struct meta *meta;     /* NULL in all groups but 0. */
+    struct store *store; /* NULL in group 0, which has `meta` instead. */
+    struct meta *meta;   /* NULL in all groups but 0. */
+    struct replica_age age;
     uint64_t led_since_ms; /* When this node began to lead the group; 0: it does not. */
     struct shard_start start;
 
@@ -89,8 +91,9 @@ struct shard {
 
     /* Deletes that are proposed, by ascending wait_index. */
     struct order_request *deletes, **deletes_end;
-    uint64_t looked_ms;  /* When it was last looked for rows that have to be dropped. */
-    uint64_t drops_done; /* Drops of databases up to this number are carried out in this shard. */
+    uint64_t looked_ms;   /* When it was last looked for rows that have to be dropped. */
+    uint64_t alters_done; /* The same as `drops_done`, of orders that set a retention. */
+    uint64_t drops_done;  /* Drops of databases up to this number are carried out in this shard. */
 
     /* ---- Compaction (shard_compact.c) ---- */
 

@@ -352,7 +352,7 @@ void shard_query(struct shard *shard, struct query_request *request)
 {
     struct group_state state;
     struct read_wait *wait;
-    uint64_t token;
+    uint64_t token, age_ms;
     enum err err;
 
     THREAD_OWNED(&shard->worker->owner);
@@ -361,10 +361,11 @@ void shard_query(struct shard *shard, struct query_request *request)
                     err_set(ERR_INVALID, "group 0 has no rows to query"), 0);
         return;
     }
+    group_state(shard->group, &state);
+    age_ms = replica_age_look(&shard->age, &state, shard->worker->node->options.raft.election_ms,
+                              worker_now_ms());
     if (request->local) {
-        /* This replica may lack everything since the last message of its leader. */
-        group_state(shard->group, &state);
-        request->stale_ms = state.leading ? 0 : state.silent_ms;
+        request->stale_ms = age_ms;
         start_scan(shard, request);
         return;
     }
@@ -372,7 +373,7 @@ void shard_query(struct shard *shard, struct query_request *request)
         router_answer(shard->worker, &request->route);
         return;
     }
-    if (request->query->consistency != QUERY_LINEARIZABLE) {
+    if (request->query->consistency != QUERY_LINEARIZABLE && age_ms == 0) {
         start_scan(shard, request);
         return;
     }

@@ -41,6 +41,8 @@ void shard_publish(struct shard *shard)
     struct group_state state;
 
     group_state(shard->group, &state);
+    (void)replica_age_look(&shard->age, &state, shard->worker->node->options.raft.election_ms,
+                           worker_now_ms());
     if (shard->starts_later)
         state.leader = rejoin_leader(shard->worker->node->rejoin, shard->number);
     else if (!shard->start.serves)

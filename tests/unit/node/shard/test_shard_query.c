@@ -23,6 +23,13 @@ static bool leads = true;
 static enum err read_says;
 static uint64_t read_token; /* Of the last group_read(). */
 
+static uint64_t now_ms = 1000;
+
+uint64_t worker_now_ms(void)
+{
+    return now_ms;
+}
+
 void worker_pool(struct worker *worker, struct pool_job *job)
 {
     job->worker = worker;
@@ -41,7 +48,8 @@ bool shard_can_propose(const struct shard *shard, struct answer *ret_answer)
 void group_state(const struct group *group, struct group_state *ret_state)
 {
     (void)group;
-    *ret_state = (struct group_state){.leading = leads, .silent_ms = 77};
+    *ret_state = (struct group_state){
+        .leading = leads, .ready = leads, .leader = 2, .servers = 3, .silent_ms = 77};
 }
 
 enum err group_read(struct group *group, uint64_t token)
@@ -186,6 +194,18 @@ Test(shard_query, who_does_not_lead_says_who_does_unless_any_will_do)
     cr_assert_eq(last.code, ERR_OK);
     cr_assert_eq(last_rows, ROWS);
     cr_assert_eq(last_stale_ms, 77, "as old as the leader's last word");
+}
+
+Test(shard_query, a_leader_that_has_slept_asks_a_majority_first)
+{
+    shard.worker->node->options.raft.election_ms = 300;
+    (void)ask();
+    run_all();
+    now_ms += 60000;
+    (void)ask();
+    cr_assert_eq(job_count, 0);
+    shard_read_done(&shard, read_token, false);
+    cr_assert_eq(last.code, ERR_UNAVAILABLE);
 }
 
 Test(shard_query, the_meta_group_has_no_rows)
