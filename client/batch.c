@@ -25,7 +25,7 @@ enum err batch_stamp(struct batch *batch, uint64_t producer, uint32_t epoch)
         .producer = producer,
         .epoch = epoch,
         .shard = batch->shard,
-        .sequence = batch->item.sequence,
+        .sequence = sender_sequence(&batch->item),
     };
 
     return entry_write_header(&batch->entry, &header);

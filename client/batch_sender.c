@@ -107,11 +107,28 @@ static bool choose_session(struct io *io, struct batch_sender *sender)
     return true;
 }
 
+static enum err send_opening(struct io *io, struct batch_sender *sender, struct batch *batch,
+                             uint64_t request)
+{
+    struct buf *entry = NULL;
+    enum err err = sender_opening(&sender->sender, io->producer, sender->shard, &entry);
+
+    if (err == ERR_OK)
+        err = session_send(sender->session, FRAME_WRITE, request, entry);
+    buf_unref(entry);
+    if (err == ERR_OK)
+        batch->request = request;
+    return err;
+}
+
 static enum err send_batch(struct io *io, struct batch_sender *sender, struct batch *batch)
 {
     uint64_t request = (uint64_t)(sender->shard + 1) << REQUEST_SHARD_SHIFT | ++io->requests;
-    enum err err = batch_stamp(batch, io->producer, sender->sender.epoch);
+    enum err err;
 
+    if (batch->item.opens)
+        return send_opening(io, sender, batch, request);
+    err = batch_stamp(batch, io->producer, sender->sender.epoch);
     if (err == ERR_OK)
         err = session_send(sender->session, FRAME_WRITE, request, batch->entry);
     if (err != ERR_OK)
@@ -182,11 +199,12 @@ enum err batch_sender_written(struct io *io, struct batch_sender *sender, uint64
 
     if (!batch)
         return ERR_OK; /* This answers an earlier sending. */
-    if (ok->shard != sender->shard || ok->sequence != batch->item.sequence)
-        return err_set(
-            ERR_INVALID,
-            "a batch with sequence %" PRIu64 " of shard %u was answered as %" PRIu64 " of shard %u",
-            batch->item.sequence, (unsigned)sender->shard, ok->sequence, (unsigned)ok->shard);
+    if (ok->shard != sender->shard || ok->sequence != sender_sequence(&batch->item))
+        return err_set(ERR_INVALID,
+                       "a batch with sequence %" PRIu64 " of shard %u was answered as %" PRIu64
+                       " of shard %u",
+                       sender_sequence(&batch->item), (unsigned)sender->shard, ok->sequence,
+                       (unsigned)ok->shard);
     learn_ids(batch, ok);
     batch->request = 0;
     sender->failures = 0;

@@ -3,12 +3,14 @@
 #include <stddef.h>
 
 #include "storage/base/check.h"
+#include "storage/block/block_builder.h"
+#include "storage/block/entry.h"
 
 enum item_state { QUEUED, SENT, REPEATED, LEFT, ITEM_STATES };
 
 static const struct sm_state item_states[ITEM_STATES] = {
     [QUEUED] = {"queued", SM_TO(SENT) | SM_TO(LEFT)},
-    [SENT] = {"sent", SM_TO(REPEATED) | SM_TO(LEFT)},
+    [SENT] = {"sent", SM_TO(QUEUED) | SM_TO(REPEATED) | SM_TO(LEFT)},
     [REPEATED] = {"repeated", SM_TO(SENT) | SM_TO(QUEUED) | SM_TO(LEFT)},
     [LEFT] = {"left", SM_FINAL},
 };
@@ -146,6 +148,35 @@ static void refuse(struct sender *sender, struct sender_item *item)
     leave(sender, item, false);
 }
 
+static void begin_epoch(struct sender *sender)
+{
+    sender->epoch++;
+    sender->opened = false;
+    sender->sequence = 1;
+    sender->stored = 0;
+}
+
+/* The item itself was not sent. Whoever may not open may not write, so a refusal is the item's. */
+static void opening_answered(struct sender *sender, struct sender_item *item,
+                             enum sender_answer answer, uint64_t retry_at)
+{
+    item->opens = false;
+    item->sequence = 0;
+    sm_move(&item->state, QUEUED);
+    if (item->given_up || answer == SENDER_REFUSED)
+        sender_give_up(sender, item);
+    if (answer != SENDER_STORED) {
+        /* A copy that comes late must not open an epoch again that has rows. */
+        begin_epoch(sender);
+        pause(sender, retry_at);
+        return;
+    }
+    sender->opened = true;
+    sender->sequence = 1;
+    if (sender->state.now == PROBING)
+        sm_move(&sender->state, OPEN);
+}
+
 void sender_answered(struct sender *sender, struct sender_item *item, enum sender_answer answer,
                      uint64_t retry_at)
 {
@@ -155,6 +186,10 @@ void sender_answered(struct sender *sender, struct sender_item *item, enum sende
     CHECK(item->sequence < sender->sequence);
     CHECK(sender->sent > 0);
     sender->sent--;
+    if (item->opens) {
+        opening_answered(sender, item, answer, retry_at);
+        return;
+    }
     if (answer == SENDER_STORED) {
         if (item->sequence > sender->stored)
             sender->stored = item->sequence;
@@ -189,7 +224,7 @@ void sender_lost(struct sender *sender, uint64_t retry_at)
 bool sender_has_room(const struct sender *sender, uint64_t now)
 {
     if (sender->state.now == OPEN)
-        return sender->sent < sender->window;
+        return sender->sent < (sender->opened ? sender->window : 1);
     return sender->sent == 0 && now >= sender->retry_at;
 }
 
@@ -200,7 +235,7 @@ bool sender_is_paused(const struct sender *sender)
 
 bool sender_may_be_stored(const struct sender_item *item)
 {
-    return item->doubted || item->state.now == SENT;
+    return item->doubted || (item->state.now == SENT && !item->opens);
 }
 
 /* The shard has forgotten the producer. Begin a new epoch, unless an item may still be stored in
@@ -218,9 +253,7 @@ static void close_gap(struct sender *sender)
             break;
         leave(sender, item, false);
     }
-    sender->epoch++;
-    sender->sequence = 1;
-    sender->stored = 0;
+    begin_epoch(sender);
     for (struct sender_item *item = sender->first; item != NULL && item->sequence != 0;
          item = next) {
         next = item->next;
@@ -253,7 +286,22 @@ struct sender_item *sender_next(struct sender *sender, uint64_t now)
         return NULL;
     if (item->sequence == 0)
         item->sequence = sender->sequence++;
+    item->opens = !sender->opened;
     sm_move(&item->state, SENT);
     sender->sent++;
     return item;
+}
+
+enum err sender_opening(const struct sender *sender, uint64_t producer, uint32_t shard,
+                        struct buf **ret_entry)
+{
+    struct entry_header header = {.kind = ENTRY_BLOCK,
+                                  .producer = producer,
+                                  .epoch = sender->epoch,
+                                  .shard = shard,
+                                  .sequence = 1};
+    enum err err = block_builder_empty(sizeof header, ret_entry);
+
+    /* That cannot fail for an entry that is not shared. */
+    return err == ERR_OK ? entry_write_header(ret_entry, &header) : err;
 }

@@ -19,6 +19,10 @@
  * NUMBERS    The shard takes the numbers 1, 2, 3, ... of an epoch in order, and each once
  *            (storage/producers.h). So an item keeps its number for as long as any sending of it
  *            may still be stored.
+ * OPENING    A shard that has forgotten the producer takes sequence 1 again. So that never has
+ *            rows: an epoch is opened by an empty block, which the owner sends alone, in place of
+ *            the first item. It is sent once; if it is not known to be stored, the next epoch is
+ *            opened. An item's sequence on the wire is thus its number + 1.
  * PAUSED     After a refusal, all that was sent after the refused item comes back as a gap. So
  *            nothing is sent before everything is answered and the owner's time has come. Then the
  *            first item goes alone, and its answer tells without doubt what is missing.
@@ -41,6 +45,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "storage/base/buf.h"
 #include "storage/base/err.h"
 #include "storage/base/sm.h"
 
@@ -68,6 +73,7 @@ struct sender_item {
     bool given_up;
     /* The shard refused the item for good. The owner sends an empty block with its number. */
     bool refused;
+    bool opens;  /* This sending opens the epoch: the owner sends sender_opening() for it. */
     bool stored; /* Valid when the item has left: it is certainly stored. */
 };
 
@@ -79,6 +85,7 @@ struct sender {
     uint64_t stored;   /* The highest number of this epoch that is known to be stored. */
     uint32_t sent;     /* Number of items in state SENT. */
     uint64_t retry_at; /* When a pause may end, on the owner's clock. */
+    bool opened;       /* The opening of this epoch is stored. */
     bool gap;          /* The last probe was answered with a gap. */
     /* The queue. Items with numbers come first, in the order of their numbers. */
     struct sender_item *first, *last;
@@ -94,6 +101,16 @@ void sender_add(struct sender *sender, struct sender_item *item);
 /** The item to send now, with its number, in the sender's epoch. NULL: there is none. To be called
  * until it returns NULL. */
 struct sender_item *sender_next(struct sender *sender, uint64_t now);
+
+/** The sequence for the header of an item that is sent. */
+static inline uint64_t sender_sequence(const struct sender_item *item)
+{
+    return item->opens ? 1 : item->sequence + 1;
+}
+
+/** The entry that opens the sender's epoch. The caller owns it. ERR_NO_MEMORY. */
+MUST_CHECK enum err sender_opening(const struct sender *sender, uint64_t producer, uint32_t shard,
+                                   struct buf **ret_entry);
 
 /** Report the answer to an item under way. After any answer but SENDER_STORED nothing is sent
  * before `retry_at`. */

@@ -96,6 +96,8 @@ static void free_left(struct block_sender *sender)
         sender->bytes -= block->entry->size;
         free_block(block);
     }
+    if (sender->sender.first == NULL)
+        sender->full = false; /* No block is left whose answer would tell that there is space. */
 }
 
 /* Drop the rows in the builder. */
@@ -242,16 +244,22 @@ static void block_answered(struct route *route)
 
 /* ---- Sending ------------------------------------------------------------------------------- */
 
-static enum err number_entry(struct sent_block *block)
+static enum err number_entry(struct sent_block *block, struct buf **ret_entry)
 {
     const struct block_sender *sender = block->sender;
     struct entry_header header = {.kind = ENTRY_BLOCK,
                                   .producer = sender->producer,
                                   .epoch = sender->sender.epoch,
                                   .shard = sender->shard,
-                                  .sequence = block->item.sequence};
+                                  .sequence = sender_sequence(&block->item)};
+    enum err err;
 
-    return entry_write_header(&block->entry, &header);
+    if (block->item.opens)
+        return sender_opening(&sender->sender, sender->producer, sender->shard, ret_entry);
+    err = entry_write_header(&block->entry, &header);
+    if (err == ERR_OK)
+        *ret_entry = buf_ref(block->entry);
+    return err;
 }
 
 static void send_block(struct sent_block *block)
@@ -259,7 +267,7 @@ static void send_block(struct sent_block *block)
     struct block_sender *sender = block->sender;
     struct block_write *write = calloc(1, sizeof *write);
 
-    if (write == NULL || number_entry(block) != ERR_OK) {
+    if (write == NULL || number_entry(block, &write->request.entry) != ERR_OK) {
         free(write);
         sender_answered(&sender->sender, &block->item, SENDER_LATER, retry_at(0));
         return;
@@ -268,7 +276,6 @@ static void send_block(struct sent_block *block)
     write->request.route =
         (struct route){.kind = ROUTE_WRITE, .origin = sender->worker, .done = block_answered};
     write->request.shard = sender->shard;
-    write->request.entry = buf_ref(block->entry);
     /* The block may be answered and freed before this returns. */
     router_write(sender->worker, &write->request);
 }

@@ -361,6 +361,8 @@ static void answer_moved(struct shard *shard)
                        err_set(ERR_UNAVAILABLE, "shard %u: the lead moved to and fro; ask again",
                                shard->number - 1),
                        0, RETRY_READY_MS);
+        /* "Not leader" would say that it is not stored, but the next leader may have the entry. */
+        refusal.code = ERR_UNAVAILABLE;
         request->route.answer = refusal;
         router_answer(shard->worker, &request->route);
     }

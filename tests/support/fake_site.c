@@ -249,6 +249,15 @@ static bool refuse_old(struct fake_site *site, struct fake_conn *conn, uint64_t 
     return true;
 }
 
+static bool has_no_rows(const uint8_t *entry, size_t size)
+{
+    struct block_view view;
+
+    return block_view(entry + sizeof(struct entry_header), size - sizeof(struct entry_header), true,
+                      &view) == ERR_OK &&
+           view.header.rows == 0;
+}
+
 static void take_write(struct fake_site *site, struct fake_conn *conn, uint64_t request,
                        const uint8_t *entry, size_t size)
 {
@@ -266,6 +275,10 @@ static void take_write(struct fake_site *site, struct fake_conn *conn, uint64_t 
     if (leader != conn->node->server) {
         site->strays++;
         reply_error(conn, request, ERR_NOT_LEADER, leader, 0, "somebody else leads");
+        return;
+    }
+    if (header.sequence == 1 && has_no_rows(entry, size)) { /* An opening: scripts count batches. */
+        store(site, conn, request, &header, entry, FAKE_STORE);
         return;
     }
     if (site->script.on_write)

@@ -166,6 +166,7 @@ static void put_under_way(struct batch_sender *sender, struct batch *batches, ui
 {
     for (uint32_t i = 0; i < count; i++)
         sender_add(&sender->sender, &batches[i].item);
+    sender->sender.opened = true;
     for (uint32_t i = 0; i < count; i++) {
         cr_assert_eq(sender_next(&sender->sender, 0), &batches[i].item);
         batches[i].request = UINT64_C(1) << 48 | (i + 1);
@@ -225,6 +226,32 @@ Test(batch_sender, begins_a_new_epoch_when_the_site_forgot_the_producer)
 
     cr_assert_gt(counts.gaps, 0);
     cr_assert_eq(counts.epoch_max, 2);
+}
+
+static enum fake_deed forget_after_the_first(void *ctx, uint64_t at,
+                                             const struct entry_header *header)
+{
+    (void)ctx;
+    (void)header;
+    return at == 0 ? FAKE_STORE_AND_CLOSE : at == 1 ? FAKE_FORGET : FAKE_STORE;
+}
+
+Test(batch_sender, stores_its_first_batch_once_though_it_is_forgotten_before_the_retry)
+{
+    struct fake_script script = {.on_write = forget_after_the_first};
+    struct fake_site *site = fake_site_start(1, 1, &script);
+    struct millrace *m = open_client(site, 2000);
+
+    write_rows(m, 0, 1);
+    (void)millrace_flush(m, 20000);
+    cr_assert_eq(fake_site_stored(site, 0), 1);
+    cr_assert_eq(ledger.codes[0], MILLRACE_TIMEOUT, "nobody knows any more");
+    write_rows(m, 1, 2);
+    (void)millrace_flush(m, 20000);
+    (void)millrace_close(m);
+    cr_assert_eq(fake_site_stored(site, 0), 1);
+    cr_assert_eq(fake_site_stored(site, 1), 1);
+    fake_site_stop(site);
 }
 
 /* Deeds drawn by chance: all that may happen to a write without losing it for good. */

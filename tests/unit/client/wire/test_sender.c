@@ -34,6 +34,9 @@ static void add(struct sender *sender, struct sender_item *items, uint32_t count
     sender_init(sender, WINDOW);
     for (uint32_t i = 0; i < count; i++)
         sender_add(sender, &items[i]);
+    cr_assert(expect_next(sender, 0, 1)->opens);
+    cr_assert_null(sender_next(sender, 0), "the opening goes alone");
+    sender_answered(sender, &items[0], SENDER_STORED, 0);
 }
 
 Test(sender, keeps_a_window_under_way_and_takes_answers_in_any_order)
@@ -189,6 +192,22 @@ Test(sender, forgets_what_was_never_sent_when_it_is_given_up)
     cr_assert_null(sender_take_left(&sender), "the other one's number is in use");
 }
 
+Test(sender, opens_each_epoch_once_and_reports_a_refused_opening_with_its_item)
+{
+    struct sender sender;
+    struct sender_item item;
+
+    sender_init(&sender, WINDOW);
+    sender_add(&sender, &item);
+    cr_assert_eq(sender_sequence(expect_next(&sender, 0, 1)), 1);
+    sender_lost(&sender, 0);
+    cr_assert_eq(sender_sequence(expect_next(&sender, 0, 1)), 1);
+    cr_assert_eq(sender.epoch, 2);
+    cr_assert_not(sender_may_be_stored(&item));
+    sender_answered(&sender, &item, SENDER_REFUSED, 0);
+    expect_left(&sender, &item, false);
+}
+
 /* ---- The model ----------------------------------------------------------------------------- */
 
 enum { ITEMS = 400, MESSAGES = 64, BAD_EVERY = 13 };
@@ -274,10 +293,11 @@ static void send_some(struct model *model)
     struct sender_item *item;
 
     while (!chance(model, 20) && (item = sender_next(&model->sender, model->now)) != NULL) {
-        struct message message = {.item = item,
-                                  .epoch = model->sender.epoch,
-                                  .sequence = item->sequence,
-                                  .payload = item->refused ? 0 : (uint32_t)(item - model->items)};
+        struct message message = {
+            .item = item,
+            .epoch = model->sender.epoch,
+            .sequence = sender_sequence(item),
+            .payload = item->refused || item->opens ? 0 : (uint32_t)(item - model->items)};
 
         put_message(&model->wire, message);
     }
@@ -343,26 +363,6 @@ static void give_up(struct model *model)
     sender_give_up(&model->sender, &model->items[payload]);
 }
 
-static bool has_number_one(const struct messages *list)
-{
-    for (uint32_t i = 0; i < list->count; i++) {
-        if (list->at[i].sequence == 1)
-            return true;
-    }
-    return false;
-}
-
-/* Other producers pushed this one out. Number 1 of an unknown producer is always taken, so it must
- * not be on its way: docs/protocol.md. */
-static void forget(struct model *model)
-{
-    const struct sender_item *first = model->sender.first;
-
-    if ((first == NULL || first->sequence != 1) && !has_number_one(&model->late) &&
-        !has_number_one(&model->wire))
-        model->known = false;
-}
-
 static void settle(struct model *model)
 {
     struct sender_item *item;
@@ -395,7 +395,7 @@ static void step(struct model *model)
     if (model->added > 0 && chance(model, 1))
         give_up(model);
     if (chance(model, 1))
-        forget(model);
+        model->known = false; /* Other producers have pushed this one out. */
     settle(model);
 }
 

@@ -104,7 +104,14 @@ void router_declare(struct worker *worker, struct declare_request *request)
 
 void router_write(struct worker *worker, struct write_request *request)
 {
+    struct entry_header header;
+
     (void)worker;
+    memcpy(&header, request->entry->bytes, sizeof header);
+    if (header.sequence == 1) { /* It opens an epoch, and has no rows. */
+        request->route.done(&request->route);
+        return;
+    }
     cr_assert_lt(sent_count, WAITING_MAX);
     sent[sent_count++] = request;
 }

@@ -28,9 +28,18 @@ uint64_t worker_now_ms(void)
     return now_ms;
 }
 
+static bool holds_openings; /* Otherwise they are stored at once. */
+
 void router_write(struct worker *worker, struct write_request *request)
 {
+    struct entry_header header;
+
     (void)worker;
+    memcpy(&header, request->entry->bytes, sizeof header);
+    if (header.sequence == 1 && !holds_openings) {
+        request->route.done(&request->route);
+        return;
+    }
     cr_assert_lt(sent_count, SENT_MAX);
     sent[sent_count++] = request;
 }
@@ -91,7 +100,10 @@ static void ids_cb(void *ctx, uint32_t shard, const uint64_t *cache_tags, const 
 
 static void open_sender(void)
 {
-    cr_assert_eq(block_sender_init(&sender, NULL, 3, PRODUCER), ERR_OK);
+    static struct node node;
+    static struct worker worker = {.node = &node};
+
+    cr_assert_eq(block_sender_init(&sender, &worker, 3, PRODUCER), ERR_OK);
     sender.settled = settled_cb;
     sender.ids = ids_cb;
 }
@@ -165,7 +177,7 @@ static void expect_sent(unsigned at, uint32_t epoch, uint64_t sequence)
     cr_assert_lt(at, sent_count, "only %u are under way", sent_count);
     header = header_of(sent[at]);
     cr_assert_eq(header.epoch, epoch);
-    cr_assert_eq(header.sequence, sequence, "number %u, not %u", (unsigned)header.sequence,
+    cr_assert_eq(header.sequence - 1, sequence, "number %u, not %u", (unsigned)header.sequence - 1,
                  (unsigned)sequence);
 }
 
@@ -419,6 +431,27 @@ Test(block_sender, tells_requests_after_a_time_that_nobody_answered)
     block_sender_fini(&sender);
 }
 
+Test(block_sender, takes_rows_again_after_its_opening_has_met_a_full_disk)
+{
+    holds_openings = true;
+    open_sender();
+    add_rows(1);
+    flush_later(0);
+    expect_sent(0, 1, 0);
+    answer(0, ERR_DISK_FULL);
+    expect_told(0, ERR_DISK_FULL);
+    add_rows(1);
+    flush_later(2000);
+    expect_sent(0, 2, 0);
+    answer(0, ERR_OK);
+    cr_assert_eq(requests[1].settled, 0);
+    flush_later(0);
+    expect_sent(0, 2, 1);
+    answer(0, ERR_OK);
+    expect_told(1, ERR_OK);
+    block_sender_fini(&sender);
+}
+
 Test(block_sender, begins_an_epoch_where_the_shard_has_forgotten_it)
 {
     open_sender();
@@ -637,6 +670,7 @@ Test(block_sender, nothing_is_lost_or_stored_twice_whatever_happens_on_the_way)
 {
     uint64_t chance = seed_of_run("block_sender");
 
+    holds_openings = true;
     open_sender();
     while (request_count < REQUESTS_MAX - 64) {
         unsigned rows = (unsigned)seed_below(&chance, 3) * 20;

@@ -440,8 +440,8 @@ Test(shard, ends_all_when_leadership_goes_and_takes_them_again)
     expect_open(one);
     elect_another();
     cr_assert_eq(one->write.route.answer.leader, 3);
-    expect_end(one, ERR_NOT_LEADER);
-    expect_end(two, ERR_NOT_LEADER);
+    expect_end(one, ERR_UNAVAILABLE); /* They were proposed, and may be stored. */
+    expect_end(two, ERR_UNAVAILABLE);
     lead_again();
     expect_end(write_batch(7, 2), ERR_SEQUENCE);
     one = write_batch(7, 1);
