@@ -545,9 +545,16 @@ static enum witness_standing standing_of(const struct witness *witness, uint32_t
         return WITNESS_OLD_COPY;
     if (!said->sure || said->plan != TESTIMONY_NO_PLAN)
         return WITNESS_STARTS;
-    if (witness->own.old_by != 0 || agree(witness, &witness->own, said))
-        return WITNESS_GOOD;
-    return WITNESS_PARTED;
+    if (witness->own.old_by == 0)
+        return agree(witness, &witness->own, said) ? WITNESS_GOOD : WITNESS_PARTED;
+    /* An old copy is no measure, so the others are compared with each other. */
+    for (uint32_t i = 0; i < said->count; i++) {
+        const struct peer *peer = &witness->peers[i];
+
+        if (is_there(witness, peer) && is_sound(&peer->said) && !agree(witness, &peer->said, said))
+            return WITNESS_PARTED;
+    }
+    return WITNESS_GOOD;
 }
 
 struct witness_view witness_view(struct witness *witness, uint64_t server)

@@ -1,7 +1,7 @@
 # The simulator: the product's groups, guards, wire format, shared log and store through simulated
 # faults.
 add_executable(millrace-sim
-    sim_check.c sim_client.c sim_main.c sim_net.c sim_node.c sim_order.c
+    sim_check.c sim_client.c sim_copies.c sim_main.c sim_net.c sim_node.c sim_order.c
     sim_rejoin.c sim_run.c sim_store.c)
 target_link_libraries(millrace-sim PRIVATE replication storage test_support warnings)
 

@@ -7,6 +7,7 @@
  *     sim_node.c     a node: what its groups ask for; its log writer; crash and start
  *     sim_store.c    its state machines: a running hash, or the product's store
  *     sim_rejoin.c   nodes that lose their log or fall behind, and rejoin
+ *     sim_copies.c   disks that are put back from copies; sites that go on from one node
  *     sim_client.c   clients of the product's store, which repeat a batch until it is answered
  *     sim_order.c    deletes, cutoffs and compactions in the product's store
  *     sim_net.c      messages on their way
@@ -51,6 +52,8 @@ struct sim_options {
     bool store;        /* Use the product's store and clients, instead of a running hash. */
     bool rejoin;       /* Nodes lose their logs, and leaders keep short ones. */
     bool leader_alone; /* A fault: a node that lost its log asks only the leader, not all voters. */
+    bool copies;       /* Also old copies, lost states, and sites that go on from one node. */
+    uint32_t witness_off; /* Bits of enum witness_rule. */
     bool verbose;
 };
 
@@ -61,7 +64,7 @@ struct sim_options {
     X(loads) X(reads) X(messages) X(lost) X(doubled) X(syncs) X(behind)                       \
     X(failovers) X(failover_ms) X(failovers_slow) X(batches) X(resent) X(duplicates) X(gaps) \
     X(cutoffs) X(drops) X(deletes) X(compactions) X(proofs) X(cleans) X(files)               \
-    X(wiped) X(fell_behind) X(rejoined)
+    X(wiped) X(fell_behind) X(rejoined) X(bare) X(put_back) X(eras)
 /* clang-format on */
 
 #define SIM_COUNTER(name) uint64_t name;
@@ -126,6 +129,8 @@ struct sim_rejoin {
     /* On its disk. */
     enum sim_rejoin_state state;
     bool was_lost; /* Its log was lost, and it has not rejoined yet. */
+    bool bare;     /* It is behind, and cannot go on with what it has. */
+    bool releases; /* Meanwhile it lets go of its log, as version 0.1.0 does. */
     struct group_install install;
     struct buf *configuration; /* Of `install`. Counted. */
 
@@ -135,6 +140,7 @@ struct sim_rejoin {
     bool asking;
     uint64_t ask_at_ms[SIM_NODES_MAX]; /* By node: when to ask it; UINT64_MAX: it has answered. */
     uint32_t answers;
+    uint32_t standing_by;    /* A bit for each node that is no voter, as `leader` said. */
     uint64_t term;           /* The highest term in the answers. */
     uint64_t leader;         /* The server that leads in the highest term; 0: none said so. */
     uint64_t leader_term;    /* The term in which `leader` leads. */
@@ -150,6 +156,7 @@ struct sim_replica {
     struct sim_store store;
     struct sim_rejoin rejoin;
     uint64_t commit_seen;
+    uint64_t applied_most; /* In any start, since it last lost its state. */
     struct sim_read *reads;
 };
 
@@ -158,6 +165,7 @@ struct sim_node {
     uint64_t server;
     bool up;
     uint64_t start_at_ms, paused_until_ms;
+    bool ghost;          /* The site goes on without it: sim_copies.h. */
     bool hurry;          /* It rejoins as fast as it can. */
     uint64_t news_at_ms; /* When the others see that its connections closed; 0: they do not. */
     struct mem_disk *disk;
@@ -182,6 +190,9 @@ struct sim_mail {
     uint32_t group;
     bool urgent;
     uint32_t size;
+    uint32_t testimony_size;    /* With --copies: so many bytes follow the message. */
+    uint32_t to_start;          /* The start of `to` that the connection goes to. */
+    uint64_t position, sent_ms; /* How far the sender's log was synced, and when. */
     uint8_t bytes[];
 };
 
@@ -225,6 +236,7 @@ struct sim {
     uint64_t strike_at_ms; /* When the leader of strike_group dies or is cut off; 0: not planned. */
     uint32_t strike_group;
     uint64_t leaderless_ms[SIM_GROUPS_MAX]; /* When its leader died in the calm; 0: it did not. */
+    struct sim_copies *copies;              /* NULL: there are none. */
     struct sim_counters *counters;
     char finding[SIM_FINDING_MAX]; /* The first one; "": none. */
 };
@@ -283,6 +295,9 @@ void sim_rejoin_turn(struct sim_node *node);
 void sim_rejoin_faults(struct sim *sim);
 /** This replica won an election. */
 void sim_rejoin_elected(const struct sim_replica *replica);
+/** The log of a node that is down is gone. */
+void sim_rejoin_lose_log(struct sim_node *node);
+void sim_rejoin_cut_off(struct sim_node *node, uint32_t ms);
 void sim_rejoin_fini(struct sim_node *node);
 
 /* ---- sim_order.c --------------------------------------------------------------------------- */
@@ -309,6 +324,7 @@ void sim_client_fini(struct sim *sim);
 
 /* ---- sim_net.c ----------------------------------------------------------------------------- */
 
+/** `message` NULL: only a testimony. */
 void sim_net_send(struct sim *sim, const struct sim_replica *from, uint64_t to,
                   struct group_message *message, bool urgent);
 bool sim_net_queued(const struct sim *sim, const struct sim_replica *from, uint64_t to);

@@ -5,6 +5,7 @@
 
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_copies.h"
 
 static void show(const struct sim_replica *replica)
 {
@@ -33,7 +34,7 @@ static void show(const struct sim_replica *replica)
 
 void sim_found(struct sim *sim, const struct sim_replica *replica, const char *what)
 {
-    if (sim->finding[0] != '\0')
+    if (sim->finding[0] != '\0' || (replica != NULL && replica->node->ghost))
         return;
     (void)snprintf(sim->finding, sizeof sim->finding, "%s", what);
     if (!sim->options.verbose)
@@ -69,7 +70,7 @@ struct sim_replica *sim_leader(struct sim *sim, uint32_t number)
         struct sim_replica *replica = &sim->nodes[i].replicas[number];
         struct group_state state;
 
-        if (!sim->nodes[i].up)
+        if (!sim->nodes[i].up || sim->nodes[i].ghost)
             continue;
         group_state(replica->group, &state);
         if (state.leading && state.term > term) {
@@ -90,6 +91,10 @@ void sim_check_applied(struct sim_replica *replica, uint64_t term)
     uint64_t *hash = place(&chain->hash, &chain->capacity, replica->store.index);
     struct group_state state;
 
+    if (replica->node->ghost)
+        return;
+    if (replica->store.index > replica->applied_most)
+        replica->applied_most = replica->store.index;
     sim->counters->applied++;
     if (*hash != 0 && *hash != replica->store.hash) {
         sim_found(sim, replica, "DIVERGENCE: replicas differ at an applied index");
@@ -112,6 +117,8 @@ void sim_check_leader(struct sim_replica *replica)
     struct group_state state;
     uint64_t *leader;
 
+    if (replica->node->ghost)
+        return;
     group_state(replica->group, &state);
     leader = place(&chain->leader, &chain->leader_capacity, state.term);
     if (*leader != 0 && *leader != replica->node->server)
@@ -199,6 +206,8 @@ static void check_replica(struct sim *sim, struct sim_replica *replica,
 
 void sim_check_end(struct sim *sim)
 {
+    if (sim_copies_is_busy(sim))
+        sim_found(sim, NULL, "LIVENESS: the site is not whole after an old copy or a new era");
     for (uint32_t k = 0; k < sim->group_count && sim->finding[0] == '\0'; k++) {
         struct sim_replica *leading = sim_leader(sim, k);
         struct group_state leader;

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "replication/raft/guards.h"
+#include "replication/witness/witness.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
 #include "tests/sim/sim.h"
@@ -38,6 +39,7 @@ static struct sim_options options;
 static uint64_t first = 1, count = 200;
 static uint32_t job_count = 2;
 static const char *guards_off_names = "";
+static char copies_name[64];
 
 /* ---- Options ------------------------------------------------------------------------------- */
 
@@ -48,6 +50,21 @@ static const struct {
 #define GUARD_NAME(name, bit) {#name, UINT64_C(1) << (bit)},
     GUARD_TABLE(GUARD_NAME)};
 enum { GUARD_COUNT = sizeof guard_names / sizeof guard_names[0] };
+
+/* `rule`: the one to switch off; NULL: none. */
+static bool take_copies(const char *rule)
+{
+    options.rejoin = options.copies = true;
+    if (rule == NULL) {
+        if (options.witness_off == 0)
+            (void)snprintf(copies_name, sizeof copies_name, " --copies");
+        return true;
+    }
+    (void)snprintf(copies_name, sizeof copies_name, " --witness-off %s", rule);
+#define RULE_IF_NAMED(name, bit) | (uint32_t)(strcmp(rule, #name) == 0) << (bit)
+    options.witness_off = 0 WITNESS_RULE_TABLE(RULE_IF_NAMED);
+    return options.witness_off != 0;
+}
 
 static void usage(FILE *out)
 {
@@ -61,6 +78,8 @@ static void usage(FILE *out)
              "  --hot           more crashes, more load\n"
              "  --rejoin        nodes lose their logs, or fall behind, and begin again\n"
              "  --leader-alone  and ask only who leads, not all voters: a fault\n"
+             "  --copies        as --rejoin, with old copies and sites that go on from one node\n"
+             "  --witness-off   and without this rule of replication/witness/witness.h\n"
              "  --guards-off    leave guards of replication/raft/guards.h out:\n               ");
     for (int i = 0; i < GUARD_COUNT; i++)
         (void)fprintf(out, " %s%s", guard_names[i].name, i % 8 == 7 ? "\n               " : "");
@@ -104,6 +123,8 @@ static bool parse(int argc, char **argv)
                                           {"hot", no_argument, NULL, 'h'},
                                           {"rejoin", no_argument, NULL, 'r'},
                                           {"leader-alone", no_argument, NULL, 'a'},
+                                          {"copies", no_argument, NULL, 'C'},
+                                          {"witness-off", required_argument, NULL, 'W'},
                                           {"guards-off", required_argument, NULL, 'g'},
                                           {"verbose", no_argument, NULL, 'v'},
                                           {"help", no_argument, NULL, '?'},
@@ -134,6 +155,11 @@ static bool parse(int argc, char **argv)
         case 'a':
             options.rejoin = options.leader_alone = true;
             break;
+        case 'W':
+        case 'C':
+            if (!take_copies(optarg))
+                return false;
+            break;
         case 'g':
             good = parse_guards(optarg);
             break;
@@ -151,6 +177,8 @@ static bool parse(int argc, char **argv)
 
 static const char *rejoin_name(void)
 {
+    if (options.copies)
+        return copies_name;
     if (options.leader_alone)
         return " --leader-alone";
     return options.rejoin ? " --rejoin" : "";

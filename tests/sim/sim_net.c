@@ -4,6 +4,7 @@
 #include "replication/raft/raft_wire.h"
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_copies.h"
 
 /* Messages are encoded and decoded as in the product. In between they wait in a calendar: one list
  * for each ms. */
@@ -40,10 +41,10 @@ static void post(struct sim *sim, struct sim_mail *mail, uint32_t delay)
 
 static struct sim_mail *copy(const struct sim_mail *mail)
 {
-    struct sim_mail *copied = malloc(sizeof *mail + mail->size);
+    struct sim_mail *copied = malloc(sizeof *mail + mail->size + mail->testimony_size);
 
     CHECK(copied != NULL);
-    memcpy(copied, mail, sizeof *mail + mail->size);
+    memcpy(copied, mail, sizeof *mail + mail->size + mail->testimony_size);
     return copied;
 }
 
@@ -53,9 +54,15 @@ void sim_net_send(struct sim *sim, const struct sim_replica *from, uint64_t to,
     struct bytes bytes = {0};
     struct sim_mail *mail;
 
-    raft_wire_put(message, from->number, &bytes);
-    CHECK(!bytes.failed);
-    CHECK(bytes.size == raft_wire_size(message));
+    if (message != NULL && !sim_copies_trusts(from->node, to)) {
+        group_message_free(message);
+        return;
+    }
+    if (message != NULL) {
+        raft_wire_put(message, from->number, &bytes);
+        CHECK(!bytes.failed);
+        CHECK(bytes.size == raft_wire_size(message));
+    }
     group_message_free(message);
     sim->counters->messages++;
 
@@ -66,8 +73,10 @@ void sim_net_send(struct sim *sim, const struct sim_replica *from, uint64_t to,
                               .group = from->number,
                               .urgent = urgent,
                               .size = (uint32_t)bytes.size};
-    memcpy(mail->bytes, bytes.data, bytes.size);
+    if (bytes.size > 0)
+        memcpy(mail->bytes, bytes.data, bytes.size);
     bytes_fini(&bytes);
+    mail = sim_copies_attach(sim, mail);
 
     if (sim->cut[mail->from - 1][to - 1] || (!sim->calm && sim_chance(sim, sim->p_lose, 1000))) {
         sim->counters->lost++;
@@ -118,7 +127,7 @@ void sim_net_turn(struct sim *sim)
             mail = next;
             continue;
         }
-        if (node->up && sim->finding[0] == '\0')
+        if (node->up && sim->finding[0] == '\0' && sim_copies_admit(sim, mail))
             deliver(sim, mail);
         free(mail);
         mail = next;

@@ -6,6 +6,7 @@
 #include "replication/raft/guards.h"
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_copies.h"
 
 /* ---- What a group asks for ----------------------------------------------------------------- */
 
@@ -184,6 +185,7 @@ void sim_node_start(struct sim_node *node)
 
     if (node->disk == NULL)
         node->disk = mem_disk_new();
+    sim_copies_open(node);
     node->appended = node->written = node->durable = 0;
     node->sync_at_ms = 0;
     for (uint32_t i = 0; i < sim->group_count; i++) {
@@ -202,6 +204,7 @@ void sim_node_start(struct sim_node *node)
     }
     if (!open_log(node))
         return;
+    sim_copies_live(node);
     for (uint32_t i = 0; i < sim->group_count; i++) {
         struct sim_replica *replica = &node->replicas[i];
 
@@ -374,7 +377,10 @@ static void end_sync(struct sim_node *node)
 static void trim_log(struct sim_node *node)
 {
     for (uint32_t i = 0; i < node->sim->group_count; i++)
-        log_keep_after(node->log, i, group_keep_after(node->replicas[i].group));
+        log_keep_after(node->log, i,
+                       node->replicas[i].rejoin.waiting && node->replicas[i].rejoin.releases
+                           ? UINT64_MAX
+                           : group_keep_after(node->replicas[i].group));
     if (log_prepare(node->log) != ERR_OK)
         sim_found(node->sim, &node->replicas[0], err_detail());
 }

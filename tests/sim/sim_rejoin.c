@@ -15,8 +15,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replication/raft/group_alone.h"
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_copies.h"
 
 enum {
     ASK_MS = 400,      /* Until a question is answered, at most. */
@@ -120,7 +122,7 @@ static bool somebody_is_lost(const struct sim *sim)
                 return true;
         }
     }
-    return false;
+    return sim_copies_is_busy(sim);
 }
 
 static void forget_install(struct sim_rejoin *rejoin)
@@ -133,6 +135,31 @@ void sim_rejoin_fini(struct sim_node *node)
 {
     for (uint32_t k = 0; k < SIM_GROUPS_MAX; k++)
         forget_install(&node->replicas[k].rejoin);
+}
+
+void sim_rejoin_lose_log(struct sim_node *node)
+{
+    empty_dir(node->disk, "/log");
+    sim_rejoin_fini(node);
+    for (uint32_t k = 0; k < node->sim->group_count; k++) {
+        node->replicas[k].rejoin = (struct sim_rejoin){.state = SIM_LOST, .was_lost = true};
+        node->replicas[k].applied_most = 0;
+    }
+}
+
+/* Both copies of a manifest are damaged. The log is whole. */
+static void lose_state(struct sim_replica *replica)
+{
+    struct sim *sim = replica->node->sim;
+
+    if (replica->rejoin.state != SIM_WHOLE || replica->store.index < 2)
+        return;
+    replica->node->hurry = false;
+    restart(replica->node, MEM_DISK_PROCESS);
+    replica->store = (struct sim_store){0};
+    replica->rejoin = (struct sim_rejoin){
+        .state = SIM_BEHIND, .was_lost = true, .bare = true, .releases = sim_chance(sim, 1, 2)};
+    sim->counters->bare++;
 }
 
 static void lose(struct sim_node *node)
@@ -155,11 +182,12 @@ static void lose(struct sim_node *node)
         replica->rejoin = (struct sim_rejoin){.state = SIM_LOST, .was_lost = true};
         if (disk_too)
             replica->store = (struct sim_store){0};
+        replica->applied_most = 0;
     }
     sim->counters->wiped++;
 }
 
-static void cut_off(struct sim_node *node, uint32_t ms)
+void sim_rejoin_cut_off(struct sim_node *node, uint32_t ms)
 {
     struct sim *sim = node->sim;
     uint32_t at = (uint32_t)node->server - 1;
@@ -177,7 +205,7 @@ static void drop_leader(struct sim *sim)
     if (leader == NULL)
         return;
     sim_node_spread_news(leader->node);
-    cut_off(leader->node, 200 + sim_rand(sim, 600));
+    sim_rejoin_cut_off(leader->node, 200 + sim_rand(sim, 600));
 }
 
 /* The others go on without the leader, perhaps with the vote of a node that has just rejoined. */
@@ -190,7 +218,7 @@ static void strike_leader(struct sim *sim)
     if (leader != NULL && sim_chance(sim, 1, 2))
         sim_node_crash(leader->node, MEM_DISK_PROCESS);
     else if (leader != NULL)
-        cut_off(leader->node, 500 + sim_rand(sim, 2500));
+        sim_rejoin_cut_off(leader->node, 500 + sim_rand(sim, 2500));
 }
 
 void sim_rejoin_faults(struct sim *sim)
@@ -203,6 +231,8 @@ void sim_rejoin_faults(struct sim *sim)
     if (sim->node_count >= 3 && node->up && (now || sim_chance(sim, sim->p_lose_log, 10000)) &&
         !somebody_is_lost(sim))
         lose(node);
+    if (sim->copies != NULL && node->up && sim_chance(sim, 3, 10000) && !somebody_is_lost(sim))
+        lose_state(&node->replicas[sim_rand(sim, sim->group_count)]);
     if (sim_chance(sim, sim->p_lose_log, 10000))
         drop_leader(sim);
     if (sim->strike_at_ms != 0 && sim->strike_at_ms <= sim->now_ms)
@@ -243,7 +273,7 @@ static void begin_asking(struct sim_replica *replica)
 
     rejoin->asking = true;
     rejoin->fetch_at_ms = 0;
-    rejoin->answers = 0;
+    rejoin->answers = rejoin->standing_by = 0;
     rejoin->term = rejoin->leader = rejoin->leader_term = 0;
     for (uint32_t i = 0; i < replica->node->sim->node_count; i++) {
         rejoin->ask_at_ms[i] = replica->node->sim->now_ms + soon(replica->node, ASK_MS);
@@ -259,7 +289,9 @@ static void ask(struct sim_replica *replica, const struct sim_replica *other)
     uint64_t *ask_at_ms = &rejoin->ask_at_ms[other->node->server - 1];
     struct group_state state;
 
-    if (!sim_node_runs(other->node) || other->rejoin.state == SIM_LOST) {
+    if (!sim_node_runs(other->node) || other->rejoin.state == SIM_LOST ||
+        !sim_copies_trusts(replica->node, other->node->server) ||
+        !sim_copies_trusts(other->node, replica->node->server)) {
         *ask_at_ms += soon(replica->node, ASK_MS);
         return;
     }
@@ -272,7 +304,20 @@ static void ask(struct sim_replica *replica, const struct sim_replica *other)
         rejoin->leader = state.server;
         rejoin->leader_term = state.term;
         rejoin->last = state.last;
+        rejoin->standing_by = 0;
+        for (uint32_t i = 0; state.ready && i < state.servers; i++)
+            rejoin->standing_by |= (uint32_t)group_stands_by(other->group, i + 1) << i;
     }
+}
+
+static bool voters_have_answered(const struct sim_replica *replica)
+{
+    for (uint32_t i = 0; i < replica->node->sim->node_count; i++) {
+        if (replica->rejoin.ask_at_ms[i] != UINT64_MAX &&
+            (replica->rejoin.standing_by >> i & 1) == 0)
+            return false;
+    }
+    return true;
 }
 
 /* Whether the answers so far name a leader that is good enough to rejoin from. */
@@ -285,7 +330,7 @@ static bool know_leader(const struct sim_replica *replica)
     if (rejoin->leader == 0)
         return false;
     if (rejoin->state == SIM_LOST && !sim->options.leader_alone)
-        return rejoin->answers == sim->node_count - 1 && rejoin->leader_term == rejoin->term;
+        return voters_have_answered(replica) && rejoin->leader_term == rejoin->term;
     group_state(replica->group, &state);
     return rejoin->leader_term >= state.term;
 }
@@ -313,14 +358,25 @@ static void fetch(struct sim_replica *replica)
     struct group_install install = {.until = rejoin->last, .until_term = rejoin->leader_term};
 
     rejoin->asking = false;
-    if (!sim_node_runs(leading->node) || leading->rejoin.waiting)
+    if (!sim_node_runs(leading->node) || leading->rejoin.waiting ||
+        !sim_copies_trusts(replica->node, rejoin->leader))
         return;
     install.index = leading->store.sealed_index > 0 ? leading->store.sealed_index : 1;
-    if (rejoin->state == SIM_BEHIND && install.index <= replica->store.sealed_index) {
+    if (rejoin->bare) {
+        struct group_state own;
+
+        group_state(replica->group, &own);
+        /* The leader of a quiet shard has sealed no more than we had. A hash can be had for any entry. */
+        if (!sim->options.store && !replica->node->ghost && own.snapshot > 0 &&
+            (install.index < own.snapshot || sim_chance(sim, 1, 2)))
+            install.index = own.snapshot;
+        if (install.index < own.snapshot)
+            return;
+    } else if (rejoin->state == SIM_BEHIND && install.index <= replica->store.sealed_index) {
         rejoin->state = SIM_WHOLE; /* That leader has sealed no more than we: its log may do. */
         return;
     }
-    if (rejoin->state == SIM_BEHIND && !rejoin->was_lost) {
+    if (rejoin->state == SIM_BEHIND && !rejoin->was_lost && !rejoin->bare) {
         struct group_state own;
 
         group_state(replica->group, &own);
@@ -335,6 +391,11 @@ static void fetch(struct sim_replica *replica)
     rejoin->install = install;
     rejoin->state = SIM_READY;
     take_state(replica, leading);
+    if (install.index != replica->store.sealed_index &&
+        replica->store.sealed_index + install.index > 1)
+        replica->store =
+            (struct sim_store){.sealed_index = install.index,
+                               .sealed_hash = sim->chains[replica->number].hash[install.index]};
     if (!sim->calm && sim_chance(sim, 1, 2)) {
         sim->strike_at_ms = sim->now_ms + 1 + sim_rand(sim, sim_chance(sim, 1, 2) ? 1 : STRIKE_MS);
         sim->strike_group = replica->number;
@@ -357,12 +418,13 @@ static void turn_waiting(struct sim_replica *replica)
         if (rejoin->ask_at_ms[i] <= sim->now_ms)
             ask(replica, &sim->nodes[i].replicas[replica->number]);
     }
-    if (rejoin->state == SIM_BEHIND && rejoin->leader == 0 &&
+    if (rejoin->state == SIM_BEHIND && rejoin->leader == 0 && !rejoin->bare &&
         sim->now_ms - rejoin->begun_ms > GIVE_UP_MS)
         rejoin->state = SIM_WHOLE; /* Its log is good, and its vote may be needed. */
     else if (know_leader(replica))
         rejoin->fetch_at_ms = sim->now_ms + soon(replica->node, FETCH_MS);
-    else if (rejoin->answers == sim->node_count - 1)
+    else if (rejoin->answers == sim->node_count - 1 ||
+             (sim->copies != NULL && sim->now_ms % GIVE_UP_MS == 0))
         rejoin->asking = false;
 }
 
@@ -414,6 +476,8 @@ static bool look(struct sim_replica *replica)
     else if (rejoin->lacks_since_ms == 0)
         rejoin->lacks_since_ms = sim->now_ms;
     else if (sim->now_ms - rejoin->lacks_since_ms > LACKS_MS) {
+        rejoin->bare = sim->copies != NULL && rejoin->state == SIM_READY;
+        rejoin->releases = false;
         rejoin->state = SIM_BEHIND;
         sim->counters->fell_behind++;
         return true;

@@ -5,6 +5,7 @@
 
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_copies.h"
 
 enum {
     START_MS = 1000, /* On the clock. 0 often means "never". */
@@ -198,6 +199,7 @@ static void load(struct sim *sim, uint32_t chance)
 static void turn(struct sim *sim)
 {
     sim_net_turn(sim);
+    sim_copies_turn(sim);
     for (uint32_t i = 0; i < sim->node_count && sim->finding[0] == '\0'; i++) {
         struct sim_node *node = &sim->nodes[i];
 
@@ -216,7 +218,7 @@ static void turn(struct sim *sim)
 
 static void live(struct sim *sim)
 {
-    uint64_t end_ms = sim->now_ms + FAULTS_MS;
+    uint64_t end_ms = sim->now_ms + (sim->copies != NULL ? 2 * FAULTS_MS : FAULTS_MS);
     uint64_t late_ms = sim->options.rejoin ? REJOIN_MS : 0;
 
     for (; sim->now_ms < end_ms && sim->finding[0] == '\0'; sim->now_ms++) {
@@ -255,6 +257,7 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_counte
     sim->now_ms = START_MS;
     rand_init(&sim->rand, seed);
     choose_faults(sim);
+    sim_copies_begin(sim);
     if (options->store)
         sim_client_begin(sim);
     for (uint32_t i = 0; i < sim->node_count; i++) {
@@ -266,6 +269,7 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_counte
     for (uint32_t i = 0; i < sim->node_count; i++)
         sim_node_end(&sim->nodes[i]);
     sim_net_end(sim);
+    sim_copies_fini(sim);
     sim_client_fini(sim);
     sim_check_fini(sim);
     (void)snprintf(finding, SIM_FINDING_MAX, "%s", sim->finding);

@@ -1,0 +1,221 @@
+"""Data directories that are put back from copies, and sites that go on from one node."""
+import shutil
+import signal
+import subprocess
+
+import pytest
+
+from cluster import BIN, ENVIRONMENT, wait_until
+from test_rejoin import SMALL, fill, wait_rejoined
+from test_repair_log import read, write_rows
+
+
+@pytest.fixture
+def empty_site(make_cluster):
+    cluster = make_cluster(shards=2, settings=SMALL + "log: {file_bytes: 32MiB}\n")
+    cluster.start()
+    return cluster
+
+
+@pytest.fixture
+def site(empty_site):
+    write(empty_site.nodes[0], 100)
+    empty_site.wait_equal()
+    return empty_site
+
+
+def write(node, turn):
+    """500 rows, as soon as there are leaders."""
+    def is_taken():
+        try:
+            write_rows(node, turn)
+        except (AssertionError, OSError):
+            return False
+        return True
+    wait_until(is_taken, node.tail)
+
+
+def rows(site, node, level="linearizable"):
+    return len(read(site, node, level)) - 1
+
+
+def snapshot(node):
+    """A copy of one moment, as a file system makes it."""
+    copy = node.dir.with_suffix(".copy")
+    node.process.send_signal(signal.SIGSTOP)
+    wait_until(lambda: subprocess.run(["cp", "-aT", "--sparse=always", node.dir, copy], check=False).returncode == 0,
+               "no copy")
+    node.process.send_signal(signal.SIGCONT)
+    return copy
+
+
+def put_back(node, copy):
+    shutil.rmtree(node.dir)
+    copy.rename(node.dir)
+
+
+def history(node):
+    try:
+        return node.status().get("history", {})
+    except (OSError, ValueError):
+        assert node.is_up(), node.tail()
+        return {}
+
+
+def wait_sees(node, *states):
+    wait_until(lambda: tuple(n["state"] for n in history(node).get("nodes", [])) == states, (states, node.tail))
+
+
+def recover(node, *options):
+    return subprocess.run([BIN / "millrace", "node", "recover", "--socket", node.dir / "admin.sock", *options],
+                          capture_output=True, text=True, timeout=60, env=ENVIRONMENT, check=False)
+
+
+def wait_whole(site, era, voters=3):
+    running = [node for node in site.nodes if node.is_up()]
+    for node in running:
+        wait_until(lambda: [history(node).get(key) for key in ("era", "state")] == [era, "good"], node.tail)
+    for node in running:
+        wait_rejoined(site, node)
+        wait_until(lambda: history(node)["voters"] == voters, node.tail)
+
+
+@pytest.mark.parametrize("runs", [False, True], ids=["stopped", "running"])
+def test_an_old_copy_does_not_vote_and_begins_again(site, runs):
+    a, b, c = site.nodes
+    if not runs:
+        assert b.stop() == 0
+    copy = snapshot(b)
+    if not runs:
+        b.start()
+        site.wait_ready()
+    for turn in (101, 102):
+        write(a, turn)
+        site.wait_equal()
+    assert c.stop() == 0
+    write(a, 103)  # Only a and b have it.
+    a.kill()
+    b.kill()
+    put_back(b, copy)
+    b.start()
+    c.start()
+
+    def is_decided():
+        try:
+            return history(b).get("state") == "old copy" or c.get("/ready")[0] == 200
+        except OSError:
+            return False
+    wait_until(is_decided, b.tail)
+    assert "old copy" in b.get("/ready")[1], f"the site serves {rows(site, c)} of 2000 rows"
+    wait_sees(c, "away", "old copy", "good")
+    assert c.get("/ready")[0] == 503
+    assert "millrace_old_copies 1" in c.get("/metrics")[1]
+    assert not list(b.dir.glob("log.damaged-*")), "it may be the last copy of something"
+    a.start()
+    wait_whole(site, era=0)
+    a.kill()
+    write(b, 104)
+    assert rows(site, b) == 2500
+
+
+def test_a_copy_whose_log_is_older_than_its_segments(empty_site):
+    site = empty_site
+    node = site.nodes[1]
+    copy = snapshot(node)
+    fill(site)
+    node.kill()
+    shutil.rmtree(node.dir / "log")
+    (copy / "log").rename(node.dir / "log")
+    node.start()
+    wait_whole(site, era=0)
+    assert rows(site, node, "any") == 20000
+
+
+def test_kills_and_moves_are_no_copies(site):
+    for turn in range(2):
+        write(site.nodes[turn], turn)
+        for node in site.nodes:
+            node.kill()
+        put_back(site.nodes[turn], snapshot(site.nodes[turn]))
+        site.start()
+    assert rows(site, site.nodes[0]) == 1500
+    assert not [node.number for node in site.nodes if "old copy" in node.log.read_text()]
+
+
+def test_the_site_goes_on_from_its_last_node(empty_site, make_cluster):
+    site = empty_site
+    a, b, c = site.nodes
+    fill(site)
+    write(a, 100)  # Not sealed.
+    site.wait_equal()
+    assert "--force" in recover(a).stderr
+    a.kill()
+    write(b, 101)  # This goes with the two machines.
+    b.kill()
+    c.kill()
+    shutil.rmtree(b.dir)
+    a.start()
+    wait_until(lambda: history(a).get("stuck"), a.tail)
+    status = site.run("status", node=a).stdout
+    assert "may be missing" in status and "millrace node recover" in status, status
+
+    result = recover(a)
+    assert result.returncode == 0, result.stderr
+    assert rows(site, a) == 20500
+    write(a, 102)
+    b.start()  # A new machine, while the third one is still away.
+    wait_whole(site, era=1, voters=2)
+    assert not list(b.dir.glob("set-aside-*"))
+    c.start(environment={"MILLRACE_FAULT": "recovery.plan:kill:1"})  # It was not gone after all.
+    c.process.wait(timeout=60)
+    c.start()
+    wait_whole(site, era=1)
+
+    a.kill()  # The first one can be replaced like any other.
+    shutil.rmtree(a.dir)
+    write(c, 103)
+    a.start()
+    wait_whole(site, era=1)
+    assert [rows(site, node, "any") for node in site.nodes] == [21500] * 3
+
+    # What the third machine had is a backup.
+    aside, = c.dir.glob("set-aside-*")
+    other = make_cluster(shards=2, settings="log: {file_bytes: 32MiB}\n")
+    for node in other.nodes[:2]:
+        node.config.write_text(node.config.read_text().replace("id: test", "id: other"))
+        subprocess.run([BIN / "millrace", "restore", "--id", str(node.number), "--cluster", "other", aside, node.dir],
+                       check=True, env=ENVIRONMENT)
+        node.start()
+    other.wait_ready()
+    assert sum(",101," in line for line in read(other, other.nodes[0])) == 500
+
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_copies_that_went_on_unnoticed_do_not_overwrite_who_has_more(site, count):
+    a, b, c = site.nodes
+    assert c.stop() == 0
+    write(a, 101)
+    copies = [(node, snapshot(node)) for node in (b, c)[:count]]
+    if count == 2:
+        c.start()
+        site.wait_ready()
+    for turn in range(102, 122):
+        write(a, turn)
+    site.wait_equal()
+    assert a.stop() == 0
+    for node, copy in copies:
+        node.kill()
+        put_back(node, copy)
+    b.start()
+    c.start()
+    write(b, 99)  # Nobody who is up has heard more of them.
+    a.start(environment={"MILLRACE_FAULT": "recovery.plan:kill:1"})
+    wait_sees(a, "good", "old copy", "old copy" if count == 2 else "parted")
+    wait_until(lambda: "node 1 has more" in recover(b).stderr, b.tail)
+    wait_until(lambda: history(a)["stuck"], a.tail)
+    recover(a, "--timeout", "1ms")
+    a.process.wait(timeout=60)
+    a.start()
+    wait_whole(site, era=1)
+    assert [rows(site, node, "any") for node in site.nodes] == [11000] * 3
+    assert [len(list(node.dir.glob("set-aside-*/log"))) for node in site.nodes] == [0, 1, 1]
