@@ -189,6 +189,7 @@ static enum err read_log(struct node *node)
     char dir[4096];
     struct log_options options = log_options_of(node, dir, sizeof dir);
 
+    shard_disk_reserve(node, &options);
     return log_open(&options, replay, node, &node->log);
 }
 
