@@ -37,7 +37,13 @@ static struct store_file file_of_run(const struct catalog_file_info *info)
 
 bool store_file_is(const struct store_file *a, const struct store_file *b)
 {
-    return a->kind == b->kind && a->number == b->number && a->size == b->size && a->hash == b->hash;
+    return a->kind == b->kind && a->number == b->number && a->hash == b->hash &&
+           (a->kind == STORE_FILE_SEGMENT || a->size == b->size);
+}
+
+void store_file_resize(struct store_file *file, uint64_t size)
+{
+    file->size = file->segment.size = size;
 }
 
 void store_file_name(const struct store_file *file, char ret_name[STORE_FILE_NAME_SIZE])
@@ -86,7 +92,7 @@ enum err store_manifest(struct store *store, struct bytes *out, uint64_t *ret_in
 }
 
 /* Whether the manifest names the file. Call it under the sealer's lock. */
-static bool counts(const struct manifest *manifest, const struct store_file *file)
+static bool counts(const struct manifest *manifest, const struct store_file *file, bool any_size)
 {
     struct store_file own;
 
@@ -94,7 +100,7 @@ static bool counts(const struct manifest *manifest, const struct store_file *fil
         for (uint32_t i = 0; i < manifest->segment_count; i++)
             if (manifest->segments[i].number == file->number) {
                 own = file_of_segment(&manifest->segments[i]);
-                return store_file_is(&own, file);
+                return store_file_is(&own, file) && (any_size || own.size == file->size);
             }
         return false;
     }
@@ -121,7 +127,7 @@ bool store_has_file(struct store *store, const struct store_file *file)
     bool has;
 
     (void)pthread_mutex_lock(&store->sealer.lock);
-    has = counts(&store->sealer.manifest, file);
+    has = counts(&store->sealer.manifest, file, false);
     (void)pthread_mutex_unlock(&store->sealer.lock);
     return has;
 }
@@ -147,6 +153,49 @@ enum err store_verify_file(const struct disk *disk, const char *path, uint32_t s
     return err;
 }
 
+enum err store_verify_contents(const struct disk *disk, const char *path, uint32_t shard,
+                               struct store_file *file)
+{
+    struct store_file found = *file;
+    struct file *open;
+    uint64_t size;
+    enum err err;
+
+    /* If the size cannot be had, verifying says why. */
+    if (file->kind == STORE_FILE_SEGMENT &&
+        disk->open(disk->ctx, path, FILE_READ, &open) == ERR_OK) {
+        if (disk->size(open, &size) == ERR_OK)
+            store_file_resize(&found, size);
+        disk->close(open);
+    }
+    err = store_verify_file(disk, path, shard, &found);
+    if (err == ERR_OK)
+        *file = found;
+    return err;
+}
+
+enum err store_note_size(struct store *store, const struct store_file *file)
+{
+    struct sealer *sealer = &store->sealer;
+    enum err err = ERR_OK;
+
+    CHECK(file->kind == STORE_FILE_SEGMENT);
+    (void)pthread_mutex_lock(&sealer->lock);
+    for (uint32_t i = 0; i < sealer->manifest.segment_count; i++) {
+        struct segment_info *info = &sealer->manifest.segments[i];
+        uint64_t before = info->size;
+
+        if (info->number != file->number)
+            continue;
+        info->size = file->size;
+        err = manifest_save(&sealer->manifest, sealer->disk, sealer->dir);
+        if (err != ERR_OK)
+            info->size = before;
+    }
+    (void)pthread_mutex_unlock(&sealer->lock);
+    return err;
+}
+
 enum err store_install(struct store *store, const struct store_file *file, const char *path)
 {
     const struct disk *disk = store->options.disk;
@@ -159,7 +208,7 @@ enum err store_install(struct store *store, const struct store_file *file, const
      * afterwards. So either the manifest does not name it here any more, or the seal removes the
      * new file. */
     (void)pthread_mutex_lock(&store->sealer.lock);
-    if (counts(&store->sealer.manifest, file) || is_awaited(&store->sealer.manifest, file))
+    if (counts(&store->sealer.manifest, file, true) || is_awaited(&store->sealer.manifest, file))
         err = disk->rename(disk->ctx, path, to);
     else
         err = err_set(ERR_NOT_FOUND, "%s: it does not count any more", to);

@@ -3,7 +3,7 @@
  *
  *     a scan or merge fails ------.
  *     scrub: store_blame() -------+--> the segment is flagged --> store_check_damage() refuses
- *     store_open(): placeholder --'             |                 queries that need it
+ *     store_open() ---------------'             |                 queries that need it
  *                                               v
  *                        store_next_damaged() --> repair --> store_install(): file in place
  *                                                                 |
@@ -30,8 +30,8 @@ struct manifest;
 
 enum store_file_kind { STORE_FILE_SEGMENT = 1, STORE_FILE_CATALOG = 2 };
 
-/** A file that the manifest names. If kind, number, size and hash are the same on two replicas, so
- * are the bytes. A plain value. */
+/** A file that the manifest names. If kind, number and hash are the same on two replicas, so are
+ * the contents. A segment's size also depends on the build that compressed it. A plain value. */
 struct store_file {
     enum store_file_kind kind;
     uint64_t number; /* The segment's; of a catalog file the id after its last series. */
@@ -43,8 +43,10 @@ struct store_file {
 
 enum { STORE_FILE_NAME_SIZE = 24 };
 
-/** Whether two files have the same kind, number, size and hash. */
+/** Whether two files have the same name and contents. */
 bool store_file_is(const struct store_file *a, const struct store_file *b);
+/** The same segment, compressed to another size. */
+void store_file_resize(struct store_file *file, uint64_t size);
 /** The name in the shard's folder, such as "00000017.mrs". */
 void store_file_name(const struct store_file *file, char ret_name[STORE_FILE_NAME_SIZE]);
 
@@ -67,7 +69,7 @@ MUST_CHECK enum err store_files_of(const struct manifest *manifest, struct store
                                    uint32_t *ret_count);
 /** Append the encoded manifest to `out`, and tell its sealed index. ERR_NO_MEMORY. */
 MUST_CHECK enum err store_manifest(struct store *store, struct bytes *out, uint64_t *ret_index);
-/** Whether the manifest names the file now. */
+/** Whether the manifest names the file now, with this size. */
 bool store_has_file(struct store *store, const struct store_file *file);
 /** The shard's folder. */
 const char *store_dir(const struct store *store);
@@ -80,6 +82,13 @@ const char *store_dir(const struct store *store);
  */
 MUST_CHECK enum err store_verify_file(const struct disk *disk, const char *path, uint32_t shard,
                                       const struct store_file *file);
+
+/** As store_verify_file(), but a segment may have any size. If it is good, `file` gets that. */
+MUST_CHECK enum err store_verify_contents(const struct disk *disk, const char *path, uint32_t shard,
+                                          struct store_file *file);
+/** Save the manifest with the new size of a segment, whose good file is in place. After a crash in
+ * between the file counts as damaged until its contents are verified. ERR_IO, ERR_DISK_FULL. */
+MUST_CHECK enum err store_note_size(struct store *store, const struct store_file *file);
 
 /** Rename a good file, written and synced as `path` in the shard's folder, to its real name.
  * ERR_NOT_FOUND: the manifest neither names it nor has it ordered, so it was removed; ERR_IO. */

@@ -9,6 +9,7 @@
 #include "node/worker/worker.h"
 #include "storage/base/buf.h"
 #include "storage/base/fault.h"
+#include "storage/compaction/manifest.h"
 
 enum {
     /* How long to wait for a piece. Just after a start the other node may not have a link back yet,
@@ -20,6 +21,9 @@ enum {
 static_assert((int)STORE_FILE_SEGMENT == (int)FETCH_KIND_SEGMENT &&
                   (int)STORE_FILE_CATALOG == (int)FETCH_KIND_CATALOG,
               "the kinds are sent as they are");
+
+static_assert((int)MANIFEST_SEGMENT_SIZE == (int)FETCH_FACTS_SIZE,
+              "facts are sent as they are kept");
 
 void fetcher_init(struct fetcher *fetcher, struct node *node)
 {
@@ -136,6 +140,29 @@ enum err fetcher_piece(struct fetcher *fetcher, uint64_t server, const struct fe
     return err;
 }
 
+enum err fetcher_facts(struct fetcher *fetcher, uint64_t server, uint32_t shard, uint64_t number,
+                       uint32_t tries, struct segment_info *ret_info)
+{
+    struct fetch_piece piece = {.shard = shard,
+                                .kind = FETCH_KIND_FACTS,
+                                .number = number,
+                                .size = FETCH_FACTS_SIZE,
+                                .length = FETCH_FACTS_SIZE};
+    struct buf *bytes = NULL;
+    struct reader reader;
+    enum err err = fetcher_piece(fetcher, server, &piece, tries, &bytes);
+
+    if (err != ERR_OK)
+        return err;
+    reader = reader_on(bytes->bytes, bytes->size);
+    *ret_info = manifest_get_segment(&reader);
+    buf_unref(bytes);
+    return ret_info->number == number
+               ? ERR_OK
+               : err_set(ERR_INVALID, "facts of segment %" PRIu64 ", not of %" PRIu64,
+                         ret_info->number, number);
+}
+
 /* ---- All of them --------------------------------------------------------------------------- */
 
 static uint32_t next_length(const struct fetch_piece *piece)
@@ -185,9 +212,9 @@ static enum err fetch_into(struct fetcher *fetcher, uint64_t server, struct fetc
     return err == ERR_OK ? disk->sync(file) : err;
 }
 
-enum err fetcher_file(struct fetcher *fetcher, uint64_t server, uint32_t shard,
-                      const struct store_file *file, uint32_t tries, const struct disk *disk,
-                      const char *path)
+static enum err fetch_sized(struct fetcher *fetcher, uint64_t server, uint32_t shard,
+                            const struct store_file *file, uint32_t tries, const struct disk *disk,
+                            const char *path)
 {
     const struct disk *own = fetcher->node->disk;
     struct fetch_piece piece = {.shard = shard,
@@ -210,4 +237,28 @@ enum err fetcher_file(struct fetcher *fetcher, uint64_t server, uint32_t shard,
     err_save(&note, err);
     (void)own->remove(own->ctx, path); /* If this fails, the next start removes the file. */
     return err_restore(&note);
+}
+
+enum err fetcher_file(struct fetcher *fetcher, uint64_t server, uint32_t shard,
+                      struct store_file *file, uint32_t tries, const struct disk *disk,
+                      const char *path)
+{
+    struct store_file theirs = *file;
+    struct segment_info facts;
+    struct err_note note;
+    enum err err = fetch_sized(fetcher, server, shard, file, tries, disk, path);
+
+    if (err != ERR_NOT_FOUND || file->kind != STORE_FILE_SEGMENT)
+        return err;
+    err_save(&note, err);
+    err = fetcher_facts(fetcher, server, shard, file->number, tries, &facts);
+    if (err == ERR_CANCELED)
+        return err;
+    if (err != ERR_OK || facts.hash != file->hash || facts.size == file->size)
+        return err_restore(&note);
+    store_file_resize(&theirs, facts.size);
+    err = fetch_sized(fetcher, server, shard, &theirs, tries, disk, path);
+    if (err == ERR_OK)
+        *file = theirs;
+    return err;
 }

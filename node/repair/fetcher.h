@@ -52,10 +52,15 @@ MUST_CHECK enum err fetcher_read(struct fetcher *fetcher, uint64_t server,
                                  const struct fetch_piece *whole, uint32_t tries,
                                  uint8_t *ret_bytes);
 
+/** What that node's manifest says of a segment. ERR_NOT_FOUND: it does not name it. */
+MUST_CHECK enum err fetcher_facts(struct fetcher *fetcher, uint64_t server, uint32_t shard,
+                                  uint64_t number, uint32_t tries, struct segment_info *ret_info);
+
 /** Fetch a shard's file, write it to `path`, sync it, and verify it by reading it back through
- * `disk`. After an error there is no file at `path`. */
+ * `disk`. If that node has the same contents in another size, `file` gets that size. After an
+ * error there is no file at `path`. */
 MUST_CHECK enum err fetcher_file(struct fetcher *fetcher, uint64_t server, uint32_t shard,
-                                 const struct store_file *file, uint32_t tries,
-                                 const struct disk *disk, const char *path);
+                                 struct store_file *file, uint32_t tries, const struct disk *disk,
+                                 const char *path);
 
 #endif

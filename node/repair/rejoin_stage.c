@@ -123,8 +123,8 @@ static enum err rename_to(const struct node *node, const char *from, const char 
 }
 
 /* Fetch a file from the leader, or from any other node that has it. */
-static enum err fetch_file(struct rejoin_thread *thread, uint32_t shard,
-                           const struct store_file *file, uint64_t leader, const char *path)
+static enum err fetch_file(struct rejoin_thread *thread, uint32_t shard, struct store_file *file,
+                           uint64_t leader, const char *path)
 {
     const struct node *node = thread->node;
     uint32_t tries = thread->groups[shard + 1].tries;
@@ -144,11 +144,13 @@ static enum err fetch_file(struct rejoin_thread *thread, uint32_t shard,
     return err == ERR_OK ? rename_to(node, aside, path) : err;
 }
 
-static bool was_staged(const struct rejoin_work *group, const struct store_file *file)
+static bool was_staged(const struct rejoin_work *group, struct store_file *file)
 {
     for (uint32_t i = 0; i < group->file_count; i++)
-        if (store_file_is(&group->files[i], file))
+        if (store_file_is(&group->files[i], file)) {
+            store_file_resize(file, group->files[i].size);
             return true;
+        }
     return false;
 }
 
@@ -156,14 +158,14 @@ static bool was_staged(const struct rejoin_work *group, const struct store_file 
  * fetched it. A file that an earlier start has fetched is verified first. The scrub verifies the
  * node's own. */
 static bool is_here(const struct rejoin_thread *thread, uint32_t shard, struct store *store,
-                    const struct store_file *file, const char *path)
+                    struct store_file *file, const char *path)
 {
-    return store_has_file(store, file) || was_staged(&thread->groups[shard + 1], file) ||
-           store_verify_file(thread->node->disk, path, shard, file) == ERR_OK;
+    return was_staged(&thread->groups[shard + 1], file) || store_has_file(store, file) ||
+           store_verify_contents(thread->node->disk, path, shard, file) == ERR_OK;
 }
 
 static enum err fetch_files(struct rejoin_thread *thread, uint32_t shard, struct store *store,
-                            const struct store_file *files, uint32_t count, uint64_t leader)
+                            struct store_file *files, uint32_t count, uint64_t leader)
 {
     uint32_t fetched = 0;
     enum err err = ERR_OK;
@@ -197,7 +199,7 @@ static void touch(struct rejoin_work *group)
 
 /* Fetch all files that the manifest names, then save the manifest. */
 static enum err fetch_state(struct rejoin_thread *thread, uint32_t shard, struct store *store,
-                            const struct manifest *manifest, uint64_t leader)
+                            struct manifest *manifest, uint64_t leader)
 {
     const struct disk *disk = thread->node->disk;
     struct rejoin_work *group = &thread->groups[shard + 1];
@@ -207,6 +209,9 @@ static enum err fetch_state(struct rejoin_thread *thread, uint32_t shard, struct
 
     if (err == ERR_OK)
         err = fetch_files(thread, shard, store, files, count, leader);
+    /* Segments from here or from a third node may be compressed to other sizes. */
+    for (uint32_t i = 0; i < manifest->segment_count && err == ERR_OK; i++)
+        manifest->segments[i].size = files[manifest->catalog.count + i].size;
     if (err == ERR_OK) /* Make the files' names durable before the manifest refers to them. */
         err = disk->sync_dir(disk->ctx, store_dir(store));
     if (err == ERR_OK && FAULT("rejoin.manifest"))

@@ -97,7 +97,9 @@ static enum err check_file(struct scrub *scrub, uint32_t shard, const struct sto
 
     store_file_name(file, name);
     (void)snprintf(path, sizeof path, "%s/%s", store_dir(store), name);
-    err = store_verify_file(scrub->disk, path, shard, file);
+    do {
+        err = store_verify_file(scrub->disk, path, shard, file);
+    } while (scrub_tries_again(scrub, err));
     metric_add(METRIC_SCRUB_FILES, 1);
     if (err == ERR_CANCELED || atomic_load(&scrub->stopping))
         return ERR_CANCELED;
@@ -121,12 +123,17 @@ static void count_mended(struct scrub *scrub)
 
 static void check_manifest(struct scrub *scrub, uint32_t shard)
 {
-    enum err err = store_check_manifest(scrub->sources[shard].store, scrub->disk);
+    enum err err;
 
+    do {
+        err = store_check_manifest(scrub->sources[shard].store, scrub->disk);
+    } while (scrub_tries_again(scrub, err));
     if (err == ERR_CORRUPT) {
         log_error("shard=%u its manifest was damaged, and is written again: %s", shard,
                   err_detail());
         count_mended(scrub);
+    } else if (err == ERR_NO_FILES || err == ERR_NO_MEMORY) {
+        log_warn("shard=%u its manifest could not be verified: %s", shard, err_detail());
     } else if (err != ERR_OK && err != ERR_CANCELED) {
         log_error("shard=%u its manifest is damaged, and cannot be written again: %s", shard,
                   err_detail());
@@ -139,7 +146,9 @@ static void check_meta(struct scrub *scrub)
 
     if (rejoin_is_staging(scrub->node->rejoin, 0))
         return;
-    err = meta_verify(scrub->disk, scrub->node->options.node.data_dir);
+    do {
+        err = meta_verify(scrub->disk, scrub->node->options.node.data_dir);
+    } while (scrub_tries_again(scrub, err));
     if (err != ERR_CORRUPT && err != ERR_IO)
         return;
     log_error("what the meta group has saved was damaged, and is saved again: %s", err_detail());

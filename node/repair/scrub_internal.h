@@ -7,6 +7,7 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <unistd.h>
 
 #include "node/repair/fetcher.h"
 #include "node/repair/scrub.h"
@@ -57,5 +58,14 @@ MUST_CHECK enum err scrub_check_log(struct scrub *scrub);
 /** Take damaged files of the log off the list, if they were removed meanwhile. The scrub's
  * thread. */
 void scrub_look_at_log(struct scrub *scrub);
+
+/** After ERR_NO_FILES: wait a moment and return true, so that a pass leaves out no file. */
+static inline bool scrub_tries_again(struct scrub *scrub, enum err err)
+{
+    if (err != ERR_NO_FILES)
+        return false;
+    (void)usleep(50 * 1000);
+    return !atomic_load(&scrub->stopping);
+}
 
 #endif

@@ -53,8 +53,11 @@ enum err scrub_check_log(struct scrub *scrub)
 
     log_range(log, &first, &current);
     for (uint32_t number = first; number <= current; number++) {
-        enum err err = log_verify(log, scrub->disk, number);
+        enum err err;
 
+        do {
+            err = log_verify(log, scrub->disk, number);
+        } while (scrub_tries_again(scrub, err));
         metric_add(METRIC_SCRUB_FILES, 1);
         if (err == ERR_CANCELED || atomic_load(&scrub->stopping))
             return ERR_CANCELED;

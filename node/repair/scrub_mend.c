@@ -7,15 +7,13 @@
 #include <string.h>
 #include <time.h>
 
-#include "client/wire/fetch.h"
 #include "node/repair/scrub_internal.h"
 #include "node/worker/worker.h"
-#include "storage/base/buf.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
 #include "storage/catalog/catalog_run.h"
-#include "storage/compaction/manifest.h"
+#include "storage/segment/segment_hold.h"
 
 enum {
     RETRY_MS_MIN = 200, /* Pause before all nodes are asked again. It doubles up to RETRY_MS_MAX. */
@@ -23,14 +21,11 @@ enum {
     TELL_MS = 60000, /* Pause between two lines in the log about a file that no node has. */
 };
 
-static_assert((int)MANIFEST_SEGMENT_SIZE == (int)FETCH_FACTS_SIZE,
-              "facts are sent as they are kept");
-
 /* ---- One file ------------------------------------------------------------------------------ */
 
 /* Fetch a file, and verify it before it replaces the damaged one. */
 static enum err fetch_file(struct scrub *scrub, const struct scrub_item *item,
-                           const struct store_file *wanted, uint64_t server)
+                           struct store_file *wanted, uint64_t server)
 {
     struct store *store = scrub->sources[item->shard].store;
     char name[STORE_FILE_NAME_SIZE], path[SCRUB_PATH_SIZE];
@@ -43,36 +38,31 @@ static enum err fetch_file(struct scrub *scrub, const struct scrub_item *item,
     return err == ERR_OK ? store_install(store, wanted, path) : err;
 }
 
-/* ---- What it became part of ----------------------------------------------------------------- */
-
-static enum err ask_facts(struct scrub *scrub, const struct scrub_item *item, uint64_t number,
-                          uint64_t server, struct segment_info *ret_info)
+/* The good file in place of the damaged one may be compressed to another size. */
+static enum err take_size(struct scrub *scrub, struct scrub_item *item,
+                          const struct store_file *good)
 {
-    struct fetch_piece piece = {.shard = item->shard,
-                                .kind = FETCH_KIND_FACTS,
-                                .number = number,
-                                .size = FETCH_FACTS_SIZE,
-                                .length = FETCH_FACTS_SIZE};
-    struct buf *bytes = NULL;
-    struct reader reader;
-    enum err err = fetcher_piece(&scrub->fetcher, server, &piece, item->tries, &bytes);
+    enum err err;
 
+    if (good->size == item->file.size)
+        return ERR_OK;
+    err = store_note_size(scrub->sources[item->shard].store, good);
     if (err != ERR_OK)
         return err;
-    reader = reader_on(bytes->bytes, bytes->size);
-    *ret_info = manifest_get_segment(&reader);
-    buf_unref(bytes);
-    return ret_info->number == number
-               ? ERR_OK
-               : err_set(ERR_INVALID, "facts of segment %" PRIu64 ", not of %" PRIu64,
-                         ret_info->number, number);
+    (void)pthread_mutex_lock(&scrub->list.lock);
+    store_file_resize(&item->file, good->size);
+    (void)pthread_mutex_unlock(&scrub->list.lock);
+    return ERR_OK;
 }
+
+/* ---- What it became part of ----------------------------------------------------------------- */
 
 static enum err fetch_output(struct scrub *scrub, struct scrub_item *item, uint64_t number,
                              uint64_t server)
 {
     struct store_file output = {.kind = STORE_FILE_SEGMENT, .number = number};
-    enum err err = ask_facts(scrub, item, number, server, &output.segment);
+    enum err err =
+        fetcher_facts(&scrub->fetcher, server, item->shard, number, item->tries, &output.segment);
 
     if (err == ERR_OK && output.segment.rows > 0) {
         output.size = output.segment.size;
@@ -80,8 +70,8 @@ static enum err fetch_output(struct scrub *scrub, struct scrub_item *item, uint6
         err = fetch_file(scrub, item, &output, server);
     }
     if (err == ERR_OK && output.segment.rows > 0)
-        err = segment_open(scrub->node->disk, store_dir(scrub->sources[item->shard].store),
-                           item->shard, &output.segment, &item->segment);
+        err = segment_open_idle(scrub->node->disk, store_dir(scrub->sources[item->shard].store),
+                                item->shard, &output.segment, &item->segment);
     if (err == ERR_OK)
         item->output = number;
     return err;
@@ -109,8 +99,11 @@ static enum err fetch_outputs(struct scrub *scrub, struct scrub_item *item, uint
 
 static enum err fetch_from(struct scrub *scrub, struct scrub_item *item, uint64_t server)
 {
-    enum err err = fetch_file(scrub, item, &item->file, server);
+    struct store_file file = item->file;
+    enum err err = fetch_file(scrub, item, &file, server);
 
+    if (err == ERR_OK)
+        return take_size(scrub, item, &file);
     return err == ERR_NOT_FOUND && item->file.kind == STORE_FILE_SEGMENT
                ? fetch_outputs(scrub, item, server)
                : err;
@@ -180,8 +173,8 @@ static enum err open_good(struct scrub *scrub, const struct scrub_item *item,
     if (item->output != 0)
         return ERR_OK; /* It is already open. */
     if (item->file.kind == STORE_FILE_SEGMENT)
-        return segment_open(disk, store_dir(source->store), item->shard, &item->file.segment,
-                            ret_segment);
+        return segment_open_idle(disk, store_dir(source->store), item->shard, &item->file.segment,
+                                 ret_segment);
     return catalog_file_open(disk, store_dir(source->store), item->shard, &item->file.run, ret_run);
 }
 
@@ -207,6 +200,7 @@ void scrub_mend(struct scrub *scrub, struct scrub_item *item)
     struct segment *segment = NULL;
     struct catalog_run *run = NULL;
     char name[STORE_FILE_NAME_SIZE], path[SCRUB_PATH_SIZE];
+    struct store_file here = item->file;
     uint64_t server = 0;
     bool good;
     enum err err;
@@ -222,12 +216,11 @@ void scrub_mend(struct scrub *scrub, struct scrub_item *item)
         (void)pthread_mutex_unlock(&scrub->list.lock);
         return;
     }
-    err = store_verify_file(scrub->disk, path, item->shard, &item->file);
+    err = store_verify_contents(scrub->disk, path, item->shard, &here);
     if (err == ERR_CANCELED)
         return;
-    /* The file reads well again if the first error was only a lack of memory or descriptors. */
-    if (err != ERR_OK)
-        err = fetch(scrub, item, &server);
+    /* The file is good if the error has passed, or if it was put there before a crash. */
+    err = err == ERR_OK ? take_size(scrub, item, &here) : fetch(scrub, item, &server);
     good = err == ERR_OK;
     if (good)
         err = open_good(scrub, item, &segment, &run);

@@ -78,7 +78,7 @@ enum err rejoin_heard_open(struct rejoin *rejoin)
     if (err == ERR_OK) {
         atomic_store(&rejoin->first.unheard, bits_of(node, (const char *)bytes, size));
         free(bytes);
-    } else if (err != ERR_NO_MEMORY) {
+    } else if (err != ERR_NO_MEMORY && err != ERR_NO_FILES) {
         if (err != ERR_NOT_FOUND)
             log_warn("all nodes count as heard: %s", err_detail());
         err = ERR_OK;
@@ -97,7 +97,8 @@ static enum err save_unheard(const struct node *node, uint64_t bits)
     if (bits == 0) {
         (void)snprintf(path, sizeof path, "%s/" UNHEARD_FILE, dir);
         err = disk->remove(disk->ctx, path);
-        return err == ERR_OK ? disk->sync_dir(disk->ctx, dir) : err;
+        /* An attempt before may have removed it, and failed to sync. */
+        return err == ERR_OK || err == ERR_NOT_FOUND ? disk->sync_dir(disk->ctx, dir) : err;
     }
     for (uint32_t i = 0; i < node->options.cluster.node_count; i++)
         if ((bits >> i & 1) != 0)

@@ -280,7 +280,7 @@ static enum err replace_manifest(struct sealer *sealer, struct manifest *manifes
     enum err err;
 
     (void)pthread_mutex_lock(&sealer->lock);
-    err = manifest_save(manifest, sealer->disk, sealer->dir);
+    err = seal_save_manifest(sealer, manifest);
     if (err == ERR_OK) {
         manifest_fini(&sealer->manifest);
         sealer->manifest = *manifest;
@@ -305,7 +305,7 @@ enum err compact_adopt(struct compact_job *job)
     }
     err = list_inputs(job);
     if (err == ERR_OK)
-        err = manifest_copy(&sealer->manifest, &manifest);
+        err = seal_copy_manifest(sealer, &manifest);
     if (err != ERR_OK)
         return err;
     err = change_manifest(job, &manifest);

@@ -271,12 +271,36 @@ static void take_run(struct sealer *sealer, struct catalog_run *run,
     sealer->runs[now->count - 1] = catalog_run_ref(run);
 }
 
+enum err seal_copy_manifest(struct sealer *sealer, struct manifest *ret_copy)
+{
+    enum err err;
+
+    (void)pthread_mutex_lock(&sealer->lock);
+    err = manifest_copy(&sealer->manifest, ret_copy);
+    (void)pthread_mutex_unlock(&sealer->lock);
+    return err;
+}
+
+enum err seal_save_manifest(const struct sealer *sealer, struct manifest *copy)
+{
+    const struct manifest *now = &sealer->manifest;
+
+    for (uint32_t from = 0, to = 0; from < now->segment_count && to < copy->segment_count;) {
+        int order = manifest_compare(&now->segments[from], &copy->segments[to]);
+
+        if (order == 0)
+            copy->segments[to].size = now->segments[from].size;
+        from += order <= 0;
+        to += order >= 0;
+    }
+    return manifest_save(copy, sealer->disk, sealer->dir);
+}
+
 /* Copy the manifest for the seal to change. If the seal fails half way, the manifest in memory is
  * still the same as that on the disk. */
-static enum err copy_manifest(const struct manifest *from, const struct seal_job *job,
-                              struct manifest *ret_manifest)
+static enum err copy_manifest(const struct seal_job *job, struct manifest *ret_manifest)
 {
-    enum err err = manifest_copy(from, ret_manifest);
+    enum err err = seal_copy_manifest(job->sealer, ret_manifest);
 
     if (err != ERR_OK)
         return err;
@@ -354,7 +378,7 @@ static enum err replace_manifest(struct seal_job *job, struct manifest *manifest
     enum err err;
 
     (void)pthread_mutex_lock(&sealer->lock);
-    err = manifest_save(manifest, sealer->disk, sealer->dir);
+    err = seal_save_manifest(sealer, manifest);
     if (err == ERR_OK) {
         take_run(sealer, job->run, &sealer->manifest.catalog, &manifest->catalog);
         manifest_fini(&sealer->manifest);
@@ -368,7 +392,7 @@ static enum err seal_one(struct seal_job *job)
 {
     struct sealer *sealer = job->sealer;
     struct manifest manifest;
-    enum err err = copy_manifest(&sealer->manifest, job, &manifest);
+    enum err err = copy_manifest(job, &manifest);
 
     CHECK(!job->sealed);
     CHECK(job->last_index > sealer->manifest.sealed_index);

@@ -95,6 +95,11 @@ MUST_CHECK enum err seal_run(struct seal_job *job);
 /** Whether what seal_run() still has to do drops a database or old rows. The same thread. */
 bool seal_drops_rows(const struct seal_job *job);
 
+/** As manifest_copy(), for a job. Takes the lock: a segment that is mended may change its size. */
+MUST_CHECK enum err seal_copy_manifest(struct sealer *sealer, struct manifest *ret_copy);
+/** Under the lock: save such a copy, with the sizes that its segments have by now. */
+MUST_CHECK enum err seal_save_manifest(const struct sealer *sealer, struct manifest *copy);
+
 /** Remove the file of a segment that is not in the manifest any more, or (`end` ".tmp") of one that
  * was not finished. If that fails, a warning is logged. */
 void seal_remove_file(const struct sealer *sealer, uint64_t number, const char *end);

@@ -1,7 +1,7 @@
 /*
  * segment_info.h - what the manifest says about a segment.
  *
- * All of it depends only on the log, so it is the same on all replicas.
+ * All of it but the size depends only on the log, so it is the same on all replicas.
  */
 #ifndef STORAGE_SEGMENT_SEGMENT_INFO_H
 #define STORAGE_SEGMENT_SEGMENT_INFO_H

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "storage/base/check.h"
+#include "storage/base/fault.h"
 #include "storage/segment/segment_format.h"
 #include "storage/segment/segment_pack.h"
 #include "storage/segment/segment_row.h"
@@ -165,6 +166,8 @@ static enum err write_frame(struct segment_writer *writer, const struct bytes *c
     size =
         LZ4_compress_default((const char *)columns->data,
                              (char *)frame->data + SEGMENT_FRAME_HEADER, (int)columns->size, bound);
+    if (FAULT("segment.lz4")) /* Stands for a build that compresses in another way. */
+        size = 0;
     if (size <= 0 || (size_t)size > columns->size - columns->size * SAVED_PERCENT_MIN / 100 - 1) {
         size = (int)columns->size;
         memcpy(frame->data + SEGMENT_FRAME_HEADER, columns->data, columns->size);

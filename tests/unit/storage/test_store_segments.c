@@ -5,12 +5,15 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "storage/base/fault.h"
 #include "storage/scan/scan_load.h"
 #include "storage/segment/segment_cache.h"
 #include "storage/segment/segment_damage.h"
 #include "storage/segment/segment_remover.h"
 #include "storage/store_damage.h"
+#include "storage/store_internal.h"
 #include "tests/support/replica.h"
 
 #define DAY_NS SEAL_WINDOW_DEFAULT_NS
@@ -234,4 +237,49 @@ Test(store_segments, a_start_believes_the_disk_and_not_the_page_cache)
     (void)snprintf(path, sizeof path, "data/%s", name);
     lose_in_a_failed_sync(path);
     cr_assert_eq(start_again(), ERR_CORRUPT);
+}
+
+/* ---- Other builds -------------------------------------------------------------------------- */
+
+Test(store_segments, the_same_contents_in_another_size_mend_a_segment_while_a_seal_runs)
+{
+    const struct disk *disk = mem_disk_table(replica.disk);
+    char text[2000] = "";
+    struct entries_value value = {"cpu", "a", 1, "s", FIELD_STRING, 0, text, 0};
+    struct store_file *files, file;
+    struct manifest of_seal;
+    struct replica other;
+    uint32_t count;
+    uint8_t *bytes;
+    size_t size;
+
+    memset(text, 'x', sizeof text - 1);
+    replica_init(&other);
+    cr_assert_eq(replica_open(&other), ERR_OK);
+    replica_write(&replica, &(struct entries_from){0}, &value, 1);
+    replica_write(&other, &(struct entries_from){0}, &value, 1);
+    cr_assert_eq(replica_seal(&replica), ERR_OK);
+    cr_assert_eq(fault_arm("segment.lz4:broken:1"), ERR_OK);
+    cr_assert_eq(replica_seal(&other), ERR_OK);
+    bytes = mem_disk_get(other.disk, FIRST, &size);
+    mem_disk_put(replica.disk, FIRST ".tmp", bytes, size);
+    cr_assert_eq(store_files(replica.store, &files, &count), ERR_OK);
+    file = files[count - 1];
+    cr_assert_neq(file.size, size);
+
+    file.segment.hash ^= 1;
+    cr_assert_eq(store_verify_contents(disk, FIRST ".tmp", 0, &file), ERR_CORRUPT);
+    file.segment.hash ^= 1;
+    cr_assert_eq(store_verify_contents(disk, FIRST ".tmp", 0, &file), ERR_OK, "%s", err_detail());
+    cr_assert_eq(seal_copy_manifest(&replica.store->sealer, &of_seal), ERR_OK);
+    producers_encode(replica.store->producers, &of_seal.producers);
+    cr_assert_eq(store_install(replica.store, &file, FIRST ".tmp"), ERR_OK);
+    cr_assert_eq(store_note_size(replica.store, &file), ERR_OK);
+    cr_assert_eq(seal_save_manifest(&replica.store->sealer, &of_seal), ERR_OK);
+    cr_assert_eq(start_again(), ERR_OK);
+    (void)expect_rows(store_snapshot(replica.store, NULL), 1);
+    manifest_fini(&of_seal);
+    free(files);
+    free(bytes);
+    replica_fini(&other);
 }

@@ -326,7 +326,9 @@ static void offer(const struct store_file *file)
 
 static enum err fetch(const struct store_file *file)
 {
-    return fetcher_file(&fetcher, SERVER, SHARD, file, 0, node.disk, TO);
+    struct store_file wanted = *file;
+
+    return fetcher_file(&fetcher, SERVER, SHARD, &wanted, 0, node.disk, TO);
 }
 
 Test(fetcher_file, is_here_as_it_is_there_and_stays_after_a_crash)

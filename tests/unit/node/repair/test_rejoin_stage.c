@@ -6,6 +6,7 @@
 #include "node/shard/meta.h"
 #include "node/shard/shard.h"
 #include "replication/raft/configuration.h"
+#include "storage/base/fault.h"
 #include "storage/compaction/manifest.h"
 #include "storage/store_damage.h"
 #include "tests/support/replica.h"
@@ -420,4 +421,40 @@ Test(rejoin_stage, an_error_at_any_call_of_the_disk_is_told_and_mended_by_the_ne
         cr_assert_eq(state->staged.state, REJOIN_READY);
         expect_there_is(&good);
     }
+}
+
+Test(rejoin_stage, a_segment_that_is_here_in_another_size_stays)
+{
+    static const char path[] = "data/00000003.mrs";
+    char text[2000] = "";
+    struct entries_value value = {"cpu", "a", 999, "s", FIELD_STRING, 0, text, 0};
+    struct replica third;
+    enum store_outcome outcome;
+    size_t size, other_size;
+    uint8_t *bytes;
+
+    memset(text, 'x', sizeof text - 1);
+    replica_write(&there, &(struct entries_from){0}, &value, 1);
+    cr_assert_eq(replica_seal(&there), ERR_OK);
+    contents_fini(&good);
+    cr_assert_eq(replica_read(&there, &good), ERR_OK);
+    offer(0);
+    cr_assert_eq(fault_arm("segment.lz4:broken:1"), ERR_OK);
+    replica_init(&third);
+    cr_assert_eq(replica_open(&third), ERR_OK);
+    for (size_t i = 0; i < there.log_count; i++)
+        cr_assert_eq(replica_apply(&third, entries_copy(there.log[i]), &outcome), ERR_OK);
+    bytes = mem_disk_get(third.disk, path, &size);
+    cr_assert_eq(node.disk->make_dir(node.disk->ctx, "data"), ERR_OK);
+    mem_disk_put(here.disk, path, bytes, size);
+    free(bytes);
+    replica_fini(&third);
+    free(mem_disk_get(there.disk, path, &other_size));
+    cr_assert_neq(other_size, size);
+
+    for (int round = 0; round < 2; round++)
+        cr_assert_eq(rejoin_stage(&thread, GROUP), ERR_OK, "%s", err_detail());
+    free(mem_disk_get(here.disk, path, &other_size));
+    cr_assert_eq(other_size, size);
+    expect_there_is(&good);
 }

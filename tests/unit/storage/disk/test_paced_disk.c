@@ -132,3 +132,34 @@ Test(paced_disk, stops_when_it_is_told_to_and_passes_errors_on)
     free(bytes);
     mem_disk_free(below);
 }
+
+static const struct disk *watched;
+
+static enum err read_past_the_cache(struct file *file, uint64_t offset, void *bytes, size_t size)
+{
+    cr_assert(watched->is_direct(file));
+    return watched->read(file, offset, bytes, size);
+}
+
+Test(paced_disk, the_last_partial_block_comes_from_the_disk_too)
+{
+    struct mem_disk *below = mem_disk_new();
+    struct disk table = *mem_disk_table(below);
+    uint8_t read[4096 + 777], *bytes = fill(below, "f", sizeof read, 1);
+    struct paced_disk paced;
+    struct pace pace = {0};
+    const struct disk *disk;
+    struct file *file;
+
+    mem_disk_direct(below, true);
+    watched = mem_disk_table(below);
+    table.read = read_past_the_cache;
+    cr_assert_eq(paced_disk_init(&paced, &table, wait, &pace, &disk), ERR_OK);
+    cr_assert_eq(disk->open(disk->ctx, "f", FILE_READ, &file), ERR_OK);
+    cr_assert_eq(disk->read(file, 0, read, sizeof read), ERR_OK);
+    cr_assert_arr_eq(read, bytes, sizeof read);
+    disk->close(file);
+    paced_disk_fini(&paced);
+    free(bytes);
+    mem_disk_free(below);
+}
