@@ -2,7 +2,7 @@
 # faults.
 add_executable(millrace-sim
     sim_check.c sim_client.c sim_copies.c sim_main.c sim_net.c sim_node.c sim_order.c
-    sim_rejoin.c sim_run.c sim_store.c)
+    sim_disk.c sim_rejoin.c sim_run.c sim_store.c)
 target_link_libraries(millrace-sim PRIVATE replication storage test_support warnings)
 
 # An optimised build runs a hundred clusters a second; others look at fewer.

@@ -10,6 +10,7 @@
  *     sim_copies.c   disks that are put back from copies; sites that go on from one node
  *     sim_client.c   clients of the product's store, which repeat a batch until it is answered
  *     sim_order.c    deletes, cutoffs and compactions in the product's store
+ *     sim_disk.c     disks that are slow, hang or are full
  *     sim_net.c      messages on their way
  *     sim_check.c    what must hold, and the findings
  *
@@ -26,6 +27,7 @@
 #include "storage/base/bytes.h"
 #include "storage/base/rand.h"
 #include "storage/store.h"
+#include "tests/sim/sim_disk.h"
 #include "tests/support/mem_disk.h"
 
 enum {
@@ -54,6 +56,8 @@ struct sim_options {
     bool leader_alone; /* A fault: a node that lost its log asks only the leader, not all voters. */
     bool copies;       /* Also old copies, lost states, and sites that go on from one node. */
     uint32_t witness_off; /* Bits of enum witness_rule. */
+    bool disks;           /* Disks are slow, hang or are full. */
+    enum sim_disk_rule disks_off;
     bool verbose;
 };
 
@@ -64,6 +68,7 @@ struct sim_options {
     X(loads) X(reads) X(messages) X(lost) X(doubled) X(syncs) X(behind)                       \
     X(failovers) X(failover_ms) X(failovers_slow) X(batches) X(resent) X(duplicates) X(gaps) \
     X(cutoffs) X(drops) X(deletes) X(compactions) X(proofs) X(cleans) X(files)               \
+    X(disks_full) X(disks_slow) X(disks_hung) X(disk_trials)                                 \
     X(wiped) X(fell_behind) X(rejoined) X(bare) X(put_back) X(eras)
 /* clang-format on */
 
@@ -169,6 +174,7 @@ struct sim_node {
     bool hurry;          /* It rejoins as fast as it can. */
     uint64_t news_at_ms; /* When the others see that its connections closed; 0: they do not. */
     struct mem_disk *disk;
+    struct sim_disk trouble;
     struct log *log;
     struct sim_replica replicas[SIM_GROUPS_MAX];
 

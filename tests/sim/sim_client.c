@@ -197,7 +197,8 @@ static void turn(struct sim *sim, uint32_t number, struct sim_client *client)
         make_batch(sim, number, client);
     client->again_at_ms = sim->now_ms + AGAIN_MS; /* If there is no answer until then. */
     leader = sim_leader(sim, number);
-    if (leader == NULL || !sim_node_runs(leader->node) || !group_is_ready(leader->group))
+    if (leader == NULL || !sim_node_runs(leader->node) || !group_is_ready(leader->group) ||
+        sim_disk_refuses(leader->node))
         return;
     client->asked = NULL;
     ask(sim, client, leader);

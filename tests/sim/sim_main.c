@@ -40,6 +40,7 @@ static uint64_t first = 1, count = 200;
 static uint32_t job_count = 2;
 static const char *guards_off_names = "";
 static char copies_name[64];
+static char disks_name[64];
 
 /* ---- Options ------------------------------------------------------------------------------- */
 
@@ -66,6 +67,20 @@ static bool take_copies(const char *rule)
     return options.witness_off != 0;
 }
 
+/* `rule`: the one to switch off; NULL: none. */
+static bool take_disks(const char *rule)
+{
+    options.disks = true;
+    if (rule == NULL) {
+        if (options.disks_off == SIM_DISK_ALL_ON)
+            (void)snprintf(disks_name, sizeof disks_name, " --disks");
+        return true;
+    }
+    (void)snprintf(disks_name, sizeof disks_name, " --disks-off %s", rule);
+    options.disks_off = sim_disk_rule(rule);
+    return options.disks_off != SIM_DISK_ALL_ON;
+}
+
 static void usage(FILE *out)
 {
     (void)fprintf(
@@ -80,6 +95,8 @@ static void usage(FILE *out)
              "  --leader-alone  and ask only who leads, not all voters: a fault\n"
              "  --copies        as --rejoin, with old copies and sites that go on from one node\n"
              "  --witness-off   and without this rule of replication/witness/witness.h\n"
+             "  --disks         disks are slow, hang or are full\n"
+             "  --disks-off     and without this rule of tests/sim/sim_disk.h\n"
              "  --guards-off    leave guards of replication/raft/guards.h out:\n               ");
     for (int i = 0; i < GUARD_COUNT; i++)
         (void)fprintf(out, " %s%s", guard_names[i].name, i % 8 == 7 ? "\n               " : "");
@@ -125,6 +142,8 @@ static bool parse(int argc, char **argv)
                                           {"leader-alone", no_argument, NULL, 'a'},
                                           {"copies", no_argument, NULL, 'C'},
                                           {"witness-off", required_argument, NULL, 'W'},
+                                          {"disks", no_argument, NULL, 'D'},
+                                          {"disks-off", required_argument, NULL, 'D'},
                                           {"guards-off", required_argument, NULL, 'g'},
                                           {"verbose", no_argument, NULL, 'v'},
                                           {"help", no_argument, NULL, '?'},
@@ -159,6 +178,9 @@ static bool parse(int argc, char **argv)
         case 'C':
             if (!take_copies(optarg))
                 return false;
+            break;
+        case 'D':
+            good = take_disks(optarg);
             break;
         case 'g':
             good = parse_guards(optarg);
@@ -197,9 +219,10 @@ static void note_finding(struct job *job, uint64_t seed, const char *what)
         (void)snprintf(job->kind[job->kinds++].what, SIM_FINDING_MAX, "%s", what);
     if (job->kind[i].count++ < SHOWN_MAX) {
         (void)printf("seed %" PRIu64 ": %s\n  again: millrace-sim --seeds %" PRIu64
-                     " 1 --verbose%s%s%s%s%s\n",
+                     " 1 --verbose%s%s%s%s%s%s\n",
                      seed, what, seed, options.store ? " --store" : "", options.hot ? " --hot" : "",
-                     rejoin_name(), *guards_off_names ? " --guards-off " : "", guards_off_names);
+                     rejoin_name(), disks_name, *guards_off_names ? " --guards-off " : "",
+                     guards_off_names);
         (void)fflush(stdout);
     }
 }
@@ -283,9 +306,9 @@ static void add_job(struct job *all, const struct job *job)
 
 static void report(const struct job *all)
 {
-    (void)printf("seeds %" PRIu64 " to %" PRIu64 "%s%s%s%s%s: %" PRIu64 " findings\n ", first,
+    (void)printf("seeds %" PRIu64 " to %" PRIu64 "%s%s%s%s%s%s: %" PRIu64 " findings\n ", first,
                  first + count - 1, options.store ? ", store" : "", options.hot ? ", hot" : "",
-                 rejoin_name(), *guards_off_names ? ", without " : "", guards_off_names,
+                 rejoin_name(), disks_name, *guards_off_names ? ", without " : "", guards_off_names,
                  all->findings);
 #define SHOW(name) (void)printf(" %s=%" PRIu64, #name, all->counters.name);
     SIM_COUNTERS(SHOW)

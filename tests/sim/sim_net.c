@@ -107,7 +107,8 @@ static void deliver(struct sim *sim, struct sim_mail *mail)
         sim_found(sim, replica, "a message of ours is not understood");
         return;
     }
-    group_receive(replica->group, mail->from, message);
+    if (sim_disk_receive(replica->node, message))
+        group_receive(replica->group, mail->from, message);
 }
 
 void sim_net_turn(struct sim *sim)

@@ -126,6 +126,7 @@ static void new_group(struct sim_replica *replica)
         .heartbeat_ms = SIM_HEARTBEAT_MS,
         .voter_count = sim->node_count,
         .inflight_bytes_max = 16 * 1024,
+        .backlog_bytes_max = sim_disk_backlog_max(sim),
         .lag_max = sim->lag_max,
         .guards_off = sim->options.guards_off,
     };
@@ -187,6 +188,7 @@ void sim_node_start(struct sim_node *node)
         node->disk = mem_disk_new();
     sim_copies_open(node);
     node->appended = node->written = node->durable = 0;
+    sim_disk_start(node);
     node->sync_at_ms = 0;
     for (uint32_t i = 0; i < sim->group_count; i++) {
         struct sim_replica *replica = &node->replicas[i];
@@ -347,6 +349,7 @@ static void begin_sync(struct sim_node *node)
     node->sync_at_ms = sim->now_ms + 1 + sim_rand(sim, sim->calm ? 5 : 25);
     if (!sim->calm && sim_chance(sim, 1, 200))
         node->sync_at_ms += sim_rand(sim, 800);
+    sim_disk_sync(node);
 }
 
 static void end_sync(struct sim_node *node)
@@ -407,6 +410,8 @@ void sim_node_turn(struct sim_node *node)
     }
     if (sim->finding[0] == '\0' && node->pending_count > 0 && node->sync_at_ms == 0)
         begin_sync(node);
+    if (sim->finding[0] == '\0')
+        sim_disk_turn(node);
     if (sim->finding[0] == '\0' && sim->now_ms % 256 == node->server)
         trim_log(node);
     if (sim->finding[0] == '\0' && sim->options.rejoin)

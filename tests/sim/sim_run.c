@@ -64,7 +64,7 @@ static void propose(struct sim *sim)
     uint32_t count = 1 + sim_rand(sim, 3);
     uint64_t first;
 
-    if (replica == NULL || !group_is_ready(replica->group))
+    if (replica == NULL || !group_is_ready(replica->group) || sim_disk_refuses(replica->node))
         return;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t size = 8 + (sim_chance(sim, 1, 20) ? sim_rand(sim, 12000) : sim_rand(sim, 200));
@@ -216,6 +216,14 @@ static void turn(struct sim *sim)
         sim_client_turn(sim);
 }
 
+static void calm_step(struct sim *sim, uint32_t chance)
+{
+    turn(sim);
+    if (sim->finding[0] == '\0')
+        load(sim, chance);
+    sim->now_ms++;
+}
+
 static void live(struct sim *sim)
 {
     uint64_t end_ms = sim->now_ms + (sim->copies != NULL ? 2 * FAULTS_MS : FAULTS_MS);
@@ -232,6 +240,7 @@ static void live(struct sim *sim)
     }
     heal_network(sim);
     sim->calm = true;
+    sim_disk_trial(sim, calm_step);
     end_ms = sim->now_ms + CALM_MS + late_ms;
     for (; sim->now_ms < end_ms && sim->finding[0] == '\0'; sim->now_ms++) {
         turn(sim);
