@@ -94,7 +94,7 @@ static enum err replay(void *arg, const struct log_record *record)
     shard = node->workers[node_owner(node, record->group)].groups[record->group];
     node->replayed.records++;
     node->replayed.bytes += record->payload == NULL ? 0 : record->payload->size;
-    return group_replay(shard->group, record);
+    return shard_replay(shard, record);
 }
 
 /* Opens the groups of one worker in a thread, since a store reads its catalogs when it is

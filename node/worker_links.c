@@ -7,11 +7,13 @@
 #include <unistd.h>
 
 #include "node/routing/clock_watch.h"
+#include "node/routing/memory_peers.h"
 #include "node/routing/peer.h"
 #include "node/routing/router.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/shard.h"
 #include "node/shard/shard_disk.h"
+#include "node/worker/spill.h"
 #include "node/worker/testify.h"
 #include "node/worker/trust.h"
 #include "node/worker_turn.h"
@@ -42,6 +44,13 @@ static void run_message(struct worker *worker, void *arg)
     free(mail);
 }
 
+static struct buf *take_entry(void *ctx, struct buf *payload)
+{
+    const struct node *node = ctx;
+
+    return spill_take(node->options.node.data_dir, payload);
+}
+
 static void link_message(void *ctx, uint64_t from, uint32_t group, struct group_message *message)
 {
     struct worker *worker = ctx;
@@ -57,6 +66,7 @@ static void link_message(void *ctx, uint64_t from, uint32_t group, struct group_
         group_message_free(message);
         return;
     }
+    group_message_take_commands(message, take_entry, worker->node);
     if (worker->groups[group] != NULL) {
         receive(worker, from, group, message);
         return;
@@ -73,6 +83,10 @@ static void link_message(void *ctx, uint64_t from, uint32_t group, struct group_
 static void link_frame(void *ctx, uint64_t from, const struct frame_header *header,
                        struct buf *payload)
 {
+    if (header->type == FRAME_MEMORY) {
+        memory_peers_hear(((struct worker *)ctx)->node, from, payload);
+        return;
+    }
     if (header->type == FRAME_WITNESS) {
         testify_hear(ctx, from, payload);
         return;
@@ -92,6 +106,7 @@ static void link_up(void *ctx, uint64_t server)
         log_info("link to node %llu is up", (unsigned long long)server);
     testify_link_up(worker, server);
     clock_watch_tick(worker, true);
+    memory_peers_tell(worker, server);
 }
 
 static void link_down(void *ctx, uint64_t server)
@@ -135,7 +150,8 @@ enum err worker_open_links(struct worker *worker)
         .server = worker->node->server,
         .cluster = worker->node->cluster,
         .worker = worker->number,
-        .queue_bytes_max = options->limits.inflight_bytes,
+        /* A shard's answer is queued whole. */
+        .queue_bytes_max = options->limits.inflight_bytes + options->limits.query_bytes / 2,
         .listen_port = options->listen.peer_port,
         .tls = worker->node->tls,
         .tls_demand = options->tls.demand,

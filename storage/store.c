@@ -160,6 +160,8 @@ static enum err store_new(const struct store_options *options, struct store **re
                                     .lock = PTHREAD_MUTEX_INITIALIZER,
                                     .memory = SEAL_MEMORY,
                                     .cancel = options->cancel};
+    if (options->seal_memory > 0 && options->seal_memory < SEAL_MEMORY)
+        store->sealer.memory = options->seal_memory;
     last_cache_init(&store->last, options->last_bytes / 8 * 7);
     last_sets_init(&store->last_sets, options->last_bytes / 8);
     *ret_store = store;

@@ -46,8 +46,9 @@ struct store_options {
     uint64_t seal_bytes;     /* If the head has more bytes, store_wants_seal() asks for a seal. */
     uint32_t producers_max;  /* Producers remembered, 1 to 2^20: the same on all replicas. */
     int64_t future_ns_max;   /* How far a row may be ahead of the clock; 0: no limit. */
-    size_t compact_memory;   /* Bytes that a compaction may use for copied rows: merge.h. */
-    uint64_t last_bytes;     /* Memory for last values: store_last.h. 0: none are kept. */
+    size_t seal_memory;    /* Lowers the bytes that a seal uses for copied rows. 0: it does not. */
+    size_t compact_memory; /* Bytes that a compaction may use for copied rows: merge.h. */
+    uint64_t last_bytes;   /* Memory for last values: store_last.h. 0: none are kept. */
     /** Any thread may set it: a running seal or compaction then ends with ERR_CANCELED. NULL:
      * never. Borrowed: outlives the store. */
     const atomic_bool *cancel;

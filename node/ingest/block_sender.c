@@ -5,12 +5,14 @@
 #include <string.h>
 
 #include "client/wire/message.h"
+#include "node/worker/memory.h"
 #include "node/worker/worker.h"
 #include "storage/base/check.h"
 #include "storage/block/block.h"
 
 enum {
     NO_NEW_SERIES_MS = 10000,
+    CUT_BYTES_MIN = 128 * 1024,
     RETRY_MS = 10,
     RETRY_MS_MAX = 2000, /* Limit for the pause that a leader asks for. */
 };
@@ -43,6 +45,12 @@ enum err block_sender_init(struct block_sender *sender, struct worker *worker, u
     CHECK(producer != 0);
     *sender =
         (struct block_sender){.worker = worker, .shard = shard, .producer = producer, .round = 1};
+    /* Each builder keeps the memory of its largest block: all together half of the budget. */
+    sender->cut_bytes =
+        budget_part(memory_limit(), BUDGET_INGEST,
+                    2 * worker->node->worker_count * worker->node->shards, BLOCK_SENDER_CUT_BYTES);
+    if (sender->cut_bytes < CUT_BYTES_MIN)
+        sender->cut_bytes = CUT_BYTES_MIN;
     sender_init(&sender->sender, BLOCK_SENDER_WINDOW);
     return block_builder_new(&sender->builder);
 }
@@ -92,6 +100,8 @@ static void free_left(struct block_sender *sender)
 
         CHECK(item->stored || block->share_count == 0);
         settle_block(block, &stored);
+        if (item->stored)
+            outflow_add(&sender->worker->node->outflow, block->entry->size);
         CHECK(sender->bytes >= block->entry->size);
         sender->bytes -= block->entry->size;
         free_block(block);
@@ -391,7 +401,7 @@ enum err block_sender_make_space(struct block_sender *sender)
     if (sender->full)
         return err_set(ERR_DISK_FULL, "shard %u: a disk that it needs is full", sender->shard);
     if (block_builder_rows(sender->builder) < BLOCK_ROWS_MAX - 1 &&
-        block_builder_bytes(sender->builder) < BLOCK_SENDER_CUT_BYTES)
+        block_builder_bytes(sender->builder) < sender->cut_bytes)
         return ERR_OK;
     return block_sender_cut(sender);
 }

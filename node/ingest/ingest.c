@@ -8,6 +8,7 @@
 #include "client/wire/line_protocol.h"
 #include "client/wire/message.h"
 #include "node/ingest/ingest_internal.h"
+#include "node/worker/memory.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
@@ -51,7 +52,9 @@ enum err ingest_new(struct worker *worker, struct ingest **ret_ingest)
     }
     ingest->worker = worker;
     ingest->finished_end = &ingest->finished;
-    series_cache_init(&ingest->cache, CACHE_BYTES / node->worker_count);
+    series_cache_init(&ingest->cache,
+                      budget_part(memory_limit(), BUDGET_SERIES_CACHE, 1, CACHE_BYTES) /
+                          node->worker_count);
     for (uint32_t i = 0; i < node->shards && err == ERR_OK; i++) {
         /* Each worker has a new producer for each start. 0 would mean that there is none. */
         err = block_sender_init(&ingest->senders[i], worker, i,
@@ -93,6 +96,7 @@ void ingest_free(struct ingest *ingest)
         block_sender_fini(&ingest->senders[i]); /* Tells the requests what became of their rows. */
     free_all(ingest->answered);
     free_all(ingest->finished);
+    memory_hold(BUDGET_INGEST, &ingest->counted, 0);
     series_cache_fini(&ingest->cache);
     free(ingest->senders);
     free(ingest);
@@ -141,10 +145,17 @@ static uint64_t bytes_most(const struct ingest *ingest)
     return bytes_allowed(ingest) + BODIES_AHEAD * ingest->worker->node->options.limits.body_bytes;
 }
 
-static enum err too_many_bytes(const struct ingest *ingest)
+/* Whether this worker holds at most `most`, and the node has room for `more`. ERR_BUSY. */
+static enum err check_room(struct ingest *ingest, uint64_t most, uint64_t more)
 {
+    memory_hold(BUDGET_INGEST, &ingest->counted, bytes_held(ingest));
+    if (ingest->counted <= most && memory_fits(BUDGET_INGEST, more))
+        return ERR_OK;
+    metric_add(METRIC_INGEST_REFUSED, 1);
+    if (ingest->counted <= most)
+        return memory_refuse(BUDGET_INGEST);
     return err_set(ERR_BUSY, "%llu bytes of rows wait already (limits.inflight_bytes)",
-                   (unsigned long long)bytes_held(ingest));
+                   (unsigned long long)ingest->counted);
 }
 
 bool ingest_allows(struct ingest_request *request, enum access_limit rate)
@@ -238,6 +249,16 @@ static void drop_carry(struct ingest_request *request, size_t size)
     request->carry.size -= size;
     if (request->carry.size > 0)
         memmove(request->carry.data, request->carry.data + size, request->carry.size);
+    /* Only the text is counted, so the memory around it must not stay. */
+    if (request->carry.capacity > 2 * request->carry.size + MEMORY_SMALL) {
+        struct bytes rest = {0};
+
+        bytes_put(&rest, request->carry.data, request->carry.size);
+        if (rest.failed)
+            return;
+        bytes_fini(&request->carry);
+        request->carry = rest;
+    }
 }
 
 /* Check all lines before any is stored. ERR_END: a line waits for types;
@@ -327,10 +348,9 @@ enum err ingest_begin(struct ingest *ingest, const struct ingest_options *option
                        name_size, (int)NAME_SIZE_MAX);
     if (ingest->worker->phase == WORKER_CLOSING)
         return err_set(ERR_UNAVAILABLE, "the node stops");
-    if (bytes_held(ingest) > bytes_allowed(ingest)) {
-        metric_add(METRIC_INGEST_REFUSED, 1);
-        return too_many_bytes(ingest);
-    }
+    /* The last quarter is for requests that have begun, whose work would be lost. */
+    if (check_room(ingest, bytes_allowed(ingest), memory_budget(BUDGET_INGEST) / 4) != ERR_OK)
+        return ERR_BUSY;
     request = calloc(1, sizeof *request);
     if (request == NULL)
         return err_set(ERR_NO_MEMORY, "a write request");
@@ -365,8 +385,8 @@ void ingest_text(struct ingest_request *request, const char *text, size_t size, 
     request->text_ended = request->text_ended || last;
     /* Requests that were accepted may exceed the limit, but not without end. */
     if (size > 0 && (state->now == INGEST_OPEN || state->now == INGEST_ASKING) &&
-        bytes_held(request->ingest) > bytes_most(request->ingest))
-        ingest_fail(request, too_many_bytes(request->ingest), err_detail());
+        check_room(request->ingest, bytes_most(request->ingest), size) != ERR_OK)
+        ingest_fail(request, ERR_BUSY, err_detail());
     if (state->now == INGEST_DOOMED || state->now >= INGEST_SETTLING)
         return;
     if (state->now == INGEST_FAILED) {
@@ -460,4 +480,5 @@ void ingest_flush(struct ingest *ingest)
         for (uint32_t i = 0; i < ingest->sender_count; i++)
             block_sender_flush(&ingest->senders[i], now_ms);
     } while (more || ingest->finished != NULL);
+    memory_hold(BUDGET_INGEST, &ingest->counted, bytes_held(ingest));
 }

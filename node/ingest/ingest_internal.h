@@ -22,6 +22,7 @@ struct ingest {
     /* Requests that wait for their resume_ms, to parse a line or ask for types again. */
     struct ingest_request *answered;
     uint64_t carried; /* Bytes of text that requests keep. */
+    uint64_t counted; /* What it has of the budget of ingest (memory_hold()). */
     /* Here because it is too large for the stack. */
     struct line line;
 };

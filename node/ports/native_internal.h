@@ -14,7 +14,7 @@
 #include "node/ports/native_server.h"
 
 /* When to come back with a request for which there was no room. */
-enum { NATIVE_RETRY_MS = 100 };
+enum { NATIVE_RETRY_MS = 100, NATIVE_RETRY_MS_MAX = 2000 };
 /* Limits in bytes for a stranger: the payload of a frame, and answers that it does not take. */
 enum { NATIVE_STRANGER_PAYLOAD = 4096, NATIVE_STRANGER_OUT = 64 * 1024 };
 

@@ -202,6 +202,7 @@ static void write_done(struct route *route)
                                            .ids = (const uint8_t *)request->ids};
         struct bytes bytes = {0};
 
+        outflow_add(&route->origin->node->outflow, size);
         metric_add(METRIC_INGEST_ROWS, request->rows);
         message_put_write_ok(&message, &bytes);
         frame_conn_send_bytes(&conn->frames, FRAME_WRITE_OK, write->number, &bytes);
@@ -233,7 +234,9 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
             err = err_set(ERR_NO_MEMORY, "a write request");
     }
     if (err != ERR_OK) {
-        native_refuse(conn, header->request, err, err == ERR_INVALID ? 0 : NATIVE_RETRY_MS);
+        uint32_t wait_ms = outflow_wait_ms(&node->outflow, NATIVE_RETRY_MS, NATIVE_RETRY_MS_MAX);
+
+        native_refuse(conn, header->request, err, err == ERR_INVALID ? 0 : wait_ms);
         return;
     }
     *write = (struct native_write){.conn = conn,
@@ -561,6 +564,8 @@ void native_tick(struct native_server *server, uint64_t now_ms)
     if (server->admin.accept_later && server->admin.listener.open)
         accept_one(&server->admin);
     native_access_tick(server, now_ms);
+    for (struct native_conn *conn = server->conns; conn != NULL; conn = conn->next)
+        frame_conn_tick(&conn->frames, now_ms);
 }
 
 void native_stop_listening(struct native_server *server)

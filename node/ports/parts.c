@@ -8,6 +8,7 @@
 #include "node/ports/status_report.h"
 #include "node/routing/query.h"
 #include "node/worker/gate.h"
+#include "node/worker/memory.h"
 
 /* ---- What the HTTP servers ask ------------------------------------------------------------- */
 
@@ -41,6 +42,13 @@ static void http_status(void *ctx, struct bytes *json)
     status_json(ctx, json);
 }
 
+static uint32_t http_wait_s(void *ctx)
+{
+    const struct worker *worker = ctx;
+
+    return (outflow_wait_ms(&worker->node->outflow, 1, OUTFLOW_WAIT_MS_MAX) + 999) / 1000;
+}
+
 static enum err open_http(struct worker *worker, bool admin, struct http_server **ret_server)
 {
     const struct options *options = &worker->node->options;
@@ -64,6 +72,7 @@ static enum err open_http(struct worker *worker, bool admin, struct http_server 
         .leave = allowance_leave,
         .metrics = http_metrics,
         .status = http_status,
+        .wait_s = http_wait_s,
         .ingest = admin ? NULL : worker->ingest,
         .ingest_begin = ingest_begin,
         .ingest_text = ingest_text,
@@ -97,6 +106,12 @@ void parts_flush(struct worker *worker)
 
 void parts_tick(struct worker *worker, uint64_t now_ms)
 {
+    struct node *node = worker->node;
+
+    if (worker->number == 0) /* A jam is half of what makes a single worker refuse. */
+        outflow_tick(&node->outflow,
+                     atomic_load(&node->inflight_bytes) + memory_used(BUDGET_INGEST),
+                     node->options.limits.inflight_bytes / node->worker_count / 2, now_ms);
     query_tick(worker, now_ms);
     status_tick(worker, now_ms);
     if (worker->native != NULL)

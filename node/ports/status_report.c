@@ -15,6 +15,7 @@
 #include "node/ports/status_clock.h"
 #include "node/ports/status_disk.h"
 #include "node/ports/status_history.h"
+#include "node/ports/status_memory.h"
 #include "node/repair/scrub.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/scrub_list.h"
@@ -361,6 +362,7 @@ void status_json(struct worker *worker, struct bytes *out)
     (void)json_object_set_new(root, "shards", shards);
     (void)json_object_set_new(root, "refuses",
                               json_detail(peers_refused(node, false) > 0 ? err_detail() : ""));
+    status_memory_json(root);
     add_scrub(node, root);
     add_rejoining(node, root);
     (void)json_object_set_new(root, "history", status_history_json(node));
@@ -519,6 +521,7 @@ void status_metrics(struct worker *worker, struct bytes *out)
              "Level that the site speaks, as this node has saved it");
     put_line(out, "millrace_level %" PRIu32 "\n", node_level(node));
     put_memory(out);
+    status_memory_metrics(out);
     put_disk(node, out);
     status_disk_metrics(node, out);
     put_certificate(node, out);

@@ -145,6 +145,8 @@ static inline struct shard *shard_next(const struct shard *shard)
 MUST_CHECK enum err shard_new(struct worker *worker, uint32_t number, struct shard **ret_shard);
 /** Free the shard. None of its jobs may be in the pool. */
 void shard_free(struct shard *shard);
+/** Take a record of the log. Keeps only entries that the store lacks. */
+MUST_CHECK enum err shard_replay(struct shard *shard, const struct log_record *record);
 /** Start the group, after the log was replayed. On the worker. */
 MUST_CHECK enum err shard_start(struct shard *shard);
 

@@ -7,6 +7,8 @@
 #include "node/shard/meta.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/shard_internal.h"
+#include "node/worker/memory.h"
+#include "node/worker/spill.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/store_damage.h"
@@ -58,6 +60,8 @@ struct store_options shard_store_options(struct shard *shard, char *dir, size_t 
         .head_bytes_max = shard_head_bytes_max(shard),
         .seal_bytes = shard_seal_bytes(node),
         .producers_max = node->options.storage.producers_max,
+        .seal_memory =
+            budget_part(memory_limit(), BUDGET_POOL, node->options.pool_threads, SIZE_MAX),
         .compact_memory = node->options.storage.compact_memory,
         .last_bytes = node->options.storage.last_bytes / node->shards,
         .cancel = &node->stopping,
@@ -121,7 +125,8 @@ enum err shard_new(struct worker *worker, uint32_t number, struct shard **ret_sh
         .heartbeat_ms = node->options.raft.heartbeat_ms,
         .voter_count = node->options.cluster.node_count,
         .inflight_bytes_max = node->options.limits.inflight_bytes,
-        .backlog_bytes_max = node->options.limits.inflight_bytes,
+        .backlog_bytes_max = budget_part(memory_limit(), BUDGET_UNAPPLIED, node->shards,
+                                         node->options.limits.inflight_bytes),
     };
     struct group_io io;
     enum err err;
@@ -159,6 +164,22 @@ void shard_free(struct shard *shard)
         meta_close(shard->meta);
     bytes_fini(&shard->offer.bytes);
     free(shard);
+}
+
+enum err shard_replay(struct shard *shard, const struct log_record *record)
+{
+    struct log_record kept = *record;
+    enum err err;
+
+    if (record->kind != LOG_ENTRY || record->payload == NULL)
+        return group_replay(shard->group, record);
+    if (shard->store != NULL && !shard->starts_later &&
+        record->index <= store_sealed_index(shard->store))
+        return group_replay_sealed(shard->group, record);
+    kept.payload = spill_take(shard->worker->node->options.node.data_dir, buf_ref(record->payload));
+    err = group_replay(shard->group, &kept);
+    buf_unref(kept.payload);
+    return err;
 }
 
 enum err shard_start(struct shard *shard)

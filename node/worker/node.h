@@ -20,6 +20,7 @@
 #include "node/settings/options.h"
 #include "node/worker/allowance.h"
 #include "node/worker/disk_state.h"
+#include "node/worker/outflow.h"
 #include "node/worker/site_time.h"
 #include "replication/log/log_writer.h"
 #include "replication/raft/group.h"
@@ -109,6 +110,7 @@ struct node {
     _Atomic uint64_t points_per_s; /* Values applied during the last second. Worker 0 writes it. */
     /* Bytes of rows that are not answered. Limited by limits.inflight_bytes. */
     _Atomic uint64_t inflight_bytes;
+    struct outflow outflow; /* Of writes, native and HTTP. Worker 0 has its ticks. */
     /* Number of native and HTTP connections. Limited by limits.connections. */
     atomic_uint connections;
     struct allowance allowances[ACCESS_CLIENTS_MAX]; /* By the slot of a client. */

@@ -86,10 +86,11 @@ void group_free(struct group *group);
 /* ---- Recovery: records of this group in log order, then start ------------------------------ */
 
 MUST_CHECK enum err group_replay(struct group *group, const struct log_record *record);
+/** The same for an entry that the store has, as it has all before: its payload is not kept. */
+MUST_CHECK enum err group_replay_sealed(struct group *group, const struct log_record *record);
 /** The store holds every entry up to `applied`, which is at least the newest LOG_SNAPSHOT's index:
  * io.apply gets those after it. A group without records begins with options.voters. */
 MUST_CHECK enum err group_start(struct group *group, uint64_t applied);
-
 /** What a replica rejoins with after it lost its log or fell behind: a state of another server. */
 struct group_install {
     /* The last entry that the state covers, and its term. The store holds the state already. */

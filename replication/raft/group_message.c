@@ -66,3 +66,14 @@ void group_message_free(struct group_message *message)
     }
     free(message);
 }
+
+void group_message_take_commands(struct group_message *message,
+                                 struct buf *(*take)(void *ctx, struct buf *payload), void *ctx)
+{
+    for (uint32_t i = 0; message->kind == GROUP_APPEND && i < message->append.count; i++) {
+        struct group_entry *entry = &message->append.entries[i];
+
+        if (entry->type == GROUP_COMMAND)
+            entry->payload = take(ctx, entry->payload);
+    }
+}

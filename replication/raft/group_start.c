@@ -107,6 +107,14 @@ enum err group_replay(struct group *group, const struct log_record *record)
     return err == ERR_OK ? ERR_OK : err_wrap(err, "group %u", group->options.number);
 }
 
+enum err group_replay_sealed(struct group *group, const struct log_record *record)
+{
+    enum err err = group_replay(group, record);
+
+    mirror_evict(&group->mirror, record->index, GROUP_CHANGE);
+    return err;
+}
+
 /* ---- Start --------------------------------------------------------------------------------- */
 
 /* The entry is written before the term, so a torn tail cannot leave a term without an entry. No

@@ -36,5 +36,9 @@ size_t raft_wire_size(const struct group_message *message);
 MUST_CHECK enum err raft_wire_get(struct reader *reader, uint32_t *ret_group,
                                   struct group_message **ret_message);
 void group_message_free(struct group_message *message);
+/** Pass the commands of a received message through `take`, which takes over the reference, and
+ * returns one to the same bytes. */
+void group_message_take_commands(struct group_message *message,
+                                 struct buf *(*take)(void *ctx, struct buf *payload), void *ctx);
 
 #endif
