@@ -25,6 +25,7 @@
 #include "node/worker_turn.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
+#include "storage/segment/segment_remover.h"
 
 enum { EPOCH_FILE_MAX = 64 };
 
@@ -162,7 +163,7 @@ static struct log_options log_options_of(struct node *node, char *dir, size_t si
 {
     (void)snprintf(dir, size, "%s/log", node->options.node.data_dir);
     return (struct log_options){
-        .disk = node->disk,
+        .disk = &node->descriptors.log_disk.table,
         .dir = dir,
         .node = node->server,
         .cluster = node->cluster,
@@ -309,7 +310,8 @@ enum err node_start(const struct options *options, bool rejoin, struct node **re
     /* After an error the process ends, and everything that was opened ends with it. */
     *ret_node = node;
     node->options = *options;
-    node->disk = disk_system();
+    descriptors_init(&node->descriptors, options, disk_system());
+    node->disk = &node->descriptors.disk.table;
     node->start_ns = clk_now_ns();
     node->server = options->node.id;
     node->cluster = key_hash(options->cluster.id, strlen(options->cluster.id));
@@ -333,6 +335,9 @@ enum err node_start(const struct options *options, bool rejoin, struct node **re
         err = allocate(node);
     if (err == ERR_OK)
         err = open_all(node, rejoin);
+    node->descriptors.phase = DESCRIPTORS_RUNNING;
+    if (err == ERR_OK)
+        err = segment_remover_start();
     if (err == ERR_OK)
         err = rejoin_thread_start(node, &node->rejoin_thread);
     if (err == ERR_OK)
@@ -394,6 +399,7 @@ bool node_is_alive(const struct node *node, uint64_t ms)
 void node_stop(struct node *node)
 {
     atomic_store(&node->stopping, true);
+    node->descriptors.phase = DESCRIPTORS_STOPPING;
     scrub_stop(node->scrub);
     rejoin_thread_stop(node->rejoin_thread);
     for (uint32_t i = 0; i < node->worker_count; i++)
@@ -412,6 +418,7 @@ void node_stop(struct node *node)
     log_writer_stop(node->writer);
     for (uint32_t i = 0; i < node->worker_count; i++)
         worker_fini(&node->workers[i]);
+    segment_remover_stop();
     if (log_finish(node->log) != ERR_OK)
         log_warn("the next start has to look for the log's end: %s", err_detail());
     log_close(node->log);

@@ -152,7 +152,7 @@ static void worker_turn(uv_prepare_t *prepare)
 static void show_life(struct worker *worker, uint64_t now_ms)
 {
     if (worker->log_seen != worker->durable || log_port_pending(worker->log) == 0 ||
-        log_writer_is_short(worker->node->writer))
+        descriptors_lack(&worker->node->descriptors) || log_writer_is_short(worker->node->writer))
         worker->log_moved_ms = now_ms;
     worker->log_seen = worker->durable;
     atomic_store_explicit(&worker->alive_ms, worker->log_moved_ms, memory_order_relaxed);

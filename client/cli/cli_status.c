@@ -183,6 +183,8 @@ static void print_nodes(const json_t *nodes, const json_t *unreachable, bool col
         if (!ready)
             printf("      not ready: %s\n", string(node, "ready_detail"));
         print_disk(json_object_get(node, "disk"));
+        if (json_is_true(json_object_get(node, "lacks_descriptors")))
+            puts("      files: none can be opened, work waits; raise LimitNOFILE or fs.file-max");
         print_clock(json_object_get(node, "clock"));
         if (ready && json_string_length(json_object_get(node, "refuses")) > 0)
             printf("      refuses a node: %s\n", string(node, "refuses"));

@@ -1,3 +1,4 @@
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -340,8 +341,9 @@ void http_conn_accept(struct http_server *server)
     unsigned max = server->options.connections_max;
     unsigned open;
 
+    /* Clients that were refused count until they are closed, so a flood of them passes any sum. */
     if (server->options.admin)
-        max += HTTP_ADMIN_EXTRA;
+        max = server->conn_count < HTTP_ADMIN_EXTRA ? UINT_MAX : max + HTTP_ADMIN_EXTRA;
     server->accept_later = conn == NULL;
     if (conn == NULL)
         return;

@@ -497,8 +497,8 @@ static void accept_one(struct native_port *port)
     conn->frames.reader.payload_max = NATIVE_STRANGER_PAYLOAD;
     conn->frames.reader.wants = native_access_wants;
     /* An administrator gets in, however many clients there are. */
-    if (atomic_fetch_add(&node->connections, 1) >= node->options.limits.connections &&
-        err == ERR_OK && !conn->admin)
+    if (atomic_fetch_add(&node->connections, 1) >= node_connections_max(node) && err == ERR_OK &&
+        !conn->admin)
         frame_conn_close(&conn->frames, "limits.connections is reached");
 }
 

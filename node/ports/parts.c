@@ -61,7 +61,7 @@ static enum err open_http(struct worker *worker, bool admin, struct http_server 
         .tls_demand = options->tls.demand,
         .body_bytes = options->limits.body_bytes,
         .idle_ms = options->limits.idle_ms,
-        .connections_max = options->limits.connections,
+        .connections_max = node_connections_max(worker->node),
         .connections = &worker->node->connections,
         .version = MILLRACE_VERSION_TEXT,
     };

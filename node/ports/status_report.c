@@ -355,6 +355,9 @@ void status_json(struct worker *worker, struct bytes *out)
     (void)json_object_set_new(root, "meta_applied", json_number(meta.group.applied));
     (void)json_object_set_new(root, "meta_term", json_number(meta.group.term));
     (void)json_object_set_new(root, "meta_ready", json_boolean(meta.group.ready));
+    (void)json_object_set_new(root, "connections_max", json_number(node_connections_max(node)));
+    (void)json_object_set_new(root, "lacks_descriptors",
+                              json_boolean(descriptors_lack(&node->descriptors)));
     (void)json_object_set_new(root, "clock", status_clock_json(node));
     (void)json_object_set_new(root, "disk", status_disk_json(node));
     (void)json_object_set_new(root, "tls", keys_json(node));
@@ -526,6 +529,8 @@ void status_metrics(struct worker *worker, struct bytes *out)
     status_disk_metrics(node, out);
     put_certificate(node, out);
     status_clock_metrics(node, out);
+    put_help(out, "millrace_connections_max", "gauge", "Connections of clients that it takes");
+    put_line(out, "millrace_connections_max %" PRIu32 "\n", node_connections_max(node));
     put_help(out, "process_cpu_seconds_total", "counter", "CPU time, user and system");
     put_line(out, "process_cpu_seconds_total %.3f\n", cpu_seconds());
     put_help(out, "process_uptime_seconds", "gauge", "Time since the start");

@@ -19,6 +19,7 @@
 
 #include "node/settings/options.h"
 #include "node/worker/allowance.h"
+#include "node/worker/descriptors.h"
 #include "node/worker/disk_state.h"
 #include "node/worker/outflow.h"
 #include "node/worker/site_time.h"
@@ -60,6 +61,7 @@ struct seal_ask {
 struct node {
     struct options options;
     const struct disk *disk;
+    struct descriptors descriptors;
     int lock_fd;      /* Keeps other processes away from the data directory. */
     uint64_t server;  /* The id of this node. */
     uint64_t cluster; /* Hash of the cluster's name. */
@@ -154,6 +156,12 @@ static inline bool node_leaves(const struct node *node)
 static inline uint32_t node_level(const struct node *node)
 {
     return atomic_load_explicit(&node->level, memory_order_relaxed);
+}
+
+/** How many connections of clients the node takes. */
+static inline uint32_t node_connections_max(const struct node *node)
+{
+    return node->options.limits.connections - node->descriptors.connections_cut;
 }
 
 /** The worker that owns a group. */

@@ -54,6 +54,8 @@
     X(METRIC_SEGMENT_SEALED, counter, "millrace_segment_sealed_total", "Segments made of a head") \
     X(METRIC_SEGMENT_DROPPED, counter, "millrace_segment_dropped_total",                          \
       "Segments dropped for their age, their bytes, or with their database")                      \
+    X(METRIC_DESCRIPTORS_LACKED, counter, "millrace_descriptors_lacked_total",                    \
+      "Times that a file found no descriptor at once")                                            \
     X(METRIC_SCRUB_FILES, counter, "millrace_scrub_files_total", "Files verified")                \
     X(METRIC_SCRUB_BYTES, counter, "millrace_scrub_bytes_total", "Bytes read to verify files")    \
     X(METRIC_SCRUB_PASSES, counter, "millrace_scrub_passes_total",                                \

@@ -1,0 +1,118 @@
+#include "node/worker/descriptors.h"
+
+#include <inttypes.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "storage/base/clk.h"
+#include "storage/base/log_line.h"
+#include "storage/base/metric.h"
+#include "storage/segment/segment_cache.h"
+
+enum {
+    FOR_PROCESS = 64, /* Standard streams, admin port and socket, compactor, scrub, resolver. */
+    FOR_WORKER = 12,  /* Its loop, its ports, and a connection that it refuses. */
+    FOR_PEER = 4,     /* For each worker: a link each way, and one that replaces it. */
+    FOR_POOL_THREAD = 2,
+    SHARED_MIN = 16,
+    SEGMENTS_MAX = 4096, /* Each open file takes memory of the kernel. */
+
+    WAIT_MS = 20,
+    START_MS_MAX = 30000,
+    STOP_MS_MAX = 5000,
+    ROOM_TRIES = 3, /* Other threads may take the room that was made. */
+    LACK_MS = 3000,
+};
+
+/* ---- Lack ---------------------------------------------------------------------------------- */
+
+static bool again(struct descriptors *descriptors, uint64_t tries, uint64_t patience_ms)
+{
+    if (tries == 1)
+        metric_add(METRIC_DESCRIPTORS_LACKED, 1);
+    if (segment_cache_close_idle() && tries <= ROOM_TRIES)
+        return true;
+    atomic_store(&descriptors->lacked_ms, clk_coarse_ms());
+    log_every(10000, LOG_WARN,
+              "work waits for descriptors, and no data is harmed; raise LimitNOFILE or "
+              "fs.file-max: %s",
+              err_detail());
+    if (tries * WAIT_MS > patience_ms)
+        return false;
+    (void)usleep(WAIT_MS * 1000);
+    return true;
+}
+
+static bool others_again(void *arg, uint64_t tries)
+{
+    struct descriptors *descriptors = arg;
+
+    return again(descriptors, tries, descriptors->phase == DESCRIPTORS_STARTING ? START_MS_MAX : 0);
+}
+
+static bool log_again(void *arg, uint64_t tries)
+{
+    static const uint64_t patience_ms[] = {[DESCRIPTORS_STARTING] = START_MS_MAX,
+                                           [DESCRIPTORS_RUNNING] = UINT64_MAX,
+                                           [DESCRIPTORS_STOPPING] = STOP_MS_MAX};
+    struct descriptors *descriptors = arg;
+
+    return again(descriptors, tries, patience_ms[descriptors->phase]);
+}
+
+bool descriptors_lack(const struct descriptors *descriptors)
+{
+    uint64_t lacked_ms = atomic_load(&descriptors->lacked_ms);
+
+    return lacked_ms != 0 && clk_coarse_ms() < lacked_ms + LACK_MS;
+}
+
+/* ---- Shares -------------------------------------------------------------------------------- */
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t raise_limit(void)
+{
+    struct rlimit limit = {0};
+
+    (void)getrlimit(RLIMIT_NOFILE, &limit);
+    if (setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max}) == 0)
+        return limit.rlim_max;
+    return limit.rlim_cur;
+}
+
+static uint64_t reserve_of(const struct options *options, uint64_t limit)
+{
+    uint64_t workers = smaller(options->workers, options->cluster.shards + 1);
+    uint64_t log_files = options->log.bytes_max / options->log.file_bytes + 2;
+
+    /* A log is that long only while a node is away. It must not shut out clients at all times. */
+    if (log_files > limit / 2)
+        log_warn("the log may grow to %" PRIu64 " open files, and %" PRIu64 " are allowed in all: "
+                 "raise LimitNOFILE or log.file_bytes",
+                 log_files, limit);
+    return FOR_PROCESS + smaller(log_files, limit / 2) +
+           workers * (FOR_WORKER + FOR_PEER * (options->cluster.node_count - 1)) +
+           (uint64_t)FOR_POOL_THREAD * options->pool_threads;
+}
+
+void descriptors_init(struct descriptors *descriptors, const struct options *options,
+                      const struct disk *below)
+{
+    uint64_t limit = raise_limit(), reserve = reserve_of(options, limit);
+    uint64_t shared = limit > reserve + SHARED_MIN ? limit - reserve : SHARED_MIN;
+    uint64_t connections =
+        smaller(options->limits.connections, shared - smaller(shared / 4, SEGMENTS_MAX));
+
+    descriptors->connections_cut = options->limits.connections - (uint32_t)connections;
+    segment_cache_limit(SEGMENT_CACHE_FILES, smaller(shared - connections, SEGMENTS_MAX));
+    if (descriptors->connections_cut > 0)
+        log_warn("%" PRIu64 " open files allow %" PRIu64 " connections of clients, not the %" PRIu32
+                 " of limits.connections: raise LimitNOFILE for more",
+                 limit, connections, options->limits.connections);
+    (void)patient_disk_init(&descriptors->disk, below, others_again, descriptors);
+    (void)patient_disk_init(&descriptors->log_disk, below, log_again, descriptors);
+}

@@ -1,0 +1,119 @@
+"""Few descriptors, or none: a node goes on, calls nothing damaged, and loses nothing."""
+import contextlib
+import http.client
+import json
+import random
+import resource
+import socket
+import subprocess
+import time
+
+from cluster import BIN, ENVIRONMENT, total, wait_until
+
+DAY_NS = 86400 * 10**9
+NOW = time.time_ns()
+LIMIT = 160
+SETTINGS = "pool_threads: 2\nstorage: {seal_bytes: 64KiB}\nlog: {file_bytes: 32MiB, bytes_max: 128MiB}\n"
+
+
+def start(cluster, soft, hard):
+    node = cluster.nodes[0]
+    with open(node.log, "ab") as log:
+        node.process = subprocess.Popen(
+            ["prlimit", f"--nofile={soft}:{hard}", BIN / "millraced", "--config", node.config],
+            stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=ENVIRONMENT)
+    cluster.wait_ready()
+    return node
+
+
+def lines(days, size=4000):
+    """A row for each day. Thirty of them are enough for a seal."""
+    return "".join(f'm v=1,s="{random.Random(day).randbytes(size // 2).hex()}" {NOW - int(day * DAY_NS)}\n'
+                   for day in days).encode()
+
+
+def connect(node, port=None):
+    """A connection that the node has accepted."""
+    connection = http.client.HTTPConnection("127.0.0.1", port or node.http, timeout=60)
+    connection.request("GET", "/ping")
+    connection.getresponse().read()
+    return contextlib.closing(connection)
+
+
+def post(connection, body):
+    connection.request("POST", "/write", body)
+    answer = connection.getresponse()
+    answer.read()
+    return answer.status
+
+
+def get_status(connection):
+    connection.request("GET", "/status")
+    return json.load(connection.getresponse())
+
+
+def write_days(cluster, first, count):
+    assert cluster.nodes[0].post("/write", lines(range(first, first + count)))[0] == 204
+    wait_until(lambda: total(cluster, "segments")[0] >= first + count, "they are not sealed")
+
+
+def expect_rows(cluster, count):
+    result = cluster.run("query", "--table", "m", "--field", "v", "--agg", "count", "--format", "csv")
+    assert result.stdout.split()[-1:] == [str(count)], result
+    assert "damaged" not in cluster.nodes[0].log.read_text()
+
+
+def test_more_segments_and_more_idle_clients_than_descriptors(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, workers=1, settings=SETTINGS)
+    node = start(cluster, 64, LIMIT)
+    assert resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE) == (LIMIT, LIMIT)
+    for first in range(0, 240, 60):
+        write_days(cluster, first, 60)
+    node.kill()
+    start(cluster, LIMIT, LIMIT)
+    expect_rows(cluster, 240)
+    most = node.status()["connections_max"]
+    with contextlib.ExitStack() as stack:
+        writer = stack.enter_context(connect(node))
+        for port in [node.http, node.native] * LIMIT:
+            stack.enter_context(socket.create_connection(("127.0.0.1", port)))
+        wait_until(lambda: node.status()["connections"] >= most, "the admin port does not answer")
+        assert post(writer, lines(range(240, 300))) == 204
+        wait_until(lambda: total(cluster, "segments") == [300], "they are not sealed")
+    wait_until(lambda: node.status()["connections"] < 5, "they stay")
+    expect_rows(cluster, 300)
+    assert "millrace_descriptors_lacked_total 0\n" in node.get("/metrics")[1]
+
+
+def test_a_node_without_any_descriptor_waits_and_goes_on(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, workers=1, settings=SETTINGS.replace("64KiB", "64MiB"))
+    node = start(cluster, LIMIT, LIMIT)
+    assert node.post("/write", lines(range(30)))[0] == 204
+    wait_until(lambda: len(list(node.dir.glob("log/*.log"))) >= 2, "the log prepares no file")
+    with connect(node) as writer, connect(node, node.admin) as admin:
+        resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (3, LIMIT))
+        try:
+            late = socket.create_connection(("127.0.0.1", node.http), timeout=30)
+            # More than the first file of the log takes, so that it wants a third one.
+            assert post(writer, lines([i / 1e6 for i in range(1, 601)])) == 204
+            wait_until(lambda: "Too many open files" in node.tail(), "nothing lacks a descriptor")
+            wait_until(lambda: get_status(admin)["lacks_descriptors"], "status does not tell")
+            assert len(list(node.dir.glob("log/*.log"))) == 2
+        finally:
+            resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (LIMIT, LIMIT))
+    with late:
+        late.sendall(b"GET /ping HTTP/1.1\r\n\r\n")
+        assert late.recv(100).startswith(b"HTTP/1.1 204")
+    wait_until((node.dir / "log/00000003.log").exists, "the log does not go on")
+    expect_rows(cluster, 630)
+
+
+def test_a_start_waits_for_descriptors(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, workers=1, settings=SETTINGS)
+    node = start(cluster, LIMIT, LIMIT)
+    write_days(cluster, 0, 30)
+    for nth in range(2, 100, 14):  # The first one is the configuration.
+        node.kill()
+        node.start(environment={"MILLRACE_FAULT": f"disk.open:fail:{nth}"})
+        cluster.wait_ready()
+        expect_rows(cluster, 30)
