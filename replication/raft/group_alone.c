@@ -56,7 +56,7 @@ static bool has_caught_up(struct group *group, uint64_t server)
     raft_index match = 0;
 
     (void)raft_match_index(&group->raft, server, &match);
-    return peer != NULL && !peer->non_voting && !peer->behind && peer->forgot == 0 &&
+    return peer != NULL && !peer->non_voting && peer->forgot == 0 &&
            group_clock(group) - peer->heard_ms < group->options.election_ms &&
            match >= group->own_first && match + LACKS_MAX >= group->commit;
 }

@@ -101,6 +101,12 @@ void group_finish_seal(struct group *group)
         *sealing = (struct group_snapshot){0};
         return;
     }
+    /* After a start the store may be ahead of what the core knows to be committed. */
+    if (group->raft.configuration_uncommitted_index != 0 &&
+        group->raft.configuration_uncommitted_index <= sealing->index)
+        group_report_configuration(group, group->raft.configuration_uncommitted_index);
+    if (group->dead)
+        return;
     if (configuration_decode(sealing->configuration, &event.snapshot.metadata.configuration) !=
         ERR_OK) {
         group_fail(group, err_detail());
