@@ -83,6 +83,8 @@ static enum err load_databases(struct store *store)
     catalog_view_fini(&view);
     if (err == ERR_OK)
         err = cutoffs_copy(&manifest->cutoffs, &store->cutoffs);
+    if (err == ERR_OK)
+        err = store_retired_load(store, manifest->retired);
     store->cutoff_max_ns = cutoffs_max(&store->cutoffs);
     bytes_put(&store->tombstones, manifest->tombstones.data, manifest->tombstones.size);
     if (err == ERR_OK && store->tombstones.failed)
@@ -246,6 +248,7 @@ void store_close(struct store *store)
     compactions_fini(&store->compactions);
     database_map_fini(&store->databases);
     bytes_fini(&store->cutoffs);
+    store_retired_fini(store);
     bytes_fini(&store->tombstones);
     head_fini(&store->head);
     last_cache_fini(&store->last);
@@ -380,6 +383,7 @@ struct snapshot *store_snapshot(struct store *store, const struct query *query)
     }
     add_segments(snapshot, store, query);
     add_head(snapshot, &store->head);
+    snapshot->retired = retired_share(store->retired.ids);
     *snapshot->series = catalog_view(store->catalog);
     return snapshot;
 }

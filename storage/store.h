@@ -45,7 +45,6 @@ struct store_options {
     uint64_t head_bytes_max; /* If the head has more bytes, admission answers ERR_BUSY. */
     uint64_t seal_bytes;     /* If the head has more bytes, store_wants_seal() asks for a seal. */
     uint32_t producers_max;  /* Producers remembered, 1 to 2^20: the same on all replicas. */
-    int64_t future_ns_max;   /* How far a row may be ahead of the clock; 0: no limit. */
     size_t seal_memory;    /* Lowers the bytes that a seal uses for copied rows. 0: it does not. */
     size_t compact_memory; /* Bytes that a compaction may use for copied rows: merge.h. */
     uint64_t last_bytes;   /* Memory for last values: store_last.h. 0: none are kept. */
@@ -186,12 +185,12 @@ struct cutoff store_database_cutoff(const struct store *store, struct slice name
 int64_t store_head_time_min(const struct store *store);
 /**
  * The earliest cutoff with which a database has at most `bytes` of segments. Its newest segment
- * stays whatever its size. INT64_MIN: nothing has to go.
+ * up to `now_ns` stays whatever its size, and so do later ones. INT64_MIN: nothing has to go.
  *
  * Errors  ERR_NO_MEMORY
  */
 MUST_CHECK enum err store_cutoff_for(const struct store *store, uint32_t number, uint64_t bytes,
-                                     int64_t *ret_cutoff_ns);
+                                     int64_t now_ns, int64_t *ret_cutoff_ns);
 
 /** The id of an applied key, or BLOCK_ID_NONE. */
 uint32_t store_find_series(const struct store *store, const void *key, size_t size, uint64_t hash);

@@ -19,7 +19,6 @@
 #include <string.h>
 
 #include "storage/base/check.h"
-#include "storage/base/clk.h"
 #include "storage/catalog/catalog_label.h"
 #include "storage/store_damage.h"
 #include "storage/store_internal.h"
@@ -87,14 +86,6 @@ static enum err check_room(const struct store *store)
 
 static enum err check_block(const struct store *store, const struct block_view *view)
 {
-    int64_t ahead_max = store->options.future_ns_max;
-    int64_t now_ns = ahead_max > 0 ? clk_wall_ns() : 0;
-
-    if (ahead_max > 0 && view->header.rows > 0 && view->header.time_max_ns > now_ns &&
-        (uint64_t)view->header.time_max_ns - (uint64_t)now_ns > (uint64_t)ahead_max)
-        return err_set(ERR_INVALID,
-                       "a row's time, %" PRId64 " ns, is over %" PRId64 " s ahead of the clock",
-                       view->header.time_max_ns, ahead_max / NS_PER_S);
     if (view->header.known > 0 && /* Ids ascend, so checking the last one is enough. */
         block_view_id(view, view->header.known - 1) >= catalog_count(store->catalog))
         return err_set(ERR_INVALID, "series id %u: shard %u has %u series",
@@ -204,7 +195,7 @@ static enum err check_quota(struct store *store, struct quota *quota, struct sli
     struct slice database = database_map_name(key);
     struct catalog_label label;
 
-    if (catalog_total(store->catalog) >= options->series_max) {
+    if (catalog_total(store->catalog) - store->retired.total >= options->series_max) {
         label = widest(store, (struct slice){"", 0});
         return err_set(ERR_LIMIT,
                        "shard %u takes no new series: it has storage.series_max, %u; the label "
@@ -214,9 +205,9 @@ static enum err check_quota(struct store *store, struct quota *quota, struct sli
     if (options->database_series_max == NULL)
         return ERR_OK;
     if (!slice_equal(quota->database, database))
-        *quota =
-            (struct quota){database, options->database_series_max(options->database_ctx, database),
-                           catalog_database_series(store->catalog, database)};
+        *quota = (struct quota){
+            database, options->database_series_max(options->database_ctx, database),
+            catalog_database_series(store->catalog, database) - store_retired_of(store, database)};
     if (quota->max == 0 || quota->used++ < quota->max)
         return ERR_OK;
     store->refused_database = key_hash(database.data, database.size);

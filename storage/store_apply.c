@@ -135,8 +135,10 @@ static enum err take_in(struct store *store, uint64_t index, struct buf *entry,
                                .time_max_ns = view->header.time_max_ns,
                                .series_min = block_view_id_min(view),
                                .series_max = block_view_id_max(view)};
-    enum err err = head_add(&store->head, &block);
+    enum err err = store_revive(store, view);
 
+    if (err == ERR_OK)
+        err = head_add(&store->head, &block);
     if (err != ERR_OK)
         return err;
     if (header->producer != 0)
@@ -217,6 +219,7 @@ static enum err freeze(struct store *store, uint64_t index, struct buf *order)
     }
     job->last_index = index;
     job->order = buf_ref(order);
+    job->retired = retired_share(store->retired.ids);
     job->chain = store->chain;
     job->rows = store->rows;
     job->points = store->points;
@@ -231,7 +234,28 @@ static enum err freeze(struct store *store, uint64_t index, struct buf *order)
     return ERR_OK;
 }
 
-/* Raise cutoffs as the order says. *ret_news is set if that hides anything new. */
+/* Lower a cutoff. Segments may still hold rows that it hid: a tombstone keeps them gone. */
+static enum err reopen(struct store *store, uint64_t index, struct cutoff *cutoff, int64_t from_ns)
+{
+    struct tombstone tombstone = {.first_ns = from_ns, .last_ns = cutoff->before_ns - 1};
+    struct bytes key = {0}, bytes = {0};
+    bool failed;
+
+    bytes_put_string(&key, cutoff->database.data, cutoff->database.size);
+    tombstone.table_key = (struct slice){(const char *)key.data, key.size};
+    tombstone_put(&tombstone, &bytes);
+    failed = key.failed || bytes.failed;
+    if (!failed)
+        tombstones_add(&store->tombstones, index,
+                       (struct slice){(const char *)bytes.data, bytes.size});
+    bytes_fini(&key);
+    bytes_fini(&bytes);
+    last_cache_forget(&store->last);
+    cutoff->before_ns = from_ns;
+    return failed || store->tombstones.failed ? err_set(ERR_NO_MEMORY, "tombstones") : ERR_OK;
+}
+
+/* Move cutoffs as the order says. *ret_news is set if that changes anything. */
 static enum err take_drops(struct store *store, uint64_t index, struct seal_order order,
                            bool *ret_news)
 {
@@ -239,20 +263,27 @@ static enum err take_drops(struct store *store, uint64_t index, struct seal_orde
 
     while (seal_order_next(&order, &database)) {
         struct cutoff cutoff = cutoffs_find(&store->cutoffs, database.name);
-        enum err err;
+        bool reopens =
+            (database.flags & SEAL_REOPENS) != 0 && database.cutoff_ns < cutoff.before_ns;
+        enum err err = ERR_OK;
 
-        if (database.drop <= cutoff.drop && database.cutoff_ns <= cutoff.before_ns)
+        if (database.drop <= cutoff.drop && database.cutoff_ns <= cutoff.before_ns && !reopens)
             continue;
         if (database.drop > cutoff.drop) {
             cutoff.drop = database.drop;
             cutoff.erased_index = index;
             cutoff.before_ns = INT64_MIN; /* The old cutoff belonged to the dropped database. */
             last_cache_forget(&store->last);
+            if ((database.flags & SEAL_RETIRES) != 0)
+                err = store_retire(store, database.name);
+        } else if (reopens) {
+            err = reopen(store, index, &cutoff, database.cutoff_ns);
         }
         if (database.cutoff_ns > cutoff.before_ns)
             cutoff.before_ns = database.cutoff_ns;
         *ret_news = true;
-        err = cutoffs_put(&store->cutoffs, &cutoff);
+        if (err == ERR_OK)
+            err = cutoffs_put(&store->cutoffs, &cutoff);
         if (err != ERR_OK)
             return err;
     }

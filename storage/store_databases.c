@@ -87,7 +87,7 @@ static int compare_ages(const void *a, const void *b)
 }
 
 enum err store_cutoff_for(const struct store *store, uint32_t number, uint64_t bytes,
-                          int64_t *ret_cutoff_ns)
+                          int64_t now_ns, int64_t *ret_cutoff_ns)
 {
     struct aged *aged = malloc(((size_t)store->segment_count + 1) * sizeof *aged);
     int64_t cutoff_ns = INT64_MIN;
@@ -101,7 +101,9 @@ enum err store_cutoff_for(const struct store *store, uint32_t number, uint64_t b
 
         if (!counts(store, i, number))
             continue;
-        aged[count++] = (struct aged){info->bound_ns, info->size};
+        /* A forecast is not "the newest", or it would have the present dropped and refused. */
+        if (info->bound_ns <= now_ns)
+            aged[count++] = (struct aged){info->bound_ns, info->size};
         sum += info->size;
     }
     qsort(aged, count, sizeof *aged, compare_ages);

@@ -16,6 +16,7 @@
 #include "storage/query/query.h"
 #include "storage/snapshot/cutoffs.h"
 #include "storage/snapshot/head.h"
+#include "storage/snapshot/retired.h"
 #include "storage/store.h"
 #include "storage/tentative.h"
 
@@ -24,6 +25,12 @@ enum {
      * first number store_wants_seal() asks for a seal, at the second one admission refuses. */
     STORE_SEAL_ROWS = 32 * 1024 * 1024,
     STORE_HEAD_ROWS_MAX = 2 * STORE_SEAL_ROWS,
+};
+
+struct store_retired {
+    struct buf *ids;  /* Counted: retired.h. */
+    uint32_t *counts; /* Owned: how many are retired in each of the first `databases`. */
+    uint32_t databases, total;
 };
 
 struct store {
@@ -47,6 +54,7 @@ struct store {
     int64_t refused_before_ns;      /* What store_refused_before() returns. */
     uint64_t refused_database;      /* What store_refused_database() returns. */
     struct bytes tombstones;        /* Deletes that hide rows in segments: tombstone.h. */
+    struct store_retired retired;
 
     uint64_t applied_index; /* The last log index that was applied. */
     uint64_t sealed_index;  /* Everything up to this log index is in `segments`. */
@@ -92,6 +100,15 @@ enum last_answer store_last(struct store *store, uint32_t id, uint32_t field,
  * disk. */
 enum last_answer store_last_look(struct store *store, uint32_t id, uint32_t field,
                                  struct last_value *ret_value);
+
+/** Take the retired series of the manifest, after the catalog is loaded. ERR_NO_MEMORY. */
+MUST_CHECK enum err store_retired_load(struct store *store, struct buf *ids);
+void store_retired_fini(struct store *store);
+/** Retire all series of a database. Takes a look at each series of the shard. ERR_NO_MEMORY. */
+MUST_CHECK enum err store_retire(struct store *store, struct slice database);
+/** The series of this block count again. ERR_NO_MEMORY. */
+MUST_CHECK enum err store_revive(struct store *store, const struct block_view *view);
+uint32_t store_retired_of(const struct store *store, struct slice database);
 
 struct last_found;
 /** Remember which series a query is about. */

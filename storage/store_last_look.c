@@ -102,7 +102,7 @@ static bool may_be_hidden(struct look *look)
         return false;
     while (tombstones_next(&reader, &tombstone, NULL))
         if (look->block_index < tombstone.index && time_ns >= tombstone.first_ns &&
-            time_ns <= tombstone.last_ns && slice_equal(tombstone.table_key, table_key_of(look)))
+            time_ns <= tombstone.last_ns && tombstone_has_table(&tombstone, table_key_of(look)))
             return true;
     return false;
 }

@@ -37,12 +37,34 @@ static int64_t cutoff_by_bytes(const struct shard *shard, const struct schema_da
                                uint32_t number, const struct store_database *stored)
 {
     uint64_t part = database->retention_bytes / shard->worker->node->shards;
-    int64_t cutoff_ns;
+    int64_t now_ns = site_time_now(&shard->worker->node->time), cutoff_ns;
 
     if (database->retention_bytes == 0 || stored->bytes <= part ||
-        store_cutoff_for(shard->store, number, part, &cutoff_ns) != ERR_OK)
+        store_cutoff_for(shard->store, number, part, now_ns + SITE_CLOCK_NEAR_NS, &cutoff_ns) !=
+            ERR_OK)
         return INT64_MIN; /* There is no memory. The next look tries again. */
     return cutoff_ns;
+}
+
+/* Take a cutoff back that is later than the retention asks for: that was shorter, or clocks were
+ * ahead. One that may be there for the bytes waits until the retention is set anew. */
+static void reopen(const struct shard *shard, const struct schema_database *database,
+                   int64_t before_ns, struct seal_database *order)
+{
+    bool altered = database->altered > shard->alters_done;
+    /* The median moves by so much as nodes come and go. */
+    int64_t slack_ns = altered ? 0 : 2 * SITE_CLOCK_NEAR_NS + order->window_ns;
+    int64_t wanted_ns = INT64_MIN;
+
+    if (database->retention_ns > 0) {
+        wanted_ns = cutoff_by_age(shard, database, order->window_ns);
+        if (wanted_ns == INT64_MIN)
+            return;
+    }
+    if (before_ns > wanted_ns + slack_ns && (altered || database->retention_bytes == 0)) {
+        order->cutoff_ns = wanted_ns;
+        order->flags = SEAL_REOPENS;
+    }
 }
 
 /* Decide what to drop of one database, and write that into the order. False: nothing. */
@@ -50,13 +72,15 @@ static bool judge(const struct shard *shard, const struct schema_database *datab
                   struct seal_database *ret_order)
 {
     struct seal_database order = {name_of(database), schema_map_window_ns(database->retention_ns),
-                                  INT64_MIN, 0};
+                                  INT64_MIN, 0, 0};
+    bool level_2 = node_level(shard->worker->node) >= 2;
     struct cutoff cutoff = store_database_cutoff(shard->store, order.name);
     struct store_database stored;
     uint32_t number;
 
     if (database->drop > cutoff.drop) {
         order.drop = database->drop;
+        order.flags = level_2 ? SEAL_RETIRES : 0;
     } else if (!database->dropped &&
                (database->retention_ns > 0 || database->retention_bytes > 0) &&
                (number = store_database_find(shard->store, order.name)) != DATABASE_NONE) {
@@ -76,8 +100,10 @@ static bool judge(const struct shard *shard, const struct schema_database *datab
         if (order.cutoff_ns <= cutoff.before_ns)
             order.cutoff_ns = INT64_MIN;
     }
+    if (level_2 && order.drop == 0 && order.cutoff_ns == INT64_MIN)
+        reopen(shard, database, cutoff.before_ns, &order);
     *ret_order = order;
-    return order.drop != 0 || order.cutoff_ns != INT64_MIN;
+    return order.drop != 0 || order.flags != 0 || order.cutoff_ns != INT64_MIN;
 }
 
 struct buf *shard_seal_order(struct shard *shard, struct slice tombstone, bool *ret_drops)
@@ -103,6 +129,8 @@ struct buf *shard_seal_order(struct shard *shard, struct slice tombstone, bool *
     }
     if (!erases)
         shard->drops_done = schema->drop_max;
+    if (!*ret_drops && site_time_before(&shard->worker->node->time, 0) != INT64_MIN)
+        shard->alters_done = schema->altered_max;
     content = (struct seal_content){.databases = orders,
                                     .database_count = count,
                                     .tombstone = tombstone,
@@ -264,6 +292,12 @@ void shard_teach_cutoffs(struct shard *shard, const struct buf *seal)
         return; /* The order was refused. */
     ask_types_again(shard, order.tombstone);
     while (seal_order_next(&order, &database)) {
+        if ((database.flags & SEAL_REOPENS) != 0) {
+            log_info("shard=%u database=\"%.*s\" takes older rows again", shard->number - 1,
+                     (int)database.name.size, database.name.data);
+            teach(shard, database.name);
+            continue;
+        }
         if (database.drop == 0 && database.cutoff_ns == INT64_MIN)
             continue;
         if (database.drop != 0)

@@ -15,16 +15,22 @@ static void put_compaction(const struct seal_compaction *compaction, struct byte
         bytes_put_u64(out, compaction->inputs[i]);
 }
 
-/* Without clean segments, leave out their count: older programs know only that form. */
-static void put_cleans(const struct seal_content *content, struct bytes *out)
+/* Leave out what is empty at the end: older programs know only that form. */
+static void put_end(const struct seal_content *content, struct bytes *out)
 {
-    if (content->clean_count == 0)
+    uint8_t flags = 0;
+
+    for (uint32_t i = 0; i < content->database_count; i++)
+        flags |= content->databases[i].flags;
+    if (content->clean_count == 0 && flags == 0)
         return;
     bytes_put_u32(out, content->clean_count);
     for (uint32_t i = 0; i < content->clean_count; i++) {
         bytes_put_u64(out, content->cleans[i].number);
         bytes_put_u64(out, content->cleans[i].index);
     }
+    for (uint32_t i = 0; flags != 0 && i < content->database_count; i++)
+        bytes_put_u8(out, content->databases[i].flags);
 }
 
 struct buf *seal_order_entry(uint32_t shard, uint64_t upto, const struct seal_content *content)
@@ -51,7 +57,7 @@ struct buf *seal_order_entry(uint32_t shard, uint64_t upto, const struct seal_co
     bytes_put_u32(&bytes, content->compaction_count);
     for (uint32_t i = 0; i < content->compaction_count; i++)
         put_compaction(&content->compactions[i], &bytes);
-    put_cleans(content, &bytes);
+    put_end(content, &bytes);
     entry = buf_from(&bytes);
     if (entry != NULL) {
         header.size = entry->size;
@@ -94,13 +100,27 @@ static void check_cleans(struct seal_order *order, struct reader *reader)
         return;
     order->cleans_left = reader_u32(reader);
     order->cleans = *reader;
-    if (order->cleans_left == 0 || order->cleans_left > SEAL_CLEANS_MAX)
+    if ((order->cleans_left == 0 && reader_left(reader) == 0) ||
+        order->cleans_left > SEAL_CLEANS_MAX)
         reader->bad = true;
     for (uint32_t i = 0; i < order->cleans_left && !reader->bad; i++)
         (void)read_clean(reader);
 }
 
-/* Check the compactions and the clean segments after them, which end the order. */
+static void check_flags(struct seal_order *order, struct reader *reader)
+{
+    uint8_t flags = 0;
+
+    order->flags = *reader;
+    if (reader->bad || reader_left(reader) == 0)
+        return;
+    for (uint32_t i = 0; i < order->left; i++)
+        flags |= reader_u8(reader);
+    if (flags == 0 || flags > (SEAL_RETIRES | SEAL_REOPENS))
+        reader->bad = true;
+}
+
+/* Check the compactions and all that follows them. */
 static enum err check_compactions(struct seal_order *order, struct reader *reader)
 {
     order->compactions_left = reader_u32(reader);
@@ -110,6 +130,7 @@ static enum err check_compactions(struct seal_order *order, struct reader *reade
     for (uint32_t i = 0; i < order->compactions_left && !reader->bad; i++)
         (void)read_compaction(reader);
     check_cleans(order, reader);
+    check_flags(order, reader);
     if (reader_done(reader))
         return ERR_OK;
     return err_set(ERR_INVALID,
@@ -165,6 +186,7 @@ bool seal_order_next(struct seal_order *order, struct seal_database *ret_databas
         return false;
     order->left--;
     read_database(&order->reader, ret_database);
+    ret_database->flags = reader_left(&order->flags) > 0 ? reader_u8(&order->flags) : 0;
     return true;
 }
 

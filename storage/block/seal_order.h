@@ -6,6 +6,7 @@
  *     string tombstone (tombstone.h): rows to delete; empty: none
  *     u32 compactions | for each: u32 inputs, u64 number of each
  *     unless there are none: u32 clean segments | for each: u64 number, u64 log index
+ *     from level 2 on, unless all are 0: u8 flags of each database; the count before is there then
  *
  * A replica may depend only on the log of its shard, so the order has everything else that a seal
  * needs.
@@ -38,12 +39,19 @@ enum {
     SEAL_CLEANS_MAX = 256
 };
 
+/* These numbers are stored. */
+enum seal_flags {
+    SEAL_RETIRES = 1, /* With a drop: the series of the database no longer count. */
+    SEAL_REOPENS = 2, /* The cutoff may move back. Rows that it has dropped stay gone. */
+};
+
 struct seal_database {
     struct slice name; /* Borrowed. */
     int64_t window_ns; /* Width of the time window of a segment: SEAL_WINDOW_MIN_NS or more. */
     int64_t cutoff_ns; /* Rows before this time are dropped for good. INT64_MIN: none. */
     uint64_t drop;     /* Not 0: the database was dropped, with all rows before this order. A later
                           drop has a larger number. */
+    uint8_t flags;     /* enum seal_flags */
 };
 
 /** Segments that become one. A single one is rewritten without its deleted rows. */
@@ -76,6 +84,7 @@ struct seal_order {
     uint64_t upto;
     uint32_t left;             /* Databases that seal_order_next() has not returned yet. */
     struct reader reader;      /* At the next database. */
+    struct reader flags;       /* At its flags; empty: all are 0. */
     struct slice tombstone;    /* A delete, encoded (tombstone.h). Empty: none. */
     uint32_t compactions_left; /* Compactions that seal_order_compaction() has not returned yet. */
     struct reader compactions; /* At the next compaction. */

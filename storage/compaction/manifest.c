@@ -9,6 +9,7 @@
 #include "storage/block/tombstone.h"
 #include "storage/disk/twin.h"
 #include "storage/snapshot/cutoffs.h"
+#include "storage/snapshot/retired.h"
 
 enum {
     CRC_AT = 4,
@@ -22,6 +23,7 @@ void manifest_fini(struct manifest *manifest)
     free(manifest->segments);
     compactions_fini(&manifest->compactions);
     bytes_fini(&manifest->cutoffs);
+    buf_unref(manifest->retired);
     bytes_fini(&manifest->tombstones);
     bytes_fini(&manifest->producers);
     *manifest = (struct manifest){0};
@@ -77,6 +79,7 @@ enum err manifest_copy(const struct manifest *from, struct manifest *ret_copy)
         return err_set(ERR_NO_MEMORY, "%u segments", from->segment_count);
     if (size > 0)
         memcpy(copy.segments, from->segments, size);
+    copy.retired = retired_share(from->retired);
     err = compactions_copy(&from->compactions, &copy.compactions);
     if (err != ERR_OK) {
         manifest_fini(&copy);
@@ -255,13 +258,14 @@ static struct compaction get_compaction(struct reader *reader)
 
 void manifest_encode(const struct manifest *manifest, struct bytes *out)
 {
+    bool level_2 = manifest->retired != NULL || tombstones_have_database(&manifest->tombstones);
     size_t start = out->size;
     uint64_t size;
     uint32_t crc;
 
     bytes_put_u32(out, MANIFEST_MAGIC);
     bytes_put_u32(out, 0);
-    bytes_put_u16(out, MANIFEST_VERSION);
+    bytes_put_u16(out, level_2 ? MANIFEST_VERSION_LEVEL_2 : MANIFEST_VERSION);
     bytes_put_u16(out, 0);
     bytes_put_u32(out, manifest->shard);
     bytes_put_u64(out, 0);
@@ -281,6 +285,10 @@ void manifest_encode(const struct manifest *manifest, struct bytes *out)
     bytes_put(out, manifest->cutoffs.data, manifest->cutoffs.size);
     bytes_put_u32(out, (uint32_t)manifest->tombstones.size);
     bytes_put(out, manifest->tombstones.data, manifest->tombstones.size);
+    if (level_2)
+        bytes_put_u32(out, manifest->retired == NULL ? 0 : manifest->retired->size);
+    if (manifest->retired != NULL)
+        bytes_put(out, manifest->retired->bytes, manifest->retired->size);
     bytes_put(out, manifest->producers.data, manifest->producers.size);
     if (out->failed)
         return;
@@ -426,7 +434,26 @@ static enum err get_list(struct reader *reader, enum err (*check)(const void *by
     return ret_list->failed ? err_set(ERR_NO_MEMORY, "a list of %u bytes", size) : ERR_OK;
 }
 
-static enum err get_body(struct manifest *manifest, struct reader *reader)
+static enum err get_retired(struct manifest *manifest, struct reader *reader, bool level_2)
+{
+    uint32_t size = level_2 ? reader_u32(reader) : 0;
+    const uint8_t *bytes = reader_take(reader, size);
+    uint32_t series = catalog_files_series(&manifest->catalog);
+
+    if (reader->bad || level_2 != (size > 0 || tombstones_have_database(&manifest->tombstones)) ||
+        size > series / 8 + 1 || (size > series / 8 && bytes[size - 1] >> series % 8 != 0))
+        return err_set(ERR_CORRUPT, "%u bytes of retired series do not fit", size);
+    if (size == 0)
+        return ERR_OK;
+    manifest->retired = buf_new(size);
+    if (manifest->retired == NULL)
+        return err_set(ERR_NO_MEMORY, "%u bytes of retired series", size);
+    memcpy(manifest->retired->bytes, bytes, size);
+    manifest->retired->size = size;
+    return ERR_OK;
+}
+
+static enum err get_body(struct manifest *manifest, struct reader *reader, uint16_t version)
 {
     enum err err;
 
@@ -446,6 +473,8 @@ static enum err get_body(struct manifest *manifest, struct reader *reader)
         err = get_list(reader, cutoffs_check, &manifest->cutoffs);
     if (err == ERR_OK)
         err = get_list(reader, tombstones_check, &manifest->tombstones);
+    if (err == ERR_OK)
+        err = get_retired(manifest, reader, version == MANIFEST_VERSION_LEVEL_2);
     if (err != ERR_OK)
         return err;
     bytes_put(&manifest->producers, reader->at, reader_left(reader));
@@ -475,14 +504,14 @@ enum err manifest_decode(const void *bytes, size_t size, struct manifest *ret_ma
         return err;
     (void)reader_u64(&reader); /* Skip magic and checksum. */
     version = reader_u16(&reader);
-    if (version != MANIFEST_VERSION)
-        return err_set(ERR_VERSION, "written in version %u, this program reads %d", version,
-                       MANIFEST_VERSION);
+    if (version != MANIFEST_VERSION && version != MANIFEST_VERSION_LEVEL_2)
+        return err_set(ERR_VERSION, "written in version %u, this program reads %d and %d", version,
+                       MANIFEST_VERSION, MANIFEST_VERSION_LEVEL_2);
     (void)reader_u16(&reader);
     manifest.shard = reader_u32(&reader);
     if (reader_u64(&reader) != size)
         return err_set(ERR_CORRUPT, "%zu bytes are not what it was written with", size);
-    err = get_body(&manifest, &reader);
+    err = get_body(&manifest, &reader, version);
     if (err != ERR_OK) {
         manifest_fini(&manifest);
         return err;

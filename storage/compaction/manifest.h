@@ -12,6 +12,7 @@
  *     u32 compactions, then for each: what is known of the segment, cutoff, numbers of its inputs
  *     u32 bytes of cutoffs, cutoffs (cutoffs.h)
  *     u32 bytes of tombstones, tombstones (tombstone.h)
+ *     version 5: u32 bytes of retired series, their set (retired.h)
  *     producers (producers.h)
  *
  * ORDER     Segments are in log order: by last index, then by number. If two have a row of the same
@@ -37,6 +38,8 @@
 
 enum {
     MANIFEST_VERSION = 4,
+    /* Only with what level 2 brings: retired series, or a tombstone of a whole database. */
+    MANIFEST_VERSION_LEVEL_2 = 5,
     MANIFEST_SEGMENTS_MAX = 1 << 20,
     MANIFEST_SIZE_MAX = 256 * 1024 * 1024, /* Bytes: bounds what a reader allocates. */
 };
@@ -54,6 +57,7 @@ struct manifest {
     struct compactions compactions; /* Segments that were ordered and are not made here yet. */
     struct bytes cutoffs;           /* Owned: cutoffs.h. */
     struct bytes tombstones;        /* Owned: deletes that may still hide rows of segments. */
+    struct buf *retired;            /* Counted: retired.h. */
     struct bytes producers;         /* Owned: as producers_encode() makes it. */
 };
 

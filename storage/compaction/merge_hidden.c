@@ -14,7 +14,7 @@ static const struct tombstone *next(const struct merge_plan *plan,
         if (source->reader.source->clean_index < tombstone->index &&
             section->time_min_ns <= tombstone->last_ns &&
             section->time_max_ns >= tombstone->first_ns &&
-            slice_equal(tombstone->table_key, section->table_key))
+            tombstone_has_table(tombstone, section->table_key))
             return tombstone;
     }
     return NULL;

@@ -103,7 +103,7 @@ static enum err choose(struct prover *prover, const struct proof_item *item, uin
 
         if (tombstone->index > item->after &&
             has_times(tombstone, group->time_min_ns, group->time_max_ns) &&
-            slice_equal(tombstone->table_key, table_key))
+            tombstone_has_table(tombstone, table_key))
             prover->some[prover->some_count++] = tombstone;
     }
     return ERR_OK;

@@ -17,6 +17,7 @@
 #include "storage/compaction/seal_parts.h"
 #include "storage/segment/segment_hold.h"
 #include "storage/snapshot/cutoffs.h"
+#include "storage/snapshot/retired.h"
 
 enum { PATH_SIZE = 4096 };
 
@@ -65,6 +66,7 @@ void seal_job_free(struct seal_job *job)
         buf_unref(job->blocks[i].entry);
     free(job->blocks);
     buf_unref(job->order);
+    buf_unref(job->retired);
     bytes_fini(&job->producers);
     bytes_fini(&job->cutoffs);
     bytes_fini(&job->tombstones);
@@ -304,6 +306,8 @@ static enum err copy_manifest(const struct seal_job *job, struct manifest *ret_m
 
     if (err != ERR_OK)
         return err;
+    buf_unref(ret_manifest->retired);
+    ret_manifest->retired = retired_share(job->retired);
     bytes_put(&ret_manifest->producers, job->producers.data, job->producers.size);
     if (ret_manifest->producers.failed)
         err = err_set(ERR_NO_MEMORY, "producers");

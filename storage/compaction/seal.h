@@ -59,6 +59,7 @@ struct seal_job {
     uint64_t last_index;       /* The log index of the ENTRY_SEAL. */
     struct head_block *blocks; /* Owned, their entries counted: what is frozen. */
     uint32_t block_count;
+    struct buf *retired;             /* Counted: retired.h. */
     struct buf *order;               /* The ENTRY_SEAL, counted. */
     struct catalog_view series;      /* Owned. */
     uint64_t chain, rows, points;    /* The store's figures, as of last_index. */

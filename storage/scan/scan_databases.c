@@ -46,7 +46,7 @@ static enum err count_series(struct databases *databases)
 
         if (id % SERIES_A_CHECK == 0)
             err = scan_check(databases->limits);
-        if (table < databases->map.tables)
+        if (table < databases->map.tables && !retired_has(databases->snapshot->retired, id))
             databases->figures[databases->map.of_table[table]].series++;
     }
     return err;

@@ -16,6 +16,7 @@ enum {
 
 struct labels {
     const struct catalog_view *view;
+    const struct buf *retired;
     const struct query *query;
     const struct scan_limits *limits;
     scan_batch_cb take;
@@ -268,7 +269,12 @@ static enum err put_all_series(struct labels *labels)
 static enum err put_matching(struct labels *labels)
 {
     enum err err = scan_match_find(labels->view, labels->query, labels->limits, &labels->match);
+    uint32_t kept = 0;
 
+    for (uint32_t i = 0; i < labels->match.count; i++)
+        if (!retired_has(labels->retired, labels->match.ids[i]))
+            labels->match.ids[kept++] = labels->match.ids[i];
+    labels->match.count = kept;
     if (err == ERR_OK && labels->query->about == QUERY_SERIES)
         return put_all_series(labels);
     if (err == ERR_OK)
@@ -278,11 +284,33 @@ static enum err put_matching(struct labels *labels)
 
 /* ---- Tables -------------------------------------------------------------------------------- */
 
+/* Mark the tables that have a series which is not retired. */
+static enum err find_living(const struct labels *labels, bool *living)
+{
+    enum err err = ERR_OK;
+
+    for (uint32_t id = 0; id < labels->view->count && err == ERR_OK; id++) {
+        uint32_t table = catalog_view_table(labels->view, id);
+
+        if (id % SERIES_A_CHECK == 0)
+            err = scan_check(labels->limits);
+        if (table < labels->view->tables && !retired_has(labels->retired, id))
+            living[table] = true;
+    }
+    return err;
+}
+
 static enum err put_tables(struct labels *labels)
 {
     struct slice database = {labels->query->database, strlen(labels->query->database)};
+    bool *living = NULL;
     enum err err = ERR_OK;
 
+    if (labels->retired != NULL) {
+        living = calloc((size_t)labels->view->tables + 1, sizeof *living);
+        err = living != NULL ? find_living(labels, living)
+                             : err_set(ERR_NO_MEMORY, "scan: %u tables", labels->view->tables);
+    }
     for (uint32_t table = 0; table < labels->view->tables && err == ERR_OK; table++) {
         struct slice key = catalog_view_table_key(labels->view, table);
         struct key_parts parts;
@@ -291,12 +319,14 @@ static enum err put_tables(struct labels *labels)
             err = scan_check(labels->limits);
         if (err == ERR_OK && key_parse(key.data, key.size, &parts) != 0)
             err = err_set(ERR_CORRUPT, "table %" PRIu32 " has no canonical key", table);
-        if (err != ERR_OK || !slice_equal(parts.database, database))
+        if (err != ERR_OK || !slice_equal(parts.database, database) ||
+            (living != NULL && !living[table]))
             continue;
         err = begin_row(labels);
         if (err == ERR_OK)
             err = put_tag(labels, (struct slice){"table", 5}, parts.table);
     }
+    free(living);
     return err;
 }
 
@@ -307,6 +337,7 @@ enum err scan_labels(const struct snapshot *snapshot, const struct query *query,
 {
     struct labels labels = {
         .view = snapshot->series,
+        .retired = snapshot->retired,
         .query = query,
         .limits = limits,
         .take = batch,

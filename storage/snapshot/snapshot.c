@@ -21,6 +21,7 @@ void snapshot_free(struct snapshot *snapshot)
         catalog_view_fini(snapshot->series);
     free(snapshot->series);
     bytes_fini(&snapshot->cutoffs);
+    buf_unref(snapshot->retired);
     bytes_fini(&snapshot->hidden);
     free(snapshot->tombstones);
     free(snapshot);
@@ -63,7 +64,7 @@ const struct tombstone *snapshot_hides(const struct snapshot *snapshot,
         const struct tombstone *tombstone = &snapshot->tombstones[(*at)++];
 
         if (source->clean_index < tombstone->index && first_ns <= tombstone->last_ns &&
-            last_ns >= tombstone->first_ns && slice_equal(tombstone->table_key, table_key))
+            last_ns >= tombstone->first_ns && tombstone_has_table(tombstone, table_key))
             return tombstone;
     }
     return NULL;
@@ -77,6 +78,14 @@ int64_t snapshot_cutoff(const struct snapshot *snapshot, struct slice database)
 bool snapshot_is_gone(const struct snapshot *snapshot, const struct snapshot_source *source,
                       struct slice table_key)
 {
+    const struct tombstone *tombstone;
+    uint32_t at = 0;
+
+    /* Not even their fields may be looked at: those may have other types by now. */
+    while ((tombstone = snapshot_hides(snapshot, source, table_key, INT64_MIN, INT64_MAX, &at)) !=
+           NULL)
+        if (tombstone_is_whole(tombstone))
+            return true;
     return snapshot->cutoffs.size > 0 &&
            source->index <
                cutoffs_find(&snapshot->cutoffs, database_map_name(table_key)).erased_index;

@@ -19,6 +19,7 @@
 #include "storage/block/tombstone.h"
 #include "storage/catalog/catalog.h"
 #include "storage/snapshot/cutoffs.h"
+#include "storage/snapshot/retired.h"
 
 /** One block of the head, or one group of a segment: section.h reads it. */
 struct snapshot_source {
@@ -45,6 +46,7 @@ struct snapshot {
     bool loaded;                  /* The groups of `segments` are among the sources. */
     struct catalog_view *series;  /* Owned. */
     struct bytes cutoffs;         /* Owned: cutoffs.h. */
+    struct buf *retired;          /* Counted: retired.h. */
     struct bytes hidden;          /* Owned: the encoded tombstones. */
     struct tombstone *tombstones; /* Owned: which rows were deleted. They borrow from `hidden`. */
     uint32_t tombstone_count;

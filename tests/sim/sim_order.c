@@ -88,7 +88,7 @@ static void prove(struct sim_replica *replica)
 struct buf *sim_order_entry(struct sim_replica *replica)
 {
     struct sim *sim = replica->node->sim;
-    struct seal_database database = {text(SIM_DATABASE), SEAL_WINDOW_DEFAULT_NS, INT64_MIN, 0};
+    struct seal_database database = {text(SIM_DATABASE), SEAL_WINDOW_DEFAULT_NS, INT64_MIN, 0, 0};
     struct cutoff cutoff = store_database_cutoff(replica->store.real, database.name);
     struct compact_rules rules = {3, 1 << 20, INT64_MAX, UINT64_MAX};
     struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
@@ -106,7 +106,11 @@ struct buf *sim_order_entry(struct sim_replica *replica)
         sim->counters->cutoffs++;
     } else if (sim_chance(sim, 1, 8)) {
         database.drop = cutoff.drop + 1;
+        database.flags = database.drop % 2 == 1 ? SEAL_RETIRES : 0;
         sim->counters->drops++;
+    } else if (cutoff.before_ns > 0 && sim->now_ms % 4 == 0) {
+        database.cutoff_ns = cutoff.before_ns / 2;
+        database.flags = SEAL_REOPENS;
     }
     if (sim_chance(sim, 1, 3))
         add_tombstone(sim, replica->number, &tombstone);

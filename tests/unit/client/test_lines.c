@@ -28,6 +28,7 @@ Test(lines, stores_the_good_ones_and_names_the_first_bad_one)
     struct millrace *m = open_client(site);
     uint64_t rows, bad;
 
+    fake_site_decide(site, "n", FIELD_INT);
     cr_assert_eq(millrace_write_lines(m, text, sizeof text - 1, 1, &rows, &bad), MILLRACE_INVALID);
     cr_assert_eq(rows, 3);
     cr_assert_eq(bad, 2);

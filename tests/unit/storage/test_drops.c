@@ -12,6 +12,7 @@
 #define DAY_NS SEAL_WINDOW_DEFAULT_NS
 
 static struct replica replica;
+static uint8_t flags; /* Of the next orders. */
 
 static void set_up(void)
 {
@@ -49,7 +50,7 @@ static enum err admit(const char *table, int64_t time_ns)
 /* Apply an order that moves up the cutoff of "db", or drops it. The job is the caller's. */
 static struct seal_job *order(int64_t cutoff_ns, uint64_t drop)
 {
-    struct seal_database database = {{"db", 2}, DAY_NS, cutoff_ns, drop};
+    struct seal_database database = {{"db", 2}, DAY_NS, cutoff_ns, drop, flags};
     struct buf *entry = entries_drop(0, 0, &database, 1);
     enum store_outcome outcome;
     struct seal_job *job;
@@ -387,4 +388,62 @@ Test(drops, orders_that_make_no_sense_are_refused)
     entry->bytes[sizeof(struct entry_header) + 8] = 1; /* A database that is not there. */
     cr_assert_eq(replica_apply(&replica, entry, &outcome), ERR_OK);
     cr_assert_eq(outcome, STORE_REFUSED);
+}
+
+/* ---- Level 2 ------------------------------------------------------------------------------- */
+
+Test(drops, a_cutoff_that_is_taken_back_brings_no_row_back)
+{
+    struct seal_job *job;
+
+    write("cpu", 10);
+    write("mem", 10);
+    write("other/cpu", 10);
+    write("cpu", 30);
+    cr_assert_eq(replica_seal(&replica), ERR_OK, "%s", err_detail());
+    run(order(20, 0)); /* In the middle of a segment, which keeps its rows. */
+    cr_assert_eq(admit("cpu", 11), ERR_TOO_OLD);
+    flags = SEAL_REOPENS;
+    job = order(5, 0);
+    expect(2, 1);
+    cr_assert_eq(admit("cpu", 4), ERR_TOO_OLD);
+    write("cpu", 11);
+    run(job);
+    expect(3, 2);
+    cr_assert_eq(replica_seal(&replica), ERR_OK, "%s", err_detail());
+    reopen();
+    expect(3, 2);
+}
+
+Test(drops, the_series_of_a_dropped_database_count_only_when_they_are_used_again)
+{
+    replica.options.series_max = 3;
+    reopen();
+    write("cpu", 1);
+    write("mem", 1);
+    write("other/cpu", 1);
+    cr_assert_eq(admit("new", 1), ERR_LIMIT);
+    flags = SEAL_RETIRES;
+    run(order(INT64_MIN, 1));
+    write("new", 1);
+    reopen();
+    cr_assert_eq(admit("newer", 1), ERR_OK);
+    write("cpu", 2);
+    cr_assert_eq(admit("newer", 1), ERR_LIMIT);
+    cr_assert_eq(replica_seal(&replica), ERR_OK, "%s", err_detail());
+    reopen();
+    cr_assert_eq(admit("newer", 1), ERR_LIMIT);
+    expect(3, 1);
+}
+
+Test(drops, a_forecast_does_not_have_the_present_dropped_for_its_bytes)
+{
+    int64_t cutoff_ns;
+
+    write("cpu", 0);
+    write("cpu", DAY_NS);
+    write("cpu", 900 * DAY_NS);
+    cr_assert_eq(replica_seal(&replica), ERR_OK, "%s", err_detail());
+    cr_assert_eq(store_cutoff_for(replica.store, 0, 1, DAY_NS + 5, &cutoff_ns), ERR_OK);
+    cr_assert_eq(cutoff_ns, 1);
 }

@@ -66,7 +66,7 @@ static void write_sample(struct replica *replica)
         {"cpu", "edge-1", 1700000000000000000, "user", FIELD_FLOAT, 0x4010000000000000, NULL, 0},
         {"door", "edge-3", 7, "note", FIELD_STRING, 0, "stuck", 0},
     };
-    const struct seal_database database = {{"db", 2}, SEAL_WINDOW_DEFAULT_NS, -1000, 0};
+    const struct seal_database database = {{"db", 2}, SEAL_WINDOW_DEFAULT_NS, -1000, 0, 0};
     enum store_outcome outcome;
 
     replica_write(replica, &(struct entries_from){0, 0xabcd, 1, 1}, first, 5);

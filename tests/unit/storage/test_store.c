@@ -411,19 +411,6 @@ Test(store, keeps_each_database_to_its_series)
     cr_assert_eq(admit(&(struct entries_from){0}, &more, &duplicate), ERR_OK);
 }
 
-Test(store, refuses_times_too_far_ahead)
-{
-    struct entries_value value = cpu("a", INT64_MAX, 1);
-    bool duplicate;
-
-    replica_close(&replica);
-    replica.options.future_ns_max = 3600 * INT64_C(1000000000);
-    cr_assert_eq(replica_open(&replica), ERR_OK);
-    cr_assert_eq(admit(&(struct entries_from){0}, &value, &duplicate), ERR_INVALID);
-    value = cpu("a", 1, 1);
-    cr_assert_eq(admit(&(struct entries_from){0}, &value, &duplicate), ERR_OK);
-}
-
 Test(store, tells_the_ids_of_an_applied_or_repeated_entry)
 {
     struct entries_value values[] = {cpu("a", 1, 1), cpu("b", 2, 2)};

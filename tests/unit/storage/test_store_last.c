@@ -226,7 +226,7 @@ Test(store_last, a_question_keeps_a_series_known)
 
 Test(store_last, a_delete_and_a_drop_make_all_unknown)
 {
-    struct seal_database drop = {{"db", 2}, DAY_NS, INT64_MIN, 1};
+    struct seal_database drop = {{"db", 2}, DAY_NS, INT64_MIN, 1, 0};
     struct last_value value;
 
     write("cpu", "a", 5, 10);
@@ -243,7 +243,7 @@ Test(store_last, a_delete_and_a_drop_make_all_unknown)
 
 Test(store_last, a_cutoff_hides_what_is_older)
 {
-    struct seal_database cutoff = {{"db", 2}, DAY_NS, DAY_NS, 0};
+    struct seal_database cutoff = {{"db", 2}, DAY_NS, DAY_NS, 0, 0};
     struct last_value value;
 
     write("cpu", "a", 5, 10);
@@ -614,7 +614,7 @@ static void compact_some(void)
 
 static void step(uint64_t *times_from, uint64_t *drops)
 {
-    struct seal_database database = {{"db", 2}, DAY_NS, INT64_MIN, 0};
+    struct seal_database database = {{"db", 2}, DAY_NS, INT64_MIN, 0, 0};
     uint64_t what = seed_below(&chance, 100);
 
     if (seed_below(&chance, 2) == 0)

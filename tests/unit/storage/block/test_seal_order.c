@@ -7,8 +7,8 @@
 enum { CLEANS_SIZE = 4 + 2 * 16 }; /* Bytes of the clean segments, at the end of `all`. */
 
 static const struct seal_database databases[] = {
-    {{"a", 1}, SEAL_WINDOW_MIN_NS, INT64_MIN, 0},
-    {{"plant", 5}, SEAL_WINDOW_DEFAULT_NS, -7, 12},
+    {{"a", 1}, SEAL_WINDOW_MIN_NS, INT64_MIN, 0, 0},
+    {{"plant", 5}, SEAL_WINDOW_DEFAULT_NS, -7, 12, 0},
 };
 
 static const struct seal_compaction compactions[] = {{3, {7, 5, 258}}, {1, {9}}};
@@ -126,4 +126,24 @@ Test(seal_order, refuses_every_cut_and_what_makes_no_sense)
     body[entry->size - sizeof(struct entry_header) - CLEANS_SIZE + 1] = 2; /* 514 of them. */
     cr_assert_eq(seal_order_read(entry, &order), ERR_INVALID);
     buf_unref(entry);
+}
+
+Test(seal_order, has_flags_only_if_some_are_set)
+{
+    struct seal_database two[] = {databases[0], databases[0]}, read;
+    struct seal_content content = {.databases = two, .database_count = 2};
+    struct buf *plain = seal_order_entry(0, 1, &content), *entry;
+    struct seal_order order;
+
+    two[1].flags = SEAL_REOPENS;
+    entry = seal_order_entry(0, 1, &content);
+    cr_assert_eq(entry->size, plain->size + 6);
+    cr_assert_arr_eq(entry->bytes + plain->size, "\0\0\0\0\0\2", 6);
+    cr_assert_eq(seal_order_read(entry, &order), ERR_OK);
+    cr_assert(seal_order_next(&order, &read) && read.flags == 0);
+    cr_assert(seal_order_next(&order, &read) && read.flags == SEAL_REOPENS);
+    entry->bytes[entry->size - 1] = 4;
+    cr_assert_eq(seal_order_read(entry, &order), ERR_INVALID);
+    buf_unref(entry);
+    buf_unref(plain);
 }

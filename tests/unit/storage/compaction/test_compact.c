@@ -289,7 +289,7 @@ Test(compact, rows_in_the_head_are_erased_when_it_is_sealed)
 
 static void cut(int64_t cutoff_ns, uint64_t drop)
 {
-    struct seal_database database = {{"db", 2}, DAY_NS, cutoff_ns, drop};
+    struct seal_database database = {{"db", 2}, DAY_NS, cutoff_ns, drop, 0};
 
     apply(entries_drop(0, 0, &database, 1));
 }
@@ -555,7 +555,7 @@ static void delete_some(struct site *site)
 
 static void drop_some(struct site *site)
 {
-    struct seal_database database = {{"db", 2}, DAY_NS, INT64_MIN, 0};
+    struct seal_database database = {{"db", 2}, DAY_NS, INT64_MIN, 0, 0};
     struct buf *entry;
 
     if (seed_below(&site->seed, 4) == 0)

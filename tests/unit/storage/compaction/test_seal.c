@@ -70,8 +70,8 @@ static void append_to_log(struct replica *replica, struct buf *entry)
 /* Some rows are deleted; the first day of one database or both is over; or one is dropped. */
 static struct buf *draw_drop(uint64_t *chance, uint64_t upto)
 {
-    struct seal_database databases[] = {{{"db", 2}, DAY_NS, INT64_MIN, 0},
-                                        {{"other", 5}, DAY_NS / 8, INT64_MIN, 0}};
+    struct seal_database databases[] = {{{"db", 2}, DAY_NS, INT64_MIN, 0, 0},
+                                        {{"other", 5}, DAY_NS / 8, INT64_MIN, 0, 0}};
 
     if (seed_below(chance, 2) == 0) {
         int64_t first_ns = draw_time(chance);
