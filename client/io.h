@@ -105,6 +105,8 @@ struct io {
     uint64_t asked_ns; /* When the topology was last asked for. */
     uint32_t turn;     /* Place of the node to ask next, so that all are asked in turn. */
     uint64_t cluster;  /* Id of the site, from the first node that answered. */
+    bool has_ids;      /* A write was stored, so series may be named by their ids. */
+    uint32_t era; /* The era in which that was. In another one the ids are those of other series. */
     uint64_t random;
 };
 

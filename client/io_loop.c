@@ -82,6 +82,10 @@ static enum err ready_cb(void *ctx, struct session *session, const struct messag
         return err_set(ERR_INVALID, "the node is of another cluster than the first one");
     if (hello->server == 0)
         return err_set(ERR_INVALID, "the node has no server id");
+    if (io->has_ids && session_era(session) != io->era)
+        return err_set(
+            ERR_INVALID,
+            "the site went on from one node since the last write: start this writer again");
     io->cluster = hello->cluster;
     if (io->shards == 0 &&
         session_send(session, FRAME_TOPOLOGY, SITE_REQUEST_TOPOLOGY, NULL) != ERR_OK)
@@ -148,6 +152,10 @@ static enum err frame_cb(void *ctx, struct session *session, const struct frame_
     struct batch_sender *sender = sender_of(io, header->request);
 
     io->now_ns = uv_hrtime();
+    if (header->type == FRAME_WRITE_OK && !io->has_ids) {
+        io->has_ids = true;
+        io->era = session_era(session);
+    }
     if (sender)
         return take_write_answer(io, sender, header, payload);
     if (header->request == SITE_REQUEST_TOPOLOGY)

@@ -23,6 +23,21 @@ uint32_t level_of(struct slice agent)
     return level == 0 ? 1 : level;
 }
 
+uint32_t level_era_of(struct slice agent)
+{
+    const size_t size = sizeof LEVEL_ERA - 1;
+    const char *at = agent.size < size ? NULL : memmem(agent.data, agent.size, LEVEL_ERA, size);
+    uint32_t era = 0;
+
+    if (at == NULL)
+        return 0;
+    at += size;
+    for (int i = 0;
+         i < DIGITS_MAX && at + i < agent.data + agent.size && at[i] >= '0' && at[i] <= '9'; i++)
+        era = era * 10 + (uint32_t)(at[i] - '0');
+    return era;
+}
+
 uint32_t level_of_frame(uint16_t type)
 {
     return (type >= FRAME_FINALIZE && type < FRAME_RAFT) || type > FRAME_DAMAGED ? 2 : 1;

@@ -24,6 +24,11 @@ enum { LEVEL = 2 };
 /** The level that an agent says; 1 if it says none. */
 uint32_t level_of(struct slice agent);
 
+/* Before its level a node says how often the site went on from one node, if it ever did. */
+#define LEVEL_ERA " era="
+/** The era that an agent says; 0 if it says none. */
+uint32_t level_era_of(struct slice agent);
+
 /** The level that a frame came with. Nodes that speak a lower one do not answer it. */
 uint32_t level_of_frame(uint16_t type);
 

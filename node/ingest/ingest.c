@@ -12,6 +12,7 @@
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
+#include "storage/base/rand.h"
 
 enum {
     BODIES_AHEAD = 2,
@@ -38,12 +39,11 @@ enum err ingest_new(struct worker *worker, struct ingest **ret_ingest)
 {
     struct node *node = worker->node;
     struct ingest *ingest = calloc(1, sizeof *ingest);
-    /* The time is a part of it, because a data directory that was restored from a copy repeats its
-     * epochs. */
-    uint64_t identity[5] = {node->cluster, node->server, worker->number, node->epoch,
-                            (uint64_t)clk_wall_ns()};
+    /* The last part is random: a copy of a data directory repeats its epochs, and a clock its times. */
+    uint64_t identity[5] = {node->cluster, node->server, worker->number, node->epoch, 0};
     enum err err = ERR_OK;
 
+    rand_entropy(&identity[4], sizeof identity[4]);
     if (ingest != NULL)
         ingest->senders = calloc(node->shards, sizeof *ingest->senders);
     if (ingest == NULL || ingest->senders == NULL) {

@@ -95,6 +95,9 @@ void native_query_abandon_all(struct native_conn *conn);
 
 /* ---- native_recover.c ---------------------------------------------------------------------- */
 
+enum { NATIVE_AGENT_SIZE = 96 };
+/** What this node calls itself to clients, with the era of the site. Borrows `text`. */
+struct slice native_recover_agent(const struct node *node, char text[NATIVE_AGENT_SIZE]);
 void native_recover(struct native_conn *conn, uint64_t number, const struct buf *payload);
 
 #endif

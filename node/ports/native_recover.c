@@ -1,9 +1,24 @@
 /*
  * RECOVER: an administrator lets the site go on from this node.
  */
+#include <stdio.h>
+#include <string.h>
+
+#include "client/wire/level.h"
 #include "node/ports/native_internal.h"
 #include "node/repair/recovery.h"
 #include "node/worker/trust.h"
+
+struct slice native_recover_agent(const struct node *node, char text[NATIVE_AGENT_SIZE])
+{
+    char era[32] = "";
+
+    if (trust_era(node) > 0)
+        (void)snprintf(era, sizeof era, LEVEL_ERA "%u", trust_era(node));
+    (void)snprintf(text, NATIVE_AGENT_SIZE, "millraced " MILLRACE_VERSION_TEXT "%s" LEVEL_SAID,
+                   era);
+    return (struct slice){text, strlen(text)};
+}
 
 void native_recover(struct native_conn *conn, uint64_t number, const struct buf *payload)
 {

@@ -16,8 +16,6 @@
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
 
-#define NATIVE_AGENT "millraced " MILLRACE_VERSION_TEXT LEVEL_SAID
-
 enum {
     INFLIGHT_PARTS = 16,  /* One connection may have a 16th of the bytes in flight. */
     REQUEST_BYTES = 1024, /* What a request counts in addition to its payload. */
@@ -93,13 +91,14 @@ static void hello(struct native_conn *conn, const struct frame_header *header,
 {
     struct node *node = conn->server->worker->node;
     struct message_hello message;
+    char agent[NATIVE_AGENT_SIZE];
     struct message_hello_ok answer = {
         .version = PROTOCOL_VERSION,
         .cluster = node->cluster,
         .server = node->server,
         .shards = node->shards,
         .frame_max = FRAME_PAYLOAD_MAX,
-        .agent = {NATIVE_AGENT, sizeof NATIVE_AGENT - 1},
+        .agent = native_recover_agent(node, agent),
     };
     struct bytes bytes = {0};
     enum err err = message_get_hello(payload->bytes, payload->size, &message);

@@ -444,8 +444,15 @@ void witness_wake(struct witness *witness)
 
 void witness_say(struct witness *witness, struct bytes *out)
 {
+    struct lineage *mine = &witness->own.lineages[witness->self];
+    uint32_t length;
+
     (void)pthread_mutex_lock(&witness->lock);
+    length = mine->length;
+    if (!witness->lives)
+        mine->length = 0; /* It may have been read from a page whose sync failed. */
     testimony_encode(&witness->own, out);
+    mine->length = length;
     (void)pthread_mutex_unlock(&witness->lock);
 }
 

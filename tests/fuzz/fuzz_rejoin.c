@@ -1,17 +1,33 @@
 /*
  * rejoin.mrj: bytes whose checksum is made right, so that what is behind it is reached. A list that
- * is read has no more groups than there are, and is the same again when it is written.
+ * is read has no more groups than there are, and is the same again when it is written. So is a
+ * testimony, whose checksum is in the same place.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/shard/rejoin_list.h"
+#include "replication/witness/testimony.h"
 #include "storage/base/check.h"
 #include "storage/base/crc32c.h"
 
 enum { GROUPS = 6 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_testimony(const uint8_t *bytes, size_t size)
+{
+    struct testimony testimony;
+    struct bytes again = {0};
+
+    if (testimony_decode(bytes, size, &testimony) != ERR_OK)
+        return;
+    testimony_encode(&testimony, &again);
+    CHECK(!again.failed && again.size <= size && memcmp(again.data, bytes, again.size) == 0);
+    CHECK((lineage_compare(&testimony.lineages[0], &testimony.lineages[1]) == LINEAGE_FORKED) ==
+          (lineage_compare(&testimony.lineages[1], &testimony.lineages[0]) == LINEAGE_FORKED));
+    bytes_fini(&again);
+}
 
 static void expect_same(const struct rejoin_list *list, const uint8_t *bytes, size_t size)
 {
@@ -43,6 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (rejoin_list_decode(bytes, size, &list) == ERR_OK)
         expect_same(&list, bytes, size);
     rejoin_list_fini(&list);
+    try_testimony(bytes, size);
     free(bytes);
     return 0;
 }

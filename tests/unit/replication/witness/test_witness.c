@@ -1,0 +1,205 @@
+#include <criterion/criterion.h>
+
+#include "replication/witness/witness.h"
+#include "tests/support/mem_disk.h"
+
+enum { A = 1, B, C };
+
+static struct member {
+    struct mem_disk *disk;
+    struct witness *witness;
+    uint32_t epoch;
+    uint64_t position;
+} site[C + 1];
+static uint64_t now_ms = 1, starts;
+
+static void open_node(uint64_t id)
+{
+    struct witness_options options = {.disk = mem_disk_table(site[id].disk),
+                                      .dir = "/data",
+                                      .server = id,
+                                      .servers = {C, A, B},
+                                      .count = 3,
+                                      .epoch = ++site[id].epoch,
+                                      .start = ++starts};
+
+    witness_free(site[id].witness);
+    cr_assert_eq(witness_open(&options, &site[id].witness), ERR_OK, "%s", err_detail());
+}
+
+static enum err start(uint64_t id)
+{
+    open_node(id);
+    return witness_live(site[id].witness, site[id].position);
+}
+
+static void tell(uint64_t from, uint64_t to)
+{
+    struct bytes bytes = {0};
+    enum err err;
+
+    witness_reach(site[from].witness, ++site[from].position);
+    (void)witness_tick(site[from].witness, &(struct witness_facts){.led = true}, now_ms);
+    witness_say(site[from].witness, &bytes);
+    cr_assert_eq(witness_hear(site[to].witness, from, bytes.data, bytes.size), ERR_OK);
+    err = witness_save(site[to].witness, true);
+    (void)err; /* Some tests let disks fail. */
+    bytes_fini(&bytes);
+}
+
+/* Whether they trust each other afterwards. */
+static bool talk(uint64_t a, uint64_t b)
+{
+    for (int i = 0; i < 3; i++, now_ms += WITNESS_GRACE_MS) {
+        tell(a, b);
+        tell(b, a);
+    }
+    return witness_trusts(site[a].witness, b) && witness_trusts(site[b].witness, a);
+}
+
+static void new_disk(uint64_t id)
+{
+    const struct disk *disk;
+
+    if (site[id].disk != NULL)
+        mem_disk_free(site[id].disk);
+    site[id] = (struct member){.disk = mem_disk_new(), .witness = site[id].witness};
+    disk = mem_disk_table(site[id].disk);
+    cr_assert_eq(disk->make_dir(disk->ctx, "/data"), ERR_OK);
+    cr_assert_eq(disk->sync_dir(disk->ctx, "/"), ERR_OK);
+}
+
+static void set_up(void)
+{
+    for (uint64_t id = A; id <= C; id++) {
+        new_disk(id);
+        cr_assert_eq(start(id), ERR_OK);
+    }
+    cr_assert(talk(A, B) && talk(B, C) && talk(A, C));
+}
+
+static void tear_down(void)
+{
+    for (uint64_t id = A; id <= C; id++) {
+        witness_free(site[id].witness);
+        mem_disk_free(site[id].disk);
+    }
+}
+
+TestSuite(witness, .init = set_up, .fini = tear_down);
+
+/* B is copied, goes on in talk with A, and is put back. */
+static void put_b_back(int starts_between)
+{
+    struct member copy = site[B];
+
+    copy.disk = mem_disk_clone(copy.disk);
+    for (int i = 0; i < starts_between; i++)
+        cr_assert_eq(start(B), ERR_OK);
+    cr_assert(talk(A, B));
+    mem_disk_free(site[B].disk);
+    copy.witness = site[B].witness;
+    site[B] = copy;
+}
+
+Test(witness, a_copy_is_old_though_it_has_started_more_often_and_written_more)
+{
+    put_b_back(1);
+    for (int i = 0; i < 5; i++, site[B].position += 100)
+        cr_assert_eq(start(B), ERR_OK);
+    cr_assert_not(talk(A, B));
+    cr_assert_eq(witness_view(site[B].witness, B).old_by, A);
+}
+
+Test(witness, a_copy_from_before_all_remembered_lives_is_old)
+{
+    put_b_back(2 * LINEAGE_LIVES);
+    cr_assert_eq(start(B), ERR_OK);
+    cr_assert(talk(A, C));
+    cr_assert_not(talk(B, C), "C has it from A");
+}
+
+Test(witness, an_old_copy_stays_one_and_keeps_its_log_until_the_others_agree)
+{
+    put_b_back(0);
+    cr_assert_eq(start(B), ERR_OK);
+    cr_assert_not(talk(A, B));
+    cr_assert_eq(start(B), ERR_OK);
+    cr_assert_not(talk(B, C));
+    cr_assert_eq(witness_plan(site[B].witness), TESTIMONY_NO_PLAN);
+    cr_assert(talk(A, C));
+    tell(A, B);
+    tell(C, B);
+    cr_assert_eq(witness_plan(site[B].witness), TESTIMONY_REJOIN);
+}
+
+Test(witness, no_failed_write_and_no_power_cut_makes_a_copy)
+{
+    uint32_t failed = 0;
+
+    for (uint64_t seed = 0; seed < 400; seed++) {
+        mem_disk_fail(site[B].disk, MEM_DISK_WRITE | MEM_DISK_SYNC, 1 + seed % 11, ERR_DISK_FULL,
+                      seed % 2 == 0);
+        failed += start(B) != ERR_OK;
+        cr_assert(talk(A, B), "seed %d", (int)seed);
+        mem_disk_crash(site[B].disk, seed % 3 == 0 ? MEM_DISK_PROCESS : MEM_DISK_TORN, seed);
+    }
+    cr_assert_gt(failed, 0);
+}
+
+Test(witness, one_page_is_enough)
+{
+    for (uint64_t page = 0; page < 2; page++) {
+        mem_disk_flip(site[B].disk, "/data/" TESTIMONY_FILE, page * TESTIMONY_PAGE + 20, 1);
+        cr_assert_eq(start(B), ERR_OK);
+        cr_assert(talk(A, B));
+    }
+}
+
+Test(witness, a_disk_that_was_replaced_under_an_earlier_release_is_no_copy)
+{
+    witness_hear_none(site[A].witness, B);
+    cr_assert(witness_trusts(site[A].witness, B));
+    cr_assert(talk(A, C));
+    site[C].epoch++; /* It ran that release, too. */
+    new_disk(B);
+    cr_assert_eq(start(B), ERR_OK);
+    cr_assert_eq(start(C), ERR_OK);
+    cr_assert(talk(A, B) && talk(B, C));
+}
+
+static void go_alone(uint64_t id)
+{
+    cr_assert_eq(witness_plan_alone(site[id].witness), ERR_OK);
+    cr_assert_eq(witness_save(site[id].witness, false), ERR_OK);
+    open_node(id);
+    cr_assert_eq(witness_plan(site[id].witness), TESTIMONY_GO_ALONE);
+    cr_assert_eq(witness_plan_done(site[id].witness), ERR_OK);
+    cr_assert_eq(witness_live(site[id].witness, site[id].position), ERR_OK);
+}
+
+Test(witness, two_that_went_on_alone_keep_apart_until_one_does_so_again)
+{
+    go_alone(A);
+    go_alone(B);
+    cr_assert_not(talk(A, B));
+    cr_assert_eq(witness_view(site[A].witness, B).standing, WITNESS_PARTED);
+    cr_assert_eq(witness_plan(site[B].witness), TESTIMONY_NO_PLAN);
+    go_alone(A);
+    cr_assert_not(talk(A, B));
+    cr_assert_eq(witness_plan(site[B].witness), TESTIMONY_SET_ASIDE);
+    witness_hear_none(site[A].witness, C);
+    cr_assert_not(witness_trusts(site[A].witness, C), "an earlier release knows of no era");
+}
+
+Test(witness, an_empty_node_displaces_no_data)
+{
+    go_alone(A);
+    open_node(A);
+    witness_blank(site[A].witness);
+    cr_assert_eq(witness_plan_alone(site[A].witness), ERR_INVALID);
+    cr_assert_not(talk(A, B));
+    cr_assert_eq(witness_plan(site[B].witness), TESTIMONY_NO_PLAN);
+    go_alone(B);
+    cr_assert_eq(witness_view(site[B].witness, B).era.number, 2);
+}
