@@ -197,6 +197,8 @@ static enum err check_space(const struct log *log, uint64_t bytes)
     uint64_t free_bytes, total_bytes;
     enum err err = disk->free_bytes(disk->ctx, log->dir, &free_bytes, &total_bytes);
 
+    if (!atomic_load(&log->has_ballast[LOG_BALLAST_DROPS])) /* It was given to the seals. */
+        bytes += log->options.ballast_bytes[LOG_BALLAST_DROPS];
     if (err != ERR_OK || free_bytes >= bytes)
         return err;
     return err_set(ERR_DISK_FULL,

@@ -3,7 +3,7 @@
  *
  * BALLAST   Two files that only hold space. A reserve that is merely left free can be taken by any
  *           other program; these cannot. They count as a part of the reserve, so giving them back
- *           does not make the disk look less full. They need no sync: a start looks what is there.
+ *           does not make the disk look less full. A start looks which of them are there.
  */
 #include <limits.h>
 #include <string.h>
@@ -26,6 +26,7 @@ bool log_give_ballast(struct log *log, enum log_ballast which)
     log_files_path_of(log, ballast_names[which], path);
     if (disk->remove(disk->ctx, path) != ERR_OK)
         return false;
+    (void)disk->sync_dir(disk->ctx, log->dir); /* Some file systems free the space only then. */
     log_warn("%s is given back, since the disk is full", path);
     return true;
 }

@@ -4,11 +4,26 @@
  */
 #include <string.h>
 
+#include "replication/raft/fitness.h"
 #include "replication/raft/group_message.h"
 #include "replication/raft/raft_wire.h"
 #include "storage/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void try_report(const uint8_t *data, size_t size)
+{
+    struct fitness_report report;
+    struct bytes again = {0};
+
+    if (fitness_get_report(data, size, &report) != ERR_OK)
+        return;
+    CHECK(report.speed <= FITNESS_HANGS);
+    fitness_put_report(&report, &again);
+    CHECK(again.size == size);
+    CHECK(memcmp(again.data, data, size) == 0);
+    bytes_fini(&again);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -16,6 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct group_message *message;
     uint32_t group;
 
+    try_report(data, size);
     for (;;) {
         const uint8_t *from = reader.at;
         struct bytes again = {0};

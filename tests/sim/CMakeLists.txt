@@ -21,3 +21,15 @@ add_test(NAME sim.finds_faults COMMAND millrace-sim --seeds 1 100 --guards-off C
 set_tests_properties(sim.finds_faults PROPERTIES WILL_FAIL TRUE)
 set_tests_properties(sim.default sim.hot sim.store sim.rejoin sim.rejoin_store sim.finds_faults PROPERTIES
     LABELS sim TIMEOUT 600)
+
+# Disks, and for each of their rules a seed that misses it.
+add_test(NAME sim.disks COMMAND millrace-sim --seeds 1 ${store_seeds} --disks)
+set_tests_properties(sim.disks PROPERTIES LABELS sim TIMEOUT 600)
+foreach(pair LEAVE:7 SHY:64 COMPARE:3 HOLD:7 PROBE:57 FIT:2
+        ORDERS:11 RESERVE:60 REFUSE:5 BACKLOG:62)
+    string(REPLACE ":" ";" pair ${pair})
+    list(POP_FRONT pair rule seed)
+    add_test(NAME sim.disks_without_${rule} COMMAND millrace-sim --seeds ${seed} 1 --disks-off ${rule})
+    set_tests_properties(sim.disks_without_${rule} PROPERTIES
+        LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION "DISKS: ")
+endforeach()

@@ -393,7 +393,7 @@ void sim_disk_trial(struct sim *sim, void (*step)(struct sim *sim, uint32_t load
     struct trial trial = {.sim = sim, .step = step};
     uint64_t applied[SIM_GROUPS_MAX];
 
-    if (!sim->options.disks)
+    if (!sim->options.disks || sim->options.copies) /* Those stop nodes in the calm too. */
         return;
     /* Until every trouble is over, and every late message has come. */
     for (uint32_t ms = 0; ms < SIM_CALENDAR && sim->finding[0] == '\0'; ms++)
@@ -409,6 +409,6 @@ void sim_disk_trial(struct sim *sim, void (*step)(struct sim *sim, uint32_t load
     sim->ordered = true;
     trial.victim = sim_leader(sim, 0)->node;
     trial.end_ms = sim->now_ms + TRIAL_MS;
-    tries[sim_rand(sim, sizeof tries / sizeof *tries)](&trial);
+    tries[sim->seed % (sizeof tries / sizeof *tries)](&trial);
     recover(&trial);
 }
