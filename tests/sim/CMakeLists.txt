@@ -2,8 +2,8 @@
 # faults.
 add_executable(millrace-sim
     sim_check.c sim_client.c sim_copies.c sim_main.c sim_net.c sim_node.c sim_order.c
-    sim_disk.c sim_rejoin.c sim_run.c sim_store.c)
-target_link_libraries(millrace-sim PRIVATE replication storage test_support warnings)
+    sim_disk.c sim_rejoin.c sim_run.c sim_settings.c sim_store.c)
+target_link_libraries(millrace-sim PRIVATE node_core replication storage test_support warnings)
 
 # An optimised build runs a hundred clusters a second; others look at fewer.
 set(SIM_SEEDS 200)
@@ -32,4 +32,14 @@ foreach(pair LEAVE:7 SHY:64 COMPARE:3 HOLD:7 PROBE:57 FIT:2
     add_test(NAME sim.disks_without_${rule} COMMAND millrace-sim --seeds ${seed} 1 --disks-off ${rule})
     set_tests_properties(sim.disks_without_${rule} PROPERTIES
         LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION "DISKS: ")
+endforeach()
+
+add_test(NAME sim.settings COMMAND millrace-sim --seeds 1 ${store_seeds} --settings)
+set_tests_properties(sim.settings PROPERTIES LABELS sim TIMEOUT 600)
+set(charter_rules NODES SHARDS PRODUCERS START LEARN PEERS)
+set(charter_seeds 16 4 1 4 18 1)
+foreach(rule seed IN ZIP_LISTS charter_rules charter_seeds)
+    add_test(NAME sim.charter_off.${rule} COMMAND millrace-sim --seeds ${seed} 12 --charter-off ${rule})
+    set_tests_properties(sim.charter_off.${rule} PROPERTIES
+        LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION ": [1-9][0-9]* findings")
 endforeach()

@@ -8,6 +8,7 @@
  *     sim_store.c    its state machines: a running hash, or the product's store
  *     sim_rejoin.c   nodes that lose their log or fall behind, and rejoin
  *     sim_copies.c   disks that are put back from copies; sites that go on from one node
+ *     sim_settings.c nodes that are started with other settings than the site has
  *     sim_client.c   clients of the product's store, which repeat a batch until it is answered
  *     sim_order.c    deletes, cutoffs and compactions in the product's store
  *     sim_disk.c     disks that are slow, hang or are full
@@ -22,6 +23,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "client/wire/charter.h"
 #include "replication/log/log.h"
 #include "replication/raft/group.h"
 #include "storage/base/bytes.h"
@@ -58,6 +60,8 @@ struct sim_options {
     uint32_t witness_off; /* Bits of enum witness_rule. */
     bool disks;           /* Disks are slow, hang or are full. */
     enum sim_disk_rule disks_off;
+    bool settings;        /* Nodes are started with wrong settings. */
+    uint32_t charter_off; /* A rule of sim_settings.c; 0: none. */
     bool verbose;
 };
 
@@ -69,6 +73,7 @@ struct sim_options {
     X(failovers) X(failover_ms) X(failovers_slow) X(batches) X(resent) X(duplicates) X(gaps) \
     X(cutoffs) X(drops) X(deletes) X(compactions) X(proofs) X(cleans) X(files)               \
     X(disks_full) X(disks_slow) X(disks_hung) X(disk_trials)                                 \
+    X(refused_starts) X(refused_mails)                                                       \
     X(wiped) X(fell_behind) X(rejoined) X(bare) X(put_back) X(eras)
 /* clang-format on */
 
@@ -169,6 +174,8 @@ struct sim_node {
     struct sim *sim;
     uint64_t server;
     bool up;
+    struct charter settings; /* What it was last started with. */
+    bool odd;                /* Its directory was made with wrong settings. */
     uint64_t start_at_ms, paused_until_ms;
     bool ghost;          /* The site goes on without it: sim_copies.h. */
     bool hurry;          /* It rejoins as fast as it can. */

@@ -165,7 +165,8 @@ static void ask(struct sim *sim, struct sim_client *client, struct sim_replica *
 {
     struct buf *entry = copy(client->batch);
     struct group_state state;
-    enum err err = store_admit(replica->store.real, entry, shards(sim), &client->duplicate);
+    enum err err =
+        store_admit(replica->store.real, entry, replica->node->settings.shards, &client->duplicate);
 
     sim->counters->resent++;
     group_state(replica->group, &state);

@@ -18,6 +18,7 @@
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_settings.h"
 
 enum { JOBS_MAX = 64, KINDS_MAX = 32, SHOWN_MAX = 3 };
 
@@ -97,6 +98,8 @@ static void usage(FILE *out)
              "  --witness-off   and without this rule of replication/witness/witness.h\n"
              "  --disks         disks are slow, hang or are full\n"
              "  --disks-off     and without this rule of tests/sim/sim_disk.h\n"
+             "  --settings      as --store, with nodes that are started with wrong settings\n"
+             "  --charter-off   and without NODES, SHARDS, PRODUCERS, START, LEARN or PEERS\n"
              "  --guards-off    leave guards of replication/raft/guards.h out:\n               ");
     for (int i = 0; i < GUARD_COUNT; i++)
         (void)fprintf(out, " %s%s", guard_names[i].name, i % 8 == 7 ? "\n               " : "");
@@ -132,22 +135,25 @@ static bool parse_guards(const char *names)
     return true;
 }
 
+static const struct option longs[] = {{"seeds", required_argument, NULL, 's'},
+                                      {"jobs", required_argument, NULL, 'j'},
+                                      {"store", no_argument, NULL, 'S'},
+                                      {"hot", no_argument, NULL, 'h'},
+                                      {"rejoin", no_argument, NULL, 'r'},
+                                      {"leader-alone", no_argument, NULL, 'a'},
+                                      {"copies", no_argument, NULL, 'C'},
+                                      {"witness-off", required_argument, NULL, 'W'},
+                                      {"disks", no_argument, NULL, 'D'},
+                                      {"disks-off", required_argument, NULL, 'D'},
+                                      {"settings", no_argument, NULL, 'T'},
+                                      {"charter-off", required_argument, NULL, 'T'},
+                                      {"guards-off", required_argument, NULL, 'g'},
+                                      {"verbose", no_argument, NULL, 'v'},
+                                      {"help", no_argument, NULL, '?'},
+                                      {NULL, 0, NULL, 0}};
+
 static bool parse(int argc, char **argv)
 {
-    static const struct option longs[] = {{"seeds", required_argument, NULL, 's'},
-                                          {"jobs", required_argument, NULL, 'j'},
-                                          {"store", no_argument, NULL, 'S'},
-                                          {"hot", no_argument, NULL, 'h'},
-                                          {"rejoin", no_argument, NULL, 'r'},
-                                          {"leader-alone", no_argument, NULL, 'a'},
-                                          {"copies", no_argument, NULL, 'C'},
-                                          {"witness-off", required_argument, NULL, 'W'},
-                                          {"disks", no_argument, NULL, 'D'},
-                                          {"disks-off", required_argument, NULL, 'D'},
-                                          {"guards-off", required_argument, NULL, 'g'},
-                                          {"verbose", no_argument, NULL, 'v'},
-                                          {"help", no_argument, NULL, '?'},
-                                          {NULL, 0, NULL, 0}};
     uint64_t jobs = job_count;
     bool good = true;
 
@@ -181,6 +187,9 @@ static bool parse(int argc, char **argv)
             break;
         case 'D':
             good = take_disks(optarg);
+            break;
+        case 'T':
+            good = sim_settings_take(&options, optarg);
             break;
         case 'g':
             good = parse_guards(optarg);
@@ -219,10 +228,10 @@ static void note_finding(struct job *job, uint64_t seed, const char *what)
         (void)snprintf(job->kind[job->kinds++].what, SIM_FINDING_MAX, "%s", what);
     if (job->kind[i].count++ < SHOWN_MAX) {
         (void)printf("seed %" PRIu64 ": %s\n  again: millrace-sim --seeds %" PRIu64
-                     " 1 --verbose%s%s%s%s%s%s\n",
+                     " 1 --verbose%s%s%s%s%s%s%s\n",
                      seed, what, seed, options.store ? " --store" : "", options.hot ? " --hot" : "",
-                     rejoin_name(), disks_name, *guards_off_names ? " --guards-off " : "",
-                     guards_off_names);
+                     rejoin_name(), sim_settings_arguments(), disks_name,
+                     *guards_off_names ? " --guards-off " : "", guards_off_names);
         (void)fflush(stdout);
     }
 }
@@ -306,10 +315,10 @@ static void add_job(struct job *all, const struct job *job)
 
 static void report(const struct job *all)
 {
-    (void)printf("seeds %" PRIu64 " to %" PRIu64 "%s%s%s%s%s%s: %" PRIu64 " findings\n ", first,
+    (void)printf("seeds %" PRIu64 " to %" PRIu64 "%s%s%s%s%s%s%s: %" PRIu64 " findings\n ", first,
                  first + count - 1, options.store ? ", store" : "", options.hot ? ", hot" : "",
-                 rejoin_name(), disks_name, *guards_off_names ? ", without " : "", guards_off_names,
-                 all->findings);
+                 rejoin_name(), sim_settings_arguments(), disks_name,
+                 *guards_off_names ? ", without " : "", guards_off_names, all->findings);
 #define SHOW(name) (void)printf(" %s=%" PRIu64, #name, all->counters.name);
     SIM_COUNTERS(SHOW)
     (void)printf("\n");

@@ -5,6 +5,7 @@
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_copies.h"
+#include "tests/sim/sim_settings.h"
 
 /* Messages are encoded and decoded as in the product. In between they wait in a calendar: one list
  * for each ms. */
@@ -128,7 +129,8 @@ void sim_net_turn(struct sim *sim)
             mail = next;
             continue;
         }
-        if (node->up && sim->finding[0] == '\0' && sim_copies_admit(sim, mail))
+        if (node->up && sim->finding[0] == '\0' && sim_settings_admit(sim, mail) &&
+            sim_copies_admit(sim, mail))
             deliver(sim, mail);
         free(mail);
         mail = next;

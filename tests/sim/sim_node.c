@@ -7,6 +7,7 @@
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_copies.h"
+#include "tests/sim/sim_settings.h"
 
 /* ---- What a group asks for ----------------------------------------------------------------- */
 
@@ -124,7 +125,7 @@ static void new_group(struct sim_replica *replica)
         .seed = rand_next(&sim->rand),
         .election_ms = SIM_ELECTION_MS,
         .heartbeat_ms = SIM_HEARTBEAT_MS,
-        .voter_count = sim->node_count,
+        .voter_count = replica->node->settings.node_count,
         .inflight_bytes_max = 16 * 1024,
         .backlog_bytes_max = sim_disk_backlog_max(sim),
         .lag_max = sim->lag_max,
@@ -143,8 +144,8 @@ static void new_group(struct sim_replica *replica)
         .fatal = io_fatal,
     };
 
-    for (uint32_t i = 0; i < sim->node_count; i++)
-        options.voters[i] = i + 1;
+    for (uint32_t i = 0; i < options.voter_count; i++)
+        options.voters[i] = replica->node->settings.nodes[i];
     CHECK(group_new(&options, &io, &replica->group) == ERR_OK);
 }
 
@@ -186,6 +187,8 @@ void sim_node_start(struct sim_node *node)
 
     if (node->disk == NULL)
         node->disk = mem_disk_new();
+    if (!sim_settings_start(node))
+        return;
     sim_copies_open(node);
     node->appended = node->written = node->durable = 0;
     sim_disk_start(node);

@@ -6,6 +6,7 @@
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_copies.h"
+#include "tests/sim/sim_settings.h"
 
 enum {
     START_MS = 1000, /* On the clock. 0 often means "never". */
@@ -240,6 +241,8 @@ static void live(struct sim *sim)
     }
     heal_network(sim);
     sim->calm = true;
+    if (sim->finding[0] == '\0')
+        sim_settings_mend(sim);
     sim_disk_trial(sim, calm_step);
     end_ms = sim->now_ms + CALM_MS + late_ms;
     for (; sim->now_ms < end_ms && sim->finding[0] == '\0'; sim->now_ms++) {

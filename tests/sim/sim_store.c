@@ -11,7 +11,6 @@
 enum {
     SEAL_BYTES = 4096,
     HEAD_BYTES_MAX = 64 * 1024,
-    PRODUCERS_MAX = 64,
     SERIES_MAX = 10000,
     COMPACT_MEMORY = 1 << 20
 };
@@ -59,7 +58,7 @@ static bool open_real(struct sim_replica *replica)
         .series_max = SERIES_MAX,
         .head_bytes_max = HEAD_BYTES_MAX,
         .seal_bytes = SEAL_BYTES,
-        .producers_max = PRODUCERS_MAX,
+        .producers_max = replica->node->settings.producers_max,
         .compact_memory = COMPACT_MEMORY,
     };
 
