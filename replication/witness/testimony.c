@@ -144,12 +144,25 @@ static enum err open_file(const struct disk *disk, const char *dir, unsigned fla
     return disk->open(disk->ctx, path, flags, ret_file);
 }
 
+static enum err overwrite_first(const struct disk *disk, const char *dir, const uint8_t *page)
+{
+    struct file *file;
+    enum err err = open_file(disk, dir, FILE_WRITE, &file);
+
+    if (err != ERR_OK)
+        return err;
+    err = disk->write(file, 0, page, TESTIMONY_PAGE);
+    if (err == ERR_OK)
+        err = disk->sync(file);
+    disk->close(file);
+    return err;
+}
+
 enum err testimony_save(const struct testimony *testimony, const struct disk *disk, const char *dir,
                         bool both)
 {
     uint8_t pages[2][TESTIMONY_PAGE] = {{0}};
     struct bytes bytes = {0};
-    struct file *file;
     enum err err;
 
     testimony_encode(testimony, &bytes);
@@ -157,19 +170,15 @@ enum err testimony_save(const struct testimony *testimony, const struct disk *di
     for (size_t i = 0; i < 2 && !bytes.failed; i++)
         memcpy(pages[i], bytes.data, bytes.size);
     bytes_fini(&bytes);
-    if (err == ERR_OK)
-        err = open_file(disk, dir, FILE_WRITE, &file);
-    if (err == ERR_NOT_FOUND)
-        return disk_replace(disk, dir, TESTIMONY_FILE, pages, sizeof pages);
     if (err != ERR_OK)
         return err;
-    for (size_t i = 0; i < (both ? 2 : 1) && err == ERR_OK; i++) {
-        err = disk->write(file, i * TESTIMONY_PAGE, pages[i], TESTIMONY_PAGE);
-        if (err == ERR_OK)
-            err = disk->sync(file);
-    }
-    disk->close(file);
-    return err;
+    if (!both)
+        return overwrite_first(disk, dir, pages[0]);
+    err = disk_replace(disk, dir, TESTIMONY_FILE, pages, sizeof pages);
+    if (err != ERR_DISK_FULL)
+        return err;
+    return err_set(err, "%s/" TESTIMONY_FILE ": the disk is full; %s page is written", dir,
+                   overwrite_first(disk, dir, pages[0]) == ERR_OK ? "one" : "no");
 }
 
 enum err testimony_load(const struct disk *disk, const char *dir, struct testimony *ret)

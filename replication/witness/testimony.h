@@ -2,8 +2,8 @@
  * testimony.h - what one node knows of the data directories of its site. The same bytes are sent to
  * other nodes and kept on the disk: docs/shard-files.md.
  *
- * The file has two pages with the same testimony. They are overwritten one after the other, so a
- * crash leaves one of them whole, and a full disk takes them.
+ * The file has two pages with a testimony each. The second one changes only when the file is
+ * replaced, so no crash tears it. The first is also overwritten: that is cheap, and needs no space.
  *
  * Thread   Any; one at a time for the file, which blocks on the disk.
  */
@@ -53,7 +53,7 @@ void testimony_encode(const struct testimony *testimony, struct bytes *out);
 /** Decode untrusted bytes; others may follow them. ERR_CORRUPT, ERR_VERSION. */
 MUST_CHECK enum err testimony_decode(const void *bytes, size_t size, struct testimony *ret);
 
-/** Write the first page, or both. ERR_IO, ERR_DISK_FULL, ERR_NO_MEMORY. */
+/** Write the first page, or both. ERR_IO, ERR_NO_MEMORY; ERR_DISK_FULL: the first may be written; ERR_NOT_FOUND: there is no first page. */
 MUST_CHECK enum err testimony_save(const struct testimony *testimony, const struct disk *disk,
                                    const char *dir, bool both);
 /** Read the first page that is good. ERR_NOT_FOUND; ERR_CORRUPT: none is; ERR_VERSION, ERR_IO. */

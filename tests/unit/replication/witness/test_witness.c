@@ -137,7 +137,7 @@ Test(witness, no_failed_write_and_no_power_cut_makes_a_copy)
 {
     uint32_t failed = 0;
 
-    for (uint64_t seed = 0; seed < 400; seed++) {
+    for (uint64_t seed = 0; seed < 3000; seed++) {
         mem_disk_fail(site[B].disk, MEM_DISK_WRITE | MEM_DISK_SYNC, 1 + seed % 11, ERR_DISK_FULL,
                       seed % 2 == 0);
         failed += start(B) != ERR_OK;
