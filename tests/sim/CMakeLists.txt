@@ -2,7 +2,7 @@
 # faults.
 add_executable(millrace-sim
     sim_check.c sim_client.c sim_copies.c sim_main.c sim_net.c sim_node.c sim_order.c
-    sim_disk.c sim_rejoin.c sim_run.c sim_settings.c sim_store.c)
+    sim_disk.c sim_files.c sim_rejoin.c sim_run.c sim_settings.c sim_store.c)
 target_link_libraries(millrace-sim PRIVATE node_core replication storage test_support warnings)
 
 # An optimised build runs a hundred clusters a second; others look at fewer.
@@ -42,4 +42,12 @@ foreach(rule seed IN ZIP_LISTS charter_rules charter_seeds)
     add_test(NAME sim.charter_off.${rule} COMMAND millrace-sim --seeds ${seed} 12 --charter-off ${rule})
     set_tests_properties(sim.charter_off.${rule} PROPERTIES
         LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION ": [1-9][0-9]* findings")
+endforeach()
+
+add_test(NAME sim.files COMMAND millrace-sim --seeds 1 20 --files --rejoin)
+set_tests_properties(sim.files PROPERTIES LABELS sim TIMEOUT 600)
+foreach(rule CODE WAIT CACHE)
+    add_test(NAME sim.files_without_${rule} COMMAND millrace-sim --seeds 1 6 --files-off ${rule})
+    set_tests_properties(sim.files_without_${rule} PROPERTIES
+        LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION "Too many open files|FILES: ")
 endforeach()

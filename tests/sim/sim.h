@@ -12,6 +12,7 @@
  *     sim_client.c   clients of the product's store, which repeat a batch until it is answered
  *     sim_order.c    deletes, cutoffs and compactions in the product's store
  *     sim_disk.c     disks that are slow, hang or are full
+ *     sim_files.c    descriptors that run out
  *     sim_net.c      messages on their way
  *     sim_check.c    what must hold, and the findings
  *
@@ -74,7 +75,7 @@ struct sim_options {
     X(cutoffs) X(drops) X(deletes) X(compactions) X(proofs) X(cleans) X(files)               \
     X(disks_full) X(disks_slow) X(disks_hung) X(disk_trials)                                 \
     X(refused_starts) X(refused_mails)                                                       \
-    X(wiped) X(fell_behind) X(rejoined) X(bare) X(put_back) X(eras)
+    X(wiped) X(fell_behind) X(rejoined) X(no_descriptor) X(bare) X(put_back) X(eras)
 /* clang-format on */
 
 #define SIM_COUNTER(name) uint64_t name;
@@ -243,6 +244,7 @@ struct sim {
     uint64_t serial; /* Of the last entry proposed. */
     struct block_builder *builder;
     struct sim_client clients[SIM_GROUPS_MAX][SIM_CLIENTS];
+    bool files_lack; /* The last call that wanted a descriptor got none: sim_files.h. */
     uint64_t heal_at_ms;
     uint64_t lose_at_ms; /* When lose_node loses its log; 0: not planned. */
     uint32_t lose_node;

@@ -18,6 +18,7 @@
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_files.h"
 #include "tests/sim/sim_settings.h"
 
 enum { JOBS_MAX = 64, KINDS_MAX = 32, SHOWN_MAX = 3 };
@@ -96,6 +97,8 @@ static void usage(FILE *out)
              "  --leader-alone  and ask only who leads, not all voters: a fault\n"
              "  --copies        as --rejoin, with old copies and sites that go on from one node\n"
              "  --witness-off   and without this rule of replication/witness/witness.h\n"
+             "  --files         as --store, with descriptors that run out\n"
+             "  --files-off     and without this rule of tests/sim/sim_files.h\n"
              "  --disks         disks are slow, hang or are full\n"
              "  --disks-off     and without this rule of tests/sim/sim_disk.h\n"
              "  --settings      as --store, with nodes that are started with wrong settings\n"
@@ -143,6 +146,8 @@ static const struct option longs[] = {{"seeds", required_argument, NULL, 's'},
                                       {"leader-alone", no_argument, NULL, 'a'},
                                       {"copies", no_argument, NULL, 'C'},
                                       {"witness-off", required_argument, NULL, 'W'},
+                                      {"files", no_argument, NULL, 'F'},
+                                      {"files-off", required_argument, NULL, 'F'},
                                       {"disks", no_argument, NULL, 'D'},
                                       {"disks-off", required_argument, NULL, 'D'},
                                       {"settings", no_argument, NULL, 'T'},
@@ -184,6 +189,9 @@ static bool parse(int argc, char **argv)
         case 'C':
             if (!take_copies(optarg))
                 return false;
+            break;
+        case 'F':
+            good = options.store = sim_files_choose(optarg);
             break;
         case 'D':
             good = take_disks(optarg);
@@ -228,9 +236,9 @@ static void note_finding(struct job *job, uint64_t seed, const char *what)
         (void)snprintf(job->kind[job->kinds++].what, SIM_FINDING_MAX, "%s", what);
     if (job->kind[i].count++ < SHOWN_MAX) {
         (void)printf("seed %" PRIu64 ": %s\n  again: millrace-sim --seeds %" PRIu64
-                     " 1 --verbose%s%s%s%s%s%s%s\n",
+                     " 1 --verbose%s%s%s%s%s%s%s%s\n",
                      seed, what, seed, options.store ? " --store" : "", options.hot ? " --hot" : "",
-                     rejoin_name(), sim_settings_arguments(), disks_name,
+                     rejoin_name(), sim_files_name(), sim_settings_arguments(), disks_name,
                      *guards_off_names ? " --guards-off " : "", guards_off_names);
         (void)fflush(stdout);
     }
@@ -315,9 +323,9 @@ static void add_job(struct job *all, const struct job *job)
 
 static void report(const struct job *all)
 {
-    (void)printf("seeds %" PRIu64 " to %" PRIu64 "%s%s%s%s%s%s%s: %" PRIu64 " findings\n ", first,
+    (void)printf("seeds %" PRIu64 " to %" PRIu64 "%s%s%s%s%s%s%s%s: %" PRIu64 " findings\n ", first,
                  first + count - 1, options.store ? ", store" : "", options.hot ? ", hot" : "",
-                 rejoin_name(), sim_settings_arguments(), disks_name,
+                 rejoin_name(), sim_files_name(), sim_settings_arguments(), disks_name,
                  *guards_off_names ? ", without " : "", guards_off_names, all->findings);
 #define SHOW(name) (void)printf(" %s=%" PRIu64, #name, all->counters.name);
     SIM_COUNTERS(SHOW)

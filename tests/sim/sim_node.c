@@ -7,6 +7,7 @@
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_copies.h"
+#include "tests/sim/sim_files.h"
 #include "tests/sim/sim_settings.h"
 
 /* ---- What a group asks for ----------------------------------------------------------------- */
@@ -163,7 +164,7 @@ static enum err replay(void *arg, const struct log_record *record)
 static bool open_log(struct sim_node *node)
 {
     struct log_options options = {
-        .disk = mem_disk_table(node->disk),
+        .disk = sim_files_log_disk(node),
         .dir = "/log",
         .node = node->server,
         .cluster = 1,

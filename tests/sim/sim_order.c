@@ -18,6 +18,7 @@
 #include "storage/store_compact.h"
 #include "storage/store_proof.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_files.h"
 
 static struct slice text(const char *string)
 {
@@ -140,15 +141,21 @@ struct buf *sim_order_entry(struct sim_replica *replica)
 
 uint64_t sim_order_digest(struct sim_replica *replica)
 {
-    struct snapshot *snapshot = store_snapshot(replica->store.real, NULL);
     struct scan_limits limits = {.memory_bytes = 1 << 20, .result_bytes = 1 << 20};
     uint64_t digest = 0, rows;
+    enum err err;
 
-    CHECK(snapshot != NULL);
-    if (scan_load(snapshot, NULL, &limits) != ERR_OK ||
-        scan_digest(snapshot, &limits, &digest, &rows) != ERR_OK)
+    do {
+        struct snapshot *snapshot = store_snapshot(replica->store.real, NULL);
+
+        CHECK(snapshot != NULL);
+        err = scan_load(snapshot, NULL, &limits);
+        if (err == ERR_OK)
+            err = scan_digest(snapshot, &limits, &digest, &rows);
+        snapshot_free(snapshot);
+    } while (sim_files_again(replica, err));
+    if (err != ERR_OK)
         sim_found(replica->node->sim, replica, err_detail());
-    snapshot_free(snapshot);
     return digest;
 }
 

@@ -6,6 +6,7 @@
 #include "storage/base/check.h"
 #include "storage/store_compact.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_files.h"
 
 /* Small, so that a run seals many times. */
 enum {
@@ -52,7 +53,7 @@ static bool open_real(struct sim_replica *replica)
 {
     char dir[32];
     struct store_options options = {
-        .disk = mem_disk_table(replica->node->disk),
+        .disk = sim_files_store_disk(replica->node),
         .dir = dir,
         .shard = replica->number,
         .series_max = SERIES_MAX,
@@ -61,10 +62,14 @@ static bool open_real(struct sim_replica *replica)
         .producers_max = replica->node->settings.producers_max,
         .compact_memory = COMPACT_MEMORY,
     };
+    enum err err;
 
     (void)snprintf(dir, sizeof dir, "/shard-%u", replica->number);
     replica->store = (struct sim_store){0};
-    if (store_open(&options, &replica->store.real) != ERR_OK) {
+    do {
+        err = store_open(&options, &replica->store.real);
+    } while (sim_files_again(replica, err));
+    if (err != ERR_OK) {
         char what[SIM_FINDING_MAX];
 
         (void)snprintf(what, sizeof what, "store_open: %s", err_detail());
@@ -139,14 +144,19 @@ static void compact(struct sim_replica *replica)
         if (!store_wants_compaction(store->real) || !sim_chance(sim, 1, 50))
             return;
         err = store_compact_begin(store->real, &store->compaction);
-        if (err == ERR_OK)
-            err = compact_run(store->compaction);
+        if (err == ERR_OK) {
+            do {
+                err = compact_run(store->compaction);
+            } while (sim_files_again(replica, err));
+        }
         store->compact_at_ms = sim->now_ms + 1 + sim_rand(sim, 500);
     } else if (store->compact_at_ms <= sim->now_ms) {
         uint64_t before = sim_order_digest(replica);
 
         store_compact_ready(store->real, store->compaction);
         err = compact_adopt(store->compaction);
+        if (sim_files_again(replica, err))
+            return;
         store_compact_done(store->real, store->compaction, err != ERR_OK);
         store->compaction = NULL;
         expect_rows(replica, before);
@@ -162,8 +172,13 @@ static void turn_real(struct sim_replica *replica)
 
     if (store->jobs != NULL && store->jobs->at_ms <= sim->now_ms) {
         uint64_t before = sim_order_digest(replica);
+        enum err err = seal_run(store->jobs->job);
 
-        if (seal_run(store->jobs->job) != ERR_OK) {
+        if (sim_files_again(replica, err)) { /* The node may die before the next attempt. */
+            store->jobs->at_ms = sim->now_ms + 1 + sim_rand(sim, 100);
+            return;
+        }
+        if (err != ERR_OK) {
             sim_found(sim, replica, err_detail());
             return;
         }
