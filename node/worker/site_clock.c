@@ -98,7 +98,7 @@ static void decide_together(struct site_clock *clock)
         /* What a majority has reached. That is the median, if all have answered. */
         clock->passed_ns = clock->looked_ns + poll.offsets_ns[poll.plausible - majority];
         clock->written_ns = clock->passed_ns;
-    } else if (poll.plausible >= 3) {
+    } else if (poll.plausible == clock->count && clock->count >= 3) {
         clock->source = SITE_CLOCK_MEDIAN;
         clock->offset_ns = median_ns;
     } else if (site_clock_knows(clock->source) && clock->source != SITE_CLOCK_OWN) {

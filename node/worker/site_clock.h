@@ -6,7 +6,7 @@
  *
  *    what a node finds                                   time of the site      retention
  *    a majority agrees with the median of the plausible  that median           goes by it
- *    three or more are plausible                         their median          waits
+ *    all are plausible, three at least                   their median          waits
  *    it had the time, and has run since                  counted on            waits
  *    nodes that cannot tell theirs complete a majority   its own clock         waits
  *    none of these                                       unknown               waits

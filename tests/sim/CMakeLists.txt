@@ -1,9 +1,9 @@
 # The simulator: the product's groups, guards, wire format, shared log and store through simulated
 # faults.
 add_executable(millrace-sim
-    sim_check.c sim_client.c sim_copies.c sim_main.c sim_net.c sim_node.c sim_order.c
+    sim_check.c sim_client.c sim_clock.c sim_copies.c sim_main.c sim_net.c sim_node.c sim_order.c
     sim_disk.c sim_files.c sim_rejoin.c sim_run.c sim_settings.c sim_store.c)
-target_link_libraries(millrace-sim PRIVATE node_core replication storage test_support warnings)
+target_link_libraries(millrace-sim PRIVATE node_core node_core replication storage test_support warnings)
 
 # An optimised build runs a hundred clusters a second; others look at fewer.
 set(SIM_SEEDS 200)
@@ -50,4 +50,8 @@ foreach(rule CODE WAIT CACHE)
     add_test(NAME sim.files_without_${rule} COMMAND millrace-sim --seeds 1 6 --files-off ${rule})
     set_tests_properties(sim.files_without_${rule} PROPERTIES
         LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION "Too many open files|FILES: ")
+endforeach()
+foreach(rule MEDIAN WRITTEN FRESH SLEPT RAN)
+    add_test(NAME sim.clock_without_${rule} COMMAND millrace-sim --seeds 1 20 --clock-off ${rule})
+    set_tests_properties(sim.clock_without_${rule} PROPERTIES LABELS sim PASS_REGULAR_EXPRESSION "CLOCK: ")
 endforeach()

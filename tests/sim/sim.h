@@ -13,6 +13,7 @@
  *     sim_order.c    deletes, cutoffs and compactions in the product's store
  *     sim_disk.c     disks that are slow, hang or are full
  *     sim_files.c    descriptors that run out
+ *     sim_clock.c    clocks that are wrong or jump
  *     sim_net.c      messages on their way
  *     sim_check.c    what must hold, and the findings
  *
@@ -75,7 +76,7 @@ struct sim_options {
     X(cutoffs) X(drops) X(deletes) X(compactions) X(proofs) X(cleans) X(files)               \
     X(disks_full) X(disks_slow) X(disks_hung) X(disk_trials)                                 \
     X(refused_starts) X(refused_mails)                                                       \
-    X(wiped) X(fell_behind) X(rejoined) X(no_descriptor) X(bare) X(put_back) X(eras)
+    X(wiped) X(fell_behind) X(rejoined) X(no_descriptor) X(bare) X(put_back) X(eras) X(clock_jumps)
 /* clang-format on */
 
 #define SIM_COUNTER(name) uint64_t name;

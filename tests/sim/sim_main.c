@@ -18,6 +18,7 @@
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_clock.h"
 #include "tests/sim/sim_files.h"
 #include "tests/sim/sim_settings.h"
 
@@ -103,6 +104,7 @@ static void usage(FILE *out)
              "  --disks-off     and without this rule of tests/sim/sim_disk.h\n"
              "  --settings      as --store, with nodes that are started with wrong settings\n"
              "  --charter-off   and without NODES, SHARDS, PRODUCERS, START, LEARN or PEERS\n"
+             "  --clock-off     leave this rule of tests/sim/sim_clock.h out\n"
              "  --guards-off    leave guards of replication/raft/guards.h out:\n               ");
     for (int i = 0; i < GUARD_COUNT; i++)
         (void)fprintf(out, " %s%s", guard_names[i].name, i % 8 == 7 ? "\n               " : "");
@@ -152,6 +154,7 @@ static const struct option longs[] = {{"seeds", required_argument, NULL, 's'},
                                       {"disks-off", required_argument, NULL, 'D'},
                                       {"settings", no_argument, NULL, 'T'},
                                       {"charter-off", required_argument, NULL, 'T'},
+                                      {"clock-off", required_argument, NULL, 'k'},
                                       {"guards-off", required_argument, NULL, 'g'},
                                       {"verbose", no_argument, NULL, 'v'},
                                       {"help", no_argument, NULL, '?'},
@@ -198,6 +201,9 @@ static bool parse(int argc, char **argv)
             break;
         case 'T':
             good = sim_settings_take(&options, optarg);
+            break;
+        case 'k':
+            good = sim_clock_switch_off(optarg);
             break;
         case 'g':
             good = parse_guards(optarg);

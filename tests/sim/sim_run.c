@@ -5,6 +5,7 @@
 
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_clock.h"
 #include "tests/sim/sim_copies.h"
 #include "tests/sim/sim_settings.h"
 
@@ -201,6 +202,7 @@ static void turn(struct sim *sim)
 {
     sim_net_turn(sim);
     sim_copies_turn(sim);
+    sim_clock_turn(sim);
     for (uint32_t i = 0; i < sim->node_count && sim->finding[0] == '\0'; i++) {
         struct sim_node *node = &sim->nodes[i];
 
@@ -270,6 +272,7 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_counte
     rand_init(&sim->rand, seed);
     choose_faults(sim);
     sim_copies_begin(sim);
+    sim_clock_begin(sim);
     if (options->store)
         sim_client_begin(sim);
     for (uint32_t i = 0; i < sim->node_count; i++) {

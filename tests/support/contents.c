@@ -68,7 +68,7 @@ static bool is_deleted(const struct snapshot *snapshot, const struct section_rea
 
         if (reader->source->clean_index < tombstone->index && time_ns >= tombstone->first_ns &&
             time_ns <= tombstone->last_ns &&
-            slice_equal(tombstone->table_key, reader->section.table_key) &&
+            tombstone_has_table(tombstone, reader->section.table_key) &&
             tombstone_matches(tombstone, catalog_view_key(snapshot->series, id, room)))
             return true;
     }
