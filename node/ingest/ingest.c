@@ -17,6 +17,7 @@
 enum {
     BODIES_AHEAD = 2,
     RETRY_S = 1,
+    CACHE_BORROWS = 4,               /* So many times its budget. */
     CACHE_BYTES = 128 * 1024 * 1024, /* Limit for the caches of all workers together. */
 };
 
@@ -35,6 +36,17 @@ static void share_settled(const struct block_share *share, const struct answer *
 static void learn_ids(void *ctx, uint32_t shard, const uint64_t *cache_tags, const uint32_t *ids,
                       uint32_t count);
 
+/* Series come in turn, so a cache that is a little too small never hits. It borrows what other
+ * budgets do not use. */
+static uint64_t cache_bytes(const struct node *node)
+{
+    uint64_t bytes = memory_budget(BUDGET_SERIES_CACHE);
+
+    if (memory_pressure() == MEMORY_AMPLE)
+        bytes *= CACHE_BORROWS;
+    return (bytes < CACHE_BYTES ? bytes : CACHE_BYTES) / node->worker_count;
+}
+
 enum err ingest_new(struct worker *worker, struct ingest **ret_ingest)
 {
     struct node *node = worker->node;
@@ -52,9 +64,7 @@ enum err ingest_new(struct worker *worker, struct ingest **ret_ingest)
     }
     ingest->worker = worker;
     ingest->finished_end = &ingest->finished;
-    series_cache_init(&ingest->cache,
-                      budget_part(memory_limit(), BUDGET_SERIES_CACHE, 1, CACHE_BYTES) /
-                          node->worker_count);
+    series_cache_init(&ingest->cache, cache_bytes(node));
     for (uint32_t i = 0; i < node->shards && err == ERR_OK; i++) {
         /* Each worker has a new producer for each start. 0 would mean that there is none. */
         err = block_sender_init(&ingest->senders[i], worker, i,
@@ -480,5 +490,6 @@ void ingest_flush(struct ingest *ingest)
         for (uint32_t i = 0; i < ingest->sender_count; i++)
             block_sender_flush(&ingest->senders[i], now_ms);
     } while (more || ingest->finished != NULL);
+    series_cache_limit(&ingest->cache, cache_bytes(ingest->worker->node));
     memory_hold(BUDGET_INGEST, &ingest->counted, bytes_held(ingest));
 }

@@ -55,6 +55,13 @@ void series_cache_fini(struct series_cache *cache)
     forget_all(cache);
 }
 
+void series_cache_limit(struct series_cache *cache, uint64_t bytes_max)
+{
+    if (bytes_max < cache->bytes_max && bytes_max < cache->bytes)
+        forget_all(cache);
+    cache->bytes_max = bytes_max;
+}
+
 void series_cache_follow(struct series_cache *cache, uint64_t forgets)
 {
     if (cache->forgets != forgets)

@@ -80,6 +80,8 @@ struct series_cache {
 
 void series_cache_init(struct series_cache *cache, uint64_t bytes_max);
 void series_cache_fini(struct series_cache *cache);
+/** Change bytes_max. If that is lowered below what the cache has, it is emptied. */
+void series_cache_limit(struct series_cache *cache, uint64_t bytes_max);
 /** Empty the cache if the schema has forgotten types since the last call. */
 void series_cache_follow(struct series_cache *cache, uint64_t forgets);
 

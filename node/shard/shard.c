@@ -412,7 +412,7 @@ void shard_resume(struct shard *shard)
         if (err == ERR_OK)
             err = shard_check_rate(shard, request, ACCESS_BYTES);
         if (err == ERR_OK)
-            err = shard_memory_admit(shard);
+            err = shard_memory_admit(shard, request->entry->size);
         if (err == ERR_OK)
             err = open_block(shard, request, &view, &block);
         if (err == ERR_OK)

@@ -7,7 +7,7 @@
 
 enum {
     BLOCK_PARTS = 8, /* An open block may take this part of a node's memory. */
-    SEAL_PARTS = 3,
+    SEAL_PARTS = 2,
     SHORT_PARTS = 16, /* While memory is short, a seal of this part is worth it. */
 };
 
@@ -28,16 +28,16 @@ enum err shard_memory_check_block(const struct block_view *view)
                    most);
 }
 
-enum err shard_memory_admit(struct shard *shard)
+enum err shard_memory_admit(struct shard *shard, uint32_t size)
 {
     uint64_t limit = memory_site_limit();
+    uint64_t room = room_of(shard, limit) / 8 * (size > MEMORY_SMALL ? 7 : 8);
     uint32_t series_max = shard->worker->node->options.storage.series_max;
     struct group_state state;
 
     store_memory_limit_series(shard->store, budget_series(limit, series_max));
     group_state(shard->group, &state);
-    if (memory_is_short() ||
-        store_memory(shard->store).bytes + state.inflight_bytes >= room_of(shard, limit))
+    if (memory_is_short() || store_memory(shard->store).bytes + state.inflight_bytes >= room)
         return memory_refuse(BUDGET_HEADS);
     return ERR_OK;
 }

@@ -1,8 +1,10 @@
 /*
  * shard_memory.h - keeps what a shard holds between two seals to its part of the budget of heads.
  *
- *     0 ............. 1/3 ..................... 1 ................ 5/4
- *                      | the leader orders a seal | it refuses writes | replicas wait for the seal
+ *     from 1/2 of the part   the leader orders a seal
+ *     from 7/8               it takes only small writes, so that greedy writers starve no others
+ *     from 1                 it takes none
+ *     from 5/4               a replica applies no more until its seal is done
  *
  * A leader goes by the lowest limit of the site, since every replica holds what it admits. It seals
  * between two writes: a small part fills in less than a tick.
@@ -16,8 +18,8 @@
 
 /** Whether the smallest node can open this block. ERR_TOO_LARGE. */
 MUST_CHECK enum err shard_memory_check_block(const struct block_view *view);
-/** Whether the leader may admit another write. ERR_BUSY. */
-MUST_CHECK enum err shard_memory_admit(struct shard *shard);
+/** Whether the leader may admit a write of this size. ERR_BUSY. */
+MUST_CHECK enum err shard_memory_admit(struct shard *shard, uint32_t size);
 /** Whether the leader should order a seal for the sake of memory. */
 bool shard_memory_wants_seal(const struct shard *shard);
 /** Whether this replica should apply nothing until the seal that it has begun is done. */

@@ -14,7 +14,7 @@
 #include "storage/store_damage.h"
 
 /* A shard seals at a quarter of its memory at the latest, so it can take rows meanwhile. */
-enum { SEAL_PARTS = 4 };
+enum { SEAL_PARTS = 4, SEAL_SMALL = 16 << 20 };
 
 uint64_t shard_head_bytes_max(const struct shard *shard)
 {
@@ -30,8 +30,13 @@ static uint64_t min_bytes(uint64_t a, uint64_t b)
 
 uint64_t shard_seal_bytes(const struct node *node)
 {
-    return min_bytes(node->options.storage.seal_bytes,
-                     node->options.storage.head_bytes_max / node->shards / SEAL_PARTS);
+    uint64_t all = node->options.storage.head_bytes_max, part = all / node->shards;
+    uint64_t most = part / SEAL_PARTS;
+
+    /* Small seals cost more for each row. Where memory.limit makes them small, they wait longer. */
+    if (all >= memory_budget(BUDGET_HEADS) && most < SEAL_SMALL)
+        most = min_bytes(part / 2, SEAL_SMALL);
+    return min_bytes(node->options.storage.seal_bytes, most);
 }
 
 /* This shard's part of the series that its database may have. */

@@ -11,7 +11,7 @@ enum { WANTED_S = 3 }; /* Longer than those who wait take to ask again. */
 
 static struct {
     uint64_t limit;
-    atomic_bool is_short;
+    _Atomic enum memory_pressure pressure;
     _Atomic uint64_t heard[OPTIONS_NODES_MAX]; /* 0: that node has told nothing. */
     struct {
         alignas(CACHE_LINE) struct buf_account account;
@@ -86,14 +86,19 @@ enum err memory_refuse(enum budget budget)
                    budget_name(budget));
 }
 
-void memory_set_short(bool is_short)
+void memory_set_pressure(enum memory_pressure pressure)
 {
-    atomic_store_explicit(&memory.is_short, is_short, memory_order_relaxed);
+    atomic_store_explicit(&memory.pressure, pressure, memory_order_relaxed);
+}
+
+enum memory_pressure memory_pressure(void)
+{
+    return atomic_load_explicit(&memory.pressure, memory_order_relaxed);
 }
 
 bool memory_is_short(void)
 {
-    return atomic_load_explicit(&memory.is_short, memory_order_relaxed);
+    return memory_pressure() == MEMORY_SHORT;
 }
 
 /* ---- Other nodes --------------------------------------------------------------------------- */

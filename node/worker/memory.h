@@ -21,8 +21,8 @@
 #include "storage/base/buf.h"
 #include "storage/base/err.h"
 
-/* A frame or a shard's answer of up to so many bytes always passes: large ones must not lock out
- * the small. */
+/* Frames, writes and answers of up to so many bytes pass where others wait: large ones must not
+ * lock out the small. */
 enum { MEMORY_SMALL = 16 * 1024 };
 
 /** Set memory.limit, before other threads run. */
@@ -43,7 +43,11 @@ enum err memory_refuse(enum budget budget);
 /** Whether somebody found no room in a budget during the last seconds. */
 bool memory_is_wanted(enum budget budget);
 
-void memory_set_short(bool is_short);
+/** How near the process is to its limit. While memory is ample, caches may exceed their budgets. */
+enum memory_pressure { MEMORY_AMPLE, MEMORY_TIGHT, MEMORY_SHORT };
+
+void memory_set_pressure(enum memory_pressure pressure);
+enum memory_pressure memory_pressure(void);
 bool memory_is_short(void);
 
 /** The node at this place of cluster.nodes has told its limit. That holds while it is away, too: it

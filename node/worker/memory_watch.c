@@ -48,6 +48,13 @@ static struct resident measure(void)
     return (struct resident){all * page, (all - files) * page};
 }
 
+static enum memory_pressure pressure_of(uint64_t own, uint64_t limit)
+{
+    if (own > limit / 16 * 13)
+        return MEMORY_SHORT;
+    return own == 0 || own > limit / 16 * 11 ? MEMORY_TIGHT : MEMORY_AMPLE;
+}
+
 /* Returns the pause until the next look, in ms. */
 static uint64_t look(void)
 {
@@ -59,7 +66,7 @@ static uint64_t look(void)
         (void)mallctl("arena.4096.purge", NULL, NULL, NULL, 0); /* MALLCTL_ARENAS_ALL. */
         resident = measure();
     }
-    memory_set_short(resident.own > limit / 16 * 13);
+    memory_set_pressure(pressure_of(resident.own, limit));
     if (memory_is_short())
         log_every(LINE_MS, LOG_WARN,
                   "memory is short, writes and large queries wait: %" PRIu64 " of %" PRIu64

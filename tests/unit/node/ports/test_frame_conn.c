@@ -14,6 +14,7 @@
 
 #include "client/wire/message.h"
 #include "node/ports/frame_conn.h"
+#include "node/worker/memory.h"
 #include "tests/support/seed.h"
 
 enum { FRAMES_MAX = 4096, TURNS_MAX = 20000 };
@@ -431,4 +432,53 @@ Test(frame_conn, forgets_what_was_queued_when_it_closes)
     disconnect_both();
     cr_assert_eq(atomic_load(&payload->refs), 1);
     buf_unref(payload);
+}
+
+/* ---- Memory -------------------------------------------------------------------------------- */
+
+Test(frame_conn, a_frame_without_memory_is_refused_and_the_connection_goes_on)
+{
+    static uint8_t payload[1 << 20];
+    struct bytes stream = {0};
+    struct frame_header header;
+    struct message_error error;
+    uint64_t others = 0;
+
+    connect_both();
+    append_frame(&stream, FRAME_WRITE, 1, payload, sizeof payload);
+    append_frame(&stream, FRAME_WRITE, 2, payload, 100);
+    memory_hold(BUDGET_FRAMES, &others, memory_budget(BUDGET_FRAMES) + 1);
+    put(stream.data, sizeof payload / 2);
+    get(&header, sizeof header);
+    get(payload, header.size);
+    cr_assert_eq(header.request, 1);
+    cr_assert_eq(message_get_error(payload, header.size, &error), ERR_OK);
+    cr_assert_eq(error.code, ERR_BUSY);
+    put(stream.data + sizeof payload / 2, stream.size - sizeof payload / 2);
+    turn_until_frames(1);
+    cr_assert_eq(frames[0].request, 2);
+    memory_hold(BUDGET_FRAMES, &others, 0);
+    put(stream.data, stream.size);
+    turn_until_frames(3);
+    cr_assert_eq(memory_used(BUDGET_FRAMES), 0);
+    bytes_fini(&stream);
+    disconnect_both();
+}
+
+Test(frame_conn, answers_may_lie_until_others_want_their_memory)
+{
+    static const uint8_t payload[MEMORY_SMALL];
+    struct bytes answer = {0};
+
+    connect_both();
+    bytes_put(&answer, payload, sizeof payload);
+    frame_conn_send_bytes(&conn, FRAME_QUERY_BATCH, 1, &answer);
+    frame_conn_tick(&conn, 1);
+    frame_conn_tick(&conn, 5 * FRAME_CONN_HOARD_MS);
+    (void)memory_refuse(BUDGET_ANSWERS);
+    frame_conn_tick(&conn, 6 * FRAME_CONN_HOARD_MS);
+    cr_assert_not(conn.conn.closing);
+    frame_conn_tick(&conn, 6 * FRAME_CONN_HOARD_MS + 1);
+    cr_assert(conn.conn.closing);
+    disconnect_both();
 }

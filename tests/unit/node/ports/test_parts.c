@@ -18,7 +18,7 @@ enum { SERVERS_MAX = 2 };
 static char order[32]; /* A letter for each thing that was done. */
 static char fails;     /* What cannot be done. */
 
-static struct node node;
+static struct node node = {.worker_count = 1};
 static struct worker worker = {.node = &node};
 
 static enum err did(char what)

@@ -11,6 +11,7 @@
 
 #include "node/routing/router.h"
 #include "node/shard/shard.h"
+#include "node/worker/memory.h"
 #include "storage/base/buf.h"
 #include "storage/query/columns.h"
 
@@ -468,4 +469,27 @@ Test(query, has_an_end_to_queries_at_one_time)
         query_abandon(runs[(i * 7) % QUERY_RUNS_MAX]);
     start_good(plain());
     query_abandon(run);
+}
+
+Test(query, a_large_aggregate_asks_again_when_it_has_memory)
+{
+    struct message_query message = plain();
+    uint64_t others = 0;
+
+    memory_hold(BUDGET_AGGREGATES, &others, memory_budget(BUDGET_AGGREGATES));
+    message.query.agg = QUERY_COUNT;
+    start_good(message);
+    held[0]->bytes = MEMORY_SMALL + 1;
+    while (held_count > 0)
+        answer(0, ERR_OK);
+    tick(100);
+    cr_assert_eq(held_count + end_count, 0);
+    memory_hold(BUDGET_AGGREGATES, &others, 0);
+    tick(100);
+    cr_assert_eq(held_count, 1);
+    cr_assert_gt(memory_used(BUDGET_AGGREGATES), 0);
+    answer(0, ERR_OK);
+    cr_assert_eq(end_count, 1);
+    cr_assert_eq(end.code, ERR_OK);
+    cr_assert_eq(memory_used(BUDGET_AGGREGATES), 0);
 }

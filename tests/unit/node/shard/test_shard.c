@@ -9,6 +9,7 @@
 #include "client/wire/message.h"
 #include "node/shard/meta.h"
 #include "node/shard/shard_internal.h"
+#include "node/worker/memory.h"
 #include "tests/support/entries.h"
 #include "tests/support/mem_disk.h"
 
@@ -645,5 +646,42 @@ Test(shard, many_batches_that_wait_end_one_after_the_other)
         expect_end(requests[i], ERR_UNAVAILABLE);
     cr_assert_eq(ask_count, COUNT);
     free(requests);
+    close_shard();
+}
+
+/* ---- Memory -------------------------------------------------------------------------------- */
+
+Test(shard, tiny_blocks_are_refused_and_sealed_by_the_lowest_limit_of_the_site)
+{
+    uint64_t sequence = 1;
+    struct request *request;
+
+    open_shard();
+    memory_hear(1, BUDGET_LIMIT_MIN);
+    /* There is room for many more than 100 if only their bytes count. */
+    uncommitted_bytes = budget_bytes(BUDGET_LIMIT_MIN, BUDGET_HEADS) - 50000;
+    while ((request = write_batch(7, sequence))->done == 0) {
+        cr_assert_lt(sequence++, 100);
+        apply_to(last_index);
+        expect_end(request, ERR_OK);
+    }
+    expect_end(request, ERR_BUSY);
+    cr_assert_eq(seals_ordered, 0);
+    node.shards = 1024; /* The shard's part is less than it holds. */
+    expect_end(write_batch(7, sequence), ERR_BUSY);
+    cr_assert_eq(seals_ordered, 1);
+    close_shard();
+}
+
+Test(shard, while_memory_is_short_writes_wait_and_entries_are_applied)
+{
+    struct request *request;
+
+    open_shard();
+    request = write_batch(7, 1);
+    memory_set_pressure(MEMORY_SHORT);
+    expect_end(write_batch(7, 2), ERR_BUSY);
+    apply_to(last_index);
+    expect_end(request, ERR_OK);
     close_shard();
 }

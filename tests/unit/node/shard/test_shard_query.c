@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "node/shard/shard_internal.h"
+#include "node/worker/memory.h"
 #include "storage/base/metric.h"
 #include "storage/query/columns.h"
 #include "tests/support/replica.h"
@@ -334,4 +335,30 @@ Test(shard_query, damage_that_a_scan_meets_is_looked_for)
     cr_assert_eq(job_count, 0);
     cr_assert_eq(last.code, ERR_CORRUPT);
     cr_assert_eq(done_count, 2);
+}
+
+Test(shard_query, a_large_answer_waits_for_memory_and_a_small_one_passes)
+{
+    enum { MANY = 8000 };
+    static struct entries_value values[MANY];
+    uint64_t others = 0;
+
+    memory_hold(BUDGET_ANSWERS, &others, memory_budget(BUDGET_ANSWERS));
+    (void)ask();
+    run_all();
+    cr_assert_eq(last_rows, ROWS);
+    for (int i = 0; i < MANY; i++)
+        values[i] =
+            (struct entries_value){"cpu", "b", i, "v", FIELD_INT, key_hash(&i, sizeof i), NULL, 0};
+    replica_write(&replica, &(struct entries_from){0}, values, MANY);
+    (void)ask();
+    run_all();
+    shard_scan_tick(&worker);
+    cr_assert_eq(job_count, 0, "it does not scan in vain");
+    cr_assert_eq(done_count, 1);
+    memory_hold(BUDGET_ANSWERS, &others, 0);
+    shard_scan_tick(&worker);
+    run_all();
+    cr_assert_eq(last_rows, ROWS + MANY);
+    cr_assert_eq(memory_used(BUDGET_ANSWERS), 0);
 }
