@@ -61,10 +61,11 @@ static void free_left(struct io *io, struct batch_sender *sender)
 static void give_up(struct io *io, struct batch_sender *sender, struct batch *batch)
 {
     bool sent = batch->item.sequence != 0; /* It is sent on, and may be stored later. */
-    enum err code = err_set(
-        sent ? ERR_TIMEOUT : ERR_UNAVAILABLE, "shard %u: a batch %s within %" PRIu64 " ms: %s",
-        (unsigned)sender->shard, sent ? "got no answer" : "could not be stored",
-        io->options.timeout_ns / 1000000, *sender->why ? sender->why : "no leader is known");
+    const char *why = *sender->why ? sender->why : "no leader is known";
+    enum err code = err_set(sent ? ERR_TIMEOUT : ERR_UNAVAILABLE,
+                            "shard %u: a batch %s within %" PRIu64 " ms: %s",
+                            (unsigned)sender->shard, sent ? "got no answer" : "could not be stored",
+                            io->options.timeout_ns / 1000000, io->outlived ? IO_OUTLIVED : why);
 
     io_answer(io, batch, code, err_detail());
     sender_give_up(&sender->sender, &batch->item);

@@ -69,6 +69,8 @@ struct io_counts {
     _Atomic size_t bytes_pending; /* Bytes of the batches that are not answered yet. */
 };
 
+#define IO_OUTLIVED "the site went on from one node since the last write: start this writer again"
+
 struct io {
     struct io_options options; /* Set before the thread starts, then only read. */
     uint64_t producer;
@@ -107,6 +109,7 @@ struct io {
     uint64_t cluster;  /* Id of the site, from the first node that answered. */
     bool has_ids;      /* A write was stored, so series may be named by their ids. */
     uint32_t era; /* The era in which that was. In another one the ids are those of other series. */
+    bool outlived; /* The node that greeted last is of another era. */
     uint64_t random;
 };
 

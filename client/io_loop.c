@@ -82,10 +82,9 @@ static enum err ready_cb(void *ctx, struct session *session, const struct messag
         return err_set(ERR_INVALID, "the node is of another cluster than the first one");
     if (hello->server == 0)
         return err_set(ERR_INVALID, "the node has no server id");
-    if (io->has_ids && session_era(session) != io->era)
-        return err_set(
-            ERR_INVALID,
-            "the site went on from one node since the last write: start this writer again");
+    io->outlived = io->has_ids && session_era(session) != io->era;
+    if (io->outlived)
+        return err_set(ERR_INVALID, IO_OUTLIVED);
     io->cluster = hello->cluster;
     if (io->shards == 0 &&
         session_send(session, FRAME_TOPOLOGY, SITE_REQUEST_TOPOLOGY, NULL) != ERR_OK)

@@ -1,4 +1,6 @@
 """Data directories that are put back from copies, and sites that go on from one node."""
+import os
+import pathlib
 import shutil
 import signal
 import subprocess
@@ -219,3 +221,59 @@ def test_copies_that_went_on_unnoticed_do_not_overwrite_who_has_more(site, count
     wait_whole(site, era=1)
     assert [rows(site, node, "any") for node in site.nodes] == [11000] * 3
     assert [len(list(node.dir.glob("set-aside-*/log"))) for node in site.nodes] == [0, 1, 1]
+
+
+def test_a_writer_of_the_era_before_is_refused(site):
+    """It names series by ids, which the site may have lost and given to others."""
+    a = site.nodes[0]
+    with subprocess.Popen([BIN / "millrace", "write", "--node", site.natives(), "--timeout", "3"], text=True,
+                          stdin=subprocess.PIPE, stderr=subprocess.PIPE, env=ENVIRONMENT) as writer:
+        sent = iter(range(1, 1 << 30))
+
+        def has_ids():
+            writer.stdin.write("".join(f"d,k=early v=1 {next(sent)}\n" for _ in range(5000)))
+            writer.stdin.flush()
+            return rows(site, a) > 10000
+        wait_until(has_ids, "nothing is written")
+        assert recover(a, "--force").returncode == 0
+        wait_whole(site, era=1)
+        _, said = writer.communicate("d,k=early v=4711 0\n", timeout=60)
+    assert writer.returncode != 0 and "start this writer again" in said, said
+    assert not [line for line in read(site, a) if ",4711," in line]
+
+
+@pytest.mark.skipif("MILLRACE_OLD_BIN" not in os.environ, reason="needs the programs of the first release")
+def test_a_disk_that_was_replaced_under_the_first_release_is_no_copy(site):
+    _, b, c = site.nodes
+    for programs in (pathlib.Path(os.environ["MILLRACE_OLD_BIN"]), BIN):
+        for node in (c, b):
+            assert node.stop() == 0
+            if node is b and programs != BIN:
+                shutil.rmtree(b.dir)
+            node.bin = programs
+            node.start()
+            wait_rejoined(site, node)
+    assert not [node.number for node in site.nodes if "old copy" in node.log.read_text()]
+
+
+def test_a_group_that_waits_for_its_state_keeps_its_log(make_cluster):
+    site = make_cluster(shards=2, settings="storage: {seal_bytes: 4MiB}\nlog: {file_bytes: 32MiB}\n")
+    site.start()
+    write(site.nodes[0], 0)
+    site.wait_equal()
+    a, _, node = site.nodes
+    assert node.stop() == 0
+    for path in node.dir.glob("shard-1/manifest.mrm*"):
+        path.write_bytes(b"nothing of the kind")
+    node.start(environment={"MILLRACE_FAULT": "rejoin.manifest:broken:1"})
+    first = node.dir / "log" / "00000001.log"
+
+    def has_grown():
+        a.post("/write", "".join(f'big,k={i} s="{os.urandom(20000).hex()}"\n' for i in range(100)).encode())
+        return (node.dir / "log" / "00000004.log").exists()
+    wait_until(has_grown, "the log does not grow", 120)
+    assert first.exists()
+    node.kill()
+    node.start()
+    wait_rejoined(site, node)
+    assert read(site, node, "any") == read(site, a)

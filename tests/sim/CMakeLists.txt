@@ -55,3 +55,6 @@ foreach(rule MEDIAN WRITTEN FRESH SLEPT RAN)
     add_test(NAME sim.clock_without_${rule} COMMAND millrace-sim --seeds 1 20 --clock-off ${rule})
     set_tests_properties(sim.clock_without_${rule} PROPERTIES LABELS sim PASS_REGULAR_EXPRESSION "CLOCK: ")
 endforeach()
+
+add_test(NAME sim.copies COMMAND millrace-sim --seeds 1 ${store_seeds} --copies)
+set_tests_properties(sim.copies PROPERTIES LABELS sim TIMEOUT 600)
