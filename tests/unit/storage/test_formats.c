@@ -11,6 +11,8 @@
 #include <stdlib.h>
 
 #include "storage/base/types.h"
+#include "storage/block/tombstone.h"
+#include "storage/compaction/manifest.h"
 #include "tests/support/replica.h"
 
 enum { FILES = 6, DENSE_ROWS = 300 };
@@ -27,6 +29,8 @@ static const struct golden {
            6,
            5,
            DENSE_ROWS},
+  /* A manifest of version 5. */
+    level_2 = {"store_v3", {"manifest.mrm"}, 0, 0, 0},
   /* Segments of version 2. */
     old = {"store_v1",
            {"manifest.mrm", "00000004.mrc", "00000001.mrs", "00000002.mrs", "00000003.mrs",
@@ -118,7 +122,7 @@ static void golden_path(const struct golden *golden, size_t file, char *ret_path
 
 static void write_golden(struct replica *replica, const struct golden *golden)
 {
-    for (size_t i = 0; i < FILES; i++) {
+    for (size_t i = 0; i < FILES && golden->files[i] != NULL; i++) {
         char path[4096];
         size_t size = 0;
         uint8_t *bytes;
@@ -211,4 +215,38 @@ Test(formats, golden_files_are_read)
 Test(formats, files_of_older_programs_are_read)
 {
     check_reading(&old);
+}
+
+Test(formats, retired_series_and_a_cutoff_taken_back_are_written_as_the_golden_ones)
+{
+    const struct entries_value other = {"other/cpu", "a", 1, "v", FIELD_INT, 1, NULL, 0};
+    const struct seal_database cut = {{"db", 2}, SEAL_WINDOW_DEFAULT_NS, 1700000001000000000, 0, 0};
+    const struct seal_database orders[] = {
+        {{"db", 2}, SEAL_WINDOW_DEFAULT_NS, 0, 0, SEAL_REOPENS},
+        {{"other", 5}, SEAL_WINDOW_DEFAULT_NS, INT64_MIN, 1, SEAL_RETIRES}};
+    enum store_outcome outcome;
+    struct manifest manifest;
+    struct replica replica;
+    size_t size = 0, golden_size;
+    uint8_t *bytes, *want;
+
+    replica_init(&replica);
+    cr_assert_eq(replica_open(&replica), ERR_OK, "%s", err_detail());
+    write_sample(&replica);
+    replica_write(&replica, &(struct entries_from){0}, &other, 1);
+    cr_assert_eq(replica_apply(&replica, entries_drop(0, 7, &cut, 1), &outcome), ERR_OK);
+    cr_assert_eq(replica_apply(&replica, entries_drop(0, 8, orders, 2), &outcome), ERR_OK);
+    if (getenv("GOLDEN_WRITE") != NULL)
+        write_golden(&replica, &level_2);
+    want = read_golden(&level_2, 0, &golden_size);
+    bytes = mem_disk_get(replica.disk, "data/manifest.mrm", &size);
+    cr_assert_eq(size, golden_size);
+    cr_assert_arr_eq(bytes, want, size);
+    cr_assert_eq(manifest_decode(want, size, &manifest), ERR_OK, "%s", err_detail());
+    cr_assert(manifest.retired->size == 1 && manifest.retired->bytes[0] == 1 << 5);
+    cr_assert(tombstones_have_database(&manifest.tombstones));
+    manifest_fini(&manifest);
+    free(bytes);
+    free(want);
+    replica_fini(&replica);
 }
