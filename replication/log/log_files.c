@@ -454,7 +454,8 @@ enum err log_prepare(struct log *log)
     err = remove_spares(log);
     return err != ERR_OK ? err
                          : err_set(ERR_DISK_FULL,
-                                   "log %s: %" PRIu64 " bytes are free, %" PRIu64 " are kept in "
+                                   "log %s: %" PRIu64 " bytes are left with the ballast, %" PRIu64
+                                   " are kept in "
                                    "reserve: free space, or shorten the retention",
                                    log->dir, free_bytes, log->options.reserve_bytes);
 }

@@ -2,6 +2,7 @@
 and that it stays where all disks are slow, is checked on a simulated clock: tests/sim/sim_disk.c."""
 import random
 import resource
+import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -143,6 +144,7 @@ def test_a_limit_of_file_sizes_ends_nothing(make_cluster):
     cluster.start()
     assert post_rows(node, 0, 100)[0] == 204
     assert post_noise(node, "default", SECOND, 1000)[0] == 204
+    node.process.send_signal(signal.SIGXFSZ)  # The log's threads block it, others do not.
     limits = resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE)
     resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (MIB // 4, limits[1]))
     with ThreadPoolExecutor() as pool:
