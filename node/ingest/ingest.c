@@ -51,7 +51,8 @@ enum err ingest_new(struct worker *worker, struct ingest **ret_ingest)
 {
     struct node *node = worker->node;
     struct ingest *ingest = calloc(1, sizeof *ingest);
-    /* The last part is random: a copy of a data directory repeats its epochs, and a clock its times. */
+    /* The last part is random: a copy of a data directory repeats its epochs, and a clock
+     * its times. */
     uint64_t identity[5] = {node->cluster, node->server, worker->number, node->epoch, 0};
     enum err err = ERR_OK;
 

@@ -53,7 +53,8 @@ void testimony_encode(const struct testimony *testimony, struct bytes *out);
 /** Decode untrusted bytes; others may follow them. ERR_CORRUPT, ERR_VERSION. */
 MUST_CHECK enum err testimony_decode(const void *bytes, size_t size, struct testimony *ret);
 
-/** Write the first page, or both. ERR_IO, ERR_NO_MEMORY; ERR_DISK_FULL: the first may be written; ERR_NOT_FOUND: there is no first page. */
+/** Write the first page, or both. ERR_IO, ERR_NO_MEMORY; ERR_DISK_FULL: one may be written;
+ * ERR_NOT_FOUND: there is no first page. */
 MUST_CHECK enum err testimony_save(const struct testimony *testimony, const struct disk *disk,
                                    const char *dir, bool both);
 /** Read the first page that is good. ERR_NOT_FOUND; ERR_CORRUPT: none is; ERR_VERSION, ERR_IO. */

@@ -366,7 +366,8 @@ static void fetch(struct sim_replica *replica)
         struct group_state own;
 
         group_state(replica->group, &own);
-        /* The leader of a quiet shard has sealed no more than we had. A hash can be had for any entry. */
+        /* The leader of a quiet shard has sealed no more than we had. A hash can be had for any
+         * entry. */
         if (!sim->options.store && !replica->node->ghost && own.snapshot > 0 &&
             (install.index < own.snapshot || sim_chance(sim, 1, 2)))
             install.index = own.snapshot;

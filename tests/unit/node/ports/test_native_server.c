@@ -18,6 +18,7 @@
 #include "client/net/token.h"
 #include "client/wire/message.h"
 #include "node/ports/status_report.h"
+#include "node/repair/recovery.h"
 #include "node/repair/scrub.h"
 #include "node/routing/clock_watch.h"
 #include "node/routing/peer.h"
@@ -45,6 +46,12 @@ static enum err query_says;
 void clock_watch_confirm(struct worker *of)
 {
     (void)of;
+}
+
+enum err recovery_order(struct node *of, bool force)
+{
+    (void)of;
+    return force ? ERR_OK : err_set(ERR_INVALID, "the site works");
 }
 
 uint64_t worker_now_ms(void)
