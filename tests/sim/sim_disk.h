@@ -1,7 +1,7 @@
 /*
  * sim_disk.h - disks that are slow, hang or are full (--disks), judged by the product's fitness.h.
  *
- * While other faults go on, disks get into trouble at random, and only safety is checked. Before the
+ * Among the other faults, disks get into trouble at random, and only safety is checked. Before the
  * calm comes a *trial*: one trouble alone, in a cluster that is whole, where promises are checked.
  *
  * Without --disks no call changes anything, nor takes a random number.

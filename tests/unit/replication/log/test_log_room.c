@@ -25,7 +25,8 @@ static enum err store(struct fixture *fixture, uint32_t size)
 
 static void reopen(struct fixture *fixture, enum mem_disk_crash how)
 {
-    mem_disk_crash(fixture->disk, how, 1);
+    if (how != MEM_DISK_PROCESS) /* That would put all of the cache on the disk. */
+        mem_disk_crash(fixture->disk, how, 1);
     fixture_close(fixture);
     cr_assert_eq(fixture_open(fixture), ERR_OK, "%s", err_detail());
     fixture_check(fixture);
