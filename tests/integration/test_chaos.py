@@ -1,0 +1,147 @@
+"""One trouble after the other under verified load: nothing acknowledged is lost or stored twice.
+
+Each round has every trouble once, each at a node of its own choice. CHAOS_MINUTES and SEED in the environment
+lengthen or repeat a run.
+"""
+import collections
+import os
+import random
+import resource
+import shutil
+import signal
+import time
+
+from clocks import DAY, YEAR, Clocks
+from cluster import wait_until
+from disks import HANGS, Disks
+from test_copies import put_back, snapshot
+from test_crashes import SEED
+from test_retention import db, must
+
+MINUTES = float(os.environ.get("CHAOS_MINUTES", "0"))
+HOLD_S = 4 if MINUTES else 1  # The longest that a trouble lasts.
+SETTINGS = "storage: {seal_bytes: 256KiB}\nlog: {file_bytes: 32MiB, bytes_max: 256MiB}\n"
+
+
+class Chaos:
+    def __init__(self, cluster):
+        self.cluster, self.clocks, self.disks = cluster, Clocks(cluster), Disks(cluster)
+        self.chance = random.Random(SEED)
+        self.slept_s = collections.Counter()
+
+    def start(self, node, **settings):
+        clock, disk = self.clocks.environment(node), self.disks.environment(node)
+        node.start(environment={**clock, **disk, **settings,
+                                "LD_PRELOAD": f"{clock['LD_PRELOAD']} {disk['LD_PRELOAD']}"})
+
+    def hold(self):
+        time.sleep(self.chance.uniform(0.3, HOLD_S))
+
+    def is_whole(self):
+        for node in self.cluster.nodes:
+            assert node.is_up(), node.tail()
+        return self.cluster.run("cluster", "check").returncode == 0
+
+    def wrong_clock(self, node):
+        """It stays wrong through the troubles that follow."""
+        for other in self.cluster.nodes:
+            self.clocks.set(other, 0, self.slept_s[other])
+        wait_until(lambda: all(n.status()["clock"]["trusted"] for n in self.cluster.nodes), "clocks are not right")
+        ahead_s = self.chance.choice([node.number * YEAR, -3 * DAY, 100 - time.time()])
+        self.clocks.set(node, ahead_s, self.slept_s[node])
+        self.hold()
+
+    def suspend(self, node):
+        node.process.send_signal(signal.SIGSTOP)
+        self.hold()
+        self.slept_s[node] += 3600
+        self.clocks.set(node, 0, self.slept_s[node])
+        node.process.send_signal(signal.SIGCONT)
+
+    def kill_all(self, _):
+        for node in self.cluster.nodes:
+            node.kill()
+        for node in self.cluster.nodes:
+            self.start(node)
+
+    def no_descriptors(self, node):
+        limits = resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+        self.hold()
+        resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, limits)
+
+    def disk(self, nodes, **trouble):
+        for node in nodes:
+            self.disks.set(node, **trouble)
+        self.hold()
+        for node in nodes:
+            self.disks.set(node)
+
+    def slow_disk(self, node):
+        self.disk([node], sync_ms=self.chance.choice([HANGS, 300]))
+
+    def full_disks(self, node):
+        self.disk(self.chance.choice([[node], self.cluster.nodes]), full=True)
+
+    def failing_seals(self, node):
+        self.disk([node], seals_fail=True)
+
+    def other_settings(self, node):
+        node.kill()
+        self.start(node, **self.chance.choice([{"MILLRACE_CLUSTER_SHARDS": "8"},
+                                               {"MILLRACE_STORAGE_PRODUCERS_MAX": "64"}]))
+        assert node.process.wait(timeout=60) != 0 and "in the data directory" in node.tail(1), node.tail()
+        self.start(node)
+
+    def old_copy(self, node):
+        copy = snapshot(node)
+        self.hold()
+        node.kill()
+        put_back(node, copy)
+        for aside in node.dir.glob("log.damaged-*"):
+            shutil.rmtree(aside)
+        self.start(node)
+
+    TROUBLES = (wrong_clock, suspend, kill_all, no_descriptors, slow_disk, full_disks, failing_seals, other_settings,
+                old_copy)
+
+
+def count(cluster, database, node=None):
+    where = ("--consistency", "any" if node else "linearizable")
+    result = cluster.run("query", "--db", database, "--table", "load_rows", "--agg", "count", "--field", "f0",
+                         "--format", "csv", *where, node=node)
+    return int(must(result).split()[-1])
+
+
+def test_troubles_under_load_lose_and_double_nothing(make_cluster):
+    print(f"SEED={SEED}")
+    cluster = make_cluster(settings=SETTINGS)
+    chaos = Chaos(cluster)
+    for node in cluster.nodes:
+        chaos.start(node)
+    wait_until(lambda: cluster.run("cluster", "finalize").returncode == 0, "not finalized")
+    end, verified = time.monotonic() + MINUTES * 60, {}
+    while not verified or time.monotonic() < end:
+        database = f"round{len(verified)}"
+        must(db(cluster, "create", database, "--retention", "30d"))
+        load = cluster.load("--db", database, "--duration", "3600", "--rate", "5000", "--series", "2000",
+                            "--batch", "100", "--verify", "--protocol", ("native", "http")[len(verified) % 2])
+        try:
+            wait_until(lambda: cluster.run("query", "--db", database, "--table", "load_rows", "--limit", "1",
+                                           "--format", "csv").stdout.count("\n") > 1, "the load does not begin")
+            for trouble in chaos.chance.sample(Chaos.TROUBLES, len(Chaos.TROUBLES)):
+                node = chaos.chance.choice(cluster.nodes)
+                print(time.strftime("%T"), database, trouble.__name__, node.number, flush=True)
+                trouble(chaos, node)
+                wait_until(chaos.is_whole, f"not whole after {trouble.__name__}", 120)
+            load.send_signal(signal.SIGINT)
+            output, _ = load.communicate(timeout=180)
+        finally:
+            load.kill()
+        print(output)
+        assert load.returncode == 0 and "lost 0, doubled 0, invented 0" in output, output
+        verified[database] = count(cluster, database)
+    cluster.wait_equal()
+    for node in cluster.nodes:  # Later troubles have taken nothing of earlier rounds.
+        assert {database: count(cluster, database, node) for database in verified} == verified
+    print(f"{len(verified) * len(Chaos.TROUBLES)} troubles, {sum(verified.values())} rows")
