@@ -7,7 +7,7 @@
 #include "storage/segment/segment_cache.h"
 #include "storage/segment/segment_damage.h"
 
-enum { CACHED_FILES = 2, CACHED_BYTES = 2000, OPEN_MAX = 8, ONE_IN = 100, TRIES_MAX = 1000 };
+enum { CACHED_FILES = 2, CACHED_BYTES = 2000, OPEN_MAX = 8, ONE_IN = 50, TRIES_MAX = 1000 };
 
 static char name[64];
 static const char *off = "";
@@ -42,7 +42,9 @@ const char *sim_files_name(void)
 static enum err take_descriptor(void)
 {
     sim->files_lack = !sim->calm && sim_chance(sim, 1, sim->files_lack ? 2 : ONE_IN);
-    if (!sim->files_lack && segment_cache_weight(SEGMENT_CACHE_FILES) < OPEN_MAX)
+    if (segment_cache_weight(SEGMENT_CACHE_FILES) >= OPEN_MAX)
+        sim_found(sim, NULL, "FILES: segments have taken all descriptors");
+    if (!sim->files_lack)
         return ERR_OK;
     sim->counters->no_descriptor++;
     return err_set(is_off("CODE") ? ERR_IO : ERR_NO_FILES, "Too many open files");
@@ -104,7 +106,5 @@ bool sim_files_again(struct sim_replica *replica, enum err err)
         return false;
     if (segment_any_damaged())
         sim_found(sim, replica, "FILES: a sound segment counts as damaged");
-    else if (err == ERR_NO_FILES && segment_cache_weight(SEGMENT_CACHE_FILES) >= OPEN_MAX)
-        sim_found(sim, replica, "FILES: segments have taken all descriptors");
     return err == ERR_NO_FILES && sim->finding[0] == '\0';
 }

@@ -1,7 +1,7 @@
 /*
  * sim_files.h - descriptors that run out (--files), for the product's store and log.
  *
- * Calls that take a descriptor fail by chance, some in a row, and always while segments have more
+ * Calls that take a descriptor fail by chance, some in a row. Segments must never have more
  * files open than a small process may. The cache of segments is so small that nearly every read
  * opens a file. The node tries again as the product does: no error may be final, and no segment may
  * count as damaged.
