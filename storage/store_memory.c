@@ -10,10 +10,11 @@ enum {
 struct store_memory store_memory(const struct store *store)
 {
     const struct head *head = &store->head;
+    uint64_t series = catalog_new_bytes(store->catalog);
 
     return (struct store_memory){.bytes = head->bytes + head->bytes / ROUNDING_PARTS +
-                                          (uint64_t)head->count * BLOCK_BYTES +
-                                          catalog_new_bytes(store->catalog),
+                                          (uint64_t)head->count * BLOCK_BYTES + series,
+                                 .series_bytes = series,
                                  .frozen = store->seals != NULL};
 }
 

@@ -12,7 +12,8 @@ struct store_memory {
     /* An estimate of what seals would give back: blocks with all that keeps track of them, and new
      * series. With tiny blocks or many new series it is many times the bytes of the head. */
     uint64_t bytes;
-    bool frozen; /* A seal was applied, and has not succeeded yet. */
+    uint64_t series_bytes; /* The part of it that new series take. */
+    bool frozen;           /* A seal was applied, and has not succeeded yet. */
 };
 
 /** Cheap enough for each write. */

@@ -50,7 +50,7 @@ enum {
     CLOCK_OFF_MS = 1000,
 };
 
-#define MEMORY_MIN (UINT64_C(1) << 30)
+#define MEMORY_MIN (UINT64_C(320) << 20) /* Three quarters of it are the default of memory.limit. */
 
 void cli_doctor_say(struct cli_doctor *doctor, enum cli_doctor_result result, const char *check,
                     const char *format, ...)
@@ -106,7 +106,7 @@ static void check_memory(struct cli_doctor *doctor)
 
     cli_size_format(bytes, text);
     cli_doctor_say(doctor, little ? CLI_DOCTOR_WARN : CLI_DOCTOR_OK, "memory", "%s%s", text,
-                   little ? ": set storage.head_bytes_max and limits.query_bytes lower" : "");
+                   little ? ": enough for a small site only; see Sizing in the manual" : "");
 }
 
 static void check_port(struct cli_doctor *doctor, uint16_t port)

@@ -186,6 +186,8 @@ static void print_nodes(const json_t *nodes, const json_t *unreachable, bool col
         if (json_is_true(json_object_get(node, "lacks_descriptors")))
             puts("      files: none can be opened, work waits; raise LimitNOFILE or fs.file-max");
         print_clock(json_object_get(node, "clock"));
+        if (json_is_true(json_object_get(node, "memory_short")))
+            puts("      memory: near memory.limit; writes and large queries wait");
         if (ready && json_string_length(json_object_get(node, "refuses")) > 0)
             printf("      refuses a node: %s\n", string(node, "refuses"));
         print_damaged(json_object_get(node, "damaged"));

@@ -514,6 +514,8 @@ enum err shard_apply(struct shard *shard, uint64_t index, struct buf *payload)
         (stats.head_bytes > HEAD_OVERRUN * shard_head_bytes_max(shard) ||
          shard_memory_is_over(shard)))
         return ERR_BUSY; /* seal_finished() tries again. */
+    if (!shard_memory_take_turn(shard))
+        return ERR_BUSY; /* The tick tries again. */
     err = store_apply(shard->store, index, payload, &outcome, &job);
     if (err != ERR_OK)
         return err;

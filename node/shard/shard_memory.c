@@ -54,3 +54,41 @@ bool shard_memory_is_over(const struct shard *shard)
 {
     return store_memory(shard->store).bytes > room_of(shard, memory_limit()) / 4 * 5;
 }
+
+/* ---- Turns --------------------------------------------------------------------------------- */
+
+static _Atomic uint32_t turn; /* The group that has it; 0: none. */
+
+static bool needs_turn(const struct shard *shard)
+{
+    return store_memory(shard->store).series_bytes > room_of(shard, memory_limit());
+}
+
+bool shard_memory_take_turn(const struct shard *shard)
+{
+    uint32_t holder = 0;
+
+    return !needs_turn(shard) || atomic_compare_exchange_strong(&turn, &holder, shard->number) ||
+           holder == shard->number;
+}
+
+void shard_memory_pass_turn(const struct shard *shard)
+{
+    uint32_t holder = shard->number;
+
+    (void)atomic_compare_exchange_strong(&turn, &holder, 0);
+}
+
+bool shard_memory_tick(const struct shard *shard, const struct board_group *board)
+{
+    static _Atomic uint64_t applied; /* By the group that has the turn, at its last tick. */
+    bool applies;
+
+    if (atomic_load(&turn) != shard->number)
+        return needs_turn(shard);
+    applies = atomic_exchange(&applied, board->group.applied) != board->group.applied &&
+              board->group.applied < board->group.commit;
+    if (!needs_turn(shard) || (!applies && !board->store.sealing && shard->seal_index == 0))
+        shard_memory_pass_turn(shard);
+    return false;
+}

@@ -9,6 +9,10 @@
  * A leader goes by the lowest limit of the site, since every replica holds what it admits. It seals
  * between two writes: a small part fills in less than a tick.
  *
+ * A log that was written with more memory can have far more between two seals. Its entries go to
+ * files (node/worker/spill.h), but new series cannot. So shards whose new series exceed their part
+ * take turns: one applies and seals, and the others wait. One that has nothing to do passes.
+ *
  * Thread   The shard's worker.
  */
 #ifndef NODE_SHARD_SHARD_MEMORY_H
@@ -24,5 +28,12 @@ MUST_CHECK enum err shard_memory_admit(struct shard *shard, uint32_t size);
 bool shard_memory_wants_seal(const struct shard *shard);
 /** Whether this replica should apply nothing until the seal that it has begun is done. */
 bool shard_memory_is_over(const struct shard *shard);
+/** Whether this replica may apply an entry, or has to wait for its turn. */
+bool shard_memory_take_turn(const struct shard *shard);
+/** Give the turn up, if the shard has it. Any thread. */
+void shard_memory_pass_turn(const struct shard *shard);
+/** Every 100 ms, after seals were ordered: pass the turn on. True: the shard may be waiting for it,
+ * and should try again. */
+bool shard_memory_tick(const struct shard *shard, const struct board_group *board);
 
 #endif

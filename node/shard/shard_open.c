@@ -7,6 +7,7 @@
 #include "node/shard/meta.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/shard_internal.h"
+#include "node/shard/shard_memory.h"
 #include "node/worker/memory.h"
 #include "node/worker/spill.h"
 #include "storage/base/clk.h"
@@ -161,6 +162,7 @@ enum err shard_new(struct worker *worker, uint32_t number, struct shard **ret_sh
 
 void shard_free(struct shard *shard)
 {
+    shard_memory_pass_turn(shard);
     if (shard->group != NULL)
         group_free(shard->group);
     if (shard->store != NULL)

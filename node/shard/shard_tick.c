@@ -7,6 +7,7 @@
 #include "node/shard/rejoin.h"
 #include "node/shard/shard_disk.h"
 #include "node/shard/shard_internal.h"
+#include "node/shard/shard_memory.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 
@@ -150,6 +151,8 @@ static void tick(struct shard *shard, bool its_turn, uint64_t now_ms)
     } else if (may_propose && shard->seal_index == 0) {
         shard_seal_tick(shard, &board, its_turn, now_ms);
     }
+    if (shard->store != NULL && shard_memory_tick(shard, &board))
+        group_poke(shard->group);
     unfit = shard_disk_tick(shard, &board.group, now_ms);
     if (may_propose && node_leaves(node))
         (void)shard_hand_over(shard); /* If no other node can lead, this one goes on. */

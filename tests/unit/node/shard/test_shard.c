@@ -9,6 +9,7 @@
 #include "client/wire/message.h"
 #include "node/shard/meta.h"
 #include "node/shard/shard_internal.h"
+#include "node/shard/shard_memory.h"
 #include "node/worker/memory.h"
 #include "tests/support/entries.h"
 #include "tests/support/mem_disk.h"
@@ -682,6 +683,29 @@ Test(shard, while_memory_is_short_writes_wait_and_entries_are_applied)
     memory_set_pressure(MEMORY_SHORT);
     expect_end(write_batch(7, 2), ERR_BUSY);
     apply_to(last_index);
+    expect_end(request, ERR_OK);
+    close_shard();
+}
+
+Test(shard, shards_with_too_many_new_series_apply_in_turns)
+{
+    struct board_group board = {.store.sealing = true};
+    struct request *request;
+    struct shard other;
+
+    open_shard();
+    request = write_batch(7, 1);
+    memory_open(BUDGET_LIMIT_MIN);
+    node.shards = UINT32_MAX; /* One series exceeds a shard's part. */
+    other = shard;
+    other.number = 2;
+    cr_assert(shard_memory_take_turn(&other));
+    (void)shard_memory_tick(&other, &board);
+    cr_assert_eq(shard_apply(&shard, 1, entries[0]), ERR_BUSY);
+    board.store.sealing = false; /* Its leader may never order a seal. */
+    (void)shard_memory_tick(&other, &board);
+    cr_assert(shard_memory_tick(&shard, &board));
+    apply_to(1);
     expect_end(request, ERR_OK);
     close_shard();
 }

@@ -1,0 +1,115 @@
+"""memory.limit: a node keeps to it while it runs, replays and follows, and says when to come back."""
+import base64
+import http.client
+import pathlib
+import random
+
+from cluster import replica_files, total, wait_until
+
+MIB = 1 << 20
+LIMIT = 48 * MIB
+SMALL = ("--set", f"memory.limit={LIMIT}")
+ROWS = 16  # Of a MiB of text.
+
+
+def metric(node, name):
+    return next(float(line.split()[1]) for line in node.get("/metrics")[1].splitlines() if line.startswith(name + " "))
+
+
+def assert_within_limit(node, what="VmHWM:"):
+    process = pathlib.Path(f"/proc/{node.process.pid}")
+    if "jemalloc" in (process / "maps").read_text():  # A sanitizer takes much more.
+        assert int((process / "status").read_text().split(what)[1].split()[0]) * 1024 < LIMIT
+
+
+def write(node, mibs):
+    """Rows that do not compress."""
+    for mib in mibs:
+        chance = random.Random(mib)
+        body = b"".join(b't,s=%d v="%s" %d\n' % (row, base64.b64encode(chance.randbytes(48000)), mib)
+                        for row in range(ROWS))
+        wait_until(lambda: node.post("/write", body)[0] == 204, "the rows are not taken", 60)
+
+
+def count(cluster, node):
+    answer = cluster.run("query", "--table", "t", "--agg", "count", "--format", "csv", node=node)
+    assert answer.returncode == 0, answer.stderr
+    return int(answer.stdout.split()[-1])
+
+
+def test_a_log_that_was_written_with_more_memory_is_replayed_within_the_limit(make_cluster):
+    cluster = make_cluster(nodes=1, settings="memory: {limit: 8GiB}\nstorage: {head_bytes_max: 1GiB}\n")
+    node = cluster.nodes[0]
+    cluster.start()
+    write(node, range(56))
+    wait_until(lambda: total(cluster, "head_bytes")[0] > LIMIT, "the rows are not in memory")
+    node.kill()
+    node.start(*SMALL)
+    cluster.wait_ready()
+
+    def sealed():
+        assert_within_limit(node, "RssAnon:")  # Without the files to which the entries went.
+        return total(cluster, "segment_rows")[0] > 0 and metric(node, "millrace_memory_spilled_bytes") == 0
+
+    wait_until(sealed, "the rows are not sealed", 60)
+    assert count(cluster, node) == 56 * ROWS
+
+
+def test_large_leaders_seal_for_a_small_follower_and_all_have_the_same_files(make_cluster):
+    cluster = make_cluster(settings="memory: {limit: 8GiB}\n")
+    small, *large = cluster.nodes
+    small.start(*SMALL)
+    for node in large:
+        node.start()
+    cluster.wait_ready()
+    wait_until(lambda: all(node.status()["memory_site_limit_bytes"] == LIMIT for node in large), "it is not told")
+    write(large[0], range(4))
+    cluster.wait_equal()
+    small.kill()  # So it leads nothing, and gets all at once.
+    write(large[0], range(4, 24))
+    wait_until(lambda: max(total(cluster, "head_bytes")) < 8 * MIB, "the leaders do not seal")
+    small.start(*SMALL)
+    cluster.wait_ready()
+    cluster.wait_equal(60)
+    wait_until(lambda: sum(total(cluster, "compactions")) == 0, "merges go on", 60)
+    replica_files(cluster)
+    assert count(cluster, small) == 24 * ROWS
+    assert_within_limit(small, "RssAnon:")
+
+
+def test_not_now_is_503_or_429_and_the_wait_grows_while_nothing_is_stored(make_cluster):
+    cluster = make_cluster(nodes=1, workers=1)
+    node = cluster.nodes[0]
+    node.start(*SMALL)
+    cluster.wait_ready()
+
+    def ask(path):
+        connection = http.client.HTTPConnection("127.0.0.1", node.http, timeout=30)
+        connection.request("POST", path, b"t v=1 1\n")
+        answer = connection.getresponse()
+        connection.close()
+        return answer.status, int(answer.getheader("Retry-After", "0"))
+
+    # Text that is stored all or not at all waits for its end, which does not come.
+    holders = [http.client.HTTPConnection("127.0.0.1", node.http) for _ in range(2)]
+    for holder in holders:
+        holder.request("POST", "/api/v3/write_lp?accept_partial=false", b"t v=1 1\n" * (MIB // 8),
+                       {"Content-Length": str(MIB + 1)})
+    wait_until(lambda: ask("/write")[1] >= 2, "the wait does not grow")
+    answers = [ask(path) for path in ("/write", "/api/v2/write", "/api/v3/write_lp")]
+    assert [status for status, _ in answers] == [503, 429, 429]
+    assert all(wait >= 2 for _, wait in answers)
+    for holder in holders:
+        holder.close()
+    wait_until(lambda: ask("/write")[0] == 204, "the memory is not given back")
+
+
+def test_wide_rows_are_written_and_read_back_within_the_limit(make_cluster):
+    cluster = make_cluster(nodes=1)
+    cluster.nodes[0].start(*SMALL)
+    cluster.wait_ready()
+    load = cluster.load("--fields", "250", "--series", "1000", "--batch", "200", "--rate", "20000", "--duration", "1",
+                        "--verify")
+    said = load.communicate(timeout=240)[0]
+    assert load.returncode == 0, said
+    assert_within_limit(cluster.nodes[0])
