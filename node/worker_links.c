@@ -13,6 +13,7 @@
 #include "node/shard/rejoin.h"
 #include "node/shard/shard.h"
 #include "node/shard/shard_disk.h"
+#include "node/worker/memory.h"
 #include "node/worker/spill.h"
 #include "node/worker/testify.h"
 #include "node/worker/trust.h"
@@ -48,7 +49,9 @@ static struct buf *take_entry(void *ctx, struct buf *payload)
 {
     const struct node *node = ctx;
 
-    return spill_take(node->options.node.data_dir, payload);
+    return spill_take(node->options.node.data_dir, payload,
+                      memory_budget(BUDGET_HEADS) + memory_budget(BUDGET_UNAPPLIED) +
+                          memory_budget(BUDGET_INFLIGHT));
 }
 
 static void link_message(void *ctx, uint64_t from, uint32_t group, struct group_message *message)

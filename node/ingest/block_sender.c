@@ -428,12 +428,26 @@ enum err block_sender_row(struct block_sender *sender, struct ingest_request *re
 
 /* ---- End of a turn ------------------------------------------------------------------------- */
 
+/* Many workers times many shards of idle builders would keep memory short for good. */
+static void shrink_builder(struct block_sender *sender)
+{
+    struct block_builder *fresh;
+
+    if (sender->shrunk_round == sender->round || sender->tag_count > 0 || !memory_is_short() ||
+        block_builder_new(&fresh) != ERR_OK)
+        return;
+    block_builder_free(sender->builder);
+    sender->builder = fresh;
+    sender->shrunk_round = sender->round;
+}
+
 void block_sender_flush(struct block_sender *sender, uint64_t now_ms)
 {
     struct sender_item *item;
     uint32_t rows;
 
     give_up_old(sender, now_ms);
+    shrink_builder(sender);
     if (!sender_has_room(&sender->sender, now_ms))
         return;
     rows = block_builder_rows(sender->builder);

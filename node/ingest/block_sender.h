@@ -54,7 +54,8 @@ struct block_sender {
     uint64_t bytes;       /* Bytes of all blocks that were cut. */
 
     /* The rows that are not in a block yet. */
-    uint64_t cut_bytes; /* A block is cut when the builder has so many. */
+    uint64_t shrunk_round; /* The round in which the builder last gave its memory back. */
+    uint64_t cut_bytes;    /* A block is cut when the builder has so many. */
     struct block_builder *builder;
     /* Counts blocks. The handle of a series is valid for one of them. */
     uint64_t round;

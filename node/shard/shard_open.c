@@ -183,7 +183,9 @@ enum err shard_replay(struct shard *shard, const struct log_record *record)
     if (shard->store != NULL && !shard->starts_later &&
         record->index <= store_sealed_index(shard->store))
         return group_replay_sealed(shard->group, record);
-    kept.payload = spill_take(shard->worker->node->options.node.data_dir, buf_ref(record->payload));
+    /* The rest of the budget is for their new series, which take much more than the entries. */
+    kept.payload = spill_take(shard->worker->node->options.node.data_dir, buf_ref(record->payload),
+                              memory_budget(BUDGET_HEADS) / 3);
     err = group_replay(shard->group, &kept);
     buf_unref(kept.payload);
     return err;

@@ -103,10 +103,8 @@ static struct buf *copy(const char *dir, const struct buf *entry)
     return buf;
 }
 
-struct buf *spill_take(const char *dir, struct buf *entry)
+struct buf *spill_take(const char *dir, struct buf *entry, uint64_t most)
 {
-    uint64_t most = memory_budget(BUDGET_HEADS) + memory_budget(BUDGET_UNAPPLIED) +
-                    memory_budget(BUDGET_INFLIGHT);
     struct buf *spilled = NULL;
 
     if (memory_used(BUDGET_HEADS) + entry->size > most || memory_is_short()) {

@@ -19,9 +19,10 @@
 
 #include "storage/base/buf.h"
 
-/** Take an entry in that came from the log or from a leader: count it, or if the budgets of entries
- * are used up, move it to a file in `dir`. Takes over the reference, and returns one. */
-struct buf *spill_take(const char *dir, struct buf *entry);
+/** Take an entry in that came from the log or from a leader: count it, or if entries would take
+ * more than `most` bytes, move it to a file in `dir`. Takes over the reference, and returns
+ * one. */
+struct buf *spill_take(const char *dir, struct buf *entry, uint64_t most);
 
 /** Now and then: let go of the newest file if its bufs are gone. `shrink`: also take the pages of
  * all files out of resident memory. Never waits for spill_take(). */

@@ -2,6 +2,7 @@
  * Text becomes rows, whatever way it comes in, and every request ends once. What becomes of a line
  * is in test_ingest_lines.c.
  */
+#include "node/worker/memory.h"
 #include "tests/support/seed.h"
 #include "tests/unit/node/ingest/ingest_fake.h"
 
@@ -287,4 +288,30 @@ Test(ingest, refuses_requests_when_too_many_bytes_wait)
     settle();
     free(text);
     close_ingest();
+}
+
+Test(ingest, refuses_for_the_bytes_of_other_workers_and_goes_on_after_short_memory)
+{
+    struct ingest_options options = {.database = "db", .time_unit_ns = 1};
+    struct ingest_request *request;
+    uint64_t others = 0;
+
+    open_ingest();
+    request = begin(false);
+    memory_hold(BUDGET_INGEST, &others, memory_budget(BUDGET_INGEST));
+    give(request, "t,k=a v=0i 1\n", true);
+    settle();
+    cr_assert_eq(result.code, ERR_BUSY);
+    memory_hold(BUDGET_INGEST, &others, 0);
+    for (unsigned i = 0; i < 2; i++) {
+        memory_set_pressure(MEMORY_SHORT);
+        ingest_flush(ingest);
+        cr_assert_eq(ingest_begin(ingest, &options, done_cb, NULL, &request), ERR_BUSY);
+        memory_set_pressure(MEMORY_AMPLE);
+        give(begin(false), "t,k=a v=0i 1\n", true);
+        settle();
+        cr_assert_eq(result.accepted, 1);
+    }
+    close_ingest();
+    cr_assert_eq(memory_used(BUDGET_INGEST), 0);
 }

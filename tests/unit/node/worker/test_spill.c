@@ -11,7 +11,7 @@ static struct buf *take(const char *dir, uint32_t size, uint8_t byte)
 
     entry->size = size;
     memset(entry->bytes, byte, size);
-    return spill_take(dir, entry);
+    return spill_take(dir, entry, memory_budget(BUDGET_HEADS));
 }
 
 static uint32_t size_of(unsigned number)
