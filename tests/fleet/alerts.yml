@@ -63,6 +63,8 @@ tests:
       - {series: 'process_uptime_seconds{job="millrace", site="unread"}', values: '0+240x1000'}
       - {series: 'millrace_scrub_last_complete_seconds{job="millrace", site="unread"}', values: '0x1000'}
       - {series: 'millrace_rejoining_groups{job="millrace", site="stuck"}', values: '4x1000'}
+      - {series: 'millrace_memory_short{job="millrace", site="steady"}', values: '0x358 1 0x640'}
+      - {series: 'millrace_memory_short{job="millrace", site="small"}', values: '1x1000'}
     promql_expr_test:
       - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
         eval_time: 24h
@@ -71,6 +73,7 @@ tests:
           - {labels: '{alertname="MillraceDataDamaged", site="damaged"}', value: 1}
           - {labels: '{alertname="MillraceDiskDies", site="dying"}', value: 1}
           - {labels: '{alertname="MillraceRejoinHangs", site="stuck"}', value: 1}
+          - {labels: '{alertname="MillraceMemoryShort", site="small"}', value: 1}
       - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
         eval_time: 64h
         exp_samples:
@@ -80,6 +83,7 @@ tests:
           - {labels: '{alertname="MillraceDiskDies", site="dying"}', value: 1}
           - {labels: '{alertname="MillraceDataNotVerified", site="unread"}', value: 1}
           - {labels: '{alertname="MillraceRejoinHangs", site="stuck"}', value: 1}
+          - {labels: '{alertname="MillraceMemoryShort", site="small"}', value: 1}
 
   - name: load, leaders, releases
     interval: 1m

@@ -80,6 +80,14 @@ groups:
           summary: "{{ $labels.node }} of site {{ $labels.site }} has not read all its files for two days"
           action: "Raise storage.scrub_rate: damage is mended only once it is found."
 
+      - alert: MillraceMemoryShort
+        expr: avg_over_time(millrace_memory_short{job="millrace"}[10m]) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} of site {{ $labels.site }} is near its memory.limit, so writes wait"
+          action: "Raise memory.limit, or the limit of its control group. See 'Sizing' in the manual."
+
       - alert: MillraceRejoinHangs
         expr: millrace_rejoining_groups{job="millrace"} > 0
         for: 1h

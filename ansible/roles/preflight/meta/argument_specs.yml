@@ -7,7 +7,7 @@ argument_specs:
     options:
       millrace_preflight_memory_mib:
         type: int
-        default: 900
+        default: 400
         description: The least memory of a node, in MiB.
       millrace_preflight_disk_mib:
         type: int

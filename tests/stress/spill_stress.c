@@ -1,0 +1,50 @@
+/*
+ * Threads spill entries and free each other's, while files are tidied: no byte changes, and no file
+ * stays.
+ */
+#include <pthread.h>
+#include <string.h>
+
+#include "node/worker/spill.h"
+#include "storage/base/check.h"
+#include "storage/base/metric.h"
+
+enum { THREADS = 4, TURNS = 500, SLOTS = 16, SIZE = 20000 };
+
+static struct buf *_Atomic slots[SLOTS];
+
+static void drop(struct buf *entry)
+{
+    CHECK(entry == NULL || entry->bytes[entry->size - 1] == (uint8_t)entry->size);
+    buf_unref(entry);
+}
+
+static void *run(void *arg)
+{
+    for (uint32_t i = 0; i < TURNS; i++) {
+        struct buf *entry = buf_new(SIZE + i);
+
+        CHECK(entry != NULL);
+        entry->size = entry->capacity;
+        memset(entry->bytes, (uint8_t)entry->size, entry->size);
+        drop(atomic_exchange(&slots[i % SLOTS], spill_take("/tmp", entry, 0)));
+        spill_tidy(i % SLOTS == 0);
+    }
+    return arg;
+}
+
+int main(void)
+{
+    pthread_t threads[THREADS];
+
+    for (int i = 0; i < THREADS; i++)
+        CHECK(pthread_create(&threads[i], NULL, run, NULL) == 0);
+    for (int i = 0; i < THREADS; i++)
+        (void)pthread_join(threads[i], NULL);
+    CHECK(metric_sum(METRIC_MEMORY_SPILLED) > 0);
+    for (int i = 0; i < SLOTS; i++)
+        drop(slots[i]);
+    spill_tidy(false);
+    CHECK(metric_sum(METRIC_MEMORY_SPILLED) == 0);
+    return 0;
+}
