@@ -89,6 +89,21 @@ static unsigned trailing(struct group *group, uint64_t index)
     return (unsigned)(lag < group->options.lag_max ? lag : group->options.lag_max);
 }
 
+/* After a start the store may hold entries that are not known to be committed yet. Once their slots
+ * are gone, their sizes cannot be taken off the bytes in flight any more. */
+static void trim(struct group *group, uint64_t through)
+{
+    for (uint64_t index = group->commit + 1; index <= through; index++) {
+        const struct mirror_slot *slot = mirror_at(&group->mirror, index);
+
+        if (slot == NULL)
+            continue;
+        CHECK(group->uncommitted_bytes >= slot->size);
+        group->uncommitted_bytes -= slot->size;
+    }
+    mirror_drop(&group->mirror, through);
+}
+
 void group_finish_seal(struct group *group)
 {
     struct group_snapshot *sealing = &group->sealing;
@@ -121,7 +136,7 @@ void group_finish_seal(struct group *group)
     group->snapshot = *sealing;
     *sealing = (struct group_snapshot){0};
     if (group_step(group, &event) == 0)
-        mirror_drop(&group->mirror, group->raft.trail.offset);
+        trim(group, group->raft.trail.offset);
 }
 
 void group_evict(struct group *group, uint64_t index)

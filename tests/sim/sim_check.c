@@ -164,6 +164,8 @@ void sim_check_state(struct sim_replica *replica)
     if (state.commit < replica->commit_seen)
         sim_found(replica->node->sim, replica, "the commit index went back");
     replica->commit_seen = state.commit;
+    if (state.commit == state.last && state.inflight_bytes > 0)
+        sim_found(replica->node->sim, replica, "bytes count as in flight, but all is committed");
     if (state.durable > state.last || state.applied > state.durable ||
         (state.applied > state.commit && state.applied > replica->store.sealed_index))
         sim_found(replica->node->sim, replica, "durable, applied and commit do not fit together");
