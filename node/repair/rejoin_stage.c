@@ -104,7 +104,7 @@ static enum err poll(struct rejoin_thread *thread, uint32_t group, struct poll *
 
 bool rejoin_is_behind(struct rejoin_thread *thread, uint32_t group, uint64_t last)
 {
-    struct poll who;
+    struct poll who = {0};
     bool behind = poll(thread, group, &who) == ERR_OK && last + 1 < who.state.first;
 
     if (behind)
@@ -314,7 +314,7 @@ static enum err take_snapshot(struct rejoin_thread *thread, uint32_t number,
 enum err rejoin_stage(struct rejoin_thread *thread, uint32_t group)
 {
     struct fetch_piece whole = {.shard = shard_of(group), .kind = FETCH_KIND_SNAPSHOT};
-    struct poll who;
+    struct poll who = {0};
     uint8_t *bytes;
     enum err err = poll(thread, group, &who);
 

@@ -377,6 +377,12 @@ Test(native, lets_an_administrator_in_when_it_is_full)
     client = connect_admin();
     say_hello(PROTOCOL_VERSION, ROLE_CLIENT);
     (void)expect(FRAME_HELLO_OK, 1);
+    ask(FRAME_RECOVER, 20, "\0\0\0\0\1", 5);
+    (void)expect(FRAME_RECOVER_OK, 20);
+    ask(FRAME_RECOVER, 21, "\1\0\0\0\1", 5); /* Another era. */
+    expect_error(21, ERR_INVALID);
+    ask(FRAME_RECOVER, 22, "\0\0\0\0\1", 6);
+    expect_error(22, ERR_INVALID);
     ask(FRAME_DRAIN, 3, "\1", 1);
     (void)expect(FRAME_DRAIN_OK, 3);
     cr_assert(atomic_load(&node.draining));
@@ -398,6 +404,8 @@ Test(native, lets_an_administrator_in_when_it_is_full)
 Test(native, takes_orders_to_the_node_from_an_administrator_alone)
 {
     open_greeted();
+    ask(FRAME_RECOVER, 20, "\0\0\0\0\1", 5);
+    expect_error(20, ERR_INVALID);
     ask(FRAME_DRAIN, 2, "\1", 1);
     expect_error(2, ERR_INVALID);
     cr_assert_not(atomic_load(&node.draining));

@@ -8,6 +8,7 @@
 #include "node/shard/meta.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/shard_internal.h"
+#include "replication/raft/group_alone.h"
 #include "storage/compaction/manifest.h"
 #include "storage/store_damage.h"
 #include "tests/support/replica.h"
@@ -75,6 +76,13 @@ bool rejoin_install(const struct rejoin *rejoin, uint32_t group, struct group_in
 }
 
 static bool is_lost;
+
+bool group_stands_by(const struct group *of, uint64_t server)
+{
+    (void)of;
+    (void)server;
+    return false;
+}
 
 bool rejoin_is_lost(const struct rejoin *rejoin, uint32_t group)
 {
