@@ -107,7 +107,7 @@ cluster_tests() {
     build "$1" programs || return 1
     python=python3
     python3 -c 'import pytest, xdist' 2>/dev/null || python=/usr/bin/python3
-    kept=$(mktemp -d "${TMPDIR:-/tmp}/millrace-clusters.XXXXXX") # Some 20 GB: gone unless one fails.
+    kept=$(mktemp -d "${TMPDIR:-/tmp}/millrace-clusters.XXXXXX") # Gone unless a test fails.
     run "$1-integration" env MILLRACE_BIN="$PWD/build/$1/bin" \
         "$python" -m pytest tests/integration -p no:cacheprovider -n "$((jobs + 1))" \
         --basetemp "$kept" --junit-xml "$logs/$1-integration.xml" && rm -rf "$kept"

@@ -87,7 +87,7 @@ static void check_clock(struct cli_doctor *doctor)
     else if (state == TIME_ERROR || (clock.status & STA_UNSYNC) != 0)
         cli_doctor_say(doctor, CLI_DOCTOR_WARN, "clock",
                        "nothing keeps it right: run chrony or systemd-timesyncd; rows without a "
-                       "time get this one, and retention goes by it");
+                       "time and retention go by the clocks of the site");
     else if (clock.maxerror / 1000 > CLOCK_OFF_MS)
         cli_doctor_say(doctor, CLI_DOCTOR_WARN, "clock",
                        "it may be off by %ld ms: see the servers "

@@ -125,3 +125,26 @@ tests:
         eval_time: 26h
         exp_samples:
           - {labels: '{alertname="MillraceReleasesDiffer", site="half"}', value: 1}
+
+  - name: clocks, seals, copies and memory
+    interval: 1m
+    input_series:
+      - {series: 'millrace_clock_trusted{job="millrace", site="steady"}', values: '1x86 0x4'}
+      - {series: 'millrace_clock_trusted{job="millrace", site="troubled"}', values: '0x90'}
+      - {series: 'millrace_retention_waits{job="millrace", site="steady"}', values: '0x86 1x4'}
+      - {series: 'millrace_retention_waits{job="millrace", site="troubled"}', values: '1x90'}
+      - {series: 'millrace_disk_seals_failing{job="millrace", site="steady"}', values: '0x86 1x4'}
+      - {series: 'millrace_disk_seals_failing{job="millrace", site="troubled"}', values: '1x90'}
+      - {series: 'millrace_old_copies{job="millrace", site="steady"}', values: '0x86 1x4'}
+      - {series: 'millrace_old_copies{job="millrace", site="troubled"}', values: '1x90'}
+      - {series: 'millrace_memory_short{job="millrace", site="steady"}', values: '0x86 1x4'}
+      - {series: 'millrace_memory_short{job="millrace", site="troubled"}', values: '1x90'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="MillraceClockWrong", site="troubled"}', value: 1}
+          - {labels: '{alertname="MillraceRetentionWaits", site="troubled"}', value: 1}
+          - {labels: '{alertname="MillraceSealsFail", site="troubled"}', value: 1}
+          - {labels: '{alertname="MillraceOldCopy", site="troubled"}', value: 1}
+          - {labels: '{alertname="MillraceMemoryShort", site="troubled"}', value: 1}

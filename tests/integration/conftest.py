@@ -1,4 +1,5 @@
 """A cluster for each test, stopped at its end; its logs are shown when the test failed."""
+import shutil
 import signal
 
 import pytest
@@ -31,6 +32,7 @@ def make_cluster(tmp_path, request):
         else:
             # 2: it refused to start, as the test has asserted.
             assert all(code in (0, 1, 2, -signal.SIGKILL) for code in codes), codes
+            shutil.rmtree(cluster.dir, ignore_errors=True)  # A node takes some 170 MB.
 
 
 @pytest.fixture

@@ -142,3 +142,43 @@ groups:
         annotations:
           summary: "The nodes of site {{ $labels.site }} have run {{ $value }} releases for a day"
           action: "Finish the upgrade, or take it back: the playbooks upgrade and rollback."
+
+      - alert: MillraceClockWrong
+        expr: millrace_clock_trusted{job="millrace"} == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} of site {{ $labels.site }} does not trust its clock"
+          action: "Set it. With a second wrong clock, retention waits and lines without a time may be refused."
+
+      - alert: MillraceRetentionWaits
+        expr: millrace_retention_waits{job="millrace"} > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} of site {{ $labels.site }} drops no old rows, since too few clocks agree"
+          action: "The disk fills meanwhile. See 'Clocks' in the manual."
+
+      - alert: MillraceSealsFail
+        expr: millrace_disk_seals_failing{job="millrace"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} of site {{ $labels.site }} cannot write its segments"
+          action: "Its log grows until the disk is full. The node logs the reason."
+
+      - alert: MillraceOldCopy
+        expr: millrace_old_copies{job="millrace"} > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.node }} of site {{ $labels.site }} sees a node that runs on an old copy of its data"
+          action: "That node does not vote. millrace status says what may be missing, and what to do."
+
+      - alert: MillraceMemoryShort
+        expr: millrace_memory_short{job="millrace"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} of site {{ $labels.site }} is at its memory.limit"
+          action: "Writes and large queries wait. See 'Sizing' in the manual."
