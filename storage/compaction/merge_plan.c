@@ -286,7 +286,9 @@ static enum err count_sources(struct merge_plan *plan)
     enum err err = ERR_OK;
 
     for (uint32_t i = 0; i < plan->source_count && err == ERR_OK; i++) {
-        if (plan->sources[i].rows == 0)
+        /* A seal of many days would otherwise unpack every block for each of them. */
+        if (plan->sources[i].rows == 0 || plan->sources[i].time_min_ns > plan->filter.last_ns ||
+            plan->sources[i].time_max_ns < plan->filter.from_ns)
             continue;
         err = merge_plan_go_on(plan);
         if (err == ERR_OK)
