@@ -275,6 +275,9 @@ static bool all_are_whole(const struct sim *sim)
             struct group_state state;
 
             group_state(sim->nodes[i].replicas[k].group, &state);
+            /* One that lags may restart to rejoin, and RACE needs its witness to stay up. */
+            if (sim->calm && sim->copies->step == IDLE && state.applied < sim->chains[k].last)
+                return false;
             if (state.voters < sim->node_count ||
                 (sim->copies->step == HEALS && state.durable < state.last))
                 return false;
