@@ -26,11 +26,11 @@
 #include "storage/block/block_builder.h"
 #include "storage/block/seal_order.h"
 #include "storage/scan/scan.h"
+#include "storage/scan/scan_load.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/store_internal.h"
 #include "storage/store_last.h"
 #include "tests/bench/meter.h"
-#include "tests/support/contents.h"
 
 enum {
     SERIES = 1000000,
@@ -331,7 +331,9 @@ static uint64_t scan_last(struct store *store, const struct query *query)
     uint64_t rows = 0;
 
     store_last_begin(store, query, &found);
-    snapshot = contents_snapshot(store);
+    snapshot = store_snapshot(store, NULL);
+    CHECK(snapshot != NULL);
+    CHECK(scan_load(snapshot, NULL, &(struct scan_limits){0}) == ERR_OK);
     CHECK(snapshot != NULL);
     meter_must(scan_found(snapshot, query, &no_limits, count_rows, &rows, &next, &found));
     snapshot_free(snapshot);
