@@ -334,7 +334,6 @@ static uint64_t scan_last(struct store *store, const struct query *query)
     snapshot = store_snapshot(store, NULL);
     CHECK(snapshot != NULL);
     CHECK(scan_load(snapshot, NULL, &(struct scan_limits){0}) == ERR_OK);
-    CHECK(snapshot != NULL);
     meter_must(scan_found(snapshot, query, &no_limits, count_rows, &rows, &next, &found));
     snapshot_free(snapshot);
     store_last_learn(store, query, &found);
