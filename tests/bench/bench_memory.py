@@ -8,7 +8,8 @@ The limit is a control group of version 1 where one can be made, and the node ha
 the setting, and the peak of resident memory has to stay below it. Runs may go side by side. The oldest rows of a load
 are dropped beyond --disk, so its rows are lost if the shards have applied fewer than were acknowledged.
 
-Exit code 1: a node ended, exceeded its limit, or lost rows. Rates are only reported.
+Exit code 1: a node ended, exceeded its limit, or lost rows. Rates are only reported. Short runs flatter the node
+without a limit, which ends with more rows unsealed.
 """
 import argparse
 import concurrent.futures
