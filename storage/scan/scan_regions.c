@@ -110,8 +110,10 @@ static bool split_time(const struct scan_region *region, struct scan_region halv
 
     halves[0] = halves[1] = *region;
     halves[0].last_ns = middle_ns;
+    if (region->last_ns <= region->from_ns)
+        return false;
     halves[1].from_ns = middle_ns + 1;
-    return region->last_ns > region->from_ns;
+    return true;
 }
 
 static bool split_series(const struct scan_region *region, struct scan_region halves[2])
