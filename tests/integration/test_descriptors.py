@@ -8,7 +8,7 @@ import socket
 import subprocess
 import time
 
-from cluster import BIN, ENVIRONMENT, total, wait_until
+from cluster import BIN, ENVIRONMENT, wait_until
 
 DAY_NS = 86400 * 10**9
 NOW = time.time_ns()
@@ -52,9 +52,21 @@ def get_status(connection):
     return json.load(connection.getresponse())
 
 
-def write_days(cluster, first, count):
-    assert cluster.nodes[0].post("/write", lines(range(first, first + count)))[0] == 204
-    wait_until(lambda: total(cluster, "segments")[0] >= first + count, "they are not sealed")
+def write_days(cluster, first, count, writer=None):
+    """Until each has a segment. A seal amid the request may leave too few rows for the next one."""
+    node = cluster.nodes[0]
+
+    def write(days):
+        assert (post(writer, lines(days)) if writer else node.post("/write", lines(days))[0]) == 204
+
+    def sealed():
+        shard = node.status()["shards"][0]
+        if not shard["sealing"] and 0 < shard["head_bytes"] < 65536:
+            write(range(first, first + count))
+        return shard["segments"] >= first + count
+
+    write(range(first, first + count))
+    wait_until(sealed, "they are not sealed", 90)
 
 
 def expect_rows(cluster, count):
@@ -78,8 +90,7 @@ def test_more_segments_and_more_idle_clients_than_descriptors(make_cluster):
         for port in [node.http, node.native] * LIMIT:
             stack.enter_context(socket.create_connection(("127.0.0.1", port)))
         wait_until(lambda: node.status()["connections"] >= most, "the admin port does not answer")
-        assert post(writer, lines(range(240, 300))) == 204
-        wait_until(lambda: total(cluster, "segments") == [300], "they are not sealed")
+        write_days(cluster, 240, 60, writer)
     wait_until(lambda: node.status()["connections"] < 5, "they stay")
     expect_rows(cluster, 300)
     assert "millrace_descriptors_lacked_total 0\n" in node.get("/metrics")[1]
