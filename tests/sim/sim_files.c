@@ -9,7 +9,7 @@
 
 enum { CACHED_FILES = 2, CACHED_BYTES = 2000, OPEN_MAX = 8, ONE_IN = 50, TRIES_MAX = 1000 };
 
-static char name[64];
+static bool chosen;
 static const char *off = "";
 
 /* The table's context is the mem_disk's, so the run is known from here. */
@@ -26,15 +26,10 @@ bool sim_files_choose(const char *rule)
 {
     if (rule != NULL)
         off = rule;
-    (void)snprintf(name, sizeof name, " --files%s%s", is_off("") ? "" : "-off ", off);
+    chosen = true;
     segment_cache_limit(SEGMENT_CACHE_FILES, is_off("CACHE") ? UINT64_MAX : CACHED_FILES);
     segment_cache_limit(SEGMENT_CACHE_DIRECTORIES, CACHED_BYTES);
     return rule == NULL || is_off("CODE") || is_off("WAIT") || is_off("CACHE");
-}
-
-const char *sim_files_name(void)
-{
-    return name;
 }
 
 /* ---- The disk ------------------------------------------------------------------------------ */
@@ -76,7 +71,7 @@ const struct disk *sim_files_store_disk(struct sim_node *node)
 {
     struct disk *disk = &scarce[node->server - 1];
 
-    if (name[0] == '\0')
+    if (!chosen)
         return mem_disk_table(node->disk);
     sim = node->sim;
     *disk = *mem_disk_table(node->disk);
@@ -102,7 +97,7 @@ const struct disk *sim_files_log_disk(struct sim_node *node)
 
 bool sim_files_again(struct sim_replica *replica, enum err err)
 {
-    if (name[0] == '\0')
+    if (!chosen)
         return false;
     if (segment_any_damaged())
         sim_found(sim, replica, "FILES: a sound segment counts as damaged");

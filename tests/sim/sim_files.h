@@ -21,8 +21,6 @@
  *        waits for one. CACHE: segments that are not read give theirs back.
  */
 bool sim_files_choose(const char *rule);
-/** The options that repeat that choice; "" if it is off. */
-const char *sim_files_name(void);
 
 /** The node's disk, as its stores and as its log see it. Borrowed until its next start. */
 const struct disk *sim_files_store_disk(struct sim_node *node);

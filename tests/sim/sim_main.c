@@ -41,9 +41,7 @@ struct job {
 static struct sim_options options;
 static uint64_t first = 1, count = 200;
 static uint32_t job_count = 2;
-static const char *guards_off_names = "";
-static char copies_name[64];
-static char disks_name[64];
+static char faults[256]; /* The options that chose them, for the command that repeats a seed. */
 
 /* ---- Options ------------------------------------------------------------------------------- */
 
@@ -59,12 +57,8 @@ enum { GUARD_COUNT = sizeof guard_names / sizeof guard_names[0] };
 static bool take_copies(const char *rule)
 {
     options.rejoin = options.copies = true;
-    if (rule == NULL) {
-        if (options.witness_off == 0)
-            (void)snprintf(copies_name, sizeof copies_name, " --copies");
+    if (rule == NULL)
         return true;
-    }
-    (void)snprintf(copies_name, sizeof copies_name, " --witness-off %s", rule);
 #define RULE_IF_NAMED(name, bit) | (uint32_t)(strcmp(rule, #name) == 0) << (bit)
     options.witness_off = 0 WITNESS_RULE_TABLE(RULE_IF_NAMED);
     return options.witness_off != 0;
@@ -74,12 +68,8 @@ static bool take_copies(const char *rule)
 static bool take_disks(const char *rule)
 {
     options.disks = true;
-    if (rule == NULL) {
-        if (options.disks_off == SIM_DISK_ALL_ON)
-            (void)snprintf(disks_name, sizeof disks_name, " --disks");
+    if (rule == NULL)
         return true;
-    }
-    (void)snprintf(disks_name, sizeof disks_name, " --disks-off %s", rule);
     options.disks_off = sim_disk_rule(rule);
     return options.disks_off != SIM_DISK_ALL_ON;
 }
@@ -136,7 +126,6 @@ static bool parse_guards(const char *names)
             return false;
         options.guards_off |= guard_names[i].bit;
     }
-    guards_off_names = names;
     return true;
 }
 
@@ -160,12 +149,22 @@ static const struct option longs[] = {{"seeds", required_argument, NULL, 's'},
                                       {"help", no_argument, NULL, '?'},
                                       {NULL, 0, NULL, 0}};
 
+static void note_fault(const char *option, const char *value)
+{
+    size_t used = strlen(faults);
+
+    (void)snprintf(faults + used, sizeof faults - used, " --%s%s%s", option,
+                   value != NULL ? " " : "", value != NULL ? value : "");
+}
+
 static bool parse(int argc, char **argv)
 {
     uint64_t jobs = job_count;
     bool good = true;
 
-    for (int option; good && (option = getopt_long(argc, argv, "", longs, NULL)) != -1;) {
+    for (int option, at = 0; good && (option = getopt_long(argc, argv, "", longs, &at)) != -1;) {
+        if (strchr("sjv", option) == NULL)
+            note_fault(longs[at].name, optarg);
         switch (option) {
         case 's':
             good =
@@ -220,15 +219,6 @@ static bool parse(int argc, char **argv)
 
 /* ---- Running ------------------------------------------------------------------------------- */
 
-static const char *rejoin_name(void)
-{
-    if (options.copies)
-        return copies_name;
-    if (options.leader_alone)
-        return " --leader-alone";
-    return options.rejoin ? " --rejoin" : "";
-}
-
 static void note_finding(struct job *job, uint64_t seed, const char *what)
 {
     uint32_t i = 0;
@@ -242,10 +232,8 @@ static void note_finding(struct job *job, uint64_t seed, const char *what)
         (void)snprintf(job->kind[job->kinds++].what, SIM_FINDING_MAX, "%s", what);
     if (job->kind[i].count++ < SHOWN_MAX) {
         (void)printf("seed %" PRIu64 ": %s\n  again: millrace-sim --seeds %" PRIu64
-                     " 1 --verbose%s%s%s%s%s%s%s%s\n",
-                     seed, what, seed, options.store ? " --store" : "", options.hot ? " --hot" : "",
-                     rejoin_name(), sim_files_name(), sim_settings_arguments(), disks_name,
-                     *guards_off_names ? " --guards-off " : "", guards_off_names);
+                     " 1 --verbose%s\n",
+                     seed, what, seed, faults);
         (void)fflush(stdout);
     }
 }
@@ -329,10 +317,8 @@ static void add_job(struct job *all, const struct job *job)
 
 static void report(const struct job *all)
 {
-    (void)printf("seeds %" PRIu64 " to %" PRIu64 "%s%s%s%s%s%s%s%s: %" PRIu64 " findings\n ", first,
-                 first + count - 1, options.store ? ", store" : "", options.hot ? ", hot" : "",
-                 rejoin_name(), sim_files_name(), sim_settings_arguments(), disks_name,
-                 *guards_off_names ? ", without " : "", guards_off_names, all->findings);
+    (void)printf("seeds %" PRIu64 " to %" PRIu64 "%s: %" PRIu64 " findings\n ", first,
+                 first + count - 1, faults, all->findings);
 #define SHOW(name) (void)printf(" %s=%" PRIu64, #name, all->counters.name);
     SIM_COUNTERS(SHOW)
     (void)printf("\n");

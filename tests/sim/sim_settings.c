@@ -11,8 +11,6 @@ enum { PRODUCERS = 64 };
 /* The first three leave a setting out of the charter, the others a place where it is compared. */
 enum rule { NONE, OF_NODES, OF_SHARDS, OF_PRODUCERS, AT_START, AT_LEARNING, AT_PEERS, RULES };
 
-static char arguments[64];
-
 bool sim_settings_take(struct sim_options *options, const char *rule)
 {
     static const char *const names[RULES] = {"",      "NODES", "SHARDS", "PRODUCERS",
@@ -23,15 +21,7 @@ bool sim_settings_take(struct sim_options *options, const char *rule)
         if (strcmp(rule, names[i]) == 0)
             options->charter_off = i;
     }
-    (void)snprintf(arguments, sizeof arguments, "%s%s",
-                   options->charter_off == NONE ? " --settings" : " --charter-off ",
-                   names[options->charter_off]);
     return rule == NULL || options->charter_off != NONE;
-}
-
-const char *sim_settings_arguments(void)
-{
-    return arguments;
 }
 
 /* ---- Settings ------------------------------------------------------------------------------ */

@@ -13,8 +13,6 @@
 
 /** Switch these faults on, and the rule with that name off; NULL: none. False: there is no such. */
 bool sim_settings_take(struct sim_options *options, const char *rule);
-/** The arguments that repeat it, or "". */
-const char *sim_settings_arguments(void);
 
 /** Choose the settings of a node that is about to start. False: it is refused, and stays down. */
 bool sim_settings_start(struct sim_node *node);
