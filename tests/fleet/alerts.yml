@@ -126,7 +126,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="MillraceReleasesDiffer", site="half"}', value: 1}
 
-  - name: clocks, seals, copies and memory
+  - name: clocks, seals and copies
     interval: 1m
     input_series:
       - {series: 'millrace_clock_trusted{job="millrace", site="steady"}', values: '1x86 0x4'}
@@ -137,8 +137,6 @@ tests:
       - {series: 'millrace_disk_seals_failing{job="millrace", site="troubled"}', values: '1x90'}
       - {series: 'millrace_old_copies{job="millrace", site="steady"}', values: '0x86 1x4'}
       - {series: 'millrace_old_copies{job="millrace", site="troubled"}', values: '1x90'}
-      - {series: 'millrace_memory_short{job="millrace", site="steady"}', values: '0x86 1x4'}
-      - {series: 'millrace_memory_short{job="millrace", site="troubled"}', values: '1x90'}
     promql_expr_test:
       - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
         eval_time: 90m
@@ -147,4 +145,3 @@ tests:
           - {labels: '{alertname="MillraceRetentionWaits", site="troubled"}', value: 1}
           - {labels: '{alertname="MillraceSealsFail", site="troubled"}', value: 1}
           - {labels: '{alertname="MillraceOldCopy", site="troubled"}', value: 1}
-          - {labels: '{alertname="MillraceMemoryShort", site="troubled"}', value: 1}

@@ -174,11 +174,3 @@ groups:
         annotations:
           summary: "{{ $labels.node }} of site {{ $labels.site }} sees a node that runs on an old copy of its data"
           action: "That node does not vote. millrace status says what may be missing, and what to do."
-
-      - alert: MillraceMemoryShort
-        expr: millrace_memory_short{job="millrace"} > 0
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.node }} of site {{ $labels.site }} is at its memory.limit"
-          action: "Writes and large queries wait. See 'Sizing' in the manual."
