@@ -8,6 +8,7 @@
 #include "client/wire/fetch.h"
 #include "node/worker/worker.h"
 #include "storage/base/buf.h"
+#include "storage/base/check.h"
 #include "storage/base/fault.h"
 #include "storage/compaction/manifest.h"
 
@@ -154,6 +155,7 @@ enum err fetcher_facts(struct fetcher *fetcher, uint64_t server, uint32_t shard,
 
     if (err != ERR_OK)
         return err;
+    CHECK(bytes != NULL);
     reader = reader_on(bytes->bytes, bytes->size);
     *ret_info = manifest_get_segment(&reader);
     buf_unref(bytes);
