@@ -26,6 +26,9 @@ struct millrace {
 /** Keep this thread's error detail for millrace_last_error(). Returns the code. */
 enum millrace_code client_fail(struct millrace *m, enum err err);
 
+/** Send a frame, and wait for one of the next type. Frees the payload. Errors: the node's. */
+MUST_CHECK enum err client_order(struct millrace *m, uint16_t type, struct bytes *payload);
+
 /** As millrace_write(), with fields as the parser gives them. */
 MUST_CHECK enum err client_write_row(struct millrace *m, uint32_t series, int64_t time_ns,
                                      const struct line_field *fields, size_t count);

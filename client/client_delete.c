@@ -10,7 +10,7 @@ static enum err on_deleted(void *ctx, uint16_t type, const uint8_t *payload, siz
     (void)ctx;
     (void)payload;
     (void)size;
-    return type == FRAME_DELETE_OK || type == FRAME_FORGET_OK
+    return type == FRAME_DELETE_OK
                ? ERR_END
                : err_set(ERR_INVALID, "DELETE was answered with a frame of type %u",
                          (unsigned)type);
@@ -70,15 +70,11 @@ static enum err ask(struct millrace *m, const struct bytes *tombstone)
 static enum err free_types(struct millrace *m, struct slice table_key,
                            const struct bytes *tombstone)
 {
-    struct call call = {.type = FRAME_FORGET, .timeout_ns = m->timeout_ns, .on_answer = on_deleted};
     struct bytes bytes = {0};
     enum err err;
 
     bytes_put(&bytes, table_key.data, table_key.size);
-    call.payload = buf_from(&bytes);
-    bytes_fini(&bytes);
-    err = call.payload ? io_call(m->io, &call, 1) : err_set(ERR_NO_MEMORY, "a delete");
-    buf_unref(call.payload);
+    err = client_order(m, FRAME_FORGET, &bytes);
     if (err == ERR_VERSION || err == ERR_INVALID)
         return ERR_OK; /* Level 1 keeps all types, and its release does not know the frame. */
     return err == ERR_OK ? ask(m, tombstone) : err;
