@@ -49,7 +49,8 @@ struct reader {
 
 static inline struct reader reader_on(const void *data, size_t size)
 {
-    return (struct reader){data, (const uint8_t *)data + size, false};
+    /* An empty list has no memory, and C does not let even 0 be added to NULL. */
+    return (struct reader){data, size == 0 ? data : (const uint8_t *)data + size, false};
 }
 static inline size_t reader_left(const struct reader *reader)
 {
