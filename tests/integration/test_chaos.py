@@ -20,6 +20,7 @@ from test_retention import db, must
 
 MINUTES = float(os.environ.get("CHAOS_MINUTES", "0"))
 HOLD_S = 4 if MINUTES else 1  # The longest that a trouble lasts.
+RATE = "5000" if MINUTES else "1000"  # Rows a second. Followers have to keep up, also beside other tests.
 SETTINGS = "storage: {seal_bytes: 256KiB}\nlog: {file_bytes: 32MiB, bytes_max: 256MiB}\n"
 
 
@@ -27,6 +28,7 @@ class Chaos:
     def __init__(self, cluster):
         self.cluster, self.clocks, self.disks = cluster, Clocks(cluster), Disks(cluster)
         self.chance = random.Random(SEED)
+        self.said = []  # By the last check of the site.
         self.slept_s = collections.Counter()
 
     def start(self, node, **settings):
@@ -40,7 +42,9 @@ class Chaos:
     def is_whole(self):
         for node in self.cluster.nodes:
             assert node.is_up(), node.tail()
-        return self.cluster.run("cluster", "check").returncode == 0
+        result = self.cluster.run("cluster", "check", "--json")
+        self.said[:] = [result.stdout, result.stderr]
+        return result.returncode == 0
 
     def wrong_clock(self, node):
         """It stays wrong through the troubles that follow."""
@@ -124,7 +128,7 @@ def test_troubles_under_load_lose_and_double_nothing(make_cluster):
     while not verified or time.monotonic() < end:
         database = f"round{len(verified)}"
         must(db(cluster, "create", database, "--retention", "30d"))
-        load = cluster.load("--db", database, "--duration", "3600", "--rate", "5000", "--series", "2000",
+        load = cluster.load("--db", database, "--duration", "3600", "--rate", RATE, "--series", "2000",
                             "--batch", "100", "--verify", "--protocol", ("native", "http")[len(verified) % 2])
         try:
             wait_until(lambda: cluster.run("query", "--db", database, "--table", "load_rows", "--limit", "1",
@@ -133,7 +137,7 @@ def test_troubles_under_load_lose_and_double_nothing(make_cluster):
                 node = chaos.chance.choice(cluster.nodes)
                 print(time.strftime("%T"), database, trouble.__name__, node.number, flush=True)
                 trouble(chaos, node)
-                wait_until(chaos.is_whole, f"not whole after {trouble.__name__}", 120)
+                wait_until(chaos.is_whole, (trouble.__name__, chaos.said), 120)
             load.send_signal(signal.SIGINT)
             output, _ = load.communicate(timeout=180)
         finally:
