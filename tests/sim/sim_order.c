@@ -80,7 +80,7 @@ static void prove(struct sim_replica *replica)
     if (job == NULL)
         return;
     err = proof_run(job);
-    if (err != ERR_OK)
+    if (err != ERR_OK && err != ERR_NO_FILES) /* Without a descriptor it is tried again. */
         sim_found(replica->node->sim, replica, err_detail());
     store_proof_done(store, job, err != ERR_OK);
     replica->node->sim->counters->proofs++;
