@@ -7,6 +7,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "client/cli/cli_progress.h"
 #include "client/cli/cli_time.h"
 
 enum { WIDTH_DEFAULT = 80, WIDTH_MIN = 20, TABLES_NAMED_MAX = 8, NOTE_MS = 5000 };
@@ -18,6 +19,7 @@ static void say(const char *command, const char *format, va_list args)
 
 static void say(const char *command, const char *format, va_list args)
 {
+    cli_progress_clear();
     fprintf(stderr, "millrace %s: ", command);
     vfprintf(stderr, format, args);
 }
