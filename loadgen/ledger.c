@@ -1,6 +1,7 @@
 #include "loadgen/ledger.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 enum err ledger_reserve(struct ledger *ledger, uint64_t rows)
 {
@@ -44,6 +45,14 @@ bool ledger_read(struct ledger *ledger, uint64_t row)
         return false;
     ledger->chunks[at]->read[bit / 64] |= mask;
     return true;
+}
+
+void ledger_rewind(struct ledger *ledger)
+{
+    for (uint32_t i = 0; i < LEDGER_CHUNKS_MAX; i++) {
+        if (ledger->chunks[i] != NULL)
+            memset(ledger->chunks[i]->read, 0, sizeof ledger->chunks[i]->read);
+    }
 }
 
 static void count_word(struct ledger_count *count, uint64_t acknowledged, uint64_t read,

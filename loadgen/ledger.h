@@ -39,6 +39,8 @@ void ledger_fini(struct ledger *ledger);
 void ledger_acknowledge(struct ledger *ledger, uint64_t row);
 /** Note that a row was read back. False: it was before, or it was never reserved. */
 bool ledger_read(struct ledger *ledger, uint64_t row);
+/** Forget what was read back, to read it again. */
+void ledger_rewind(struct ledger *ledger);
 struct ledger_count ledger_count(const struct ledger *ledger);
 
 #endif

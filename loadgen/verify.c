@@ -8,6 +8,7 @@
 #include "loadgen/run.h"
 
 enum { SLICE_ROWS = 100000, SHARDS_MAX = 4096, SETTLE_MS = 250, SETTLE_TRIES = 80 };
+enum { READINGS_MAX = 5 };
 
 /* ---- Status -------------------------------------------------------------------------------- */
 
@@ -216,10 +217,9 @@ static bool read_all(struct run *run, int64_t end_ns, struct run_verdict *verdic
     return true;
 }
 
-bool verify_run(struct run *run, struct run_verdict *ret_verdict)
+static bool read_back(struct run *run, struct run_verdict *verdict)
 {
-    struct run_verdict *verdict = ret_verdict;
-    uint64_t longest = 0, applied = 0, cpu_ms = 0;
+    uint64_t longest = 0;
     int64_t end_ns;
 
     *verdict = (struct run_verdict){0};
@@ -231,6 +231,7 @@ bool verify_run(struct run *run, struct run_verdict *ret_verdict)
     for (uint32_t w = 0; w < run->plan.connections; w++) {
         struct ledger_count count = ledger_count(&run->writers[w].ledger);
 
+        ledger_rewind(&run->writers[w].ledger);
         verdict->acknowledged += count.acknowledged;
         verdict->read += count.read;
         verdict->unknown += count.unknown;
@@ -241,19 +242,49 @@ bool verify_run(struct run *run, struct run_verdict *ret_verdict)
                            workload_time(&run->workload, w, count.first_lost));
         verdict->lost += count.lost;
     }
-    /* A query returns equal rows only once. The shards' own counts tell what was applied twice. */
-    if (!verify_status(run, &applied, &cpu_ms)) {
+    return true;
+}
+
+/* ---- The verdict --------------------------------------------------------------------------- */
+
+static bool count_applied(struct run *run, struct run_verdict *verdict, uint64_t *ret_applied)
+{
+    uint64_t rows = 0, cpu_ms = 0;
+
+    if (!verify_status(run, &rows, &cpu_ms)) {
         (void)snprintf(verdict->first, sizeof verdict->first, "status: %s",
                        millrace_last_error(run->client));
         return false;
     }
-    if (applied - run->rows_before > verdict->read) {
-        verdict->doubled += applied - run->rows_before - verdict->read;
+    *ret_applied = rows > run->rows_before ? rows - run->rows_before : 0;
+    return true;
+}
+
+/*
+ * A query returns equal rows only once, so the shards' own counts tell what was applied twice. But
+ * rows of a request that failed may arrive at any time. Only what was applied before a reading
+ * began has to be in it; and it is exact if nothing was applied while it ran.
+ */
+bool verify_run(struct run *run, struct run_verdict *ret_verdict)
+{
+    struct run_verdict *verdict = ret_verdict;
+    uint64_t before = 0, after = 0;
+
+    for (int reading = 0; reading < READINGS_MAX; reading++) {
+        before = after;
+        if (!read_back(run, verdict) || !count_applied(run, verdict, &after))
+            return false;
+        /* A fault stands, whatever another reading would find. */
+        if (after <= verdict->read || after == before || verdict->first[0] != '\0')
+            break;
+    }
+    if (before > verdict->read) {
+        verdict->doubled += before - verdict->read;
         if (verdict->first[0] == '\0')
             (void)snprintf(verdict->first, sizeof verdict->first,
                            "doubled: the shards applied %" PRIu64 " rows, %" PRIu64
                            " different ones are there",
-                           applied - run->rows_before, verdict->read);
+                           before, verdict->read);
     }
     verdict->done = true;
     return true;

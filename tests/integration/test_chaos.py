@@ -138,9 +138,6 @@ def test_troubles_under_load_lose_and_double_nothing(make_cluster):
                 print(time.strftime("%T"), database, trouble.__name__, node.number, flush=True)
                 trouble(chaos, node)
                 wait_until(chaos.is_whole, (trouble.__name__, chaos.said), 120)
-            # Nodes send blocks again that a full disk has refused. Rows that arrive while the generator reads back
-            # would count as doubled.
-            time.sleep(3)
             load.send_signal(signal.SIGINT)
             output, _ = load.communicate(timeout=180)
         finally:

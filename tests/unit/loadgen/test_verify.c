@@ -1,0 +1,122 @@
+/*
+ * The verdict, against a site that stands in for libmillrace: rows that arrive while it is read are
+ * no fault, and hide none.
+ */
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "loadgen/run.h"
+
+enum { SENT = 100, ACKNOWLEDGED = 50 };
+
+static struct run_writer writer = {.sent = SENT};
+static struct run run = {
+    .plan = {.workload = WORKLOAD_ROWS, .series = 1, .fields = 1, .connections = 1},
+    .writers = &writer};
+
+static struct site {
+    unsigned stored;   /* It has the rows below this number. */
+    unsigned twice;    /* So many of them were applied twice. */
+    unsigned arrivals; /* After each of so many queries five more rows arrive. */
+} site;
+static unsigned answered;
+
+enum millrace_code millrace_status(struct millrace *m, int all, char **ret_json)
+{
+    (void)m, (void)all;
+    cr_assert_gt(asprintf(ret_json,
+                          "{\"nodes\": [{\"shards\": [{\"ready\": true, \"rows\": %u}]}]}",
+                          site.stored + site.twice),
+                 0);
+    return MILLRACE_OK;
+}
+
+enum millrace_code millrace_query(struct millrace *m, const struct millrace_query *query,
+                                  struct millrace_result **ret_result)
+{
+    (void)m, (void)query, (void)ret_result;
+    answered = site.stored;
+    if (site.arrivals > 0) {
+        site.arrivals--;
+        site.stored += 5;
+    }
+    return MILLRACE_OK;
+}
+
+const char *millrace_last_error(const struct millrace *m)
+{
+    (void)m;
+    return "";
+}
+
+void millrace_result_free(struct millrace_result *result)
+{
+    (void)result;
+}
+
+size_t millrace_result_rows(const struct millrace_result *result)
+{
+    (void)result;
+    return answered;
+}
+
+size_t millrace_result_columns(const struct millrace_result *result)
+{
+    (void)result;
+    return 3;
+}
+
+const char *millrace_result_name(const struct millrace_result *result, size_t column)
+{
+    (void)result;
+    return (const char *[]){"time", "device", "value"}[column];
+}
+
+enum millrace_kind millrace_result_kind(const struct millrace_result *result, size_t column)
+{
+    (void)result;
+    return (enum millrace_kind)(MILLRACE_TIME + column);
+}
+
+int millrace_result_get(const struct millrace_result *result, size_t row, size_t column,
+                        struct millrace_value *ret_value)
+{
+    const struct millrace_value values[] = {
+        millrace_int("time", workload_time(&run.workload, 0, row)), millrace_string("device", "d0"),
+        millrace_double("value", (double)workload_value(&run.workload, 0, row, 0) / 100)};
+
+    (void)result;
+    *ret_value = values[column];
+    return 1;
+}
+
+static void expect(struct site given, uint64_t lost, uint64_t doubled)
+{
+    struct run_verdict verdict;
+
+    site = given;
+    workload_init(&run.workload, &run.plan, 1000);
+    cr_assert_eq(ledger_reserve(&writer.ledger, SENT), ERR_OK);
+    for (uint64_t row = 0; row < ACKNOWLEDGED; row++)
+        ledger_acknowledge(&writer.ledger, row);
+    cr_assert(verify_run(&run, &verdict));
+    cr_assert_eq(verdict.lost, lost, "%s", verdict.first);
+    cr_assert_eq(verdict.doubled, doubled, "%s", verdict.first);
+    cr_assert_eq(verdict.invented, 0);
+    ledger_fini(&writer.ledger);
+}
+
+Test(verify, rows_that_arrive_meanwhile_are_not_doubled)
+{
+    expect((struct site){.stored = ACKNOWLEDGED, .arrivals = 9}, 0, 0);
+}
+
+Test(verify, finds_a_doubled_row_among_those_that_arrive)
+{
+    expect((struct site){.stored = ACKNOWLEDGED, .twice = 1, .arrivals = 1}, 0, 1);
+}
+
+Test(verify, an_acknowledged_row_that_arrives_meanwhile_was_lost)
+{
+    expect((struct site){.stored = ACKNOWLEDGED - 2, .arrivals = 1}, 2, 0);
+}
