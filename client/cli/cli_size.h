@@ -9,8 +9,7 @@
 
 enum { CLI_SIZE_SIZE = 32 };
 
-/** Parse a whole number with B, KiB, MiB, GiB, TiB or nothing after it. False: it is not a size, or
- * needs more than 63 bits. */
+/** Parse a size of amount.h. False: it is not one, and err_detail() says what is wanted. */
 bool cli_size_parse(const char *text, uint64_t *ret_bytes);
 /** Format a size with one digit after the point, such as "1.5 GiB"; bytes have none: "512 B". */
 void cli_size_format(uint64_t bytes, char out[CLI_SIZE_SIZE]);

@@ -1,0 +1,55 @@
+#include "client/cli/read/epoch.h"
+
+#define BILLION     INT64_C(1000000000)
+#define YEAR_1990_S INT64_C(631152000)
+#define YEAR_2100_S INT64_C(4102444800)
+
+int64_t epoch_likely_unit(int64_t number)
+{
+    for (int64_t unit_ns = BILLION; unit_ns > 0; unit_ns /= 1000, number /= 1000)
+        if (number >= YEAR_1990_S && number < YEAR_2100_S)
+            return unit_ns;
+    return 0;
+}
+
+const char *epoch_unit_name(int64_t unit_ns)
+{
+    return unit_ns == BILLION ? "s" : unit_ns == 1000000 ? "ms" : unit_ns == 1000 ? "us" : "ns";
+}
+
+static bool has_digit(struct slice text, size_t at)
+{
+    return at < text.size && text.data[at] >= '0' && text.data[at] <= '9';
+}
+
+enum err epoch_read(struct slice text, int64_t unit_ns, int64_t *ret_ns)
+{
+    int64_t sign = text.size > 0 && text.data[0] == '-' ? -1 : 1;
+    int64_t whole = 0, billionths = 0, likely_ns, ns;
+    size_t at = sign < 0;
+    bool begins = has_digit(text, at), large = false;
+
+    for (; has_digit(text, at); at++)
+        large |= __builtin_mul_overflow(whole, 10, &whole) ||
+                 __builtin_add_overflow(whole, sign * (text.data[at] - '0'), &whole);
+    if (has_digit(text, at + 1) && (text.data[at] == '.' || text.data[at] == ','))
+        for (int64_t place = BILLION / 10; has_digit(text, ++at); place /= 10)
+            billionths += sign * (text.data[at] - '0') * place;
+    if (!begins || at < text.size)
+        return ERR_NOT_FOUND;
+    likely_ns = large ? 0 : epoch_likely_unit(whole);
+    if (unit_ns == 0 && likely_ns == 0)
+        return err_set(ERR_INVALID, "if it counts from 1970, say its unit with --precision; else "
+                                    "want a date such as 2026-01-31 12:00:00");
+    unit_ns = unit_ns == 0 ? likely_ns : unit_ns;
+    if (!large && !__builtin_mul_overflow(whole, unit_ns, &ns) &&
+        !__builtin_add_overflow(
+            ns, unit_ns / BILLION * billionths + unit_ns % BILLION * billionths / BILLION, &ns)) {
+        *ret_ns = ns;
+        return ERR_OK;
+    }
+    if (likely_ns == 0)
+        return err_set(ERR_INVALID, "want a time from 1677-09-22 to 2262-04-11");
+    return err_set(ERR_INVALID, "it is after the year 2262; it looks like --precision %s",
+                   epoch_unit_name(likely_ns));
+}

@@ -1,0 +1,31 @@
+/*
+ * epoch.h - times that are a number of seconds, ms, us or ns since 1970.
+ *
+ * Each unit is a thousand times the next, so at most one of them puts a number between 1990 and
+ * 2100. That is the number's likely unit. A time that lands in 1970 or after 2100, though its
+ * number has a likely unit, was probably read with a wrong precision.
+ *
+ * Thread    Any.
+ */
+#ifndef CLIENT_CLI_READ_EPOCH_H
+#define CLIENT_CLI_READ_EPOCH_H
+
+#include <stdint.h>
+
+#include "storage/base/err.h"
+#include "storage/base/slice.h"
+
+/** The likely unit of a number, in ns; 0: it has none. */
+int64_t epoch_likely_unit(int64_t number);
+/** "s", "ms", "us" or "ns", for a likely unit. Static. */
+const char *epoch_unit_name(int64_t unit_ns);
+
+/**
+ * Read [-]digits[.digits] exactly; a comma may stand for the point. unit_ns 0: in its likely unit.
+ *
+ * Errors  ERR_NOT_FOUND: it is no such number; ERR_INVALID: it has no likely unit, or is out of
+ *         range. The detail names the --precision that helps, and does not repeat the text.
+ */
+MUST_CHECK enum err epoch_read(struct slice text, int64_t unit_ns, int64_t *ret_ns);
+
+#endif

@@ -1,0 +1,32 @@
+/*
+ * zone.h - the time zone of --zone: that of all times that do not name their own.
+ *
+ * A process has one, because the C library that reads the system's rules has one. It is UTC until
+ * it is set, whatever $TZ says. A "wall" time is what the zone's clocks show, counted in seconds
+ * since 1970 as if it were UTC.
+ *
+ * Thread    zone_set() changes the environment: before other threads start. The others: any.
+ */
+#ifndef CLIENT_CLI_READ_ZONE_H
+#define CLIENT_CLI_READ_ZONE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "storage/base/err.h"
+
+/** Set it: "Europe/Berlin", "UTC", "+01:00", or "local" for this machine's.
+ * ERR_INVALID: the system does not know it; the detail does not repeat the name. */
+MUST_CHECK enum err zone_set(const char *name);
+
+/** Read +01, +0100 or +01:00 at *text, and move past it. False: it is not there. */
+bool zone_take_offset(const char **text, int32_t *ret_east_s);
+
+/** How far the zone's clocks are ahead of UTC at that moment. */
+int32_t zone_offset_s(int64_t utc_s);
+
+/** Find when the clocks show `wall_s`. Returns how often they do: 1; 2 if they were set back;
+ * 0 if they jumped over it, and then both results are the moment of the jump. */
+unsigned zone_moments(int64_t wall_s, int64_t *ret_first_s, int64_t *ret_last_s);
+
+#endif
