@@ -31,6 +31,7 @@ struct meta {
     atomic_bool again; /* The state is to be saved at the next tick. */
     /* Since when all nodes speak a higher level than the site has; 0: they do not. */
     uint64_t settling_ms;
+    uint32_t settling_level; /* The level that they have spoken since then. */
     /* Declarations that are proposed, by ascending wait_index. */
     struct declare_request *waiting, **waiting_end;
     /* Orders that are proposed, by ascending wait_index. */

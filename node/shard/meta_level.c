@@ -4,9 +4,9 @@
  *    all nodes of cluster.nodes are connected and speak more --order, or a day later--> ENTRY_LEVEL
  *    applied --> saved in version 3 at once --> node_level() rises --> the order is answered
  *
- * The entry is one that the release before does not know. A node that goes back to it in the very
+ * The release before does not know the entry, or its level. A node that goes back to it in the very
  * moment in which the entry is proposed ends at it, and runs again with the new release. From then
- * on the old one refuses the saved state by its version, before it has read anything else.
+ * on the old one refuses the saved state by its version or level, before it reads anything else.
  */
 #include <inttypes.h>
 
@@ -64,7 +64,7 @@ void meta_finalize(struct meta *meta, struct order_request *request)
                     "node %" PRIu64 " is not connected to the meta group's leader: all nodes have "
                     "to be up",
                     server);
-    else if (level < LEVEL)
+    else if (level < LEVEL && level <= meta->state.level)
         err = err_set(ERR_VERSION,
                       "node %" PRIu64 " speaks level %" PRIu32 " of %d: upgrade it first", server,
                       level, (int)LEVEL);
@@ -91,8 +91,9 @@ void meta_level_tick(struct meta *meta, uint64_t now_ms)
         meta->settling_ms = 0;
         return;
     }
-    if (meta->settling_ms == 0)
+    if (meta->settling_ms == 0 || meta->settling_level != level)
         meta->settling_ms = now_ms;
+    meta->settling_level = level;
     if (now_ms - meta->settling_ms < SETTLED_MS || !shard_can_propose(meta->shard, &answer))
         return;
     meta->settling_ms = now_ms; /* If the entry gets lost, another one follows a day later. */

@@ -1,4 +1,4 @@
-"""Sites that are upgraded node by node from the first release, under load: they work on, may go back
+"""Sites that are upgraded node by node from an earlier release, under load: they work on, may go back
 until the upgrade is ended, and then keep the old program out.
 
 MILLRACE_OLD_BIN is the folder of that release's programs (tests/support/old_release.sh builds them).
@@ -10,12 +10,16 @@ import subprocess
 
 import pytest
 
-from cluster import BIN
+from cluster import BIN, wait_until
 
 OLD = os.environ.get("MILLRACE_OLD_BIN")
-pytestmark = pytest.mark.skipif(not OLD, reason="MILLRACE_OLD_BIN names no programs of the first release")
+pytestmark = pytest.mark.skipif(not OLD, reason="MILLRACE_OLD_BIN names no programs of an earlier release")
 
 REFUSED = 1  # Exit code of a program that cannot run with these files.
+LEVEL = 3
+# What it says then, by the level that it speaks.
+REFUSALS = {1: "meta.mrc: written in version 3, this program reads 2",
+            2: f"the site speaks level {LEVEL}, this program 2"}
 
 
 def change(node, programs):
@@ -33,12 +37,14 @@ def finish(load):
     assert "lost 0, doubled 0, invented 0" in output, output
 
 
-def expect_level_1(cluster):
+def expect_level(cluster, level):
     """The upgrade cannot be ended: a node does not speak more."""
     result = cluster.run("cluster", "finalize")
-    assert result.returncode == 1 and "upgrade" in result.stderr, result
-    assert "nodes, level 1" in cluster.run("status").stdout.splitlines()[0]
-    assert cluster.run("role", "set", "early", "reader").returncode == 1, "an old node would stop at this entry"
+    # An old leader knows of no higher level, so it finds nothing left to do.
+    assert (result.returncode == 1 and "upgrade" in result.stderr
+            or level > 1 and result.stdout == f"the site speaks level {level}\n"), result
+    assert f"nodes, level {level}" in cluster.run("status").stdout.splitlines()[0]
+    assert cluster.run("role", "set", "early", "reader").returncode == (level == 1), "0.1.0 would stop at this entry"
     status = subprocess.check_output([BIN / "millrace", "status", "--json", "--node",
                                       cluster.nodes[0].dir / "admin.sock"], timeout=60)
     assert len(json.loads(status)["nodes"]) == 3, "old nodes are asked directly"
@@ -51,26 +57,29 @@ def test_a_site_is_upgraded_goes_back_and_is_finalized_under_load(make_cluster, 
     for node in cluster.nodes:
         node.bin = old
     cluster.start()
+    level = cluster.nodes[0].status().get("speaks", 1)
+    if level > 1:
+        wait_until(lambda: cluster.run("cluster", "finalize").returncode == 0, "not finalized")
     load = cluster.load("--protocol", protocol, "--duration", "15", "--series", "500", "--batch", "100",
                         "--rate", "10000", "--verify")
     first, second, third = cluster.nodes
     change(first, new)
-    expect_level_1(cluster)
+    expect_level(cluster, level)
     change(second, new)
-    expect_level_1(cluster)
+    expect_level(cluster, level)
     change(second, old)
     change(first, old)
     for node in cluster.nodes:
         change(node, new)
     result = cluster.run("cluster", "finalize")
     assert result.returncode == 0, result
-    assert [node.status()["level"] for node in cluster.nodes] == [2, 2, 2]
+    assert [node.status()["level"] for node in cluster.nodes] == [LEVEL] * 3
 
     assert third.stop() == 0
     third.bin = old
     third.start()
     assert third.process.wait(timeout=30) == REFUSED, third.tail()
-    assert "meta.mrc: written in version 3, this program reads 2" in third.tail()
+    assert REFUSALS[level] in third.tail()
     third.bin = new
     third.start()
     cluster.wait_ready()

@@ -1,19 +1,27 @@
 #!/bin/sh
-# Build millraced of the first release into build/old/bin, once: upgrades are tested from it.
+# Build millraced of an earlier release, once: upgrades are tested from it. The first one, which is the
+# default, goes into build/old/bin, the others into build/old-RELEASE/bin.
 # Without optimization and debug information, for speed. A clone that has no such commit, and cannot
 # fetch it, gets no program, and the tests say that they are skipped.
 #
-#   tests/support/old_release.sh
+#   tests/support/old_release.sh [RELEASE]
 #   MILLRACE_BIN=build/dev/bin MILLRACE_OLD_BIN=build/old/bin pytest tests/integration/test_upgrade.py
 set -eu
 cd "$(dirname "$0")/../.."
 
-commit=60f9892f0aff900032a5981f6727fed570987176
-old=build/old
+release=${1:-0.1.0}
+case $release in
+0.1.0) commit=60f9892f0aff900032a5981f6727fed570987176 old=build/old ;;
+0.2.0) commit=26ce5cbc79e4e71830173e3e2a8c93f807f6664e old=build/old-$release ;;
+*)
+    echo "$release is no earlier release: name 0.1.0 or 0.2.0" >&2
+    exit 2
+    ;;
+esac
 
 [ ! -x "$old/bin/millraced" ] || exit 0
 if ! git cat-file -e "$commit^{commit}" && ! git fetch --depth 1 origin "$commit"; then
-    echo "the first release is not in this clone: upgrades are not tested"
+    echo "release $release is not in this clone: upgrades are not tested"
     exit 0
 fi
 rm -rf "$old"

@@ -5,6 +5,7 @@ argument_specs:
     description: >-
       A token is written to C(site_NAME/CLIENT.token) in C(millrace_pki_dir), and nowhere else. Clients that the
       inventory does not name stay as they are. Roles need level 2, so this ends an upgrade from the first release.
+      It leaves an upgrade from a later one open.
     options:
       millrace_clients:
         type: list

@@ -33,4 +33,6 @@ Test(level, brings_frames_that_older_nodes_do_not_answer)
 {
     cr_assert_eq(level_of_frame(FRAME_DATABASE), 1);
     cr_assert_eq(level_of_frame(FRAME_FINALIZE), 2);
+    cr_assert_eq(level_of_frame(FRAME_FORGET_OK), 2);
+    cr_assert_eq(level_of_frame(FRAME_USE), 3);
 }

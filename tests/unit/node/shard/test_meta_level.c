@@ -76,13 +76,22 @@ Test(meta_level, rises_by_order_and_counts_once_it_is_saved)
     cr_assert_eq(answered_level, 2);
 
     finalize();
-    cr_assert_eq(answered_count, 2, "there is nothing left to do");
-    cr_assert_eq(answered_level, 2);
-    cr_assert_eq(proposed_count, 1);
+    cr_assert_not_null(strstr(answered_text, "node 2 speaks level 2 of 3"), "%s", answered_text);
+    spoken[2] = spoken[3] = LEVEL;
+    finalize();
+    apply_all();
+    meta_tick(meta, now_ms += 200);
+    save();
+    meta_tick(meta, now_ms + 200);
+    cr_assert_eq(answered_level, LEVEL);
+    finalize();
+    cr_assert_eq(answered_count, 4, "there is nothing left to do");
+    cr_assert_eq(answered_level, LEVEL);
+    cr_assert_eq(proposed_count, 2);
     meta_close(meta);
     atomic_store(&node.level, 0);
     open_meta();
-    cr_assert_eq(node_level(&node), 2);
+    cr_assert_eq(node_level(&node), LEVEL);
     close_meta();
 }
 
@@ -92,7 +101,7 @@ Test(meta_level, stays_while_a_node_is_away_or_speaks_less)
     spoken[3] = 0;
     expect_refused("node 3 is not connected");
     spoken[3] = 1;
-    expect_refused("node 3 speaks level 1 of 2");
+    expect_refused("node 3 speaks level 1 of 3");
     leads = false;
     finalize();
     cr_assert_eq(answered_code, ERR_NOT_LEADER);
@@ -131,6 +140,20 @@ Test(meta_level, rises_by_itself_after_a_day)
     close_meta();
 }
 
+Test(meta_level, each_level_has_a_day_of_its_own)
+{
+    open_site();
+    meta_tick(meta, now_ms);
+    spoken[2] = spoken[3] = 3;
+    meta_tick(meta, now_ms += DAY_MS - 1);
+    meta_tick(meta, now_ms += DAY_MS - 1);
+    cr_assert_eq(proposed_count, 0);
+    meta_tick(meta, now_ms += 1);
+    apply_all();
+    cr_assert_eq(meta_state(meta)->level, 3);
+    close_meta();
+}
+
 Test(meta_level, never_falls_and_never_passes_what_this_program_speaks)
 {
     struct bytes body = {0};
@@ -146,7 +169,7 @@ Test(meta_level, never_falls_and_never_passes_what_this_program_speaks)
     bytes_put_u32(&body, LEVEL + 1);
     cr_assert_eq(meta_propose(meta, ENTRY_LEVEL, &body, &index), ERR_OK);
     cr_assert_eq(meta_apply(meta, 3, proposed[2]), ERR_VERSION);
-    cr_assert_not_null(strstr(err_detail(), "rises to level 3, this program speaks 2"));
+    cr_assert_not_null(strstr(err_detail(), "rises to level 4, this program speaks 3"));
     bytes_fini(&body);
     close_meta();
 }
