@@ -8,6 +8,7 @@
 
 #include "client/wire/charter.h"
 #include "client/wire/message.h"
+#include "client/wire/row_wire.h"
 #include "storage/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -28,6 +29,7 @@ static enum err again(unsigned which, const void *bytes, size_t size, struct byt
         struct message_database_info database_info;
         struct message_delete delete;
         struct charter charter;
+        struct row_wire_use use;
     } m;
     size_t at = 0;
     enum err err = ERR_END;
@@ -58,6 +60,8 @@ static enum err again(unsigned which, const void *bytes, size_t size, struct byt
         bytes_put(out, text, strlen(text));
         err = ERR_OK;
     }
+    if (which == 'U' && (err = row_wire_get_use(bytes, size, &m.use)) == ERR_OK)
+        row_wire_put_use(&m.use, out);
     if (which == 9) {
         while ((err = message_get_database_info(bytes, size, &at, &m.database_info)) == ERR_OK)
             message_put_database_info(&m.database_info, out);
