@@ -374,7 +374,8 @@ enum err log_writer_start(struct log *log, uint32_t ports, void (*wake)(void *ar
         err = thread_start(&writer->thread, "log", 0, run_writer, writer);
     if (err != ERR_OK)
         goto free_writer;
-    err = thread_start(&writer->preparer, "log-files", 19, run_preparer, writer);
+    /* Not nice: a writer at the end of its file waits for the one that is being made. */
+    err = thread_start(&writer->preparer, "log-files", 0, run_preparer, writer);
     if (err != ERR_OK)
         goto stop_thread;
     *ret_writer = writer;

@@ -5,7 +5,7 @@
  *    worker 1 --list of records--> ring --+--> one write, one --+--> ring --positions--> worker 1
  *                                              sync for all
  *                                              |
- *                    a second thread, niced, makes the next file and releases old ones
+ *                    a second thread makes the next file and releases old ones
  *
  * BATCHES   While one write is under way, the workers' lists grow. The next write takes them all,
  *           up to about 1 MiB: a disk writes larger ones no faster. But it takes a list of every
