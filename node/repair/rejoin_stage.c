@@ -279,11 +279,23 @@ static enum err check_entry(const struct rejoin_entry *entry)
                                        : group_check_install(&install);
 }
 
+/* The last entry that others may count on us for. A group that has kept its log knows it. Waiting
+ * for more could be for ever: the leader may need our vote before it can send anything. */
+static uint64_t promised(const struct rejoin_thread *thread, uint32_t number, uint64_t leader_last)
+{
+    uint64_t own_last = thread->groups[number].own_last;
+
+    if (thread->rejoin->groups[number].began != REJOIN_BEHIND || own_last > leader_last)
+        return leader_last;
+    return own_last > 0 ? own_last : 1;
+}
+
 static enum err take_snapshot(struct rejoin_thread *thread, uint32_t number,
                               const struct poll *poll, const uint8_t *bytes)
 {
-    struct rejoin_entry entry = {
-        .state = REJOIN_READY, .until = poll->state.last, .until_term = poll->state.term};
+    struct rejoin_entry entry = {.state = REJOIN_READY,
+                                 .until = promised(thread, number, poll->state.last),
+                                 .until_term = poll->state.term};
     struct fetch_snapshot snapshot;
     enum err err = fetch_get_snapshot(bytes, poll->state.snapshot_size, &snapshot);
 

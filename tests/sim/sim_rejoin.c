@@ -350,6 +350,18 @@ static void take_state(struct sim_replica *replica, struct sim_replica *leading)
                                         .sealed_hash = leading->store.sealed_hash};
 }
 
+/* The news that it is behind was old: its log has the leader's last sealed entry. */
+static bool has_entry(const struct sim_replica *replica, const struct group_install *install)
+{
+    struct buf *configuration;
+    uint64_t term, index;
+
+    if (group_snapshot_at(replica->group, install->index, &term, &index, &configuration) != ERR_OK)
+        return false;
+    buf_unref(configuration);
+    return term == install->term;
+}
+
 static void fetch(struct sim_replica *replica)
 {
     struct sim *sim = replica->node->sim;
@@ -387,6 +399,11 @@ static void fetch(struct sim_replica *replica)
     if (group_snapshot_at(leading->group, install.index, &install.term,
                           &install.configuration_index, &rejoin->configuration) != ERR_OK)
         return;
+    if (rejoin->state == SIM_BEHIND && !rejoin->was_lost && !rejoin->bare &&
+        has_entry(replica, &install)) {
+        rejoin->state = SIM_WHOLE;
+        return;
+    }
     install.configuration = rejoin->configuration->bytes;
     install.configuration_size = rejoin->configuration->size;
     rejoin->install = install;

@@ -227,6 +227,27 @@ Test(rejoin_stage, a_shard_has_what_the_leader_has)
     expect_there_is(&good);
 }
 
+/* With the third node away, the leader needs this vote before it can send entry 90. */
+Test(rejoin_stage, a_shard_that_kept_its_log_waits_only_for_what_it_had)
+{
+    static const struct {
+        enum rejoin_state began;
+        uint64_t own_last, until;
+    } cases[] = {{REJOIN_BEHIND, 3, 3},
+                 {REJOIN_BEHIND, 0, 1},
+                 {REJOIN_BEHIND, 95, 90},
+                 {REJOIN_BARE, 3, 90},
+                 {REJOIN_LOST, 3, 90}};
+
+    state->touched = true; /* So it cannot go on with its own state. */
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        rejoin.groups[GROUP].began = cases[i].began;
+        state->own_last = cases[i].own_last;
+        cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
+        cr_assert_eq(state->staged.until, cases[i].until, "case %zu", i);
+    }
+}
+
 /* Rounds are made until one is quick: only what is new comes again. */
 Test(rejoin_stage, the_next_round_fetches_what_is_new_alone)
 {
