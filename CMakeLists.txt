@@ -45,7 +45,7 @@ if(SANITIZE)
 endif()
 if(FUZZ)
     target_compile_options(sanitizers INTERFACE
-        -O1 -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all)
+        -O1 -g1 -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all)
     target_link_options(sanitizers INTERFACE -fsanitize=address,undefined)
 endif()
 

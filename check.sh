@@ -5,7 +5,7 @@
 #   lint         shellcheck, flake8, mypy, ansible-lint, clang-tidy
 #   unit, fuzz   unit and property tests, seeds of the fuzzers       presets dev and asan
 #   stress       threads against each other                          preset tsan
-#   fuzz         each decoder for 10 seconds                         preset fuzz
+#   fuzz         each decoder for 5 seconds                          preset fuzz
 #   sim          2000 seeds of groups in one process                 preset release (asan: 200)
 #   integration  clusters of real processes                          presets release and asan
 #   package      Debian packages; what lintian and systemd say       preset release
@@ -109,7 +109,7 @@ cluster_tests() {
     python3 -c 'import pytest, xdist' 2>/dev/null || python=/usr/bin/python3
     kept=$(mktemp -d "${TMPDIR:-/tmp}/millrace-clusters.XXXXXX") # Gone unless a test fails.
     run "$1-integration" env MILLRACE_BIN="$PWD/build/$1/bin" \
-        "$python" -m pytest tests/integration -p no:cacheprovider -n "$((jobs + 1))" \
+        "$python" -m pytest tests/integration -p no:cacheprovider -n "$((jobs + 2))" \
         --basetemp "$kept" --junit-xml "$logs/$1-integration.xml" && rm -rf "$kept"
 }
 
@@ -121,6 +121,7 @@ meanwhile() {
     if wanted stress; then build tsan stress; fi
     if wanted fuzz; then build fuzz fuzzers; fi
     if wanted style; then tests dev all style; fi
+    if wanted sim; then tests asan millrace-sim sim; fi
     if wanted lint; then
         for linter in shellcheck flake8 mypy ansible-lint clang-tidy; do
             run "lint-$linter" tests/lint.sh "$linter"
@@ -129,7 +130,8 @@ meanwhile() {
 }
 
 meanwhile &
-trap 'kill $! 2>/dev/null; exit 130' INT TERM
+background=$!
+trap 'kill $background 2>/dev/null; exit 130' INT TERM
 
 if wanted integration fleet fleet-short; then old_programs; fi
 if wanted integration; then cluster_tests release; fi
@@ -143,13 +145,14 @@ if wanted package fleet fleet-short && run package-build cmake --workflow --pres
         run fleet tests/fleet/run --short --junit-xml "$PWD/$logs/fleet.xml"
     fi
 fi
+if wanted sim; then build release millrace-sim; fi
+(niceness=19 && if wanted sim; then tests release millrace-sim sim; fi) &
+background="$background $!"
 if wanted integration; then cluster_tests asan; fi
-if wanted sim; then
-    tests release millrace-sim sim
-    tests asan millrace-sim sim
-fi
 
-wait $! || [ -e "$logs/failed-steps" ] || echo meanwhile >"$logs/failed-steps"
+for job in $background; do
+    wait "$job" || [ -e "$logs/failed-steps" ] || echo meanwhile >"$logs/failed-steps"
+done
 trap - INT TERM
 
 if wanted unit; then

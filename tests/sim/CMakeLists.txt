@@ -26,6 +26,9 @@ sim_test(copies 300 --copies)
 
 # The simulator itself: without RULE, `seeds` from SEED on have to find it. Takes RULE:SEED...
 function(sim_finds kind seeds finding)
+    if(SANITIZE) # What a seed finds is the same in each build.
+        return()
+    endif()
     foreach(pair ${ARGN})
         string(REPLACE ":" ";" pair ${pair})
         list(POP_FRONT pair rule seed)
