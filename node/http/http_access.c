@@ -56,6 +56,7 @@ void http_access_header(struct http_request *request)
         (word == 6 && strncasecmp(value, "Bearer", word) == 0)) {
         take_token(&request->key, secret, strlen(secret));
     } else if (word == 5 && strncasecmp(value, "Basic", word) == 0) {
+        request->is_basic = true;
         size = decode_base64(secret, text);
         colon = memchr(text, ':', size);
         if (colon != NULL)

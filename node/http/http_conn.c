@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/http/http_cors.h"
 #include "node/http/http_internal.h"
 #include "storage/base/check.h"
 #include "storage/base/metric.h"
@@ -175,9 +176,11 @@ static void put_head(struct http_conn *conn, const struct http_answer *answer)
                (conn->parser.http_major == 1 && conn->parser.http_minor == 0);
     char head[512];
     int size = snprintf(head, sizeof head,
-                        "HTTP/1.1 %u %s\r\nDate: %s\r\nX-Influxdb-Version: 1.8-millrace%s\r\n%s",
+                        "HTTP/1.1 %u %s\r\nDate: %s\r\nX-Influxdb-Version: 1.8-millrace%s\r\n"
+                        "X-Influxdb-Build: OSS\r\n%s%s",
                         answer->status, http_status_str((enum http_status)answer->status),
                         http_server_date(conn->server), conn->server->options.version,
+                        http_cors_headers(conn),
                         !conn->request.keep_alive ? "Connection: close\r\n"
                         : old                     ? "Connection: keep-alive\r\n"
                                                   : "");

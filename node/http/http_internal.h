@@ -63,11 +63,11 @@ struct http_request {
     bool expects; /* The sender waits for "100 Continue". */
     /* Headers with values that are not supported. */
     bool other_coding, other_transfer, other_expectation;
-    bool is_gzip;
-    bool inflate_more;          /* There is more to inflate, even without more input. */
-    bool in_value;              /* The last piece of a header belonged to its value. */
-    char field[24], value[250]; /* The current header. Longer ones are not needed. */
-    struct access_key key;      /* Who sends it, as far as the headers say. */
+    bool is_gzip, is_basic, from_page; /* By Content-Encoding, Authorization and Origin. */
+    bool inflate_more;                 /* There is more to inflate, even without more input. */
+    bool in_value;                     /* The last piece of a header belonged to its value. */
+    char field[24], value[250];        /* The current header. Longer ones are not needed. */
+    struct access_key key;             /* Who sends it, as far as the headers say. */
     uint8_t field_size, value_size;
     char refuse_text[ERR_DETAIL_MAX];
     char url[HTTP_URL_MAX + 1];
@@ -178,11 +178,16 @@ bool http_access_allows(struct http_conn *conn, unsigned roles, struct slice dat
 /** Whether identity is required, and no client has claimed the connection. */
 bool http_access_is_stranger(const struct http_conn *conn);
 
-/* ---- http_write.c -------------------------------------------------------------------------- */
+/* ---- http_url.c ---------------------------------------------------------------------------- */
 
 /** Find a parameter of the URL and decode its value; "": it is not there. False: it cannot be
  * decoded. */
 bool http_parameter(const struct http_conn *conn, const char *name, char value[HTTP_URL_MAX + 1]);
+/** Turn "http://host/path", as it is sent to a proxy, into "/path". */
+void http_url_drop_host(struct http_request *request);
+
+/* ---- http_write.c -------------------------------------------------------------------------- */
+
 void http_write_begin(struct http_conn *conn);
 void http_write_body(struct http_conn *conn, const char *text, size_t size);
 void http_write_end(struct http_conn *conn);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "node/http/http_cors.h"
 #include "node/http/http_internal.h"
 
 void http_refuse(struct http_conn *conn, unsigned status, const char *format, ...)
@@ -66,13 +67,20 @@ static void append_short(char *text, uint8_t *text_size, size_t room, const char
 /* A header is complete. Keep what matters. */
 static void finish_header(struct http_request *request)
 {
+    size_t size = strlen(request->value);
+
+    while (size > 0 && (request->value[size - 1] == ' ' || request->value[size - 1] == '\t'))
+        request->value[--size] = '\0';
     if (strcasecmp(request->field, "Content-Encoding") == 0) {
-        request->is_gzip = strcasecmp(request->value, "gzip") == 0;
+        request->is_gzip =
+            strcasecmp(request->value, "gzip") == 0 || strcasecmp(request->value, "x-gzip") == 0;
         request->other_coding = !request->is_gzip && strcasecmp(request->value, "identity") != 0;
     } else if (strcasecmp(request->field, "Transfer-Encoding") == 0) {
         request->other_transfer = strcasecmp(request->value, "chunked") != 0;
     } else if (strcasecmp(request->field, "Authorization") == 0) {
         http_access_header(request);
+    } else if (strcasecmp(request->field, "Origin") == 0) {
+        request->from_page = true;
     } else if (strcasecmp(request->field, "Expect") == 0) {
         request->expects = strcasecmp(request->value, "100-continue") == 0;
         request->other_expectation = !request->expects;
@@ -116,8 +124,11 @@ static void check_headers(struct http_conn *conn)
     struct http_request *request = &conn->request;
     uint64_t max = conn->server->options.body_bytes;
     bool has_length = conn->parser.content_length != UINT64_MAX;
+    const char *objection = http_cors_objection(conn);
 
-    if (request->other_transfer)
+    if (objection != NULL)
+        http_refuse(conn, HTTP_STATUS_FORBIDDEN, "%s", objection);
+    else if (request->other_transfer)
         http_refuse(conn, HTTP_STATUS_NOT_IMPLEMENTED, "Transfer-Encoding: only chunked is taken");
     else if (request->other_coding)
         http_refuse(conn, HTTP_STATUS_UNSUPPORTED_MEDIA_TYPE,
@@ -145,6 +156,7 @@ static int headers_complete_cb(http_parser *parser)
     request->in_headers = false;
     request->in_body = true;
     request->keep_alive = http_should_keep_alive(parser) != 0;
+    http_url_drop_host(request);
     request->route = http_route_find(conn);
     if (request->route->roles == 0 ||
         http_access_allows(conn, request->route->roles, (struct slice){"", 0}))

@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/http/http_cors.h"
 #include "node/http/http_internal.h"
 #include "node/http/json_text.h"
 #include "storage/base/metric.h"
@@ -82,7 +83,27 @@ static void answer_json(struct http_conn *conn, unsigned status, const char *hea
 
 static void ping(struct http_conn *conn)
 {
-    http_answer(conn, &(struct http_answer){.status = HTTP_STATUS_NO_CONTENT});
+    char verbose[HTTP_URL_MAX + 1];
+    struct bytes body = {0};
+
+    if (!http_parameter(conn, "verbose", verbose) || verbose[0] == '\0' ||
+        strcmp(verbose, "0") == 0 || strcmp(verbose, "false") == 0) {
+        http_answer(conn, &(struct http_answer){.status = HTTP_STATUS_NO_CONTENT});
+        return;
+    }
+    put(&body, "{\"version\":\"1.8-millrace");
+    put(&body, conn->server->options.version);
+    put(&body, "\"}");
+    answer_json(conn, HTTP_STATUS_OK, NULL, &body);
+}
+
+/* QuestDB's clients ask this first, without their token. Version 1 is text; later ones are not. */
+static void protocol_settings(struct http_conn *conn)
+{
+    struct bytes body = {0};
+
+    put(&body, "{\"config\":{\"line.proto.support.versions\":[1]}}");
+    answer_json(conn, HTTP_STATUS_OK, NULL, &body);
 }
 
 /* Only says that the process runs and its loop turns. */
@@ -141,6 +162,17 @@ static void status(struct http_conn *conn)
     answer_json(conn, HTTP_STATUS_OK, NULL, &body);
 }
 
+/* Needs no rights, since a browser asks without the token. */
+static void allow_page(struct http_conn *conn)
+{
+    /* The star does not cover Authorization. */
+    static const char headers[] = "Access-Control-Allow-Methods: GET, HEAD, POST\r\n"
+                                  "Access-Control-Allow-Headers: Authorization, *\r\n"
+                                  "Access-Control-Max-Age: 3600\r\n";
+
+    http_answer(conn, &(struct http_answer){.status = HTTP_STATUS_NO_CONTENT, .headers = headers});
+}
+
 static void not_found(struct http_conn *conn)
 {
     char text[ERR_DETAIL_MAX];
@@ -161,6 +193,7 @@ static const struct http_route data_routes[] = {
     {"/api/v3/write_lp", METHOD(POST), http_write_begin, http_write_body, http_write_end,
      ACCESS_WRITER},
     {"/ping", METHOD(GET) | METHOD(HEAD), NULL, NULL, ping, 0},
+    {"/settings", METHOD(GET) | METHOD(HEAD), NULL, NULL, protocol_settings, 0},
     {"/health", METHOD(GET) | METHOD(HEAD), NULL, NULL, health, 0},
     {"/ready", METHOD(GET) | METHOD(HEAD), NULL, NULL, ready, 0},
     {"/metrics", METHOD(GET) | METHOD(HEAD), NULL, NULL, metrics, ACCESS_READER},
@@ -204,10 +237,13 @@ const struct http_route *http_route_find(const struct http_conn *conn)
 {
     static const struct http_route none = {"", 0, NULL, NULL, not_found, 0};
     static const struct http_route other = {"", 0, NULL, NULL, wrong_method, 0};
+    static const struct http_route preflight = {"", 0, NULL, NULL, allow_page, 0};
     const struct http_route *route = find_path(conn);
 
     if (route == NULL)
         return &none;
+    if (conn->parser.method == HTTP_OPTIONS && http_cors_is_open(conn))
+        return &preflight;
     return conn->parser.method < 32 && (route->methods >> conn->parser.method & 1) != 0 ? route
                                                                                         : &other;
 }

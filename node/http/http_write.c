@@ -9,56 +9,6 @@
 
 /* ---- Parameters ---------------------------------------------------------------------------- */
 
-static int hex_value(char c)
-{
-    if ('0' <= c && c <= '9')
-        return c - '0';
-    c = (char)(c | 0x20);
-    return 'a' <= c && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-/* Decode %41 and + in place. False: a % is not followed by two hexadecimal digits, or there is a
- * NUL. */
-static bool decode(char *text)
-{
-    char *out = text;
-
-    for (const char *at = text; *at != '\0'; at++) {
-        if (*at == '%') {
-            int high = hex_value(at[1]);
-            int low = high < 0 ? -1 : hex_value(at[2]);
-
-            if (low < 0 || high * 16 + low == 0)
-                return false;
-            *out++ = (char)(high * 16 + low);
-            at += 2;
-        } else {
-            *out++ = (char)(*at == '+' ? ' ' : *at);
-        }
-    }
-    *out = '\0';
-    return true;
-}
-
-bool http_parameter(const struct http_conn *conn, const char *name, char value[HTTP_URL_MAX + 1])
-{
-    const char *at = strchr(conn->request.url, '?');
-    size_t name_size = strlen(name);
-
-    value[0] = '\0';
-    while (at != NULL) {
-        size_t size = strcspn(++at, "&#");
-
-        if (size > name_size && at[name_size] == '=' && memcmp(at, name, name_size) == 0) {
-            memcpy(value, at + name_size + 1, size - name_size - 1);
-            value[size - name_size - 1] = '\0';
-            return decode(value);
-        }
-        at = at[size] == '&' ? at + size : NULL;
-    }
-    return true;
-}
-
 /* The unit of times, in ns. 0: the dialect has no such unit. */
 static int64_t time_unit(enum http_dialect dialect, const char *name)
 {
@@ -120,29 +70,20 @@ static enum err read_precision(const struct http_conn *conn, int64_t *ret_unit_n
     return ERR_OK;
 }
 
-/* Read the parameters that say how to write, which differ by dialect. */
+/* Read the parameters that say how to write. `consistency` and `no_sync` change nothing: a write is acknowledged when a majority has it on disk, and every later query sees it. */
 static enum err read_manner(struct http_conn *conn)
 {
     char value[HTTP_URL_MAX + 1];
     bool accept_partial = true, no_sync = false;
     bool good;
 
-    if (conn->write.dialect == HTTP_V1) {
-        if (!http_parameter(conn, "consistency", value) || strcmp(value, "all") == 0)
-            return err_set(ERR_INVALID, "consistency: every write is acknowledged when a majority "
-                                        "has it on disk; \"all\" is not offered");
-        return ERR_OK;
-    }
-    if (conn->write.dialect == HTTP_V2)
+    if (conn->write.dialect != HTTP_V3)
         return ERR_OK;
     good = http_parameter(conn, "accept_partial", value) &&
            parse_switch(value, true, &accept_partial) && http_parameter(conn, "no_sync", value) &&
            parse_switch(value, false, &no_sync);
     if (!good)
         return err_set(ERR_INVALID, "accept_partial and no_sync are true or false");
-    if (no_sync)
-        return err_set(ERR_INVALID, "no_sync=true is not offered: a write is acknowledged when a "
-                                    "majority has it on disk, never before");
     conn->write.whole = !accept_partial;
     return ERR_OK;
 }
@@ -300,7 +241,9 @@ static void make_message(enum http_dialect dialect, const struct ingest_result *
 {
     const struct ingest_error *first = result->error_count > 0 ? &result->errors[0] : NULL;
 
-    if (first == NULL || (result->code != ERR_OK && result->code != ERR_INVALID))
+    if (result->code == ERR_NOT_FOUND) /* At these words Telegraf makes the database. */
+        (void)snprintf(out, MESSAGE_MAX, "database not found: %s", result->text);
+    else if (first == NULL || (result->code != ERR_OK && result->code != ERR_INVALID))
         (void)snprintf(out, MESSAGE_MAX, "%s", result->text);
     else if (dialect == HTTP_V2)
         (void)snprintf(out, MESSAGE_MAX,
@@ -349,7 +292,7 @@ static void put_body(const struct http_write *write, unsigned status, const char
 
     if (write->dialect == HTTP_V3) {
         put(out, "{\"error\":");
-        put_string(out, !lines         ? message
+        put_string(out, !lines || result->code == ERR_NOT_FOUND ? message
                         : write->whole ? "parsing failed for write_lp endpoint"
                                        : "partial write of line protocol occurred");
         if (lines)

@@ -288,7 +288,7 @@ Test(http, knows_its_paths_and_their_methods, .init = start, .fini = stop)
         {"GET /write HTTP/1.1\r\n\r\n", 405, "Allow: POST\r\n"},
         {"DELETE /ping HTTP/1.1\r\n\r\n", 405, "Allow: GET, HEAD\r\n"},
         {"SOURCE /ping HTTP/1.1\r\n\r\n", 405, "/ping takes GET or HEAD, not SOURCE"},
-        {"GET /ping?verbose=true HTTP/1.1\r\n\r\n", 204, ""},
+        {"GET /ping?verbose=true HTTP/1.1\r\n\r\n", 200, ""},
         {"HEAD /ping HTTP/1.1\r\n\r\n", 204, ""},
         {"GET /health HTTP/1.1\r\n\r\n", 200, "\"status\":\"pass\""},
         {"GET /ready HTTP/1.1\r\n\r\n", 200, "{\"status\":\"ready\"}"},

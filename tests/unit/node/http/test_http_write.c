@@ -30,6 +30,10 @@ Test(http_write, reads_the_parameters_of_each_dialect, .init = start, .fini = st
         {"/write", "default", 1, false},
         {"/write?db=a", "a", 1, false},
         {"/write?db=a&rp=autogen&u=x&p=y&consistency=quorum", "a", 1, false},
+        {"/write?db=a&consistency=all", "a", 1, false},
+        {"/api/v3/write_lp?db=d&no_sync=true", "d", 0, false},
+        {"http://site:7401/write?db=a", "a", 1, false},
+        {"HTTPS://[::1]/api/v2/write?bucket=b", "b", 1, false},
         {"/write?precision=s&db=a", "a", 1000000000, false},
         {"/write?db=a&precision=n", "a", 1, false},
         {"/write?db=a&precision=u", "a", 1000, false},
@@ -72,9 +76,7 @@ Test(http_write, refuses_bad_parameters_and_says_which, .init = start, .fini = s
         {"/write?db=%4", "parameter db: a % has"},
         {"/write?db=%00", "parameter db: a % has"},
         {"/write?db=a%0ab", "parameter db: control characters"},
-        {"/write?db=a&consistency=all", "consistency: every write is acknowledged when a majority"},
         {"/api/v2/write?bucket=%f", "parameter bucket: a %"},
-        {"/api/v3/write_lp?db=d&no_sync=true", "no_sync=true is not offered"},
         {"/api/v3/write_lp?db=d&accept_partial=maybe", "accept_partial and no_sync are true or"},
         {"/api/v3/write_lp?db=d&precision=year", "invalid precision: use auto, nanosecond"},
     };
@@ -234,12 +236,65 @@ Test(http_write, tells_senders_to_come_back_from_what_may_pass, .init = start, .
         site.ingest.result =
             (struct ingest_result){.code = cases[i].code, .text = "because\r\nX: y", .retry_s = 7};
         ASSERT_ANSWER("/write", cases[i].transient ? 503 : cases[i].status,
-                      "{\"error\":\"because\\u000d\\nX: y\"", "X-Influxdb-Error: because??X: y\r\n",
+                      "because\\u000d\\nX: y\"", "X-Influxdb-Error: ", ": because??X: y\r\n",
                       cases[i].transient ? "Retry-After: 7\r\n" : "HTTP/1.1 ");
         site.ingest.result = (struct ingest_result){0};
         site.ingest.refuse = cases[i].code;
-        ASSERT_ANSWER("/api/v2/write", cases[i].status, "\"message\":\"told to refuse\"",
+        ASSERT_ANSWER("/api/v2/write", cases[i].status, "\"message\":\"", "told to refuse\"",
                       cases[i].transient ? "Retry-After: 1\r\n" : "HTTP/1.1 ");
         site.ingest.refuse = ERR_OK;
     }
+}
+
+/* ---- Habits of real clients ---------------------------------------------------------------- */
+
+Test(http_write, says_the_words_that_agents_act_on, .init = start, .fini = stop)
+{
+    static const struct {
+        const char *request;
+        enum err code;
+        unsigned status;
+        const char *words;
+    } cases[] = {
+        {"POST /write HTTP/1.1\r\n\r\n", ERR_NOT_FOUND, 404, "\"error\":\"database not found"},
+        {"POST /write HTTP/1.1\r\n\r\n", ERR_BUSY, 503, "Retry-After: 1"},
+        {"POST /api/v2/write HTTP/1.1\r\n\r\n", ERR_BUSY, 429, "Retry-After: 1"},
+        {"POST /api/v3/write_lp HTTP/1.1\r\n\r\n", ERR_BUSY, 429, "Retry-After: 1"},
+        {"POST /write HTTP/1.1\r\n\r\n", ERR_OK, 204, "X-Influxdb-Build: OSS"},
+        {"GET /ping?verbose=true HTTP/1.1\r\n\r\n", ERR_OK, 200,
+         "{\"version\":\"1.8-millrace0.1.0"},
+        {"GET /ping?verbose=false HTTP/1.1\r\n\r\n", ERR_OK, 204, "X-Influxdb-Version"},
+        {"GET /settings HTTP/1.1\r\n\r\n", ERR_OK, 200, "\"line.proto.support.versions\":[1]"},
+        {"GET http://site?x=/ping HTTP/1.1\r\n\r\n", ERR_OK, 404, "there is no / here"},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct client *client;
+
+        site.ingest.refuse = cases[i].code;
+        client = ask(cases[i].request, cases[i].status);
+        assert_raw(client, cases[i].words);
+        hang_up(client);
+    }
+}
+
+Test(http_write, knows_gzip_however_it_is_spelled, .init = start, .fini = stop)
+{
+    static const char *const headers[] = {"Content-Encoding: x-gzip\r\n",
+                                          "content-encoding:\tGZIP \t\r\n"};
+    struct bytes packed = deflated("m v=1", 5);
+
+    for (size_t i = 0; i < sizeof headers / sizeof *headers; i++) {
+        size_t size;
+        char *request = make_post("/write", headers[i], packed.data, packed.size, &size);
+        struct client *client = dial();
+
+        bytes_clear(&site.ingest.text);
+        cr_assert(post(client, request, size));
+        wait_answers(client, 1);
+        cr_assert(text_is("m v=1"));
+        hang_up(client);
+        free(request);
+    }
+    bytes_fini(&packed);
 }

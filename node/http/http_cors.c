@@ -1,0 +1,45 @@
+#include "node/http/http_cors.h"
+
+#include <string.h>
+
+#include "node/http/http_internal.h"
+
+static bool is_at(const struct http_conn *conn, const char *path)
+{
+    size_t size = strlen(path);
+
+    return !conn->server->options.admin && strcspn(conn->request.url, "?") == size &&
+           memcmp(conn->request.url, path, size) == 0;
+}
+
+bool http_cors_is_open(const struct http_conn *conn)
+{
+    static const char *const paths[] = {"/write", "/api/v2/write", "/api/v3/write_lp", "/query",
+                                        "/ping",  "/health",       "/settings"};
+
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+        if (is_at(conn, paths[i]))
+            return true;
+    }
+    return false;
+}
+
+const char *http_cors_headers(const struct http_conn *conn)
+{
+    if (!conn->request.from_page || !http_cors_is_open(conn))
+        return "";
+    return "Access-Control-Allow-Origin: *\r\nAccess-Control-Expose-Headers: *\r\n";
+}
+
+const char *http_cors_objection(const struct http_conn *conn)
+{
+    const struct http_request *request = &conn->request;
+
+    if (!request->from_page || conn->parser.method == HTTP_OPTIONS || !is_at(conn, "/query"))
+        return NULL;
+    if (conn->server->handlers.judge != NULL && request->key.kind == ACCESS_TOKEN &&
+        !request->is_basic)
+        return NULL;
+    return "a web page (header Origin) may use /query only on a site with access.required, and "
+           "with \"Authorization: Token ...\" or p=";
+}
