@@ -145,6 +145,7 @@ static void free_client(struct millrace *m)
     rows_free(m->rows);
     names_free(m->names);
     free(m->fields);
+    bytes_fini(&m->converted);
     free(m);
 }
 
@@ -172,6 +173,15 @@ static enum err log_in(struct millrace *m, const struct millrace_options *option
     return err;
 }
 
+static enum err find_encoding(struct millrace *m)
+{
+    const char *name = getenv("MILLRACE_ENCODING");
+
+    if (!name || !*name || encoding_parse((struct slice){name, strlen(name)}, &m->encoding))
+        return ERR_OK;
+    return err_set(ERR_INVALID, "MILLRACE_ENCODING is \"%s\": want " ENCODING_NAMES, name);
+}
+
 static enum millrace_code open_client(const struct millrace_options *options,
                                       const struct millrace_login *login, bool knows_denied,
                                       struct millrace **ret)
@@ -191,6 +201,8 @@ static enum millrace_code open_client(const struct millrace_options *options,
         return (enum millrace_code)err_set(ERR_NO_MEMORY, "a client");
     m->fields = calloc(FIELD_COUNT_MAX, sizeof *m->fields);
     err = m->fields ? check_options(options) : err_set(ERR_NO_MEMORY, "a client");
+    if (err == ERR_OK)
+        err = find_encoding(m);
     if (err == ERR_OK)
         err = log_in(m, options, login, &io);
     if (err == ERR_OK)
@@ -236,6 +248,7 @@ enum millrace_code millrace_series(struct millrace *m, const char *table,
                                    const struct millrace_tag *tags, size_t tag_count,
                                    uint32_t *ret_series)
 {
+    struct slice name = {table, strlen(table)};
     struct tag slices[TAG_COUNT_MAX];
     enum err err;
 
@@ -246,8 +259,9 @@ enum millrace_code millrace_series(struct millrace *m, const char *table,
         slices[i].name = (struct slice){tags[i].name, strlen(tags[i].name)};
         slices[i].value = (struct slice){tags[i].value, strlen(tags[i].value)};
     }
-    err =
-        names_series(m->names, (struct slice){table, strlen(table)}, slices, tag_count, ret_series);
+    err = client_take_head(m, &name, slices, tag_count);
+    if (err == ERR_OK)
+        err = names_series(m->names, name, slices, tag_count, ret_series);
     return err == ERR_OK ? MILLRACE_OK : client_fail(m, err);
 }
 
@@ -327,7 +341,11 @@ enum err client_write_row(struct millrace *m, uint32_t series_number, int64_t ti
         err = check_types(table, fields, count, &known);
     }
     if (err == ERR_OK && !known) {
-        err = client_declare(m, table, fields, count);
+        err = client_check_text(m, "database", names_database(m->names));
+        for (size_t i = 0; i < count && err == ERR_OK; i++)
+            err = client_check_text(m, "field", fields[i].name);
+        if (err == ERR_OK)
+            err = client_declare(m, table, fields, count);
         if (err == ERR_OK)
             err = check_types(table, fields, count, &known);
     }
@@ -381,6 +399,8 @@ enum millrace_code millrace_write(struct millrace *m, uint32_t series, int64_t t
                       FIELD_COUNT_MAX);
     for (size_t i = 0; i < count && err == ERR_OK; i++)
         err = set_field(&m->fields[i], &values[i]);
+    if (err == ERR_OK && m->encoding == ENCODING_LATIN1)
+        err = client_convert_fields(m, count);
     if (err == ERR_OK)
         err = client_write_row(m, series, time_ns, m->fields, count);
     return err == ERR_OK ? MILLRACE_OK : client_fail(m, err);

@@ -20,6 +20,8 @@ struct millrace {
     bool nonblocking;
     void *tag;
     struct line_field *fields; /* Owned. Scratch for millrace_write(): FIELD_COUNT_MAX elements. */
+    enum encoding encoding;    /* What becomes of names and lines that are not UTF-8. */
+    struct bytes converted;    /* Owned. Scratch for names that were Latin-1. */
     char error[ERR_DETAIL_MAX];
 };
 
@@ -37,5 +39,14 @@ MUST_CHECK enum err client_write_row(struct millrace *m, uint32_t series, int64_
  * Waits for the answer. ERR_UNAVAILABLE, ERR_TIMEOUT, ... */
 MUST_CHECK enum err client_declare(struct millrace *m, struct table *table,
                                    const struct line_field *fields, size_t count);
+
+/** ERR_INVALID: a name is not UTF-8, and m->encoding demands that. */
+MUST_CHECK enum err client_check_text(const struct millrace *m, const char *what,
+                                      struct slice name);
+/** Check or convert a table and its tags. They may borrow m->converted afterwards. */
+MUST_CHECK enum err client_take_head(struct millrace *m, struct slice *table, struct tag *tags,
+                                     size_t count);
+/** Convert the names of m->fields that are Latin-1, likewise. ERR_NO_MEMORY. */
+MUST_CHECK enum err client_convert_fields(struct millrace *m, size_t count);
 
 #endif

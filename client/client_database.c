@@ -64,6 +64,10 @@ enum millrace_code millrace_database_create(struct millrace *m, const char *name
                                             const uint64_t *retention_bytes,
                                             const uint64_t *series_max)
 {
+    enum err err = client_check_text(m, "database", (struct slice){name, strlen(name)});
+
+    if (err != ERR_OK)
+        return client_fail(m, err);
     return change(m, DATABASE_CREATE, name, retention_ns, retention_bytes, series_max);
 }
 

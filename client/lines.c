@@ -3,12 +3,17 @@
 #include <stdlib.h>
 #include <time.h>
 
+/* An export of the longest line that a node takes is longer: it has a time, escapes, UTF-8 for
+ * Latin-1, and fields from other lines. */
+enum { EXPORTED_SIZE_MAX = 4 * LINE_SIZE_MAX };
+
 enum err lines_init(struct lines *lines, int64_t unit_ns)
 {
     *lines = (struct lines){.line = malloc(sizeof *lines->line)};
     if (!lines->line)
         return err_set(ERR_NO_MEMORY, "a line");
     line_parser_init(&lines->parser, unit_ns);
+    lines->parser.size_max = EXPORTED_SIZE_MAX;
     return ERR_OK;
 }
 
@@ -42,6 +47,7 @@ enum err lines_write(struct lines *lines, struct millrace *m, const char *text, 
 
     line_parser_feed(parser, text, size, parser->lines);
     parser->more = more;
+    parser->encoding = m->encoding;
     while (err == ERR_OK) {
         err = line_parser_next(parser, lines->line);
         if (err == ERR_END)
@@ -85,15 +91,20 @@ enum millrace_code millrace_write_lines(struct millrace *m, const char *text, si
     struct err_note first = {.code = ERR_OK};
     struct lines lines = {0};
     size_t used;
-    enum err err = lines_init(&lines, unit_ns);
+    struct bytes room = {0};
+    struct slice all =
+        encoding_read(&(struct encoding_reader){0}, (struct slice){text, size}, true, &room);
+    enum err err = room.failed ? err_set(ERR_NO_MEMORY, "no memory to read UTF-16")
+                               : lines_init(&lines, unit_ns);
 
     if (err == ERR_OK) {
         lines.now_ns = realtime_ns();
         lines.on_bad = keep_first;
         lines.ctx = &first;
-        err = lines_write(&lines, m, text, size, false, &used);
+        err = lines_write(&lines, m, all.data, all.size, false, &used);
         lines_fini(&lines);
     }
+    bytes_fini(&room);
     if (err == ERR_OK && first.code != ERR_OK)
         err = err_restore(&first);
     if (ret_rows)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/net/tls.h"
+#include "client/wire/encoding.h"
 
 static const struct {
     const char *variable;
@@ -25,6 +26,8 @@ static const struct {
 static enum err read_text(const char *path, bool named, char **ret_text)
 {
     FILE *file = fopen(path, "re");
+    struct bytes room = {0};
+    struct slice plain;
     char *text;
     size_t size;
 
@@ -40,9 +43,11 @@ static enum err read_text(const char *path, bool named, char **ret_text)
         free(text);
         return err_set(ERR_LIMIT, "%s: more than %d bytes", path, LOGIN_FILE_MAX);
     }
-    text[size] = '\0';
-    *ret_text = text;
-    return ERR_OK;
+    plain = encoding_read(&(struct encoding_reader){0}, (struct slice){text, size}, true, &room);
+    *ret_text = room.failed ? NULL : strndup(plain.data, plain.size);
+    bytes_fini(&room);
+    free(text);
+    return *ret_text != NULL ? ERR_OK : err_set(ERR_NO_MEMORY, "%s", path);
 }
 
 static enum err find_file(char path[LOGIN_PATH_MAX], char **ret_text)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/wire/line_text.h"
 #include "client/wire/quote.h"
 #include "storage/block/block.h"
 
@@ -169,6 +170,8 @@ static enum err add_field(struct table *table, struct slice name, uint64_t hash)
     struct field field = {.size = name.size};
     enum err err = check_name("field", name);
 
+    if (err == ERR_OK)
+        err = line_text_check_name("field", name);
     if (err != ERR_OK)
         return err;
     if (table->field_count >= FIELD_COUNT_MAX)
@@ -321,10 +324,7 @@ enum err names_series(struct names *names, struct slice table, const struct tag 
         return err;
     size = key_write(names->database, table, tags, tag_count, key, sizeof key);
     if (size == 0)
-        return err_set(
-            ERR_INVALID,
-            "series of table \"%s\": two tags have one name, or the key is over %d bytes",
-            quote(table).text, KEY_SIZE_MAX);
+        return line_text_refuse_key(table, tags, tag_count);
     hash = key_hash(key, size);
     cursor = hash_index_find(&names->series_by_key, hash);
     while (hash_index_next(&names->series_by_key, &cursor, &at)) {
@@ -336,6 +336,9 @@ enum err names_series(struct names *names, struct slice table, const struct tag 
         }
     }
 
+    err = line_text_check_head(table, tags, tag_count);
+    if (err != ERR_OK)
+        return err;
     /* A series key begins with its table key. Writing the table key again changes no byte, and
      * returns its size. */
     table_key_size = key_write_table(names->database, table, key, sizeof key);

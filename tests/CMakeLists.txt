@@ -43,6 +43,7 @@ if(NOT SANITIZE MATCHES thread AND NOT FUZZ)
         string(REGEX MATCH "^(.*)/test_(.*)\\.c$" file ${file})
         unit_test(${CMAKE_MATCH_1} ${CMAKE_MATCH_2})
     endforeach()
+    target_link_libraries(unit.client.wire.encoding PRIVATE PkgConfig::JANSSON)
 endif()
 
 foreach(sub stress sim fuzz bench integration)

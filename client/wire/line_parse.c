@@ -20,6 +20,7 @@ enum { BLOCK = 64 };
 /* The line that is being parsed. */
 struct text {
     struct line_parser *parser;
+    const char *start;
     const char *end;   /* No byte from here on may be looked at. */
     const char *block; /* Bit i of `stops` says that block[i] may end a name. */
     uint64_t stops;
@@ -47,6 +48,7 @@ static inline uint64_t find_stops(const char *block)
     const __m128i equals = _mm_set1_epi8('='), escape = _mm_set1_epi8('\\');
     const __m128i newline = _mm_set1_epi8('\n');
 
+#pragma GCC unroll 4
     for (int i = 0; i < BLOCK; i += 16) {
         __m128i bytes = _mm_loadu_si128((const __m128i *)(const void *)(block + i));
         __m128i names = _mm_or_si128(_mm_cmpeq_epi8(bytes, comma), _mm_cmpeq_epi8(bytes, space));
@@ -148,12 +150,20 @@ static bool ends_name(enum name_kind kind, char c)
     return c == ',' || c == ' ' || c == '\n' || (c == '=' && kind != NAME_TABLE);
 }
 
+/* Whether a backslash before `c` is left out. */
+static bool is_escaped(const struct text *text, enum name_kind kind, char c)
+{
+    if (c == '=')
+        return kind != NAME_TABLE || !text->parser->v3;
+    return c == ',' || c == ' ' || (c == '\\' && text->parser->v3);
+}
+
 /* Allocate scratch for the unescaped bytes of a whole line, when the line's first escape is found.
  * Slices point into it, so it must not move before the next line. */
 static bool make_scratch(struct text *text)
 {
     struct line_parser *parser = text->parser;
-    size_t need = (size_t)(text->end - parser->at);
+    size_t need = (size_t)(text->end - text->start) * (parser->v3 ? 2 : 1); /* mark_head() */
     char *scratch;
 
     if (parser->scratch_size > 0 || need <= parser->scratch_capacity)
@@ -177,7 +187,7 @@ static const char *take_escaped_name(struct text *text, const char *at, enum nam
     out = text->parser->scratch + text->parser->scratch_size;
     *ret_name = (struct slice){out, 0};
     while (at < text->end && !ends_name(kind, *at)) {
-        if (*at == '\\' && text->end - at > 1 && at[1] != '\n' && ends_name(kind, at[1]))
+        if (*at == '\\' && text->end - at > 1 && is_escaped(text, kind, at[1]))
             at++;
         *out++ = *at++;
     }
@@ -193,8 +203,8 @@ static const char *refuse_long_name(struct text *text, enum name_kind kind, stru
 }
 
 /* May return an empty name. The caller refuses it, and can say what it should have named. */
-static inline const char *take_name(struct text *text, const char *at, enum name_kind kind,
-                                    struct slice *ret_name)
+__attribute__((always_inline)) static inline const char *
+take_name(struct text *text, const char *at, enum name_kind kind, struct slice *ret_name)
 {
     const char *stop = next_stop(text, at);
 
@@ -208,12 +218,20 @@ static inline const char *take_name(struct text *text, const char *at, enum name
         ret_name->data = at;
         ret_name->size = (size_t)(stop - at);
     }
-    if (__builtin_expect(ret_name->size > NAME_SIZE_MAX, 0))
+    if (__builtin_expect(kind != NAME_VALUE && ret_name->size > NAME_SIZE_MAX, 0))
         return refuse_long_name(text, kind, *ret_name);
     return stop;
 }
 
 /* ---- Table and tags ------------------------------------------------------------------------ */
+
+static const char *refuse_long_value(struct text *text, const struct tag *tag)
+{
+    return bad(text, err_set(ERR_LIMIT,
+                             "tag \"%s\": its value has %zu bytes, at most %d are allowed: write "
+                             "long text as a string field",
+                             quote(tag->name).text, tag->value.size, NAME_SIZE_MAX));
+}
 
 static inline const char *take_tag(struct text *text, const char *at, struct tag *tag)
 {
@@ -228,6 +246,8 @@ static inline const char *take_tag(struct text *text, const char *at, struct tag
     at = take_name(text, at + 1, NAME_VALUE, &tag->value);
     if (at == NULL)
         return NULL;
+    if (__builtin_expect(tag->value.size > NAME_SIZE_MAX, 0))
+        return refuse_long_value(text, tag);
     if (at < text->end && *at == '=')
         return bad(text, err_set(ERR_INVALID, "tag \"%s\": its value has a bare '=', write \\=",
                                  quote(tag->name).text));
@@ -252,6 +272,18 @@ static bool has_tag(const struct line *line, struct slice name)
             return true;
     }
     return false;
+}
+
+/* A head with backslashes may name another series with `v3` than without. A newline before it
+ * makes it unlike any head that was read without. */
+static void mark_head(struct line_parser *parser, struct line *line)
+{
+    char *out = parser->scratch + parser->scratch_size;
+
+    *out = '\n';
+    memcpy(out + 1, line->head.data, line->head.size);
+    line->head = (struct slice){out, line->head.size + 1};
+    parser->scratch_size += line->head.size;
 }
 
 /* Parse everything before the space that precedes the fields. */
@@ -299,7 +331,8 @@ static const char *refuse_value(struct text *text, const char *at, const struct 
                              quote(field->name).text, quote_value(text, at).text));
 }
 
-const char *line_string_end(const char *at, const char *end)
+/* Find the closing quote of the string whose text starts at `at`, else `end`. */
+static const char *string_end(const char *at, const char *end)
 {
     while (at < end && *at != '"')
         at += *at == '\\' && end - at > 1 ? 2 : 1;
@@ -339,7 +372,7 @@ static const char *take_string(struct text *text, const char *at, struct line_fi
     field->text.data = start;
     field->text.size = (size_t)(at - start);
     if (at < text->end && *at == '\\') {
-        at = line_string_end(at, text->end);
+        at = string_end(at, text->end);
         if (at < text->end && !unescape_string(text, start, at, &field->text))
             return bad(text, err_set(ERR_NO_MEMORY, "no memory to unescape a line"));
     }
@@ -500,6 +533,8 @@ static const char *take_line(struct text *text, const char *at, struct line *lin
     at = line_skip_blanks(at, text->end);
     if (line_ends_at(at, text->end))
         return bad(text, err_set(ERR_INVALID, "no fields after \"%s\"", quote(line->head).text));
+    if (text->parser->scratch_size > 0 && text->parser->v3)
+        mark_head(text->parser, line);
     at = take_fields(text, at, line);
     if (at == NULL)
         return NULL;
@@ -519,8 +554,9 @@ static const char *take_line(struct text *text, const char *at, struct line *lin
 enum err line_parse(struct line_parser *parser, const char *at, const char *end,
                     struct line *ret_line, struct line_parse *ret_parse)
 {
-    struct text text = {.parser = parser, .end = end};
+    struct text text = {.parser = parser, .start = at, .end = end};
 
+    parser->scratch_size = 0;
     (void)next_stop_beyond(&text, at);
     at = take_line(&text, at, ret_line);
     ret_parse->end = at;

@@ -28,10 +28,6 @@ static inline bool line_ends_at(const char *at, const char *end)
     return at == end || *at == '\n' || (*at == '\r' && (at + 1 == end || at[1] == '\n'));
 }
 
-/** Find the closing quote of the string whose text starts at `at`. Returns `end` if there is
- * none. */
-const char *line_string_end(const char *at, const char *end);
-
 /** Find the first byte from `at` on that is neither a space nor a tab. */
 const char *line_skip_blanks(const char *at, const char *end);
 

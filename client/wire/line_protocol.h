@@ -7,8 +7,10 @@
  *
  * What InfluxDB 1.x and 2.x take is taken, what they refuse is refused:
  *
- *   names    \, and "\ " are the bare byte; in tags and field names \= is one, too. A backslash
- *            before anything else is itself. Every name and tag value has at least one byte.
+ *   names    \, \= and "\ " are the bare byte. A backslash before anything else is itself. With
+ *            `v3`, as in InfluxDB 3, \\ is one backslash, and \= in a table stays as it is. Every
+ *            name and tag value has at least one byte. Names have no NUL.
+ *   text     UTF-8, or as `encoding` says. A byte order mark before a line is passed over.
  *   values   float: 1.5 1. .5 -1e3; integer: 1i; unsigned: 1u; boolean: t T true True TRUE f F
  *            false False FALSE; string: "...", in which \" and \\ are escapes and newlines are
  *            text. Ranges are checked. +1, 0x1, 1_0, NaN and Inf are no numbers.
@@ -27,6 +29,7 @@
 
 #include <stdbool.h>
 
+#include "client/wire/encoding.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 #include "storage/base/types.h"
@@ -59,6 +62,14 @@ struct line {
         head; /* The text of table and tags. Lines with equal heads are of the same series. */
 };
 
+/** How far the search for the end of a line has come. */
+struct line_search {
+    uint32_t at;      /* Bytes from the start of the line; 0: it has not begun. */
+    uint32_t strings; /* Those with a newline in them, so far. */
+    bool in_fields, in_string;
+    bool newline; /* The last string has one. */
+};
+
 struct line_parser {
     const char *at, *end; /* The text that is not parsed yet. */
     uint32_t number;      /* Number of the returned line, from 1: that of its first byte. */
@@ -66,8 +77,13 @@ struct line_parser {
         lines; /* Newlines in all texts so far: the next line_parser_feed() has to be told it. */
     /* The unit of times in the text, in ns: 1, 1000, 1000000, 1000000000, ... */
     int64_t time_unit_ns;
-    /* Limit for one line in bytes: LINE_SIZE_MAX, unless the caller sets less. */
+    /* Limit for one line in bytes: LINE_SIZE_MAX, unless the caller sets another. */
     uint32_t size_max;
+    enum encoding encoding; /* May be set by the caller, as may `v3`. */
+    bool v3;
+    const char *plain;             /* The text before this is ASCII without NUL, or was checked. */
+    struct line_search unfinished; /* Of the line that the last piece ended in. */
+    struct bytes converted;        /* Owned: the line as UTF-8, if it was Latin-1. */
     /* Set by the caller after line_parser_feed(): another piece of the text follows. */
     bool more;
     bool skipping; /* The line at `at` was refused as too long, and its rest is skipped. */
@@ -79,6 +95,8 @@ struct line_parser {
 
 void line_parser_init(struct line_parser *parser, int64_t time_unit_ns);
 void line_parser_fini(struct line_parser *parser);
+/** Free what the last line has borrowed, so that a parser that waits holds no memory. */
+void line_parser_rest(struct line_parser *parser);
 
 /**
  * A new text; line numbers go on from `number` lines before. Borrowed until the next call.

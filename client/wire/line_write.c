@@ -23,7 +23,9 @@ static bool can_say(struct slice name)
 static void put_name(struct slice name, const char *escaped, struct bytes *out)
 {
     for (size_t i = 0; i < name.size; i++) {
-        if (strchr(escaped, name.data[i]) != NULL)
+        /* In a table = needs no escape, unless a backslash before it would be taken for one. */
+        if (strchr(escaped, name.data[i]) != NULL ||
+            (name.data[i] == '=' && i > 0 && name.data[i - 1] == '\\'))
             bytes_put_u8(out, '\\');
         bytes_put_u8(out, (uint8_t)name.data[i]);
     }

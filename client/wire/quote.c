@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "client/wire/encoding.h"
+
 struct quote quote(struct slice bytes)
 {
     struct quote quote;
@@ -17,6 +19,8 @@ struct quote quote(struct slice bytes)
 
         quote.text[i] = byte < 0x20 || byte == 0x7f ? '?' : bytes.data[i];
     }
+    for (size_t at = 0; (at += encoding_valid((struct slice){quote.text + at, kept - at})) < kept;)
+        quote.text[at] = '?';
     memcpy(quote.text + kept, kept < bytes.size ? "..." : "", kept < bytes.size ? 4 : 1);
     return quote;
 }

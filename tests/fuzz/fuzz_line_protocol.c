@@ -41,14 +41,43 @@ static void read_line(const struct line *line)
     }
 }
 
+static void check_text(const struct line *line, enum encoding encoding)
+{
+    CHECK(memchr(line->table.data, 0, line->table.size) == NULL);
+    if (encoding == ENCODING_BYTES)
+        return;
+    CHECK(encoding_valid(line->head) == line->head.size);
+    for (uint32_t i = 0; i < line->field_count; i++)
+        CHECK(encoding_valid(line->fields[i].text) == line->fields[i].text.size);
+}
+
+/* Marks and wide units give the same text, wherever it is cut. */
+static void decode(struct slice text, size_t cut)
+{
+    struct encoding_reader reader = {0};
+    struct bytes rooms[3] = {0};
+    struct slice all = encoding_read(&(struct encoding_reader){0}, text, true, &rooms[0]);
+    struct slice first = encoding_read(&reader, (struct slice){text.data, cut}, false, &rooms[1]);
+    struct slice rest =
+        encoding_read(&reader, (struct slice){text.data + cut, text.size - cut}, true, &rooms[2]);
+
+    CHECK(all.size == first.size + rest.size);
+    CHECK(memcmp(all.data, first.data, first.size) == 0);
+    CHECK(memcmp(all.data + first.size, rest.data, rest.size) == 0);
+    for (size_t i = 0; i < 3; i++)
+        bytes_fini(&rooms[i]);
+}
+
 static void drain(struct line_parser *parser)
 {
     static struct line line;
     enum err err;
 
     while ((err = line_parser_next(parser, &line)) != ERR_END) {
-        if (err == ERR_OK)
+        if (err == ERR_OK) {
             read_line(&line);
+            check_text(&line, parser->encoding);
+        }
         CHECK(parser->number <= parser->lines + 1);
         read_slice(parser->raw);
     }
@@ -66,7 +95,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     room = malloc(size); /* Not a byte more: reading past the end is an error. */
     CHECK(room != NULL);
 
+    decode((struct slice){(const char *)data + 2, size - 2}, piece % (size - 1));
     line_parser_init(&parser, 1000);
+    parser.encoding = (enum encoding)(data[0] % 3);
+    parser.v3 = data[1] % 2 == 1;
     memcpy(room, data + 2, size - 2);
     line_parser_feed(&parser, room, size - 2, 0);
     drain(&parser);
@@ -74,6 +106,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     line_parser_fini(&parser);
 
     line_parser_init(&parser, 1);
+    parser.v3 = data[0] % 2 == 1;
     parser.size_max = data[1] + UINT32_C(1);
     while (at < size) {
         size_t take = piece < size - at ? piece : size - at;

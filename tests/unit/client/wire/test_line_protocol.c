@@ -151,7 +151,7 @@ static const char *const good[][2] = {
     {"m\\,n v=1", "m,n[] v=f1"},
     {"m\\ n v=1", "m n[] v=f1"},
     {"m=n v=1", "m=n[] v=f1"},
-    {"m\\=n v=1", "m\\=n[] v=f1"},
+    {"m\\=n v=1", "m=n[] v=f1"},
     {"m\\n v=1", "m\\n[] v=f1"},
     {"m\\\\,n v=1", "m\\,n[] v=f1"},
     {"m,a\\,b\\ c\\=d=e\\,f\\ g\\=h v=1", "m[a,b c=d=e,f g=h] v=f1"},
@@ -691,4 +691,103 @@ Test(line_protocol, reads_the_same_from_random_pieces_of_random_lines)
         free(whole);
         free(pieces);
     }
+}
+
+/* ---- Text ---------------------------------------------------------------------------------- */
+
+#define TEXT(literal)                \
+    {                                \
+        literal, sizeof(literal) - 1 \
+    }
+
+Test(line_protocol, judges_text_the_same_in_pieces_of_any_size)
+{
+    static const struct {
+        struct slice text;
+        enum encoding encoding;
+        bool v3;
+        const char *expected;
+    } cases[] = {
+        {TEXT("m\0 v=1\nm,\0=a v=1\nm v\0=1\nm\1 v=1"), ENCODING_BYTES, false,
+         "!invalid | !invalid | !invalid | m\1[] v=f1"},
+        {TEXT("ö v=1\n\xf6 v=1\nm s=\"\xf6\"\n#\xf6\nm v=1"), ENCODING_UTF8, false,
+         "ö[] v=f1 | !invalid | !invalid | m[] v=f1"},
+        {TEXT("ö v=1\n\xf6\\ \x80 s=\"\\\"\xb0\"\r\n"), ENCODING_LATIN1, false,
+         "ö[] v=f1 | ö €[] s=\"\"°\""},
+        {TEXT("\xf6 v=1"), ENCODING_BYTES, false, "\xf6[] v=f1"},
+        {TEXT("\xef\xbb\xbf#\n\xef\xbb\xbfm v=1\n\xef\xbb\xbf"), ENCODING_UTF8, false, "m[] v=f1"},
+        {TEXT("a\\\\b\\=,t=c\\\\ s=\"\n\"\n"), ENCODING_UTF8, true, "a\\b\\=[t=c\\] s=\"\n\""},
+        {TEXT("a\\\\b\\\\ c=\" v=1\n"), ENCODING_UTF8, false, "a\\\\b\\ c=\"[] v=f1"},
+        {TEXT("m a=\"x\",b=\"y\nm a=\"x\",b=\"y\nm a=\"x\"\n"), ENCODING_UTF8, false,
+         "!invalid | !invalid | m[] a=\"x\""},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        for (size_t step = 1; step <= cases[i].text.size; step++) {
+            const char *at = cases[i].text.data, *to = at, *end = at + cases[i].text.size;
+            struct line_parser parser;
+            struct bytes out = {0};
+
+            line_parser_init(&parser, 1);
+            parser.encoding = cases[i].encoding;
+            parser.v3 = cases[i].v3;
+            for (; to < end; at = parser.at) {
+                to = (size_t)(end - to) > step ? to + step : end;
+                line_parser_feed(&parser, at, (size_t)(to - at), parser.lines);
+                parser.more = to < end || end[-1] == '\n'; /* A whole line waits for nothing. */
+                drain(&parser, &out, false);
+            }
+            (void)finish(&out);
+            cr_assert_str_eq((char *)out.data, cases[i].expected, "case %zu: %s", i, out.data);
+            bytes_fini(&out);
+            line_parser_fini(&parser);
+        }
+    }
+}
+
+Test(line_protocol, finds_a_bad_byte_at_every_place)
+{
+    static struct line line;
+    static char text[21 * 205];
+
+    for (size_t at = 0; at < sizeof text; at++)
+        text[at] = "mmmmmmmmmmmmmmmm v=1\n"[at % 21];
+    for (size_t at = 0; at < sizeof text; at++) {
+        struct line_parser parser;
+        enum err err;
+
+        if (text[at] != 'm')
+            continue;
+        text[at] = at % 3 == 0 ? '\0' : '\xf6';
+        line_parser_init(&parser, 1);
+        line_parser_feed(&parser, text, sizeof text, 0);
+        while ((err = line_parser_next(&parser, &line)) == ERR_OK)
+            continue;
+        cr_assert(err == ERR_INVALID && parser.number == at / 21 + 1, "byte %zu", at);
+        line_parser_fini(&parser);
+        text[at] = 'm';
+    }
+}
+
+/* If each byte made it start anew, this would take hours. */
+Test(line_protocol, takes_the_longest_line_byte_by_byte)
+{
+    static struct line line;
+    static char text[LINE_SIZE_MAX + 1] = "m s=\"x";
+    struct line_parser parser;
+    enum err err = ERR_END;
+
+    for (size_t at = 6; at < LINE_SIZE_MAX; at++)
+        text[at] = "\\\"\n"[at % 3];
+    text[LINE_SIZE_MAX - 1] = '"';
+    text[LINE_SIZE_MAX] = '\n';
+    line_parser_init(&parser, 1);
+    for (size_t size = 1; size <= sizeof text && err == ERR_END; size++) {
+        line_parser_feed(&parser, text, size, 0);
+        parser.more = true;
+        err = line_parser_next(&parser, &line);
+    }
+    cr_assert_eq(err, ERR_OK);
+    cr_assert_eq(line.fields[0].text.size, 1 + (LINE_SIZE_MAX - 7) / 3 * 2);
+    line_parser_fini(&parser);
 }

@@ -34,6 +34,7 @@ Test(line_write, reads_back_what_it_wrote)
     unsigned said = 0;
 
     line_parser_init(&parser, 1);
+    parser.encoding = ENCODING_BYTES;
     for (unsigned round = 0; round < 20000; round++) {
         char rooms[4][8];
         struct slice table = draw_name(&chance, rooms[0]), name = draw_name(&chance, rooms[1]);
