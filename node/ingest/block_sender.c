@@ -420,7 +420,7 @@ enum err block_sender_row(struct block_sender *sender, struct ingest_request *re
         }
         if (sender->share_count == 0)
             sender->since_ms = worker_now_ms();
-        sender->shares[sender->share_count++] = (struct block_share){request, 0};
+        sender->shares[sender->share_count++] = (struct block_share){.request = request};
     }
     sender->shares[sender->share_count - 1].rows++;
     return ERR_OK;

@@ -37,6 +37,7 @@ enum {
 struct block_share {
     struct ingest_request *request;
     uint32_t rows;
+    uint32_t first; /* For ingest_rows.c: the place of the first one in its request. */
 };
 
 /** Called when a share is settled: its rows are stored if `answer->code` is ERR_OK. */

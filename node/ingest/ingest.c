@@ -25,7 +25,7 @@ static const struct sm_state states[INGEST_STATES] = {
     [INGEST_OPEN] = {"open", SM_TO(INGEST_ASKING) | SM_TO(INGEST_FAILED) | SM_TO(INGEST_SETTLING)},
     [INGEST_ASKING] = {"asking", SM_TO(INGEST_OPEN) | SM_TO(INGEST_DOOMED)},
     [INGEST_DOOMED] = {"doomed", SM_TO(INGEST_FAILED)},
-    [INGEST_FAILED] = {"failed", SM_TO(INGEST_SETTLING)},
+    [INGEST_FAILED] = {"failed", SM_TO(INGEST_SETTLING) | SM_TO(INGEST_OPEN)},
     [INGEST_SETTLING] = {"settling", SM_TO(INGEST_FINISHED)},
     [INGEST_FINISHED] = {"finished", SM_FINAL},
 };
@@ -87,6 +87,7 @@ static void free_request(struct ingest_request *request)
 {
     line_parser_fini(&request->parser);
     bytes_fini(&request->carry);
+    free(request->errors);
     free(request);
 }
 
@@ -225,6 +226,8 @@ static void share_settled(const struct block_share *share, const struct answer *
     if (answer->code == ERR_OK) {
         result->accepted += share->rows;
         metric_add(METRIC_INGEST_ROWS, share->rows);
+    } else if (request->single != NULL) {
+        ingest_rows_failed(share, answer);
     } else if (result->code == ERR_OK) {
         result->code = answer->code == ERR_NOT_LEADER ? ERR_UNAVAILABLE : answer->code;
         result->retry_s = answer->retry_ms == 0 ? 0 : (answer->retry_ms + 999) / 1000;
@@ -296,9 +299,13 @@ static enum err check_all(struct ingest_request *request)
     return ERR_INVALID;
 }
 
-/* Parse as much of the kept text as possible. */
-static void parse_kept(struct ingest_request *request)
+void ingest_go_on(struct ingest_request *request)
 {
+    if (request->single != NULL) {
+        drop_carry(request, ingest_rows_resume(request));
+        end_text(request);
+        return;
+    }
     if (request->state.now == INGEST_OPEN && request->checking && !request->text_ended)
         return;
     if (request->state.now == INGEST_OPEN && request->checking) {
@@ -401,7 +408,7 @@ void ingest_text(struct ingest_request *request, const char *text, size_t size, 
     if (state->now == INGEST_DOOMED || state->now >= INGEST_SETTLING)
         return;
     if (state->now == INGEST_FAILED) {
-        parse_kept(request);
+        ingest_go_on(request);
         return;
     }
     if (request->carry.size == 0 && state->now == INGEST_OPEN && !request->checking) {
@@ -424,17 +431,18 @@ void ingest_text(struct ingest_request *request, const char *text, size_t size, 
     }
     if (state->now != INGEST_ASKING && state->now != INGEST_DOOMED &&
         (last || request->carry.size > size))
-        parse_kept(request);
+        ingest_go_on(request);
 }
 
 void ingest_abandon(struct ingest_request *request)
 {
     request->done = NULL;
+    request->single = NULL;
     request->text_ended = true;
     if (request->state.now == INGEST_OPEN || request->state.now == INGEST_ASKING)
         ingest_fail(request, ERR_CANCELED, "nobody waits for the answer");
     if (request->state.now == INGEST_FAILED)
-        parse_kept(request);
+        ingest_go_on(request);
 }
 
 bool ingest_is_idle(const struct ingest *ingest)
@@ -475,7 +483,7 @@ static bool run_answered(struct ingest *ingest, uint64_t now_ms)
 
         due = request->next;
         sm_move(&request->state, request->state.now == INGEST_DOOMED ? INGEST_FAILED : INGEST_OPEN);
-        parse_kept(request); /* The request may ask for types again, and return to the list. */
+        ingest_go_on(request); /* The request may ask for types again, and return to the list. */
     }
     return any;
 }

@@ -8,6 +8,7 @@
 #include "client/wire/line_protocol.h"
 #include "node/ingest/block_sender.h"
 #include "node/ingest/ingest.h"
+#include "node/ingest/ingest_rows.h"
 #include "node/ingest/series_cache.h"
 #include "node/worker/worker.h"
 #include "storage/base/sm.h"
@@ -21,8 +22,9 @@ struct ingest {
     struct ingest_request *finished, **finished_end; /* Requests whose `done` has to be called. */
     /* Requests that wait for their resume_ms, to parse a line or ask for types again. */
     struct ingest_request *answered;
-    uint64_t carried; /* Bytes of text that requests keep. */
-    uint64_t counted; /* What it has of the budget of ingest (memory_hold()). */
+    uint64_t carried;   /* Bytes of text that requests keep. */
+    uint64_t counted;   /* What it has of the budget of ingest (memory_hold()). */
+    int64_t stamped_ns; /* The last time that a single row was given. */
     /* Here because it is too large for the stack. */
     struct line line;
 };
@@ -38,7 +40,8 @@ struct ingest {
  * OPEN      Lines are parsed as the text comes.
  * ASKING    A line waits for types that the meta group decides; text that comes is kept.
  * DOOMED    It failed, but the answer about types is still to come.
- * FAILED    It failed for good: text that comes is dropped.
+ * FAILED    It failed for good: text that comes is dropped. With single rows it is OPEN again if
+ *           the failure was that of one row.
  * SETTLING  All text is used up, and some blocks with its rows are not answered.
  * FINISHED  It is in the ingest's list, and `done` is due.
  */
@@ -77,7 +80,10 @@ struct ingest_request {
     struct line_parser parser;
     struct bytes carry; /* Text that is not parsed yet. */
     struct ingest_result result;
-    struct ingest_error errors[INGEST_ERRORS_MAX];
+    /* Borrowed; NULL: it has text, not single rows. `carry` has a string for each that waits. */
+    struct ingest_rows *single;
+    uint64_t uncharged_bytes;    /* Of single rows. */
+    struct ingest_error *errors; /* Owned: room for INGEST_ERRORS_MAX; NULL before the first. */
     char database_name[NAME_SIZE_MAX];
 };
 
@@ -99,5 +105,18 @@ void ingest_resume(struct ingest_request *request, uint64_t resume_ms);
 void ingest_fail(struct ingest_request *request, enum err code, const char *text);
 /** Whether the client has anything left of a rate. Otherwise the request has failed. */
 bool ingest_allows(struct ingest_request *request, enum access_limit rate);
+/** Store the row of a line. ERR_END: the line waits for types, or for the time. */
+MUST_CHECK enum err ingest_take_line(struct ingest_request *request, const struct line *line);
+/** Parse as much of the kept text as possible. */
+void ingest_go_on(struct ingest_request *request);
+
+/* ---- Single rows (ingest_rows.c) ----------------------------------------------------------- */
+
+/** The next row has just become the newest one of this sender. */
+void ingest_rows_put(struct ingest_rows *rows, struct block_sender *sender);
+/** Place the rows that waited, and charge the client. Returns the used bytes of `carry`. */
+size_t ingest_rows_resume(struct ingest_request *request);
+/** Refuse the rows of a share. */
+void ingest_rows_failed(const struct block_share *share, const struct answer *answer);
 
 #endif

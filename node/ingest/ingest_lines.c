@@ -27,7 +27,13 @@ static void reject_line(struct ingest_request *request, enum err code)
     struct slice raw = request->parser.raw;
 
     if (request->checking && !request->all_or_nothing)
-        return; /* The line comes again when the others are stored. */
+        return;                  /* The line comes again when the others are stored. */
+    if (request->errors == NULL) /* 12 KiB that nearly no request needs. */
+        request->errors = calloc(INGEST_ERRORS_MAX, sizeof *request->errors);
+    if (request->errors == NULL) {
+        ingest_fail(request, ERR_NO_MEMORY, "no memory to name the bad lines");
+        return;
+    }
     metric_add(METRIC_INGEST_REJECTED, 1);
     result->rejected++;
     if (result->error_count < INGEST_ERRORS_MAX) {
@@ -219,6 +225,8 @@ static enum err put_row(struct block_sender *sender, struct ingest_request *requ
         block_builder_undo_row(sender->builder);
     else if (sender->share_count > shares)
         request->pending++;
+    if (err == ERR_OK && request->single != NULL)
+        ingest_rows_put(request->single, sender);
     request->rows += err == ERR_OK;
     return err;
 }
@@ -276,8 +284,7 @@ static enum err find_time(struct ingest_request *request)
     return ERR_END;
 }
 
-/* Store the row of a line. ERR_END: the line waits for types, or for the time. */
-static enum err take_line(struct ingest_request *request, const struct line *line)
+enum err ingest_take_line(struct ingest_request *request, const struct line *line)
 {
     struct ingest *ingest = request->ingest;
     int64_t time_ns;
@@ -325,7 +332,7 @@ size_t ingest_parse(struct ingest_request *request, const char *text, size_t siz
         if (err == ERR_END)
             break;
         if (err == ERR_OK)
-            err = take_line(request, line);
+            err = ingest_take_line(request, line);
         if (err == ERR_END) {
             /* The line waits. Parse again from here when it can go on. */
             const char *again = parser->raw.data;

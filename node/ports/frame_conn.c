@@ -49,6 +49,8 @@ static enum err take_frame(void *arg, const struct frame_header *header, const u
     if (frames->conn.closing)
         return ERR_CANCELED; /* The previous frame made its receiver close the connection. */
     frames->in_ms = 0;
+    if (frames->events.in_place != NULL && frames->events.in_place(frames, header, bytes))
+        return ERR_OK;
     payload = frame_reader_keep(header, bytes, payload);
     if (payload == NULL)
         return ERR_NO_MEMORY;
@@ -103,6 +105,8 @@ static void read_bytes(struct conn *conn, const uint8_t *bytes, size_t size)
         frame_conn_close(frames, err_detail());
     else
         count_frame(frames);
+    if (frames->events.read_ends != NULL)
+        frames->events.read_ends(frames);
 }
 
 static void end(struct conn *conn, enum err err)
@@ -219,6 +223,8 @@ void frame_conn_send(struct frame_conn *frames, uint16_t type, uint64_t request,
     frame_seal(&frame->header, payload == NULL ? NULL : payload->bytes,
                payload == NULL ? 0 : payload->size);
     frames->out_bytes += sizeof frame->header + frame->header.size;
+    if (frames->out_count == 1 && frames->events.queued != NULL)
+        frames->events.queued(frames);
 }
 
 void frame_conn_send_bytes(struct frame_conn *frames, uint16_t type, uint64_t request,

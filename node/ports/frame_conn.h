@@ -36,6 +36,14 @@ struct frame_conn_events {
     /* The connection was closed by either side, and its own memory is freed. `why` is NULL after a
      * clean end. */
     void (*closed)(struct frame_conn *frames, const char *why);
+    /* The others may be NULL. This one is offered each frame first, where it lies. False: frame()
+     * gets it. */
+    bool (*in_place)(struct frame_conn *frames, const struct frame_header *header,
+                     const uint8_t *payload);
+    /* All frames of one read were handed out. */
+    void (*read_ends)(struct frame_conn *frames);
+    /* The first frame since the last frame_conn_flush() was queued. */
+    void (*queued)(struct frame_conn *frames);
 };
 
 struct frame_out {

@@ -1,7 +1,9 @@
 /*
  * native_internal.h - what the files of the native protocol's server share: its connections.
  *
- *    native_server.c   life of connections, greeting, writes, declarations, orders
+ *    native_server.c   ports, greeting, writes, declarations, orders
+ *    native_conn.c     what keeps a connection, and its end
+ *    native_rows.c     messages of one row
  *    native_query.c    queries
  *    native_access.c   who may send which frame
  *
@@ -19,6 +21,7 @@ enum { NATIVE_RETRY_MS = 100, NATIVE_RETRY_MS_MAX = 2000 };
 enum { NATIVE_STRANGER_PAYLOAD = 4096, NATIVE_STRANGER_OUT = 64 * 1024 };
 
 struct native_query;
+struct native_run;
 
 struct native_conn {
     struct frame_conn frames; /* First, so that a pointer to it is one to the connection. */
@@ -36,6 +39,10 @@ struct native_conn {
     uint64_t inflight; /* Bytes of writes and declarations that are not answered. */
     bool gone;         /* The socket is closed. */
     struct native_query *queries;
+    struct native_conn *next_due, **due_at; /* In the server's list `due`; due_at NULL: not. */
+    char *database;         /* Owned: where its messages go; NULL: none was named. */
+    int64_t time_unit_ns;   /* Of the times in its messages. */
+    struct native_run *run; /* That the next message may join; NULL between reads. */
 };
 
 struct native_port {
@@ -50,6 +57,8 @@ struct native_server {
     struct native_port admin;   /* listen.admin_socket; open in worker 0 alone. */
     bool closing;
     struct native_conn *conns; /* The newest first. */
+    struct native_conn *due;   /* Those with answers to send. A turn does not look at the others. */
+    struct native_run *runs;   /* Messages that are not answered. */
     uint64_t access_changes;   /* The worker's, when the seats were last looked at. */
     uint32_t handles;          /* Number of listeners and connections that are not freed yet. */
     void (*closed)(struct worker *worker);
@@ -58,6 +67,32 @@ struct native_server {
 /** Answer a request with the error `code`, whose detail was just set. retry_ms 0: it makes no sense
  * to ask again. */
 void native_refuse(struct native_conn *conn, uint64_t number, enum err code, uint32_t retry_ms);
+
+/* ---- native_conn.c ------------------------------------------------------------------------- */
+
+/** A listener or a connection is freed. The server may be gone afterwards. */
+void native_handle_gone(struct native_server *server);
+/** As in struct frame_conn_events. */
+void native_conn_closed(struct frame_conn *frames, const char *why);
+void native_conn_queued(struct frame_conn *frames);
+/** Whether the node takes another write. ERR_BUSY. */
+MUST_CHECK enum err native_check_inflight(const struct node *node);
+/** Count a request of `size` bytes. A connection that has too many is not read. */
+void native_request_begins(struct native_conn *conn, uint32_t size);
+/** It has ended. The connection may be gone afterwards. */
+void native_request_ends(struct native_conn *conn, uint32_t size);
+
+/* ---- native_rows.c ------------------------------------------------------------------------- */
+
+void native_rows_use(struct native_conn *conn, uint64_t number, const struct buf *payload);
+/** As native_access_wants(), which it asks once for a run of rows. Has to see every header. */
+bool native_rows_wants(void *frames, const struct frame_header *header);
+/** `in_place` and `read_ends` of struct frame_conn_events. */
+bool native_rows_take(struct frame_conn *frames, const struct frame_header *header,
+                      const uint8_t *payload);
+void native_rows_end(struct frame_conn *frames);
+/** The server closes: messages under way get no answer. */
+void native_rows_abandon_all(struct native_server *server);
 
 /* ---- native_access.c ----------------------------------------------------------------------- */
 

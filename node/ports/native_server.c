@@ -17,52 +17,8 @@
 #include "storage/base/metric.h"
 
 enum {
-    INFLIGHT_PARTS = 16,  /* One connection may have a 16th of the bytes in flight. */
     REQUEST_BYTES = 1024, /* What a request counts in addition to its payload. */
 };
-
-/* ---- Life of a connection ------------------------------------------------------------------ */
-
-static void handle_gone(struct native_server *server)
-{
-    struct worker *worker = server->worker;
-
-    CHECK(server->handles > 0);
-    if (--server->handles == 0 && server->closing) {
-        void (*closed)(struct worker *) = server->closed;
-
-        free(server);
-        worker->native = NULL;
-        closed(worker);
-    }
-}
-
-static void free_if_unused(struct native_conn *conn)
-{
-    struct native_server *server = conn->server;
-
-    if (!conn->gone || conn->requests > 0)
-        return;
-    free(conn);
-    handle_gone(server);
-}
-
-static void conn_closed(struct frame_conn *frames, const char *why)
-{
-    struct native_conn *conn = (struct native_conn *)frames;
-
-    if (why != NULL)
-        log_every(1000, LOG_WARN, "native connection closed: %s", why);
-    *conn->at = conn->next;
-    if (conn->next != NULL)
-        conn->next->at = conn->at;
-    atomic_fetch_sub(&conn->server->worker->node->connections, 1);
-    metric_sub(METRIC_CONN_OPEN, 1);
-    allowance_leave(conn->seat);
-    conn->gone = true;
-    native_query_abandon_all(conn);
-    free_if_unused(conn);
-}
 
 /* ---- Answers ------------------------------------------------------------------------------- */
 
@@ -156,33 +112,6 @@ struct native_write {
     uint32_t size;
 };
 
-static void request_begins(struct native_conn *conn, uint32_t size)
-{
-    struct node *node = conn->server->worker->node;
-
-    conn->requests++;
-    conn->inflight += size;
-    atomic_fetch_add(&node->inflight_bytes, size);
-    frame_conn_hold(&conn->frames,
-                    conn->inflight > node->options.limits.inflight_bytes / INFLIGHT_PARTS);
-}
-
-/* A request of the connection has ended. The connection may be gone afterwards. */
-static void request_ends(struct native_conn *conn, uint32_t size)
-{
-    struct node *node = conn->server->worker->node;
-
-    CHECK(conn->requests > 0);
-    CHECK(conn->inflight >= size);
-    conn->requests--;
-    conn->inflight -= size;
-    atomic_fetch_sub(&node->inflight_bytes, size);
-    if (!conn->gone)
-        frame_conn_hold(&conn->frames,
-                        conn->inflight > node->options.limits.inflight_bytes / INFLIGHT_PARTS);
-    free_if_unused(conn);
-}
-
 static void write_done(struct route *route)
 {
     struct native_write *write = (struct native_write *)route;
@@ -209,7 +138,7 @@ static void write_done(struct route *route)
         send_answer(conn, write->number, &route->answer);
     }
     router_free_write(request);
-    request_ends(conn, size);
+    native_request_ends(conn, size);
 }
 
 static void serve_write(struct native_conn *conn, const struct frame_header *header,
@@ -222,9 +151,8 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
     const struct access_key *limits = native_access_limits(conn);
     enum err err = entry_check(payload->bytes, payload->size, &entry);
 
-    if (err == ERR_OK && atomic_load(&node->inflight_bytes) > node->options.limits.inflight_bytes)
-        err = err_set(ERR_BUSY, "%llu bytes of writes wait already (limits.inflight_bytes)",
-                      (unsigned long long)atomic_load(&node->inflight_bytes));
+    if (err == ERR_OK)
+        err = native_check_inflight(node);
     if (err == ERR_OK)
         err = native_access_producer(conn, entry, payload);
     if (err == ERR_OK) {
@@ -252,7 +180,7 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
         write->request.limited = true;
         write->request.key = *limits;
     }
-    request_begins(conn, write->size);
+    native_request_begins(conn, write->size);
     router_write(worker, &write->request);
 }
 
@@ -280,7 +208,7 @@ static void declare_done(struct route *route)
         send_answer(conn, declare->number, &route->answer);
     }
     router_free_declare(&declare->request);
-    request_ends(conn, size);
+    native_request_ends(conn, size);
 }
 
 static void serve_declare(struct native_conn *conn, const struct frame_header *header,
@@ -301,7 +229,7 @@ static void serve_declare(struct native_conn *conn, const struct frame_header *h
         (struct route){.kind = ROUTE_DECLARE, .origin = conn->server->worker, .done = declare_done};
     declare->size = payload->size + REQUEST_BYTES;
     bytes_put(&declare->request.message, payload->bytes, payload->size);
-    request_begins(conn, declare->size);
+    native_request_begins(conn, declare->size);
     router_declare(conn->server->worker, &declare->request);
 }
 
@@ -330,7 +258,7 @@ static void order_done(struct route *route)
         send_answer(conn, order->number, &route->answer);
     }
     router_free_order(&order->request);
-    request_ends(conn, size);
+    native_request_ends(conn, size);
 }
 
 static void serve_order(struct native_conn *conn, const struct frame_header *header,
@@ -353,7 +281,7 @@ static void serve_order(struct native_conn *conn, const struct frame_header *hea
     order->request.route =
         (struct route){.kind = ROUTE_ORDER, .origin = conn->server->worker, .done = order_done};
     order->size = payload->size + REQUEST_BYTES;
-    request_begins(conn, order->size);
+    native_request_begins(conn, order->size);
     router_order(conn->server->worker, &order->request);
 }
 
@@ -434,6 +362,9 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     case FRAME_WRITE:
         serve_write(conn, header, payload);
         break;
+    case FRAME_USE:
+        native_rows_use(conn, header->request, payload);
+        break;
     case FRAME_QUERY:
         native_query_start(conn, header, payload);
         break;
@@ -468,12 +399,16 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
 
 static void listener_closed(struct listener *listener)
 {
-    handle_gone(CONTAINER_OF(listener, struct native_port, listener)->server);
+    native_handle_gone(CONTAINER_OF(listener, struct native_port, listener)->server);
 }
 
 static void accept_one(struct native_port *port)
 {
-    static const struct frame_conn_events events = {.frame = conn_frame, .closed = conn_closed};
+    static const struct frame_conn_events events = {.frame = conn_frame,
+                                                    .closed = native_conn_closed,
+                                                    .in_place = native_rows_take,
+                                                    .read_ends = native_rows_end,
+                                                    .queued = native_conn_queued};
     struct native_server *server = port->server;
     struct node *node = server->worker->node;
     struct native_conn *conn = calloc(1, sizeof *conn);
@@ -494,7 +429,7 @@ static void accept_one(struct native_port *port)
     metric_add(METRIC_CONN_OPEN, 1);
     err = frame_conn_accept(&conn->frames, &port->listener, &events);
     conn->frames.reader.payload_max = NATIVE_STRANGER_PAYLOAD;
-    conn->frames.reader.wants = native_access_wants;
+    conn->frames.reader.wants = native_rows_wants;
     /* An administrator gets in, however many clients there are. */
     if (atomic_fetch_add(&node->connections, 1) >= node_connections_max(node) && err == ERR_OK &&
         !conn->admin)
@@ -546,16 +481,6 @@ enum err native_new(struct worker *worker, struct native_server **ret_server)
     return ERR_OK;
 }
 
-void native_flush(struct native_server *server)
-{
-    struct native_conn *next;
-
-    for (struct native_conn *conn = server->conns; conn != NULL; conn = next) {
-        next = conn->next;
-        frame_conn_flush(&conn->frames);
-    }
-}
-
 void native_tick(struct native_server *server, uint64_t now_ms)
 {
     if (server->clients.accept_later && server->clients.listener.open)
@@ -586,5 +511,6 @@ void native_close(struct native_server *server, void (*closed)(struct worker *wo
         frame_conn_flush(&conn->frames);
         frame_conn_close(&conn->frames, NULL);
     }
-    handle_gone(server);
+    native_rows_abandon_all(server);
+    native_handle_gone(server);
 }

@@ -194,7 +194,8 @@ static inline void done_cb(void *ctx, const struct ingest_result *of)
     (void)ctx;
     done_count++;
     result = *of;
-    memcpy(errors, of->errors, of->error_count * sizeof errors[0]);
+    if (of->error_count > 0)
+        memcpy(errors, of->errors, of->error_count * sizeof errors[0]);
 }
 
 static inline void open_ingest(void)

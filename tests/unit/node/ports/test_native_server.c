@@ -85,6 +85,13 @@ void router_encode_types(const struct declare_request *request, struct bytes *ou
     bytes_put(out, request->message.data, request->message.size);
 }
 
+enum err router_learn_types(struct worker *worker, const struct declare_request *request)
+{
+    (void)worker;
+    (void)request;
+    return ERR_OK;
+}
+
 void router_free_declare(struct declare_request *request)
 {
     bytes_fini(&request->message);
