@@ -165,6 +165,16 @@ enum err rows_cut_all(struct rows *rows)
     return err;
 }
 
+enum err rows_cut(struct rows *rows, uint32_t shard)
+{
+    enum err err;
+
+    pthread_mutex_lock(&rows->mutex);
+    err = cut(rows, shard);
+    pthread_mutex_unlock(&rows->mutex);
+    return err;
+}
+
 bool rows_linger(struct rows *rows, uint64_t now_ns)
 {
     bool left;

@@ -46,6 +46,9 @@ MUST_CHECK enum err rows_add(struct rows *rows, struct series *series, size_t ta
 /** Make batches of all rows. ERR_NO_MEMORY: some rows stay until the next time. Caller's thread. */
 MUST_CHECK enum err rows_cut_all(struct rows *rows);
 
+/** The same for the rows of one shard. */
+MUST_CHECK enum err rows_cut(struct rows *rows, uint32_t shard);
+
 /** Make batches of the rows that have waited long enough. False: no rows are left. If the lock is
  * taken, returns true at once. I/O thread. */
 bool rows_linger(struct rows *rows, uint64_t now_ns);

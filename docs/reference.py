@@ -195,9 +195,9 @@ def faults_of(page: pathlib.Path, reference: Reference, others: str) -> typing.I
 
 
 def check(root: pathlib.Path, reference: Reference) -> list[str]:
-    header = root / "client/millrace.h"
+    sources = [*root.glob("client/millrace*.h"), *root.glob("ansible/roles/*/meta/*.yml")]
     # Functions of the library and variables of the playbooks begin as metrics do.
-    others = "".join(path.read_text() for path in [header, *root.glob("ansible/roles/*/meta/*.yml")] if path.exists())
+    others = "".join(path.read_text() for path in sources)
     pages = sorted([*root.glob("*.md"), *root.glob("*/README.md"), *root.glob("docs/**/*.md")])
     faults = [f"{page.relative_to(root)}: {fault}"
               for page in pages for fault in faults_of(page, reference, others)]

@@ -1,0 +1,144 @@
+"""One row, one answer: for devices that send frames, and through the library. Rights are in test_access.py."""
+import contextlib
+import pathlib
+import re
+import shutil
+import signal
+import socket
+import threading
+
+import pytest
+
+from cluster import Cluster, total, wait_until
+from messages import ROW, STORED, USE, Device, Library, aggregate, applied, frame
+from test_retention import db, must
+
+PAGE = pathlib.Path(__file__).parents[2] / "docs/protocol.md"
+INVALID, BUSY, TYPE_CONFLICT, LIMIT, VERSION, TOO_OLD = 5, 8, 12, 13, 17, 18
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    cluster = Cluster(tmp_path_factory.mktemp("messages"), settings=(
+        "limits: {line_bytes: 4KiB, inflight_bytes: 1MiB, body_bytes: 1MiB}\n"))
+    try:
+        cluster.start()
+        with Device(cluster.nodes[0]) as device:  # A new site has level 1.
+            wait_until(lambda: device.use("early").code == VERSION, "messages before their level")
+            assert device.write("t f0=1i")[0].retry_ms > 0
+        wait_until(lambda: cluster.run("cluster", "finalize").returncode == 0, "not finalized")
+        yield cluster
+    finally:
+        codes = cluster.close()
+    assert codes == [0, 0, 0], [node.tail() for node in cluster.nodes]
+    shutil.rmtree(cluster.dir)
+
+
+def numbered(numbers):
+    return {n: f"load_rows,id={n % 50} f0={n}i {n}" for n in numbers}
+
+
+def test_the_bytes_of_the_manual_store_a_row(site):
+    def of(sign):
+        return bytes.fromhex(" ".join(re.findall(rf"^    {sign}((?: \w\w)+)", PAGE.read_text(), re.M)))
+
+    with socket.create_connection(("127.0.0.1", site.nodes[1].native), timeout=60) as plain:
+        plain.sendall(of(">"))
+        with plain.makefile("rb") as file:
+            file.read(int.from_bytes(file.read(24)[8:12], "little"))  # HELLO_OK.
+            assert file.read(24 + 28) == of("<")
+    rows = must(site.run("export", "--db", "plant", "--table", "pump"))
+    assert "pump,id=7 bar=2.5 1700000000000000000" in rows
+
+
+def test_a_bad_row_is_refused_alone(site):
+    must(db(site, "create", "week", "--retention", "7d"))
+    bad = {"t f0=": INVALID, "t f0=1.5": TYPE_CONFLICT, "t f0=1i 5": TOO_OLD, "t f0=1i\nt f0=2i": INVALID,
+           "": INVALID, f't s="{"x" * 5000}"': LIMIT}
+    with Device(site.nodes[0]) as device:
+        assert device.use("week", "s") == STORED
+        wait_until(lambda: device.write("old f0=1i 5")[0].code == TOO_OLD, "the node does not know the database")
+        answers = device.write(*(line for each in bad for line in ("t f0=1i", each)))
+        assert answers[::2] == [STORED] * len(bad)
+        assert [answer[:2] for answer in answers[1::2]] == [(code, 0) for code in bad.values()]
+    assert aggregate(site, "week", "count", "t") == len(bad), "rows without a time replace each other"
+
+
+def test_no_row_goes_to_a_database_that_was_not_meant(site):
+    with Device(site.nodes[2]) as device:
+        assert b"send USE" in device.write("t f0=1i")[0].text
+        for wrong in (b"", b"\0\2ns", b"\2a\0\2ns", b"\1a\4days", b"\1a\2ns!"):
+            assert device.use("first") == STORED
+            assert device.ask(USE, wrong)[:2] == (INVALID, 0)
+            assert device.write("t f0=1i")[0][:2] == (INVALID, 0)
+        device.socket.sendall(frame(USE, 0, b"\5first\2ns") + frame(ROW, 2, b"t f0=1i")
+                              + frame(USE, 1, b"\6second\2ns") + frame(ROW, 3, b"t f0=2i"))
+        assert device.answers(range(4)) == [STORED] * 4
+    assert [aggregate(site, name, "sum", "t") for name in ("first", "second")] == [1, 2]
+
+
+def test_any_numbers_are_answered_and_a_flood_is_held_back(site):
+    """Numbers that do not follow each other cost most: these are several times limits.inflight_bytes."""
+    rows = {**numbered(range(1, 1000)), 2**64 - 1: "load_rows f0=1i 1", **numbered([0, *range(1000, 5000, 2)])}
+    count, before, refused = len(rows), applied(site), set()
+    with Device(site.nodes[0]) as device:
+        assert device.use("flood") == STORED
+        while rows:
+            device.send(rows)
+            answers = dict(zip(rows, device.answers(rows)))
+            rows = {number: line for number, line in rows.items() if answers[number] != STORED}
+            refused |= {(answers[number].code, answers[number].retry_ms > 0) for number in rows}
+    assert refused == {(BUSY, True)}
+    assert aggregate(site, "flood", "count") == applied(site) - before == count
+
+
+def test_the_library_refuses_only_the_rows_of_series_above_the_limit(site):
+    must(db(site, "create", "few", "--series-max", "8"))
+    codes = Library(site, "few", series=40, rows=200, pause_us=0).verify()
+    assert set(codes) == {0, LIMIT}
+    assert codes == codes[:40] * 5, "a row was refused with its neighbours"
+
+
+def test_a_leader_dies_and_each_row_is_stored_once(site):
+    library, leader = Library(site, "library", pause_us=2000), site.wait_leader()
+    rows = numbered(range(300))
+    try:
+        wait_until(lambda: max(total(site, "rows")) > library.before, "the library does not write")
+        with Device(site.nodes[leader.number % 3]) as device:
+            assert device.use("device") == STORED
+            leader.process.send_signal(signal.SIGSTOP)
+            device.send(rows)
+            leader.kill()
+            assert set(device.answers(rows)) == {STORED}
+        leader.start()
+        site.wait_ready()
+        library.finish(others=len(rows))
+    finally:
+        library.process.kill()
+    with Device(leader) as device:  # As if the answers had been lost.
+        assert device.use("device") == STORED
+        device.send(rows)
+        assert set(device.answers(rows)) == {STORED}
+    assert aggregate(site, "device", "sum") == sum(rows)
+
+
+def test_a_node_that_stops_answers_what_it_has_stored(site):
+    node, stored = site.nodes[0], []
+
+    def write(device):
+        with contextlib.suppress(ConnectionError):
+            for first in range(0, 10**9, 20):
+                rows = numbered(range(first, first + 20))
+                device.send(rows)
+                stored.extend(n for n, answer in zip(rows, device.answers(rows)) if answer == STORED)
+
+    with Device(node) as device:
+        assert device.use("stop") == STORED
+        thread = threading.Thread(target=write, args=[device], daemon=True)
+        thread.start()
+        wait_until(lambda: stored, "nothing is stored")
+        assert node.stop() == 0
+        thread.join()
+    node.start()
+    site.wait_ready()
+    assert aggregate(site, "stop", "sum") == sum(stored)

@@ -1,0 +1,102 @@
+/*
+ * Threads that wait for their rows and a loop that does not, on one client, under a site that
+ * breaks off by chance. Each row is answered once and stored once; those of a wrong type alone are
+ * refused. ThreadSanitizer must report nothing.
+ */
+#include <poll.h>
+
+#include "client/millrace_messages.h"
+#include "storage/base/thread.h"
+#include "tests/support/fake_site.h"
+#include "tests/support/seed.h"
+
+enum { THREADS = 4, WRITTEN = 400, ROWS = 6000, BAD_EVERY = 97 };
+
+static struct millrace_messages *messages;
+static uint8_t answers[ROWS];
+static _Atomic uint32_t next;
+
+static enum fake_deed by_chance(void *ctx, uint64_t at, const struct entry_header *header)
+{
+    static const enum fake_deed deeds[] = {FAKE_STORE_AND_CLOSE, FAKE_CLOSE, FAKE_BUSY};
+
+    (void)at;
+    (void)header;
+    return seed_below(ctx, 30) == 0 ? deeds[seed_below(ctx, 3)] : FAKE_STORE;
+}
+
+static void on_answer(void *ctx, uint64_t number, enum millrace_code code, const char *text)
+{
+    (void)ctx;
+    CHECK(code == (number % BAD_EVERY == 0 ? MILLRACE_TYPE_CONFLICT : MILLRACE_OK));
+    CHECK(code == MILLRACE_OK || strstr(text, "\"flag\"") != NULL);
+    answers[number]++;
+}
+
+static enum millrace_code put(uint32_t number)
+{
+    char host[] = {(char)('a' + number % 26), '\0'};
+    struct millrace_tag tag = {"host", host};
+    struct millrace_value values[] = {millrace_int("n", number),
+                                      millrace_string(number % BAD_EVERY ? "s" : "flag", host)};
+    struct millrace_message row = {"cpu", &tag, 1, values, 2, number};
+
+    return number < WRITTEN ? millrace_messages_write(messages, &row)
+                            : millrace_messages_send(messages, &row, number);
+}
+
+static void run_thread(void *arg)
+{
+    for (uint32_t number = next++; number < WRITTEN; number = next++) {
+        enum millrace_code code = put(number);
+
+        on_answer(arg, number, code, millrace_last_error(NULL));
+    }
+}
+
+static void run_loop(void)
+{
+    struct pollfd ready = {.fd = millrace_messages_fd(messages), .events = POLLIN};
+    uint32_t sent = WRITTEN;
+
+    for (size_t answered = WRITTEN; answered < ROWS;) {
+        enum millrace_code code = MILLRACE_OK;
+
+        while (sent < ROWS && (code = put(sent)) == MILLRACE_OK)
+            sent++;
+        CHECK(sent == ROWS || code == MILLRACE_BUSY);
+        CHECK(sent - answered < 1000); /* bytes_max holds. */
+        CHECK(poll(&ready, 1, -1) == 1);
+        answered += millrace_messages_answers(messages, on_answer, NULL);
+    }
+    CHECK(poll(&ready, 1, 0) == 0);
+}
+
+int main(void)
+{
+    uint64_t seed = seed_of_run("messages_stress");
+    struct fake_site *site =
+        fake_site_start(3, 4, &(struct fake_script){.on_write = by_chance, .ctx = &seed});
+    struct millrace_options options = {.bytes_max = 256 * 1024, .timeout_ms = 120000};
+    struct thread threads[THREADS];
+
+    CHECK(site != NULL);
+    fake_site_decide(site, "flag", FIELD_BOOL);
+    options.nodes = fake_site_nodes(site);
+    CHECK(millrace_messages_open(&options, NULL, &messages) == MILLRACE_OK);
+    for (int i = 0; i < THREADS; i++)
+        CHECK(thread_start(&threads[i], "writer", 0, run_thread, NULL) == ERR_OK);
+    run_loop();
+    for (int i = 0; i < THREADS; i++)
+        thread_join(&threads[i]);
+    /* The close waits for these two, and tells of the bad one. */
+    CHECK(put(ROWS) == MILLRACE_OK);
+    CHECK(put(100 * BAD_EVERY) == MILLRACE_OK);
+    CHECK(millrace_messages_close(messages) == MILLRACE_TYPE_CONFLICT);
+    for (uint32_t i = 0; i <= ROWS; i++) {
+        CHECK(i == ROWS || answers[i] == 1);
+        CHECK(fake_site_stored(site, i) == (i % BAD_EVERY != 0));
+    }
+    fake_site_stop(site);
+    return 0;
+}
