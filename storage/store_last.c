@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "storage/base/shown_name.h"
 #include "storage/store_damage.h"
 #include "storage/store_internal.h"
 
@@ -111,6 +112,10 @@ void store_last_learn(struct store *store, const struct query *query,
 {
     if (!found->wanted || found->failed || store_lacks_catalog(store) || is_outdated(store, found))
         return;
+    /* The cache follows writes by the names that they have. */
+    for (uint32_t i = 0; i < query->field_count; i++)
+        if (shown_name_has_sign(query->fields[i]))
+            return;
     for (uint32_t i = 0; i < found->id_count; i++) {
         uint32_t line = last_cache_add(&store->last, found->ids[i]);
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "storage/base/bytes.h"
+#include "storage/base/shown_name.h"
 #include "storage/scan/scan_batch.h"
 #include "storage/store_damage.h"
 #include "storage/store_internal.h"
@@ -81,7 +82,7 @@ static bool renew_set(const struct store *store, const struct query *query, stru
 
     if (count == set->series)
         return true;
-    if (count - set->series > NEW_SERIES_MAX)
+    if (count - set->series > NEW_SERIES_MAX || shown_name_has_sign(query->table))
         return false;
     size = key_write_table((struct slice){query->database, strlen(query->database)},
                            (struct slice){query->table, strlen(query->table)}, key, sizeof key);
@@ -224,7 +225,8 @@ static bool see_series(struct known *known)
     for (uint32_t i = 0; i < query->field_count; i++) {
         struct slice name = {query->fields[i], strlen(query->fields[i])};
 
-        if (!add_column(known, last_cache_add_field(&known->store->last, name)))
+        if (shown_name_has_sign(name.data) ||
+            !add_column(known, last_cache_add_field(&known->store->last, name)))
             return false;
     }
     look_for(known);

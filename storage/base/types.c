@@ -7,6 +7,7 @@
 #include <xxhash.h>
 
 #include "storage/base/check.h"
+#include "storage/base/shown_name.h"
 #include "storage/base/varint.h"
 
 const char *field_type_name(unsigned type)
@@ -156,7 +157,7 @@ struct slice key_tag(const struct key_parts *parts, const char *name)
     for (size_t i = 0; i < parts->tag_count; i++) {
         struct slice tag = parts->tags[i].name;
 
-        if (tag.size == size && memcmp(tag.data, name, size) == 0)
+        if (shown_name_is(tag, (struct slice){name, size}))
             return parts->tags[i].value;
     }
     return (struct slice){"", 0};

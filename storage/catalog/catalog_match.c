@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/shown_name.h"
 
 enum { ABSENT = -1, VALUES_A_CHECK = 4096, GROUPS_A_CHECK = 1024 };
 
@@ -43,7 +44,7 @@ static uint32_t find_name(const struct catalog_run *run, const char *text)
     struct slice name = {text, strlen(text)};
     uint32_t at = 0;
 
-    while (at < run->header.names && !slice_equal(run->names[at].name, name))
+    while (at < run->header.names && !shown_name_is(run->names[at].name, name))
         at++;
     return at;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/shown_name.h"
 #include "storage/codec/column.h"
 #include "storage/codec/column_string.h"
 
@@ -92,9 +93,11 @@ static enum err make_column(struct column *column, struct slice name, enum colum
 enum err columns_column(struct columns *columns, struct slice name, enum column_kind kind,
                         enum field_type type, uint32_t *ret_at)
 {
+    char room[NAME_SIZE_MAX];
     struct column *column;
     enum err err;
 
+    name = shown_name(name, room);
     for (uint32_t at = 0; at < columns->count; at++) {
         column = &columns->columns[at];
         if (!is_column(column, name, kind))

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/shown_name.h"
 
 enum {
     CELL_SIZE = sizeof(uint64_t) + 1,
@@ -77,9 +78,13 @@ static enum err find_field(struct scan_batch *batch, uint32_t column, uint32_t *
         batch->field_at = field_at;
         batch->field_capacity = decode->column_count;
     }
-    if (batch->field_at[column] == SCAN_COLUMN_NONE)
-        err = columns_column(&batch->columns, decode->columns[column].name, COLUMN_FIELD,
-                             decode->columns[column].type, &batch->field_at[column]);
+    if (batch->field_at[column] == SCAN_COLUMN_NONE) {
+        struct slice name = decode->columns[column].name;
+
+        batch->shared |= memchr(name.data, 0, name.size) != NULL;
+        err = columns_column(&batch->columns, name, COLUMN_FIELD, decode->columns[column].type,
+                             &batch->field_at[column]);
+    }
     *ret_at = batch->field_at[column];
     return err;
 }
@@ -138,9 +143,11 @@ static enum err number_tags(struct scan_batch *batch, const struct key_parts *pa
                             uint32_t *ret_numbers, bool *ret_news)
 {
     for (size_t i = 0; i < parts->tag_count; i++) {
-        struct slice name = parts->tags[i].name;
+        char room[NAME_SIZE_MAX];
+        struct slice name = shown_name(parts->tags[i].name, room);
         uint64_t hash = key_hash(name.data, name.size);
 
+        batch->shared |= name.data == room;
         ret_numbers[i] = key_map_find(&batch->tags, hash, name.data, name.size);
         if (ret_numbers[i] != KEY_MAP_NONE)
             continue;
@@ -244,7 +251,8 @@ static enum err put_strings(struct scan_batch *batch, struct column *column,
         uint64_t bits = values->bits[start + i];
         uint32_t length = (uint32_t)(bits >> 32);
 
-        column->values[first + i] = 0;
+        if (!column->present[first + i])
+            column->values[first + i] = 0;
         if (!values->present[start + i])
             continue;
         column->values[first + i] = (uint64_t)length << 32 | column->text.size;
@@ -277,11 +285,26 @@ static enum err begin_rows(struct scan_batch *batch, const struct scan_chunk *ch
 
     if (err != ERR_OK)
         return err;
-    if (columns->count != 1 + batch->parts.tag_count + chunk->field_count)
+    if (batch->shared || columns->count != 1 + batch->parts.tag_count + chunk->field_count)
         return columns_rows(columns, rows);
     err = columns_reserve(columns, rows);
     columns->rows += err == ERR_OK ? rows : 0;
     return err;
+}
+
+/* Put values into a column that may have those of another field. */
+static enum err put_shared(struct scan_batch *batch, struct column *column,
+                           const struct scan_values *values, uint32_t start, uint32_t rows)
+{
+    uint32_t first = batch->columns.rows - rows;
+
+    for (uint32_t i = 0; i < rows; i++) {
+        if (values->present[start + i]) {
+            column->present[first + i] = 1;
+            column->values[first + i] = values->bits[start + i];
+        }
+    }
+    return values->text != NULL ? put_strings(batch, column, values, start, rows) : ERR_OK;
 }
 
 static enum err put_fields(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t start,
@@ -294,6 +317,10 @@ static enum err put_fields(struct scan_batch *batch, const struct scan_chunk *ch
         const struct scan_values *values = &chunk->fields[f];
         struct column *column = &batch->columns.columns[batch->field_at[values->column]];
 
+        if (batch->shared) {
+            err = put_shared(batch, column, values, start, rows);
+            continue;
+        }
         memcpy(column->present + first, values->present + start, rows);
         if (values->text != NULL)
             err = put_strings(batch, column, values, start, rows);

@@ -25,6 +25,7 @@ struct scan_batch {
 
     struct columns columns; /* Kept from batch to batch, so that its memory is touched once. */
     size_t size;            /* Bytes of the rows in `columns`. */
+    bool shared;            /* A name has a NUL, so two may share a column (shown_name.h). */
     bool begun; /* `columns` has the tags and fields of the batch that is being built. */
 
     struct block_arena arena; /* The memory of `tags`. */

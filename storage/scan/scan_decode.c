@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/shown_name.h"
 
 enum { ROWS_MIN = SEGMENT_CHUNK_ROWS };
 
@@ -107,7 +108,7 @@ static enum err add_column(struct scan_decode *decode, uint64_t hash, struct sli
 static uint32_t find_asked(const struct scan_decode *decode, struct slice name)
 {
     for (uint32_t i = 0; i < decode->column_count; i++) {
-        if (slice_equal(decode->columns[i].name, name))
+        if (shown_name_is(name, decode->columns[i].name))
             return i;
     }
     return SCAN_COLUMN_NONE;
@@ -186,6 +187,21 @@ enum err scan_decode_fields(struct scan_decode *decode, uint32_t sections)
     return err;
 }
 
+/* Two names may be shown alike. Only the first one fills their column. */
+static bool is_asked(struct scan_decode *decode, struct slice name)
+{
+    uint32_t column = find_asked(decode, name);
+
+    if (column == SCAN_COLUMN_NONE || !shown_name_has_sign(decode->query->fields[column]))
+        return column != SCAN_COLUMN_NONE;
+    for (uint32_t i = 0; i < decode->asked_count; i++) {
+        if (find_asked(decode, section_field(&decode->reader, decode->asked[i].field).name) ==
+            column)
+            return false;
+    }
+    return true;
+}
+
 /* List the fields of the section that the query asks for. The list stays valid for the next
  * sections of the same table. */
 static enum err list_asked(struct scan_decode *decode)
@@ -208,7 +224,7 @@ static enum err list_asked(struct scan_decode *decode)
     for (uint32_t i = 0; i < fields; i++) {
         struct segment_field field = section_field(reader, i);
 
-        if (has_list(decode) && find_asked(decode, field.name) == SCAN_COLUMN_NONE)
+        if (has_list(decode) && !is_asked(decode, field.name))
             continue;
         decode->asked[decode->asked_count++] =
             (struct scan_field){.field = i, .column = SCAN_COLUMN_NONE, .type = field.type};

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/shown_name.h"
 #include "storage/block/key_map.h"
 #include "storage/catalog/catalog_run.h"
 #include "storage/scan/scan_match.h"
@@ -86,11 +87,18 @@ static enum err add_text(struct labels *labels, struct slice text)
                : err_set(ERR_NO_MEMORY, "scan: no memory for %u labels", labels->texts.count);
 }
 
+static enum err add_label(struct labels *labels, struct slice name)
+{
+    char room[NAME_SIZE_MAX];
+
+    return add_text(labels, shown_name(name, room));
+}
+
 static bool is_asked(const struct labels *labels, struct slice name)
 {
     const char *asked = labels->query->fields[0];
 
-    return name.size == strlen(asked) && memcmp(name.data, asked, name.size) == 0;
+    return shown_name_is(name, (struct slice){asked, strlen(asked)});
 }
 
 static enum err add_key(struct labels *labels, uint32_t id)
@@ -104,7 +112,7 @@ static enum err add_key(struct labels *labels, uint32_t id)
         return err_set(ERR_CORRUPT, "series %" PRIu32 " has no canonical key", id);
     for (size_t i = 0; i < parts.tag_count && err == ERR_OK; i++) {
         if (labels->query->about == QUERY_LABELS)
-            err = add_text(labels, parts.tags[i].name);
+            err = add_label(labels, parts.tags[i].name);
         else if (is_asked(labels, parts.tags[i].name))
             err = add_text(labels, parts.tags[i].value);
     }
@@ -116,7 +124,7 @@ static enum err add_shape(struct labels *labels, const struct catalog_run *run, 
     enum err err = ERR_OK;
 
     for (uint32_t i = 0; i < run->shapes[shape].tags && err == ERR_OK; i++)
-        err = add_text(labels, run->names[run->shapes[shape].names[i]].name);
+        err = add_label(labels, run->names[run->shapes[shape].names[i]].name);
     return err;
 }
 
@@ -303,6 +311,7 @@ static enum err find_living(const struct labels *labels, bool *living)
 static enum err put_tables(struct labels *labels)
 {
     struct slice database = {labels->query->database, strlen(labels->query->database)};
+    char room[NAME_SIZE_MAX];
     bool *living = NULL;
     enum err err = ERR_OK;
 
@@ -324,7 +333,7 @@ static enum err put_tables(struct labels *labels)
             continue;
         err = begin_row(labels);
         if (err == ERR_OK)
-            err = put_tag(labels, (struct slice){"table", 5}, parts.table);
+            err = put_tag(labels, (struct slice){"table", 5}, shown_name(parts.table, room));
     }
     free(living);
     return err;

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/shown_name.h"
+
 enum {
     FEW = 64, /* With more series than this, nearly every source has some of them. */
     /* Up to this many values are looked up one by one. For more, a head block is decoded. */
@@ -233,6 +235,9 @@ static bool is_plain(const struct scan_last *last)
     if (query->field_count == 0 || last->slots * query->field_count > VALUES_FEW ||
         decode->snapshot->tombstone_count > 0)
         return false;
+    for (uint32_t i = 0; i < query->field_count; i++)
+        if (shown_name_has_sign(query->fields[i]))
+            return false;
     for (uint32_t i = 1; i < query->field_count; i++)
         for (uint32_t other = 0; other < i; other++)
             if (strcmp(query->fields[i], query->fields[other]) == 0)

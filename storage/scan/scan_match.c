@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/shown_name.h"
 #include "storage/catalog/catalog_match.h"
 #include "storage/catalog/catalog_run.h"
 #include "storage/catalog/label_index.h"
@@ -220,6 +221,20 @@ static bool is_narrow(const struct query *query)
            query->page.series_last - query->page.series_first < SERIES_A_CHECK;
 }
 
+static uint32_t find_shown_table(const struct catalog_view *view, struct slice database,
+                                 struct slice asked)
+{
+    for (uint32_t table = 0; table < view->tables; table++) {
+        struct slice key = catalog_view_table_key(view, table);
+        struct key_parts parts;
+
+        if (key_parse(key.data, key.size, &parts) == 0 && slice_equal(parts.database, database) &&
+            shown_name_is(parts.table, asked))
+            return table;
+    }
+    return CATALOG_NONE;
+}
+
 bool scan_match_table(const struct catalog_view *view, const struct query *query,
                       uint32_t *ret_table)
 {
@@ -230,6 +245,8 @@ bool scan_match_table(const struct catalog_view *view, const struct query *query
 
     if (size > 0)
         *ret_table = catalog_view_find_table(view, (struct slice){key, size});
+    if (size > 0 && *ret_table == CATALOG_NONE && shown_name_has_sign(query->table))
+        *ret_table = find_shown_table(view, database, table);
     return size > 0 && *ret_table != CATALOG_NONE;
 }
 
