@@ -194,6 +194,9 @@ static void derive(const struct options_source *source, const struct options_nod
                        "%s/admin.sock", options->node.data_dir);
     if (!is_given(source, &options->workers))
         options->workers = cores < 1 ? 1 : cores > 64 ? 64 : (uint32_t)cores;
+    if (!is_given(source, &options->limits.line_bytes))
+        options->limits.line_bytes =
+            (uint32_t)(options->limits.body_bytes < MIB ? options->limits.body_bytes : MIB);
     if (!is_given(source, &options->storage.seal_bytes))
         options->storage.seal_bytes = part / 2 < 64 * MIB ? part / 2 : 64 * MIB;
 }

@@ -25,6 +25,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "client/wire/encoding.h"
 #include "node/settings/budget.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
@@ -93,6 +94,7 @@ struct options {
     struct {
         bool auto_create;
         uint64_t retention_ms; /* For databases that are made by their first write; 0: forever. */
+        enum encoding encoding;
     } databases;
     struct {
         uint32_t election_ms;

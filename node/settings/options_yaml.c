@@ -12,6 +12,7 @@ static const char nodes_path[] = "cluster.nodes";
 
 struct walk {
     struct options_source *source;
+    struct slice text; /* As UTF-8, without a byte order mark. */
     yaml_parser_t parser;
     yaml_event_t event;         /* The current event; YAML_NO_EVENT before the first one. */
     size_t lines[SETTINGS_MAX]; /* The line where each setting was given; 0: it was not. */
@@ -33,6 +34,37 @@ static enum err at_line(const struct walk *walk, enum err err)
     return err_wrap(err, "%s:%zu", walk->source->name, line_of(walk));
 }
 
+/* Name the two faults that an editor does not show. ERR_OK: the parser has stopped at another. */
+static enum err name_unseen(const struct walk *walk)
+{
+    const yaml_parser_t *parser = &walk->parser;
+    bool bytes = parser->error == YAML_READER_ERROR;
+    size_t start = 0, line = 0;
+
+    for (size_t at = 0; at < walk->text.size &&
+                        (bytes ? at < parser->problem_offset : line < parser->problem_mark.line);
+         at++) {
+        if (walk->text.data[at] == '\n') {
+            line++;
+            start = at + 1;
+        }
+    }
+    if (bytes)
+        return err_set(ERR_INVALID, "%s:%zu: this is not YAML: %s%s", walk->source->name, line + 1,
+                       parser->problem,
+                       encoding_valid(walk->text) <= parser->problem_offset
+                           ? "; is it Latin-1 or Windows-1252? Save it as UTF-8"
+                           : "");
+    while (start < walk->text.size &&
+           (walk->text.data[start] == ' ' || walk->text.data[start] == '-'))
+        start++;
+    if (start < walk->text.size && walk->text.data[start] == '\t')
+        return err_set(ERR_INVALID,
+                       "%s:%zu: this is not YAML: the line is indented with a tab; use spaces",
+                       walk->source->name, line + 1);
+    return ERR_OK;
+}
+
 static enum err next(struct walk *walk)
 {
     yaml_event_delete(&walk->event);
@@ -41,6 +73,8 @@ static enum err next(struct walk *walk)
         bool memory = walk->parser.error == YAML_MEMORY_ERROR;
 
         memset(&walk->event, 0, sizeof walk->event);
+        if (!memory && name_unseen(walk) != ERR_OK)
+            return ERR_INVALID;
         return err_set(memory ? ERR_NO_MEMORY : ERR_INVALID, "%s:%zu: this is not YAML: %s%s%s",
                        walk->source->name, walk->parser.problem_mark.line + 1,
                        problem != NULL ? problem : "unreadable bytes",
@@ -274,15 +308,22 @@ static enum err read_text(struct options_source *source, const char *text, size_
                           enum err (*read_content)(struct walk *walk))
 {
     struct walk walk = {.source = source};
+    struct bytes room = {0};
     enum err err;
 
-    if (!yaml_parser_initialize(&walk.parser))
+    walk.text =
+        encoding_read(&(struct encoding_reader){0}, (struct slice){text, size}, true, &room);
+    if (room.failed || !yaml_parser_initialize(&walk.parser)) {
+        bytes_fini(&room);
         return err_set(ERR_NO_MEMORY, "no memory to read %s", source->name);
+    }
     yaml_parser_set_encoding(&walk.parser, YAML_UTF8_ENCODING);
-    yaml_parser_set_input_string(&walk.parser, (const unsigned char *)text, size);
+    yaml_parser_set_input_string(&walk.parser, (const unsigned char *)walk.text.data,
+                                 walk.text.size);
     err = read_stream(&walk, read_content);
     yaml_event_delete(&walk.event);
     yaml_parser_delete(&walk.parser);
+    bytes_fini(&room);
     return err;
 }
 

@@ -5,7 +5,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
+#include "client/wire/amount.h"
 #include "client/wire/quote.h"
 #include "node/settings/options.h"
 
@@ -81,6 +83,9 @@ const struct setting settings[] = {
      "How long rows are kept in a database that is made without a retention of its own. 0: for "
      "ever. One that exists is changed by millrace db alter."},
 
+    {"databases.encoding", SETTING_ENCODING, AT(databases.encoding), 0, 0, "utf-8", NULL,
+     "What becomes of a line that is not UTF-8, unless its request says: utf-8 refuses it, latin1 "
+     "converts it, bytes stores it as it is."},
     {"raft.election", SETTING_TIME, AT(raft.election_ms), 50, MINUTE, "300ms", NULL,
      "Followers elect a new leader after so long without one. At least 10 times the delay between "
      "nodes."},
@@ -129,8 +134,8 @@ const struct setting settings[] = {
      "Open connections of clients, native and HTTP together."},
     {"limits.body_bytes", SETTING_SIZE, AT(limits.body_bytes), 64 * KIB, GIB, "32MiB", NULL,
      "Body of one HTTP request, also after it is inflated."},
-    {"limits.line_bytes", SETTING_SIZE32, AT(limits.line_bytes), KIB, MIB, "64KiB", NULL,
-     "One line of line protocol."},
+    {"limits.line_bytes", SETTING_SIZE32, AT(limits.line_bytes), KIB, MIB, "",
+     "1MiB, at most limits.body_bytes", "One line of line protocol."},
     {"limits.inflight_bytes", SETTING_SIZE, AT(limits.inflight_bytes), MIB, 64 * GIB, "64MiB", NULL,
      "Bytes that were taken in and not answered yet. Above this, writers are told to come back."},
     {"limits.idle", SETTING_TIME, AT(limits.idle_ms), SECOND, HOUR, "60s", NULL,
@@ -157,7 +162,7 @@ const struct setting setting_of_nodes[] = {
 };
 const size_t setting_of_nodes_count = sizeof setting_of_nodes / sizeof *setting_of_nodes;
 
-/* The units that may follow a number. Each list ends with NULL. */
+/* The units in which numbers are printed. Each list ends with NULL. */
 struct unit {
     const char *name;
     uint64_t scale;
@@ -204,6 +209,8 @@ const char *setting_kind_name(enum setting_kind kind)
         return "a path of at most 1023 bytes";
     case SETTING_TLS:
         return "accept or demand";
+    case SETTING_ENCODING:
+        return ENCODING_NAMES;
     case SETTING_LEVEL:
         return "one of error, warn, info, debug";
     }
@@ -291,10 +298,37 @@ static enum err refuse(const struct setting *setting, const char *text, size_t s
                    range[0] != '\0' ? "; allowed " : "", range);
 }
 
+/* Read a size, or a time in ms, that is more than a bare number. */
+static enum err parse_amount(const struct setting *setting, const char *text, size_t size,
+                             uint64_t *ret_value)
+{
+    char copy[SETTING_TEXT_MAX], range[64];
+    int64_t ns = 0;
+    enum err err;
+
+    if (units_of(setting->kind) == no_units || size >= sizeof copy || memchr(text, 0, size) != NULL)
+        return refuse(setting, text, size);
+    memcpy(copy, text, size);
+    copy[size] = '\0';
+    if (units_of(setting->kind) == size_units) {
+        err = amount_size(copy, ret_value);
+    } else {
+        err = amount_duration(copy, &ns);
+        if (err == ERR_OK && ns % 1000000 != 0)
+            err = err_set(ERR_INVALID, "want whole milliseconds");
+        *ret_value = (uint64_t)ns / 1000000;
+    }
+    if (err == ERR_OK)
+        return ERR_OK;
+    setting_range(setting, range, sizeof range);
+    return err_wrap(err, "%s: \"%s\" is not %s; allowed %s", setting->path,
+                    quote((struct slice){text, size}).text, setting_kind_name(setting->kind),
+                    range);
+}
+
 static enum err parse_number(const struct setting *setting, const char *text, size_t size,
                              uint64_t *ret_value)
 {
-    const struct unit *unit = units_of(setting->kind);
     uint64_t value = 0;
     size_t digits = 0;
     bool overflows = false;
@@ -304,15 +338,12 @@ static enum err parse_number(const struct setting *setting, const char *text, si
         overflows |= __builtin_mul_overflow(value, UINT64_C(10), &value);
         overflows |= __builtin_add_overflow(value, (uint64_t)(text[digits] - '0'), &value);
     }
-    while (unit->name != NULL && (strlen(unit->name) != size - digits ||
-                                  memcmp(unit->name, text + digits, size - digits) != 0))
-        unit++;
-    if (digits == 0 || (unit->name == NULL && !(units_of(setting->kind) == time_units &&
-                                                digits == size && value == 0 && !overflows)))
+    if (size == 0 ||
+        (digits == size && units_of(setting->kind) == time_units && (value != 0 || overflows)))
         return refuse(setting, text, size);
+    if (digits < size && parse_amount(setting, text, size, &value) != ERR_OK)
+        return ERR_INVALID;
     setting_range(setting, range, sizeof range);
-    if (unit->name != NULL)
-        overflows |= __builtin_mul_overflow(value, unit->scale, &value);
     if (overflows || value < setting->min || value > setting->max)
         return err_set(ERR_INVALID, "%s: %s is out of range; allowed %s", setting->path,
                        quote((struct slice){text, size}).text, range);
@@ -374,7 +405,9 @@ static enum err parse_text(const struct setting *setting, void *base, const char
 
 static enum err parse_word(const struct setting *setting, void *base, const char *text, size_t size)
 {
+    static const char *const switches[] = {"false", "true", "no", "yes", "off", "on"};
     char word[8] = "";
+    enum encoding encoding;
     enum log_level level;
 
     if (size < sizeof word && memchr(text, '\0', size) == NULL)
@@ -383,10 +416,16 @@ static enum err parse_word(const struct setting *setting, void *base, const char
         memcpy((char *)base + setting->offset, &level, sizeof level);
         return ERR_OK;
     }
-    if (setting->kind == SETTING_SWITCH &&
-        (strcmp(word, "true") == 0 || strcmp(word, "false") == 0)) {
-        bool on = word[0] == 't';
+    if (setting->kind == SETTING_ENCODING &&
+        encoding_parse((struct slice){text, size}, &encoding)) {
+        memcpy((char *)base + setting->offset, &encoding, sizeof encoding);
+        return ERR_OK;
+    }
+    for (size_t i = 0; i < sizeof switches / sizeof *switches; i++) {
+        bool on = i % 2 == 1;
 
+        if (setting->kind != SETTING_SWITCH || strcasecmp(word, switches[i]) != 0)
+            continue;
         memcpy((char *)base + setting->offset, &on, sizeof on);
         return ERR_OK;
     }
@@ -408,6 +447,7 @@ enum err setting_parse(const struct setting *setting, void *base, const char *te
     switch (setting->kind) {
     case SETTING_SWITCH:
     case SETTING_LEVEL:
+    case SETTING_ENCODING:
     case SETTING_TLS:
         return parse_word(setting, base, text, size);
     case SETTING_TEXT:
@@ -462,6 +502,9 @@ void setting_format(const struct setting *setting, const void *base, char *out, 
     case SETTING_LEVEL:
         (void)snprintf(out, room, "%s",
                        log_line_level_name(*(const enum log_level *)(const void *)field));
+        return;
+    case SETTING_ENCODING:
+        (void)snprintf(out, room, "%s", encoding_name(*(const enum encoding *)(const void *)field));
         return;
     case SETTING_PORT:
         value = *(const uint16_t *)(const void *)field;

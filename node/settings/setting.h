@@ -9,6 +9,8 @@
  *   switch    true, false     address   an IP address; host: that or a name
  *   text, path                level     error, warn, info, debug
  *   file      a path, or "" for none      plain     accept, demand
+ *
+ * Sizes and times may have every form of amount.h; switches may be yes, no, on, off, in any case.
  */
 #ifndef NODE_SETTINGS_SETTING_H
 #define NODE_SETTINGS_SETTING_H
@@ -32,10 +34,11 @@ enum setting_kind {
     SETTING_TEXT,   /* char[OPTIONS_NAME_MAX]: letters, digits, - _ . */
     SETTING_HOST,   /* char[OPTIONS_NAME_MAX] */
     SETTING_ADDRESS,
-    SETTING_PATH,  /* char[OPTIONS_PATH_MAX] */
-    SETTING_FILE,  /* The same; "": none. */
-    SETTING_TLS,   /* bool: TLS is demanded. */
-    SETTING_LEVEL, /* enum log_level */
+    SETTING_PATH,     /* char[OPTIONS_PATH_MAX] */
+    SETTING_FILE,     /* The same; "": none. */
+    SETTING_TLS,      /* bool: TLS is demanded. */
+    SETTING_LEVEL,    /* enum log_level */
+    SETTING_ENCODING, /* enum encoding */
 };
 
 struct setting {

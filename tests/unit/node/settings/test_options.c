@@ -132,9 +132,9 @@ static const struct {
     {"limits:\n  body_bytes: 32 gigs\n",
      "node.yaml:9: limits.body_bytes: \"32 gigs\" is not a size (examples: 512KiB, 32MiB); "
      "allowed 64KiB to 1GiB"},
-    {"limits:\n  body_bytes: 32MB\n", "node.yaml:9: limits.body_bytes: \"32MB\" is not a size"},
+    {"limits:\n  body_bytes: 32M\n", "node.yaml:9: limits.body_bytes: \"32M\" is not a size"},
     {"limits:\n  body_bytes: -1\n", "node.yaml:9: limits.body_bytes: \"-1\" is not a size"},
-    {"limits:\n  body_bytes: 1.5GiB\n", "node.yaml:9: limits.body_bytes: \"1.5GiB\" is not a size"},
+    {"limits:\n  body_bytes: 1,5GiB\n", "node.yaml:9: limits.body_bytes: \"1,5GiB\" is not a size"},
     {"limits:\n  body_bytes: MiB\n", "node.yaml:9: limits.body_bytes: \"MiB\" is not a size"},
     {"limits:\n  body_bytes: 1KiB\n",
      "node.yaml:9: limits.body_bytes: 1KiB is out of range; allowed 64KiB to 1GiB"},
@@ -162,8 +162,8 @@ static const struct {
     {"listen:\n  host: localhost\n",
      "node.yaml:9: listen.host: \"localhost\" is not an IP address (examples: 127.0.0.1"},
     {"listen:\n  host: 1.2.3.4.5\n", "node.yaml:9: listen.host: \"1.2.3.4.5\" is not an IP"},
-    {"databases: {auto_create: yes}\n",
-     "node.yaml:8: databases.auto_create: \"yes\" is not true or false"},
+    {"databases: {auto_create: ja}\n",
+     "node.yaml:8: databases.auto_create: \"ja\" is not true or false"},
     {"log_level: loud\n",
      "node.yaml:8: log_level: \"loud\" is not one of error, warn, info, debug"},
     /* Keys. */

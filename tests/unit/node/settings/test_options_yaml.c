@@ -209,3 +209,39 @@ Test(options_yaml, what_is_not_yaml_is_said_with_its_line)
         cr_assert_eq(read(deep), ERR_INVALID);
     }
 }
+
+/* ---- As people write and save it ----------------------------------------------------------- */
+
+Test(options_yaml, reads_marks_words_and_units)
+{
+    static const char text[] =
+        "databases:\r\n  auto_create: Yes\r\n  retention: 30days\r\n  encoding: ISO-8859-1\r\n"
+        "access: {required: ON}\r\nmemory: {limit: 10GB}\r\n"
+        "limits: {idle: 5min, future: 1h30m}\r\n";
+    char marked[sizeof text + 3] = "\xef\xbb\xbf", wide[2 * sizeof text] = "\xff\xfe";
+
+    memcpy(marked + 3, text, sizeof text);
+    for (size_t i = 0; i + 1 < sizeof text; i++)
+        wide[2 + 2 * i] = text[i];
+    for (int form = 0; form < 2; form++) {
+        cr_assert_eq(form == 0 ? read(marked) : read_bytes(wide, sizeof wide), ERR_OK, "%s",
+                     err_detail());
+        cr_assert(options.databases.auto_create && options.access.required);
+        cr_assert_eq(options.databases.encoding, ENCODING_LATIN1);
+        cr_assert_eq(options.databases.retention_ms, 2592000000);
+        cr_assert_eq(options.memory.limit, 10000000000);
+        cr_assert_eq(options.limits.idle_ms, 300000);
+        cr_assert_eq(options.limits.future_ms, 5400000);
+    }
+    expect_good("access: {required: Off}\ndatabases: {auto_create: NO}");
+    cr_assert_not(options.databases.auto_create || options.access.required);
+}
+
+Test(options_yaml, names_what_an_editor_does_not_show)
+{
+    expect_bad("node:\n\tid: 1\n", "a.yaml:2: this is not YAML: the line is indented with a tab");
+    expect_bad("node:\n  id: 1\n\tname: a\n",
+               "a.yaml:3: this is not YAML: the line is indented with a tab");
+    expect_bad("workers: 1\n# K\xf6ln, Bonn\n", "a.yaml:2: this is not YAML");
+    cr_assert_not_null(strstr(err_detail(), "Latin-1"));
+}
