@@ -1,11 +1,13 @@
 #include "client/wire/line_text.h"
 
+#include <stdlib.h>
 #include <string.h>
 #ifdef __SSE2__
 #include <emmintrin.h>
 #endif
 
 #include "client/wire/line_parse.h"
+#include "client/wire/message.h"
 #include "client/wire/quote.h"
 
 const char *line_text_plain(const char *at, const char *end)
@@ -46,6 +48,24 @@ enum err line_text_check_head(struct slice table, const struct tag *tags, size_t
 
     for (size_t i = 0; i < count && err == ERR_OK; i++)
         err = line_text_check_name("tag", tags[i].name);
+    return err;
+}
+
+enum err line_text_check_declare(const void *payload, size_t size)
+{
+    struct message_declare *message = malloc(sizeof *message);
+    struct key_parts parts;
+    enum err err = ERR_OK;
+
+    if (message == NULL)
+        return err_set(ERR_NO_MEMORY, "a declaration");
+    if (message_get_declare(payload, size, message) != ERR_OK)
+        message->count = 0;
+    else if (key_parse(message->table_key.data, message->table_key.size, &parts) == 0)
+        err = line_text_check_name("table", parts.table);
+    for (uint32_t i = 0; err == ERR_OK && i < message->count; i++)
+        err = line_text_check_name("field", message->fields[i].name);
+    free(message);
     return err;
 }
 

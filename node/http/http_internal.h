@@ -59,8 +59,8 @@ struct http_request {
      * it. */
     uint16_t refuse_status;
     bool in_headers, in_body, complete;
-    bool keep_alive;
-    bool expects; /* The sender waits for "100 Continue". */
+    bool keep_alive, latin1; /* The latter by the charset of its Content-Type. */
+    bool expects;            /* The sender waits for "100 Continue". */
     /* Headers with values that are not supported. */
     bool other_coding, other_transfer, other_expectation;
     bool is_gzip, is_basic, from_page; /* By Content-Encoding, Authorization and Origin. */

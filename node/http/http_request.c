@@ -64,6 +64,19 @@ static void append_short(char *text, uint8_t *text_size, size_t room, const char
     text[*text_size] = '\0';
 }
 
+static bool says_latin1(const char *type)
+{
+    const char *name = strcasestr(type, "charset=");
+    enum encoding encoding;
+
+    if (name == NULL)
+        return false;
+    name += strlen("charset=");
+    name += *name == '"';
+    return encoding_parse((struct slice){name, strcspn(name, "\"; \t")}, &encoding) &&
+           encoding == ENCODING_LATIN1;
+}
+
 /* A header is complete. Keep what matters. */
 static void finish_header(struct http_request *request)
 {
@@ -79,6 +92,8 @@ static void finish_header(struct http_request *request)
         request->other_transfer = strcasecmp(request->value, "chunked") != 0;
     } else if (strcasecmp(request->field, "Authorization") == 0) {
         http_access_header(request);
+    } else if (strcasecmp(request->field, "Content-Type") == 0) {
+        request->latin1 = says_latin1(request->value);
     } else if (strcasecmp(request->field, "Origin") == 0) {
         request->from_page = true;
     } else if (strcasecmp(request->field, "Expect") == 0) {

@@ -88,6 +88,21 @@ static enum err read_manner(struct http_conn *conn)
     return ERR_OK;
 }
 
+/* Clients say charset=utf-8 whatever they send, so that leaves the choice to the node. */
+static enum err read_encoding(const struct http_conn *conn, struct ingest_options *options)
+{
+    char value[HTTP_URL_MAX + 1];
+
+    options->encoding = ENCODING_LATIN1;
+    if (!http_parameter(conn, "encoding", value) ||
+        (value[0] != '\0' &&
+         !encoding_parse((struct slice){value, strlen(value)}, &options->encoding)))
+        return err_set(ERR_INVALID, "invalid encoding: use " ENCODING_NAMES
+                                    "; UTF-16 is known by its first bytes");
+    options->has_encoding = value[0] != '\0' || conn->request.latin1;
+    return ERR_OK;
+}
+
 /* ---- Taking text in ------------------------------------------------------------------------ */
 
 static void done_cb(void *ctx, const struct ingest_result *result);
@@ -106,8 +121,11 @@ static enum err begin(struct http_conn *conn)
         err = read_precision(conn, &options.time_unit_ns);
     if (err == ERR_OK)
         err = read_manner(conn);
+    if (err == ERR_OK)
+        err = read_encoding(conn, &options);
     if (err != ERR_OK)
         return err;
+    options.v3 = conn->write.dialect == HTTP_V3;
     options.allowance = conn->seat;
     options.all_or_nothing = conn->write.whole;
     return handlers->ingest_begin(handlers->ingest, &options, done_cb, conn, &conn->write.ingest);

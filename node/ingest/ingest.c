@@ -389,6 +389,9 @@ enum err ingest_begin(struct ingest *ingest, const struct ingest_options *option
     sm_init(&request->state, states, INGEST_STATES, INGEST_OPEN);
     line_parser_init(&request->parser, options->time_unit_ns);
     request->parser.size_max = node->options.limits.line_bytes;
+    request->parser.v3 = options->v3;
+    request->parser.encoding =
+        options->has_encoding ? options->encoding : node->options.databases.encoding;
     request->allowance = options->allowance;
     check_allowance(request);
     ingest->requests++;
@@ -396,7 +399,7 @@ enum err ingest_begin(struct ingest *ingest, const struct ingest_options *option
     return ERR_OK;
 }
 
-void ingest_text(struct ingest_request *request, const char *text, size_t size, bool last)
+static void take_text(struct ingest_request *request, const char *text, size_t size, bool last)
 {
     struct sm *state = &request->state;
 
@@ -432,6 +435,19 @@ void ingest_text(struct ingest_request *request, const char *text, size_t size, 
     if (state->now != INGEST_ASKING && state->now != INGEST_DOOMED &&
         (last || request->carry.size > size))
         ingest_go_on(request);
+}
+
+void ingest_text(struct ingest_request *request, const char *text, size_t size, bool last)
+{
+    struct bytes room = {0};
+    struct slice piece = encoding_read(&request->reader, (struct slice){text, size}, last, &room);
+
+    if (request->reader.width > 1) /* Half a character of UTF-16 is not Latin-1. */
+        request->parser.encoding = ENCODING_UTF8;
+    if (room.failed && (request->state.now == INGEST_OPEN || request->state.now == INGEST_ASKING))
+        ingest_fail(request, ERR_NO_MEMORY, "no memory to read UTF-16");
+    take_text(request, piece.data, piece.size, last);
+    bytes_fini(&room);
 }
 
 void ingest_abandon(struct ingest_request *request)

@@ -19,6 +19,7 @@
 
 #include <stdbool.h>
 
+#include "client/wire/encoding.h"
 #include "storage/base/err.h"
 #include "storage/base/types.h"
 
@@ -54,6 +55,9 @@ typedef void (*ingest_done_cb)(void *ctx, const struct ingest_result *result);
 struct ingest_options {
     const char *database; /* Copied. */
     int64_t time_unit_ns; /* Unit of the times in the text. */
+    bool v3;              /* Backslashes are read as InfluxDB 3 does. */
+    bool has_encoding;    /* Otherwise databases.encoding counts. */
+    enum encoding encoding;
     /* One bad line refuses the whole request, and nothing is stored. The text is kept until its
      * end. */
     bool all_or_nothing;

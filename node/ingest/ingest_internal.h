@@ -77,6 +77,7 @@ struct ingest_request {
     /* When types were first asked for, for the line that waits; 0: no line waits. */
     uint64_t declare_since_ms;
     uint64_t resume_ms; /* When the line is parsed again, for a request in the list `answered`. */
+    struct encoding_reader reader;
     struct line_parser parser;
     struct bytes carry; /* Text that is not parsed yet. */
     struct ingest_result result;

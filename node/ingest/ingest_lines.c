@@ -166,6 +166,9 @@ static enum err find_series(struct ingest_request *request, const struct line *l
         *ret_series = series;
         return ERR_OK;
     }
+    if (request->parser.encoding == ENCODING_UTF8 &&
+        encoding_check("the name of the database", request->database) != ERR_OK)
+        return ERR_INVALID;
     return series_cache_add(cache, request->database, line->head, line->table, line->tags,
                             line->tag_count, request->ingest->worker->node->shards, ret_series);
 }
@@ -268,6 +271,14 @@ static bool allows_series(struct ingest_request *request, struct cached_series *
     return true;
 }
 
+/* The time of a line that has none, cut to the precision of its request. */
+static int64_t time_now(const struct ingest_request *request)
+{
+    int64_t unit_ns = request->parser.time_unit_ns;
+
+    return unit_ns > 1 ? request->now_ns - request->now_ns % unit_ns : request->now_ns;
+}
+
 /* A line needs the time, which was not known when its request began. ERR_END: it waits for the
  * clocks of other nodes; ERR_UNAVAILABLE. */
 static enum err find_time(struct ingest_request *request)
@@ -297,7 +308,7 @@ enum err ingest_take_line(struct ingest_request *request, const struct line *lin
         if (err != ERR_OK)
             return err;
     }
-    time_ns = line->has_time ? line->time_ns : request->now_ns;
+    time_ns = line->has_time ? line->time_ns : time_now(request);
     if (future_ms != 0 && time_ns > request->now_ns &&
         (uint64_t)time_ns - (uint64_t)request->now_ns > (uint64_t)future_ms * 1000000)
         return err_set(ERR_INVALID,
@@ -344,6 +355,7 @@ size_t ingest_parse(struct ingest_request *request, const char *text, size_t siz
             reject_line(request, err);
         }
     }
+    line_parser_rest(parser); /* No budget has that memory. */
     request->lines = parser->lines;
     if (request->allowance != NULL && !request->checking) {
         uint64_t now_ns = clk_now_ns();

@@ -118,6 +118,8 @@ static bool place(struct ingest_request *request, const char *text, uint32_t siz
     err = parse(&request->parser, text, size, line);
     if (err == ERR_OK)
         err = take(request, line);
+    if (request->parser.scratch != NULL || request->parser.converted.data != NULL)
+        line_parser_rest(&request->parser); /* No budget has that memory. */
     if (err == ERR_END)
         return false;
     request->uncharged_bytes += size;

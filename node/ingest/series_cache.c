@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/wire/line_text.h"
 #include "storage/base/varint.h"
 #include "storage/block/block.h"
 
@@ -217,9 +218,7 @@ enum err series_cache_add(struct series_cache *cache, struct slice database, str
         return err;
     key_size = key_write(database, table, tags, tag_count, key, sizeof key);
     if (key_size == 0)
-        return err_set(ERR_INVALID,
-                       "the series' key is longer than %d bytes, or a tag is given twice",
-                       (int)KEY_SIZE_MAX);
+        return line_text_refuse_key(table, tags, tag_count);
     table_key_size =
         /* A series key begins with its table key, so this changes no byte and returns its size. */
         key_write_table(database, table, key, sizeof key);

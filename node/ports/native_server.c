@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "client/wire/level.h"
+#include "client/wire/line_text.h"
 #include "client/wire/message.h"
 #include "node/ports/native_internal.h"
 #include "node/ports/status_report.h"
@@ -215,8 +216,11 @@ static void serve_declare(struct native_conn *conn, const struct frame_header *h
                           const struct buf *payload)
 {
     enum err err = native_access_declare(conn, payload);
-    struct native_declare *declare = err == ERR_OK ? calloc(1, sizeof *declare) : NULL;
+    struct native_declare *declare;
 
+    if (err == ERR_OK)
+        err = line_text_check_declare(payload->bytes, payload->size);
+    declare = err == ERR_OK ? calloc(1, sizeof *declare) : NULL;
     if (err == ERR_OK && declare == NULL)
         err = err_set(ERR_NO_MEMORY, "a declaration");
     if (err != ERR_OK) {
