@@ -304,6 +304,27 @@ static enum err read_stream(struct walk *walk, enum err (*read_content)(struct w
     return err;
 }
 
+/* A text was refused. Add what it has brought along from a web page, if anything. */
+static enum err name_pasted(struct slice text, enum err err)
+{
+    struct err_note note;
+    size_t line = 1;
+    bool comment = false;
+
+    err_save(&note, err);
+    for (size_t at = 0; at + 1 < text.size; at++) {
+        const char *here = text.data + at;
+
+        line += *here == '\n';
+        comment = *here != '\n' && (comment || *here == '#');
+        if (!comment && (memcmp(here, "\xc2\xa0", 2) == 0 || memcmp(here, "``", 2) == 0))
+            return err_set(err, "%.170s; line %zu has %s", note.detail, line,
+                           *here == '`' ? "the ``` of Markdown: remove it"
+                                        : "a no-break space (U+00A0): use a plain one");
+    }
+    return err;
+}
+
 static enum err read_text(struct options_source *source, const char *text, size_t size,
                           enum err (*read_content)(struct walk *walk))
 {
@@ -323,6 +344,8 @@ static enum err read_text(struct options_source *source, const char *text, size_
     err = read_stream(&walk, read_content);
     yaml_event_delete(&walk.event);
     yaml_parser_delete(&walk.parser);
+    if (err == ERR_INVALID)
+        err = name_pasted(walk.text, err);
     bytes_fini(&room);
     return err;
 }

@@ -149,7 +149,7 @@ static const struct {
     {"limits:\n  idle: 30\n",
      "node.yaml:9: limits.idle: \"30\" is not a time (examples: 300ms, 30s, 24h); allowed 1s to "
      "1h"},
-    {"limits:\n  idle: 30sec\n", "node.yaml:9: limits.idle: \"30sec\" is not a time"},
+    {"limits:\n  idle: 30M\n", "node.yaml:9: limits.idle: \"30M\" is not a time"},
     {"limits:\n  idle: 0\n", "node.yaml:9: limits.idle: 0 is out of range; allowed 1s to 1h"},
     {"limits:\n  idle: 2h\n", "node.yaml:9: limits.idle: 2h is out of range"},
     {"limits:\n  connections: 1k\n",

@@ -244,4 +244,8 @@ Test(options_yaml, names_what_an_editor_does_not_show)
                "a.yaml:3: this is not YAML: the line is indented with a tab");
     expect_bad("workers: 1\n# K\xf6ln, Bonn\n", "a.yaml:2: this is not YAML");
     cr_assert_not_null(strstr(err_detail(), "Latin-1"));
+    expect_bad("node:\n  name:\xc2\xa0x\n", "a.yaml:2: ");
+    cr_assert_not_null(strstr(err_detail(), "line 2 has a no-break space"));
+    expect_bad("```yaml\nworkers: 1\n```\n", "a.yaml:1: ");
+    cr_assert_not_null(strstr(err_detail(), "Markdown"));
 }
