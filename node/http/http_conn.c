@@ -17,13 +17,15 @@
  *      |                             ^                      v
  *      '--more than one turn's worth-'                  LINGERING
  *
+ *     READING --headers name a policy--> HOLDING --woken--> READING
  *     from everywhere: error, time-out, end of input or of the server ---> CLOSING
  */
 static const struct sm_state states[HTTP_STATES] = {
-    [HTTP_READING] = {"reading", SM_TO(HTTP_INFLATING) | SM_TO(HTTP_WAITING) | SM_TO(HTTP_WRITING) |
-                                     SM_TO(HTTP_CLOSING)},
+    [HTTP_READING] = {"reading", SM_TO(HTTP_HOLDING) | SM_TO(HTTP_INFLATING) | SM_TO(HTTP_WAITING) |
+                                     SM_TO(HTTP_WRITING) | SM_TO(HTTP_CLOSING)},
     [HTTP_INFLATING] = {"inflating",
                         SM_TO(HTTP_READING) | SM_TO(HTTP_WRITING) | SM_TO(HTTP_CLOSING)},
+    [HTTP_HOLDING] = {"holding", SM_TO(HTTP_READING) | SM_TO(HTTP_CLOSING)},
     [HTTP_WAITING] = {"waiting", SM_TO(HTTP_WRITING) | SM_TO(HTTP_CLOSING)},
     [HTTP_WRITING] = {"writing", SM_TO(HTTP_READING) | SM_TO(HTTP_LINGERING) | SM_TO(HTTP_CLOSING)},
     [HTTP_LINGERING] = {"lingering", SM_TO(HTTP_CLOSING)},
@@ -102,9 +104,13 @@ static void decide(struct http_conn *conn)
     } else if (request->refuse_status != 0) {
         conn_read(&conn->conn, false);
         http_write_reset(conn);
+        http_query_reset(conn);
         request->keep_alive = false;
         http_route_error(conn, request->refuse_status, refusal_headers(request->refuse_status),
                          request->refuse_text);
+    } else if (request->held) {
+        conn_read(&conn->conn, false);
+        move(conn, HTTP_HOLDING);
     } else if (request->inflate_more) {
         conn_read(&conn->conn, false);
         move(conn, HTTP_INFLATING);
@@ -132,6 +138,24 @@ void http_conn_inflate(struct http_conn *conn)
         move(conn, HTTP_READING);
         resume(conn);
     }
+}
+
+void http_conn_wake(struct http_conn *conn)
+{
+    struct http_request *request = &conn->request;
+
+    request->held = false;
+    if (conn->sm.now == HTTP_WAITING) {
+        request->route->end(conn);
+        return;
+    }
+    request->since_ms = uv_now(conn->server->loop); /* The sender is not to blame for the wait. */
+    move(conn, HTTP_READING);
+    request->route->begin(conn);
+    if (request->held || request->refuse_status != 0)
+        decide(conn);
+    else
+        resume(conn);
 }
 
 static void room(struct conn *of, uint8_t **ret_room, size_t *ret_size)
@@ -207,6 +231,7 @@ void http_answer(struct http_conn *conn, const struct http_answer *answer)
 
     if (conn->server->draining || http_access_is_stranger(conn))
         conn->request.keep_alive = false;
+    conn->request.held = false;
     move(conn, HTTP_WRITING);
     bytes_clear(&conn->out);
     put_head(conn, answer);
@@ -234,6 +259,7 @@ static void linger(struct http_conn *conn)
 static void reset_request(struct http_conn *conn)
 {
     gzip_free(conn->request.gzip);
+    http_query_reset(conn);
     memset(&conn->request, 0, offsetof(struct http_request, refuse_text));
     http_write_reset(conn);
 }

@@ -7,6 +7,7 @@
  *   http_access.c  who sends a request, and with what rights
  *   http_route.c   paths and methods; the short pages
  *   http_write.c   line protocol: parameters, dialects of answers
+ *   http_query.c   InfluxQL
  */
 #ifndef NODE_HTTP_HTTP_INTERNAL_H
 #define NODE_HTTP_HTTP_INTERNAL_H
@@ -15,8 +16,10 @@
 
 #include "client/net/conn.h"
 #include "node/http/gzip.h"
+#include "node/http/http_query.h"
 #include "node/http/http_route.h"
 #include "node/http/http_server.h"
+#include "node/http/http_write.h"
 #include "storage/base/sm.h"
 
 enum {
@@ -38,7 +41,8 @@ enum { HTTP_ADMIN_EXTRA = 16 };
 enum http_state {
     HTTP_READING,   /* Waits for bytes of a request. */
     HTTP_INFLATING, /* Waits for the next turn of the loop, since there is more to inflate. */
-    HTTP_WAITING,   /* Waits for the ingest, which has the rows. */
+    HTTP_HOLDING,   /* Waits for the site to say where the body goes. */
+    HTTP_WAITING,   /* Waits for the ingest, which has the rows, or for a query. */
     HTTP_WRITING,   /* Waits for the socket to take the answer. */
     HTTP_LINGERING, /* Waits for the sender to end. What it still sends is dropped. */
     HTTP_CLOSING,   /* Waits for libuv to close the handle. */
@@ -60,6 +64,7 @@ struct http_request {
     uint16_t refuse_status;
     bool in_headers, in_body, complete;
     bool keep_alive, latin1; /* The latter by the charset of its Content-Type. */
+    bool held;               /* Its route is called again when the server is woken. */
     bool expects;            /* The sender waits for "100 Continue". */
     /* Headers with values that are not supported. */
     bool other_coding, other_transfer, other_expectation;
@@ -69,19 +74,9 @@ struct http_request {
     char field[24], value[250];        /* The current header. Longer ones are not needed. */
     struct access_key key;             /* Who sends it, as far as the headers say. */
     uint8_t field_size, value_size;
+    struct http_query query;
     char refuse_text[ERR_DETAIL_MAX];
     char url[HTTP_URL_MAX + 1];
-};
-
-enum http_dialect { HTTP_V1, HTTP_V2, HTTP_V3 };
-
-/** The current write. Zeroed between requests. */
-struct http_write {
-    enum http_dialect dialect;
-    struct ingest_request *ingest; /* Owned until it is answered or abandoned. */
-    bool whole;                    /* All or nothing. */
-    /* Why the ingest refused the text. The rest of the body is dropped. */
-    struct err_note failed;
 };
 
 struct http_conn {
@@ -110,9 +105,10 @@ struct http_server {
     uv_loop_t *loop;
     struct listener listener;
     uv_timer_t sweeper; /* Runs while there are connections, to check their time limits. */
-    uv_idle_t inflater; /* Runs while a connection is HTTP_INFLATING. */
+    uv_idle_t inflater; /* Runs while a connection is HTTP_INFLATING, and once when woken. */
     uint32_t handles;   /* Number of the server's own handles that are not closed yet. */
     bool draining, closing;
+    bool holds, woken; /* A request may be held; those that are go on with the next turn. */
     bool accept_later; /* A connection waits to be accepted, since there was no memory for it. */
     void (*closed)(void *ctx);
     void *closed_ctx;
@@ -143,6 +139,8 @@ void http_conn_check_time(struct http_conn *conn, uint64_t now_ms);
 void http_conn_close(struct http_conn *conn);
 /** Inflate the next part of a body, in state HTTP_INFLATING. */
 void http_conn_inflate(struct http_conn *conn);
+/** Call the route of a request that is held again. */
+void http_conn_wake(struct http_conn *conn);
 
 struct http_answer {
     unsigned status;
@@ -183,15 +181,9 @@ bool http_access_is_stranger(const struct http_conn *conn);
 /** Find a parameter of the URL and decode its value; "": it is not there. False: it cannot be
  * decoded. */
 bool http_parameter(const struct http_conn *conn, const char *name, char value[HTTP_URL_MAX + 1]);
+/** All parameters of the URL (http_form.h). */
+struct slice http_url_form(const struct http_request *request);
 /** Turn "http://host/path", as it is sent to a proxy, into "/path". */
 void http_url_drop_host(struct http_request *request);
-
-/* ---- http_write.c -------------------------------------------------------------------------- */
-
-void http_write_begin(struct http_conn *conn);
-void http_write_body(struct http_conn *conn, const char *text, size_t size);
-void http_write_end(struct http_conn *conn);
-/** Drop the current write, if there is one. */
-void http_write_reset(struct http_conn *conn);
 
 #endif

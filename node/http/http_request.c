@@ -37,16 +37,16 @@ static int url_cb(http_parser *parser, const char *at, size_t size)
 {
     struct http_conn *conn = conn_of(parser);
     struct http_request *request = &conn->request;
+    size_t room = request->query.url.size > 0 ? 0 : HTTP_URL_MAX - request->url_size;
+    size_t taken = size < room ? size : room;
 
-    if (size > HTTP_URL_MAX - request->url_size) {
-        http_refuse(conn, HTTP_STATUS_URI_TOO_LONG, "the URL has over %d bytes", HTTP_URL_MAX);
-        return go_on(conn);
-    }
-    memcpy(request->url + request->url_size, at, size);
-    request->url_size += (uint32_t)size;
+    memcpy(request->url + request->url_size, at, taken);
+    request->url_size += (uint32_t)taken;
     request->url[request->url_size] = '\0';
     request->in_headers = true;
-    return 0;
+    if (taken < size)
+        http_query_long_url(conn, at + taken, size - taken);
+    return go_on(conn);
 }
 
 /* Append to a text of at most room - 1 bytes. A longer one becomes "", which matches no header. */
@@ -100,6 +100,7 @@ static void finish_header(struct http_request *request)
         request->expects = strcasecmp(request->value, "100-continue") == 0;
         request->other_expectation = !request->expects;
     }
+    http_query_header(&request->query, request->field, request->value);
     request->field[0] = request->value[0] = '\0';
     request->field_size = request->value_size = 0;
     request->in_value = false;
@@ -178,6 +179,8 @@ static int headers_complete_cb(http_parser *parser)
         check_headers(conn);
     if (request->refuse_status == 0 && request->route->begin != NULL)
         request->route->begin(conn);
+    if (request->held)
+        http_parser_pause(parser, 1);
     if (request->refuse_status == 0 && request->expects) {
         /* The socket's buffer is empty, so it takes these bytes. If not, the sender goes on after a
          * while without them. */

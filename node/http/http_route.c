@@ -3,7 +3,7 @@
 
 #include "node/http/http_cors.h"
 #include "node/http/http_internal.h"
-#include "node/http/json_text.h"
+#include "node/query/json_text.h"
 #include "storage/base/metric.h"
 
 static const char json_type[] = "application/json";
@@ -192,6 +192,8 @@ static const struct http_route data_routes[] = {
      ACCESS_WRITER},
     {"/api/v3/write_lp", METHOD(POST), http_write_begin, http_write_body, http_write_end,
      ACCESS_WRITER},
+    {"/query", METHOD(GET) | METHOD(POST), NULL, http_query_body, http_query_end,
+     ACCESS_READER | ACCESS_WRITER},
     {"/ping", METHOD(GET) | METHOD(HEAD), NULL, NULL, ping, 0},
     {"/settings", METHOD(GET) | METHOD(HEAD), NULL, NULL, protocol_settings, 0},
     {"/health", METHOD(GET) | METHOD(HEAD), NULL, NULL, health, 0},
@@ -224,13 +226,19 @@ static void wrong_method(struct http_conn *conn)
 {
     const struct http_route *route = find_path(conn);
     bool post = (route->methods & METHOD(POST)) != 0;
+    bool get = (route->methods & METHOD(GET)) != 0;
     char text[ERR_DETAIL_MAX];
 
     (void)snprintf(text, sizeof text, "%s takes %s, not %s", route->path,
-                   post ? "POST" : "GET or HEAD",
+                   !get   ? "POST"
+                   : post ? "GET or POST"
+                          : "GET or HEAD",
                    http_method_str((enum http_method)conn->parser.method));
     http_route_error(conn, HTTP_STATUS_METHOD_NOT_ALLOWED,
-                     post ? "Allow: POST\r\n" : "Allow: GET, HEAD\r\n", text);
+                     !get   ? "Allow: POST\r\n"
+                     : post ? "Allow: GET, POST\r\n"
+                            : "Allow: GET, HEAD\r\n",
+                     text);
 }
 
 const struct http_route *http_route_find(const struct http_conn *conn)
@@ -246,4 +254,10 @@ const struct http_route *http_route_find(const struct http_conn *conn)
         return &preflight;
     return conn->parser.method < 32 && (route->methods >> conn->parser.method & 1) != 0 ? route
                                                                                         : &other;
+}
+
+void http_route_hold(struct http_conn *conn)
+{
+    conn->request.held = true;
+    conn->server->holds = true;
 }

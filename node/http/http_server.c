@@ -40,20 +40,32 @@ static uint64_t sweep_period_ms(const struct http_server *server)
 static void inflate_cb(uv_idle_t *idle)
 {
     struct http_server *server = idle->data;
-    bool more = false;
+    bool more = false, woken = server->woken;
 
+    server->woken = false;
+    server->holds = server->holds && !woken;
     for (struct http_conn *conn = server->conns, *next; conn != NULL; conn = next) {
         next = conn->next;
         if (conn->sm.now == HTTP_INFLATING)
             http_conn_inflate(conn);
+        else if (woken && conn->request.held)
+            http_conn_wake(conn);
         more = more || conn->sm.now == HTTP_INFLATING;
     }
-    if (!more)
+    if (!more && !server->woken)
         (void)uv_idle_stop(idle);
 }
 
 void http_server_inflate(struct http_server *server)
 {
+    (void)uv_idle_start(&server->inflater, inflate_cb);
+}
+
+void http_server_wake(struct http_server *server)
+{
+    if (!server->holds || server->closing)
+        return;
+    server->woken = true;
     (void)uv_idle_start(&server->inflater, inflate_cb);
 }
 

@@ -5,6 +5,7 @@
  * worker 0 has a second one for the admin port.
  *
  *   data     POST /write, /api/v2/write, /api/v3/write_lp    line protocol, plain or gzip
+ *            GET, POST /query                                InfluxQL (http_query.h)
  *            GET  /ping, /health, /ready, /metrics
  *   admin    GET  /ping, /health, /ready, /metrics, /status
  *
@@ -27,6 +28,7 @@
 #include <uv.h>
 
 #include "client/wire/access.h"
+#include "node/http/http_site.h"
 #include "node/ingest/ingest.h"
 #include "storage/base/bytes.h"
 
@@ -66,6 +68,7 @@ struct http_handlers {
     void (*status)(void *ctx, struct bytes *json);
     /* Seconds until a write that found no room should come back, 1 or more. NULL: 1. */
     uint32_t (*wait_s)(void *ctx);
+    const struct http_site *site; /* Static. For the data port. */
     /* Takes the rows; NULL: this is the admin port. */
     struct ingest *ingest;
     enum err (*ingest_begin)(struct ingest *ingest, const struct ingest_options *options,
@@ -83,6 +86,9 @@ struct http_handlers {
 MUST_CHECK enum err http_server_new(uv_loop_t *loop, const struct http_options *options,
                                     const struct http_handlers *handlers,
                                     struct http_server **ret_server);
+
+/** Let requests that are held ask again (http_site.h), with the next turn of the loop. */
+void http_server_wake(struct http_server *server);
 
 /** Take no new connections. The others are told with their next answer that it is the last one, and
  * close after it. Those without a request stay: their client may be sending one just now. */

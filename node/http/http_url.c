@@ -2,6 +2,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "node/http/http_form.h"
 #include "node/http/http_internal.h"
 
 void http_url_drop_host(struct http_request *request)
@@ -20,52 +21,17 @@ void http_url_drop_host(struct http_request *request)
     memmove(url, url + at, request->url_size + 1);
 }
 
-static int hex_value(char c)
+struct slice http_url_form(const struct http_request *request)
 {
-    if ('0' <= c && c <= '9')
-        return c - '0';
-    c = (char)(c | 0x20);
-    return 'a' <= c && c <= 'f' ? c - 'a' + 10 : -1;
-}
+    const struct bytes *whole = &request->query.url;
 
-/* Decode %41 and + in place. False: a % is not followed by two hexadecimal digits, or there is a
- * NUL. */
-static bool decode(char *text)
-{
-    char *out = text;
-
-    for (const char *at = text; *at != '\0'; at++) {
-        if (*at == '%') {
-            int high = hex_value(at[1]);
-            int low = high < 0 ? -1 : hex_value(at[2]);
-
-            if (low < 0 || high * 16 + low == 0)
-                return false;
-            *out++ = (char)(high * 16 + low);
-            at += 2;
-        } else {
-            *out++ = (char)(*at == '+' ? ' ' : *at);
-        }
-    }
-    *out = '\0';
-    return true;
+    if (whole->size > 0)
+        return http_form_of_url((struct slice){(const char *)whole->data, whole->size});
+    return http_form_of_url((struct slice){request->url, strlen(request->url)});
 }
 
 bool http_parameter(const struct http_conn *conn, const char *name, char value[HTTP_URL_MAX + 1])
 {
-    const char *at = strchr(conn->request.url, '?');
-    size_t name_size = strlen(name);
-
-    value[0] = '\0';
-    while (at != NULL) {
-        size_t size = strcspn(++at, "&#");
-
-        if (size > name_size && at[name_size] == '=' && memcmp(at, name, name_size) == 0) {
-            memcpy(value, at + name_size + 1, size - name_size - 1);
-            value[size - name_size - 1] = '\0';
-            return decode(value);
-        }
-        at = at[size] == '&' ? at + size : NULL;
-    }
-    return true;
+    return http_form_decode(http_form_find(http_url_form(&conn->request), name), value,
+                            HTTP_URL_MAX + 1);
 }

@@ -5,7 +5,7 @@
 
 #include "client/wire/line_protocol.h"
 #include "node/http/http_internal.h"
-#include "node/http/json_text.h"
+#include "node/query/json_text.h"
 
 /* ---- Parameters ---------------------------------------------------------------------------- */
 
@@ -31,33 +31,12 @@ static bool parse_switch(const char *value, bool initial, bool *ret_value)
     return value[0] == '\0' || strcmp(value, "true") == 0 || strcmp(value, "false") == 0;
 }
 
-/* Read the database from db=, bucket=DB/RP or bucket=DB. Without these it is `default`. */
-static enum err read_database(const struct http_conn *conn, char value[HTTP_URL_MAX + 1])
-{
-    const char *name = conn->write.dialect == HTTP_V2 ? "bucket" : "db";
-
-    if (!http_parameter(conn, name, value))
-        return err_set(ERR_INVALID, "parameter %s: a %% has to be followed by two digits", name);
-    if (conn->write.dialect == HTTP_V2)
-        value[strcspn(value, "/")] = '\0';
-    if (value[0] == '\0')
-        (void)snprintf(value, HTTP_URL_MAX + 1, "default");
-    if (strlen(value) > NAME_SIZE_MAX)
-        return err_set(ERR_INVALID, "parameter %s: a name has at most %d bytes", name,
-                       NAME_SIZE_MAX);
-    for (const char *at = value; *at != '\0'; at++) {
-        if ((unsigned char)*at < 0x20 || *at == 0x7f)
-            return err_set(ERR_INVALID, "parameter %s: control characters are no name", name);
-    }
-    return ERR_OK;
-}
-
 static enum err read_precision(const struct http_conn *conn, int64_t *ret_unit_ns)
 {
     char value[HTTP_URL_MAX + 1];
 
     if (!http_parameter(conn, "precision", value))
-        value[0] = '?';
+        memcpy(value, "?", 2);
     *ret_unit_ns = conn->write.dialect == HTTP_V3 ? LINE_TIME_GUESSED : 1;
     if (value[0] == '\0' || (conn->write.dialect == HTTP_V3 && strcmp(value, "auto") == 0))
         return ERR_OK;
@@ -112,7 +91,7 @@ static enum err begin(struct http_conn *conn)
     const struct http_handlers *handlers = &conn->server->handlers;
     char database[HTTP_URL_MAX + 1];
     struct ingest_options options = {.database = database};
-    enum err err = read_database(conn, database);
+    enum err err = http_database_read(conn, database);
 
     if (err == ERR_OK &&
         !http_access_allows(conn, ACCESS_WRITER, (struct slice){database, strlen(database)}))
@@ -150,7 +129,9 @@ void http_write_begin(struct http_conn *conn)
                           : strcmp(path, "/api/v2/write") == 0 ? HTTP_V2
                                                                : HTTP_V3;
     err = begin(conn);
-    if (err != ERR_OK && err != ERR_DENIED) /* That is answered already. */
+    if (err == ERR_END)
+        http_route_hold(conn);
+    else if (err != ERR_OK && err != ERR_DENIED) /* That is answered already. */
         /* The rest of the body is read and dropped, so that the connection can be kept. */
         err_save(&conn->write.failed, err);
 }

@@ -4,7 +4,9 @@
 
 #include "node/http/http_server.h"
 #include "node/ingest/ingest_internal.h"
+#include "node/ports/database_list.h"
 #include "node/ports/native_server.h"
+#include "node/ports/query_task.h"
 #include "node/ports/status_report.h"
 #include "node/routing/query.h"
 #include "node/worker/gate.h"
@@ -73,6 +75,7 @@ static enum err open_http(struct worker *worker, bool admin, struct http_server 
         .metrics = http_metrics,
         .status = http_status,
         .wait_s = http_wait_s,
+        .site = &query_task_site,
         .ingest = admin ? NULL : worker->ingest,
         .ingest_begin = ingest_begin,
         .ingest_text = ingest_text,
@@ -113,6 +116,7 @@ void parts_tick(struct worker *worker, uint64_t now_ms)
                      atomic_load(&node->inflight_bytes) + memory_used(BUDGET_INGEST),
                      node->options.limits.inflight_bytes / node->worker_count / 2, now_ms);
     query_tick(worker, now_ms);
+    database_list_tick(worker);
     status_tick(worker, now_ms);
     if (worker->native != NULL)
         native_tick(worker->native, now_ms);
@@ -150,6 +154,7 @@ void parts_close(struct worker *worker, void (*closed)(struct worker *worker))
 
 void parts_fini(struct worker *worker)
 {
+    database_list_free(worker);
     if (worker->ingest != NULL)
         ingest_free(worker->ingest);
 }

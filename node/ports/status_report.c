@@ -10,12 +10,12 @@
 #include <unistd.h>
 
 #include "client/wire/level.h"
-#include "node/http/json_text.h"
 #include "node/ports/keys.h"
 #include "node/ports/status_clock.h"
 #include "node/ports/status_disk.h"
 #include "node/ports/status_history.h"
 #include "node/ports/status_memory.h"
+#include "node/query/json_text.h"
 #include "node/repair/scrub.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/scrub_list.h"

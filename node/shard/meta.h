@@ -33,6 +33,10 @@ struct meta;
 struct node;
 struct shard;
 
+/* The other nodes apply a decision with the leader's next heartbeat. So an order is answered
+ * this much later, and its sender then finds the change on every node. */
+enum { META_SPREAD_MS = 200 };
+
 /** What follows from the group's log. */
 struct meta_state {
     uint64_t applied; /* Index of the last entry that was applied. */

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "client/wire/message.h"
+#include "client/wire/policy.h"
 #include "node/shard/meta_internal.h"
 #include "node/shard/shard_internal.h"
 #include "storage/base/check.h"
@@ -94,6 +95,7 @@ static void answer_list(struct meta *meta, struct order_request *request)
 static enum err propose(struct meta *meta, struct message_database *message, uint64_t *ret_index)
 {
     const struct options *options = &meta->shard->worker->node->options;
+    const struct schema_database *known = schema_map_database(&meta->state.map, message->name);
     struct bytes bytes = {0};
     enum err err;
 
@@ -103,6 +105,8 @@ static enum err propose(struct meta *meta, struct message_database *message, uin
         message->retention_bytes = 0;
     if (message->op == DATABASE_CREATE && !message->sets_series)
         message->series_max = 0;
+    if (message->op == DATABASE_ALTER && message->sets_bytes && known->is_policy)
+        message->retention_bytes = policy_mark(message->retention_bytes);
     message_put_database(message, &bytes);
     err = meta_propose(meta, ENTRY_DATABASE, &bytes, ret_index);
     bytes_fini(&bytes);
@@ -155,8 +159,10 @@ static enum err change(struct meta *meta, uint64_t index, const struct message_d
 
     if (creates || message->sets_retention)
         database.retention_ns = message->retention_ns;
-    if (creates || message->sets_bytes)
+    if (creates || message->sets_bytes) {
         database.retention_bytes = message->retention_bytes;
+        database.is_policy = policy_take_mark(message->name, &database.retention_bytes);
+    }
     if (creates || message->sets_series)
         database.series_max = message->series_max;
     if (!creates && message->sets_retention)

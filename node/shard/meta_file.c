@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "client/wire/level.h"
+#include "client/wire/policy.h"
 #include "node/shard/meta_internal.h"
 #include "node/shard/shard_internal.h"
 #include "storage/base/crc32c.h"
@@ -31,7 +32,8 @@ static void put_database(const struct schema_database *database, struct bytes *o
 {
     bytes_put_string(out, database->name, strlen(database->name));
     bytes_put_u64(out, database->retention_ns);
-    bytes_put_u64(out, database->retention_bytes);
+    bytes_put_u64(out, database->is_policy ? policy_mark(database->retention_bytes)
+                                           : database->retention_bytes);
     bytes_put_u64(out, database->series_max);
     bytes_put_u64(out, database->drop);
     bytes_put_u8(out, database->dropped);
@@ -109,6 +111,7 @@ static enum err decode_databases(struct reader *reader, struct schema_map *map)
         if (reader->bad || name.size == 0 || memchr(name.data, 0, name.size) != NULL || dropped > 1)
             return err_set(ERR_CORRUPT, "database %u of %u is damaged", i, count);
         database.dropped = dropped == 1;
+        database.is_policy = policy_take_mark(name, &database.retention_bytes);
         err = schema_map_set_database(map, name, &database);
         if (err != ERR_OK)
             return err;

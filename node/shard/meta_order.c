@@ -10,10 +10,6 @@
 #include "node/shard/meta_internal.h"
 #include "node/shard/shard_internal.h"
 
-/* The other nodes apply a decision with the leader's next heartbeat. So the request is answered
- * this much later, and its sender then finds the change on every node. */
-enum { SPREAD_MS = 200 };
-
 void meta_order(struct meta *meta, struct order_request *request)
 {
     if (request->frame == FRAME_FINALIZE)
@@ -65,7 +61,7 @@ struct order_request *meta_order_applied(struct meta *meta, uint64_t index)
 
 void meta_order_done(struct meta *meta, struct order_request *request)
 {
-    request->due_ms = worker_now_ms() + SPREAD_MS;
+    request->due_ms = worker_now_ms() + META_SPREAD_MS;
     request->next = NULL;
     *meta->decided_end = request;
     meta->decided_end = &request->next;

@@ -1,12 +1,22 @@
 #include "node/worker/gate.h"
 
+#include "client/wire/policy.h"
 #include "storage/base/metric.h"
+
+static bool is_policy(const struct worker *worker, struct slice name)
+{
+    const struct schema_database *database = schema_map_database(&worker->schema, name);
+
+    return database != NULL && database->is_policy && !database->dropped;
+}
 
 enum err gate_judge(const struct worker *worker, const struct access_key *key, unsigned roles,
                     struct slice database)
 {
     enum err err = access_judge(&worker->access, key, roles, database);
 
+    if (err != ERR_OK && policy_owner(database).size > 0 && is_policy(worker, database))
+        err = access_judge(&worker->access, key, roles, policy_owner(database));
     if (err == ERR_OK)
         return ERR_OK;
     if (!worker->access_current && key->kind != ACCESS_NOBODY)

@@ -5,6 +5,8 @@
  *
  * BEHIND   A node that starts, rejoins or has no leader may lack the newest clients and rights.
  *          What it would deny is ERR_UNAVAILABLE then, since writers drop rows that are denied.
+ * POLICIES A right to a database holds for what was made as its retention policy, and for no other
+ *          database whose name begins alike.
  * SEATS    A connection is counted in one allowance at most, its seat. Without one it is a
  *          stranger's.
  * Thread   The worker's.

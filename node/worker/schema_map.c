@@ -221,6 +221,7 @@ enum err schema_map_set_database(struct schema_map *map, struct slice name,
     own->series_max = database->series_max;
     own->drop = database->drop;
     own->dropped = database->dropped;
+    own->is_policy = database->is_policy;
     own->dropped_ms = database->dropped_ms;
     own->altered = database->altered;
     if (own->altered > map->altered_max)

@@ -41,7 +41,8 @@ struct schema_database {
     uint64_t series_max;      /* Limit for the series of all shards together; 0: none. */
     /* Index of the last drop in the log of the meta group; 0: it was never dropped. */
     uint64_t drop;
-    bool dropped; /* It was dropped, and not made again since. */
+    bool dropped;   /* It was dropped, and not made again since. */
+    bool is_policy; /* It was made as a retention policy (client/wire/policy.h). */
     /* Not shared with other nodes: */
     uint64_t altered; /* Index of the last order to set the retention; 0: none since the start. */
     uint64_t dropped_ms; /* When this node heard of the drop (worker_now_ms()). */

@@ -112,10 +112,11 @@ struct worker {
 
     /* ---- Rows and clients ---- */
 
-    struct schema_map schema; /* A copy of what the meta group has decided. */
-    struct access access;     /* The same: who may do what. */
-    uint64_t access_changes;  /* How often `access` was replaced. */
-    bool access_current;      /* It has all that the site has decided (gate.h). */
+    struct schema_map schema;        /* A copy of what the meta group has decided. */
+    struct access access;            /* The same: who may do what. */
+    uint64_t access_changes;         /* How often `access` was replaced. */
+    bool access_current;             /* It has all that the site has decided (gate.h). */
+    struct database_list *databases; /* Owned; NULL: no request has needed it. */
     struct ingest *ingest;
     struct native_server *native;
     struct http_server *http;

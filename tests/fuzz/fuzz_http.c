@@ -14,6 +14,7 @@
 
 #include "node/http/http_server.h"
 #include "storage/base/check.h"
+#include "tests/support/empty_site.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -99,6 +100,7 @@ static void start(void)
     struct http_handlers handlers = {.ready = ready,
                                      .metrics = page,
                                      .status = page,
+                                     .site = empty_site(),
                                      .ingest_begin = take_begin,
                                      .ingest_text = take_text,
                                      .ingest_abandon = take_abandon};

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "node/http/http_server.h"
+#include "tests/support/empty_site.h"
 
 /* ---- An ingest that does as it is told ----------------------------------------------------- */
 
@@ -143,6 +144,7 @@ static inline void start_with(struct http_options options)
                                      .metrics = say_metrics,
                                      .status = say_status,
                                      .ingest = &site.ingest,
+                                     .site = empty_site(),
                                      .ingest_begin = fake_begin,
                                      .ingest_text = fake_text,
                                      .ingest_abandon = fake_abandon};

@@ -8,8 +8,10 @@
 
 #include "node/http/http_server.h"
 #include "node/ingest/ingest_internal.h"
+#include "node/ports/database_list.h"
 #include "node/ports/native_server.h"
 #include "node/ports/parts.h"
+#include "node/ports/query_task.h"
 #include "node/ports/status_report.h"
 #include "node/routing/query.h"
 
@@ -64,6 +66,18 @@ enum err http_server_new(uv_loop_t *loop, const struct http_options *options,
     handlers[servers] = *with;
     *ret_server = (struct http_server *)&server_places[servers++];
     return did(options->admin ? 'a' : 'h');
+}
+
+const struct http_site query_task_site = {0};
+
+void database_list_tick(struct worker *of)
+{
+    cr_assert_eq(of, &worker);
+}
+
+void database_list_free(struct worker *of)
+{
+    cr_assert_eq(of, &worker);
 }
 
 void http_server_drain(struct http_server *server)

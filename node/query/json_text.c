@@ -1,4 +1,4 @@
-#include "node/http/json_text.h"
+#include "node/query/json_text.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -3,8 +3,8 @@
  *
  * Bodies of answers are written straight into struct bytes; all they need is this.
  */
-#ifndef NODE_HTTP_JSON_TEXT_H
-#define NODE_HTTP_JSON_TEXT_H
+#ifndef NODE_QUERY_JSON_TEXT_H
+#define NODE_QUERY_JSON_TEXT_H
 
 #include "storage/base/bytes.h"
 #include "storage/base/types.h"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/http/json_text.h"
+#include "node/query/json_text.h"
 #include "tests/support/seed.h"
 
 static void assert_text(const char *text, size_t size, const char *expected)

@@ -1,0 +1,217 @@
+#include "node/query/influxql_statement.h"
+
+#include <stdio.h>
+
+static const char by_query[] = "ask with the command millrace query";
+static const char by_delete[] = "delete rows with the command millrace delete";
+static const char by_role[] = "give rights with the commands millrace role and millrace token";
+static const char by_status[] = "look at millrace status, or at /metrics";
+static const char by_timer[] = "let a timer run millrace query --every and millrace write";
+static const char by_sender[] = "let the sender write to both places";
+
+/* Those with the same first words stand together. */
+static const struct form {
+    const char *title;
+    enum influxql_kind kind;
+    const char *instead;
+} forms[] = {
+    {"SELECT", INFLUXQL_REFUSED, by_query},
+    {"DELETE", INFLUXQL_REFUSED, by_delete},
+    {"SHOW CONTINUOUS QUERIES", INFLUXQL_SHOW_CONTINUOUS, NULL},
+    {"SHOW DATABASES", INFLUXQL_SHOW_DATABASES, NULL},
+    {"SHOW DIAGNOSTICS", INFLUXQL_REFUSED, by_status},
+    {"SHOW FIELD KEY", INFLUXQL_REFUSED, by_query},
+    {"SHOW FIELD KEYS", INFLUXQL_REFUSED, by_query},
+    {"SHOW GRANTS FOR", INFLUXQL_SHOW_GRANTS, NULL},
+    {"SHOW MEASUREMENT", INFLUXQL_REFUSED, by_query},
+    {"SHOW MEASUREMENTS", INFLUXQL_REFUSED, by_query},
+    {"SHOW QUERIES", INFLUXQL_REFUSED, by_status},
+    {"SHOW RETENTION POLICIES", INFLUXQL_SHOW_POLICIES, NULL},
+    {"SHOW SERIES", INFLUXQL_REFUSED, by_query},
+    {"SHOW SHARD GROUPS", INFLUXQL_REFUSED, by_status},
+    {"SHOW SHARDS", INFLUXQL_REFUSED, by_status},
+    {"SHOW STATS", INFLUXQL_REFUSED, by_status},
+    {"SHOW SUBSCRIPTIONS", INFLUXQL_SHOW_SUBSCRIPTIONS, NULL},
+    {"SHOW TAG KEY", INFLUXQL_REFUSED, by_query},
+    {"SHOW TAG KEYS", INFLUXQL_REFUSED, by_query},
+    {"SHOW TAG VALUES", INFLUXQL_REFUSED, by_query},
+    {"SHOW USERS", INFLUXQL_SHOW_USERS, NULL},
+    {"CREATE CONTINUOUS QUERY", INFLUXQL_REFUSED, by_timer},
+    {"CREATE DATABASE", INFLUXQL_CREATE_DATABASE, NULL},
+    {"CREATE USER", INFLUXQL_REFUSED, by_role},
+    {"CREATE RETENTION POLICY", INFLUXQL_CREATE_POLICY, NULL},
+    {"CREATE SUBSCRIPTION", INFLUXQL_REFUSED, by_sender},
+    {"DROP CONTINUOUS QUERY", INFLUXQL_REFUSED, "a site has none"},
+    {"DROP DATABASE", INFLUXQL_DROP_DATABASE, NULL},
+    {"DROP MEASUREMENT", INFLUXQL_REFUSED, by_delete},
+    {"DROP RETENTION POLICY", INFLUXQL_DROP_POLICY, NULL},
+    {"DROP SERIES", INFLUXQL_REFUSED, by_delete},
+    {"DROP SHARD", INFLUXQL_REFUSED, by_delete},
+    {"DROP SUBSCRIPTION", INFLUXQL_REFUSED, "a site has none"},
+    {"DROP USER", INFLUXQL_REFUSED, by_role},
+    {"EXPLAIN", INFLUXQL_REFUSED, by_query},
+    {"GRANT", INFLUXQL_REFUSED, by_role},
+    {"REVOKE", INFLUXQL_REFUSED, by_role},
+    {"ALTER RETENTION POLICY", INFLUXQL_ALTER_POLICY, NULL},
+    {"SET PASSWORD", INFLUXQL_REFUSED, by_role},
+    {"KILL QUERY", INFLUXQL_REFUSED, "a query ends when its client goes away"},
+};
+
+/* ---- The first words ----------------------------------------------------------------------- */
+
+/* Of the forms that begin with the first `*known` bytes of `first`, find one that goes on with this
+ * token, and take it. NULL: none does, and the error's detail is set. */
+static const struct form *take_word(struct token *token, const struct form *first, size_t *known)
+{
+    const struct form *end = forms + sizeof forms / sizeof *forms;
+    char expected[ERR_DETAIL_MAX] = "", word[16], before[sizeof word] = "";
+
+    for (const struct form *form = first;
+         form < end && strncmp(form->title, first->title, *known) == 0; form++) {
+        const char *rest = form->title + *known;
+        size_t size = strcspn(rest, " "), used = strlen(expected);
+
+        (void)snprintf(word, sizeof word, "%.*s", (int)size, rest);
+        if (token_take(token, word)) {
+            *known += size + (rest[size] == ' ');
+            return form;
+        }
+        if (strcmp(word, before) != 0)
+            (void)snprintf(expected + used, sizeof expected - used, "%s%s", used > 0 ? ", " : "",
+                           word);
+        memcpy(before, word, size + 1);
+    }
+    (void)token_expected(token, expected);
+    return NULL;
+}
+
+/* ---- The rest ------------------------------------------------------------------------------ */
+
+static bool is_over(const struct token *token)
+{
+    return token->kind == TOKEN_END || token_is(token, ";");
+}
+
+static enum err read_duration(struct token *token, uint64_t *ret_ns)
+{
+    if (!token_take(token, "INF"))
+        return token_take_duration(token, ret_ns);
+    *ret_ns = 0;
+    return ERR_OK;
+}
+
+enum option { DURATION, REPLICATION, SHARD, NAME, DEFAULT, OPTIONS };
+
+static enum err read_option(struct token *token, enum option option,
+                            struct influxql_statement *statement)
+{
+    uint64_t ignored_ns;
+
+    switch (option) {
+    case DURATION:
+        statement->has_duration = true;
+        return read_duration(token, &statement->duration_ns);
+    case REPLICATION:
+        if (token->kind != TOKEN_INTEGER)
+            return token_expected(token, "integer");
+        token_next(token);
+        return ERR_OK;
+    case SHARD:
+        return token_take(token, "DURATION") ? read_duration(token, &ignored_ns)
+                                             : token_expected(token, "DURATION");
+    case NAME:
+        return token_take_name(token, statement->name);
+    default:
+        statement->is_default = true;
+        return ERR_OK;
+    }
+}
+
+static enum err read_options(struct token *token, struct influxql_statement *statement)
+{
+    static const char *const words[OPTIONS] = {"DURATION", "REPLICATION", "SHARD", "NAME",
+                                               "DEFAULT"};
+    bool of_database = statement->kind == INFLUXQL_CREATE_DATABASE, seen[OPTIONS] = {0};
+    enum err err;
+
+    do {
+        enum option option = DURATION;
+
+        while (option < OPTIONS && !token_is(token, words[option]))
+            option++;
+        if (option == OPTIONS || option == (of_database ? DEFAULT : NAME))
+            return token_expected(token, of_database ? "DURATION, NAME, REPLICATION, SHARD"
+                                                     : "DURATION, REPLICATION, SHARD, DEFAULT");
+        if (seen[option]) {
+            (void)err_set(ERR_INVALID, "found duplicate %s option", words[option]);
+            return token_fail(token, err_detail());
+        }
+        seen[option] = true;
+        token_next(token);
+        err = read_option(token, option, statement);
+    } while (err == ERR_OK && !is_over(token));
+    return err;
+}
+
+static enum err read_policy(struct token *token, struct influxql_statement *statement)
+{
+    enum err err = token_take_name(token, statement->name);
+
+    if (err != ERR_OK)
+        return err;
+    if (!token_take(token, "ON"))
+        return token_expected(token, "ON");
+    err = token_take_name(token, statement->database);
+    if (err == ERR_OK && statement->kind != INFLUXQL_DROP_POLICY)
+        err = read_options(token, statement);
+    if (err == ERR_OK && statement->kind == INFLUXQL_CREATE_POLICY && !statement->has_duration)
+        return token_expected(token, "DURATION");
+    return err;
+}
+
+static enum err read_rest(struct token *token, struct influxql_statement *statement)
+{
+    enum err err;
+
+    switch (statement->kind) {
+    case INFLUXQL_REFUSED:
+        while (!is_over(token))
+            token_next(token);
+        return ERR_OK;
+    case INFLUXQL_SHOW_POLICIES:
+        return token_take(token, "ON") ? token_take_name(token, statement->database) : ERR_OK;
+    case INFLUXQL_SHOW_GRANTS:
+        return token_take_name(token, statement->name);
+    case INFLUXQL_CREATE_DATABASE:
+        err = token_take_name(token, statement->database);
+        return err == ERR_OK && token_take(token, "WITH") ? read_options(token, statement) : err;
+    case INFLUXQL_DROP_DATABASE:
+        return token_take_name(token, statement->database);
+    case INFLUXQL_CREATE_POLICY:
+    case INFLUXQL_ALTER_POLICY:
+    case INFLUXQL_DROP_POLICY:
+        return read_policy(token, statement);
+    default:
+        return ERR_OK;
+    }
+}
+
+enum err influxql_statement_read(struct token *token, struct influxql_statement *statement)
+{
+    const struct form *form = forms;
+    size_t known = 0;
+    enum err err;
+
+    while (token_is(token, ";"))
+        token_next(token);
+    if (token->kind == TOKEN_END)
+        return ERR_END;
+    while (form != NULL && form->title[known] != '\0')
+        form = take_word(token, form, &known);
+    if (form == NULL)
+        return ERR_INVALID;
+    *statement = (struct influxql_statement){
+        .kind = form->kind, .title = form->title, .instead = form->instead};
+    err = read_rest(token, statement);
+    return err != ERR_OK || is_over(token) ? err : token_expected(token, ";");
+}
