@@ -7,20 +7,19 @@
 #include "client/wire/line_protocol.h"
 #include "loadgen/channel.h"
 #include "loadgen/run.h"
+#include "loadgen/scribe.h"
 #include "storage/base/bytes.h"
 #include "storage/base/clk.h"
 
-enum { ANSWER_MAX = 64 * 1024, RECONNECT_US = 50000 };
+enum { ANSWER_MAX = 64 * 1024, HEAD_MAX = 1024, RECONNECT_US = 50000 };
 
 struct http {
     struct run_writer *writer;
     struct channel channel;
     uint32_t node;
-    struct bytes body;
-    /* Owned. Table and tags of each series of this writer, as text; NULL: not used yet. */
-    char **heads;
-    char names[PLAN_FIELDS_MAX][20];
-    uint32_t name_sizes[PLAN_FIELDS_MAX];
+    struct bytes request; /* HEAD_MAX bytes of room for the head, then the body. */
+    struct scribe scribe;
+    uint64_t answered_ns; /* When the last answer came. */
     char answer[ANSWER_MAX];
     bool last; /* The node takes no more requests on this connection. */
 };
@@ -91,16 +90,33 @@ static enum millrace_code code_of(int status)
     }
 }
 
+static void clear_request(struct http *http)
+{
+    bytes_clear(&http->request);
+    (void)bytes_add(&http->request, HEAD_MAX);
+}
+
+/* Head and body leave together: the server wakes up once. */
+static enum err send_request(struct http *http, const char *head, size_t size)
+{
+    size_t unused = HEAD_MAX - size;
+
+    memcpy(http->request.data + unused, head, size);
+    return channel_send(&http->channel, http->request.data + unused, http->request.size - unused);
+}
+
 /* Post the body. Returns true if its rows were acknowledged. If not, they may still be stored. */
 static bool post(struct http *http)
 {
     struct run_writer *writer = http->writer;
     const char *body = "";
     const char *token = login_token(&writer->run->login);
-    char head[1024], text[RUN_TEXT_MAX];
+    char head[HEAD_MAX], text[RUN_TEXT_MAX];
+    size_t body_size = http->request.size - HEAD_MAX;
     int size, status;
 
-    if (channel_has_ended(&http->channel))
+    /* Right after an answer, that has said whether the connection goes on. */
+    if (clk_now_ns() - http->answered_ns > RUN_TICK_NS && channel_has_ended(&http->channel))
         disconnect(http);
     if (channel_is_outdated(&http->channel, writer->run->tls))
         channel_close(&http->channel);
@@ -120,15 +136,15 @@ static bool post(struct http *http)
                     "User-Agent: millrace-loadgen\r\nContent-Length: %zu\r\n\r\n",
                     writer->run->plan.database, writer->run->nodes[http->node].host,
                     token != NULL ? "\r\nAuthorization: Token " : "", token != NULL ? token : "",
-                    http->body.size);
+                    body_size);
     if (size < 0 || (size_t)size >= sizeof head ||
-        channel_send(&http->channel, head, (size_t)size) != ERR_OK ||
-        channel_send(&http->channel, http->body.data, http->body.size) != ERR_OK ||
+        send_request(http, head, (size_t)size) != ERR_OK ||
         (status = read_answer(http, &body)) < 0) {
         run_error(writer, MILLRACE_IO, "the connection broke before the answer came");
         disconnect(http);
         return false;
     }
+    http->answered_ns = clk_now_ns();
     if (http->last)
         disconnect(http);
     if (status >= 200 && status < 300)
@@ -140,93 +156,6 @@ static bool post(struct http *http)
     return false;
 }
 
-/* ---- The text ------------------------------------------------------------------------------ */
-
-static const char *head_of(struct http *http, uint32_t series)
-{
-    const struct workload *workload = &http->writer->run->workload;
-    char **known = &http->heads[series / workload->writers];
-    struct workload_tag tags[WORKLOAD_TAGS_MAX];
-    struct bytes text = {0};
-    uint32_t count;
-
-    if (*known != NULL)
-        return *known;
-    count = workload_tags(workload, series, tags);
-    bytes_put(&text, workload_table(workload), strlen(workload_table(workload)));
-    for (uint32_t i = 0; i < count; i++) {
-        bytes_put_u8(&text, ',');
-        bytes_put(&text, tags[i].name, strlen(tags[i].name));
-        bytes_put_u8(&text, '=');
-        bytes_put(&text, tags[i].value, strlen(tags[i].value));
-    }
-    bytes_put_u8(&text, '\0');
-    if (text.failed)
-        return "";
-    *known = (char *)text.data; /* Freed together with http->heads. */
-    return *known;
-}
-
-static uint8_t *put_digits(uint8_t *out, uint64_t value)
-{
-    char digits[20];
-    int count = 0;
-
-    do {
-        digits[count++] = (char)('0' + value % 10);
-        value /= 10;
-    } while (value > 0);
-    while (count > 0)
-        *out++ = (uint8_t)digits[--count];
-    return out;
-}
-
-static uint8_t *put_value(uint8_t *out, int64_t value, bool integer)
-{
-    if (value < 0) {
-        *out++ = '-';
-        value = -value;
-    }
-    if (integer) {
-        out = put_digits(out, (uint64_t)value);
-        *out++ = 'i';
-        return out;
-    }
-    out = put_digits(out, (uint64_t)value / 100);
-    *out++ = '.';
-    *out++ = (uint8_t)('0' + value % 100 / 10);
-    *out++ = (uint8_t)('0' + value % 10);
-    return out;
-}
-
-static void put_row(struct http *http, uint64_t row)
-{
-    struct run_writer *writer = http->writer;
-    const struct workload *workload = &writer->run->workload;
-    uint32_t series = workload_row_series(workload, writer->number, row);
-    const char *head = head_of(http, series);
-    size_t head_size = strlen(head);
-    uint8_t *start = bytes_add(&http->body, head_size + 32 + workload->fields * 48u);
-    uint8_t *out = start;
-
-    if (start == NULL)
-        return;
-    memcpy(out, head, head_size);
-    out += head_size;
-    for (uint32_t f = 0; f < workload->fields; f++) {
-        *out++ = f == 0 ? ' ' : ',';
-        memcpy(out, http->names[f], http->name_sizes[f]);
-        out += http->name_sizes[f];
-        *out++ = '=';
-        out =
-            put_value(out, workload_value(workload, series, row, f), workload_is_integer(workload));
-    }
-    *out++ = ' ';
-    out = put_digits(out, (uint64_t)workload_time(workload, writer->number, row));
-    *out++ = '\n';
-    http->body.size = (size_t)(out - http->body.data);
-}
-
 /* ---- The loop ------------------------------------------------------------------------------ */
 
 static void count(struct http *http, uint64_t first, uint32_t rows, uint64_t points,
@@ -234,12 +163,29 @@ static void count(struct http *http, uint64_t first, uint32_t rows, uint64_t poi
 {
     struct run_writer *writer = http->writer;
 
-    atomic_fetch_add_explicit(&writer->rows, rows, memory_order_relaxed);
-    atomic_fetch_add_explicit(&writer->points, points, memory_order_relaxed);
-    atomic_fetch_add_explicit(&writer->requests, 1, memory_order_relaxed);
-    histogram_record(&writer->latency, clk_now_ns() - since_ns);
+    run_count(writer, rows, points, 1);
+    histogram_record(&writer->latency, http->answered_ns - since_ns);
     for (uint64_t row = first; writer->run->plan.verify && row < first + rows; row++)
         ledger_acknowledge(&writer->ledger, row);
+}
+
+/* Wait for the rows of the next request. Returns their number; 0: the run is over. */
+static uint32_t await_rows(struct run_writer *writer, uint64_t row)
+{
+    const struct plan *plan = &writer->run->plan;
+    uint64_t left = workload_rows(&writer->run->workload, writer->number) - row;
+    uint32_t most = left < plan->batch ? (uint32_t)left : plan->batch, rows = 1;
+    /* Waiting for a full request would hold back the end of a burst, and make a search find that
+     * lower rates are slower. */
+    bool full = plan->workload != WORKLOAD_BURSTS && plan->p99_ms == 0;
+
+    if (most == 0 || !run_pace(writer, full ? row + most - 1 : row))
+        return 0;
+    if (full)
+        return most;
+    while (rows < most && run_due_ns(writer, row + rows) <= writer->now_ns)
+        rows++;
+    return rows;
 }
 
 static void generate(struct http *http)
@@ -247,25 +193,26 @@ static void generate(struct http *http)
     struct run_writer *writer = http->writer;
     const struct plan *plan = &writer->run->plan;
     uint64_t row = 0;
+    uint32_t rows;
 
-    while (run_pace(writer, row + plan->batch - 1)) {
+    while ((rows = await_rows(writer, row)) > 0) {
         uint64_t due_ns = run_due_ns(writer, row);
         uint64_t since_ns;
 
-        bytes_clear(&http->body);
-        for (uint32_t i = 0; i < plan->batch; i++)
-            put_row(http, row + i);
-        if (plan->verify && ledger_reserve(&writer->ledger, row + plan->batch) != ERR_OK)
-            http->body.failed = true;
-        if (http->body.failed) {
+        clear_request(http);
+        for (uint32_t i = 0; i < rows; i++)
+            scribe_put(&http->scribe, row + i, &http->request);
+        if (plan->verify && ledger_reserve(&writer->ledger, row + rows) != ERR_OK)
+            http->request.failed = true;
+        if (http->request.failed) {
             run_error(writer, MILLRACE_NO_MEMORY, "no memory for a request or its ledger");
             break;
         }
         since_ns = clk_now_ns();
         if (post(http))
-            count(http, row, plan->batch, (uint64_t)plan->batch * plan->fields,
+            count(http, row, rows, (uint64_t)rows * plan->fields,
                   due_ns != 0 && due_ns < since_ns ? due_ns : since_ns);
-        row += plan->batch;
+        row += rows;
     }
     writer->sent = row;
 }
@@ -302,8 +249,12 @@ static void replay(struct http *http)
         uint64_t since_ns;
 
         count_lines(text, size, &rows, &points);
-        bytes_clear(&http->body);
-        bytes_put(&http->body, text, size);
+        clear_request(http);
+        bytes_put(&http->request, text, size);
+        if (http->request.failed) {
+            run_error(writer, MILLRACE_NO_MEMORY, "no memory for a request");
+            break;
+        }
         since_ns = clk_now_ns();
         if (post(http))
             count(http, 0, rows, points, since_ns);
@@ -311,38 +262,24 @@ static void replay(struct http *http)
     }
 }
 
-void *http_writer(void *arg)
+void http_writer(struct run_writer *writer)
 {
-    struct run_writer *writer = arg;
-    const struct plan *plan = &writer->run->plan;
-    uint32_t own = plan->series / plan->connections + 1;
     struct http *http = calloc(1, sizeof *http);
 
-    if (http != NULL)
-        http->heads = calloc(own, sizeof *http->heads);
-    if (http == NULL || http->heads == NULL) {
+    if (http == NULL || !scribe_init(&http->scribe, &writer->run->workload, writer->number)) {
         free(http);
         run_error(writer, MILLRACE_NO_MEMORY, "no memory for a writer");
-        return NULL;
+        return;
     }
     http->writer = writer;
     http->node = writer->number % writer->run->node_count;
-    for (uint32_t f = 0; f < plan->fields; f++) {
-        const char *name = workload_field(&writer->run->workload, f, http->names[f]);
-
-        if (name != http->names[f])
-            (void)snprintf(http->names[f], sizeof http->names[f], "%s", name);
-        http->name_sizes[f] = (uint32_t)strlen(http->names[f]);
-    }
-    if (plan->workload == WORKLOAD_REPLAY)
+    run_begin(writer);
+    if (writer->run->plan.workload == WORKLOAD_REPLAY)
         replay(http);
     else
         generate(http);
     channel_close(&http->channel);
-    for (uint32_t i = 0; i < own; i++)
-        free(http->heads[i]);
-    free(http->heads);
-    bytes_fini(&http->body);
+    scribe_fini(&http->scribe);
+    bytes_fini(&http->request);
     free(http);
-    return NULL;
 }

@@ -2,6 +2,7 @@
  * millrace-loadgen: write generated rows as fast as they are acknowledged, or at a rate; then read
  * everything back and compare. plan.c has the options, README.md tells how rows are checked.
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
 #include <signal.h>
@@ -9,15 +10,18 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "client/net/tls.h"
+#include "loadgen/machine.h"
+#include "loadgen/page.h"
+#include "loadgen/report.h"
 #include "loadgen/run.h"
 #include "storage/base/clk.h"
 
-enum { EXIT_FAULTS = 1, EXIT_UNREACHED = 3 };
+enum { EXIT_FAULTS = 1, EXIT_USAGE = 2, EXIT_UNREACHED = 3 };
+enum { OTHER_DESCRIPTORS = 64 };
 
 static struct run *interrupted; /* For the signal handler. */
 
@@ -27,14 +31,7 @@ static void stop_run(int signal)
     atomic_store(&interrupted->stop, true);
 }
 
-static uint64_t own_cpu_ms(void)
-{
-    struct rusage usage;
-
-    (void)getrusage(RUSAGE_SELF, &usage);
-    return (uint64_t)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * 1000 +
-           (uint64_t)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1000;
-}
+/* ---- Getting ready ------------------------------------------------------------------------- */
 
 static bool find_nodes(struct run *run)
 {
@@ -58,6 +55,8 @@ static bool find_nodes(struct run *run)
         (void)snprintf(known->host, sizeof known->host, "%s",
                        json_string_value(json_object_get(node, "host")));
         known->http_port = (uint16_t)json_integer_value(json_object_get(node, "http_port"));
+        known->native_port = (uint16_t)json_integer_value(json_object_get(node, "native_port"));
+        known->server = (uint64_t)json_integer_value(json_object_get(node, "server"));
         run->node_count++;
     }
     json_decref(root);
@@ -83,70 +82,146 @@ static bool map_replay(struct run *run)
     return true;
 }
 
-static int run_plan(struct run *run)
+static bool reach(struct run *run)
 {
-    struct run_verdict verdict = {0};
-    uint64_t cpu_before = 0, cpu_after = 0, rows = 0;
-    uint64_t own_before = own_cpu_ms();
-    uint64_t acknowledged = 0;
-    bool good = true;
+    const struct plan *plan = &run->plan;
+    struct millrace_options options = {.nodes = plan->nodes, .database = plan->database};
 
-    if (!verify_status(run, &run->rows_before, &cpu_before)) {
-        fprintf(stderr, "millrace-loadgen: status: %s\n", millrace_last_error(run->client));
-        return EXIT_UNREACHED;
+    /* The site's token and certificate are not for other servers. */
+    if (plan->target_port != 0) {
+        memcpy(run->nodes[0].host, plan->target, sizeof plan->target);
+        run->nodes[0].native_port = run->nodes[0].http_port = plan->target_port;
+        run->node_count = 1;
+        return true;
     }
-    workload_init(&run->workload, &run->plan, clk_wall_ns());
-    run_writers(run);
-    run->own_cpu_ms = own_cpu_ms() - own_before;
-    if (verify_status(run, &rows, &cpu_after) && cpu_after > cpu_before)
-        run->nodes_cpu_ms = cpu_after - cpu_before;
-    if (run->plan.verify)
-        good = verify_run(run, &verdict);
-    if (!report_summary(run, &verdict))
+    if (millrace_open(&options, &run->client) != MILLRACE_OK) {
+        fprintf(stderr, "millrace-loadgen: %s\n", millrace_last_error(NULL));
+        return false;
+    }
+    if (login_init(&run->login, NULL) != ERR_OK || login_tls(&run->login, &run->tls) != ERR_OK) {
+        fprintf(stderr, "millrace-loadgen: %s\n", err_detail());
+        return false;
+    }
+    return find_nodes(run);
+}
+
+/* What would fail late is refused at once. */
+static bool is_possible(const struct plan *plan)
+{
+    uint64_t needed = (uint64_t)plan->connections + plan->writers + OTHER_DESCRIPTORS;
+    uint64_t allowed = machine_raise_descriptors();
+    FILE *page;
+
+    if (plan->protocol == PLAN_MESSAGES && needed > allowed) {
+        fprintf(stderr,
+                "millrace-loadgen: %u connections need %llu descriptors, and %llu are allowed; "
+                "raise `ulimit -Hn`\n",
+                plan->connections, (unsigned long long)needed, (unsigned long long)allowed);
+        return false;
+    }
+    if (plan->html == NULL)
+        return true;
+    page = fopen(plan->html, "ae");
+    if (page == NULL)
+        fprintf(stderr, "millrace-loadgen: --html %s: %s\n", plan->html, strerror(errno));
+    return page != NULL && fclose(page) == 0;
+}
+
+/* ---- Running ------------------------------------------------------------------------------- */
+
+/* False: it could not begin, and the result is untouched. */
+static bool run_once(struct run *run, struct result *result)
+{
+    uint64_t cpu_before = 0, cpu_after = 0, rows = 0;
+
+    if (run->client != NULL && !verify_status(run, &run->rows_before, &cpu_before)) {
+        fprintf(stderr, "millrace-loadgen: status: %s\n", millrace_last_error(run->client));
+        return false;
+    }
+    run->writers = calloc(run->plan.writers, sizeof *run->writers);
+    if (run->writers == NULL) {
+        fprintf(stderr, "millrace-loadgen: no memory for the writers\n");
+        return false;
+    }
+    memset(result, 0, sizeof *result);
+    result->began_ns = clk_wall_ns();
+    (void)getloadavg(&result->load, 1);
+    if (run->workload.writers == 0)
+        workload_init(&run->workload, &run->plan, result->began_ns);
+    else
+        workload_renew(&run->workload, &run->plan, result->began_ns, run->slots);
+    run_writers(run, result);
+    if (run->client != NULL && verify_status(run, &rows, &cpu_after) && cpu_after > cpu_before)
+        result->nodes_cpu_s = (double)(cpu_after - cpu_before) / 1e3;
+    if (run->plan.verify && verify_run(run, &result->verdict))
+        run->strays += result->sent + result->messages.sent_again - result->verdict.read -
+                       result->verdict.replaced;
+    for (uint32_t w = 0; w < run->plan.writers; w++)
+        ledger_fini(&run->writers[w].ledger);
+    free(run->writers);
+    run->writers = NULL;
+    return true;
+}
+
+/* The result is that of a run with a fault, else of the best one, else of the last. */
+static bool find_max(struct run *run, struct search *search, struct result *shown)
+{
+    static struct result tried;
+    bool quiet = run->plan.quiet;
+
+    run->plan.quiet = true; /* A line for each rate, not for each second. */
+    do {
+        const struct search_trial *trial;
+
+        if (!run_once(run, &tried))
+            return false;
+        trial = search_add(search, &tried);
+        if (!quiet)
+            report_trial(trial);
+        if (trial->outcome == SEARCH_KEPT || search->best == 0 || result_has_faults(&tried))
+            *shown = tried;
+        run->plan.rate = search_next(search);
+    } while (run->plan.rate != 0 && !result_has_faults(&tried) && tried.acknowledged > 0 &&
+             !atomic_load(&run->stop));
+    return true;
+}
+
+static int run_plan(struct run *run, int argc, char **argv)
+{
+    static struct result result; /* Too large for the stack. */
+    struct search search = {0};
+    bool searching = run->plan.p99_ms > 0, good;
+
+    if (!(searching ? find_max(run, &search, &result) : run_once(run, &result)))
+        return EXIT_UNREACHED;
+    good = report_summary(&result, &search);
+    if (run->plan.html != NULL && !page_write(&result, &search, argc, argv))
         good = false;
-    for (uint32_t w = 0; w < run->plan.connections; w++)
-        acknowledged += atomic_load(&run->writers[w].rows);
-    if (acknowledged == 0)
+    if (result.acknowledged == 0)
         fprintf(stderr, "millrace-loadgen: nothing was acknowledged\n");
-    return good && acknowledged > 0 && verdict.lost == 0 && verdict.doubled == 0 &&
-                   verdict.invented == 0
+    return good && result.acknowledged > 0 && !result_has_faults(&result) &&
+                   (!searching || search.best > 0)
                ? EXIT_SUCCESS
                : EXIT_FAULTS;
 }
 
 int main(int argc, char **argv)
 {
-    static struct run run;
-    struct millrace_options options;
+    static struct run run = {.gate = PTHREAD_MUTEX_INITIALIZER,
+                             .replay_lock = PTHREAD_MUTEX_INITIALIZER};
     int code = plan_parse(argc, argv, &run.plan);
 
     if (code >= 0)
         return code;
-    options = (struct millrace_options){.nodes = run.plan.nodes, .database = run.plan.database};
-    if (millrace_open(&options, &run.client) != MILLRACE_OK) {
-        fprintf(stderr, "millrace-loadgen: %s\n", millrace_last_error(NULL));
-        return EXIT_UNREACHED;
+    if (!is_possible(&run.plan))
+        return EXIT_USAGE;
+    code = EXIT_UNREACHED;
+    if (reach(&run) && (run.plan.replay == NULL || map_replay(&run))) {
+        interrupted = &run;
+        (void)signal(SIGINT, stop_run);
+        (void)signal(SIGTERM, stop_run);
+        code = run_plan(&run, argc, argv);
     }
-    if (login_init(&run.login, NULL) != ERR_OK || login_tls(&run.login, &run.tls) != ERR_OK) {
-        fprintf(stderr, "millrace-loadgen: %s\n", err_detail());
-        return EXIT_UNREACHED;
-    }
-    run.writers = calloc(run.plan.connections, sizeof *run.writers);
-    if (run.writers == NULL || !find_nodes(&run) || (run.plan.replay != NULL && !map_replay(&run)))
-        return EXIT_UNREACHED;
-    for (uint32_t w = 0; w < run.plan.connections; w++) {
-        run.writers[w].run = &run;
-        run.writers[w].number = w;
-        (void)pthread_mutex_init(&run.writers[w].text_lock, NULL);
-    }
-    (void)pthread_mutex_init(&run.replay_lock, NULL);
-    interrupted = &run;
-    (void)signal(SIGINT, stop_run);
-    (void)signal(SIGTERM, stop_run);
-    code = run_plan(&run);
-    for (uint32_t w = 0; w < run.plan.connections; w++)
-        ledger_fini(&run.writers[w].ledger);
-    free(run.writers);
     tls_free(run.tls);
     login_fini(&run.login);
     (void)millrace_close(run.client);

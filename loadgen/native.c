@@ -4,6 +4,8 @@
 #include "loadgen/run.h"
 #include "storage/base/clk.h"
 
+enum { CLOCK_ROWS = 64, FLUSH_MS = 30000 };
+
 struct native {
     struct run_writer *writer;
     struct millrace *client;
@@ -23,9 +25,7 @@ static void acknowledged(void *ctx, const struct millrace_ack *ack)
         run_error(writer, ack->code, ack->text);
         return;
     }
-    atomic_fetch_add_explicit(&writer->rows, ack->rows, memory_order_relaxed);
-    atomic_fetch_add_explicit(&writer->points, ack->points, memory_order_relaxed);
-    atomic_fetch_add_explicit(&writer->requests, 1, memory_order_relaxed);
+    run_count(writer, ack->rows, ack->points, 1);
     due_ns = run_due_ns(writer, first);
     if (due_ns == 0 || due_ns > ack->sent_ns)
         due_ns = ack->sent_ns;
@@ -84,11 +84,16 @@ static enum millrace_code write_row(struct native *native, uint64_t row)
 static void generate(struct native *native)
 {
     struct run_writer *writer = native->writer;
-    uint64_t row = 0;
+    uint64_t row = 0, end = workload_rows(&writer->run->workload, writer->number);
+    bool single = writer->run->plan.workload == WORKLOAD_SINGLE;
+    enum millrace_code code = MILLRACE_OK;
 
-    for (; run_pace(writer, row); row++) {
-        enum millrace_code code = MILLRACE_OK;
-
+    for (; row < end; row++) {
+        /* A look at the clock costs as much as a row, so it is spared where no time has passed. */
+        if ((row % CLOCK_ROWS == 0 || single || code != MILLRACE_OK ||
+             run_due_ns(writer, row) > writer->now_ns) &&
+            !run_pace(writer, row))
+            break;
         if (row % LEDGER_CHUNK_ROWS == 0 && writer->run->plan.verify &&
             ledger_reserve(&writer->ledger, row + LEDGER_CHUNK_ROWS) != ERR_OK) {
             run_error(writer, MILLRACE_NO_MEMORY, err_detail());
@@ -99,6 +104,8 @@ static void generate(struct native *native)
             run_error(writer, code, millrace_last_error(native->client));
             if (code == MILLRACE_TYPE_CONFLICT || code == MILLRACE_INVALID)
                 break; /* The next rows would be refused too. */
+        } else if (single) {
+            (void)millrace_flush(native->client, FLUSH_MS); /* acknowledged() counts errors. */
         }
     }
     writer->sent = row;
@@ -121,9 +128,8 @@ static void replay(struct native *native)
     }
 }
 
-void *native_writer(void *arg)
+void native_writer(struct run_writer *writer)
 {
-    struct run_writer *writer = arg;
     const struct plan *plan = &writer->run->plan;
     struct millrace_options options = {.nodes = plan->nodes,
                                        .database = plan->database,
@@ -134,11 +140,11 @@ void *native_writer(void *arg)
     enum millrace_code code;
 
     if (native != NULL)
-        native->series = calloc(plan->series / plan->connections + 1, sizeof *native->series);
+        native->series = calloc(plan->series / plan->writers + 1, sizeof *native->series);
     if (native == NULL || native->series == NULL) {
         free(native);
         run_error(writer, MILLRACE_NO_MEMORY, "no memory for a writer");
-        return NULL;
+        return;
     }
     native->writer = writer;
     for (uint32_t f = 0; f < plan->fields; f++) {
@@ -150,16 +156,17 @@ void *native_writer(void *arg)
     if (code != MILLRACE_OK) {
         run_error(writer, code, millrace_last_error(NULL));
     } else {
+        run_begin(writer);
         if (plan->workload == WORKLOAD_REPLAY)
             replay(native);
         else
             generate(native);
-        code = millrace_flush(native->client, 30000);
+        code = millrace_flush(native->client, FLUSH_MS);
         if (code != MILLRACE_OK)
             run_error(writer, code, millrace_last_error(native->client));
+        writer->ended_ns = clk_now_ns();
         (void)millrace_close(native->client);
     }
     free(native->series);
     free(native);
-    return NULL;
 }

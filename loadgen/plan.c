@@ -1,5 +1,6 @@
 #include "loadgen/plan.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <getopt.h>
 #include <stdlib.h>
@@ -16,23 +17,38 @@ static const char usage[] =
     "  --tls-cert FILE, --tls-key FILE    the certificate of the load generator\n"
     "  --token TOKEN               or its token; either needs the roles reader and writer\n"
     "  --db NAME                   database                        [default]\n"
-    "  --protocol native|http      blocks by libmillrace, or line protocol over HTTP    [native]\n"
-    "  --workload random|rows|tsbs|replay FILE                     [rows]\n"
-    "        random   rows of series in random order\n"
-    "        rows     every series in turn, like devices that report at an interval\n"
-    "        tsbs     as the cpu-only case of the Time Series Benchmark Suite: 10 tags, 10 "
-    "integers\n"
-    "        replay   the lines of FILE, once (no --verify)\n"
+    "  --protocol NAME                                             [native]\n"
+    "        native      blocks, by libmillrace\n"
+    "        http        line protocol over HTTP\n"
+    "        messages    one row a message, each with its own acknowledgement\n"
+    "  --workload NAME                                             [rows]\n"
+    "        rows        every series in turn, like devices that report at an interval\n"
+    "        random      rows of series in random order\n"
+    "        tsbs        cpu-only of the Time Series Benchmark Suite: 10 tags, 10 integers\n"
+    "        sensors     one field; each series once a round, a little early or late\n"
+    "        single      one row of one field a request; the next waits for its answer\n"
+    "        late        one row in ten is 10 to 60 minutes old\n"
+    "        bursts      all rows of a second at its start; without --rate one of each series\n"
+    "        new-series  each row is the first of its series; ends after --series rows\n"
+    "        replay FILE    the lines of FILE, once (no --verify, no messages)\n"
     "  --series N                  series of all connections       [100000]\n"
     "  --fields N                  fields of a row                 [10]\n"
     "  --batch N                   rows of a request               [10000]\n"
-    "  --connections N             each writes its own series      [2]\n"
+    "                              messages: the most in a write   [1]\n"
+    "  --connections N             to 256; messages: to 100000     [2]\n"
+    "  --in-flight N               messages under way on each      [as --batch]\n"
+    "  --threads N                 that send the messages          [1]\n"
     "  --rate N                    rows/s in all; 0: as fast as acknowledged    [0]\n"
     "  --duration SECONDS                                          [10]\n"
+    "  --warmup SECONDS            before that; left out of rates and latencies\n"
+    "  --find-max MS               try rates, each for --duration, to find the highest\n"
+    "                              with a P99 of at most MS milliseconds\n"
+    "  --target HOST:PORT          load another server, without TLS and token\n"
     "  --seed N                    same seed, same series and values    [1]\n"
     "  --verify                    read everything back; name what is missing, doubled or "
     "invented\n"
     "  --json FILE                 write the summary as JSON (- for standard output)\n"
+    "  --html FILE                 write a page with charts\n"
     "  --quiet                     no line each second\n"
     "  --help, --version\n"
     "\n"
@@ -44,13 +60,23 @@ static const char usage[] =
     "  millrace-loadgen --duration 5 --verify\n"
     "  millrace-loadgen --protocol http --workload tsbs --connections 4\n"
     "  millrace-loadgen --rate 50000 --batch 100 --json result.json\n"
+    "  millrace-loadgen --protocol messages --workload sensors --connections 64 --batch 100\n"
+    "  millrace-loadgen --workload sensors --find-max 50 --duration 5 --html result.html\n"
     "\n"
     "Exit codes: 0 good, 1 rows are missing, doubled or invented, or nothing was acknowledged,\n"
-    "            2 wrong options, 3 no node was reached\n";
+    "            or no rate keeps the P99, 2 wrong options, 3 no node was reached\n";
+
+const char *plan_protocol_name(enum plan_protocol protocol)
+{
+    static const char *const names[] = {"native", "http", "messages"};
+
+    return names[protocol];
+}
 
 const char *plan_workload_name(enum plan_workload workload)
 {
-    static const char *const names[] = {"random", "rows", "tsbs", "replay"};
+    static const char *const names[] = {"random", "rows",   "tsbs",       "sensors", "single",
+                                        "late",   "bursts", "new-series", "replay"};
 
     return names[workload];
 }
@@ -75,36 +101,69 @@ static bool number(const char *text, uint64_t min, uint64_t max, uint64_t *ret_n
     return true;
 }
 
-static bool number32(const char *text, uint32_t min, uint32_t max, uint32_t *ret_number)
+/* ---- Values. Each function returns -1, or the exit code after it has said what is wrong. ---- */
+
+static int take_count(const char *option, const char *text, uint32_t max, uint32_t *ret_count)
 {
+    char allowed[32];
     uint64_t value;
 
-    if (!number(text, min, max, &value))
-        return false;
-    *ret_number = (uint32_t)value;
-    return true;
+    (void)snprintf(allowed, sizeof allowed, "1 to %u", max);
+    if (!number(text, 1, max, &value))
+        return wrong(option, text, allowed);
+    *ret_count = (uint32_t)value;
+    return -1;
 }
 
-static bool workload(const char *text, enum plan_workload *ret_workload)
-{
-    for (int i = WORKLOAD_RANDOM; i <= WORKLOAD_REPLAY; i++) {
-        if (strcmp(text, plan_workload_name((enum plan_workload)i)) == 0) {
-            *ret_workload = (enum plan_workload)i;
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool seconds(const char *text, double *ret_seconds)
+static int take_time(const char *option, const char *text, bool may_be_0, double *ret_time)
 {
     char *end;
     double value = strtod(text, &end);
 
-    if (end == text || *end != '\0' || !(value > 0) || value > 86400)
-        return false;
-    *ret_seconds = value;
-    return true;
+    if (end == text || *end != '\0' || !(may_be_0 ? value >= 0 : value > 0) || value > 86400)
+        return wrong(option, text,
+                     may_be_0 ? "0 to 86400, without a unit" : "above 0, to 86400, without a unit");
+    *ret_time = value;
+    return -1;
+}
+
+static int take_protocol(struct plan *plan, const char *text)
+{
+    for (int i = PLAN_NATIVE; i <= PLAN_MESSAGES; i++) {
+        plan->protocol = (enum plan_protocol)i;
+        if (strcmp(text, plan_protocol_name(plan->protocol)) == 0)
+            return -1;
+    }
+    return wrong("protocol", text, "native, http or messages");
+}
+
+static int take_workload(struct plan *plan, const char *text)
+{
+    for (int i = WORKLOAD_RANDOM; i <= WORKLOAD_REPLAY; i++) {
+        plan->workload = (enum plan_workload)i;
+        if (strcmp(text, plan_workload_name(plan->workload)) == 0)
+            return -1;
+    }
+    return wrong("workload", text,
+                 "rows, random, tsbs, sensors, single, late, bursts, new-series or replay FILE");
+}
+
+static int take_target(struct plan *plan, const char *text)
+{
+    const char *colon = strrchr(text, ':'), *host = text;
+    size_t size = colon == NULL ? 0 : (size_t)(colon - text);
+    uint64_t port;
+
+    if (size >= 2 && host[0] == '[' && host[size - 1] == ']') {
+        host++;
+        size -= 2;
+    }
+    if (size == 0 || size >= sizeof plan->target || strpbrk(text, "/,") != NULL ||
+        !number(colon + 1, 1, UINT16_MAX, &port))
+        return wrong("target", text, "one HOST:PORT");
+    (void)snprintf(plan->target, sizeof plan->target, "%.*s", (int)size, host);
+    plan->target_port = (uint16_t)port;
+    return -1;
 }
 
 static int take(struct plan *plan, int option, const char *value)
@@ -124,36 +183,34 @@ static int take(struct plan *plan, int option, const char *value)
     case 'D':
         plan->database = value;
         return -1;
+    case 'o':
+        return take_target(plan, value);
     case 'p':
-        plan->http = strcmp(value, "http") == 0;
-        return plan->http || strcmp(value, "native") == 0
-                   ? -1
-                   : wrong("protocol", value, "native or http");
+        return take_protocol(plan, value);
     case 'w':
-        return workload(value, &plan->workload)
-                   ? -1
-                   : wrong("workload", value, "random, rows, tsbs or replay FILE");
+        return take_workload(plan, value);
     case 's':
-        return number32(value, 1, 100000000, &plan->series)
-                   ? -1
-                   : wrong("series", value, "1 to 100000000");
+        return take_count("series", value, 100000000, &plan->series);
     case 'f':
-        return number32(value, 1, PLAN_FIELDS_MAX, &plan->fields)
-                   ? -1
-                   : wrong("fields", value, "1 to 256");
+        return take_count("fields", value, PLAN_FIELDS_MAX, &plan->fields);
     case 'b':
-        return number32(value, 1, 1000000, &plan->batch) ? -1
-                                                         : wrong("batch", value, "1 to 1000000");
+        return take_count("batch", value, 1000000, &plan->batch);
     case 'c':
-        return number32(value, 1, PLAN_CONNECTIONS_MAX, &plan->connections)
-                   ? -1
-                   : wrong("connections", value, "1 to 256");
+        return take_count("connections", value, PLAN_CONNECTIONS_MAX, &plan->connections);
+    case 'i':
+        return take_count("in-flight", value, PLAN_IN_FLIGHT_MAX, &plan->in_flight);
+    case 't':
+        return take_count("threads", value, PLAN_WRITERS_MAX, &plan->writers);
     case 'r':
-        return number(value, 0, 1000000000, &plan->rate) ? -1
-                                                         : wrong("rate", value, "0 to 1000000000");
+        return number(value, 0, PLAN_RATE_MAX, &plan->rate)
+                   ? -1
+                   : wrong("rate", value, "0 to 1000000000");
     case 'd':
-        return seconds(value, &plan->duration_s) ? -1
-                                                 : wrong("duration", value, "above 0, to 86400");
+        return take_time("duration", value, false, &plan->duration_s);
+    case 'W':
+        return take_time("warmup", value, true, &plan->warmup_s);
+    case 'F':
+        return take_time("find-max", value, false, &plan->p99_ms);
     case 'S':
         return number(value, 0, UINT64_MAX, &plan->seed) ? -1
                                                          : wrong("seed", value, "a whole number");
@@ -161,6 +218,8 @@ static int take(struct plan *plan, int option, const char *value)
         return EXIT_USAGE;
     }
 }
+
+/* ---- The command line ---------------------------------------------------------------------- */
 
 static const struct option options[] = {
     {"nodes", required_argument, NULL, 'n'},
@@ -178,6 +237,12 @@ static const struct option options[] = {
     {"connections", required_argument, NULL, 'c'},
     {"rate", required_argument, NULL, 'r'},
     {"duration", required_argument, NULL, 'd'},
+    {"warmup", required_argument, NULL, 'W'},
+    {"find-max", required_argument, NULL, 'F'},
+    {"in-flight", required_argument, NULL, 'i'},
+    {"threads", required_argument, NULL, 't'},
+    {"target", required_argument, NULL, 'o'},
+    {"html", required_argument, NULL, 'H'},
     {"seed", required_argument, NULL, 'S'},
     {"verify", no_argument, NULL, 'V'},
     {"json", required_argument, NULL, 'j'},
@@ -186,6 +251,38 @@ static const struct option options[] = {
     {"version", no_argument, NULL, 'v'},
     {NULL, 0, NULL, 0},
 };
+
+static int finish_requests(struct plan *plan)
+{
+    if (plan->in_flight != 0 || plan->writers != 0)
+        return wrong(plan->in_flight != 0 ? "in-flight" : "threads", "N",
+                     "needs --protocol messages");
+    if (plan->connections > PLAN_WRITERS_MAX)
+        return wrong("connections", "N", "1 to 256; more need --protocol messages");
+    if (plan->batch == 0)
+        plan->batch = plan->workload == WORKLOAD_SINGLE ? 1 : 10000;
+    plan->writers = plan->connections;
+    return -1;
+}
+
+static int finish_messages(struct plan *plan)
+{
+    if (plan->workload == WORKLOAD_REPLAY)
+        return wrong("workload", "replay", "needs --protocol native or http");
+    if (plan->batch == 0)
+        plan->batch = 1;
+    if (plan->in_flight == 0)
+        plan->in_flight = plan->batch;
+    if (plan->batch > plan->in_flight || plan->batch > PLAN_IN_FLIGHT_MAX)
+        return wrong("batch", "N", "at most --in-flight messages, and at most 65536");
+    if ((uint64_t)plan->in_flight * plan->connections > PLAN_UNDER_WAY_MAX)
+        return wrong("in-flight", "N", "at most 10000000 on all connections together");
+    if (plan->writers == 0)
+        plan->writers = 1;
+    if (plan->writers > plan->connections)
+        plan->writers = plan->connections;
+    return -1;
+}
 
 static int finish(struct plan *plan, int argc, char **argv)
 {
@@ -197,11 +294,22 @@ static int finish(struct plan *plan, int argc, char **argv)
         return wrong("verify", "", "goes with workloads that are generated, not with replay");
     if (optind < argc)
         return wrong("", argv[optind], "is not an option");
+    if (plan->workload == WORKLOAD_REPLAY && plan->p99_ms > 0)
+        return wrong("find-max", "MS", "goes with workloads that are generated, not with replay");
+    if (plan->workload == WORKLOAD_SINGLE && (plan->batch > 1 || plan->in_flight > 1))
+        return wrong("workload", "single", "has one row under way: drop --batch and --in-flight");
+    if (plan->target_port != 0 && (plan->protocol == PLAN_NATIVE || plan->verify))
+        return wrong("target", plan->target, "needs --protocol http or messages, and no --verify");
+    if (plan->fields == 0)
+        plan->fields =
+            plan->workload == WORKLOAD_SENSORS || plan->workload == WORKLOAD_SINGLE ? 1 : 10;
     if (plan->workload == WORKLOAD_TSBS)
         plan->fields = 10;
     if (plan->series < plan->connections)
         plan->series = plan->connections;
-    return -1;
+    if (plan->workload == WORKLOAD_BURSTS && plan->rate == 0)
+        plan->rate = plan->series;
+    return plan->protocol == PLAN_MESSAGES ? finish_messages(plan) : finish_requests(plan);
 }
 
 int plan_parse(int argc, char **argv, struct plan *ret_plan)
@@ -210,8 +318,6 @@ int plan_parse(int argc, char **argv, struct plan *ret_plan)
                         .database = "default",
                         .workload = WORKLOAD_ROWS,
                         .series = 100000,
-                        .fields = 10,
-                        .batch = 10000,
                         .connections = 2,
                         .duration_s = 10,
                         .seed = 1};
@@ -230,6 +336,9 @@ int plan_parse(int argc, char **argv, struct plan *ret_plan)
         case 'j':
             plan.json = optarg;
             break;
+        case 'H':
+            plan.html = optarg;
+            break;
         case 'h':
             fputs(usage, stdout);
             return 0;
@@ -246,4 +355,34 @@ int plan_parse(int argc, char **argv, struct plan *ret_plan)
     if (code < 0)
         *ret_plan = plan;
     return code;
+}
+
+static void print_word(FILE *out, const char *word)
+{
+    bool plain = word[0] != '\0';
+
+    for (const char *at = word; *at != '\0'; at++)
+        plain = plain && (isalnum((unsigned char)*at) || strchr("-_.,:/=", *at) != NULL);
+    fputs(plain ? " " : " '", out);
+    for (; *word != '\0'; word++) {
+        if (*word == '\'')
+            fputs("'\\'", out);
+        fputc(*word, out);
+    }
+    fputs(plain ? "" : "'", out);
+}
+
+void plan_print_command(FILE *out, int argc, char **argv)
+{
+    int option, at = 0;
+
+    fputs("millrace-loadgen", out);
+    optind = 0; /* From the start again. Only getopt knows all spellings of --token. */
+    while ((option = getopt_long(argc, argv, "", options, &at)) != -1) {
+        fprintf(out, " --%s", options[at].name);
+        if (options[at].has_arg)
+            print_word(out, option == 'T' ? "..." : optarg);
+    }
+    while (optind < argc)
+        print_word(out, argv[optind++]);
 }

@@ -8,31 +8,65 @@
 #include <stdint.h>
 #include <stdio.h>
 
-enum plan_workload { WORKLOAD_RANDOM, WORKLOAD_ROWS, WORKLOAD_TSBS, WORKLOAD_REPLAY };
+enum plan_protocol { PLAN_NATIVE, PLAN_HTTP, PLAN_MESSAGES };
 
-enum { PLAN_CONNECTIONS_MAX = 256, PLAN_FIELDS_MAX = 256, PLAN_NODES_MAX = 9 };
+enum plan_workload {
+    WORKLOAD_RANDOM,
+    WORKLOAD_ROWS,
+    WORKLOAD_TSBS,
+    WORKLOAD_SENSORS,
+    WORKLOAD_SINGLE,
+    WORKLOAD_LATE,
+    WORKLOAD_BURSTS,
+    WORKLOAD_NEW_SERIES,
+    WORKLOAD_REPLAY
+};
 
+enum {
+    PLAN_WRITERS_MAX = 256,
+    PLAN_CONNECTIONS_MAX = 100000,
+    PLAN_IN_FLIGHT_MAX = 65536,
+    PLAN_UNDER_WAY_MAX = 10000000, /* Messages of all connections; each takes memory. */
+    PLAN_RATE_MAX = 1000000000,
+    PLAN_FIELDS_MAX = 256,
+    PLAN_NODES_MAX = 9,
+    PLAN_HOST_MAX = 256,
+};
+
+/** Texts are borrowed from the command line. */
 struct plan {
     const char *nodes; /* "HOST:PORT,...", the native ports. */
     const char *database;
-    bool http; /* Send line protocol over HTTP, to the HTTP ports that the nodes tell. */
+    char target[PLAN_HOST_MAX]; /* The host of a server that is loaded instead; "": none. */
+    uint16_t target_port;
+    enum plan_protocol protocol;
     enum plan_workload workload;
-    const char *replay;   /* A file of line protocol, for WORKLOAD_REPLAY. */
-    uint32_t series;      /* Number of series that all connections together write. */
-    uint32_t fields;      /* Number of fields in each row. */
-    uint32_t batch;       /* Number of rows in each request. */
-    uint32_t connections; /* Each has a thread and series of its own. */
+    const char *replay; /* A file of line protocol, for WORKLOAD_REPLAY. */
+    uint32_t series;    /* Number of series that all connections together write. */
+    uint32_t fields;    /* Number of fields in each row. */
+    uint32_t batch;     /* Number of rows in each request; of messages in each write. */
+    uint32_t connections;
+    uint32_t
+        writers; /* Threads. Each has series of its own, and but for messages one connection. */
+    uint32_t in_flight; /* Messages that a connection may have under way. */
     uint64_t rate; /* Rows/s of all connections together; 0: as fast as they are acknowledged. */
     double duration_s;
+    double warmup_s; /* Comes before the duration, and is left out of rates and latencies. */
+    double p99_ms;   /* Look for the highest rate that keeps this P99; 0: run once. */
     uint64_t seed;
     bool verify;      /* Read everything back at the end, and compare. */
     bool quiet;       /* Print no line each second. */
     const char *json; /* File for the summary; NULL: none; "-": standard output. */
+    const char *html; /* File for the page; NULL: none. */
 };
 
 /** Read the command line. Returns -1, or the exit code after it printed help or an error. */
 int plan_parse(int argc, char **argv, struct plan *ret_plan);
 
+/** Write the command line as a shell takes it, without the token. After plan_parse() took it. */
+void plan_print_command(FILE *out, int argc, char **argv);
+
+const char *plan_protocol_name(enum plan_protocol protocol);
 const char *plan_workload_name(enum plan_workload workload);
 
 #endif

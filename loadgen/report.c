@@ -1,96 +1,67 @@
+#include "loadgen/report.h"
+
 #include <inttypes.h>
 #include <jansson.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "loadgen/run.h"
+#include "client/millrace.h"
+#include "loadgen/machine.h"
 
-struct totals {
-    uint64_t rows, points, requests, errors;
-};
+/* ---- For people ---------------------------------------------------------------------------- */
 
-static struct totals add_up(const struct run *run)
+void report_title(FILE *out, const struct result *result)
 {
-    struct totals totals = {0};
+    static const char *const protocols[] = {"native protocol", "line protocol over HTTP",
+                                            "messages"};
+    const struct plan *plan = &result->plan;
 
-    for (uint32_t w = 0; w < run->plan.connections; w++) {
-        const struct run_writer *writer = &run->writers[w];
-
-        totals.rows += atomic_load_explicit(&writer->rows, memory_order_relaxed);
-        totals.points += atomic_load_explicit(&writer->points, memory_order_relaxed);
-        totals.requests += atomic_load_explicit(&writer->requests, memory_order_relaxed);
-        for (int c = 0; c < RUN_CODES; c++)
-            totals.errors += atomic_load_explicit(&writer->errors[c], memory_order_relaxed);
-    }
-    return totals;
+    fprintf(out, "%s, %s, ", protocols[plan->protocol], plan_workload_name(plan->workload));
+    if (plan->workload != WORKLOAD_REPLAY)
+        fprintf(out, "%u series, %u fields, ", plan->series, plan->fields);
+    if (plan->protocol == PLAN_MESSAGES)
+        fprintf(out, "%u under way, %u a write, ", plan->in_flight, plan->batch);
+    else
+        fprintf(out, "batches of %u rows, ", plan->batch);
+    fprintf(out, "%u connections, %.1f s", plan->connections, result->tally.seconds);
 }
 
-void report_progress(const struct run *run, uint64_t second)
+void report_trial(const struct search_trial *trial)
 {
-    static struct totals before;
-    struct totals now = add_up(run);
+    char asked[24] = "all";
 
-    fprintf(stderr, "%4" PRIu64 " s  %9.0f points/s  %8.0f rows/s  %6" PRIu64 " requests/s%s",
-            second, (double)(now.points - before.points), (double)(now.rows - before.rows),
-            now.requests - before.requests, now.errors == before.errors ? "\n" : "");
-    if (now.errors != before.errors)
-        fprintf(stderr, "  %" PRIu64 " errors\n", now.errors - before.errors);
-    before = now;
+    if (trial->rate > 0)
+        (void)snprintf(asked, sizeof asked, "%" PRIu64, trial->rate);
+    fprintf(stderr, "asked %9s  got %9.0f rows/s  P99 %8.2f ms  %s\n", asked, trial->rows_per_s,
+            trial->p99_ms, search_outcome_name(trial->outcome));
 }
 
-static void merge_latencies(const struct run *run, struct histogram *into)
+static void print_messages(const struct result *result)
 {
-    for (uint32_t w = 0; w < run->plan.connections; w++)
-        histogram_merge(into, &run->writers[w].latency);
+    const struct result_messages *messages = &result->messages;
+
+    printf("  connections   %" PRIu64 " open at the start, %" PRIu64 " dropped\n",
+           messages->connected, messages->dropped);
+    printf("  messages      sent %" PRIu64 ", acknowledged by their own number %" PRIu64
+           ", misnumbered %" PRIu64 ", sent again %" PRIu64,
+           result->sent, result->acknowledged, messages->misnumbered, messages->sent_again);
+    if (result->verdict.done)
+        printf(", replaced themselves %" PRIu64, result->verdict.replaced);
+    puts("");
 }
 
-static uint64_t errors_of(const struct run *run, int code)
+static void print_findings(const struct result *result)
 {
-    uint64_t count = 0;
+    const struct run_verdict *verdict = &result->verdict;
 
-    for (uint32_t w = 0; w < run->plan.connections; w++)
-        count += atomic_load_explicit(&run->writers[w].errors[code], memory_order_relaxed);
-    return count;
-}
-
-static void print_errors(const struct run *run)
-{
     for (int c = 0; c < RUN_CODES; c++) {
-        if (errors_of(run, c) > 0)
-            printf("  errors        %" PRIu64 " x %s\n", errors_of(run, c),
+        if (result->errors[c] > 0)
+            printf("  errors        %" PRIu64 " x %s\n", result->errors[c],
                    millrace_code_name((enum millrace_code)c));
     }
-    for (uint32_t w = 0; w < run->plan.connections; w++) {
-        if (run->writers[w].text[0] != '\0') {
-            printf("  last error    %s\n", run->writers[w].text);
-            break;
-        }
-    }
-}
-
-static void print_summary(const struct run *run, const struct run_verdict *verdict,
-                          const struct totals *totals, const struct histogram *latency)
-{
-    const struct plan *plan = &run->plan;
-    double seconds = run->wall_s;
-
-    printf("%s, %s, ", plan->http ? "line protocol over HTTP" : "native protocol",
-           plan_workload_name(plan->workload));
-    if (plan->workload != WORKLOAD_REPLAY)
-        printf("%u series, %u fields, ", plan->series, plan->fields);
-    printf("batches of %u rows, %u connections, %.1f s\n", plan->batch, plan->connections, seconds);
-    printf("  acknowledged  %" PRIu64 " points: %.0f points/s, %.0f rows/s, %.0f requests/s\n",
-           totals->points, (double)totals->points / seconds, (double)totals->rows / seconds,
-           (double)totals->requests / seconds);
-    printf("  latency       P50 %.2f  P99 %.2f  P99.9 %.2f  max %.2f ms%s\n",
-           (double)histogram_percentile(latency, 50) / 1e6,
-           (double)histogram_percentile(latency, 99) / 1e6,
-           (double)histogram_percentile(latency, 99.9) / 1e6, (double)histogram_max(latency) / 1e6,
-           plan->rate > 0 ? " (from the time due)" : "");
-    printf("  CPU           generator %.2f s, nodes %.2f s\n", (double)run->own_cpu_ms / 1e3,
-           (double)run->nodes_cpu_ms / 1e3);
-    print_errors(run);
+    if (result->last_error[0] != '\0')
+        printf("  last error    %s\n", result->last_error);
+    if (result->plan.protocol == PLAN_MESSAGES)
+        print_messages(result);
     if (verdict->done)
         printf("  verified      acknowledged %" PRIu64 ", read back %" PRIu64 ", lost %" PRIu64
                ", doubled %" PRIu64 ", invented %" PRIu64 "\n",
@@ -100,33 +71,92 @@ static void print_summary(const struct run *run, const struct run_verdict *verdi
         printf("  %s\n", verdict->first);
 }
 
-static json_t *summary_json(const struct run *run, const struct run_verdict *verdict,
-                            const struct totals *totals, const struct histogram *latency)
+static void print_summary(const struct result *result, const struct search *search)
 {
-    const struct plan *plan = &run->plan;
+    const struct tally *tally = &result->tally;
+
+    report_title(stdout, result);
+    printf("\n  acknowledged  %" PRIu64 " points: %.0f points/s, %.0f rows/s, %.0f requests/s\n",
+           tally->counts.points, tally_per_s(tally, tally->counts.points),
+           tally_per_s(tally, tally->counts.rows), tally_per_s(tally, tally->counts.requests));
+    printf("  latency       P50 %.2f  P99 %.2f  P99.9 %.2f  max %.2f ms%s\n", tally_ms(tally, 50),
+           tally_ms(tally, 99), tally_ms(tally, 99.9), tally_ms(tally, 100),
+           result->plan.rate > 0 ? " (from the time due)" : "");
+    printf("  CPU           generator %.2f s, nodes %.2f s\n", result->own_cpu_s,
+           result->nodes_cpu_s);
+    printf("  generator     took %.0f %% of %u cores%s\n", result->own_share * 100, machine_cores(),
+           result->own_share > 0.5 ||
+                   result->own_cpu_s > 0.9 * result->whole_s * result->plan.writers
+               ? ": it may be the limit"
+               : "");
+    print_findings(result);
+    if (search->best > 0)
+        printf("  highest rate  %" PRIu64 " rows/s keep a P99 of %g ms\n", search->best,
+               result->plan.p99_ms);
+    else if (search->count > 0)
+        printf("  highest rate  none that was tried keeps a P99 of %g ms\n", result->plan.p99_ms);
+}
+
+/* ---- JSON ---------------------------------------------------------------------------------- */
+
+static json_t *search_json(const struct result *result, const struct search *search)
+{
+    json_t *trials = json_array();
+
+    for (uint32_t i = 0; i < search->count; i++) {
+        const struct search_trial *trial = &search->trials[i];
+
+        (void)json_array_append_new(
+            trials, json_pack("{s:I, s:f, s:f, s:s}", "rate", (json_int_t)trial->rate,
+                              "acknowledged_rows_per_s", trial->rows_per_s, "p99_us",
+                              trial->p99_ms * 1e3, "outcome", search_outcome_name(trial->outcome)));
+    }
+    return json_pack("{s:f, s:I, s:o}", "p99_us", result->plan.p99_ms * 1e3, "rate",
+                     (json_int_t)search->best, "trials", trials);
+}
+
+static json_t *messages_json(const struct result *result)
+{
+    const struct result_messages *messages = &result->messages;
+
+    return json_pack(
+        "{s:i, s:i, s:I, s:I, s:I, s:I, s:I, s:I, s:o*}", "in_flight", (int)result->plan.in_flight,
+        "threads", (int)result->plan.writers, "connected", (json_int_t)messages->connected,
+        "dropped", (json_int_t)messages->dropped, "sent", (json_int_t)result->sent, "acknowledged",
+        (json_int_t)result->acknowledged, "misnumbered", (json_int_t)messages->misnumbered,
+        "sent_again", (json_int_t)messages->sent_again, "replaced",
+        result->verdict.done ? json_integer((json_int_t)result->verdict.replaced) : NULL);
+}
+
+static json_t *summary_json(const struct result *result, const struct search *search)
+{
+    const struct plan *plan = &result->plan;
+    const struct tally *tally = &result->tally;
+    const struct run_verdict *verdict = &result->verdict;
     json_t *errors = json_object();
     json_t *root;
 
     for (int c = 0; c < RUN_CODES; c++) {
-        if (errors_of(run, c) > 0)
+        if (result->errors[c] > 0)
             (void)json_object_set_new(errors, millrace_code_name((enum millrace_code)c),
-                                      json_integer((json_int_t)errors_of(run, c)));
+                                      json_integer((json_int_t)result->errors[c]));
     }
     root = json_pack(
         "{s:s, s:s, s:i, s:i, s:i, s:i, s:f, s:I, s:f, s:f, s:f, s:{s:f, s:f, s:f, s:f}, "
-        "s:{s:f, s:f}, s:o}",
-        "protocol", plan->http ? "http" : "native", "workload", plan_workload_name(plan->workload),
-        "series", (int)plan->series, "fields", (int)plan->fields, "batch", (int)plan->batch,
-        "connections", (int)plan->connections, "seconds", run->wall_s, "acknowledged_points",
-        (json_int_t)totals->points, "acknowledged_points_per_s",
-        (double)totals->points / run->wall_s, "acknowledged_rows_per_s",
-        (double)totals->rows / run->wall_s, "requests_per_s",
-        (double)totals->requests / run->wall_s, "latency_us", "p50",
-        (double)histogram_percentile(latency, 50) / 1e3, "p99",
-        (double)histogram_percentile(latency, 99) / 1e3, "p999",
-        (double)histogram_percentile(latency, 99.9) / 1e3, "max",
-        (double)histogram_max(latency) / 1e3, "cpu_s", "loadgen", (double)run->own_cpu_ms / 1e3,
-        "nodes", (double)run->nodes_cpu_ms / 1e3, "errors", errors);
+        "s:{s:f, s:f}, s:o, s:i, s:f, s:f}",
+        "protocol", plan_protocol_name(plan->protocol), "workload",
+        plan_workload_name(plan->workload), "series", (int)plan->series, "fields",
+        (int)plan->fields, "batch", (int)plan->batch, "connections", (int)plan->connections,
+        "seconds", tally->seconds, "acknowledged_points", (json_int_t)tally->counts.points,
+        "acknowledged_points_per_s", tally_per_s(tally, tally->counts.points),
+        "acknowledged_rows_per_s", tally_per_s(tally, tally->counts.rows), "requests_per_s",
+        tally_per_s(tally, tally->counts.requests), "latency_us", "p50", tally_ms(tally, 50) * 1e3,
+        "p99", tally_ms(tally, 99) * 1e3, "p999", tally_ms(tally, 99.9) * 1e3, "max",
+        tally_ms(tally, 100) * 1e3, "cpu_s", "loadgen", result->own_cpu_s, "nodes",
+        result->nodes_cpu_s, "errors", errors, "cores", (int)machine_cores(), "loadgen_share",
+        result->own_share, "load_average", result->load);
+    if (root != NULL && plan->protocol == PLAN_MESSAGES)
+        (void)json_object_set_new(root, "messages", messages_json(result));
     if (root != NULL && verdict->done)
         (void)json_object_set_new(
             root, "verify",
@@ -134,27 +164,27 @@ static json_t *summary_json(const struct run *run, const struct run_verdict *ver
                       (json_int_t)verdict->acknowledged, "read", (json_int_t)verdict->read, "lost",
                       (json_int_t)verdict->lost, "doubled", (json_int_t)verdict->doubled,
                       "invented", (json_int_t)verdict->invented));
+    if (root != NULL && search->count > 0)
+        (void)json_object_set_new(root, "find_max", search_json(result, search));
     return root;
 }
 
-bool report_summary(const struct run *run, const struct run_verdict *verdict)
+bool report_summary(const struct result *result, const struct search *search)
 {
-    static struct histogram latency;
-    struct totals totals = add_up(run);
-    bool good = true;
+    const char *path = result->plan.json;
     json_t *root;
+    bool good;
 
-    merge_latencies(run, &latency);
-    print_summary(run, verdict, &totals, &latency);
-    if (run->plan.json == NULL)
+    print_summary(result, search);
+    if (path == NULL)
         return true;
-    root = summary_json(run, verdict, &totals, &latency);
-    if (strcmp(run->plan.json, "-") == 0)
+    root = summary_json(result, search);
+    if (strcmp(path, "-") == 0)
         good = root != NULL && json_dumpf(root, stdout, JSON_INDENT(2)) == 0 && puts("") >= 0;
     else
-        good = root != NULL && json_dump_file(root, run->plan.json, JSON_INDENT(2)) == 0;
+        good = root != NULL && json_dump_file(root, path, JSON_INDENT(2)) == 0;
     if (!good)
-        fprintf(stderr, "millrace-loadgen: %s could not be written\n", run->plan.json);
+        fprintf(stderr, "millrace-loadgen: %s could not be written\n", path);
     json_decref(root);
     return good;
 }

@@ -173,7 +173,10 @@ static void check_row(struct run *run, const struct millrace_result *result,
 static enum millrace_code read_slice(struct run *run, int64_t from_ns, int64_t to_ns,
                                      struct run_verdict *verdict)
 {
+    struct millrace_condition own = {.tag = WORKLOAD_RUN_TAG, .value = run->workload.run};
     struct millrace_query query = {.table = workload_table(&run->workload),
+                                   .where = &own,
+                                   .where_count = own.value[0] != '\0',
                                    .from_ns = from_ns,
                                    .to_ns = to_ns,
                                    .timeout_ms = 60000};
@@ -196,13 +199,16 @@ static enum millrace_code read_slice(struct run *run, int64_t from_ns, int64_t t
 }
 
 /* Slices get smaller until their answers fit the memory of the nodes. */
-static bool read_all(struct run *run, int64_t end_ns, struct run_verdict *verdict)
+static bool read_band(struct run *run, uint32_t band, struct run_verdict *verdict)
 {
-    int64_t rows = SLICE_ROWS;
+    /* Few slots of the late bands have a row. One more for each writer shows invented ones. */
+    uint64_t rows = band == 0 ? SLICE_ROWS : 32 * SLICE_ROWS;
+    uint64_t end = run->slots + run->plan.writers;
 
-    for (int64_t from = run->workload.start_ns; from < end_ns;) {
-        int64_t to = end_ns - from > rows ? from + rows : end_ns;
-        enum millrace_code code = read_slice(run, from, to, verdict);
+    for (uint64_t from = 0; from < end;) {
+        uint64_t to = end - from > rows ? from + rows : end;
+        enum millrace_code code = read_slice(run, workload_slot_ns(&run->workload, band, from),
+                                             workload_slot_ns(&run->workload, band, to), verdict);
 
         if (code == MILLRACE_OK) {
             from = to;
@@ -219,16 +225,12 @@ static bool read_all(struct run *run, int64_t end_ns, struct run_verdict *verdic
 
 static bool read_back(struct run *run, struct run_verdict *verdict)
 {
-    uint64_t longest = 0;
-    int64_t end_ns;
-
     *verdict = (struct run_verdict){0};
-    for (uint32_t w = 0; w < run->plan.connections; w++)
-        longest = run->writers[w].sent > longest ? run->writers[w].sent : longest;
-    end_ns = workload_time(&run->workload, 0, longest) + run->plan.connections;
-    if (!read_all(run, end_ns, verdict))
-        return false;
-    for (uint32_t w = 0; w < run->plan.connections; w++) {
+    for (uint32_t band = 0; band < run->workload.bands; band++) {
+        if (!read_band(run, band, verdict))
+            return false;
+    }
+    for (uint32_t w = 0; w < run->plan.writers; w++) {
         struct ledger_count count = ledger_count(&run->writers[w].ledger);
 
         ledger_rewind(&run->writers[w].ledger);
@@ -249,14 +251,14 @@ static bool read_back(struct run *run, struct run_verdict *verdict)
 
 static bool count_applied(struct run *run, struct run_verdict *verdict, uint64_t *ret_applied)
 {
-    uint64_t rows = 0, cpu_ms = 0;
+    uint64_t rows = 0, cpu_ms = 0, others = run->rows_before + run->strays;
 
     if (!verify_status(run, &rows, &cpu_ms)) {
         (void)snprintf(verdict->first, sizeof verdict->first, "status: %s",
                        millrace_last_error(run->client));
         return false;
     }
-    *ret_applied = rows > run->rows_before ? rows - run->rows_before : 0;
+    *ret_applied = rows > others ? rows - others : 0;
     return true;
 }
 
@@ -268,7 +270,7 @@ static bool count_applied(struct run *run, struct run_verdict *verdict, uint64_t
 bool verify_run(struct run *run, struct run_verdict *ret_verdict)
 {
     struct run_verdict *verdict = ret_verdict;
-    uint64_t before = 0, after = 0;
+    uint64_t before = 0, after = 0, again = 0, excess;
 
     for (int reading = 0; reading < READINGS_MAX; reading++) {
         before = after;
@@ -278,8 +280,12 @@ bool verify_run(struct run *run, struct run_verdict *ret_verdict)
         if (after <= verdict->read || after == before || verdict->first[0] != '\0')
             break;
     }
-    if (before > verdict->read) {
-        verdict->doubled += before - verdict->read;
+    for (uint32_t w = 0; w < run->plan.writers; w++)
+        again += run->writers[w].messages.sent_again;
+    excess = before > verdict->read ? before - verdict->read : 0;
+    verdict->replaced = excess < again ? excess : again;
+    if (excess > again) {
+        verdict->doubled += excess - again;
         if (verdict->first[0] == '\0')
             (void)snprintf(verdict->first, sizeof verdict->first,
                            "doubled: the shards applied %" PRIu64 " rows, %" PRIu64

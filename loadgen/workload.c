@@ -4,6 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum {
+    LATE_BANDS = 6,
+    LATE_ONE_IN = 10,
+    STEP_MIN_NS = 8, /* Times stay behind the clock up to 125 M rows/s. */
+    STEP_MAX_NS = 1000000,
+    NEIGHBOURS = 1024, /* Sensors that change places with each other. */
+    STRIDE = 7919,     /* A prime above that: its multiples reach each place once. */
+};
+
 /* The last steps of splitmix64: turns consecutive numbers into random bits. */
 static uint64_t mix(uint64_t x)
 {
@@ -17,23 +26,41 @@ void workload_init(struct workload *workload, const struct plan *plan, int64_t s
     *workload = (struct workload){.kind = plan->workload,
                                   .series = plan->series,
                                   .fields = plan->fields,
-                                  .writers = plan->connections,
+                                  .writers = plan->writers,
                                   .seed = plan->seed,
-                                  .start_ns = start_ns};
+                                  .start_ns = start_ns,
+                                  .step_ns = 1,
+                                  .bands = plan->workload == WORKLOAD_LATE ? LATE_BANDS + 1 : 1};
+    if (plan->workload == WORKLOAD_SENSORS) {
+        uint64_t step_ns = plan->rate == 0 ? STEP_MIN_NS : 1000000000 / plan->rate;
+
+        workload->step_ns = step_ns > STEP_MAX_NS ? STEP_MAX_NS : (uint32_t)step_ns;
+    }
+    if (plan->workload == WORKLOAD_LATE || plan->workload == WORKLOAD_NEW_SERIES)
+        (void)snprintf(workload->run, sizeof workload->run, "%llx",
+                       (unsigned long long)start_ns / 1000000);
+}
+
+void workload_renew(struct workload *workload, const struct plan *plan, int64_t start_ns,
+                    uint64_t slots)
+{
+    /* Late rows keep their series. Going on where they ended keeps the bands apart. */
+    if (workload->kind == WORKLOAD_LATE)
+        workload->start_ns = workload_slot_ns(workload, 0, slots);
+    else
+        workload_init(workload, plan, start_ns);
 }
 
 const char *workload_table(const struct workload *workload)
 {
-    switch (workload->kind) {
-    case WORKLOAD_RANDOM:
-        return "load_random";
-    case WORKLOAD_TSBS:
-        return "cpu";
-    case WORKLOAD_ROWS:
-    case WORKLOAD_REPLAY:
-        break;
-    }
-    return "load_rows";
+    static const char *const tables[] = {
+        [WORKLOAD_RANDOM] = "load_random", [WORKLOAD_ROWS] = "load_rows",
+        [WORKLOAD_TSBS] = "cpu",           [WORKLOAD_SENSORS] = "load_sensors",
+        [WORKLOAD_SINGLE] = "load_single", [WORKLOAD_LATE] = "load_late",
+        [WORKLOAD_BURSTS] = "load_bursts", [WORKLOAD_NEW_SERIES] = "load_new",
+        [WORKLOAD_REPLAY] = "load_rows"};
+
+    return tables[workload->kind];
 }
 
 const char *workload_field(const struct workload *workload, uint32_t field, char *room)
@@ -75,7 +102,9 @@ uint32_t workload_tags(const struct workload *workload, uint32_t series,
     if (workload->kind != WORKLOAD_TSBS) {
         ret_tags[0].name = "device";
         (void)snprintf(ret_tags[0].value, WORKLOAD_TEXT_MAX, "d%u", series);
-        return 1;
+        ret_tags[1].name = WORKLOAD_RUN_TAG;
+        memcpy(ret_tags[1].value, workload->run, sizeof workload->run);
+        return workload->run[0] == '\0' ? 1 : 2;
     }
     for (uint32_t i = 0; i < WORKLOAD_TAGS_MAX; i++)
         ret_tags[i].name = names[i];
@@ -111,15 +140,49 @@ int64_t workload_series_of(const struct workload *workload, const char *tag_valu
     return strcmp(written, tag_value) == 0 ? (int64_t)series : -1;
 }
 
+static uint32_t own_series(const struct workload *workload, uint32_t writer)
+{
+    return (workload->series - writer + workload->writers - 1) / workload->writers;
+}
+
+uint64_t workload_rows(const struct workload *workload, uint32_t writer)
+{
+    return workload->kind == WORKLOAD_NEW_SERIES ? own_series(workload, writer) : UINT64_MAX;
+}
+
+/* In each round every sensor has one turn, somewhere among those of its neighbours. */
+static uint32_t jittered(const struct workload *workload, uint32_t own, uint64_t row)
+{
+    uint32_t place = (uint32_t)(row % own), within = place % NEIGHBOURS, first = place - within;
+    uint32_t count = own - first < NEIGHBOURS ? own - first : NEIGHBOURS;
+    uint32_t shift = (uint16_t)mix(workload->seed ^ (row - within));
+
+    return first + (within * STRIDE + shift) % count;
+}
+
 uint32_t workload_row_series(const struct workload *workload, uint32_t writer, uint64_t row)
 {
-    /* The number of series that this writer owns: those with series % writers == writer. */
-    uint32_t own = (workload->series - writer + workload->writers - 1) / workload->writers;
-    uint64_t place = workload->kind == WORKLOAD_RANDOM
-                         ? mix(workload->seed ^ (row << 8) ^ writer) % own
-                         : row % own;
+    uint32_t own = own_series(workload, writer);
+    uint64_t place;
 
+    if (workload->kind == WORKLOAD_RANDOM)
+        place = mix(workload->seed ^ (row << 8) ^ writer) % own;
+    else if (workload->kind == WORKLOAD_SENSORS)
+        place = jittered(workload, own, row);
+    else
+        place = row % own;
     return (uint32_t)place * workload->writers + writer;
+}
+
+int64_t workload_time(const struct workload *workload, uint32_t writer, uint64_t row)
+{
+    uint64_t slot = row * workload->writers + writer;
+    uint64_t chance = mix(workload->seed + slot) >> 32;
+    uint32_t band = 0;
+
+    if (workload->kind == WORKLOAD_LATE && chance % LATE_ONE_IN == 0)
+        band = 1 + (uint32_t)(chance / LATE_ONE_IN % LATE_BANDS);
+    return workload_slot_ns(workload, band, slot) + (int64_t)(chance * workload->step_ns >> 32);
 }
 
 int64_t workload_value(const struct workload *workload, uint32_t series, uint64_t row,
@@ -137,9 +200,18 @@ int64_t workload_value(const struct workload *workload, uint32_t series, uint64_
 bool workload_locate(const struct workload *workload, int64_t time_ns, uint32_t *ret_writer,
                      uint64_t *ret_row)
 {
-    if (time_ns < workload->start_ns)
-        return false;
-    *ret_writer = (uint32_t)((uint64_t)(time_ns - workload->start_ns) % workload->writers);
-    *ret_row = (uint64_t)(time_ns - workload->start_ns) / workload->writers;
-    return true;
+    for (uint32_t band = 0; band < workload->bands; band++) {
+        int64_t first_ns = workload_slot_ns(workload, band, 0);
+        uint64_t slot = ((uint64_t)time_ns - (uint64_t)first_ns) / workload->step_ns;
+        uint32_t writer = (uint32_t)(slot % workload->writers);
+
+        if (time_ns < first_ns)
+            continue;
+        if (workload_time(workload, writer, slot / workload->writers) != time_ns)
+            return false;
+        *ret_writer = writer;
+        *ret_row = slot / workload->writers;
+        return true;
+    }
+    return false;
 }

@@ -2,10 +2,17 @@
  * workload.h - rows as a function of their number, so that what was written can be checked later
  * without keeping it.
  *
- * Each writer is a connection. It owns the series with `series % writers == writer`, and numbers
- * its rows 0, 1, 2, ... Row k of writer w has the time start_ns + k * writers + w. So no two rows
- * of a run have the same time, and the time of a row that is read back tells its writer and number.
- * Its series and values follow from seed, w and k.
+ * A writer owns the series with `series % writers == writer`, and numbers its rows 0, 1, 2, ...
+ * Row k of writer w has the slot k * writers + w, and the time
+ *
+ *     start_ns + slot * step_ns + jitter - band * WORKLOAD_BAND_NS
+ *
+ * Jitter is below a step; only late rows have a band other than 0. So no two rows of a run have the
+ * same time, and the time of a row that is read back tells its writer and number. Everything else
+ * follows from seed, w and k.
+ *
+ * Times do not run ahead of the clock, so a run finds no rows of earlier ones among its own. Late
+ * rows would: they have the tag "run", which also makes new series new.
  */
 #ifndef LOADGEN_WORKLOAD_H
 #define LOADGEN_WORKLOAD_H
@@ -15,6 +22,9 @@
 
 #include "loadgen/plan.h"
 
+#define WORKLOAD_BAND_NS INT64_C(600000000000)
+#define WORKLOAD_RUN_TAG "run"
+
 struct workload {
     enum plan_workload kind;
     uint32_t series;
@@ -22,6 +32,9 @@ struct workload {
     uint32_t writers;
     uint64_t seed;
     int64_t start_ns;
+    uint32_t step_ns;
+    uint32_t bands;
+    char run[16]; /* The value of WORKLOAD_RUN_TAG; "": series do not have it. */
 };
 
 enum { WORKLOAD_TAGS_MAX = 10, WORKLOAD_TEXT_MAX = 40 };
@@ -32,6 +45,9 @@ struct workload_tag {
 };
 
 void workload_init(struct workload *workload, const struct plan *plan, int64_t start_ns);
+/** As workload_init(), for the run after one that has used so many slots. */
+void workload_renew(struct workload *workload, const struct plan *plan, int64_t start_ns,
+                    uint64_t slots);
 
 const char *workload_table(const struct workload *workload);
 /** Name of a field. Static, or written to `room`, which has 16 bytes. */
@@ -47,15 +63,20 @@ int64_t workload_series_of(const struct workload *workload, const char *tag_valu
 const char *workload_series_tag(const struct workload *workload);
 
 uint32_t workload_row_series(const struct workload *workload, uint32_t writer, uint64_t row);
-static inline int64_t workload_time(const struct workload *workload, uint32_t writer, uint64_t row)
+int64_t workload_time(const struct workload *workload, uint32_t writer, uint64_t row);
+/** The number of rows that a writer has; UINT64_MAX: they do not end. */
+uint64_t workload_rows(const struct workload *workload, uint32_t writer);
+/** The first time of a slot in a band. */
+static inline int64_t workload_slot_ns(const struct workload *workload, uint32_t band,
+                                       uint64_t slot)
 {
-    return workload->start_ns + (int64_t)(row * workload->writers + writer);
+    return workload->start_ns + (int64_t)(slot * workload->step_ns) - band * WORKLOAD_BAND_NS;
 }
 /** The value of a field in a row: in hundredths for floats, else the integer itself. */
 int64_t workload_value(const struct workload *workload, uint32_t series, uint64_t row,
                        uint32_t field);
 
-/** Find the row that has this time. False: the time is from before the run. */
+/** Find the row that has this time. False: none has. */
 bool workload_locate(const struct workload *workload, int64_t time_ns, uint32_t *ret_writer,
                      uint64_t *ret_row);
 

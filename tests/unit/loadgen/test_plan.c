@@ -56,7 +56,7 @@ Test(plan, needs_no_options)
     cr_assert_eq(plan.connections, 2);
     cr_assert_eq(plan.rate, 0);
     cr_assert_eq(plan.seed, 1);
-    cr_assert_not(plan.http || plan.verify || plan.quiet);
+    cr_assert_not(plan.protocol != PLAN_NATIVE || plan.verify || plan.quiet);
     cr_assert_null(plan.json);
 }
 
@@ -90,6 +90,9 @@ Test(plan, takes_what_is_allowed_up_to_its_limits)
                                        "--workload random",
                                        "--workload tsbs",
                                        "--json -",
+                                       "--protocol messages --connections 100000 --threads 2",
+                                       "--protocol http --target [::1]:80",
+                                       "--find-max 0.5 --warmup 0",
                                        "--verify --quiet"};
     static const char *const bad[] = {"--series 0",
                                       "--series 100000001",
@@ -115,6 +118,16 @@ Test(plan, takes_what_is_allowed_up_to_its_limits)
                                       "--protocol tcp",
                                       "--workload rowss",
                                       "--what",
+                                      "--in-flight 2",
+                                      "--threads 2",
+                                      "--find-max 0",
+                                      "--target a:1",
+                                      "--protocol http --target a",
+                                      "--protocol http --target a:1 --verify",
+                                      "--protocol messages --connections 100001",
+                                      "--protocol messages --batch 3 --in-flight 2",
+                                      "--protocol messages --workload replay f",
+                                      "--workload single --batch 2",
                                       "word",
                                       "--workload replay",
                                       "--workload replay f --verify",
@@ -150,7 +163,7 @@ Test(plan, every_connection_has_a_series_and_tsbs_its_ten_fields)
 
 Test(plan, workloads_are_called_what_they_are_asked_for_by)
 {
-    for (int i = WORKLOAD_RANDOM; i <= WORKLOAD_TSBS; i++) {
+    for (int i = WORKLOAD_RANDOM; i < WORKLOAD_REPLAY; i++) {
         char line[64];
 
         (void)snprintf(line, sizeof line, "--workload %s",

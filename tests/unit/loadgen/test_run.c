@@ -9,7 +9,7 @@
 
 enum { SECOND_NS = 1000000000 };
 
-static struct run run = {.plan = {.connections = 2, .batch = 2},
+static struct run run = {.plan = {.writers = 2, .batch = 2},
                          .replay_lock = PTHREAD_MUTEX_INITIALIZER};
 static struct run_writer writer = {.run = &run, .text_lock = PTHREAD_MUTEX_INITIALIZER};
 
@@ -35,6 +35,14 @@ Test(run, has_rows_due_at_the_rate_of_all_connections_together)
     run.plan.rate = 100; /* Of two connections: 50 rows/s each. */
     cr_assert_eq(run_due_ns(&writer, 0), 5);
     cr_assert_eq(run_due_ns(&writer, 100), 2ull * SECOND_NS + 5);
+}
+
+Test(run, has_all_rows_of_a_second_due_at_once_in_bursts)
+{
+    run.plan.workload = WORKLOAD_BURSTS;
+    run.plan.rate = 100;
+    cr_assert_eq(run_due_ns(&writer, 49), 0);
+    cr_assert_eq(run_due_ns(&writer, 50), SECOND_NS);
 }
 
 Test(run, stops_pacing_when_it_is_interrupted)

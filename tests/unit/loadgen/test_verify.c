@@ -11,7 +11,8 @@ enum { SENT = 100, ACKNOWLEDGED = 50 };
 
 static struct run_writer writer = {.sent = SENT};
 static struct run run = {
-    .plan = {.workload = WORKLOAD_ROWS, .series = 1, .fields = 1, .connections = 1},
+    .plan = {.workload = WORKLOAD_ROWS, .series = 1, .fields = 1, .writers = 1},
+    .slots = SENT,
     .writers = &writer};
 
 static struct site {
@@ -114,6 +115,12 @@ Test(verify, rows_that_arrive_meanwhile_are_not_doubled)
 Test(verify, finds_a_doubled_row_among_those_that_arrive)
 {
     expect((struct site){.stored = ACKNOWLEDGED, .twice = 1, .arrivals = 1}, 0, 1);
+}
+
+Test(verify, only_a_message_that_was_sent_again_may_be_applied_again)
+{
+    writer.messages.sent_again = 3;
+    expect((struct site){.stored = ACKNOWLEDGED, .twice = 4}, 0, 1);
 }
 
 Test(verify, an_acknowledged_row_that_arrives_meanwhile_was_lost)

@@ -10,12 +10,13 @@
 
 enum { SERIES = 103, WRITERS = 4, START_NS = 1000 };
 
-static const enum plan_workload kinds[] = {WORKLOAD_RANDOM, WORKLOAD_ROWS, WORKLOAD_TSBS};
+static const enum plan_workload kinds[] = {WORKLOAD_RANDOM,  WORKLOAD_ROWS, WORKLOAD_TSBS,
+                                           WORKLOAD_SENSORS, WORKLOAD_LATE, WORKLOAD_NEW_SERIES};
 
 static struct workload make(enum plan_workload kind)
 {
     struct plan plan = {
-        .workload = kind, .series = SERIES, .fields = 10, .connections = WRITERS, .seed = 7};
+        .workload = kind, .series = SERIES, .fields = 10, .writers = WRITERS, .seed = 7};
     struct workload workload;
 
     workload_init(&workload, &plan, START_NS);
@@ -36,6 +37,38 @@ Test(workload, a_time_names_the_writer_and_the_row)
     cr_assert_not(workload_locate(&workload, START_NS - 1, &writer, &row));
     cr_assert_not(workload_locate(&workload, INT64_MIN, &writer, &row));
     cr_assert(workload_locate(&workload, INT64_MAX, &writer, &row));
+}
+
+Test(workload, one_row_in_ten_is_late_and_found_only_at_its_own_time)
+{
+    struct workload workload = make(WORKLOAD_LATE);
+    uint32_t writer, late = 0;
+    uint64_t found;
+
+    for (uint64_t row = 0; row < 2000; row++) {
+        int64_t at = workload_time(&workload, 3, row);
+
+        cr_assert(workload_locate(&workload, at, &writer, &found) && writer == 3 && found == row);
+        cr_assert_not(workload_locate(&workload, at - WORKLOAD_BAND_NS, &writer, &found));
+        late += at < START_NS;
+    }
+    cr_assert(late > 150 && late < 250, "%u", late);
+}
+
+Test(workload, each_sensor_reports_once_a_round_but_not_at_the_same_place)
+{
+    enum { OWN = 1500 };
+    struct workload workload = make(WORKLOAD_SENSORS);
+    unsigned seen[OWN] = {0}, moved = 0;
+
+    workload.series = OWN * WRITERS;
+    for (uint64_t row = 0; row < 3 * OWN; row++) {
+        uint32_t series = workload_row_series(&workload, 0, row);
+
+        cr_assert_eq(seen[series / WRITERS]++, row / OWN);
+        moved += series != workload_row_series(&workload, 0, row + OWN);
+    }
+    cr_assert_gt(moved, 2 * OWN);
 }
 
 Test(workload, a_writer_writes_its_own_series_alone_and_all_of_them)

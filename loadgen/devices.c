@@ -1,0 +1,556 @@
+/*
+ * Rows as messages (client/wire/row_wire.h): one thread plays many devices, a connection each.
+ *
+ *    CLOSED --> GREETING --> READY --an error that may pass--> PAUSED --> READY
+ *       ^----------'-----------'-- broken or silent: next node --'
+ *
+ * Devices that have room take the writer's rows in turn. What a connection leaves unanswered, or
+ * gets back with an error that may pass, goes before new rows and keeps its time. So there are
+ * never more open rows than all devices may have under way.
+ */
+#include <errno.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "client/wire/level.h"
+#include "client/wire/message.h"
+#include "client/wire/row_wire.h"
+#include "loadgen/flight.h"
+#include "loadgen/run.h"
+#include "loadgen/scribe.h"
+#include "loadgen/uplink.h"
+#include "storage/base/clk.h"
+
+#define SWEEP_NS   (100 * NS_PER_MS)
+#define SILENCE_NS (10 * NS_PER_S)   /* A node that owes an answer for so long is left. */
+#define DRAIN_NS   (30 * NS_PER_S)   /* For the last answers. */
+#define CONNECT_NS (120 * NS_PER_S)  /* After this the run begins with those that are connected. */
+#define RETRY_NS   (100 * NS_PER_US) /* Between attempts of all devices that no node has taken. */
+
+enum {
+    ADDRESSES_MAX = 4 * PLAN_NODES_MAX,
+    GREETINGS_MAX = 128, /* At a time: more would overflow the nodes' backlogs. */
+    EVENTS_MAX = 256,
+    TURN_WRITES = 64, /* Then answers are read again. */
+    ANSWER_MAX = 4096,
+    GREETING_NUMBER = 1, /* Those of rows follow. */
+};
+
+enum device_state { CLOSED, GREETING, READY, PAUSED };
+enum queue_name { TO_OPEN, TO_WRITE, QUEUES };
+
+struct device {
+    struct uplink uplink; /* First: events point to it. */
+    struct flight flight;
+    struct bytes rest; /* The beginning of an answer. */
+    enum device_state state;
+    uint64_t heard_ns; /* Since when it waits for the node. */
+    uint64_t until_ns; /* CLOSED and PAUSED last until then. */
+    uint32_t address;  /* Its place in `addresses`. */
+    uint32_t failures; /* Addresses that it has tried in vain since it was ready or waited. */
+    bool settled;      /* It was ready, or has tried all addresses. */
+    bool leaving;      /* It goes to the next node when all its messages are answered. */
+    bool queued[QUEUES];
+    struct device *next[QUEUES];
+};
+
+struct devices {
+    struct run_writer *writer;
+    const struct run *run;
+    int epoll;
+    struct addrinfo *found[PLAN_NODES_MAX]; /* Owned. */
+    const struct addrinfo *addresses[ADDRESSES_MAX];
+    uint32_t address_count;
+    struct device *all;                /* Owned. */
+    uint32_t count, greeting, settled; /* Numbers of devices. */
+    struct device *first[QUEUES], *last[QUEUES];
+    struct flight_message *again; /* Owned: messages that wait to be sent again. */
+    uint32_t again_count;
+    uint64_t row, end_row; /* The next new row, and the first that is not to be sent. */
+    uint64_t open;         /* Rows that were sent, and neither acknowledged nor refused for good. */
+    uint64_t now_ns, swept_ns;
+    bool refused; /* The site will not take this load. */
+    struct scribe scribe;
+    struct bytes in, out;
+};
+
+/* ---- Queues -------------------------------------------------------------------------------- */
+
+static void push(struct devices *devices, enum queue_name queue, struct device *device)
+{
+    if (device->queued[queue])
+        return;
+    device->queued[queue] = true;
+    device->next[queue] = NULL;
+    if (devices->first[queue] == NULL)
+        devices->first[queue] = device;
+    else
+        devices->last[queue]->next[queue] = device;
+    devices->last[queue] = device;
+}
+
+static struct device *pop(struct devices *devices, enum queue_name queue)
+{
+    struct device *device = devices->first[queue];
+
+    devices->first[queue] = device->next[queue];
+    device->queued[queue] = false;
+    return device;
+}
+
+static bool can_write(const struct devices *devices, const struct device *device)
+{
+    return device->state == READY && !device->uplink.blocked &&
+           flight_room(&device->flight) >= devices->run->plan.batch;
+}
+
+static void offer(struct devices *devices, struct device *device)
+{
+    if (can_write(devices, device))
+        push(devices, TO_WRITE, device);
+}
+
+/* ---- Connections --------------------------------------------------------------------------- */
+
+static void settle(struct devices *devices, struct device *device)
+{
+    devices->settled += !device->settled;
+    device->settled = true;
+    device->failures = 0;
+}
+
+/* Go on to the next node. It counts as an error if messages suffer, or no node takes the device. */
+static void drop(struct devices *devices, struct device *device, enum err err)
+{
+    bool hopeless = device->state == GREETING && ++device->failures == devices->address_count;
+
+    if (hopeless || !flight_is_empty(&device->flight))
+        run_error(devices->writer, err == ERR_END ? MILLRACE_IO : (enum millrace_code)err,
+                  err_detail());
+    while (
+        flight_take(&device->flight, device->flight.oldest, &devices->again[devices->again_count]))
+        devices->again_count++;
+    devices->greeting -= device->state == GREETING;
+    devices->writer->messages.dropped += device->state != GREETING;
+    uplink_close(&device->uplink);
+    bytes_clear(&device->rest);
+    device->state = CLOSED;
+    device->leaving = false;
+    device->address = (device->address + 1) % devices->address_count;
+    if (hopeless) {
+        settle(devices, device);
+        device->until_ns = devices->now_ns + devices->run->plan.connections * (uint64_t)RETRY_NS;
+    } else {
+        push(devices, TO_OPEN, device);
+    }
+}
+
+static size_t begin_frame(struct bytes *out)
+{
+    size_t at = out->size;
+
+    (void)bytes_add(out, sizeof(struct frame_header));
+    return at;
+}
+
+static void end_frame(struct bytes *out, size_t at, uint16_t type, uint64_t number)
+{
+    struct frame_header header = {.type = type, .request = number};
+
+    if (out->failed)
+        return;
+    frame_seal(&header, out->data + at + sizeof header, out->size - at - sizeof header);
+    memcpy(out->data + at, &header, sizeof header);
+}
+
+static enum err ask(struct devices *devices, struct device *device, uint16_t type)
+{
+    static const char agent[] = "millrace-loadgen " MILLRACE_VERSION_TEXT LEVEL_SAID;
+    const char *token = login_token(&devices->run->login), *database = devices->run->plan.database;
+    struct message_hello hello = {
+        .version = PROTOCOL_VERSION, .role = ROLE_CLIENT, .agent = {agent, sizeof agent - 1}};
+    struct row_wire_use use = {{database, (uint32_t)strlen(database)}, {"ns", 2}};
+
+    if (type == FRAME_AUTH && token == NULL)
+        type = FRAME_USE;
+    bytes_clear(&devices->out);
+    (void)begin_frame(&devices->out);
+    if (type == FRAME_HELLO)
+        message_put_hello(&hello, &devices->out);
+    else if (type == FRAME_AUTH)
+        bytes_put(&devices->out, token, strlen(token));
+    else
+        row_wire_put_use(&use, &devices->out);
+    end_frame(&devices->out, 0, type, GREETING_NUMBER);
+    return uplink_send(&device->uplink, &devices->out);
+}
+
+static uint32_t number_of(const struct devices *devices, const struct device *device)
+{
+    return (uint32_t)(device - devices->all) * devices->run->plan.writers + devices->writer->number;
+}
+
+static void open_some(struct devices *devices)
+{
+    while (devices->greeting < GREETINGS_MAX && devices->first[TO_OPEN] != NULL) {
+        struct device *device = pop(devices, TO_OPEN);
+        enum err err =
+            uplink_open(&device->uplink, devices->epoll, devices->addresses[device->address],
+                        number_of(devices, device), devices->run->tls);
+
+        device->state = GREETING;
+        device->heard_ns = devices->now_ns;
+        devices->greeting++;
+        if (err == ERR_OK)
+            err = ask(devices, device, FRAME_HELLO);
+        if (err != ERR_OK)
+            drop(devices, device, err);
+    }
+}
+
+/* Do what time has made due. */
+static void sweep(struct devices *devices, struct device *device)
+{
+    bool waits = device->state == GREETING || !flight_is_empty(&device->flight);
+
+    if (waits && devices->now_ns > device->heard_ns + SILENCE_NS)
+        drop(devices, device, err_set(ERR_TIMEOUT, "a node did not answer for 10 s"));
+    if (devices->now_ns < device->until_ns)
+        return;
+    if (device->state == CLOSED) {
+        push(devices, TO_OPEN, device);
+    } else if (device->state == PAUSED && !device->leaving) {
+        device->state = READY;
+        offer(devices, device);
+    } else if (device->state == PAUSED && !waits) {
+        drop(devices, device, ERR_END);
+    }
+}
+
+/* ---- Answers ------------------------------------------------------------------------------- */
+
+static enum err misnumbered(struct devices *devices, uint64_t number)
+{
+    devices->writer->messages.misnumbered++;
+    return err_set(ERR_SEQUENCE, "message %llu was answered, and was not under way",
+                   (unsigned long long)number);
+}
+
+static enum err take_stored(struct devices *devices, struct device *device, uint64_t first,
+                            uint32_t count)
+{
+    struct run_writer *writer = devices->writer;
+    struct flight_message message;
+    uint32_t good = 0;
+
+    for (; good < count && flight_take(&device->flight, first + good, &message); good++) {
+        histogram_record(&writer->latency, devices->now_ns - message.since_ns);
+        if (devices->run->plan.verify)
+            ledger_acknowledge(&writer->ledger, message.row);
+    }
+    devices->open -= good;
+    run_count(writer, good, (uint64_t)good * devices->run->plan.fields, good);
+    return good == count ? ERR_OK : misnumbered(devices, first + good);
+}
+
+static enum err take_error(struct devices *devices, struct device *device, uint64_t number,
+                           const struct message_error *error)
+{
+    enum err err =
+        error->code > ERR_END && error->code <= ERR_DENIED ? (enum err)error->code : ERR_IO;
+    bool lasting = err == ERR_VERSION || err == ERR_DENIED || err == ERR_INVALID ||
+                   err == ERR_TYPE_CONFLICT || err == ERR_NOT_FOUND;
+    struct flight_message message;
+    char text[RUN_TEXT_MAX];
+
+    (void)snprintf(text, sizeof text, "%s%.*s",
+                   device->state == GREETING ? "messages are refused: " : "", (int)error->text.size,
+                   error->text.data);
+    if (number <= GREETING_NUMBER) {
+        if (lasting && !devices->writer->begun) {
+            devices->refused = true;
+            run_error(devices->writer, (enum millrace_code)err, text);
+        }
+        return err_set(err, "%s", text);
+    }
+    if (!flight_take(&device->flight, number, &message))
+        return misnumbered(devices, number);
+    run_error(devices->writer, (enum millrace_code)err, text);
+    if (error->retry_ms == 0) {
+        devices->open--;
+        devices->refused |= lasting;
+        return ERR_OK;
+    }
+    devices->again[devices->again_count++] = message;
+    device->state = PAUSED;
+    device->leaving |= err == ERR_UNAVAILABLE;
+    device->until_ns =
+        device->leaving ? 0 : devices->now_ns + error->retry_ms * (uint64_t)NS_PER_MS;
+    return ERR_OK;
+}
+
+static enum err take_frame(struct devices *devices, struct device *device,
+                           const struct frame_header *header, const uint8_t *payload)
+{
+    struct reader reader = reader_on(payload, header->size);
+    enum err err = frame_check_payload(header, payload);
+    struct message_error error;
+
+    if (err != ERR_OK)
+        return err;
+    device->heard_ns = devices->now_ns;
+    if (header->type == FRAME_ROW_OK && header->size == sizeof(uint32_t))
+        return take_stored(devices, device, header->request, reader_u32(&reader));
+    if (header->type == FRAME_ERROR) {
+        err = message_get_error(payload, header->size, &error);
+        return err == ERR_OK ? take_error(devices, device, header->request, &error) : err;
+    }
+    if (device->state == GREETING &&
+        (header->type == FRAME_HELLO_OK || header->type == FRAME_AUTH_OK))
+        return ask(devices, device, header->type == FRAME_HELLO_OK ? FRAME_AUTH : FRAME_USE);
+    if (device->state != GREETING || header->type != FRAME_USE_OK)
+        return err_set(ERR_INVALID, "an answer of type %u was not asked for", header->type);
+    device->state = READY;
+    devices->greeting--;
+    settle(devices, device);
+    return ERR_OK;
+}
+
+static enum err take_frames(struct devices *devices, struct device *device)
+{
+    const struct bytes *in = &devices->in;
+    struct frame_header header;
+    size_t at = 0;
+
+    for (; in->size - at >= sizeof header; at += sizeof header + header.size) {
+        enum err err = frame_check_header(in->data + at, &header);
+
+        if (err != ERR_OK)
+            return err;
+        if (header.size > ANSWER_MAX)
+            return err_set(ERR_TOO_LARGE, "an answer of %u bytes", header.size);
+        if (in->size - at - sizeof header < header.size)
+            break;
+        err = take_frame(devices, device, &header, in->data + at + sizeof header);
+        if (err != ERR_OK)
+            return err;
+    }
+    if (at < in->size)
+        bytes_put(&device->rest, in->data + at, in->size - at);
+    return device->rest.failed ? err_set(ERR_NO_MEMORY, "the beginning of an answer") : ERR_OK;
+}
+
+static void serve(struct devices *devices, struct device *device, uint32_t events)
+{
+    enum err ended, err;
+
+    bytes_clear(&devices->in);
+    if (device->rest.size > 0)
+        bytes_put(&devices->in, device->rest.data, device->rest.size);
+    bytes_clear(&device->rest);
+    ended = uplink_serve(&device->uplink, events, &devices->in);
+    devices->now_ns = clk_now_ns();
+    err = take_frames(devices, device);
+    if (err != ERR_OK || ended != ERR_OK)
+        drop(devices, device, err != ERR_OK ? err : ended);
+    else
+        offer(devices, device);
+}
+
+/* ---- Messages ------------------------------------------------------------------------------ */
+
+/* When the next message is to be sent; UINT64_MAX: there is none. */
+static uint64_t next_due_ns(const struct devices *devices)
+{
+    uint64_t due_ns = run_due_ns(devices->writer, devices->row);
+
+    if (devices->again_count > 0)
+        return 0;
+    return devices->row < devices->end_row && due_ns < devices->run->end_ns ? due_ns : UINT64_MAX;
+}
+
+static void write_once(struct devices *devices, struct device *device)
+{
+    struct run_writer *writer = devices->writer;
+    const struct plan *plan = &devices->run->plan;
+    uint64_t due_ns;
+    enum err err;
+
+    if (plan->verify && ledger_reserve(&writer->ledger, devices->row + plan->batch) != ERR_OK) {
+        run_error(writer, MILLRACE_NO_MEMORY, err_detail());
+        devices->end_row = devices->row;
+    }
+    devices->now_ns = clk_now_ns();
+    if (flight_is_empty(&device->flight))
+        device->heard_ns = devices->now_ns;
+    bytes_clear(&devices->out);
+    for (uint32_t i = 0; i < plan->batch && (due_ns = next_due_ns(devices)) <= devices->now_ns;
+         i++) {
+        struct flight_message message = {devices->row, due_ns != 0 ? due_ns : devices->now_ns};
+        size_t at = begin_frame(&devices->out);
+
+        if (devices->again_count > 0) {
+            message = devices->again[--devices->again_count];
+            writer->messages.sent_again++;
+        } else {
+            devices->row++;
+            devices->open++;
+        }
+        scribe_put(&devices->scribe, message.row, &devices->out);
+        end_frame(&devices->out, at, FRAME_ROW, flight_add(&device->flight, message));
+    }
+    err = uplink_send(&device->uplink, &devices->out);
+    if (err != ERR_OK)
+        drop(devices, device, err);
+}
+
+/* Returns how long there is nothing more to write. */
+static uint64_t write_some(struct devices *devices)
+{
+    for (uint32_t writes = 0; devices->first[TO_WRITE] != NULL;) {
+        uint64_t due_ns = next_due_ns(devices);
+        struct device *device;
+
+        if (due_ns > devices->now_ns)
+            return due_ns - devices->now_ns > RUN_TICK_NS ? due_ns - devices->now_ns : RUN_TICK_NS;
+        if (writes >= TURN_WRITES)
+            return 0;
+        device = pop(devices, TO_WRITE);
+        while (can_write(devices, device) && next_due_ns(devices) <= devices->now_ns) {
+            write_once(devices, device);
+            writes++;
+            if (devices->run->plan.rate > 0)
+                break; /* Each gets its part of the rate. */
+        }
+        offer(devices, device);
+    }
+    return UINT64_MAX;
+}
+
+/* ---- The loop ------------------------------------------------------------------------------ */
+
+static void turn(struct devices *devices, uint64_t wait_ns)
+{
+    struct pollfd any = {.fd = devices->epoll, .events = POLLIN};
+    struct epoll_event events[EVENTS_MAX];
+    int count = 0;
+
+    open_some(devices);
+    /* An epoll waits only whole milliseconds. */
+    if (wait_ns >= SWEEP_NS)
+        count = epoll_wait(devices->epoll, events, EVENTS_MAX, SWEEP_NS / NS_PER_MS);
+    else if (wait_ns == 0 || ppoll(&any, 1, &(struct timespec){0, (long)wait_ns}, NULL) > 0)
+        count = epoll_wait(devices->epoll, events, EVENTS_MAX, 0);
+    for (int i = 0; i < count; i++)
+        serve(devices, events[i].data.ptr, events[i].events);
+    devices->now_ns = clk_now_ns();
+    if (devices->now_ns - devices->swept_ns < SWEEP_NS)
+        return;
+    devices->swept_ns = devices->now_ns;
+    for (uint32_t i = 0; i < devices->count; i++)
+        sweep(devices, &devices->all[i]);
+}
+
+static bool is_stopped(const struct devices *devices)
+{
+    return devices->refused || atomic_load_explicit(&devices->run->stop, memory_order_relaxed);
+}
+
+static void play(struct devices *devices)
+{
+    struct run_writer *writer = devices->writer;
+    uint64_t deadline_ns = devices->now_ns + CONNECT_NS;
+
+    while (devices->settled < devices->count && devices->now_ns < deadline_ns &&
+           !is_stopped(devices))
+        turn(devices, SWEEP_NS);
+    for (uint32_t i = 0; i < devices->count; i++)
+        writer->messages.connected += devices->all[i].state == READY;
+    if (writer->messages.connected == 0)
+        return;
+    run_begin(writer);
+    devices->now_ns = clk_now_ns();
+    while (devices->now_ns < devices->run->end_ns && next_due_ns(devices) != UINT64_MAX &&
+           !is_stopped(devices))
+        turn(devices, write_some(devices));
+    writer->sent = devices->end_row = devices->row;
+    deadline_ns = devices->now_ns + DRAIN_NS;
+    while (devices->open > 0 && devices->now_ns < deadline_ns)
+        turn(devices, write_some(devices));
+    writer->ended_ns = devices->now_ns;
+    for (; devices->open > 0; devices->open--)
+        run_error(writer, MILLRACE_TIMEOUT, "a message was not acknowledged 30 s after the end");
+}
+
+static void resolve(struct devices *devices, uint32_t node)
+{
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *at;
+    char port[8];
+
+    (void)snprintf(port, sizeof port, "%u", devices->run->nodes[node].native_port);
+    if (getaddrinfo(devices->run->nodes[node].host, port, &hints, &devices->found[node]) != 0)
+        return;
+    for (at = devices->found[node]; at != NULL && devices->address_count < ADDRESSES_MAX;
+         at = at->ai_next)
+        devices->addresses[devices->address_count++] = at;
+}
+
+static enum err prepare(struct devices *devices)
+{
+    const struct run *run = devices->run;
+    uint32_t number = devices->writer->number;
+    uint32_t count = (run->plan.connections - number + run->plan.writers - 1) / run->plan.writers;
+
+    devices->epoll = epoll_create1(EPOLL_CLOEXEC);
+    if (devices->epoll < 0)
+        return err_set(ERR_IO, "epoll: %s", strerror(errno));
+    for (uint32_t n = 0; n < run->node_count; n++)
+        resolve(devices, n);
+    if (devices->address_count == 0)
+        return err_set(ERR_IO, "%s has no address", run->nodes[0].host);
+    devices->all = calloc(count, sizeof *devices->all);
+    devices->again = calloc((size_t)count * run->plan.in_flight, sizeof *devices->again);
+    if (devices->all == NULL || devices->again == NULL ||
+        !scribe_init(&devices->scribe, &run->workload, number))
+        return err_set(ERR_NO_MEMORY, "%u connections", count);
+    for (; devices->count < count; devices->count++) {
+        struct device *device = &devices->all[devices->count];
+
+        if (!flight_init(&device->flight, run->plan.in_flight, GREETING_NUMBER + 1))
+            return err_set(ERR_NO_MEMORY, "%u connections", count);
+        device->address = number_of(devices, device) % devices->address_count;
+        push(devices, TO_OPEN, device);
+    }
+    devices->end_row = workload_rows(&run->workload, number);
+    devices->now_ns = clk_now_ns();
+    return ERR_OK;
+}
+
+void devices_writer(struct run_writer *writer)
+{
+    struct devices devices = {.writer = writer, .run = writer->run};
+    enum err err = prepare(&devices);
+
+    if (err == ERR_OK)
+        play(&devices);
+    else
+        run_error(writer, (enum millrace_code)err, err_detail());
+    for (uint32_t i = 0; i < devices.count; i++) {
+        uplink_close(&devices.all[i].uplink);
+        flight_fini(&devices.all[i].flight);
+        bytes_fini(&devices.all[i].rest);
+    }
+    for (uint32_t n = 0; n < PLAN_NODES_MAX; n++) {
+        if (devices.found[n] != NULL)
+            freeaddrinfo(devices.found[n]);
+    }
+    if (devices.epoll >= 0)
+        (void)close(devices.epoll);
+    scribe_fini(&devices.scribe);
+    bytes_fini(&devices.in);
+    bytes_fini(&devices.out);
+    free(devices.again);
+    free(devices.all);
+}

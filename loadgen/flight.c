@@ -1,0 +1,50 @@
+#include "loadgen/flight.h"
+
+#include <stdlib.h>
+
+#include "storage/base/check.h"
+
+bool flight_init(struct flight *flight, uint32_t most, uint64_t first)
+{
+    uint32_t size = 1;
+
+    while (size < 2 * most)
+        size *= 2;
+    *flight = (struct flight){.oldest = first, .next = first, .mask = size - 1, .left = most};
+    flight->places = calloc(size, sizeof *flight->places);
+    return flight->places != NULL;
+}
+
+void flight_fini(struct flight *flight)
+{
+    free(flight->places);
+}
+
+uint32_t flight_room(const struct flight *flight)
+{
+    uint32_t places = flight->mask + 1 - (uint32_t)(flight->next - flight->oldest);
+
+    return places < flight->left ? places : flight->left;
+}
+
+uint64_t flight_add(struct flight *flight, struct flight_message message)
+{
+    DCHECK(flight_room(flight) > 0);
+    flight->left--;
+    flight->places[flight->next & flight->mask] = message;
+    return flight->next++;
+}
+
+bool flight_take(struct flight *flight, uint64_t number, struct flight_message *ret_message)
+{
+    struct flight_message *place = &flight->places[number & flight->mask];
+
+    if (number < flight->oldest || number >= flight->next || place->since_ns == 0)
+        return false;
+    *ret_message = *place;
+    place->since_ns = 0;
+    flight->left++;
+    while (!flight_is_empty(flight) && flight->places[flight->oldest & flight->mask].since_ns == 0)
+        flight->oldest++;
+    return true;
+}

@@ -1,0 +1,340 @@
+#include "loadgen/page.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <math.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "client/millrace.h"
+#include "loadgen/chart.h"
+#include "loadgen/html.h"
+#include "loadgen/machine.h"
+#include "loadgen/report.h"
+
+static_assert((int)TIMELINE_STEPS_MAX <= CHART_POINTS_MAX, "a point for each step");
+static_assert((int)USAGE_SAMPLES_MAX <= CHART_POINTS_MAX, "a point for each sample");
+static_assert((int)PLAN_NODES_MAX < CHART_LINES_MAX, "a line for each node, and the generator's");
+
+enum { MIB = 1 << 20 };
+
+static const char *const colors[PLAN_NODES_MAX] = {"c0", "c1", "c2", "c3", "c4",
+                                                   "c5", "c6", "c7", "c8"};
+
+/* ---- At a glance --------------------------------------------------------------------------- */
+
+static void write_verdict(FILE *out, const struct result *result)
+{
+    const struct run_verdict *verdict = &result->verdict;
+
+    if (result_has_faults(result))
+        fputs("<p class='verdict bad'><b>Failed.</b> ", out);
+    else if (result->acknowledged == 0)
+        fputs("<p class='verdict bad'><b>Nothing was acknowledged.</b> ", out);
+    else if (verdict->done)
+        fputs("<p class='verdict good'><b>Verified.</b> ", out);
+    else
+        fputs("<p class=verdict><b>Not verified.</b> The rows were not read back. ", out);
+    if (verdict->done) {
+        html_count(out, verdict->acknowledged);
+        fputs(" rows acknowledged, ", out);
+        html_count(out, verdict->read);
+        fprintf(out, " read back: %" PRIu64 " lost, %" PRIu64 " doubled, %" PRIu64 " invented. ",
+                verdict->lost, verdict->doubled, verdict->invented);
+    }
+    if (result->messages.misnumbered > 0)
+        fprintf(out, "%" PRIu64 " answers named messages that were not under way. ",
+                result->messages.misnumbered);
+    if (verdict->done && result->messages.sent_again > 0)
+        fprintf(out, "%" PRIu64 " messages were sent again, %" PRIu64 " replaced themselves. ",
+                result->messages.sent_again, verdict->replaced);
+    html_text(out, verdict->first);
+    fputs("</p>", out);
+}
+
+static void write_tile(FILE *out, const char *name, double value, const char *unit)
+{
+    fprintf(out, "<div><small>%s</small><b>", name);
+    html_number(out, value);
+    fprintf(out, " <small>%s</small></b></div>", unit);
+}
+
+static double latency_ms(const struct result *result, double percent)
+{
+    return result->tally.counts.rows == 0 ? NAN : tally_ms(&result->tally, percent);
+}
+
+static void write_header(FILE *out, const struct result *result, const struct search *search)
+{
+    const struct tally *tally = &result->tally;
+
+    fputs("<header><p class=brand>Millrace load test</p><h1>", out);
+    if (search->count == 0) {
+        html_number(out, tally_per_s(tally, tally->counts.rows));
+        fputs(" rows a second", out);
+    } else if (search->best > 0) {
+        html_number(out, (double)search->best);
+        fprintf(out, " rows a second keep a P99 of %g&nbsp;ms", result->plan.p99_ms);
+    } else {
+        fprintf(out, "No rate kept a P99 of %g&nbsp;ms", result->plan.p99_ms);
+    }
+    fputs("</h1><p>", out);
+    report_title(out, result);
+    fputs("</p>", out);
+    write_verdict(out, result);
+    fputs("</header>\n<div class=tiles>", out);
+    write_tile(out, "Acknowledged", tally_per_s(tally, tally->counts.points), "points/s");
+    write_tile(out, "Median latency", latency_ms(result, 50), "ms");
+    write_tile(out, "P99 latency", latency_ms(result, 99), "ms");
+    write_tile(out, "The generator took", round(result->own_share * 1000) / 10, "% of the cores");
+    fputs("</div>\n", out);
+}
+
+/* ---- Charts -------------------------------------------------------------------------------- */
+
+static void begin_chart(struct chart *chart, const struct result *result, const char *title,
+                        const char *unit)
+{
+    *chart = (struct chart){.title = title,
+                            .unit = unit,
+                            .seconds = result->whole_s,
+                            .warmup_s = result->whole_s - result->tally.seconds};
+}
+
+static void add_line(struct chart *chart, const char *name, const char *color)
+{
+    chart->lines[chart->line_count].name = name;
+    chart->lines[chart->line_count++].color = color;
+}
+
+static void write_rate(FILE *out, const struct result *result, bool errors)
+{
+    struct chart chart;
+
+    begin_chart(&chart, result, errors ? "Failures" : "Rate",
+                errors ? "errors a second" : "acknowledged rows a second");
+    add_line(&chart, errors ? "errors/s" : "rows/s", errors ? "bad" : "c0");
+    chart.wide = chart.filled = true;
+    chart.count = result->timeline.count;
+    for (uint32_t i = 0; i < chart.count; i++) {
+        const struct timeline_step *step = &result->timeline.steps[i];
+
+        chart.at_s[i] = step->end_s - step->seconds / 2;
+        chart.lines[0].values[i] = (double)(errors ? step->errors : step->rows) / step->seconds;
+    }
+    chart_write(out, &chart);
+}
+
+static void write_latency(FILE *out, const struct result *result)
+{
+    struct chart chart;
+
+    begin_chart(&chart, result, "Latency", "ms, logarithmic");
+    add_line(&chart, "P50", "c0");
+    add_line(&chart, "P99", "c1");
+    add_line(&chart, "max", "soft");
+    chart.logarithmic = true;
+    chart.count = result->timeline.count;
+    for (uint32_t i = 0; i < chart.count; i++) {
+        const struct timeline_step *step = &result->timeline.steps[i];
+
+        chart.at_s[i] = step->end_s - step->seconds / 2;
+        chart.lines[0].values[i] = step->p50_ms;
+        chart.lines[1].values[i] = step->p99_ms;
+        chart.lines[2].values[i] = step->max_ms;
+    }
+    chart_write(out, &chart);
+}
+
+/* What a node used between a sample and the next. NAN: it did not answer, or started again. */
+static double used_s(const struct usage_sample *sample, uint32_t node)
+{
+    double used = sample[1].cpu_s[node] - sample[0].cpu_s[node];
+
+    return used >= 0 ? used : NAN;
+}
+
+static void write_cpu(FILE *out, const struct result *result)
+{
+    const struct usage *usage = &result->usage;
+    struct chart chart;
+
+    begin_chart(&chart, result, "CPU", "% of one core");
+    for (uint32_t n = 0; n < usage->node_count; n++)
+        add_line(&chart, usage->nodes[n].name, colors[n]);
+    add_line(&chart, "generator", "soft");
+    chart.wide = usage->node_count == 0;
+    for (uint32_t i = 0; i + 1 < usage->count; i++) {
+        const struct usage_sample *sample = &usage->samples[i];
+        double seconds = sample[1].at_s - sample[0].at_s;
+
+        chart.at_s[chart.count++] = sample->at_s + seconds / 2;
+        for (uint32_t n = 0; n < usage->node_count; n++)
+            chart.lines[n].values[i] = 100 * used_s(sample, n) / seconds;
+        chart.lines[usage->node_count].values[i] =
+            100 * (sample[1].own_cpu_s - sample[0].own_cpu_s) / seconds;
+    }
+    chart_write(out, &chart);
+}
+
+static void write_memory(FILE *out, const struct result *result)
+{
+    const struct usage *usage = &result->usage;
+    struct chart chart;
+
+    begin_chart(&chart, result, "Memory", "MiB resident");
+    for (uint32_t n = 0; n < usage->node_count; n++)
+        add_line(&chart, usage->nodes[n].name, colors[n]);
+    for (uint32_t i = 0; i < usage->count; i++) {
+        chart.at_s[chart.count++] = usage->samples[i].at_s;
+        for (uint32_t n = 0; n < usage->node_count; n++)
+            chart.lines[n].values[i] = usage->samples[i].memory_bytes[n] / MIB;
+    }
+    chart_write(out, &chart);
+}
+
+/* ---- Tables -------------------------------------------------------------------------------- */
+
+static void write_cell(FILE *out, double value, const char *unit)
+{
+    fputs("<td>", out);
+    html_number(out, value);
+    fprintf(out, " %s", isfinite(value) ? unit : "");
+}
+
+static void write_percentiles(FILE *out, const struct result *result)
+{
+    static const double percents[] = {50, 75, 90, 99, 99.9, 99.99, 100};
+    double most = tally_ms(&result->tally, 100);
+
+    fprintf(out, "<section><h2>Percentiles <small>from %s to the answer</small></h2><table>",
+            result->plan.rate > 0 ? "the time due" : "the request");
+    for (size_t i = 0; i < sizeof percents / sizeof *percents; i++) {
+        if (percents[i] < 100)
+            fprintf(out, "\n<tr><th>P%g", percents[i]);
+        else
+            fputs("\n<tr><th>max", out);
+        fprintf(out, "<td class=bar><div style='width:%.1f%%'></div>",
+                most > 0 ? 100 * tally_ms(&result->tally, percents[i]) / most : 0);
+        write_cell(out, latency_ms(result, percents[i]), "ms");
+    }
+    fputs("</table></section>\n", out);
+}
+
+static void write_search(FILE *out, const struct search *search)
+{
+    fputs("<section class=wide><h2>Rates tried <small>rows a second</small></h2><div class=scroll>"
+          "<table><tr><th>asked<th>got<th>P99<th>outcome",
+          out);
+    for (uint32_t i = 0; i < search->count; i++) {
+        const struct search_trial *trial = &search->trials[i];
+        bool kept = trial->outcome == SEARCH_KEPT;
+
+        fputs(kept ? "\n<tr class=good>" : "\n<tr>", out);
+        write_cell(out, trial->rate > 0 ? (double)trial->rate : NAN, "");
+        write_cell(out, trial->rows_per_s, "");
+        write_cell(out, trial->p99_ms, "ms");
+        fprintf(out, kept && trial->rate == search->best ? "<td><b>highest %s</b>" : "<td>%s",
+                search_outcome_name(trial->outcome));
+    }
+    fputs("</table></div></section>\n", out);
+}
+
+static void write_nodes(FILE *out, const struct usage *usage)
+{
+    fputs("<section class=wide><h2>Nodes</h2><div class=scroll><table>"
+          "<tr><th>name<th>CPU time<th>most memory<th>workers<th>version<th>address",
+          out);
+    for (uint32_t n = 0; n < usage->node_count; n++) {
+        const struct usage_node *node = &usage->nodes[n];
+        double cpu_s = 0, most = NAN;
+
+        for (uint32_t i = 0; i < usage->count; i++) {
+            most = fmax(most, usage->samples[i].memory_bytes[n]);
+            cpu_s += i + 1 < usage->count ? fmax(0, used_s(&usage->samples[i], n)) : 0;
+        }
+        fputs("\n<tr><td>", out);
+        chart_label(out, colors[n], node->name);
+        write_cell(out, isnan(most) ? NAN : cpu_s, "s");
+        write_cell(out, most / MIB, "MiB");
+        write_cell(out, isnan(most) ? NAN : (double)node->workers, "");
+        fputs("<td>", out);
+        html_text(out, isnan(most) ? "no answer" : node->version);
+        fputs("<td>", out);
+        html_text(out, node->address);
+    }
+    fputs("</table></div></section>\n", out);
+}
+
+static void write_errors(FILE *out, const struct result *result)
+{
+    if (result->timeline.last.counts.errors == 0) {
+        fputs("<section class=wide><h2>Errors</h2><p>None.</p></section>\n", out);
+        return;
+    }
+    write_rate(out, result, true);
+    fputs("<section class=wide><h2>Errors</h2><table>", out);
+    for (int c = 0; c < RUN_CODES; c++) {
+        if (result->errors[c] == 0)
+            continue;
+        fprintf(out, "<tr><td class=bad>%s<td>", millrace_code_name((enum millrace_code)c));
+        html_count(out, result->errors[c]);
+    }
+    fputs("</table><p>The last one: <code>", out);
+    html_text(out, result->last_error);
+    fputs("</code></p></section>\n", out);
+}
+
+static void write_setting(FILE *out, const struct result *result, int argc, char **argv)
+{
+    time_t began = (time_t)(result->began_ns / 1000000000);
+    char text[512], *command = NULL;
+    size_t size = 0;
+    FILE *memory = open_memstream(&command, &size);
+    struct tm parts = {0};
+
+    fputs("<section class=wide><h2>This run</h2><dl><dt>Command<dd><code>", out);
+    if (memory != NULL) {
+        plan_print_command(memory, argc, argv);
+        if (fclose(memory) == 0 && command != NULL)
+            html_text(out, command);
+        free(command);
+    }
+    fputs("</code>\n<dt>Machine<dd>", out);
+    machine_describe(text, sizeof text);
+    html_text(out, text);
+    (void)gmtime_r(&began, &parts);
+    (void)strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S UTC", &parts);
+    fprintf(out, "\n<dt>Began<dd>%s, at a load average of %.1f\n", text, result->load);
+    fputs("<dt>Generator<dd>millrace-loadgen " MILLRACE_VERSION_TEXT "</dl></section>\n", out);
+}
+
+bool page_write(const struct result *result, const struct search *search, int argc, char **argv)
+{
+    FILE *out = fopen(result->plan.html, "we");
+    bool good = out != NULL;
+
+    if (good) {
+        html_begin(out, "Millrace load test");
+        write_header(out, result, search);
+        write_rate(out, result, false);
+        write_latency(out, result);
+        write_percentiles(out, result);
+        write_cpu(out, result);
+        if (result->usage.node_count > 0) {
+            write_memory(out, result);
+            write_nodes(out, &result->usage);
+        }
+        if (search->count > 0)
+            write_search(out, search);
+        write_errors(out, result);
+        write_setting(out, result, argc, argv);
+        html_end(out);
+        good = !ferror(out);
+        good = fclose(out) == 0 && good;
+    }
+    if (!good)
+        fprintf(stderr, "millrace-loadgen: --html %s: %s\n", result->plan.html, strerror(errno));
+    return good;
+}

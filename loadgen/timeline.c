@@ -1,0 +1,50 @@
+#include "loadgen/timeline.h"
+
+#include <math.h>
+
+void timeline_init(struct timeline *timeline, double seconds)
+{
+    timeline->every_s = seconds <= 5 ? 0.1 : 0.25;
+}
+
+bool timeline_is_due(const struct timeline *timeline, double seconds)
+{
+    return floor(seconds / timeline->every_s) > floor(timeline->last.seconds / timeline->every_s);
+}
+
+static struct timeline_step join(const struct timeline_step *a, const struct timeline_step *b)
+{
+    return (struct timeline_step){.end_s = b->end_s,
+                                  .seconds = a->seconds + b->seconds,
+                                  .rows = a->rows + b->rows,
+                                  .errors = a->errors + b->errors,
+                                  .p50_ms = fmax(a->p50_ms, b->p50_ms),
+                                  .p99_ms = fmax(a->p99_ms, b->p99_ms),
+                                  .max_ms = fmax(a->max_ms, b->max_ms)};
+}
+
+void timeline_add(struct timeline *timeline, const struct tally *tally)
+{
+    struct timeline_step *steps = timeline->steps, step;
+    struct tally part = *tally;
+
+    tally_subtract(&part, &timeline->last);
+    timeline->last = *tally;
+    step = (struct timeline_step){
+        tally->seconds, part.seconds, part.counts.rows, part.counts.errors, NAN, NAN, NAN};
+    if (histogram_count(&part.latency) > 0) {
+        step.p50_ms = tally_ms(&part, 50);
+        step.p99_ms = tally_ms(&part, 99);
+        step.max_ms = tally_ms(&part, 100);
+    }
+    /* The rate of a short rest would be chance. */
+    if (timeline->count > 0 && step.seconds < timeline->every_s / 2)
+        step = join(&steps[--timeline->count], &step);
+    steps[timeline->count++] = step;
+    if (timeline->count < TIMELINE_STEPS_MAX)
+        return;
+    timeline->count /= 2;
+    timeline->every_s *= 2;
+    for (uint64_t i = 0; i < timeline->count; i++)
+        steps[i] = join(&steps[2 * i], &steps[2 * i + 1]);
+}

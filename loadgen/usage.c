@@ -1,0 +1,126 @@
+#include "loadgen/usage.h"
+
+#include <jansson.h>
+#include <math.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "loadgen/machine.h"
+#include "loadgen/run.h"
+#include "storage/base/clk.h"
+
+enum { NAP_US = 50000 };
+
+static double now_s(const struct usage *usage)
+{
+    return (double)(clk_now_ns() - usage->run->start_ns) / 1e9;
+}
+
+static void take_node(struct usage *usage, json_t *status, struct usage_sample *sample)
+{
+    const char *name, *version;
+    double cpu_s, memory_bytes;
+    json_int_t server;
+    int workers;
+
+    if (json_unpack(status, "{s:I, s:s, s:s, s:i, s:F, s:F}", "server", &server, "name", &name,
+                    "version", &version, "workers", &workers, "cpu_s", &cpu_s, "memory_bytes",
+                    &memory_bytes) != 0)
+        return;
+    for (uint32_t n = 0; n < usage->node_count; n++) {
+        struct usage_node *node = &usage->nodes[n];
+
+        if (usage->run->nodes[n].server != (uint64_t)server)
+            continue;
+        if (name[0] != '\0')
+            (void)snprintf(node->name, sizeof node->name, "%s", name);
+        (void)snprintf(node->version, sizeof node->version, "%s", version);
+        node->workers = (uint32_t)workers;
+        sample->cpu_s[n] = cpu_s;
+        sample->memory_bytes[n] = memory_bytes;
+    }
+}
+
+static void take_sample(struct usage *usage)
+{
+    struct usage_sample *sample = &usage->samples[usage->count++];
+    json_t *root, *status;
+    char *text = NULL;
+    size_t at;
+
+    sample->at_s = now_s(usage);
+    sample->own_cpu_s = machine_own_cpu_s();
+    for (uint32_t n = 0; n < usage->node_count; n++)
+        sample->cpu_s[n] = sample->memory_bytes[n] = NAN;
+    if (usage->node_count == 0 || millrace_status(usage->run->client, 1, &text) != MILLRACE_OK)
+        return;
+    root = json_loads(text, 0, NULL);
+    free(text);
+    json_array_foreach(json_object_get(root, "nodes"), at, status)
+    {
+        take_node(usage, status, sample);
+    }
+    json_decref(root);
+}
+
+/* Peaks of memory stay. */
+static void thin_out(struct usage *usage)
+{
+    usage->count /= 2;
+    usage->every_s *= 2;
+    for (size_t i = 0; i < usage->count; i++) {
+        struct usage_sample kept = usage->samples[2 * i];
+
+        for (uint32_t n = 0; n < usage->node_count; n++)
+            kept.memory_bytes[n] =
+                fmax(kept.memory_bytes[n], usage->samples[2 * i + 1].memory_bytes[n]);
+        usage->samples[i] = kept;
+    }
+}
+
+static void *usage_main(void *arg)
+{
+    struct usage *usage = arg;
+
+    take_sample(usage);
+    do {
+        double last_s = usage->samples[usage->count - 1].at_s;
+
+        do
+            (void)usleep(NAP_US);
+        while (now_s(usage) < last_s + usage->every_s && !atomic_load(&usage->stop));
+        /* A short rest would show only how the run ends. */
+        if (usage->count > 1 && now_s(usage) < last_s + usage->every_s)
+            usage->count--;
+        if (usage->count == USAGE_SAMPLES_MAX)
+            thin_out(usage);
+        take_sample(usage);
+    } while (!atomic_load(&usage->stop));
+    return NULL;
+}
+
+void usage_start(struct usage *usage, struct run *run, double every_s)
+{
+    usage->run = run;
+    usage->every_s = every_s;
+    usage->node_count = run->client == NULL ? 0 : run->node_count;
+    for (uint32_t n = 0; n < usage->node_count; n++) {
+        struct usage_node *node = &usage->nodes[n];
+
+        (void)snprintf(node->name, sizeof node->name, "node %llu",
+                       (unsigned long long)run->nodes[n].server);
+        (void)snprintf(node->address, sizeof node->address, "%s:%u", run->nodes[n].host,
+                       run->nodes[n].native_port);
+    }
+    if (pthread_create(&usage->thread, NULL, usage_main, usage) != 0)
+        usage->run = NULL;
+}
+
+void usage_stop(struct usage *usage)
+{
+    if (usage->run == NULL)
+        return;
+    atomic_store(&usage->stop, true);
+    (void)pthread_join(usage->thread, NULL);
+    usage->run = NULL;
+}

@@ -1,0 +1,49 @@
+/*
+ * usage.h - CPU time and memory of each node while a run goes on, from the site's status.
+ *
+ * LIMITS   When it is full, every other sample goes and they are taken half as often.
+ * Thread   One of its own, since a node that hangs delays the status. From usage_start() to
+ *          usage_stop() it alone uses this structure and the run's client.
+ */
+#ifndef LOADGEN_USAGE_H
+#define LOADGEN_USAGE_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "loadgen/plan.h"
+
+enum { USAGE_SAMPLES_MAX = 300 };
+
+struct run;
+
+struct usage_sample {
+    double at_s; /* From the start of the run. */
+    double own_cpu_s;
+    double cpu_s[PLAN_NODES_MAX];        /* Since the node started; NAN: it did not answer. */
+    double memory_bytes[PLAN_NODES_MAX]; /* Resident; NAN likewise. */
+};
+
+struct usage_node {
+    char name[64];
+    char address[PLAN_HOST_MAX + 8];
+    char version[32]; /* "": it never answered. */
+    uint32_t workers;
+};
+
+struct usage {
+    struct run *run; /* Borrowed while the thread runs; else NULL. */
+    pthread_t thread;
+    atomic_bool stop;
+    double every_s;
+    uint32_t node_count, count;
+    struct usage_node nodes[PLAN_NODES_MAX];
+    struct usage_sample samples[USAGE_SAMPLES_MAX];
+};
+
+/** Start to fill a zeroed one. If there is no thread to be had, it gets no samples. */
+void usage_start(struct usage *usage, struct run *run, double every_s);
+/** Take a last sample. Does nothing if it was not started. */
+void usage_stop(struct usage *usage);
+
+#endif

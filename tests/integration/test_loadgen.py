@@ -1,0 +1,156 @@
+"""The load generator: each workload is verified, faults of a server are found, and the page keeps text as text."""
+import concurrent.futures
+import html.parser
+import json
+import shlex
+import shutil
+import signal
+import socket
+import struct
+import subprocess
+
+import pytest
+
+from cluster import BIN, ENVIRONMENT, Cluster, total, wait_until
+from messages import frame
+
+HELLO, ERROR, USE, ROW, ROW_OK = 1, 3, 58, 60, 61
+NAME = "<script>'&\"</script>"
+
+
+def summary(load, code=0):
+    try:
+        output, _ = load.communicate(timeout=120)
+    finally:
+        load.kill()
+    assert load.returncode == code, output
+    return json.JSONDecoder().raw_decode(output, output.index("\n{") + 1)[0]
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    cluster = Cluster(tmp_path_factory.mktemp("loadgen"), shards=2, workers=1)
+    try:
+        cluster.start()
+        wait_until(lambda: cluster.run("cluster", "finalize").returncode == 0, "not finalized")
+        wait_until(lambda: all(node.status()["level"] >= 3 for node in cluster.nodes), "a node lacks the level")
+        yield cluster
+    finally:
+        codes = cluster.close()
+        shutil.rmtree(cluster.dir)
+    assert set(codes) <= {0, -signal.SIGKILL}
+
+
+@pytest.mark.parametrize("workload, protocol", [
+    ("sensors", "messages"), ("single", "native"), ("late", "http"), ("bursts", "http"), ("new-series", "native")])
+def test_workloads_are_verified(site, workload, protocol):
+    before = sum(shard["series"] for shard in site.wait_equal())
+    result = summary(site.load("--workload", workload, "--protocol", protocol, "--series", "301", "--verify",
+                               "--duration", "60" if workload == "new-series" else "0.3", "--json", "-",
+                               *(("--batch", "100") if protocol == "http" else ())))
+    assert result["verify"]["read"] >= result["verify"]["acknowledged"] > 0
+    assert result["loadgen_share"] > 0
+    if workload == "single":
+        assert result["requests_per_s"] == result["acknowledged_rows_per_s"] == result["acknowledged_points_per_s"]
+    if workload == "new-series":
+        assert sum(shard["series"] for shard in site.wait_equal()) - before == result["verify"]["read"] == 301
+
+
+class Page(html.parser.HTMLParser):
+    def __init__(self, path):
+        super().__init__()
+        self.names, self.texts = set(), []
+        self.feed(path.read_text())
+
+    def handle_starttag(self, tag, attrs):
+        self.names |= {tag, *dict(attrs)}
+
+    def handle_data(self, data):
+        self.texts.append(data.strip())
+
+
+def test_messages_go_on_without_a_node_and_the_page_shows_each_node(site, tmp_path):
+    def wait_for_rows():
+        before = max(total(site, "rows"))
+        wait_until(lambda: min(total(site, "rows")) > before + 300, "no rows come", 60)
+
+    load = site.load("--protocol", "messages", "--workload", "random", "--connections", "31", "--threads", "2",
+                     "--in-flight", "4", "--duration", "600", "--verify", "--json", "-", "--html", tmp_path / "page")
+    try:
+        wait_for_rows()
+        site.wait_leader().kill()
+        wait_for_rows()
+    finally:
+        load.send_signal(signal.SIGINT)
+    result = summary(load)
+    assert result["messages"]["connected"] == 31 and result["messages"]["dropped"] >= 10
+    assert result["messages"]["sent"] == result["messages"]["acknowledged"] == result["verify"]["read"]
+    assert {"Verified.", "Rate", "Latency", "Percentiles", "CPU", "Memory", "Errors", "Machine", "node1", "node2",
+            "node3"} <= set(Page(tmp_path / "page").texts)
+
+
+# ---- Against a server that answers as it is told ---------------------------------------------------------------------
+
+
+def stored(number, count=1):
+    return frame(ROW_OK, number, struct.pack("<I", count))
+
+
+def refused(number, retry_ms):
+    return frame(ERROR, number, struct.pack("<IQIqB", 8, 0, retry_ms, 0, len(NAME)) + NAME.encode() + bytes(4))
+
+
+def against(first_answer, *flags, code=0):
+    """Three rows are written, and all but the first are stored. The summary, and the lines that came."""
+    lines = []
+
+    def serve():
+        while True:  # Until the listener is shut down.
+            with listener.accept()[0] as client, client.makefile("rb") as stream:
+                while head := stream.read(24):
+                    size, kind, _, number = struct.unpack("<IHHQ", head[8:])
+                    payload = stream.read(size)
+                    if kind in (HELLO, USE):
+                        client.sendall(frame(kind + 1, number, b""))
+                        continue
+                    lines.append(payload)
+                    if (answer := (first_answer if len(lines) == 1 else stored)(number)) is None:
+                        break
+                    client.sendall(answer)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener, concurrent.futures.ThreadPoolExecutor() as pool:
+        pool.submit(serve)
+        try:
+            return summary(subprocess.Popen(
+                [BIN / "millrace-loadgen", "--target", f"127.0.0.1:{listener.getsockname()[1]}", "--protocol",
+                 "messages", "--workload", "new-series", "--series", "3", "--connections", "1", "--json", "-", *flags],
+                stdout=subprocess.PIPE, text=True, env=ENVIRONMENT), code), lines
+        finally:
+            listener.shutdown(socket.SHUT_RDWR)
+
+
+@pytest.mark.parametrize("answer", [lambda n: stored(n) * 2, lambda n: stored(n + 1), lambda n: stored(n, 2**32 - 1)],
+                         ids=["twice", "another", "too many"])
+def test_an_answer_with_a_wrong_number_is_a_fault(answer):
+    assert against(answer, code=1)[0]["messages"]["misnumbered"] == 1
+
+
+@pytest.mark.parametrize("answer", [lambda n: None, lambda n: refused(n, 1)], ids=["cut off", "busy"])
+def test_a_message_is_sent_again(answer):
+    result, lines = against(answer)
+    assert (result["messages"]["acknowledged"], result["messages"]["sent_again"]) == (3, 1)
+    assert len(lines) == 4 and lines[0] == lines[1]
+
+
+def test_text_stays_text_and_the_token_stays_here(tmp_path):
+    result, lines = against(lambda n: refused(n, 0), "--db", NAME, "--tok=secret", "--html", tmp_path / "page")
+    assert result["errors"] == {"busy": 1} and len(lines) == 3
+    page = Page(tmp_path / "page")
+    assert not page.names & {"script", "src", "href"} and "secret" not in (tmp_path / "page").read_text()
+    assert NAME in page.texts and NAME in shlex.split(next(text for text in page.texts if "--db" in text))
+
+
+def test_find_max_names_a_rate_or_fails():
+    assert against(stored, "--find-max", "60000", "--rate", "400000000")[0]["find_max"]["rate"] == 10**9
+    found = against(stored, "--find-max", "0.00001", "--rate", "1", "--series", "1", code=1)[0]["find_max"]
+    assert found["rate"] == 0 and [trial["outcome"] for trial in found["trials"]] == ["too slow"]
