@@ -1,0 +1,290 @@
+"""Servers to be measured, each on loopback ports and in a directory of its own, and the load generator against them.
+
+Peers come from the distribution. One that is not installed is unpacked into build/peers, so that no service starts.
+Only processes that were started here are ended. Directories are below $TMPDIR: put that on the disk to be measured.
+"""
+import contextlib
+import json
+import pathlib
+import shutil
+import socket
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.parse
+import urllib.request
+from typing import Any, Callable, Iterator, NamedTuple, Optional, Sequence, TypeVar
+
+DEADLINE_S = 120
+Summary = dict[str, Any]  # What millrace-loadgen --json writes.
+
+
+class Question(NamedTuple):
+    table: str
+    field: str
+    aggregate: str
+    every: str
+    where: Optional[tuple[str, str]]
+
+
+def free_ports(count: int) -> list[int]:
+    with contextlib.ExitStack() as stack:
+        ports = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
+    return ports
+
+
+def ask(port: int, path: str, data: Optional[bytes] = None) -> bytes:
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", data, timeout=60) as answer:
+        return answer.read()
+
+
+def bytes_below(directory: pathlib.Path, pattern: str = "*") -> int:
+    return sum(path.stat().st_size for path in directory.rglob(pattern) if path.is_file())
+
+
+def program_of(package: str, path: str) -> str:
+    if shutil.which(f"/{path}"):
+        return f"/{path}"
+    directory = pathlib.Path(__file__).resolve().parents[3] / "build" / "peers"
+    if not (directory / path).exists():
+        directory.mkdir(parents=True, exist_ok=True)
+        subprocess.run(["apt-get", "-q", "download", package], cwd=directory, check=True, stdout=sys.stderr)
+        archive = max(directory.glob(f"{package}_*.deb"), key=lambda file: file.stat().st_mtime)
+        subprocess.run(["dpkg-deb", "-x", archive, directory], check=True)
+    return str(directory / path)
+
+
+class Server:
+    name = ""
+
+    def __init__(self, programs: pathlib.Path, directory: pathlib.Path, settings: str) -> None:
+        self.programs, self.directory = programs, directory
+        self.settings = settings  # YAML for the nodes of Millrace.
+        self.port, self.other_port = free_ports(2)
+        self.processes: list[subprocess.Popen[bytes]] = []
+
+    def start(self) -> None:
+        raise NotImplementedError
+
+    def spawn(self, *command: object) -> None:
+        with open(self.directory / "log.txt", "ab") as log:
+            self.processes.append(subprocess.Popen(list(map(str, command)), stdout=log, stderr=log,
+                                                   stdin=subprocess.DEVNULL))
+
+    def wait_for(self, condition: Callable[[], object]) -> None:
+        """Until it neither fails nor returns False."""
+        deadline = time.monotonic() + DEADLINE_S
+        while time.monotonic() < deadline and all(process.poll() is None for process in self.processes):
+            with contextlib.suppress(OSError, subprocess.CalledProcessError):
+                if condition() is not False:
+                    return
+            time.sleep(0.1)
+        raise RuntimeError(f"{self.name} is not ready:\n{(self.directory / 'log.txt').read_text()[-2000:]}")
+
+    def address(self) -> list[str]:
+        return ["--target", f"127.0.0.1:{self.port}"]
+
+    def load(self, flags: str) -> Summary:
+        """The generator's summary, and as "memory_mib" the sum of the most that each process has held."""
+        file = self.directory / "summary.json"
+        done = subprocess.run([str(self.programs / "millrace-loadgen"), *self.address(), *flags.split(), "--quiet",
+                               "--json", str(file)], capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            raise RuntimeError(f"{self.name}, {flags}:\n{done.stdout}{done.stderr}")
+        peaks = [pathlib.Path(f"/proc/{process.pid}/status").read_text().split("VmHWM:")[1].split()[0]
+                 for process in self.processes]
+        return dict(json.loads(file.read_text()), memory_mib=sum(map(int, peaks)) / 1024)
+
+
+Kind = TypeVar("Kind", bound=Server)
+
+
+@contextlib.contextmanager
+def fresh(kind: type[Kind], programs: pathlib.Path, settings: str = "") -> Iterator[Kind]:
+    """A server without data, which takes no cores before or after its turn."""
+    with tempfile.TemporaryDirectory(prefix="millrace-peers.") as directory:
+        server = kind(programs.resolve(), pathlib.Path(directory), settings)
+        try:
+            server.start()
+            yield server
+        finally:
+            for process in server.processes:
+                process.kill()
+                process.wait()
+
+
+# ---- Floors ----------------------------------------------------------------------------------------------------------
+
+
+class Echo(Server):
+    name = "echo"
+
+    def start(self) -> None:
+        self.spawn(self.programs / "bench.echo", self.port)
+        self.wait_for(lambda: socket.create_connection(("127.0.0.1", self.port)).close())
+
+
+class Nginx(Server):
+    name = "nginx, 204"
+
+    def start(self) -> None:
+        paths = "".join(f"{name}_temp_path temp;" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+        (self.directory / "nginx.conf").write_text(
+            "daemon off; master_process off; pid nginx.pid; events {}\n"
+            f"http {{ access_log off; keepalive_requests 1000000000; {paths}\n"
+            f"  server {{ listen 127.0.0.1:{self.port}; return 204; }} }}\n")
+        self.spawn(program_of("nginx", "usr/sbin/nginx"), "-p", self.directory, "-c", "nginx.conf", "-e", "stderr")
+        self.wait_for(lambda: ask(self.port, "/"))
+
+
+# ---- Databases -------------------------------------------------------------------------------------------------------
+
+
+class Database(Server):
+    def bytes_a_value(self, points: int) -> float:
+        """Once what was written is in its files, where all queries see it."""
+        raise NotImplementedError
+
+    def query(self, question: Question, from_s: int, to_s: int) -> int:
+        """The number of windows in the answer."""
+        raise NotImplementedError
+
+
+class Node(Database):
+    name = "Millrace, one node"
+    nodes, shards, workers = 1, 2, ""
+
+    def start(self) -> None:
+        ports = free_ports(4 * self.nodes)
+        self.native, self.port, _, self.admin = ports[:4]
+        places = [f"host: 127.0.0.1, native_port: {native}, http_port: {http}, peer_port: {peer}"
+                  for native, http, peer in zip(ports[::4], ports[1::4], ports[2::4])]
+        members = ", ".join(f"{{id: {number}, {place}}}" for number, place in enumerate(places, 1))
+        for number, (place, admin) in enumerate(zip(places, ports[3::4]), 1):
+            config = self.directory / f"node{number}.yaml"
+            config.write_text(f"node: {{id: {number}, data_dir: {self.directory}/node{number}}}\n"
+                              f"cluster: {{id: peers, shards: {self.shards}, nodes: [{members}]}}\n"
+                              f"listen: {{{place}, admin_port: {admin}}}\n{self.workers}\n{self.settings}\n")
+            self.spawn(self.programs / "millraced", "--config", config)
+        self.wait_for(lambda: [ask(admin, "/ready") for admin in ports[3::4]])
+        self.wait_for(lambda: self.command("cluster", "finalize"))
+
+    def address(self) -> list[str]:
+        return ["--node", f"127.0.0.1:{self.native}"]
+
+    def command(self, *words: str) -> str:
+        return subprocess.run([str(self.programs / "millrace"), *words, *self.address()], capture_output=True,
+                              text=True, timeout=60, check=True).stdout
+
+    def bytes_a_value(self, points: int) -> float:
+        """Of one node's segments: what no seal has taken in yet stands in the log."""
+        time.sleep(1)
+        shards = json.loads(ask(self.admin, "/status"))["shards"]
+        rows, sealed, size = (sum(shard[what] for shard in shards)
+                              for what in ("rows", "segment_rows", "segment_bytes"))
+        return size / (points * sealed / rows) if sealed else float("nan")
+
+    def query(self, question: Question, from_s: int, to_s: int) -> int:
+        where = ["--where", "=".join(question.where)] if question.where else []
+        return self.command("query", "--table", question.table, "--field", question.field, "--agg", question.aggregate,
+                            "--every", question.every, "--format", "csv", *where).count("\n") - 1
+
+
+class Site(Node):
+    name = "Millrace, three nodes"
+    nodes, shards, workers = 3, 4, "workers: 1"
+
+
+class VictoriaMetrics(Database):
+    name = "victoria-metrics"
+
+    def start(self) -> None:
+        self.spawn(program_of("victoria-metrics", "usr/bin/victoria-metrics"), "-retentionPeriod=100y",
+                   f"-storageDataPath={self.directory / 'data'}", f"-httpListenAddr=127.0.0.1:{self.port}")
+        self.wait_for(lambda: ask(self.port, "/health"))
+
+    def bytes_a_value(self, points: int) -> float:
+        ask(self.port, "/internal/force_flush")
+        ask(self.port, "/internal/force_merge")
+        time.sleep(2)
+        return bytes_below(self.directory / "data") / points
+
+    def query(self, question: Question, from_s: int, to_s: int) -> int:
+        where = '{{{}="{}"}}'.format(*question.where) if question.where else ""
+        function = {"mean": "avg", "max": "max"}[question.aggregate]
+        parameters = urllib.parse.urlencode({
+            "query": f"{function}({function}_over_time({question.table}_{question.field}{where}[{question.every}]))",
+            "start": from_s, "end": to_s, "step": question.every, "nocache": 1})
+        data = json.loads(ask(self.port, f"/api/v1/query_range?{parameters}"))["data"]["result"]
+        return len(data[0]["values"]) if data else 0
+
+
+class InfluxDB(Database):
+    name = "influxdb"
+
+    def start(self) -> None:
+        # Usage reports are off under the names of both Debian and upstream. Series are not limited, as in the others.
+        (self.directory / "influxdb.conf").write_text(f"""
+            reporting-enabled = false
+            reporting-disabled = true
+            bind-address = "127.0.0.1:{self.other_port}"
+            [meta]
+            dir = "{self.directory}/meta"
+            [data]
+            dir = "{self.directory}/data"
+            wal-dir = "{self.directory}/wal"
+            max-series-per-database = 0
+            max-values-per-tag = 0
+            cache-snapshot-write-cold-duration = "3s"
+            query-log-enabled = false
+            [monitor]
+            store-enabled = false
+            [http]
+            bind-address = "127.0.0.1:{self.port}"
+            log-enabled = false
+            """)
+        self.spawn(program_of("influxdb", "usr/bin/influxd"), "run", "-config", self.directory / "influxdb.conf")
+        self.wait_for(lambda: self.statement('CREATE DATABASE "default"'))
+
+    def statement(self, text: str) -> Any:
+        form = urllib.parse.urlencode({"db": "default", "q": text}).encode()
+        return json.loads(ask(self.port, "/query", form))["results"][0]
+
+    def bytes_a_value(self, points: int) -> float:
+        self.wait_for(lambda: bytes_below(self.directory / "wal") == 0)
+        return bytes_below(self.directory / "data", "*.tsm") / points
+
+    def query(self, question: Question, from_s: int, to_s: int) -> int:
+        where = " AND {} = '{}'".format(*question.where) if question.where else ""
+        result = self.statement(f'SELECT {question.aggregate}("{question.field}") FROM {question.table} WHERE '
+                                f"time >= {from_s}s AND time <= {to_s}s{where} GROUP BY time({question.every})")
+        return len(result["series"][0]["values"]) if "series" in result else 0
+
+
+# ---- Tables ----------------------------------------------------------------------------------------------------------
+
+
+def short(value: float) -> str:
+    for size, prefix in ((1e6, " M"), (1e3, " k")):
+        if value >= 0.9995 * size:
+            return f"{value / size:.3g}{prefix}"
+    return f"{value:.3g}"
+
+
+def median_ms(runs: Sequence[Summary], percentile: str) -> str:
+    value = statistics.median(run["latency_us"][percentile] for run in runs) / 1e3
+    return f"{value:.0f} ms" if value >= 100 else f"{value:.3g} ms"
+
+
+def errors_of(runs: Sequence[Summary]) -> str:
+    count = sum(sum(run["errors"].values()) for run in runs)
+    return f"; {count} errors" if count else ""
+
+
+def print_table(head: Sequence[str], rows: Sequence[Sequence[str]]) -> None:
+    print(f"| {' | '.join(head)} |\n{'|---' * len(head)}|")
+    for row in rows:
+        print(f"| {' | '.join(row)} |")
+    print()
