@@ -98,6 +98,22 @@ static const char *read_text(struct collector *collector, const char *path)
     return collector->text;
 }
 
+static int64_t link_number(const char *interface, const char *name)
+{
+    char path[128], text[32];
+    int64_t number = -1;
+    FILE *file;
+
+    snprintf(path, sizeof path, "/sys/class/net/%s/%s", interface, name);
+    file = fopen(path, "re");
+    if (!file)
+        return -1;
+    if (fgets(text, sizeof text, file))
+        number = strtoll(text, NULL, 0);
+    fclose(file);
+    return number;
+}
+
 static bool wants(const struct collector *collector, unsigned table)
 {
     return (collector->tables >> table & 1) != 0;
@@ -120,7 +136,7 @@ static void sample(struct collector *collector)
     if (wants(collector, TABLE_DISKIO))
         cli_proc_diskio(read_text(collector, "/proc/diskstats"), write_row, collector);
     if (wants(collector, TABLE_NET))
-        cli_proc_net(read_text(collector, "/proc/net/dev"), write_row, collector);
+        cli_proc_net(read_text(collector, "/proc/net/dev"), link_number, write_row, collector);
     for (size_t i = 0; wants(collector, TABLE_PRESSURE) && i < 3; i++) {
         snprintf(path, sizeof path, "/proc/pressure/%s", resources[i]);
         cli_proc_pressure(read_text(collector, path), resources[i], write_row, collector);

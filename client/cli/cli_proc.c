@@ -1,6 +1,7 @@
 #include "client/cli/cli_proc.h"
 
 #include <inttypes.h>
+#include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -120,7 +121,6 @@ static const struct {
     {"MemFree", "free"},
     {"MemAvailable", "available"},
     {"Buffers", "buffered"},
-    {"Cached", "cached"},
     {"Active", "active"},
     {"Inactive", "inactive"},
     {"Shmem", "shared"},
@@ -141,7 +141,7 @@ static const struct {
 void cli_proc_mem(const char *text, cli_proc_row_cb emit, void *ctx)
 {
     struct cli_proc_row row = {.table = "mem"};
-    uint64_t total = 0, available = 0;
+    uint64_t total = 0, available = 0, cached = 0;
     char line[256];
 
     while (next_line(&text, line, sizeof line)) {
@@ -160,9 +160,12 @@ void cli_proc_mem(const char *text, cli_proc_row_cb emit, void *ctx)
             total = bytes;
         else if (strcmp(line, "MemAvailable") == 0)
             available = bytes;
+        else if (strcmp(line, "Cached") == 0 || strcmp(line, "SReclaimable") == 0)
+            cached += bytes; /* As Telegraf and free(1) count. */
     }
     if (total == 0)
         return;
+    put_count(&row, "cached", cached);
     put_count(&row, "used", total > available ? total - available : 0);
     put(&row, millrace_double("available_percent", (double)available / (double)total * 100));
     put(&row, millrace_double("used_percent", 100 - (double)available / (double)total * 100));
@@ -221,7 +224,7 @@ void cli_proc_diskio(const char *text, cli_proc_row_cb emit, void *ctx)
 
 /* ---- net ----------------------------------------------------------------------------------- */
 
-void cli_proc_net(const char *text, cli_proc_row_cb emit, void *ctx)
+void cli_proc_net(const char *text, cli_proc_link_cb link_number, cli_proc_row_cb emit, void *ctx)
 {
     char line[512];
 
@@ -230,11 +233,15 @@ void cli_proc_net(const char *text, cli_proc_row_cb emit, void *ctx)
         char *colon = strrchr(line, ':');
         struct cli_proc_row row = {.table = "net", .tags = {{"interface", name}}, .tag_count = 1};
         uint64_t n[16];
+        int64_t flags;
 
         /* The two heading lines have no colon. */
         if (!colon || read_numbers(colon + 1, n, 16) < 16)
             continue;
         *colon = '\0';
+        flags = link_number(name, "flags");
+        if (flags < 0 ? strcmp(name, "lo") == 0 : (flags & (IFF_UP | IFF_LOOPBACK)) != IFF_UP)
+            continue;
         put_count(&row, "bytes_recv", n[0]);
         put_count(&row, "packets_recv", n[1]);
         put_count(&row, "err_in", n[2]);
@@ -243,6 +250,7 @@ void cli_proc_net(const char *text, cli_proc_row_cb emit, void *ctx)
         put_count(&row, "packets_sent", n[9]);
         put_count(&row, "err_out", n[10]);
         put_count(&row, "drop_out", n[11]);
+        put(&row, millrace_int("speed", link_number(name, "speed")));
         emit(ctx, &row);
     }
 }

@@ -49,8 +49,10 @@ void cli_proc_system(const char *loadavg, const char *uptime, int cpus, cli_proc
                      void *ctx);
 /** Rows from /proc/diskstats. Leaves out loop and ram devices, and devices that were never used. */
 void cli_proc_diskio(const char *text, cli_proc_row_cb emit, void *ctx);
-/** Rows from /proc/net/dev. */
-void cli_proc_net(const char *text, cli_proc_row_cb emit, void *ctx);
+/** The number in /sys/class/net/INTERFACE/FILE; -1: there is none. */
+typedef int64_t (*cli_proc_link_cb)(const char *interface, const char *file);
+/** Rows from /proc/net/dev. Leaves out loopback, and interfaces that are down. */
+void cli_proc_net(const char *text, cli_proc_link_cb link_number, cli_proc_row_cb emit, void *ctx);
 /** Rows from /proc/pressure/RESOURCE. */
 void cli_proc_pressure(const char *text, const char *resource, cli_proc_row_cb emit, void *ctx);
 

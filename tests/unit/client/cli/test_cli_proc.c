@@ -66,6 +66,7 @@ Test(cli_proc, cpu_gives_percent_of_the_time_between_two_samples)
 Test(cli_proc, mem_is_in_bytes)
 {
     static const char text[] = "MemTotal:        1000 kB\nMemFree:          100 kB\n"
+                               "Cached: 30 kB\nSwapCached: 7 kB\nSReclaimable: 10 kB\n"
                                "MemAvailable:     250 kB\nHugePages_Total:       0\nnonsense\n";
     struct rows rows = {0};
 
@@ -73,6 +74,7 @@ Test(cli_proc, mem_is_in_bytes)
     cr_assert_eq(rows.count, 1);
     cr_assert_eq(field(&rows, 0, "total")->as.i, 1024000);
     cr_assert_eq(field(&rows, 0, "used")->as.i, 768000);
+    cr_assert_eq(field(&rows, 0, "cached")->as.i, 40960);
     cr_assert_float_eq(field(&rows, 0, "used_percent")->as.f, 75, 1e-9);
     cr_assert_float_eq(field(&rows, 0, "available_percent")->as.f, 25, 1e-9);
     cli_proc_mem("", keep, &rows);
@@ -108,23 +110,35 @@ Test(cli_proc, diskio_leaves_out_what_is_no_disk)
     cr_assert_eq(field(&rows, 0, "weighted_io_time")->as.i, 9);
 }
 
-Test(cli_proc, net_takes_names_that_touch_their_numbers)
+static int64_t link_number(const char *interface, const char *file)
+{
+    if (strcmp(interface, "eth0") == 0)
+        return -1;
+    if (strcmp(file, "speed") == 0)
+        return 1000;
+    return strcmp(interface, "lo") == 0 ? 0x9 : strcmp(interface, "down") == 0 ? 0x1002 : 0x1003;
+}
+
+Test(cli_proc, net_has_the_links_that_are_up_even_if_names_touch_numbers)
 {
     static const char text[] =
         "Inter-|   Receive                            |  Transmit\n"
         " face |bytes packets errs drop fifo frame compressed multicast|bytes packets ...\n"
         "    lo: 100 2 0 0 0 0 0 0 100 2 0 0 0 0 0 0\n"
+        "  down: 100 2 0 0 0 0 0 0 100 2 0 0 0 0 0 0\n"
         "eth0:1 9999999999 12 3 0 0 0 0 0 200 4 5 6 0 0 0 0\n"
         "  eth1:7 8 9 10 0 0 0 0 11 12 13 14 0 0 0 0\n";
     struct rows rows = {0};
 
-    cli_proc_net(text, keep, &rows);
-    cr_assert_eq(rows.count, 3);
-    cr_assert_str_eq(rows.tags[0][0], "lo");
-    cr_assert_str_eq(rows.tags[2][0], "eth1");
-    cr_assert_eq(field(&rows, 2, "bytes_recv")->as.i, 7);
-    cr_assert_eq(field(&rows, 2, "bytes_sent")->as.i, 11);
-    cr_assert_eq(field(&rows, 2, "drop_out")->as.i, 14);
+    cli_proc_net(text, link_number, keep, &rows);
+    cr_assert_eq(rows.count, 2);
+    cr_assert_str_eq(rows.tags[0][0], "eth0");
+    cr_assert_str_eq(rows.tags[1][0], "eth1");
+    cr_assert_eq(field(&rows, 1, "bytes_recv")->as.i, 7);
+    cr_assert_eq(field(&rows, 1, "bytes_sent")->as.i, 11);
+    cr_assert_eq(field(&rows, 1, "drop_out")->as.i, 14);
+    cr_assert_eq(field(&rows, 0, "speed")->as.i, -1);
+    cr_assert_eq(field(&rows, 1, "speed")->as.i, 1000);
 }
 
 Test(cli_proc, pressure_has_a_row_for_some_and_full)
