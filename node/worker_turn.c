@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "node/ingest/ingest_internal.h"
+#include "node/ports/line_ports.h"
 #include "node/ports/parts.h"
 #include "node/repair/rejoin_thread.h"
 #include "node/repair/scrub.h"
@@ -207,10 +208,15 @@ static void close_all(struct worker *worker)
     uv_close((uv_handle_t *)&worker->slow_timer, NULL);
 }
 
+static bool has_stored(const struct worker *worker)
+{
+    return ingest_is_idle(worker->ingest) && line_ports_are_idle(worker);
+}
+
 /* Whether everything that the worker was asked before the stop is answered. */
 static bool is_done(const struct worker *worker)
 {
-    return worker->requests == 0 && worker->query_count == 0 && ingest_is_idle(worker->ingest);
+    return worker->requests == 0 && worker->query_count == 0 && has_stored(worker);
 }
 
 static bool is_idle(const struct worker *worker)
@@ -238,7 +244,7 @@ static bool is_through(struct worker *worker, uint64_t waited_ms)
     bool alone = worker->node->options.cluster.node_count == 1;
 
     if (waited_ms > HAND_OVER_MS_MAX)
-        return ingest_is_idle(worker->ingest);
+        return has_stored(worker);
     /* Other nodes may stop as well. Then there is nothing to wait for. */
     if (!alone && leads_any(worker) && (hand_over(worker) || waited_ms <= NOBODY_MS))
         return false;

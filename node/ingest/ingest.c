@@ -377,7 +377,8 @@ enum err ingest_begin(struct ingest *ingest, const struct ingest_options *option
     request->ctx = ctx;
     request->all_or_nothing = options->all_or_nothing;
     request->checking = options->all_or_nothing;
-    request->now_ns = site_time_now(&node->time);
+    request->is_stream = options->is_stream;
+    request->now_ns = options->came_ns > 0 ? options->came_ns : site_time_now(&node->time);
     request->began_ns = clk_now_ns();
     memcpy(request->database_name, options->database, name_size);
     request->database = (struct slice){request->database_name, name_size};

@@ -55,6 +55,8 @@ typedef void (*ingest_done_cb)(void *ctx, const struct ingest_result *result);
 struct ingest_options {
     const char *database; /* Copied. */
     int64_t time_unit_ns; /* Unit of the times in the text. */
+    int64_t came_ns;      /* The time for lines without one; not above 0: now. */
+    bool is_stream;       /* Chance put the lines together, so each gets a nanosecond of its own. */
     bool v3;              /* Backslashes are read as InfluxDB 3 does. */
     bool has_encoding;    /* Otherwise databases.encoding counts. */
     enum encoding encoding;

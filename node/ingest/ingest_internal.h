@@ -62,7 +62,7 @@ struct ingest_request {
     ingest_done_cb done;         /* NULL: abandoned. */
     void *ctx;
     struct slice database; /* Points into `database_name`. */
-    bool all_or_nothing;
+    bool all_or_nothing, is_stream;
     struct allowance *allowance; /* Of the client; NULL: there are no limits. */
     uint32_t rows;               /* Rows that were parsed, and are not charged yet. */
     bool checking;     /* The whole text is collected and checked before any of it is stored. */

@@ -276,7 +276,9 @@ static int64_t time_now(const struct ingest_request *request)
 {
     int64_t unit_ns = request->parser.time_unit_ns;
 
-    return unit_ns > 1 ? request->now_ns - request->now_ns % unit_ns : request->now_ns;
+    if (unit_ns > 1)
+        return request->now_ns - request->now_ns % unit_ns;
+    return request->now_ns + (request->is_stream ? request->parser.number : 0);
 }
 
 /* A line needs the time, which was not known when its request began. ERR_END: it waits for the

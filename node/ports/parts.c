@@ -5,6 +5,7 @@
 #include "node/http/http_server.h"
 #include "node/ingest/ingest_internal.h"
 #include "node/ports/database_list.h"
+#include "node/ports/line_ports.h"
 #include "node/ports/native_server.h"
 #include "node/ports/query_task.h"
 #include "node/ports/status_report.h"
@@ -98,6 +99,8 @@ enum err parts_open(struct worker *worker)
         err = open_http(worker, false, &worker->http);
     if (err == ERR_OK && worker->number == 0)
         err = open_http(worker, true, &worker->admin);
+    if (err == ERR_OK)
+        err = line_ports_open(worker);
     return err;
 }
 
@@ -117,6 +120,7 @@ void parts_tick(struct worker *worker, uint64_t now_ms)
                      node->options.limits.inflight_bytes / node->worker_count / 2, now_ms);
     query_tick(worker, now_ms);
     database_list_tick(worker);
+    line_ports_tick(worker, now_ms);
     status_tick(worker, now_ms);
     if (worker->native != NULL)
         native_tick(worker->native, now_ms);
@@ -126,6 +130,7 @@ void parts_stop_taking(struct worker *worker)
 {
     native_stop_listening(worker->native);
     http_server_drain(worker->http);
+    line_ports_drain(worker);
 }
 
 bool parts_have_clients(const struct worker *worker)
@@ -142,6 +147,7 @@ static void http_closed(void *ctx)
 
 void parts_close(struct worker *worker, void (*closed)(struct worker *worker))
 {
+    line_ports_close(worker);
     worker->closing++;
     native_close(worker->native, closed);
     worker->closing++;
@@ -155,6 +161,7 @@ void parts_close(struct worker *worker, void (*closed)(struct worker *worker))
 void parts_fini(struct worker *worker)
 {
     database_list_free(worker);
+    line_ports_fini(worker);
     if (worker->ingest != NULL)
         ingest_free(worker->ingest);
 }

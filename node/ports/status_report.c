@@ -11,6 +11,7 @@
 
 #include "client/wire/level.h"
 #include "node/ports/keys.h"
+#include "node/ports/line_source.h"
 #include "node/ports/status_clock.h"
 #include "node/ports/status_disk.h"
 #include "node/ports/status_history.h"
@@ -525,6 +526,7 @@ void status_metrics(struct worker *worker, struct bytes *out)
     put_line(out, "millrace_level %" PRIu32 "\n", node_level(node));
     put_memory(out);
     status_memory_metrics(out);
+    line_source_metrics(out);
     put_disk(node, out);
     status_disk_metrics(node, out);
     put_certificate(node, out);

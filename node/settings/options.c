@@ -6,8 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/wire/line_protocol.h"
 #include "client/wire/quote.h"
 #include "node/settings/machine.h"
+#include "node/settings/networks.h"
 #include "node/settings/options_yaml.h"
 #include "node/settings/setting.h"
 #include "storage/base/check.h"
@@ -245,6 +247,7 @@ static enum err check_ports(const struct options *options)
         {"listen.http_port", options->listen.http_port},
         {"listen.peer_port", options->listen.peer_port},
         {"listen.admin_port", options->listen.admin_port},
+        {"tcp.port", options->tcp.port},
     };
 
     for (size_t i = 0; i < sizeof ports / sizeof *ports; i++) {
@@ -254,6 +257,22 @@ static enum err check_ports(const struct options *options)
                                ports[i].port);
         }
     }
+    return ERR_OK;
+}
+
+static enum err check_lines(const char *section, const struct options_lines *lines)
+{
+    struct networks allowed;
+
+    CHECK(networks_parse(lines->allow, &allowed));
+    if (lines->port != 0 && allowed.count == 0)
+        return err_set(ERR_INVALID,
+                       "%s.port needs %s.allow: the networks that may send, such as 10.0.0.0/8",
+                       section, section);
+    if (strcmp(lines->precision, "auto") != 0 &&
+        line_time_unit(lines->precision, strlen(lines->precision)) == 0)
+        return err_set(ERR_INVALID, "%s.precision: \"%s\" is not one of auto, ns, us, ms, s, m, h",
+                       section, lines->precision);
     return ERR_OK;
 }
 
@@ -324,6 +343,10 @@ static enum err finish(const struct options_source *source)
         return err;
     derive(source, own_node(options));
     err = check_ports(options);
+    if (err == ERR_OK)
+        err = check_lines("udp", &options->udp);
+    if (err == ERR_OK)
+        err = check_lines("tcp", &options->tcp);
     if (err == ERR_OK)
         err = check_tls(options);
     if (err == ERR_OK)
@@ -418,7 +441,8 @@ static void print_value(const struct setting *setting, const void *base, FILE *o
     char text[SETTING_TEXT_MAX];
     bool quoted = setting->kind == SETTING_TEXT || setting->kind == SETTING_HOST ||
                   setting->kind == SETTING_ADDRESS || setting->kind == SETTING_PATH ||
-                  setting->kind == SETTING_FILE;
+                  setting->kind == SETTING_FILE || setting->kind == SETTING_DATABASE ||
+                  setting->kind == SETTING_NETWORKS;
 
     setting_format(setting, base, text, sizeof text);
     if (!quoted) {

@@ -58,6 +58,14 @@ struct options_limits {
     uint32_t future_ms; /* 0: no limit. */
 };
 
+/** A port for line protocol without HTTP. */
+struct options_lines {
+    uint16_t port;                /* 0: it is off. */
+    char allow[OPTIONS_PATH_MAX]; /* For networks_parse(). */
+    char database[OPTIONS_PATH_MAX];
+    char precision[OPTIONS_NAME_MAX]; /* "auto", or for line_time_unit(). */
+};
+
 struct options {
     struct {
         uint64_t id;
@@ -79,6 +87,7 @@ struct options {
         uint16_t admin_port;
         char admin_socket[OPTIONS_PATH_MAX + 16]; /* Has room for a name in any data_dir. */
     } listen;
+    struct options_lines udp, tcp;
     struct { /* Files; "": none. */
         char cert[OPTIONS_PATH_MAX];
         char key[OPTIONS_PATH_MAX];

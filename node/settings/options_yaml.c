@@ -111,6 +111,28 @@ static enum err once(const struct walk *walk, size_t *line, const char *what)
 
 /* ---- Settings ------------------------------------------------------------------------------ */
 
+/* Read a list that has just begun, as one text with commas. */
+static enum err read_list(struct walk *walk, const struct setting *setting, void *base)
+{
+    struct bytes text = {0};
+    enum err err;
+
+    while ((err = next(walk)) == ERR_OK && walk->event.type == YAML_SCALAR_EVENT) {
+        bytes_put(&text, ", ", text.size > 0 ? 2 : 0);
+        bytes_put(&text, scalar(walk).data, scalar(walk).size);
+    }
+    if (err == ERR_OK && text.failed)
+        err = err_set(ERR_NO_MEMORY, "no memory to read %s", setting->path);
+    if (err == ERR_OK && walk->event.type != YAML_SEQUENCE_END_EVENT)
+        err = at_line(walk, err_set(ERR_INVALID, "%s: %s is expected", setting->path,
+                                    setting_kind_name(setting->kind)));
+    if (err == ERR_OK && setting_parse(setting, base, text.size > 0 ? (const char *)text.data : "",
+                                       text.size) != ERR_OK)
+        err = at_line(walk, ERR_INVALID);
+    bytes_fini(&text);
+    return err;
+}
+
 /* Read the value of a setting from the next event. */
 static enum err read_value(struct walk *walk, const struct setting *setting, void *base)
 {
@@ -118,6 +140,8 @@ static enum err read_value(struct walk *walk, const struct setting *setting, voi
 
     if (err != ERR_OK)
         return err;
+    if (setting->kind == SETTING_NETWORKS && walk->event.type == YAML_SEQUENCE_START_EVENT)
+        return read_list(walk, setting, base);
     if (walk->event.type != YAML_SCALAR_EVENT || is_empty_scalar(walk))
         err = err_set(ERR_INVALID, "%s: %s is expected", setting->path,
                       setting_kind_name(setting->kind));

@@ -9,6 +9,7 @@
 
 #include "client/wire/amount.h"
 #include "client/wire/quote.h"
+#include "node/settings/networks.h"
 #include "node/settings/options.h"
 
 #define KIB UINT64_C(1024)
@@ -57,6 +58,24 @@ const struct setting settings[] = {
      "Unix socket for millrace node and other orders of an administrator. Whoever may open it may "
      "give them."},
 
+    {"udp.port", SETTING_PORT, AT(udp.port), 0, 65535, "0", NULL,
+     "Line protocol over UDP at listen.host, without answers and without TLS. 0: off."},
+    {"udp.allow", SETTING_NETWORKS, AT(udp.allow), 0, 0, "", "none; the port needs some",
+     "The networks that may send, such as [10.0.0.0/8, 192.0.2.7]."},
+    {"udp.database", SETTING_DATABASE, AT(udp.database), 0, 0, "default", NULL,
+     "Where the lines go. With access.required the client udp has to be a writer of it."},
+    {"udp.precision", SETTING_TEXT, AT(udp.precision), 0, 0, "auto", NULL,
+     "The unit of times: ns, us, ms, s, m, h, or auto: by how large the number is."},
+
+    {"tcp.port", SETTING_PORT, AT(tcp.port), 0, 65535, "0", NULL,
+     "Line protocol over TCP at listen.host, without answers and without TLS. 0: off."},
+    {"tcp.allow", SETTING_NETWORKS, AT(tcp.allow), 0, 0, "", "none; the port needs some",
+     "The networks that may send, such as [10.0.0.0/8, 192.0.2.7]."},
+    {"tcp.database", SETTING_DATABASE, AT(tcp.database), 0, 0, "default", NULL,
+     "Where the lines go. With access.required the client tcp has to be a writer of it."},
+    {"tcp.precision", SETTING_TEXT, AT(tcp.precision), 0, 0, "auto", NULL,
+     "The unit of times: ns, us, ms, s, m, h, or auto: by how large the number is."},
+
     {"tls.cert", SETTING_FILE, AT(tls.cert), 0, 0, "", "none, and no TLS",
      "This node's certificate, with the SPIFFE ID spiffe://DOMAIN/site/SITE/node/N: SITE is "
      "cluster.id, N is node.id."},
@@ -67,7 +86,7 @@ const struct setting settings[] = {
      "Certificates that are refused: a serial number in hex or a SPIFFE ID on each line."},
     {"tls.mode", SETTING_TLS, AT(tls.demand), 0, 0, "accept", NULL,
      "accept: all ports take connections with and without TLS, so that a site can change over node "
-     "by node. demand: with TLS alone."},
+     "by node. demand: with TLS alone. udp.port and tcp.port never have TLS."},
     {"access.required", SETTING_SWITCH, AT(access.required), 0, 0, "false", NULL,
      "Clients have to show a certificate or a token, and may do what millrace role says. Only with "
      "tls.mode: demand are tokens safe on their way."},
@@ -131,7 +150,7 @@ const struct setting settings[] = {
      "are lowered."},
 
     {"limits.connections", SETTING_COUNT, AT(limits.connections), 1, 1000000, "1024", NULL,
-     "Open connections of clients, native and HTTP together."},
+     "Open connections of clients, native, HTTP and tcp.port together."},
     {"limits.body_bytes", SETTING_SIZE, AT(limits.body_bytes), 64 * KIB, GIB, "32MiB", NULL,
      "Body of one HTTP request, also after it is inflated."},
     {"limits.line_bytes", SETTING_SIZE32, AT(limits.line_bytes), KIB, MIB, "",
@@ -207,6 +226,10 @@ const char *setting_kind_name(enum setting_kind kind)
     case SETTING_PATH:
     case SETTING_FILE:
         return "a path of at most 1023 bytes";
+    case SETTING_DATABASE:
+        return "a database's name of at most 1023 bytes";
+    case SETTING_NETWORKS:
+        return "a list of up to 64 networks in 1023 bytes (example: 10.0.0.0/8, 192.0.2.7)";
     case SETTING_TLS:
         return "accept or demand";
     case SETTING_ENCODING:
@@ -376,10 +399,12 @@ static bool text_is_good(enum setting_kind kind, const char *text)
 {
     struct in6_addr room;
 
+    if (kind == SETTING_NETWORKS)
+        return networks_parse(text, &(struct networks){0});
     if (kind == SETTING_ADDRESS)
         return inet_pton(AF_INET, text, &room) == 1 || inet_pton(AF_INET6, text, &room) == 1;
     for (const char *at = text; *at != '\0'; at++) {
-        if (kind == SETTING_PATH || kind == SETTING_FILE
+        if (kind == SETTING_PATH || kind == SETTING_FILE || kind == SETTING_DATABASE
                 ? (unsigned char)*at < 0x20
                 : !is_name_byte(*at) && !(kind == SETTING_HOST && *at == ':'))
             return false;
@@ -389,11 +414,13 @@ static bool text_is_good(enum setting_kind kind, const char *text)
 
 static enum err parse_text(const struct setting *setting, void *base, const char *text, size_t size)
 {
-    bool file = setting->kind == SETTING_FILE;
-    size_t room = file || setting->kind == SETTING_PATH ? OPTIONS_PATH_MAX : OPTIONS_NAME_MAX;
+    bool optional = setting->kind == SETTING_FILE || setting->kind == SETTING_NETWORKS;
+    size_t room = optional || setting->kind == SETTING_PATH || setting->kind == SETTING_DATABASE
+                      ? OPTIONS_PATH_MAX
+                      : OPTIONS_NAME_MAX;
     char copy[OPTIONS_PATH_MAX];
 
-    if ((size == 0 && !file) || size >= room || memchr(text, '\0', size) != NULL)
+    if ((size == 0 && !optional) || size >= room || memchr(text, '\0', size) != NULL)
         return refuse(setting, text, size);
     memcpy(copy, text, size);
     copy[size] = '\0';
@@ -455,6 +482,8 @@ enum err setting_parse(const struct setting *setting, void *base, const char *te
     case SETTING_ADDRESS:
     case SETTING_PATH:
     case SETTING_FILE:
+    case SETTING_DATABASE:
+    case SETTING_NETWORKS:
         return parse_text(setting, base, text, size);
     default:
         err = parse_number(setting, text, size, &value);
@@ -491,6 +520,8 @@ void setting_format(const struct setting *setting, const void *base, char *out, 
     case SETTING_ADDRESS:
     case SETTING_PATH:
     case SETTING_FILE:
+    case SETTING_DATABASE:
+    case SETTING_NETWORKS:
         (void)snprintf(out, room, "%s", field);
         return;
     case SETTING_TLS:

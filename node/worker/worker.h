@@ -121,6 +121,8 @@ struct worker {
     struct native_server *native;
     struct http_server *http;
     struct http_server *admin; /* NULL in all workers but 0. */
+    struct line_udp *udp;      /* NULL: udp.port is off, or another worker has it. */
+    struct line_tcp *tcp;      /* NULL: tcp.port is off. */
 };
 
 /** Run `run(to, arg)` on the worker `to`: at once if that is `from`, else by mail. */

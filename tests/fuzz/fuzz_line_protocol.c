@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/wire/line_ends.h"
 #include "client/wire/line_protocol.h"
 #include "storage/base/check.h"
 
@@ -83,6 +84,21 @@ static void drain(struct line_parser *parser)
     }
 }
 
+/* The last whole line of a stream ends at one place, however the stream is cut. */
+static void find_ends(const char *text, size_t size, size_t piece)
+{
+    struct line_ends ends = {0};
+    size_t whole = 0;
+
+    for (size_t at = 0; at < size; at += piece) {
+        size_t found = line_ends_find(&ends, text + at, piece < size - at ? piece : size - at);
+
+        whole = found > 0 ? at + found : whole;
+    }
+    CHECK(whole == line_ends_find(&(struct line_ends){0}, text, size));
+    CHECK(whole == 0 || text[whole - 1] == '\n');
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct line_parser parser;
@@ -92,6 +108,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size < 2)
         return 0;
     piece = data[0] + (size_t)1;
+    find_ends((const char *)data + 2, size - 2, piece);
     room = malloc(size); /* Not a byte more: reading past the end is an error. */
     CHECK(room != NULL);
 

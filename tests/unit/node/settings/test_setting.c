@@ -62,6 +62,8 @@ static size_t width_of(enum setting_kind kind)
         return sizeof(enum log_level);
     case SETTING_PATH:
     case SETTING_FILE:
+    case SETTING_DATABASE:
+    case SETTING_NETWORKS:
         return OPTIONS_PATH_MAX;
     case SETTING_TEXT:
     case SETTING_HOST:
