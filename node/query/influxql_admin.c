@@ -5,6 +5,9 @@
 #include "client/wire/quote.h"
 #include "node/query/json_text.h"
 
+/* As in InfluxDB. Nobody is asked here, and 3m that were meant as months would erase all rows. */
+#define DURATION_MIN_NS (UINT64_C(3600) * 1000000000)
+
 /* A statement with what it names. */
 struct change {
     const struct influxql_statement *statement;
@@ -138,7 +141,7 @@ static enum err create_policy(const struct change *change)
     return err;
 }
 
-/* An unknown name does not stand for the database here: a typo would erase its rows. */
+/* Without DEFAULT an unknown name does not stand for the database: a typo would erase its rows. */
 static enum err alter_policy(const struct change *change)
 {
     if (change->is_autogen)
@@ -147,7 +150,7 @@ static enum err alter_policy(const struct change *change)
         return err_set(ERR_NOT_FOUND,
                        "retention policy not found: %s (the default one is always called autogen)",
                        quote(change->r).text);
-    return change->statement->is_default ? check_default(change) : alter(change, change->policy);
+    return alter(change, change->policy);
 }
 
 static enum err drop_policy(const struct change *change)
@@ -179,10 +182,9 @@ static enum err change_policy(const struct change *change)
         return drop_policy(change);
     if (change->own == NULL)
         return err_set(ERR_NOT_FOUND, "database not found: %s", statement->database);
-    if (statement->kind == INFLUXQL_ALTER_POLICY)
-        return alter_policy(change);
     if (!statement->is_default)
-        return create_policy(change);
+        return statement->kind == INFLUXQL_ALTER_POLICY ? alter_policy(change)
+                                                        : create_policy(change);
     err = check_default(change);
     return err != ERR_OK ? err : alter(change, change->own);
 }
@@ -202,6 +204,9 @@ enum err influxql_admin_plan(const struct influxql_statement *statement,
         .plan = plan,
     };
 
+    if (statement->duration_ns > 0 && statement->duration_ns < DURATION_MIN_NS)
+        return err_set(ERR_INVALID, "retention policy duration must be at least 1h0m0s (m means "
+                                    "minutes; millrace db alter sets shorter ones)");
     change.own = influxql_site_find(site, change.d);
     if (change.r.size > 0 && !change.is_autogen)
         change.policy = influxql_site_find(site, change.whole);

@@ -27,14 +27,14 @@ static const struct form {
     {"SHOW MEASUREMENTS", INFLUXQL_REFUSED, by_query},
     {"SHOW QUERIES", INFLUXQL_REFUSED, by_status},
     {"SHOW RETENTION POLICIES", INFLUXQL_SHOW_POLICIES, NULL},
-    {"SHOW SERIES", INFLUXQL_REFUSED, by_query},
+    {"SHOW SERIES", INFLUXQL_REFUSED, "ask with the command millrace query --series"},
     {"SHOW SHARD GROUPS", INFLUXQL_REFUSED, by_status},
     {"SHOW SHARDS", INFLUXQL_REFUSED, by_status},
     {"SHOW STATS", INFLUXQL_REFUSED, by_status},
     {"SHOW SUBSCRIPTIONS", INFLUXQL_SHOW_SUBSCRIPTIONS, NULL},
     {"SHOW TAG KEY", INFLUXQL_REFUSED, by_query},
-    {"SHOW TAG KEYS", INFLUXQL_REFUSED, by_query},
-    {"SHOW TAG VALUES", INFLUXQL_REFUSED, by_query},
+    {"SHOW TAG KEYS", INFLUXQL_REFUSED, "ask with the command millrace query --labels"},
+    {"SHOW TAG VALUES", INFLUXQL_REFUSED, "ask with the command millrace query --values"},
     {"SHOW USERS", INFLUXQL_SHOW_USERS, NULL},
     {"CREATE CONTINUOUS QUERY", INFLUXQL_REFUSED, by_timer},
     {"CREATE DATABASE", INFLUXQL_CREATE_DATABASE, NULL},
@@ -94,7 +94,7 @@ static bool is_over(const struct token *token)
 
 static enum err read_duration(struct token *token, uint64_t *ret_ns)
 {
-    if (!token_take(token, "INF"))
+    if (!token_take(token, "INF") && !token_take(token, "0"))
         return token_take_duration(token, ret_ns);
     *ret_ns = 0;
     return ERR_OK;

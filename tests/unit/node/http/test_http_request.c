@@ -47,6 +47,17 @@ static void take_body(struct http_conn *of, const char *text, size_t size)
     bytes_put(&body, text, size);
 }
 
+void http_query_long_url(struct http_conn *of, const char *text, size_t size)
+{
+    (void)text, (void)size;
+    http_refuse(of, HTTP_STATUS_URI_TOO_LONG, "the URL has over %d bytes", HTTP_URL_MAX);
+}
+
+void http_query_header(struct http_query *query, const char *field, const char *value)
+{
+    (void)query, (void)field, (void)value;
+}
+
 void http_access_header(struct http_request *request)
 {
     (void)request;

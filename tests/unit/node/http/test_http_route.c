@@ -29,6 +29,16 @@ void http_answer(struct http_conn *conn, const struct http_answer *answer)
         bytes_put(&body, answer->body.data, answer->body.size);
 }
 
+void http_query_body(struct http_conn *of, const char *text, size_t size)
+{
+    (void)of, (void)text, (void)size;
+}
+
+void http_query_end(struct http_conn *of)
+{
+    (void)of;
+}
+
 void http_write_begin(struct http_conn *conn)
 {
     (void)conn;

@@ -2,6 +2,7 @@
  * Databases in the meta group: what the leader refuses, what the log decides whoever leads, and
  * when who asked is told.
  */
+#include "client/wire/policy.h"
 #include "tests/unit/node/shard/meta_fake.h"
 
 #define MINUTE_NS UINT64_C(60000000000)
@@ -307,5 +308,38 @@ Test(meta_database, a_list_has_those_that_are_there)
     leads = false; /* What it knows may be old. */
     database(&(struct message_database){.op = DATABASE_LIST});
     cr_assert_eq(last_code, ERR_NOT_LEADER);
+    close_meta();
+}
+
+Test(meta_database, a_policy_stays_one_when_it_is_altered_and_saved_but_not_when_it_is_made_anew)
+{
+    struct message_database order = {.op = DATABASE_CREATE,
+                                     .name = {"d/r", 3},
+                                     .sets_bytes = true,
+                                     .retention_bytes = policy_mark(0)};
+    struct bytes saved = {0};
+    struct meta_state back;
+
+    cr_assert_eq(order.retention_bytes, UINT64_C(0x5000000000000000), "it is on disks");
+    open_meta();
+    database(&order);
+    apply_all();
+    meta_tick(meta, now_ms + 1000);
+    cr_assert_eq(last_info.retention_bytes, 0);
+    order.op = DATABASE_ALTER;
+    order.retention_bytes = 5;
+    database(&order);
+    apply_all();
+    change(DATABASE_ALTER, "d/r", HOUR_NS);
+    meta_encode(meta_state(meta), &saved);
+    cr_assert_eq(meta_decode(saved.data, saved.size, &back), ERR_OK);
+    cr_assert(back.map.databases[0].is_policy);
+    cr_assert_eq(back.map.databases[0].retention_bytes, 5);
+    change(DATABASE_DROP, "d/r", 0);
+    now_ms += 10000;
+    change(DATABASE_CREATE, "d/r", 0);
+    cr_assert_not(known("d/r")->is_policy);
+    meta_state_fini(&back);
+    bytes_fini(&saved);
     close_meta();
 }

@@ -1,0 +1,141 @@
+#!/usr/bin/env python3
+"""Send the same requests to Debian's influxdb and to a site, and keep the answers in tests/golden/influxql.jsonl.
+
+    MILLRACE_BIN=build/dev/bin tests/integration/influxql_oracle.py
+
+It installs influxdb if that is missing, and fails if answers differ without a reason, or are equal in spite of one.
+Status and body are compared byte by byte, but for shardGroupDuration and replicaN. test_influxql.py replays the file.
+"""
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import urllib.parse
+from typing import NamedTuple
+
+from cluster import Cluster, free_ports, give_back, wait_until
+
+GOLDEN = pathlib.Path(__file__).parents[1] / "golden/influxql.jsonl"
+HINT = "the same refusal, in words that name the cause"
+DEFAULT = "the default policy is the database itself, and is called autogen"
+MISSING = "not built; the error names the command that does it"
+
+
+class Case(NamedTuple):
+    q: str
+    why: str = ""  # Why the answers differ.
+    url: str = ""
+    accept: str = "*/*"
+    method: str = "POST"
+
+
+LISTS = "SHOW DATABASES; CREATE DATABASE d; SHOW USERS; SHOW CONTINUOUS QUERIES"
+CASES = [
+    *map(Case, [
+        "SHOW DATABASES", "SHOW CONTINUOUS QUERIES", "", " ", ";", "-- nothing", "CREATE DATABASE d",
+        'create database "d";', r'CREATE DATABASE "°C, \"x\"; y" WITH DURATION 1w2d3h4m5s6ms REPLICATION 1',
+        r'SHOW RETENTION POLICIES ON "°C, \"x\"; y"', ";;show /* ; */ Databases -- ;\n;", LISTS, "SHOW SUBSCRIPTIONS",
+        "CREATE DATABASE d WITH DURATION 1d", "CREATE DATABASE d WITH DURATION INF NAME autogen", 'CREATE DATABASE ""',
+        *["CREATE RETENTION POLICY r ON d DURATION 7d REPLICATION 1 SHARD DURATION 1d"] * 2,
+        "CREATE RETENTION POLICY r ON d DURATION 8d REPLICATION 1", "SHOW DATABASES", 'SHOW RETENTION POLICIES on "d"',
+        "CREATE RETENTION POLICY autogen ON d DURATION 8d REPLICATION 1",
+        "CREATE RETENTION POLICY r ON x DURATION 8d REPLICATION 1",
+        'CREATE RETENTION POLICY "" ON d DURATION 8d REPLICATION 1',
+        "ALTER RETENTION POLICY r ON d REPLICATION 1 DURATION INF", "ALTER RETENTION POLICY r ON d SHARD DURATION 2h",
+        "ALTER RETENTION POLICY autogen ON d DURATION 52w DEFAULT; SHOW RETENTION POLICIES ON d",
+        "ALTER RETENTION POLICY r ON x DURATION 1d", "SHOW RETENTION POLICIES", "SHOW RETENTION POLICIES ON x",
+        "DROP RETENTION POLICY r ON x", "DROP DATABASE x", "pump", "SHOW pump", "CREATE pump", "DROP pump", "ALTER pump",
+        "SHOW TAG pump", "SHOW RETENTION pump", "CREATE DATABASE", "CREATE DATABASE a b", "CREATE DATABASE a-b",
+        "CREATE DATABASE a WITH", "DROP DATABASE d;\n  pump", "SHOW DATABASES SHOW USERS", "DROP RETENTION POLICY r",
+        "ALTER RETENTION POLICY r ON d", "ALTER RETENTION POLICY r ON d DURATION 1d DURATION 2d",
+        "ALTER RETENTION POLICY r ON d DURATION 7", "ALTER RETENTION POLICY r ON d DURATION 1.5h",
+        "ALTER RETENTION POLICY r ON d REPLICATION x"]),
+    *[Case(LISTS, url=url) for url in ["pretty=true", "chunked=true", "chunked=true&pretty=true&chunk_size=x",
+                                       "epoch=ms&params=%7B%7D&u=&p=&rp=", "q=pump"]],
+    Case("SHOW RETENTION POLICIES", url="db=d", method="GET"),
+    Case("SHOW RETENTION POLICIES ON d", url="db=x"),
+    Case("pump", url="pretty=true"),
+    Case(LISTS, accept="text/csv"),
+    Case("pump", accept="application/csv"),
+    Case("SHOW RETENTION POLICIES", "InfluxDB's CSV hides the error", accept="text/csv"),
+    Case("SHOW DATABASES", "InfluxDB ignores chunk_size here", url="chunked=true&chunk_size=1"),
+    Case("SHOW RETENTION POLICIES; SHOW USERS", "InfluxDB loses the first error"),
+    Case("CREATE DATABASE d", "no warning that GET is deprecated", method="GET"),
+    *[Case(q, HINT) for q in ["CREATE DATABASE 'a'", "CREATE DATABASE 1a", 'CREATE DATABASE "a', r'DROP DATABASE "\x"',
+                              "CREATE DATABASE a WITH DURATION 1y", "CREATE DATABASE a WITH DURATION 3m",
+                              "ALTER RETENTION POLICY x ON d DURATION 1d"]],
+    Case("ALTER RETENTION POLICY r ON d DURATION 9999w", "at most 100 years"),
+    Case("ALTER RETENTION POLICY r ON d DURATION 0", "0 is for ever, as in the command"),
+    Case("DROP DATABASE select", "no word is reserved"),
+    Case("CREATE RETENTION POLICY r ON d DURATION INF", "REPLICATION is ignored, so it may be left out"),
+    Case("SHOW GRANTS FOR a", "an empty list for any name"),
+    Case("DROP RETENTION POLICY x ON d", "a warning says that nothing was dropped"),
+    *[Case(q, MISSING, url="db=d") for q in ["SELECT * FROM m WHERE a =~ /;'/", "SHOW MEASUREMENTS", "DELETE FROM m",
+                                             "CREATE USER a WITH PASSWORD 'b'"]],
+    Case("ALTER RETENTION POLICY r ON d DEFAULT", DEFAULT),
+    Case("ALTER RETENTION POLICY autogen ON d DEFAULT; DROP RETENTION POLICY r ON d; SHOW RETENTION POLICIES ON d"),
+    Case("CREATE RETENTION POLICY s ON d DURATION 2d REPLICATION 1 DEFAULT; SHOW RETENTION POLICIES ON d", DEFAULT),
+    Case("CREATE DATABASE e WITH DURATION 3d NAME r; SHOW RETENTION POLICIES ON e", DEFAULT),
+    Case("ALTER RETENTION POLICY r ON e DURATION 4d DEFAULT; SHOW RETENTION POLICIES ON e", DEFAULT),
+    Case("DROP RETENTION POLICY autogen ON d", DEFAULT),
+    Case("DROP DATABASE d; SHOW DATABASES"),
+]
+
+
+def send(port: int, case: Case) -> str:
+    """Status and body of the answer."""
+    form = urllib.parse.urlencode({"q": case.q})
+    url, body = (case.url, form) if case.method == "POST" else (f"{case.url}&{form}", None)
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+        connection.request(case.method, f"/query?{url}", body,
+                           {"Accept": case.accept, "Content-Type": "application/x-www-form-urlencoded"})
+        answer = connection.getresponse()
+        return f"{answer.status} " + re.sub(r'"\w+s",\d,(?=true|false)', "_,_,", answer.read().decode())
+
+
+def is_up(port: int) -> bool:
+    with contextlib.suppress(OSError):
+        return send(port, Case("SHOW USERS")).startswith("200")
+    return False
+
+
+def ask_influxdb(folder: pathlib.Path) -> list[str]:
+    if not shutil.which("influxd"):
+        subprocess.run(["sudo"] * (os.getuid() != 0) + ["apt-get", "install", "-y", "influxdb"], check=True)
+    port = free_ports(10)
+    config = folder / "influxdb.conf"
+    config.write_text(f'reporting-enabled = false\nreporting-disabled = true\nbind-address = "127.0.0.1:{port + 1}"\n'
+                      f'[meta]\ndir = "{folder}/meta"\n[data]\ndir = "{folder}/data"\nwal-dir = "{folder}/wal"\n'
+                      f'[monitor]\nstore-enabled = false\n[http]\nbind-address = "127.0.0.1:{port}"\n')
+    with subprocess.Popen(["influxd", "-config", config], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as peer:
+        try:
+            wait_until(lambda: is_up(port), "influxd does not answer")
+            return [send(port, case) for case in CASES]
+        finally:
+            peer.terminate()
+            give_back(port)
+
+
+def main() -> int:
+    with tempfile.TemporaryDirectory() as folder, contextlib.closing(Cluster(folder, nodes=1, shards=1)) as cluster:
+        cluster.start()
+        answers = list(zip(CASES, ask_influxdb(pathlib.Path(folder)), [send(cluster.nodes[0].http, c) for c in CASES]))
+    wrong = [(case, theirs, ours) for case, theirs, ours in answers if (theirs != ours) != bool(case.why)]
+    for found in wrong:
+        print(*found, sep="\n")
+    print(sum(theirs == ours for _, theirs, ours in answers), "of", len(answers), "answers are equal")
+    if not wrong:
+        rows = [case._asdict() | {"influxdb": theirs} | ({"millrace": ours} if case.why else {})
+                for case, theirs, ours in answers]
+        GOLDEN.write_text("".join(json.dumps(row) + "\n" for row in rows))
+    return 1 if wrong else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

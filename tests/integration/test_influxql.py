@@ -1,0 +1,94 @@
+"""/query: InfluxDB's answers, retention policies at every node, and databases that only look like policies."""
+import concurrent.futures
+import contextlib
+import http.client
+import json
+import shutil
+import signal
+
+import pytest
+
+from cluster import Cluster, wait_until
+from influxql_oracle import GOLDEN, Case, send
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    cluster = Cluster(tmp_path_factory.mktemp("influxql"), shards=1)
+    try:
+        cluster.start()
+        yield cluster
+    finally:
+        codes = cluster.close()
+    assert set(codes) <= {0}, [node.tail() for node in cluster.nodes]
+    shutil.rmtree(cluster.dir)
+
+
+def ask(node, q):
+    """The result of the last statement."""
+    status, body = send(node.http, Case(q)).split(" ", 1)
+    assert status == "200", body
+    return json.loads(body.replace("_,_,", ""))["results"][-1]
+
+
+def names(node, q):
+    return [row[0] for row in ask(node, q)["series"][0].get("values", [])]
+
+
+def write(node, path, value):
+    wait_until(lambda: node.post(path, f"m v={value}i {value}".encode())[0] == 204, f"{path} is refused")
+
+
+def values(site, database):
+    result = site.run("query", "--db", database, "--table", "m", "--format", "csv")
+    assert result.returncode == 0, result
+    return [int(line.split(",")[-1]) for line in result.stdout.splitlines()[1:]]
+
+
+def test_answers_are_those_of_influxdb_or_differ_for_a_reason(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1)
+    cluster.start()
+    for row in map(json.loads, GOLDEN.read_text().splitlines()):
+        case = Case(*(row[field] for field in Case._fields))
+        assert send(cluster.nodes[0].http, case) == row["millrace" if case.why else "influxdb"], case
+
+
+def test_many_make_one_policy_at_once_and_its_rows_stay_apart(site):
+    q = "CREATE DATABASE a; CREATE RETENTION POLICY r ON a DURATION INF REPLICATION 1"
+    with concurrent.futures.ThreadPoolExecutor(9) as pool:
+        assert list(pool.map(lambda node: ask(node, q), site.nodes * 3)) == [{"statement_id": 1}] * 9
+    paths = ["/write?db=a&rp=r", "/api/v2/write?bucket=a%2Fr", "/api/v3/write_lp?db=a/r&precision=nanosecond",
+             "/write?db=a&rp=autogen", "/write?db=a&rp=other", "/api/v2/write?bucket=a/other"]
+    for value, path in enumerate(paths):
+        write(site.nodes[value % 3], path, value)
+    assert (values(site, "a/r"), values(site, "a")) == ([0, 1, 2], [3, 4, 5])
+
+
+def test_a_node_that_has_missed_the_policy_does_not_write_to_the_database(site):
+    late = next(node for node in site.nodes if node.status()["meta_leader"] != node.number)
+    other = site.nodes[late.number % 3]
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", late.http, timeout=60)) as connection:
+        write(late, "/write?db=b&rp=r", 1)
+        connection.connect()
+        late.process.send_signal(signal.SIGSTOP)
+        try:
+            assert "error" not in ask(other, "CREATE RETENTION POLICY r ON b DURATION INF")
+            connection.request("POST", "/write?db=b&rp=r", b"m v=2i 2")
+        finally:
+            late.process.send_signal(signal.SIGCONT)
+        if connection.getresponse().status != 204:
+            write(late, "/write?db=b&rp=r", 2)
+    assert (values(site, "b"), values(site, "b/r")) == ([1], [2])
+
+
+def test_a_database_with_a_slash_stays_listed_and_outlives_its_namesake(site):
+    node = site.nodes[0]
+    write(node, "/write?db=c/north", 1)
+    ask(node, "CREATE DATABASE c; CREATE RETENTION POLICY r ON c DURATION 1d")
+    assert names(node, "SHOW RETENTION POLICIES ON c") == ["autogen", "north", "r"]
+    assert [name for name in names(node, "SHOW DATABASES") if name[0] == "c"] == ["c/north", "c"]
+    assert "was not made as a retention policy" in ask(node, "DROP RETENTION POLICY north ON c")["error"]
+    assert "c/north" in ask(node, "DROP DATABASE c")["messages"][0]["text"]
+    assert [name for name in names(node, "SHOW DATABASES") if name[0] == "c"] == ["c/north"]
+    write(node, "/api/v2/write?bucket=c/north", 2)
+    assert values(site, "c/north") == [1, 2]
