@@ -153,6 +153,8 @@ static bool ends_name(enum name_kind kind, char c)
 /* Whether a backslash before `c` is left out. */
 static bool is_escaped(const struct text *text, enum name_kind kind, char c)
 {
+    if (c == '"')
+        return (kind == NAME_TABLE || kind == NAME_FIELD) && !text->parser->v3;
     if (c == '=')
         return kind != NAME_TABLE || !text->parser->v3;
     return c == ',' || c == ' ' || (c == '\\' && text->parser->v3);
@@ -203,8 +205,8 @@ static const char *refuse_long_name(struct text *text, enum name_kind kind, stru
 }
 
 /* May return an empty name. The caller refuses it, and can say what it should have named. */
-__attribute__((always_inline)) static inline const char *
-take_name(struct text *text, const char *at, enum name_kind kind, struct slice *ret_name)
+static inline const char *take_name(struct text *text, const char *at, enum name_kind kind,
+                                    struct slice *ret_name)
 {
     const char *stop = next_stop(text, at);
 

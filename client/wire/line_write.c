@@ -20,12 +20,13 @@ static bool can_say(struct slice name)
     return true;
 }
 
-static void put_name(struct slice name, const char *escaped, struct bytes *out)
+/* Bytes of `optional` are escaped only where a backslash before them would be taken for that. */
+static void put_name(struct slice name, const char *escaped, const char *optional,
+                     struct bytes *out)
 {
     for (size_t i = 0; i < name.size; i++) {
-        /* In a table = needs no escape, unless a backslash before it would be taken for one. */
         if (strchr(escaped, name.data[i]) != NULL ||
-            (name.data[i] == '=' && i > 0 && name.data[i - 1] == '\\'))
+            (i > 0 && name.data[i - 1] == '\\' && strchr(optional, name.data[i]) != NULL))
             bytes_put_u8(out, '\\');
         bytes_put_u8(out, (uint8_t)name.data[i]);
     }
@@ -39,12 +40,12 @@ bool line_write_head(struct slice table, const struct tag *tags, size_t tag_coun
     for (size_t i = 0; i < tag_count; i++)
         if (!can_say(tags[i].name) || !can_say(tags[i].value))
             return false;
-    put_name(table, ", ", out);
+    put_name(table, ", ", "=\"", out);
     for (size_t i = 0; i < tag_count; i++) {
         bytes_put_u8(out, ',');
-        put_name(tags[i].name, ", =", out);
+        put_name(tags[i].name, ", =", "", out);
         bytes_put_u8(out, '=');
-        put_name(tags[i].value, ", =", out);
+        put_name(tags[i].value, ", =", "", out);
     }
     return true;
 }
@@ -109,7 +110,7 @@ bool line_write_field(bool first, struct slice name, enum field_type type, uint6
             return false;
     }
     bytes_put_u8(out, first ? ' ' : ',');
-    put_name(name, ", =", out);
+    put_name(name, ", =", "\"", out);
     bytes_put_u8(out, '=');
     put_value(type, bits, text, out);
     return true;

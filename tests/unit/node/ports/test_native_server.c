@@ -526,6 +526,24 @@ Test(native, answers_each_request_under_its_number)
     close_port();
 }
 
+Test(native, refuses_to_declare_a_name_with_a_nul)
+{
+    static struct message_declare message = {.count = 1, .fields = {{.type = FIELD_INT}}};
+
+    open_greeted();
+    for (unsigned i = 0; i < 3; i++) {
+        struct bytes bytes = {0};
+
+        message.table_key = (struct slice){i == 0 ? "\1d\2m\0" : "\1d\2mm", 5};
+        message.fields[0].name = (struct slice){i == 1 ? "v\0" : "vv", 2};
+        message_put_declare(&message, &bytes);
+        ask(FRAME_DECLARE, 10 + i, bytes.data, bytes.size);
+        expect_error(10 + i, i < 2 ? ERR_INVALID : ERR_UNAVAILABLE);
+        bytes_fini(&bytes);
+    }
+    close_port();
+}
+
 Test(native, closes_on_bytes_that_are_no_frame)
 {
     uint8_t bytes[64] = {0};
