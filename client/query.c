@@ -1,3 +1,5 @@
+#include "client/query.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -5,7 +7,7 @@
 
 #include "client/call.h"
 #include "client/client.h"
-#include "client/result.h"
+#include "client/query_first.h"
 #include "storage/base/clk.h"
 
 #define MS_NS UINT64_C(1000000)
@@ -105,11 +107,6 @@ static enum err fill(const struct millrace_query *from, struct query *query)
     if (err == ERR_OK)
         err = find_name("consistency", from->consistency, consistency_names, QUERY_ANY + 1,
                         &query->consistency);
-    /* Several shards may return the same names, which are merged here. So the limit can only be
-     * applied to the merged result. */
-    if (query->about == QUERY_LABELS || query->about == QUERY_VALUES ||
-        query->about == QUERY_TABLES)
-        query->limit = 0;
     return err == ERR_OK ? fill_where(from, query) : err;
 }
 
@@ -216,9 +213,8 @@ static enum err run(struct millrace *m, const struct query *query, uint32_t time
     return asked == 1 ? err : err_wrap(err, "asked %u times in %u ms", asked, timeout_ms);
 }
 
-/* Make a query on the heap, followed by the name of its database. */
-static enum err make(struct millrace *m, const struct millrace_query *from,
-                     struct query **ret_query)
+/* The query is followed by the name of its database. */
+enum err query_make(struct millrace *m, const struct millrace_query *from, struct query **ret_query)
 {
     struct slice database = names_database(m->names);
     struct query *query = calloc(1, sizeof *query + database.size + 1);
@@ -241,18 +237,36 @@ static uint32_t timeout_of(const struct millrace_query *from)
     return from->timeout_ms ? from->timeout_ms : TIMEOUT_MS;
 }
 
+enum err query_ask(struct query_asker *asker, const struct query *query,
+                   struct millrace_result *result)
+{
+    uint32_t timeout_ms = asker->timeout_ms ? asker->timeout_ms : TIMEOUT_MS;
+    uint64_t now_ns = clk_now_ns();
+    bool first = asker->end_ns == 0;
+    enum err err;
+
+    result_fini(result);
+    if (first)
+        asker->end_ns = now_ns + timeout_ms * MS_NS;
+    if (now_ns >= asker->end_ns)
+        return err_set(ERR_TIMEOUT, "no whole answer within %u ms", timeout_ms);
+    err = run(asker->m, query, (uint32_t)((asker->end_ns - now_ns + MS_NS - 1) / MS_NS),
+              asker->again_ms, &(struct taker){on_answer, on_restart, result});
+    if (err == ERR_TIMEOUT && !first)
+        return err_wrap(err, "the last question in %u ms", timeout_ms);
+    return err == ERR_OK ? result_order(result, query->fields, query->field_count, 0) : err;
+}
+
 enum millrace_code millrace_query(struct millrace *m, const struct millrace_query *from,
                                   struct millrace_result **ret_result)
 {
+    struct query_asker asker = {.m = m, .timeout_ms = from->timeout_ms, .again_ms = from->again_ms};
     struct query *query = NULL;
     struct millrace_result *result = calloc(1, sizeof *result);
-    enum err err = result ? make(m, from, &query) : err_set(ERR_NO_MEMORY, "a result");
+    enum err err = result ? query_make(m, from, &query) : err_set(ERR_NO_MEMORY, "a result");
 
     if (err == ERR_OK)
-        err = run(m, query, timeout_of(from), from->again_ms,
-                  &(struct taker){on_answer, on_restart, result});
-    if (err == ERR_OK)
-        err = result_order(result, from->fields, from->field_count, from->limit);
+        err = query_first(&asker, query, false, result);
     free(query);
     if (err != ERR_OK) {
         enum millrace_code code = client_fail(m, err);
@@ -371,7 +385,7 @@ enum millrace_code millrace_scan(struct millrace *m, const struct millrace_query
 {
     struct query *query = NULL;
     uint32_t shards = io_shards(m->io);
-    enum err err = make(m, from, &query);
+    enum err err = query_make(m, from, &query);
 
     for (uint32_t shard = 0; shard < shards && err == ERR_OK; shard++) {
         query->page = (struct query_page){.on = true, .shard = shard, .series_last = UINT32_MAX};

@@ -35,6 +35,13 @@ enum err result_add(struct millrace_result *result, const uint8_t *bytes, size_t
     return err;
 }
 
+enum err result_append(struct millrace_result *result, const struct millrace_result *part)
+{
+    if (part->stale_ms > result->stale_ms)
+        result->stale_ms = part->stale_ms;
+    return part->columns.rows > 0 ? columns_append(&result->columns, &part->columns) : ERR_OK;
+}
+
 void result_clear(struct millrace_result *result)
 {
     columns_fini(&result->columns);
@@ -248,9 +255,56 @@ enum err result_order(struct millrace_result *result, const char *const *fields,
 
     if (err == ERR_OK)
         err = order_rows(result, &view);
-    if (err == ERR_OK && limit > 0 && result->row_count > limit)
-        result->row_count = (uint32_t)limit;
+    if (err == ERR_OK)
+        result_cut(result, false, limit);
     return err;
+}
+
+static bool is_same_row(const struct millrace_result *result, uint32_t a, uint32_t b)
+{
+    for (uint32_t i = 0; i < result->columns.count; i++) {
+        const struct column *column = &result->columns.columns[result->order[i]];
+
+        if ((column->kind == COLUMN_TIME && column->values[a] != column->values[b]) ||
+            (column->kind == COLUMN_TAG && compare_strings(column, a, b) != 0))
+            return false;
+    }
+    return true;
+}
+
+void result_fold(struct millrace_result *result)
+{
+    uint32_t kept = result->row_count > 0;
+
+    for (uint32_t at = 1; at < result->row_count; at++) {
+        uint32_t from = result->rows[at], into = result->rows[kept - 1];
+
+        if (!is_same_row(result, into, from)) {
+            result->rows[kept++] = from;
+            continue;
+        }
+        for (uint32_t i = 0; i < result->columns.count; i++) {
+            struct column *column = &result->columns.columns[i];
+
+            if (column->present[from]) {
+                column->present[into] = 1;
+                column->values[into] = column->values[from];
+            }
+        }
+    }
+    result->row_count = kept;
+}
+
+void result_cut(struct millrace_result *result, bool descending, uint64_t limit)
+{
+    for (uint32_t at = 0; descending && at < result->row_count / 2; at++) {
+        uint32_t row = result->rows[at];
+
+        result->rows[at] = result->rows[result->row_count - 1 - at];
+        result->rows[result->row_count - 1 - at] = row;
+    }
+    if (limit > 0 && result->row_count > limit)
+        result->row_count = (uint32_t)limit;
 }
 
 /* ---- Reading (millrace.h) ------------------------------------------------------------------ */
@@ -260,11 +314,41 @@ static const struct column *column_at(const struct millrace_result *result, size
     return &result->columns.columns[result->order[column]];
 }
 
+bool result_find(const struct millrace_result *result, enum column_kind kind, const char *name,
+                 size_t *ret_column)
+{
+    for (size_t i = 0; i < result->columns.count; i++) {
+        if (column_at(result, i)->kind == kind && strcmp(column_at(result, i)->name, name) == 0) {
+            *ret_column = i;
+            return true;
+        }
+    }
+    return false;
+}
+
+struct slice result_text(const struct millrace_result *result, size_t row, size_t column)
+{
+    struct millrace_value value = {0};
+
+    if (column >= result->columns.count || !millrace_result_get(result, row, column, &value) ||
+        value.type != MILLRACE_STRING_TYPE)
+        return (struct slice){"", 0};
+    return (struct slice){value.as.s.data, value.as.s.size};
+}
+
+int64_t result_time_ns(const struct millrace_result *result, size_t row)
+{
+    if (result->columns.count == 0 || column_at(result, 0)->kind != COLUMN_TIME)
+        return 0;
+    return (int64_t)column_at(result, 0)->values[result->rows[row]];
+}
+
 void result_fini(struct millrace_result *result)
 {
     columns_fini(&result->columns);
     free(result->rows);
     free(result->order);
+    *result = (struct millrace_result){0};
 }
 
 void millrace_result_free(struct millrace_result *result)
