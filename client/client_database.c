@@ -4,6 +4,8 @@
 #include "client/call.h"
 #include "client/client.h"
 
+#define FIND_OUT_NS UINT64_C(5000000000) /* For each question after a time-out. */
+
 /* The I/O thread keeps the payload for the caller, which decodes it. */
 static enum err on_databases(void *ctx, uint16_t type, const uint8_t *payload, size_t size)
 {
@@ -17,11 +19,12 @@ static enum err on_databases(void *ctx, uint16_t type, const uint8_t *payload, s
     return answer->failed ? err_set(ERR_NO_MEMORY, "a list of databases") : ERR_END;
 }
 
-static enum err ask(struct millrace *m, const struct message_database *message,
-                    struct bytes *ret_answer)
+/* *repeated is set if the message went out more than once, so that it may have been done before. */
+static enum err ask(struct millrace *m, const struct message_database *message, uint64_t timeout_ns,
+                    bool *repeated, struct bytes *ret_answer)
 {
     struct call call = {.type = FRAME_DATABASE,
-                        .timeout_ns = m->timeout_ns,
+                        .timeout_ns = timeout_ns,
                         .on_answer = on_databases,
                         .ctx = ret_answer};
     struct bytes bytes = {0};
@@ -36,8 +39,47 @@ static enum err ask(struct millrace *m, const struct message_database *message,
     if (!call.payload)
         return err_set(ERR_NO_MEMORY, "a question about databases");
     err = io_call(m->io, &call, 1);
+    *repeated |= call.attempts > 0;
     buf_unref(call.payload);
     return err;
+}
+
+static bool is_listed(const struct message_database *made, const struct bytes *answer)
+{
+    struct message_database_info info;
+    size_t at = 0;
+
+    while (message_get_database_info(answer->data, answer->size, &at, &info) == ERR_OK)
+        if (slice_equal(info.name, made->name))
+            return (!made->sets_retention || info.retention_ns == made->retention_ns) &&
+                   info.retention_bytes == made->retention_bytes &&
+                   info.series_max == made->series_max;
+    return false;
+}
+
+/* After a time-out a list proves nothing, since the entry may still be on its way. A second create
+ * does: it either makes the database, or is refused because that is there. */
+static enum err create(struct millrace *m, const struct message_database *message,
+                       struct bytes *answer)
+{
+    static const struct message_database list = {.op = DATABASE_LIST, .name = {"", 0}};
+    uint64_t patience_ns = m->timeout_ns < FIND_OUT_NS ? m->timeout_ns : FIND_OUT_NS;
+    struct err_note refusal;
+    bool repeated = false;
+    enum err err = ask(m, message, m->timeout_ns, &repeated, answer);
+
+    if (err == ERR_TIMEOUT) {
+        repeated = true;
+        err = ask(m, message, patience_ns, &repeated, answer);
+    }
+    if (err == ERR_INVALID && repeated) {
+        err_save(&refusal, err);
+        err = ask(m, &list, patience_ns, &repeated, answer);
+        if (err == ERR_OK ? !is_listed(message, answer) : err != ERR_TIMEOUT)
+            return err_restore(&refusal);
+    }
+    return err == ERR_TIMEOUT ? err_wrap(err, "it is not known whether the database was made")
+                              : err;
 }
 
 static enum millrace_code change(struct millrace *m, enum database_op op, const char *name,
@@ -53,7 +95,9 @@ static enum millrace_code change(struct millrace *m, enum database_op op, const 
                                        .sets_series = series_max != NULL,
                                        .series_max = series_max ? *series_max : 0};
     struct bytes answer = {0};
-    enum err err = ask(m, &message, &answer);
+    bool repeated = false;
+    enum err err = op == DATABASE_CREATE ? create(m, &message, &answer)
+                                         : ask(m, &message, m->timeout_ns, &repeated, &answer);
 
     bytes_fini(&answer);
     return err == ERR_OK ? MILLRACE_OK : client_fail(m, err);
@@ -124,7 +168,8 @@ enum millrace_code millrace_databases(struct millrace *m, struct millrace_databa
 {
     static const struct message_database message = {.op = DATABASE_LIST, .name = {"", 0}};
     struct bytes answer = {0};
-    enum err err = ask(m, &message, &answer);
+    bool repeated = false;
+    enum err err = ask(m, &message, m->timeout_ns, &repeated, &answer);
 
     if (err == ERR_OK)
         err = list(&answer, ret_databases, ret_count);

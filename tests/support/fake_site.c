@@ -111,6 +111,21 @@ static void reply_error(struct fake_conn *conn, uint64_t request, enum err code,
     reply(conn, FRAME_ERROR, request, &payload);
 }
 
+static void reply_database(struct fake_site *site, struct fake_conn *conn, uint64_t request,
+                           const uint8_t *payload, size_t size)
+{
+    struct message_database message;
+    struct bytes answer = {0};
+    enum err err = ERR_INVALID;
+
+    if (site->script.on_database && message_get_database(payload, size, &message) == ERR_OK)
+        err = site->script.on_database(site->script.ctx, &message, &answer);
+    if (err == ERR_OK)
+        reply(conn, FRAME_DATABASE_OK, request, &answer);
+    else if (err != (enum err)FAKE_SILENCE)
+        reply_error(conn, request, err, 0, 0, "scripted");
+}
+
 static void reply_hello(struct fake_site *site, struct fake_conn *conn, uint64_t request)
 {
     struct message_hello_ok hello = {.version = PROTOCOL_VERSION,
@@ -349,6 +364,9 @@ static void take_frame(struct fake_site *site, struct fake_conn *conn,
         snprintf(text, sizeof text, "{\"server\":%u}", (unsigned)conn->node->server);
         bytes_put(&answer, text, strlen(text));
         reply(conn, FRAME_STATUS_OK, header->request, &answer);
+        break;
+    case FRAME_DATABASE:
+        reply_database(site, conn, header->request, payload, header->size);
         break;
     case FRAME_CANCEL:
         break;

@@ -38,6 +38,8 @@ enum fake_deed {
 
 enum { FAKE_SILENCE = ERR_COUNT };
 
+struct message_database;
+
 struct fake_script {
     /* NULL: FAKE_STORE always. `at` counts the WRITEs seen, from 0. */
     enum fake_deed (*on_write)(void *ctx, uint64_t at, const struct entry_header *header);
@@ -47,6 +49,9 @@ struct fake_script {
     enum err (*on_query)(void *ctx, uint64_t at, struct columns batches[2], uint32_t *ret_count);
     /* Where the page of QUERY number `at` ends, and what it asks. NULL: all of it came. */
     struct query_place (*on_page)(void *ctx, uint64_t at, const struct query *query);
+    /* The answer of DATABASE: ERR_OK with its payload, an error, or FAKE_SILENCE. NULL: invalid. */
+    enum err (*on_database)(void *ctx, const struct message_database *message,
+                            struct bytes *answer);
     void *ctx;
 };
 
