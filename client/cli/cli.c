@@ -9,8 +9,9 @@
 
 #include "client/cli/cli_progress.h"
 #include "client/cli/cli_time.h"
+#include "storage/base/err.h"
 
-enum { WIDTH_DEFAULT = 80, WIDTH_MIN = 20, TABLES_NAMED_MAX = 8, NOTE_MS = 5000 };
+enum { WIDTH_DEFAULT = 80, WIDTH_MIN = 20 };
 
 static bool hinted; /* A message has already pointed to --help. */
 
@@ -69,37 +70,6 @@ int cli_failed(const char *command, const struct millrace *m, enum millrace_code
     return code == MILLRACE_INVALID && m == NULL ? CLI_USAGE : CLI_FAILED;
 }
 
-void cli_note_table(const char *command, struct millrace *m, const char *database,
-                    const char *table)
-{
-    struct millrace_query query = {.about = "tables", .timeout_ms = NOTE_MS};
-    struct millrace_result *tables;
-    struct millrace_value name;
-    size_t count;
-
-    if (millrace_query(m, &query, &tables) != MILLRACE_OK)
-        return; /* Without the list of tables there is just no note. */
-    count = millrace_result_rows(tables);
-    for (size_t i = 0; i < count; i++) {
-        if (millrace_result_get(tables, i, 0, &name) && name.as.s.size == strlen(table) &&
-            memcmp(name.as.s.data, table, name.as.s.size) == 0) {
-            millrace_result_free(tables);
-            return;
-        }
-    }
-    fprintf(stderr, "millrace %s: database \"%s\" has no table \"%s\"", command,
-            database ? database : "default", table);
-    for (size_t i = 0; i < count && i < TABLES_NAMED_MAX; i++)
-        if (millrace_result_get(tables, i, 0, &name))
-            fprintf(stderr, "%s\"%.*s\"", i == 0 ? "; it has " : ", ", (int)name.as.s.size,
-                    name.as.s.data);
-    fputs(count == 0                 ? "; it has none at all (millrace db list)\n"
-          : count > TABLES_NAMED_MAX ? ", ...\n"
-                                     : "\n",
-          stderr);
-    millrace_result_free(tables);
-}
-
 int cli_open(const char *command, const struct millrace_options *options, struct millrace **ret)
 {
     enum millrace_code code = millrace_open_as(options, NULL, ret);
@@ -122,13 +92,32 @@ bool cli_number(const char *text, uint64_t min, uint64_t max, uint64_t *ret_numb
     return true;
 }
 
+/* Nobody counts minutes or days since 1970: "1h" is a "-1h" that has lost its sign. */
+static bool lacks_sign(const char *text)
+{
+    size_t digits = strspn(text, "0123456789.");
+    int64_t unit_ns;
+    char one[64];
+
+    (void)snprintf(one, sizeof one, "1%s", text + digits);
+    return digits > 0 && cli_time_parse_duration(one, &unit_ns) && unit_ns >= INT64_C(60000000000);
+}
+
 int cli_time_option(const char *command, const char *name, const char *text, int64_t now_ns,
                     int64_t *ret_ns)
 {
+    const char *unit = cli_time_likely_unit(text);
+    char meant[CLI_TIME_SIZE];
+
+    if (lacks_sign(text))
+        return cli_usage(command, "--%s %s: did you mean -%s? An amount of time needs a sign", name,
+                         text, text);
     if (!cli_time_parse(text, now_ns, ret_ns))
-        return cli_usage(command,
-                         "--%s %s: want a time such as -15m, 2026-01-31T12:00:00Z or 1700000000s",
-                         name, text);
+        return cli_usage(command, "--%s %s: %s", name, text, err_detail());
+    cli_time_format(*ret_ns, meant);
+    if (unit != NULL)
+        cli_error(command, 0, "--%s %s is %s: did you mean %.*s%s?", name, text, meant,
+                  (int)strspn(text, "0123456789."), text, unit);
     return CLI_OK;
 }
 

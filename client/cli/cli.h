@@ -73,10 +73,6 @@ int cli_login_take(const char *command, int *argc, char **argv);
 
 /** Connect, or print why that failed. Returns an exit code. */
 int cli_open(const char *command, const struct millrace_options *options, struct millrace **ret);
-/** Print a note if the database has no such table, with the names of those that it has: an empty
- * answer may be due to a typing error. `database` NULL: the default one. */
-void cli_note_table(const char *command, struct millrace *m, const char *database,
-                    const char *table);
 /** Print the error of the last call on `m`. Returns the exit code for it. */
 int cli_failed(const char *command, const struct millrace *m, enum millrace_code code);
 

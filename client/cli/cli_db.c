@@ -7,8 +7,12 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cli_loss.h"
+#include "client/cli/cli_print.h"
 #include "client/cli/cli_size.h"
+#include "client/cli/cli_table.h"
 #include "client/cli/cli_time.h"
+#include "storage/base/err.h"
 
 static const char usage[] =
     "millrace db create NAME [options]      make a database\n"
@@ -20,10 +24,15 @@ static const char usage[] =
     "  --retention DURATION      keep rows so long, by their own times; 0: for ever\n"
     "  --retention-bytes SIZE    keep so much on each node's disk, the newest rows; 0: all\n"
     "  --series-max N            refuse new series above so many; 0: no limit\n"
+    "  --if-not-exists           create: leave one that exists as it is, whatever it keeps\n"
+    "  --yes                     alter, drop: do not ask\n"
     "  --json                    list: as a JSON array\n"
     "\n"
     "DURATION  12h, 30d, 52w, at least a minute. Rows go in windows: up to a 24th of it later.\n"
     "SIZE      512MiB, 10GiB. Each shard keeps its part of it, and takes its part of N.\n"
+    "\n"
+    "To create what exists with the same values is fine. A drop and a shorter retention say first\n"
+    "what will go. They ask if standard input and standard error are terminals.\n"
     "\n"
     "Rows that are older than what is kept are refused when they are written. A longer retention\n"
     "does not bring back what has gone. A dropped database refuses writes until it is made again.\n"
@@ -40,34 +49,55 @@ static const char usage[] =
 
 #define SECOND INT64_C(1000000000)
 
-enum { OPTION_RETENTION = 256, OPTION_BYTES, OPTION_SERIES, TEXT_SIZE = 32, CONTENTS_MS = 10000 };
+enum { OPTION_RETENTION = 256, OPTION_BYTES, OPTION_SERIES };
+enum { TEXT_SIZE = 40, CONTENTS_MS = 10000, GLANCE_MS = 2000 };
 
 struct arguments {
     struct millrace_options connect;
     const char *verb, *name;
     uint64_t retention_ns, retention_bytes, series_max;
-    bool sets_retention, sets_bytes, sets_series, json;
+    bool sets_retention, sets_bytes, sets_series, json, yes, if_not_exists;
 };
 
 /* ---- Printing ------------------------------------------------------------------------------ */
 
-static void format_duration(uint64_t ns, char out[TEXT_SIZE])
+/* "3m", or in words "3 minutes", which nobody takes for months. */
+static void format_duration(uint64_t ns, bool words, char out[TEXT_SIZE])
 {
     static const struct {
-        const char *name;
+        const char *name, *word;
         uint64_t ns;
-    } units[] = {{"d", UINT64_C(86400000000000)},
-                 {"h", UINT64_C(3600000000000)},
-                 {"m", UINT64_C(60000000000)},
-                 {"s", UINT64_C(1000000000)},
-                 {"ms", UINT64_C(1000000)},
-                 {"us", UINT64_C(1000)},
-                 {"ns", UINT64_C(1)}};
+    } units[] = {{"d", " day", 86400 * SECOND},   {"h", " hour", 3600 * SECOND},
+                 {"m", " minute", 60 * SECOND},   {"s", " second", SECOND},
+                 {"ms", " millisecond", 1000000}, {"us", " microsecond", 1000},
+                 {"ns", " nanosecond", 1}};
     size_t unit = 0;
 
     while (ns % units[unit].ns != 0)
         unit++;
-    snprintf(out, TEXT_SIZE, "%" PRIu64 "%s", ns / units[unit].ns, units[unit].name);
+    if (ns == 0)
+        snprintf(out, TEXT_SIZE, "for ever");
+    else
+        snprintf(out, TEXT_SIZE, "%" PRIu64 "%s%s", ns / units[unit].ns,
+                 words ? units[unit].word : units[unit].name,
+                 words && ns > units[unit].ns ? "s" : "");
+}
+
+/* What a database keeps, as text. */
+struct limits {
+    char retention[TEXT_SIZE], bytes[CLI_SIZE_SIZE], series[TEXT_SIZE];
+};
+
+static struct limits limits_of(const struct millrace_database *database, bool words)
+{
+    struct limits limits = {.bytes = "no limit", .series = "no limit"};
+
+    format_duration(database->retention_ns, words, limits.retention);
+    if (database->retention_bytes > 0)
+        cli_size_format(database->retention_bytes, limits.bytes);
+    if (database->series_max > 0)
+        (void)snprintf(limits.series, sizeof limits.series, "%" PRIu64, database->series_max);
+    return limits;
 }
 
 /* What all shards together hold of a database. */
@@ -76,7 +106,7 @@ struct contents {
     int64_t time_min_ns, time_max_ns; /* Times of the oldest and newest row, if there are any. */
 };
 
-static void print_contents(const struct contents *contents)
+static void put_contents(struct cli_table *table, const struct contents *contents)
 {
     char bytes[CLI_SIZE_SIZE], first[CLI_TIME_SIZE] = "-", last[CLI_TIME_SIZE] = "-";
 
@@ -85,46 +115,64 @@ static void print_contents(const struct contents *contents)
         cli_time_format(contents->time_min_ns / SECOND * SECOND, first);
         cli_time_format(contents->time_max_ns / SECOND * SECOND, last);
     }
-    printf(" %12" PRIu64 " %14" PRIu64 " %10s  %-20s  %s", contents->series, contents->rows, bytes,
-           first, last);
+    cli_table_cell(table, "%" PRIu64, contents->series);
+    cli_table_cell(table, "%" PRIu64, contents->rows);
+    cli_table_cell(table, "%s", bytes);
+    cli_table_cell(table, "%s", first);
+    cli_table_cell(table, "%s", last);
 }
 
-static void print_table(const struct millrace_database *databases, size_t count,
-                        const struct contents *contents)
+static int print_table(const struct millrace_database *databases, size_t count,
+                       const struct contents *contents)
 {
-    char retention[TEXT_SIZE], window[TEXT_SIZE], limit[CLI_SIZE_SIZE], series[TEXT_SIZE];
+    static const struct cli_table_column columns[] = {
+        {"database", -24, 0},
+        {"retention", 10, 0},
+        {"bytes a node", 12, 0},
+        {"series max", 12, 0},
+        {"window", 8, 0},
+        {"series", 12, 0},
+        {"rows", 14, CLI_TABLE_SECOND},
+        {"on disk", 10, CLI_TABLE_SECOND},
+        {"oldest", -20, CLI_TABLE_SECOND | CLI_TABLE_APART},
+        {"newest", 0, CLI_TABLE_SECOND | CLI_TABLE_APART},
+    };
+    enum { LIMIT_COLUMNS = 5 };
+    char window[TEXT_SIZE], note[128];
+    struct cli_table table;
     uint64_t head_rows = 0;
 
-    printf("%-24s %10s %12s %12s %8s", "database", "retention", "bytes a node", "series max",
-           "window");
-    if (contents)
-        printf(" %12s %14s %10s  %-20s  %s", "series", "rows", "on disk", "oldest", "newest");
-    puts("");
+    cli_table_init(&table, columns, contents ? sizeof columns / sizeof *columns : LIMIT_COLUMNS);
     for (size_t i = 0; i < count; i++) {
-        format_duration(databases[i].retention_ns, retention);
-        format_duration(databases[i].window_ns, window);
-        cli_size_format(databases[i].retention_bytes, limit);
-        (void)snprintf(series, sizeof series, "%" PRIu64, databases[i].series_max);
-        printf("%-24s %10s %12s %12s %8s", databases[i].name,
-               databases[i].retention_ns ? retention : "for ever",
-               databases[i].retention_bytes ? limit : "no limit",
-               databases[i].series_max ? series : "no limit", window);
+        struct limits limits = limits_of(&databases[i], false);
+
+        format_duration(databases[i].window_ns, false, window);
+        cli_table_row(&table);
+        cli_table_cell(&table, "%s", databases[i].name);
+        cli_table_cell(&table, "%s", limits.retention);
+        cli_table_cell(&table, "%s", limits.bytes);
+        cli_table_cell(&table, "%s", limits.series);
+        cli_table_cell(&table, "%s", window);
         if (contents) {
-            print_contents(&contents[i]);
+            put_contents(&table, &contents[i]);
             head_rows += contents[i].head_rows;
         }
-        puts("");
     }
-    if (head_rows > 0)
-        printf("(%" PRIu64 " of the rows are in memory and in the log, not in segments yet)\n",
-               head_rows);
+    if (!cli_table_print(&table))
+        return cli_error("db", CLI_FAILED, "no memory for the list");
+    (void)snprintf(note, sizeof note,
+                   "(%" PRIu64 " of the rows are in memory and in the log, not in segments yet)\n",
+                   head_rows);
+    cli_table_print_lines(head_rows > 0 ? note : "");
+    return CLI_OK;
 }
 
 static json_t *json_of(const struct millrace_database *database, const struct contents *contents)
 {
     json_t *object =
-        json_pack("{s:s%, s:I, s:I, s:I, s:I}", "name", database->name, strlen(database->name),
-                  "retention_ns", (json_int_t)database->retention_ns, "retention_bytes",
+        json_pack("{s:o, s:I, s:I, s:I, s:I}", "name",
+                  cli_print_json_text(database->name, strlen(database->name)), "retention_ns",
+                  (json_int_t)database->retention_ns, "retention_bytes",
                   (json_int_t)database->retention_bytes, "series_max",
                   (json_int_t)database->series_max, "window_ns", (json_int_t)database->window_ns);
 
@@ -153,7 +201,7 @@ static int print_json(const struct millrace_database *databases, size_t count,
     text = json_array_size(list) == count ? json_dumps(list, JSON_INDENT(2)) : NULL;
     json_decref(list);
     if (!text)
-        return cli_error("db", CLI_FAILED, "a name is no UTF-8, and JSON has no other");
+        return cli_error("db", CLI_FAILED, "no memory for the list");
     puts(text);
     free(text);
     return CLI_OK;
@@ -200,10 +248,10 @@ static bool is_named(const struct millrace_value *value, const char *name)
 /* Sum up what the shards say of each database. NULL: they did not answer, and a message said why.
  * The caller frees it. */
 static struct contents *ask_contents(struct millrace *m, const struct millrace_database *databases,
-                                     size_t count)
+                                     size_t count, uint32_t timeout_ms)
 {
     struct contents *contents = calloc(count + 1, sizeof *contents);
-    struct millrace_query query = {.about = "databases", .timeout_ms = CONTENTS_MS};
+    struct millrace_query query = {.about = "databases", .timeout_ms = timeout_ms};
     struct millrace_result *result;
     struct millrace_value name;
     enum millrace_code got = contents ? millrace_query(m, &query, &result) : MILLRACE_NO_MEMORY;
@@ -219,6 +267,130 @@ static struct contents *ask_contents(struct millrace *m, const struct millrace_d
                 add_row(result, row, &contents[i]);
     millrace_result_free(result);
     return contents;
+}
+
+/* ---- Before a loss ------------------------------------------------------------------------- */
+
+/* MILLRACE_NOT_FOUND leaves the last error of `m` as it was. */
+static enum millrace_code find(struct millrace *m, const char *name,
+                               struct millrace_database *ret_database)
+{
+    struct millrace_database *databases;
+    size_t count, at = 0;
+    enum millrace_code got = millrace_databases(m, &databases, &count);
+
+    if (got != MILLRACE_OK)
+        return got;
+    while (at < count && strcmp(databases[at].name, name) != 0)
+        at++;
+    if (at < count) {
+        *ret_database = databases[at];
+        ret_database->name = name;
+    }
+    free(databases);
+    return at < count ? MILLRACE_OK : MILLRACE_NOT_FOUND;
+}
+
+/* What a list would show. That is known at once, however large the database is. */
+static void tell_stored(struct millrace *m, const struct millrace_database *database)
+{
+    struct contents *contents = ask_contents(m, database, 1, GLANCE_MS);
+    char bytes[CLI_SIZE_SIZE], oldest[CLI_TIME_SIZE];
+
+    if (contents != NULL && contents->rows > 0) {
+        cli_size_format(contents->bytes, bytes);
+        cli_time_format(contents->time_min_ns / SECOND * SECOND, oldest);
+        cli_error("db", 0, "it stores %" PRIu64 " rows, %s on disk, the oldest of %s",
+                  contents->rows, bytes, oldest);
+    }
+    free(contents);
+}
+
+static bool is_lower(uint64_t limit, uint64_t before)
+{
+    return limit != 0 && (before == 0 || limit < before);
+}
+
+/* Say what a drop or an alter takes away. False: it keeps all that was kept. */
+static bool tell_loss(struct millrace *m, const struct arguments *arguments,
+                      const struct millrace_database *before)
+{
+    bool drops = strcmp(arguments->verb, "drop") == 0;
+    bool shorter = is_lower(arguments->retention_ns, before->retention_ns);
+    bool smaller = is_lower(arguments->retention_bytes, before->retention_bytes);
+    struct millrace_query rows = {.from_ns = INT64_MIN, .to_ns = INT64_MAX};
+    struct limits old = limits_of(before, true);
+    char limit[TEXT_SIZE], cutoff[CLI_TIME_SIZE];
+    bool counted;
+
+    if (drops)
+        cli_error("db", 0, "database \"%s\" goes, with its rows of all times", before->name);
+    if (shorter) {
+        rows.to_ns = cli_time_now_ns() / SECOND * SECOND - (int64_t)arguments->retention_ns;
+        format_duration(arguments->retention_ns, true, limit);
+        cli_time_format(rows.to_ns, cutoff);
+        cli_error("db", 0, "\"%s\" will keep rows %s, not %s: none before %s", before->name, limit,
+                  old.retention, cutoff);
+    }
+    counted = !(drops || shorter) || cli_loss_tell("db", m, before->name, &rows);
+    if (smaller) {
+        cli_size_format(arguments->retention_bytes, limit);
+        cli_error("db", 0, "\"%s\" will keep %s (so far: %s): above that the oldest rows go",
+                  before->name, limit, old.bytes);
+    }
+    if (smaller || !counted)
+        tell_stored(m, before);
+    return drops || shorter || smaller;
+}
+
+static int confirm(struct millrace *m, const struct arguments *arguments)
+{
+    struct millrace_database before = {.name = arguments->name};
+    enum millrace_code got;
+
+    if (strcmp(arguments->verb, "alter") == 0 && arguments->retention_ns == 0 &&
+        arguments->retention_bytes == 0)
+        return CLI_OK;
+    got = find(m, arguments->name, &before);
+    if (got == MILLRACE_NOT_FOUND || got == MILLRACE_DENIED)
+        return CLI_OK;      /* The site refuses the change in its own words. */
+    if (got != MILLRACE_OK) /* The change would go to the same leader, and fail alike. */
+        return cli_failed("db", m, got);
+    return tell_loss(m, arguments, &before) ? cli_loss_confirm("db", arguments->yes) : CLI_OK;
+}
+
+/* ---- Making -------------------------------------------------------------------------------- */
+
+/* Nodes before 0.3.0 do not tell it. Then it counts as for ever. */
+static uint64_t default_retention_ns(struct millrace *m)
+{
+    char *text = NULL;
+    json_t *node = millrace_status(m, 0, &text) == MILLRACE_OK ? json_loads(text, 0, NULL) : NULL;
+    json_int_t ms = json_integer_value(json_object_get(node, "default_retention_ms"));
+
+    json_decref(node);
+    free(text);
+    return (uint64_t)ms * 1000000;
+}
+
+/* A create was refused as invalid. That is fine if the database is there as it is wanted. */
+static int judge_refusal(struct millrace *m, const struct arguments *arguments)
+{
+    struct millrace_database there = {0};
+    struct limits limits;
+
+    if (find(m, arguments->name, &there) != MILLRACE_OK)
+        return cli_failed("db", m, MILLRACE_INVALID);
+    if (there.retention_bytes == arguments->retention_bytes &&
+        there.series_max == arguments->series_max &&
+        there.retention_ns ==
+            (arguments->sets_retention ? arguments->retention_ns : default_retention_ns(m)))
+        return CLI_OK;
+    limits = limits_of(&there, false);
+    return cli_error("db", arguments->if_not_exists ? CLI_OK : CLI_FAILED,
+                     "database \"%s\" exists; millrace db alter changes it. "
+                     "It has other values (retention: %s, bytes: %s, series: %s)",
+                     arguments->name, limits.retention, limits.bytes, limits.series);
 }
 
 /* ---- Running ------------------------------------------------------------------------------- */
@@ -241,11 +413,11 @@ static int list(struct millrace *m, bool as_json)
     if (got != MILLRACE_OK)
         return cli_failed("db", m, got);
     qsort(databases, count, sizeof *databases, compare_names);
-    contents = ask_contents(m, databases, count);
+    contents = ask_contents(m, databases, count, CONTENTS_MS);
     if (as_json)
         code = print_json(databases, count, contents);
     else
-        print_table(databases, count, contents);
+        code = print_table(databases, count, contents);
     free(contents);
     free(databases);
     return code;
@@ -256,21 +428,27 @@ static int run(const struct arguments *arguments)
     const uint64_t *retention_ns = arguments->sets_retention ? &arguments->retention_ns : NULL;
     const uint64_t *bytes = arguments->sets_bytes ? &arguments->retention_bytes : NULL;
     const uint64_t *series = arguments->sets_series ? &arguments->series_max : NULL;
+    bool creates = strcmp(arguments->verb, "create") == 0;
     enum millrace_code got = MILLRACE_OK;
     struct millrace *m;
     int code = cli_open("db", &arguments->connect, &m);
 
     if (code != CLI_OK)
         return code;
-    if (strcmp(arguments->verb, "list") == 0)
+    if (strcmp(arguments->verb, "list") == 0) {
         code = list(m, arguments->json);
-    else if (strcmp(arguments->verb, "create") == 0)
+    } else if (creates) {
         got = millrace_database_create(m, arguments->name, retention_ns, bytes, series);
-    else if (strcmp(arguments->verb, "alter") == 0)
-        got = millrace_database_alter(m, arguments->name, retention_ns, bytes, series);
-    else
-        got = millrace_database_drop(m, arguments->name);
-    if (got != MILLRACE_OK)
+    } else {
+        code = confirm(m, arguments);
+        if (code == CLI_OK && strcmp(arguments->verb, "alter") == 0)
+            got = millrace_database_alter(m, arguments->name, retention_ns, bytes, series);
+        else if (code == CLI_OK)
+            got = millrace_database_drop(m, arguments->name);
+    }
+    if (creates && got == MILLRACE_INVALID)
+        code = judge_refusal(m, arguments);
+    else if (got != MILLRACE_OK)
         code = cli_failed("db", m, got);
     millrace_close(m);
     return code;
@@ -288,17 +466,21 @@ static int parse_option(struct arguments *arguments, int option)
     case 'j':
         arguments->json = true;
         return CLI_OK;
+    case 'y':
+        arguments->yes = true;
+        return CLI_OK;
+    case 'i':
+        arguments->if_not_exists = true;
+        return CLI_OK;
     case OPTION_RETENTION:
         if (strcmp(optarg, "0") != 0 && !cli_time_parse_duration(optarg, &ns))
-            return cli_usage("db", "--retention %s: want a duration such as 12h or 30d, or 0",
-                             optarg);
+            return cli_usage("db", "--retention %s: %s; or 0", optarg, err_detail());
         arguments->retention_ns = (uint64_t)ns;
         arguments->sets_retention = true;
         return CLI_OK;
     case OPTION_BYTES:
         if (!cli_size_parse(optarg, &arguments->retention_bytes))
-            return cli_usage(
-                "db", "--retention-bytes %s: want a size such as 512MiB or 10GiB, or 0", optarg);
+            return cli_usage("db", "--retention-bytes %s: %s; or 0", optarg, err_detail());
         arguments->sets_bytes = true;
         return CLI_OK;
     case OPTION_SERIES:
@@ -327,6 +509,8 @@ static int check(const struct arguments *arguments)
         return cli_usage("db", "%s needs the name of a database", arguments->verb);
     if (lists && arguments->name)
         return cli_usage("db", "what is \"%s\"?", arguments->name);
+    if (arguments->if_not_exists && strcmp(arguments->verb, "create") != 0)
+        return cli_usage("db", "--if-not-exists goes with create");
     if (alters && !sets)
         return cli_usage("db", "alter needs --retention, --retention-bytes or --series-max");
     if (sets && !alters && strcmp(arguments->verb, "create") != 0)
@@ -342,6 +526,8 @@ int cli_db(int argc, char **argv)
         {"retention-bytes", required_argument, NULL, OPTION_BYTES},
         {"series-max", required_argument, NULL, OPTION_SERIES},
         {"json", no_argument, NULL, 'j'},
+        {"if-not-exists", no_argument, NULL, 'i'},
+        {"yes", no_argument, NULL, 'y'},
         {"help", no_argument, NULL, 'h'},
         {0},
     };

@@ -2,8 +2,12 @@
  * cli_delete.c - `millrace delete`: take rows away.
  */
 #include <string.h>
+#include <unistd.h>
 
+#include "client/cli/cli_loss.h"
+#include "client/cli/cli_print.h"
 #include "client/cli/cli_select.h"
+#include "client/cli/cli_typo.h"
 
 static const char usage[] =
     "millrace delete --table NAME [options] delete rows of a table\n"
@@ -11,8 +15,11 @@ static const char usage[] =
     "  --where TAG=VALUE[,...] only series with these tags; TAG!=VALUE: without. All must hold\n"
     "  --from TIME             from this time on (default: the beginning)\n"
     "  --to TIME               before this time (default: the end)\n"
+    "  --zone NAME             of times without one: Europe/Berlin, +01:00, local (default: UTC)\n"
     "  --all                   needed if neither series nor times are named\n"
+    "  --yes                   do not ask\n"
     "\n"
+    "It says first what will go. It asks if standard input and standard error are terminals.\n"
     "The rows are gone for every query that begins afterwards. Rows that are written later stay,\n"
     "also with the same times. Series stay known. --all frees the types of the fields.\n"
     "\n"
@@ -38,23 +45,50 @@ static int check(struct cli_select *rows, bool all)
         rows->from_ns = INT64_MIN;
     if (!rows->has_to && rows->has_from)
         rows->to_ns = INT64_MAX;
+    /* To the library, 0 to 0 would mean all rows. */
+    if (rows->has_from && rows->has_to && rows->from_ns >= rows->to_ns)
+        return cli_error("delete", CLI_FAILED, "--from is not before --to");
     return cli_select_conditions(rows, false);
 }
 
-static int run(const struct cli_select *rows)
+static void tell(struct millrace *m, const struct cli_select *rows)
+{
+    struct millrace_query query = {.table = rows->table,
+                                   .where = rows->where,
+                                   .where_count = rows->conditions.count,
+                                   .from_ns = rows->from_ns,
+                                   .to_ns = rows->to_ns};
+    char from[CLI_PRINT_CELL_MAX] = "the beginning", to[CLI_PRINT_CELL_MAX] = "the end";
+
+    if (rows->has_from)
+        cli_print_time(rows->from_ns, from);
+    if (rows->has_to)
+        cli_print_time(rows->to_ns, to);
+    fprintf(stderr, "millrace delete: table \"%s\" of database \"%s\"", rows->table,
+            rows->connect.database ? rows->connect.database : "default");
+    for (size_t i = 0; i < query.where_count; i++)
+        fprintf(stderr, ", %s%s%s", rows->where[i].tag, rows->where[i].op, rows->where[i].value);
+    fprintf(stderr, ", from %s to %s\n", from, to);
+    /* A script does not wait a second time for a site that could not count. */
+    if (cli_loss_tell("delete", m, NULL, &query) || isatty(STDERR_FILENO))
+        cli_typo_note("delete", m, &query, NULL, false);
+}
+
+static int run(const struct cli_select *rows, bool yes)
 {
     struct millrace *m;
-    enum millrace_code got;
+    enum millrace_code got = MILLRACE_OK;
     int code = cli_open("delete", &rows->connect, &m);
 
     if (code != CLI_OK)
         return code;
-    got = millrace_delete(m, rows->table, rows->where, rows->conditions.count, rows->from_ns,
-                          rows->to_ns);
+    tell(m, rows);
+    code = cli_loss_confirm("delete", yes);
+    if (code == CLI_OK)
+        got = millrace_delete(m, rows->table, rows->where, rows->conditions.count, rows->from_ns,
+                              rows->to_ns);
     if (got != MILLRACE_OK)
         code = cli_failed("delete", m, got);
-    else
-        cli_note_table("delete", m, rows->connect.database, rows->table);
     millrace_close(m);
     return code;
 }
@@ -64,11 +98,12 @@ int cli_delete(int argc, char **argv)
     static const struct option options[] = {
         CLI_SELECT_OPTIONS,
         {"all", no_argument, NULL, 'a'},
+        {"yes", no_argument, NULL, 'y'},
         {"help", no_argument, NULL, 'h'},
         {0},
     };
     static struct cli_select rows;
-    bool all = false;
+    bool all = false, yes = false;
     int code = CLI_OK, option;
 
     cli_select_init(&rows, "delete");
@@ -79,6 +114,8 @@ int cli_delete(int argc, char **argv)
         }
         if (option == 'a')
             all = true;
+        else if (option == 'y')
+            yes = true;
         else
             code = cli_select_option(&rows, option);
     }
@@ -86,5 +123,5 @@ int cli_delete(int argc, char **argv)
         code = cli_usage("delete", "what is \"%s\"?", argv[optind]);
     if (code == CLI_OK)
         code = check(&rows, all);
-    return code == CLI_OK ? run(&rows) : code;
+    return code == CLI_OK ? run(&rows, yes) : code;
 }

@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cli_print.h"
 #include "client/cli/cli_site.h"
 #include "client/cli/cli_time.h"
 
@@ -86,8 +87,9 @@ static void print_json(const struct cli_site *site, const char *addresses)
                              (int)i + 1, "running", pid != 0, "pid", (int)pid, "native_port", port,
                              "http_port", port + 1, "peer_port", port + 2, "admin_port", port + 3));
     }
-    json = json_pack("{s:s, s:s, s:i, s:o}", "dir", site->dir, "address", addresses, "shards",
-                     (int)site->shards, "nodes", nodes);
+    json =
+        json_pack("{s:o, s:s, s:i, s:o}", "dir", cli_print_json_text(site->dir, strlen(site->dir)),
+                  "address", addresses, "shards", (int)site->shards, "nodes", nodes);
     text = json_dumps(json, JSON_COMPACT);
     puts(text ? text : "{}");
     free(text);

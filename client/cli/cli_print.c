@@ -1,14 +1,77 @@
 #include "client/cli/cli_print.h"
 
+#include <ctype.h>
 #include <inttypes.h>
+#include <jansson.h>
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/cli_time.h"
+#include "client/cli/cli_window.h"
+#include "client/result.h"
+#include "client/wire/encoding.h"
 
 /* Wider columns are cut, so that one long string does not push all others off the screen. */
 enum { WIDTH_MAX = 60 };
+
+/* ---- Text and names ------------------------------------------------------------------------ */
+
+static bool is_utf8(const char *text, size_t size)
+{
+    return encoding_valid((struct slice){text, size}) == size;
+}
+
+/* The text itself, or what it is as Latin-1, in `room`. */
+static struct slice as_utf8(const char *text, size_t size, struct bytes *room)
+{
+    if (is_utf8(text, size))
+        return (struct slice){text, size};
+    encoding_put_latin1(room, (struct slice){text, size});
+    return room->failed ? (struct slice){"?", 1}
+                        : (struct slice){(const char *)room->data, room->size};
+}
+
+/* Whether another column has the name. */
+static bool is_taken(const struct columns *columns, const struct column *column, const char *name)
+{
+    for (uint32_t i = 0; i < columns->count; i++)
+        if (&columns->columns[i] != column && strcmp(columns->columns[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+static bool name_column(const struct columns *columns, struct column *column)
+{
+    struct bytes room = {0};
+    struct slice text = as_utf8(column->name, strlen(column->name), &room);
+    char *name = strndup(text.data, text.size), *longer;
+
+    bytes_fini(&room);
+    while (name != NULL && is_taken(columns, column, name)) {
+        if (asprintf(&longer, "%s::%s", name, column->kind == COLUMN_TAG ? "tag" : "field") < 0)
+            longer = NULL;
+        free(name);
+        name = longer;
+    }
+    if (name == NULL)
+        return false;
+    free(column->name);
+    column->name = name;
+    return true;
+}
+
+/* Tags come before fields, so they give way first. */
+bool cli_print_name_columns(struct millrace_result *result)
+{
+    for (uint32_t i = 0; i < result->columns.count; i++) {
+        struct column *column = &result->columns.columns[result->order[i]];
+
+        if (column->kind != COLUMN_TIME && !name_column(&result->columns, column))
+            return false;
+    }
+    return true;
+}
 
 /* ---- Cells --------------------------------------------------------------------------------- */
 
@@ -41,6 +104,23 @@ void cli_print_number(const struct millrace_value *value, char out[CLI_PRINT_CEL
     }
 }
 
+void cli_print_time(int64_t time_ns, char out[CLI_PRINT_CELL_MAX])
+{
+    const int64_t minute_ns = INT64_C(60000000000), offset_ns = cli_window_offset_ns(time_ns);
+    unsigned minutes = (unsigned)(llabs(offset_ns) / minute_ns);
+    int64_t wall_ns;
+
+    /* RFC 3339 has no form for the offsets with seconds that zones had long ago. */
+    if (offset_ns == 0 || offset_ns % minute_ns != 0 ||
+        __builtin_add_overflow(time_ns, offset_ns, &wall_ns)) {
+        cli_time_format(time_ns, out);
+        return;
+    }
+    cli_time_format(wall_ns, out);
+    snprintf(out + strlen(out) - 1, sizeof "+00:00", "%c%02u:%02u", offset_ns < 0 ? '-' : '+',
+             minutes / 60 % 100, minutes % 60);
+}
+
 /* Get the text of a cell. Strings are borrowed from the result; anything else is formatted into
  * `room`. Returns the size of the text; 0: there is no value. */
 static size_t cell(const struct millrace_result *result, size_t row, size_t column,
@@ -57,7 +137,7 @@ static size_t cell(const struct millrace_result *result, size_t row, size_t colu
         return value.as.s.size;
     }
     if (millrace_result_kind(result, column) == MILLRACE_TIME)
-        cli_time_format(value.as.i, room);
+        cli_print_time(value.as.i, room);
     else
         cli_print_number(&value, room);
     return strlen(room);
@@ -73,35 +153,37 @@ static bool is_number(const struct millrace_result *result, size_t column)
            (type == MILLRACE_FLOAT_TYPE || type == MILLRACE_INT_TYPE || type == MILLRACE_UINT_TYPE);
 }
 
-/* The width of UTF-8 text on the screen: counts the bytes that begin a character. */
-static size_t width_of(const char *text, size_t size)
+size_t cli_print_width(const char *text, size_t size)
 {
     size_t width = 0;
 
     for (size_t i = 0; i < size; i++)
         width += ((unsigned char)text[i] & 0xc0) != 0x80;
-    return width;
+    return is_utf8(text, size) ? width : size;
 }
 
-/* Print without control bytes: they could move the cursor, or do worse to a terminal. */
-static void put_clean(FILE *out, const char *text, size_t size)
+void cli_print_clean(FILE *out, const char *text, size_t size)
 {
-    for (size_t i = 0; i < size; i++) {
-        unsigned char byte = (unsigned char)text[i];
+    struct bytes room = {0};
+    struct slice shown = as_utf8(text, size, &room);
+
+    for (size_t i = 0; i < shown.size; i++) {
+        unsigned char byte = (unsigned char)shown.data[i];
 
         fputc(byte < 0x20 || byte == 0x7f ? '?' : byte, out);
     }
+    bytes_fini(&room);
 }
 
 static void put_padded(FILE *out, const char *text, size_t size, size_t width, bool right,
                        bool last)
 {
-    size_t used = width_of(text, size);
+    size_t used = cli_print_width(text, size);
     size_t pad = used < width ? width - used : 0;
 
     if (right)
         fprintf(out, "%*s", (int)pad, "");
-    put_clean(out, text, size);
+    cli_print_clean(out, text, size);
     if (!right && !last)
         fprintf(out, "%*s", (int)pad, "");
     fputs(last ? "\n" : "  ", out);
@@ -115,7 +197,7 @@ static size_t column_width(const struct millrace_result *result, size_t column)
 
     for (size_t row = 0; row < millrace_result_rows(result); row++) {
         size_t size = cell(result, row, column, room, &text);
-        size_t used = width_of(text, size);
+        size_t used = cli_print_width(text, size);
 
         if (used > width)
             width = used;
@@ -153,9 +235,10 @@ void cli_print_table(FILE *out, const struct millrace_result *result, bool colou
 
 /* ---- CSV ----------------------------------------------------------------------------------- */
 
-static void put_csv(FILE *out, const char *text, size_t size)
+static void put_quoted(FILE *out, const char *text, size_t size)
 {
-    bool quote = false;
+    /* Without quotes, readers take an empty text for none, and may trim blanks. */
+    bool quote = size == 0 || isblank((uint8_t)text[0]) || isblank((uint8_t)text[size - 1]);
 
     for (size_t i = 0; i < size && !quote; i++)
         quote = text[i] == ',' || text[i] == '"' || text[i] == '\n' || text[i] == '\r';
@@ -170,6 +253,15 @@ static void put_csv(FILE *out, const char *text, size_t size)
         fputc(text[i], out);
     }
     fputc('"', out);
+}
+
+static void put_csv(FILE *out, const char *text, size_t size)
+{
+    struct bytes room = {0};
+    struct slice shown = as_utf8(text, size, &room);
+
+    put_quoted(out, shown.data, shown.size);
+    bytes_fini(&room);
 }
 
 void cli_print_csv(FILE *out, const struct millrace_result *result)
@@ -190,7 +282,8 @@ void cli_print_csv(FILE *out, const struct millrace_result *result)
             size_t size = cell(result, row, column, room, &text);
 
             fputs(column ? "," : "", out);
-            put_csv(out, text, size);
+            if (size > 0 || text != room)
+                put_csv(out, text, size);
         }
         fputc('\n', out);
     }
@@ -198,20 +291,26 @@ void cli_print_csv(FILE *out, const struct millrace_result *result)
 
 /* ---- JSON ---------------------------------------------------------------------------------- */
 
+json_t *cli_print_json_text(const char *text, size_t size)
+{
+    struct bytes room = {0};
+    struct slice shown = as_utf8(text, size, &room);
+    json_t *string = json_stringn(shown.data, shown.size);
+
+    bytes_fini(&room);
+    return string;
+}
+
 void cli_print_json_string(FILE *out, const char *text, size_t size)
 {
-    fputc('"', out);
-    for (size_t i = 0; i < size; i++) {
-        unsigned char byte = (unsigned char)text[i];
+    struct bytes json = {0};
 
-        if (byte == '"' || byte == '\\')
-            fprintf(out, "\\%c", byte);
-        else if (byte < 0x20)
-            fprintf(out, "\\u%04x", byte);
-        else
-            fputc(byte, out);
-    }
-    fputc('"', out);
+    encoding_put_json(&json, (struct slice){text, size});
+    if (json.failed)
+        fputs("\"?\"", out);
+    else
+        fwrite(json.data, 1, json.size, out);
+    bytes_fini(&json);
 }
 
 static void put_json_row(FILE *out, const struct millrace_result *result, size_t row)

@@ -1,5 +1,9 @@
 /*
  * cli_print.h - a result as a table, CSV or JSON.
+ *
+ * TEXT    What is printed is UTF-8. Other stored text is shown as Latin-1.
+ * NAMES   No two columns have one name. The time keeps its own, then fields do, then tags. The
+ *         others get "::field" or "::tag" added until they are alone.
  */
 #ifndef CLIENT_CLI_CLI_PRINT_H
 #define CLIENT_CLI_CLI_PRINT_H
@@ -14,9 +18,22 @@ enum { CLI_PRINT_CELL_MAX = 40 };
 /** Format a number as the shortest text that reads back as the same float. Not for strings. */
 void cli_print_number(const struct millrace_value *value, char out[CLI_PRINT_CELL_MAX]);
 
+/** Format a time as RFC 3339, by the clock of --zone. */
+void cli_print_time(int64_t time_ns, char out[CLI_PRINT_CELL_MAX]);
+
+/** Print text for a screen: '?' for control bytes, which could move the cursor, or do worse. */
+void cli_print_clean(FILE *out, const char *text, size_t size);
+/** How many characters cli_print_clean() prints. */
+size_t cli_print_width(const char *text, size_t size);
+
+struct json_t;
+/** Any bytes as a new string of jansson. NULL: there is no memory. */
+struct json_t *cli_print_json_text(const char *text, size_t size);
 /** Print a JSON string, with quotes and escapes. */
 void cli_print_json_string(FILE *out, const char *text, size_t size);
 
+/** Rename columns as NAMES says, before the result is printed. False: there is no memory. */
+bool cli_print_name_columns(struct millrace_result *result);
 /** Print aligned columns under a header, then the number of rows. */
 void cli_print_table(FILE *out, const struct millrace_result *result, bool colours);
 /** Print CSV (RFC 4180) with a header line: time, tags, fields. Absent values are empty. */

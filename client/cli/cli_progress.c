@@ -24,7 +24,8 @@ void cli_progress_start(const char *command, const char *unit, uint64_t bytes_to
     line.command = isatty(STDERR_FILENO) ? command : NULL;
     line.unit = unit;
     line.bytes_total = bytes_total;
-    line.start_ns = line.drawn_ns = clk_now_ns();
+    line.start_ns = clk_now_ns();
+    line.drawn_ns = line.start_ns - TURN_NS;
     funlockfile(stderr);
 }
 

@@ -4,7 +4,7 @@
  *     millrace import: 37%, 120.5 MiB, 1840000 rows, 0:12
  *
  * It is drawn on standard error, only if that is a terminal with this process in the foreground,
- * and at most five times a second. Commands that are through before its first turn show nothing.
+ * and at most five times a second.
  * Whoever prints while it may be shown calls cli_progress_clear() first, as cli_error() does.
  *
  * Thread   A process has one such line. Any thread may call.

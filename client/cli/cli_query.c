@@ -4,10 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/cli_answer.h"
 #include "client/cli/cli_plot.h"
 #include "client/cli/cli_print.h"
 #include "client/cli/cli_select.h"
 #include "client/cli/cli_time.h"
+#include "client/cli/cli_typo.h"
+#include "client/result.h"
 
 static const char usage[] =
     "millrace query --table NAME [options]  rows, aggregates or newest values of a table\n"
@@ -18,14 +21,18 @@ static const char usage[] =
     "                          a comma or backslash in a value is written \\, \\\\\n"
     "  --from TIME             from this time on (default: the beginning)\n"
     "  --to TIME               before this time (default: the end)\n"
-    "  --agg NAME              none, count, min, max, sum, mean, first, last (default: none)\n"
+    "  --zone NAME             Europe/Berlin, +01:00 or local: the zone of times without one, of\n"
+    "                          windows, and of the times in rows (default: UTC)\n"
+    "  --agg NAME[,...]        none, count, min, max, sum, mean, first, last (default: none);\n"
+    "                          NAME:FIELD: of that field. Several make columns NAME_FIELD\n"
     "  --every DURATION        aggregates: one value for each such window\n"
     "  --group-by TAG[,...]    aggregates: one result for each combination of these tags\n"
     "  --last                  only the newest value of each series\n"
     "  --series                which series there are, without rows\n"
     "  --labels                which tags they have\n"
     "  --values TAG            which values they have of this tag\n"
-    "  --limit ROWS            at most so many\n"
+    "  --limit ROWS            only the first so many: rows are in the order of tags, then time\n"
+    "  --desc                  the other way round: the last series first, its newest row first\n"
     "  --consistency NAME      leader, linearizable, any (default: leader)\n"
     "  --timeout SECONDS       default: 30\n"
     "  --format NAME           table, csv, json, plot (default: table)\n"
@@ -39,6 +46,8 @@ static const char usage[] =
     "  millrace query --table cpu --last\n"
     "  millrace query --table cpu --field usage_user --where 'host=a,cpu!=cpu-total' --from -1h\n"
     "  millrace query --table cpu --agg mean --every 1m --group-by host --from -1d --format csv\n"
+    "  millrace query --table cpu --where host=a,cpu=cpu0 --desc --limit 10\n"
+    "  millrace query --table meter --agg sum:kwh,max:kw --every 1d --zone Europe/Berlin\n"
     "  millrace query --table cpu --values host --where 'dc=~eu-.*'\n"
     "  millrace query --table mem --field used_percent --from -15m --format plot\n"
     "\n" CLI_EXIT_HELP;
@@ -49,6 +58,7 @@ struct arguments {
     struct cli_select select;
     struct millrace_query query;
     struct cli_list fields, groups;
+    struct cli_answer_options answer;
     const char *format;
     unsigned width, height; /* Size of a plot in characters and lines; 0: to fit the terminal. */
 };
@@ -63,6 +73,7 @@ enum {
     OPTION_LABELS,
     OPTION_VALUES,
     OPTION_LIMIT,
+    OPTION_DESC,
     OPTION_CONSISTENCY,
     OPTION_TIMEOUT,
     OPTION_FORMAT,
@@ -103,11 +114,14 @@ static int parse_option(struct arguments *arguments, int option, const char *nam
     case OPTION_GROUP:
         return parse_list(name, optarg, &arguments->groups);
     case OPTION_AGG:
-        query->agg = optarg;
+        arguments->answer.aggregates.count = 0; /* The last --agg counts. */
+        return parse_list(name, optarg, &arguments->answer.aggregates);
+    case OPTION_DESC:
+        arguments->answer.descending = true;
         break;
     case OPTION_EVERY:
         if (!cli_time_parse_duration(optarg, &query->every_ns))
-            return cli_usage("query", "--every %s: want a duration such as 10s or 1m", optarg);
+            return cli_usage("query", "--every %s: %s", optarg, err_detail());
         break;
     case OPTION_LAST:
         query->last = 1;
@@ -145,11 +159,26 @@ static int parse_option(struct arguments *arguments, int option, const char *nam
     return code;
 }
 
+static int check_aggregates(const struct cli_list *list)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        const char *item = list->items[i], *colon = strchr(item, ':');
+
+        if (colon != NULL && colon[1] == '\0')
+            return cli_usage("query", "--agg %s: want a field after the colon", item);
+        if (strncmp(item, "none", 4) == 0 && (list->count > 1 || colon != NULL))
+            return cli_usage("query", "--agg none stands alone");
+    }
+    return CLI_OK;
+}
+
 static int check(struct arguments *arguments)
 {
     struct millrace_query *query = &arguments->query;
     struct cli_select *select = &arguments->select;
+    bool aggregates = arguments->answer.aggregates.count > 0;
 
+    arguments->answer.zoned = select->has_zone;
     query->table = select->table;
     query->from_ns = select->has_from || !select->has_to ? select->from_ns : INT64_MIN;
     query->to_ns = select->has_to || !select->has_from ? select->to_ns : INT64_MAX;
@@ -158,14 +187,16 @@ static int check(struct arguments *arguments)
     if (strcmp(arguments->format, "table") != 0 && strcmp(arguments->format, "csv") != 0 &&
         strcmp(arguments->format, "json") != 0 && strcmp(arguments->format, "plot") != 0)
         return cli_usage("query", "--format %s: want table, csv, json or plot", arguments->format);
-    if (query->every_ns > 0 && !query->agg)
+    if (query->every_ns > 0 && !aggregates)
         return cli_usage("query", "--every needs --agg");
-    if (arguments->groups.count > 0 && !query->agg)
+    if (arguments->groups.count > 0 && !aggregates)
         return cli_usage("query", "--group-by needs --agg");
-    if (query->last && query->agg)
+    if (query->last && aggregates)
         return cli_usage("query", "--last and --agg exclude each other");
     if ((select->has_from || select->has_to) && query->from_ns >= query->to_ns)
         return cli_usage("query", "--from is not before --to");
+    if (check_aggregates(&arguments->answer.aggregates) != CLI_OK)
+        return CLI_USAGE;
     query->fields = arguments->fields.items;
     query->field_count = arguments->fields.count;
     query->group_by = arguments->groups.items;
@@ -177,7 +208,7 @@ static int check(struct arguments *arguments)
 
 /* ---- Running ------------------------------------------------------------------------------- */
 
-static void print(const struct arguments *arguments, const struct millrace_result *result)
+static void print(const struct arguments *arguments, struct millrace_result *result)
 {
     struct cli_plot_options plot = {
         .width = arguments->width ? arguments->width : cli_width(stdout),
@@ -188,6 +219,8 @@ static void print(const struct arguments *arguments, const struct millrace_resul
 
     if (plot.width < WIDTH_MIN)
         plot.width = WIDTH_MIN;
+    if (strcmp(arguments->format, "plot") == 0) /* Its time runs from left to right. */
+        result_cut(result, arguments->answer.descending, 0);
     if (strcmp(arguments->format, "csv") == 0)
         cli_print_csv(stdout, result);
     else if (strcmp(arguments->format, "json") == 0)
@@ -196,6 +229,25 @@ static void print(const struct arguments *arguments, const struct millrace_resul
         cli_plot(stdout, result, &plot);
     else
         cli_print_table(stdout, result, plot.colours);
+}
+
+static void note_typos(struct millrace *m, const struct arguments *arguments,
+                       const struct millrace_result *result)
+{
+    const struct cli_list *aggregates = &arguments->answer.aggregates;
+    struct millrace_query query = arguments->query;
+    struct cli_list fields = arguments->fields;
+
+    for (size_t i = 0; i < aggregates->count && fields.count < CLI_LIST_MAX; i++) {
+        const char *colon = strchr(aggregates->items[i], ':');
+
+        if (colon != NULL)
+            fields.items[fields.count++] = colon + 1;
+    }
+    query.fields = fields.items;
+    query.field_count = fields.count;
+    cli_typo_note("query", m, &query, result,
+                  aggregates->count > 1 || fields.count > arguments->fields.count);
 }
 
 static int run(const struct arguments *arguments)
@@ -207,11 +259,13 @@ static int run(const struct arguments *arguments)
 
     if (code != CLI_OK)
         return code;
-    got = millrace_query(m, &arguments->query, &result);
+    got = cli_answer(m, &arguments->query, &arguments->answer, &result);
     if (got == MILLRACE_OK) {
-        print(arguments, result);
-        if (millrace_result_rows(result) == 0)
-            cli_note_table("query", m, arguments->select.connect.database, arguments->query.table);
+        if (cli_print_name_columns(result))
+            print(arguments, result);
+        else
+            code = cli_error("query", CLI_FAILED, "no memory for the names of the columns");
+        note_typos(m, arguments, result);
         if (millrace_result_stale_ms(result) == UINT64_MAX)
             cli_error("query", 0,
                       "rows of any age may be missing: this node has not caught up with a leader "
@@ -242,6 +296,7 @@ int cli_query(int argc, char **argv)
         {"labels", no_argument, NULL, OPTION_LABELS},
         {"values", required_argument, NULL, OPTION_VALUES},
         {"limit", required_argument, NULL, OPTION_LIMIT},
+        {"desc", no_argument, NULL, OPTION_DESC},
         {"consistency", required_argument, NULL, OPTION_CONSISTENCY},
         {"timeout", required_argument, NULL, OPTION_TIMEOUT},
         {"format", required_argument, NULL, OPTION_FORMAT},

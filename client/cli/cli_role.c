@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cli_print.h"
 #include "client/client_access.h"
 
 static const char usage[] =
@@ -65,8 +66,7 @@ static json_t *to_json(const struct access_info *info)
         size_t size;
         const char *name = reader_string(&reader, NAME_SIZE_MAX, &size);
 
-        /* A name that is no UTF-8 has no form in JSON. */
-        (void)json_array_append_new(databases, json_stringn(name, size));
+        (void)json_array_append_new(databases, cli_print_json_text(name, size));
     }
     return json_pack("{s:s%, s:o, s:o, s:i, s:o}", "name", info->name.data, info->name.size,
                      "roles", its_roles, "databases", databases, "tokens", (int)info->token_count,

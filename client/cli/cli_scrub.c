@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cli_progress.h"
 #include "client/cli/cli_size.h"
 
 static const char usage[] =
@@ -57,6 +58,7 @@ static const json_t *node_of(const json_t *site, int64_t server)
 struct progress {
     bool complete; /* All nodes that can be reached have verified their files. */
     size_t damaged, away;
+    uint64_t files, bytes; /* What the nodes have read in this pass. */
 };
 
 static struct progress look(const json_t *begun, const json_t *site)
@@ -76,6 +78,11 @@ static struct progress look(const json_t *begun, const json_t *site)
         }
         if (integer(scrub, "passes") < integer(ask, "complete_at"))
             progress.complete = false;
+        if (json_is_true(json_object_get(scrub, "running")) ||
+            integer(scrub, "passes") >= integer(ask, "complete_at")) {
+            progress.files += (uint64_t)integer(scrub, "files");
+            progress.bytes += (uint64_t)integer(scrub, "bytes");
+        }
         progress.damaged += json_array_size(json_object_get(node, "damaged"));
     }
     return progress;
@@ -136,7 +143,9 @@ static int wait_for(struct millrace *m, const json_t *begun)
         if (got != MILLRACE_OK)
             return cli_failed("scrub", m, got);
         progress = look(begun, site);
+        cli_progress_show(progress.bytes, progress.files);
         if (progress.complete && (progress.damaged == 0 || ++polls > MEND_POLLS_MAX)) {
+            cli_progress_clear();
             code = print_all(begun, site);
             json_decref(site);
             return code;
@@ -155,6 +164,7 @@ static int run(const struct millrace_options *connect, bool wait)
 
     if (code != CLI_OK)
         return code;
+    cli_progress_start("scrub", "files", 0);
     got = millrace_scrub(m, &text);
     if (got != MILLRACE_OK) {
         code = cli_failed("scrub", m, got);
@@ -164,6 +174,7 @@ static int run(const struct millrace_options *connect, bool wait)
         code = wait_for(m, begun);
         json_decref(begun);
     }
+    cli_progress_stop();
     free(text);
     millrace_close(m);
     return code;

@@ -1,6 +1,6 @@
 /*
- * cli_select.h - which rows a command is about: the options --node, --db, --table, --where, --from
- * and --to, which query, export and delete share.
+ * cli_select.h - which rows a command is about: the options --node, --db, --table, --where, --from,
+ * --to and --zone, which query, export and delete share.
  */
 #ifndef CLIENT_CLI_CLI_SELECT_H
 #define CLIENT_CLI_CLI_SELECT_H
@@ -19,15 +19,17 @@ struct cli_select {
     int64_t now_ns;                                /* The time that "-5m" is relative to. */
     /* The range of times; 0: the option was not given. */
     int64_t from_ns, to_ns;
-    bool has_from, has_to;
+    bool has_from, has_to, has_zone;
+    const char *from, *to; /* As they were typed: a later --zone changes what they mean. */
 };
 
-enum { CLI_SELECT_TABLE = 1000, CLI_SELECT_WHERE, CLI_SELECT_FROM, CLI_SELECT_TO };
+enum { CLI_SELECT_TABLE = 1000, CLI_SELECT_WHERE, CLI_SELECT_FROM, CLI_SELECT_TO, CLI_SELECT_ZONE };
 
 /* The shared options, as rows of the table for getopt_long(). */
 #define CLI_SELECT_OPTIONS                                                     \
     CLI_CONNECT_OPTIONS, {"table", required_argument, NULL, CLI_SELECT_TABLE}, \
         {"where", required_argument, NULL, CLI_SELECT_WHERE},                  \
+        {"zone", required_argument, NULL, CLI_SELECT_ZONE},                    \
         {"from", required_argument, NULL, CLI_SELECT_FROM},                    \
     {                                                                          \
         "to", required_argument, NULL, CLI_SELECT_TO                           \

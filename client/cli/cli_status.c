@@ -8,6 +8,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/cli_size.h"
+#include "client/cli/cli_table.h"
 
 static const char usage[] =
     "millrace status [options]              nodes, shards and leaders of a site\n"
@@ -23,6 +24,9 @@ static const char usage[] =
     "  millrace status --node 10.0.0.1:7400 --json | jq '.nodes[].server'\n"
     "\n" CLI_EXIT_HELP;
 
+#define RED    "\033[31m"
+#define YELLOW "\033[33m"
+
 enum { TEXT_SIZE = 32, WRITTEN_POINTS_MIN = 100000 };
 
 static int64_t integer(const json_t *object, const char *key)
@@ -35,6 +39,11 @@ static const char *string(const json_t *object, const char *key)
     const char *value = json_string_value(json_object_get(object, key));
 
     return value ? value : "-";
+}
+
+static void put_integer(struct cli_table *table, const json_t *object, const char *key)
+{
+    cli_table_cell(table, "%" PRId64, integer(object, key));
 }
 
 /* Format a duration in its two largest units: "5d 3h", "12m 5s". */
@@ -52,23 +61,23 @@ static void format_uptime(double seconds, char out[TEXT_SIZE])
 
 /* ---- Nodes --------------------------------------------------------------------------------- */
 
-static void print_damaged(const json_t *damaged)
+static void note_damaged(struct cli_table *table, const json_t *damaged)
 {
     const json_t *file;
     size_t at;
 
     json_array_foreach(damaged, at, file)
     {
-        fputs("      damaged: ", stdout);
+        cli_table_note(table, "      damaged: ");
         if (integer(file, "shard") >= 0) /* A file without a shard belongs to the log. */
-            printf("shard-%" PRId64 "/", integer(file, "shard"));
-        printf("%s, since %.0f s: %s; %s\n", string(file, "file"),
-               json_number_value(json_object_get(file, "since_s")), string(file, "damage"),
-               string(file, "state"));
+            cli_table_note(table, "shard-%" PRId64 "/", integer(file, "shard"));
+        cli_table_note(table, "%s, since %.0f s: %s; %s\n", string(file, "file"),
+                       json_number_value(json_object_get(file, "since_s")), string(file, "damage"),
+                       string(file, "state"));
     }
 }
 
-static void print_rejoining(const json_t *groups)
+static void note_rejoining(struct cli_table *table, const json_t *groups)
 {
     const json_t *group;
     size_t at;
@@ -77,46 +86,51 @@ static void print_rejoining(const json_t *groups)
     {
         const char *what = string(group, "what");
 
-        printf("      rejoins: group %" PRId64 " %s%s%s\n", integer(group, "group"),
-               string(group, "state"), what[0] != '\0' ? ": " : "", what);
+        cli_table_note(table, "      rejoins: group %" PRId64 " %s%s%s\n", integer(group, "group"),
+                       string(group, "state"), what[0] != '\0' ? ": " : "", what);
     }
 }
 
-static void print_disk(const json_t *disk)
+static void note_disk(struct cli_table *table, const json_t *disk)
 {
     const char *speed = string(disk, "speed");
 
     if (strcmp(speed, "slow") == 0 || strcmp(speed, "hangs") == 0)
-        printf("      disk: %s, a write takes %" PRId64 " ms; others lead until it is well\n",
-               speed, integer(disk, "delay_us") / 1000);
+        cli_table_note(
+            table, "      disk: %s, a write takes %" PRId64 " ms; others lead until it is well\n",
+            speed, integer(disk, "delay_us") / 1000);
     if (json_is_true(json_object_get(disk, "site_full")))
-        puts("      disk: no majority has space; free some, drop a database, or shorten a "
-             "retention");
+        cli_table_note(
+            table, "      disk: no majority has space; free some, drop a database, or shorten a "
+                   "retention\n");
     if (integer(disk, "seals_failing") > 0)
-        printf("      disk: seals of %" PRId64 " shards fail; the node's log says why\n",
-               integer(disk, "seals_failing"));
+        cli_table_note(table,
+                       "      disk: seals of %" PRId64 " shards fail; the node's log says why\n",
+                       integer(disk, "seals_failing"));
 }
 
-static void print_clock(const json_t *clock)
+static void note_clock(struct cli_table *table, const json_t *clock)
 {
     int64_t skew_s = integer(clock, "skew_ms") / 1000;
     int64_t late_min = integer(clock, "retention_late_s") / 60;
 
     if (strcmp(string(clock, "site_time"), "unknown") == 0)
-        puts("      clock: the time is not known; lines without one are refused");
+        cli_table_note(table,
+                       "      clock: the time is not known; lines without one are refused\n");
     else if (skew_s != 0)
-        printf("      clock: %+" PRId64 " s off the site's time%s\n", skew_s,
-               json_is_true(json_object_get(clock, "trusted")) ? "" : ", and not used");
+        cli_table_note(table, "      clock: %+" PRId64 " s off the site's time%s\n", skew_s,
+                       json_is_true(json_object_get(clock, "trusted")) ? "" : ", and not used");
     if (json_is_true(json_object_get(clock, "retention_waits")))
-        puts("      clock: retention waits until most clocks agree");
+        cli_table_note(table, "      clock: retention waits until most clocks agree\n");
     else if (late_min > 10)
-        printf("      clock: retention is %" PRId64
-               " min late; if the clock is right: millrace cluster confirm-clock\n",
-               late_min);
+        cli_table_note(table,
+                       "      clock: retention is %" PRId64
+                       " min late; if the clock is right: millrace cluster confirm-clock\n",
+                       late_min);
 }
 
 /* In one line, since many sites never have NTP. */
-static void print_unsynchronized(const json_t *nodes)
+static void note_unsynchronized(struct cli_table *table, const json_t *nodes)
 {
     const json_t *node;
     size_t at, count = 0;
@@ -124,14 +138,15 @@ static void print_unsynchronized(const json_t *nodes)
     json_array_foreach(nodes, at, node)
     {
         if (json_is_false(json_object_get(json_object_get(node, "clock"), "synchronized")))
-            printf("%s%" PRId64, count++ ? ", " : "      clock: not synchronized on node ",
-                   integer(node, "server"));
+            cli_table_note(table, "%s%" PRId64,
+                           count++ ? ", " : "      clock: not synchronized on node ",
+                           integer(node, "server"));
     }
     if (count > 0)
-        putchar('\n');
+        cli_table_note(table, "\n");
 }
 
-static void print_history(const json_t *history)
+static void note_history(struct cli_table *table, const json_t *history)
 {
     const json_t *note;
     size_t at;
@@ -139,64 +154,98 @@ static void print_history(const json_t *history)
     json_array_foreach(json_object_get(history, "notes"), at, note)
     {
         if (json_is_string(note))
-            printf("      %s\n", json_string_value(note));
+            cli_table_note(table, "      %s\n", json_string_value(note));
     }
 }
 
-static void print_nodes(const json_t *nodes, const json_t *unreachable, bool colours)
+static void put_node(struct cli_table *table, const json_t *node, bool ready)
 {
-    size_t at;
-    const json_t *node;
+    const json_t *other, *shard;
+    char address[128] = "-", uptime[TEXT_SIZE], memory[TEXT_SIZE], written[TEXT_SIZE] = "-";
+    size_t i;
+    int leads = 0;
 
-    printf("%-5s %-21s %-6s %-9s %10s %8s %10s %14s %12s %9s\n", "node", "native port", "state",
-           "uptime", "memory", "leads", "version", "points", "points/s", "written");
+    json_array_foreach(json_object_get(node, "nodes"), i, other)
+    {
+        if (integer(other, "server") == integer(node, "server"))
+            snprintf(address, sizeof address, "%s:%d", string(other, "host"),
+                     (int)integer(other, "native_port"));
+    }
+    json_array_foreach(json_object_get(node, "shards"), i, shard)
+    {
+        if (integer(shard, "leader") == integer(node, "server"))
+            leads++;
+    }
+    format_uptime(json_number_value(json_object_get(node, "uptime_s")), uptime);
+    cli_size_format((uint64_t)integer(node, "memory_bytes"), memory);
+    if (integer(node, "points_total") >= WRITTEN_POINTS_MIN)
+        snprintf(written, sizeof written, "%.2fx",
+                 json_real_value(json_object_get(node, "write_amplification")));
+    cli_table_row(table);
+    put_integer(table, node, "server");
+    cli_table_cell(table, "%s", address);
+    cli_table_cell(table, "%s", ready ? "up" : "busy");
+    if (!ready)
+        cli_table_colour(table, YELLOW);
+    cli_table_cell(table, "%s", uptime);
+    cli_table_cell(table, "%s", memory);
+    cli_table_cell(table, "%d", leads);
+    cli_table_cell(table, "%s", string(node, "version"));
+    put_integer(table, node, "points_total");
+    put_integer(table, node, "points_per_s");
+    cli_table_cell(table, "%s", written);
+}
+
+static bool print_nodes(struct cli_table *table, const json_t *nodes, const json_t *unreachable)
+{
+    static const struct cli_table_column columns[] = {
+        {"node", -5, 0},
+        {"native port", -21, 0},
+        {"state", -6, 0},
+        {"uptime", -9, 0},
+        {"memory", 10, 0},
+        {"leads", 8, 0},
+        {"version", 10, 0},
+        {"points", 14, CLI_TABLE_SECOND},
+        {"points/s", 12, CLI_TABLE_SECOND},
+        {"written", 9, CLI_TABLE_SECOND},
+    };
+    const json_t *node;
+    size_t at;
+
+    cli_table_init(table, columns, sizeof columns / sizeof *columns);
     json_array_foreach(nodes, at, node)
     {
-        const json_t *others = json_object_get(node, "nodes"), *other;
-        const json_t *shards = json_object_get(node, "shards"), *shard;
         bool ready = !json_is_false(json_object_get(node, "ready"));
-        char address[128] = "-", uptime[TEXT_SIZE], memory[TEXT_SIZE], written[TEXT_SIZE] = "-";
-        size_t i;
-        int leads = 0;
 
-        json_array_foreach(others, i, other)
-        {
-            if (integer(other, "server") == integer(node, "server"))
-                snprintf(address, sizeof address, "%s:%d", string(other, "host"),
-                         (int)integer(other, "native_port"));
-        }
-        json_array_foreach(shards, i, shard)
-        {
-            if (integer(shard, "leader") == integer(node, "server"))
-                leads++;
-        }
-        format_uptime(json_number_value(json_object_get(node, "uptime_s")), uptime);
-        cli_size_format((uint64_t)integer(node, "memory_bytes"), memory);
-        if (integer(node, "points_total") >= WRITTEN_POINTS_MIN)
-            snprintf(written, sizeof written, "%.2fx",
-                     json_real_value(json_object_get(node, "write_amplification")));
-        printf("%-5" PRId64 " %-21s %s%-6s%s %-9s %10s %8d %10s %14" PRId64 " %12" PRId64 " %9s\n",
-               integer(node, "server"), address, colours && !ready ? "\033[33m" : "",
-               ready ? "up" : "busy", colours && !ready ? "\033[0m" : "", uptime, memory, leads,
-               string(node, "version"), integer(node, "points_total"),
-               integer(node, "points_per_s"), written);
+        put_node(table, node, ready);
         if (!ready)
-            printf("      not ready: %s\n", string(node, "ready_detail"));
-        print_disk(json_object_get(node, "disk"));
+            cli_table_note(table, "      not ready: %s\n", string(node, "ready_detail"));
+        note_disk(table, json_object_get(node, "disk"));
         if (json_is_true(json_object_get(node, "lacks_descriptors")))
-            puts("      files: none can be opened, work waits; raise LimitNOFILE or fs.file-max");
-        print_clock(json_object_get(node, "clock"));
+            cli_table_note(
+                table,
+                "      files: none can be opened, work waits; raise LimitNOFILE or fs.file-max\n");
+        note_clock(table, json_object_get(node, "clock"));
         if (json_is_true(json_object_get(node, "memory_short")))
-            puts("      memory: near memory.limit; writes and large queries wait");
+            cli_table_note(table,
+                           "      memory: near memory.limit; writes and large queries wait\n");
         if (ready && json_string_length(json_object_get(node, "refuses")) > 0)
-            printf("      refuses a node: %s\n", string(node, "refuses"));
-        print_damaged(json_object_get(node, "damaged"));
-        print_rejoining(json_object_get(node, "rejoining"));
-        print_history(json_object_get(node, "history"));
+            cli_table_note(table, "      refuses a node: %s\n", string(node, "refuses"));
+        note_damaged(table, json_object_get(node, "damaged"));
+        note_rejoining(table, json_object_get(node, "rejoining"));
+        note_history(table, json_object_get(node, "history"));
     }
     json_array_foreach(unreachable, at, node)
-        printf("%-5" PRId64 " %-21s %sdown%s\n", (int64_t)json_integer_value(node), "-",
-               colours ? "\033[31m" : "", colours ? "\033[0m" : "");
+    {
+        cli_table_row(table);
+        cli_table_cell(table, "%" PRId64, (int64_t)json_integer_value(node));
+        cli_table_cell(table, "-");
+        cli_table_cell(table, "down");
+        cli_table_colour(table, RED);
+    }
+    note_unsynchronized(table, nodes);
+    return cli_table_print(table);
 }
 
 /* ---- Shards -------------------------------------------------------------------------------- */
@@ -248,32 +297,51 @@ static void format_replicas(const json_t *shard, char *out, size_t room)
     }
 }
 
-static void print_shards(const json_t *nodes, bool colours)
+static bool print_shards(struct cli_table *table, const json_t *nodes)
 {
+    static const struct cli_table_column columns[] = {
+        {"shard", -5, 0},
+        {"leader", 6, 0},
+        {"term", 6, 0},
+        {"committed", 12, 0},
+        {"series", 12, CLI_TABLE_SECOND},
+        {"points", 14, CLI_TABLE_SECOND},
+        {"in memory", 12, CLI_TABLE_SECOND},
+        {"segments", 9, CLI_TABLE_SECOND},
+        {"on disk", 12, CLI_TABLE_SECOND},
+        {"replicas", 0, CLI_TABLE_APART},
+    };
     const json_t *shards = json_object_get(json_array_get(nodes, 0), "shards"), *shard;
     size_t at;
 
-    printf("\n%-5s %6s %6s %12s %12s %14s %12s %9s %12s  %s\n", "shard", "leader", "term",
-           "committed", "series", "points", "in memory", "segments", "on disk", "replicas");
+    putchar('\n');
+    cli_table_init(table, columns, sizeof columns / sizeof *columns);
     json_array_foreach(shards, at, shard)
     {
         const json_t *led = find_led(nodes, integer(shard, "shard"));
         char head[TEXT_SIZE], disk[TEXT_SIZE], replicas[160];
 
+        cli_table_row(table);
+        put_integer(table, shard, "shard");
         if (!led) {
-            printf("%-5" PRId64 " %s%6s%s\n", integer(shard, "shard"), colours ? "\033[31m" : "",
-                   "none", colours ? "\033[0m" : "");
+            cli_table_cell(table, "none");
+            cli_table_colour(table, RED);
             continue;
         }
         cli_size_format((uint64_t)integer(led, "head_bytes"), head);
         cli_size_format((uint64_t)integer(led, "segment_bytes"), disk);
         format_replicas(led, replicas, sizeof replicas);
-        printf("%-5" PRId64 " %6" PRId64 " %6" PRId64 " %12" PRId64 " %12" PRId64 " %14" PRId64
-               " %12s %9" PRId64 " %12s  %s\n",
-               integer(led, "shard"), integer(led, "leader"), integer(led, "term"),
-               integer(led, "commit"), integer(led, "series"), integer(led, "points"), head,
-               integer(led, "segments"), disk, replicas);
+        put_integer(table, led, "leader");
+        put_integer(table, led, "term");
+        put_integer(table, led, "commit");
+        put_integer(table, led, "series");
+        put_integer(table, led, "points");
+        cli_table_cell(table, "%s", head);
+        put_integer(table, led, "segments");
+        cli_table_cell(table, "%s", disk);
+        cli_table_cell(table, "%s", replicas);
     }
+    return cli_table_print(table);
 }
 
 static bool is_healthy(const json_t *nodes, const json_t *unreachable)
@@ -291,8 +359,9 @@ static bool is_healthy(const json_t *nodes, const json_t *unreachable)
 }
 
 /* The nodes may all speak more than the site does, until the upgrade is ended. */
-static void print_level(const json_t *nodes, bool all_there)
+static void print_title(const json_t *nodes, size_t away)
 {
+    char title[512];
     int64_t level = INT64_MAX, speaks = INT64_MAX;
     const json_t *node;
     size_t at;
@@ -305,8 +374,11 @@ static void print_level(const json_t *nodes, bool all_there)
         speaks = its_speaks < speaks ? its_speaks : speaks;
     }
     /* A node of the first release says neither. */
-    printf(", level %" PRId64 "%s", level > 1 ? level : 1,
-           all_there && speaks > level ? " (to end the upgrade: millrace cluster finalize)" : "");
+    snprintf(title, sizeof title, "cluster %s, %zu nodes, level %" PRId64 "%s\n\n",
+             string(json_array_get(nodes, 0), "cluster"), json_array_size(nodes) + away,
+             level > 1 ? level : 1,
+             away == 0 && speaks > level ? " (to end the upgrade: millrace cluster finalize)" : "");
+    cli_table_print_lines(title);
 }
 
 static int print_site(const char *text, bool as_json)
@@ -314,7 +386,7 @@ static int print_site(const char *text, bool as_json)
     json_t *site = json_loads(text, 0, NULL);
     const json_t *nodes = json_object_get(site, "nodes");
     const json_t *unreachable = json_object_get(site, "unreachable");
-    bool colours = cli_colours(stdout);
+    struct cli_table table;
     int code;
 
     if (!site)
@@ -323,13 +395,9 @@ static int print_site(const char *text, bool as_json)
     if (as_json) {
         puts(text);
     } else {
-        printf("cluster %s, %zu nodes", string(json_array_get(nodes, 0), "cluster"),
-               json_array_size(nodes) + json_array_size(unreachable));
-        print_level(nodes, json_array_size(unreachable) == 0);
-        fputs("\n\n", stdout);
-        print_nodes(nodes, unreachable, colours);
-        print_unsynchronized(nodes);
-        print_shards(nodes, colours);
+        print_title(nodes, json_array_size(unreachable));
+        if (!print_nodes(&table, nodes, unreachable) || !print_shards(&table, nodes))
+            code = cli_error("status", CLI_FAILED, "no memory for the tables");
     }
     json_decref(site);
     return code;

@@ -352,6 +352,8 @@ void status_json(struct worker *worker, struct bytes *out)
     (void)json_object_set_new(root, "write_amplification", json_real(amplification(&written)));
     (void)json_object_set_new(root, "level", json_number(node_level(node)));
     (void)json_object_set_new(root, "speaks", json_number(LEVEL));
+    (void)json_object_set_new(root, "default_retention_ms",
+                              json_number(node->options.databases.retention_ms));
     (void)json_object_set_new(root, "meta_leader", json_number(leader_of(node, 0)));
     (void)json_object_set_new(root, "meta_applied", json_number(meta.group.applied));
     (void)json_object_set_new(root, "meta_term", json_number(meta.group.term));

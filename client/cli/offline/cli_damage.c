@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/cli/cli_print.h"
+#include "client/cli/cli_progress.h"
 
 static void print_json(const struct cli_damage *printer, const struct damage *damage)
 {
@@ -22,6 +23,7 @@ static void report(void *arg, const struct damage *damage)
 {
     struct cli_damage *printer = arg;
 
+    cli_progress_clear();
     if (printer->json) {
         print_json(printer, damage);
         return;

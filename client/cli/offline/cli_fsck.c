@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -16,6 +17,7 @@
 
 #include "client/cli/cli.h"
 #include "client/cli/cli_print.h"
+#include "client/cli/cli_progress.h"
 #include "client/cli/offline/cli_damage.h"
 #include "storage/base/bytes.h"
 #include "storage/base/crc32c.h"
@@ -70,6 +72,7 @@ struct fsck {
     uint64_t schema_index; /* The last log index that the saved schema covers. */
     bool schema_damaged;
     struct cli_fsck_log log;
+    _Atomic uint64_t bytes_read; /* The log is read ahead by a thread of its own. */
 };
 
 static struct fsck fsck; /* Static, since it is large and there is only one in a process. */
@@ -273,28 +276,41 @@ static void print_summary(bool json)
         fprintf(stderr, "%" PRIu64 " faults. %s", sink->count, advice);
 }
 
+static enum err read_and_show(struct file *file, uint64_t offset, void *bytes, size_t size)
+{
+    cli_progress_show(atomic_fetch_add(&fsck.bytes_read, size) + size, 0);
+    return disk_system()->read(file, offset, bytes, size);
+}
+
 int cli_fsck_run(const char *dir, bool json)
 {
+    struct disk watched = *disk_system();
     struct dry_disk dry;
     enum err err;
     int fd;
 
-    fsck.disk = dry_disk_init(&dry, disk_system());
+    watched.read = read_and_show;
+    fsck.disk = dry_disk_init(&dry, &watched);
     fsck.dir = dir;
     fd = lock();
     if (fd < 0)
         return CLI_FAILED;
     cli_damage_init(&fsck.printer, stdout, json);
     fputs(json ? "{\"faults\": [" : "", stdout);
+    if (!json || !isatty(STDOUT_FILENO)) /* JSON leaves its lines open. */
+        cli_progress_start("fsck", "", 0);
     check_epoch();
     check_schema();
     err = check_log();
     if (err == ERR_OK)
         err = check_shards();
+    cli_progress_stop();
     if (err == ERR_OK) {
         check_joins();
         print_summary(json);
     }
+    if (err != ERR_OK && json)
+        puts("], \"good\": false}");
     if (err != ERR_OK)
         cli_error("fsck", 0, "%s: %s", err_name(err), err_detail());
     cli_fsck_log_fini(&fsck.log);
