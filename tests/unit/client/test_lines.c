@@ -50,6 +50,7 @@ Test(lines, names_of_a_program_follow_the_rule_for_text)
     static const char wide[] = "\xff\xfem\0 \0n\0=\0\x37\0i\0";
     struct fake_site *site = fake_site_start(1, 1, NULL);
 
+    fake_site_decide(site, "ö", FIELD_INT);
     for (size_t i = 0; i < 3; i++) {
         enum millrace_code code = i == 0 ? MILLRACE_INVALID : MILLRACE_OK;
         struct millrace_value utf8[] = {millrace_int("n", 1), millrace_int("ö", 1),
