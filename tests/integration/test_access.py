@@ -11,6 +11,7 @@ import subprocess
 import pytest
 
 from cluster import BIN, ENVIRONMENT, Cluster, wait_until
+from messages import STORED, Device
 from tls_site import Pki, ask, configure, connect, frame, hello, read_frame, settings, uri
 
 PAGE = pathlib.Path(__file__).parents[2] / "docs/security.md"
@@ -81,6 +82,16 @@ class Site:
                               *self.flags(who), *arguments, program="millrace-loadgen")
         assert result.returncode == 0, result
         return json.loads(result.stdout[result.stdout.index("\n{"):])
+
+    def device(self, who):
+        return Device(self.node, self.context(who), self.tokens.get(who))
+
+    def message(self, who, database):
+        """Whether a message is stored; otherwise it is denied, even if it does not heed the answer to USE."""
+        with self.device(who) as device:
+            codes = {device.use(database).code, device.write(ROW)[0].code}
+        assert codes in ({0}, {DENIED})
+        return codes == {0}
 
     def https(self, who, port=None):
         return contextlib.closing(
@@ -156,6 +167,7 @@ OPERATIONS = {
         site.run(who, "export", "--db", "plant", "--table", "pump")],
     "writing rows, over HTTP too": lambda site, who: [
         site.run(who, "write", "-", "--db", "plant", data=ROW),
+        site.message(who, "plant"),
         *(site.get(who, path, data=ROW) for path in ("/write?db=plant", "/api/v2/write", "/api/v3/write_lp"))],
     "databases, deletes, scrubs, levels, roles, tokens": lambda site, who: [
         site.run(who, "db", "create", f"of-{who}"),
@@ -184,6 +196,7 @@ def test_a_client_keeps_to_its_databases(site):
     site.add("shop", "reader,writer", "--db", "till", "--db", "shop")
     for database, allowed in (("shop", True), ("plant", False)):  # The site knows this series of plant.
         assert site.run("shop", "write", "-", "--db", database, data=ROW) == allowed
+        assert site.message("shop", database) == allowed
         assert site.run("shop", "query", "--db", database, "--table", "pump") == allowed
         for node in site.cluster.nodes:  # Two of them pass the row on.
             assert site.get("shop", f"/write?db={database}", port=node.http, data=ROW) == allowed
@@ -277,6 +290,21 @@ def test_a_rate_puts_the_library_off_until_it_is_raised(site, limit, tmp_path):
     site.admin("role", "set", name, "writer")
     assert writer.wait(timeout=60) == 0
     assert count_of(site, name) == 20000
+
+
+@pytest.mark.parametrize("limit", RATES)
+def test_a_rate_puts_messages_off_and_rights_end_on_an_open_connection(site, limit):
+    name = f"messages-{limit}"
+    site.add(name, "writer", f"--{limit}", "1")
+    with site.device(name) as device:
+        assert device.use(name) == STORED
+        assert set(device.write(*rows(0, 200).splitlines())) == {STORED}
+        new, known = device.write(rows(200, 1), rows(0, 1))
+        assert new.retry_ms > 0 and limit.replace("-", "_").encode() in new.text
+        assert (known == STORED) == (limit == "series-per-minute")
+        assert count_of(site, name) == 200 + (known == STORED)
+        site.admin("role", "set", name, "reader")
+        wait_until(lambda: device.write(ROW)[0].code == DENIED, "it still writes")
 
 
 def test_a_load_above_its_limit_loses_and_doubles_nothing(site):

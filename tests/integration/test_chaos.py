@@ -1,7 +1,8 @@
 """One trouble after the other under verified load: nothing acknowledged is lost or stored twice.
 
 Each round has every trouble once, each at a node of its own choice. CHAOS_MINUTES and SEED in the environment
-lengthen or repeat a run.
+lengthen or repeat a run. Rounds take turns with CHAOS_WRITERS: protocols of the load generator, and "library" for
+single rows through millrace_messages.h.
 """
 import collections
 import os
@@ -14,11 +15,13 @@ import time
 from clocks import DAY, YEAR, Clocks
 from cluster import wait_until
 from disks import HANGS, Disks
+from messages import Library
 from test_copies import put_back, snapshot
 from test_crashes import SEED
 from test_retention import db, must
 
 MINUTES = float(os.environ.get("CHAOS_MINUTES", "0"))
+WRITERS = os.environ.get("CHAOS_WRITERS", "native,http,messages,library").split(",")
 HOLD_S = 4 if MINUTES else 1  # The longest that a trouble lasts.
 RATE = "5000" if MINUTES else "1000"  # Rows a second. Followers have to keep up, also beside other tests.
 SETTINGS = "storage: {seal_bytes: 256KiB}\nlog: {file_bytes: 32MiB, bytes_max: 256MiB}\n"
@@ -61,6 +64,12 @@ class Chaos:
         self.slept_s[node] += 3600
         self.clocks.set(node, 0, self.slept_s[node])
         node.process.send_signal(signal.SIGCONT)
+
+    def kill_leader(self, _):
+        leader = self.cluster.wait_leader(self.chance.randrange(4))
+        leader.kill()
+        self.hold()
+        self.start(leader)
 
     def kill_all(self, _):
         for node in self.cluster.nodes:
@@ -107,7 +116,19 @@ class Chaos:
         self.start(node)
 
     TROUBLES = (wrong_clock, suspend, kill_all, no_descriptors, slow_disk, full_disks, failing_seals, other_settings,
-                old_copy)
+                old_copy, kill_leader)
+
+
+class Generator:
+    def __init__(self, cluster, database, protocol):
+        self.process = cluster.load("--db", database, "--duration", "3600", "--rate", RATE, "--series", "2000",
+                                    "--batch", "100", "--verify", "--protocol", protocol)
+
+    def finish(self):
+        self.process.send_signal(signal.SIGINT)
+        output, _ = self.process.communicate(timeout=180)
+        print(output)
+        assert self.process.returncode == 0 and "lost 0, doubled 0, invented 0" in output, output
 
 
 def count(cluster, database, node=None):
@@ -128,8 +149,8 @@ def test_troubles_under_load_lose_and_double_nothing(make_cluster):
     while not verified or time.monotonic() < end:
         database = f"round{len(verified)}"
         must(db(cluster, "create", database, "--retention", "30d"))
-        load = cluster.load("--db", database, "--duration", "3600", "--rate", RATE, "--series", "2000",
-                            "--batch", "100", "--verify", "--protocol", ("native", "http")[len(verified) % 2])
+        writer = WRITERS[len(verified) % len(WRITERS)]
+        load = Library(cluster, database) if writer == "library" else Generator(cluster, database, writer)
         try:
             wait_until(lambda: cluster.run("query", "--db", database, "--table", "load_rows", "--limit", "1",
                                            "--format", "csv").stdout.count("\n") > 1, "the load does not begin")
@@ -138,12 +159,9 @@ def test_troubles_under_load_lose_and_double_nothing(make_cluster):
                 print(time.strftime("%T"), database, trouble.__name__, node.number, flush=True)
                 trouble(chaos, node)
                 wait_until(chaos.is_whole, (trouble.__name__, chaos.said), 120)
-            load.send_signal(signal.SIGINT)
-            output, _ = load.communicate(timeout=180)
+            load.finish()
         finally:
-            load.kill()
-        print(output)
-        assert load.returncode == 0 and "lost 0, doubled 0, invented 0" in output, output
+            load.process.kill()
         verified[database] = count(cluster, database)
     cluster.wait_equal()
     for node in cluster.nodes:  # Later troubles have taken nothing of earlier rounds.
