@@ -105,7 +105,7 @@ const char *line_skip_blanks(const char *at, const char *end)
     return at;
 }
 
-static bool value_ends_at(const char *at, const char *end)
+static inline bool value_ends_at(const char *at, const char *end)
 {
     return at == end || *at == ',' || *at == ' ' || line_ends_at(at, end);
 }
@@ -336,9 +336,15 @@ static const char *refuse_value(struct text *text, const char *at, const struct 
 /* Find the closing quote of the string whose text starts at `at`, else `end`. */
 static const char *string_end(const char *at, const char *end)
 {
-    while (at < end && *at != '"')
-        at += *at == '\\' && end - at > 1 ? 2 : 1;
-    return at;
+    for (const char *found; (found = memchr(at, '"', (size_t)(end - at))) != NULL; at = found + 1) {
+        const char *before = found;
+
+        while (before > at && before[-1] == '\\')
+            before--;
+        if ((found - before) % 2 == 0)
+            return found;
+    }
+    return end;
 }
 
 /* Copy a string, and leave out the backslashes of its escapes. */
@@ -367,17 +373,14 @@ static const char *take_string(struct text *text, const char *at, struct line_fi
     const char *start = at + 1;
 
     text->string = true;
-    for (at = start; at < text->end && *at != '"' && *at != '\\';)
-        at++;
+    at = string_end(start, text->end);
     field->type = FIELD_STRING;
     field->bits = 0;
     field->text.data = start;
     field->text.size = (size_t)(at - start);
-    if (at < text->end && *at == '\\') {
-        at = string_end(at, text->end);
-        if (at < text->end && !unescape_string(text, start, at, &field->text))
-            return bad(text, err_set(ERR_NO_MEMORY, "no memory to unescape a line"));
-    }
+    if (at < text->end && memchr(start, '\\', field->text.size) != NULL &&
+        !unescape_string(text, start, at, &field->text))
+        return bad(text, err_set(ERR_NO_MEMORY, "no memory to unescape a line"));
     if (at == text->end)
         return bad(text, err_set(ERR_INVALID, "field \"%s\": its string has no closing quote",
                                  quote(field->name).text));

@@ -121,7 +121,7 @@ static bool find_line(struct line_parser *parser)
 }
 
 /* Move on past the line that ends at `end`, which is its newline or the end of the text. */
-static void leave_line(struct line_parser *parser, const char *end, bool newlines_inside)
+static inline void leave_line(struct line_parser *parser, const char *end, bool newlines_inside)
 {
     const char *start = parser->at;
     size_t size = (size_t)(end - start);
