@@ -65,6 +65,10 @@ static enum err add_denied(struct bytes *out, char *line, const char *path, unsi
 {
     struct identity identity;
 
+    if (strncmp(line, "\xff\xfe", 2) == 0 || strncmp(line, "\xfe\xff", 2) == 0)
+        return err_set(ERR_INVALID, "%s is UTF-16: save it as UTF-8", path);
+    if (strncmp(line, "\xef\xbb\xbf", 3) == 0)
+        line += 3;
     line[strcspn(line, "#\r\n")] = '\0';
     line += strspn(line, " \t");
     line[strcspn(line, " \t")] = '\0';

@@ -83,9 +83,11 @@ Test(tls_keys, name_the_file_that_is_wrong)
     files.key = certs_path("foreign.key");
     refuse("foreign.crt: the certificate: unable to get local issuer certificate");
     files = good;
-    write_file("deny", "# stolen\n\n0A1b # press 3\nwhat\n");
+    write_file("deny", "\xef\xbb\xbf# stolen\n\n0A1b # press 3\nwhat\n");
     files.deny = certs_path("deny");
     refuse("deny:4: \"what\" is neither a serial number");
+    write_file("deny", "\xff\xfe#");
+    refuse("is UTF-16");
 }
 
 Test(tls_keys, start_with_a_certificate_whose_time_is_over)
