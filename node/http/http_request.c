@@ -259,7 +259,10 @@ static int body_cb(http_parser *parser, const char *at, size_t size)
 static int message_complete_cb(http_parser *parser)
 {
     struct http_conn *conn = conn_of(parser);
-    enum err err = conn->request.gzip != NULL ? gzip_end(conn->request.gzip) : ERR_OK;
+    /* Some clients say gzip with every request, also with a query that has no body. */
+    bool packed = conn->request.gzip != NULL &&
+                  (conn->request.wire_size > 0 || strncmp(conn->request.url, "/query?", 7) != 0);
+    enum err err = packed ? gzip_end(conn->request.gzip) : ERR_OK;
 
     if (err != ERR_OK)
         refuse_gzip(conn, err);

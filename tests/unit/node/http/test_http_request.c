@@ -371,6 +371,7 @@ Test(http_request, counts_what_a_body_inflates_to)
 
 Test(http_request, a_gzip_body_that_ends_too_early_is_refused)
 {
+    static const char query[] = "POST /query?q=x HTTP/1.1\r\nContent-Encoding: gzip\r\n\r\n";
     uint8_t packed[4096];
     size_t size = deflate_zeros(packed, sizeof packed, 1000);
 
@@ -380,4 +381,8 @@ Test(http_request, a_gzip_body_that_ends_too_early_is_refused)
     begin();
     give_gzip_head(0);
     cr_assert_eq(conn->request.refuse_status, 400, "nothing is no gzip");
+    begin();
+    (void)give(query, sizeof query - 1);
+    cr_assert(conn->request.complete);
+    cr_assert_eq(conn->request.refuse_status, 0, "a query needs no body");
 }
