@@ -15,7 +15,7 @@ enum {
     BYTES_MAX = 32 * 1024 * 1024,
     PAUSE_MS = 200,
     REFUSALS_MAX = 3,
-    SLOT_BYTES = sizeof(struct ingest_request) + INGEST_ERRORS_MAX * sizeof(struct ingest_error),
+    SLOTS_BYTES_MAX = 4 * 1024 * 1024,
 };
 
 struct line_piece {
@@ -26,6 +26,7 @@ struct line_piece {
     struct ingest_request *request; /* Owned; NULL: the ingest does not have it. */
     enum err refused;               /* Not ERR_OK: for good, so it ends at the next tick. */
     uint32_t refusals;              /* Of blocks that had rows of it. */
+    uint32_t slot_bytes;            /* What its request takes. */
     uint64_t again_ms;              /* The end of its pause. */
     int64_t came_ns;                /* site_time_now() */
     size_t size;
@@ -34,7 +35,7 @@ struct line_piece {
 
 static void count_memory(struct line_queue *queue)
 {
-    memory_hold(BUDGET_INGEST, &queue->counted, queue->bytes + (uint64_t)queue->slots * SLOT_BYTES);
+    memory_hold(BUDGET_INGEST, &queue->counted, queue->bytes + queue->slot_bytes);
 }
 
 /* ---- One piece ----------------------------------------------------------------------------- */
@@ -50,7 +51,6 @@ static struct line_piece *give_slot(struct line_queue *queue)
     piece->link = queue->tried_end;
     *queue->tried_end = piece;
     queue->tried_end = &piece->next;
-    queue->slots++;
     return piece;
 }
 
@@ -64,7 +64,7 @@ static void end_piece(struct line_piece *piece, enum err err)
         piece->next->link = piece->link;
     else
         queue->tried_end = piece->link;
-    queue->slots--;
+    queue->slot_bytes -= piece->slot_bytes;
     queue->bytes -= sizeof *piece + piece->size;
     free(piece);
     if (owner != NULL)
@@ -128,6 +128,18 @@ static enum err judge(const struct line_queue *queue, struct allowance **ret_all
     return ERR_OK;
 }
 
+/* A request is far larger if it names bad lines, as any may that has not parsed its text. */
+static void weigh_slot(struct line_piece *piece)
+{
+    const struct ingest_request *request = piece->request;
+    bool good = request != NULL && request->result.code == ERR_OK && request->carry.size == 0 &&
+                request->result.rejected == 0;
+
+    piece->queue->slot_bytes -= piece->slot_bytes;
+    piece->slot_bytes = sizeof *request + (good ? 0 : INGEST_ERRORS_MAX * sizeof *request->errors);
+    piece->queue->slot_bytes += piece->slot_bytes;
+}
+
 static void try_piece(struct line_piece *piece)
 {
     struct line_queue *queue = piece->queue;
@@ -154,13 +166,14 @@ static void try_piece(struct line_piece *piece)
         line_source_drop(&piece->source, piece->size, err_detail());
         piece->refused = err;
     }
+    weigh_slot(piece);
 }
 
 /* ---- All of them --------------------------------------------------------------------------- */
 
 static void try_waiting(struct line_queue *queue)
 {
-    while (queue->waiting != NULL && queue->slots < queue->slots_max)
+    while (queue->waiting != NULL && queue->slot_bytes < queue->slot_bytes_max)
         try_piece(give_slot(queue));
     count_memory(queue);
 }
@@ -170,7 +183,6 @@ void line_queue_init(struct line_queue *queue, struct worker *worker, enum line_
 {
     const struct options *options = &worker->node->options;
     uint64_t bytes = budget_part(memory_limit(), BUDGET_INGEST, BUDGET_PARTS, BYTES_MAX) / parts;
-    uint64_t slots = bytes / 4 / SLOT_BYTES + 1;
 
     *queue = (struct line_queue){
         .worker = worker,
@@ -179,7 +191,7 @@ void line_queue_init(struct line_queue *queue, struct worker *worker, enum line_
         .key.kind = ACCESS_CERTIFICATE, /* Known by its name. */
         .waiting_end = &queue->waiting,
         .tried_end = &queue->tried,
-        .slots_max = slots < LINE_QUEUE_SLOTS_MAX ? (uint32_t)slots : LINE_QUEUE_SLOTS_MAX,
+        .slot_bytes_max = bytes / 4 < SLOTS_BYTES_MAX ? bytes / 4 : SLOTS_BYTES_MAX,
         .bytes_max = bytes - bytes / 4,
     };
     (void)snprintf(queue->key.name, sizeof queue->key.name, "%s", line_source_transport(transport));

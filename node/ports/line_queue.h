@@ -19,8 +19,6 @@
 #include "node/settings/networks.h"
 #include "node/worker/worker.h"
 
-enum { LINE_QUEUE_SLOTS_MAX = 512 };
-
 struct line_piece;
 
 struct line_queue {
@@ -34,7 +32,7 @@ struct line_queue {
     void (*ended)(void *owner, enum err err);
     struct line_piece *waiting, **waiting_end; /* Owned, oldest first. */
     struct line_piece *tried, **tried_end;     /* Owned: those with a slot, oldest first. */
-    uint32_t slots, slots_max;                 /* In use, and allowed. */
+    uint64_t slot_bytes, slot_bytes_max;       /* Of their requests, and allowed. */
     uint64_t bytes, bytes_max;                 /* Of all pieces, and allowed. */
     uint64_t counted;                          /* memory_hold() */
 };

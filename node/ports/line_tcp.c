@@ -364,7 +364,8 @@ void line_tcp_tick(struct line_tcp *tcp, uint64_t now_ms)
             continue;
         }
         if (conn->waits)
-            line_source_log(&conn->source, "is cut off while it sends: the node stops");
+            log_every(1000, LOG_WARN,
+                      "port=tcp a sender is cut off, and may lose lines: the node stops");
         end(&conn->conn, ERR_CANCELED);
     }
     if (tcp->accept_later && tcp->listener.open)
