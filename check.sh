@@ -16,6 +16,7 @@
 #   fleet        all playbooks, on two sites
 #   debian       the packages in fresh trees of Debian 12 and 13; those for arm64, emulated
 #   cross        the codec on arm64, armhf and riscv64, emulated
+#   clients      agents and libraries of InfluxDB from Debian write to a site
 #
 #   ./check.sh              the first list; logs are in build/check/
 #   ./check.sh unit style   only these
@@ -29,9 +30,9 @@ logs=build/check
 default="style lint unit stress fuzz sim integration package fleet-short"
 stages=${*:-$default}
 for stage in $stages; do
-    case " $default fleet debian cross --cross " in
+    case " $default fleet debian cross --cross clients " in
     *" $stage "*) ;;
-    *) echo "$stage: unknown; known are $default fleet debian cross" >&2; exit 2 ;;
+    *) echo "$stage: unknown; known are $default fleet debian cross clients" >&2; exit 2 ;;
     esac
 done
 as_root=
@@ -172,6 +173,10 @@ fi
 
 if wanted cross --cross; then
     run cross env JUNIT="$PWD/$logs/cross.xml" tests/cross/run.sh
+fi
+
+if wanted clients && build release programs; then
+    run clients env MILLRACE_BIN="$PWD/build/release/bin" tests/clients/run.py
 fi
 
 python3 tests/support/summary.py "$logs"

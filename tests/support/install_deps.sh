@@ -21,7 +21,8 @@ for purpose in "$@"; do
         curl git iproute2 man-db openssl" ;;
     lint) more="ansible ansible-lint clang-tidy flake8 lintian mypy shellcheck systemd" ;;
     debian) more="mmdebstrap qemu-user" ;;
-    *) echo "$purpose: unknown; known are build, package, arm64, test, lint, debian" >&2; exit 2 ;;
+    clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
+    *) echo "$purpose: unknown; known are build, package, arm64, test, lint, debian, clients" >&2; exit 2 ;;
     esac
     packages="$packages $more"
 done

@@ -59,7 +59,7 @@ def add_up(logs):
     steps = logs / "failed-steps"
     failed_steps = steps.read_text().split() if steps.exists() else []
     if (logs / "passed-steps").exists():
-        passed += len(re.findall(r"^lint-|-inspect", (logs / "passed-steps").read_text(), re.MULTILINE))
+        passed += len(re.findall(r"^lint-|-inspect|^clients$", (logs / "passed-steps").read_text(), re.MULTILINE))
     for path in sorted(logs.glob("*.xml")):
         bad_here = 0
         for case in tree.parse(path).iter("testcase"):
