@@ -230,7 +230,7 @@ struct millrace_query {
      * "databases": what each shard has of each: tag database; fields series, rows, head_rows (not
      * sealed yet), segments, bytes; time_min and time_max where there are rows */
     const char *about;
-    uint64_t limit;          /* rows; 0: none */
+    uint64_t limit;          /* the first so many rows; 0: all */
     const char *consistency; /* NULL or "leader", "linearizable", "any" */
     uint32_t timeout_ms;     /* 0: 30 s; millrace_scan(): 30 s for each part */
     uint32_t again_ms; /* After so long without an answer take the question back and ask again,
@@ -293,7 +293,8 @@ struct millrace_database {
 };
 
 /** Make a database. NULL: the site's default. MILLRACE_INVALID: it exists, or the retention is
- * under a minute. After MILLRACE_TIMEOUT it may be done or not; so with the next two. */
+ * under a minute. If an answer is lost, it finds out for up to 10 s more whether the database is
+ * there as asked for. After MILLRACE_TIMEOUT it may be done or not; so with the next two. */
 MILLRACE_API enum millrace_code millrace_database_create(struct millrace *m, const char *name,
                                                          const uint64_t *retention_ns,
                                                          const uint64_t *retention_bytes,

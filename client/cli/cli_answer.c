@@ -117,6 +117,9 @@ static enum err ask_zoned(struct query_asker *asker, const struct query *query, 
     other.limit = descending ? 0 : query->limit;
     if (err == ERR_OK)
         err = ask_windows(asker, &other, &used, result);
+    if (err == ERR_TIMEOUT && used.row_count > 0)
+        err = err_wrap(err, "%u windows in a zone need a longer --timeout, or a shorter range",
+                       used.row_count);
     result_fini(&used);
     if (err == ERR_OK)
         err = result_order(result, query->fields, query->field_count, 0);

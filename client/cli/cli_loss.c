@@ -15,7 +15,7 @@
 enum {
     PERSON_MS = 10000,
     SCRIPT_MS = 3000,
-    FETCHED_CELLS_MAX = 1 << 20, /* Rows times fields that are fetched to be counted. */
+    FETCHED_CELLS_MAX = 1 << 18, /* Rows times fields that are fetched to be counted. */
     NARROWS = 128,               /* Windows are so much narrower from one count to the next. */
 };
 

@@ -171,6 +171,8 @@ OPERATIONS = {
         *(site.get(who, path, data=ROW) for path in ("/write?db=plant", "/api/v2/write", "/api/v3/write_lp"))],
     "databases, deletes, scrubs, levels, roles, tokens": lambda site, who: [
         site.run(who, "db", "create", f"of-{who}"),
+        site.run(who, "db", "alter", f"of-{who}", "--retention", "1d"),
+        site.run(who, "db", "drop", f"of-{who}"),
         site.run(who, "db", "list"),
         site.run(who, "delete", "--db", "plant", "--table", "nothing", "--all"),
         site.run(who, "scrub", "--no-wait"),

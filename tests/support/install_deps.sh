@@ -18,7 +18,7 @@ for purpose in "$@"; do
     package) more="dpkg-dev file" ;;
     arm64) more="gcc-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
     test) more="g++ clang clang-format libcriterion-dev python3-pytest python3-pytest-xdist
-        curl git iproute2 man-db openssl" ;;
+        curl git iproute2 man-db openssl tzdata" ;;
     lint) more="ansible ansible-lint clang-tidy flake8 lintian mypy shellcheck systemd" ;;
     debian) more="mmdebstrap qemu-user" ;;
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
