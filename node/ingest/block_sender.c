@@ -218,7 +218,9 @@ static void refused_for_good(struct sent_block *block, const struct answer *answ
         told.retry_ms = 1000;
     }
     sender->full = false;
+    sender->at_limit = answer->code == ERR_LIMIT;
     settle_block(block, &told);
+    sender->at_limit = false;
     sender_answered(&sender->sender, &block->item, SENDER_REFUSED, retry_at(0));
     if (block->item.refused)
         clear_block(block);
@@ -325,6 +327,11 @@ enum err block_sender_series(struct block_sender *sender, const void *key, size_
 {
     enum err err = reserve_tag(sender);
 
+    if (err == ERR_OK && id == BLOCK_ID_NONE) {
+        if (sender->known_round == sender->round)
+            err = block_sender_cut(sender);
+        sender->fresh_round = sender->round;
+    }
     if (err == ERR_OK)
         err = block_builder_series(sender->builder, key, key_size, table_key_size, key_hash_value,
                                    id, ret_handle);

@@ -60,6 +60,8 @@ struct block_sender {
     struct block_builder *builder;
     /* Counts blocks. The handle of a series is valid for one of them. */
     uint64_t round;
+    uint64_t fresh_round;       /* The last one that had a series without an id. */
+    uint64_t known_round;       /* The last one that must not get such a series (ingest_rows.h). */
     struct block_share *shares; /* Owned. */
     uint32_t share_count, share_capacity;
     uint64_t since_ms;    /* When the builder's first row came. */
@@ -69,6 +71,7 @@ struct block_sender {
     /* What the shard refused. */
     struct answer last_refusal; /* Code ERR_OK: a block was stored since. */
     bool full;                  /* The leader's disk is full, and no block was stored since. */
+    bool at_limit;              /* The shares that are being settled were refused for new series. */
     /* The shard is not asked to take new series before this time. */
     uint64_t no_new_until_ms;
     uint64_t no_new_database;         /* key_hash() of the only one that this is about; 0: all. */
@@ -88,7 +91,7 @@ void block_sender_fini(struct block_sender *sender);
  * database, and this one may be new (`id` is BLOCK_ID_NONE). */
 MUST_CHECK enum err block_sender_check_series(const struct block_sender *sender,
                                               struct slice database, uint32_t id);
-/** Get the handle of a series for the following rows. `cache_tag` is returned with its id. */
+/** Get the handle of a series for the following rows. `cache_tag` is returned with its id. One without an id may cut the block. */
 MUST_CHECK enum err block_sender_series(struct block_sender *sender, const void *key,
                                         size_t key_size, size_t table_key_size, uint64_t key_hash,
                                         uint32_t id, uint64_t cache_tag, uint32_t *ret_handle);

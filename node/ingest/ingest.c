@@ -27,7 +27,7 @@ static const struct sm_state states[INGEST_STATES] = {
     [INGEST_DOOMED] = {"doomed", SM_TO(INGEST_FAILED)},
     [INGEST_FAILED] = {"failed", SM_TO(INGEST_SETTLING) | SM_TO(INGEST_OPEN)},
     [INGEST_SETTLING] = {"settling", SM_TO(INGEST_FINISHED)},
-    [INGEST_FINISHED] = {"finished", SM_FINAL},
+    [INGEST_FINISHED] = {"finished", SM_TO(INGEST_OPEN)},
 };
 
 /* ---- The worker's ingest ------------------------------------------------------------------- */
@@ -87,6 +87,7 @@ static void free_request(struct ingest_request *request)
 {
     line_parser_fini(&request->parser);
     bytes_fini(&request->carry);
+    bytes_fini(&request->spare);
     free(request->errors);
     free(request);
 }
@@ -246,6 +247,11 @@ static void run_finished(struct ingest *ingest)
         ingest->finished = request->next;
         if (ingest->finished == NULL)
             ingest->finished_end = &ingest->finished;
+        if (request->single != NULL && ingest_rows_again(request)) {
+            sm_move(&request->state, INGEST_OPEN);
+            ingest_go_on(request);
+            continue;
+        }
         request->result.errors = request->errors;
         ingest->requests--;
         metric_time(METRIC_TIME_WRITE, clk_now_ns() - request->began_ns);

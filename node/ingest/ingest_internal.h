@@ -43,7 +43,8 @@ struct ingest {
  * FAILED    It failed for good: text that comes is dropped. With single rows it is OPEN again if
  *           the failure was that of one row.
  * SETTLING  All text is used up, and some blocks with its rows are not answered.
- * FINISHED  It is in the ingest's list, and `done` is due.
+ * FINISHED  It is in the ingest's list, and `done` is due. Single rows that have to go again
+ *           make it OPEN instead.
  */
 enum ingest_state {
     INGEST_OPEN,
@@ -83,6 +84,7 @@ struct ingest_request {
     struct ingest_result result;
     /* Borrowed; NULL: it has text, not single rows. `carry` has a string for each that waits. */
     struct ingest_rows *single;
+    struct bytes spare;          /* Single rows that may have to go again: u8 place, string. */
     uint64_t uncharged_bytes;    /* Of single rows. */
     struct ingest_error *errors; /* Owned: room for INGEST_ERRORS_MAX; NULL before the first. */
     char database_name[NAME_SIZE_MAX];
@@ -117,7 +119,9 @@ void ingest_go_on(struct ingest_request *request);
 void ingest_rows_put(struct ingest_rows *rows, struct block_sender *sender);
 /** Place the rows that waited, and charge the client. Returns the used bytes of `carry`. */
 size_t ingest_rows_resume(struct ingest_request *request);
-/** Refuse the rows of a share. */
+/** All blocks are answered. True: rows have to go again, and are in `carry`. */
+bool ingest_rows_again(struct ingest_request *request);
+/** Refuse the rows of a share, or note that they have to go again. */
 void ingest_rows_failed(const struct block_share *share, const struct answer *answer);
 
 #endif

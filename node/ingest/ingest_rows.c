@@ -5,7 +5,15 @@
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
 
-enum { RETRY_MS = 1000 };
+enum {
+    RETRY_MS = 1000,
+    REPEATS_MAX = 4, /* The next block may have got new series before the refusal came. */
+    /* In `shards`. */
+    SPARED = 0x4000, /* With a shard: the text is in `spare`. */
+    AGAIN = INGEST_ROWS_REFUSED - 1,
+    STORED = INGEST_ROWS_REFUSED - 2, /* Before the others went again. */
+};
+static_assert(INGEST_ROWS_MAX <= UINT8_MAX + 1, "a place is a u8 in `spare`");
 
 /* ---- Refusals ------------------------------------------------------------------------------ */
 
@@ -34,7 +42,10 @@ static void pass_failure_on(struct ingest_request *request)
 void ingest_rows_failed(const struct block_share *share, const struct answer *answer)
 {
     struct ingest_rows *rows = share->request->single;
-    uint16_t shard = rows->shards[share->first];
+    uint16_t shard = rows->shards[share->first]; /* The same in all its rows, with SPARED. */
+    bool again = (shard & SPARED) != 0 && !share->request->spare.failed &&
+                 rows->repeats < REPEATS_MAX &&
+                 share->request->ingest->senders[shard & ~SPARED].at_limit;
     /* What the shard refused for good may have been another row of the block. */
     enum err code =
         may_pass(answer->code) && answer->code != ERR_NOT_LEADER ? answer->code : ERR_UNAVAILABLE;
@@ -43,10 +54,14 @@ void ingest_rows_failed(const struct block_share *share, const struct answer *an
         CHECK(at < rows->placed);
         if (rows->shards[at] != shard)
             continue;
-        refuse(rows, at, err_set(code, "%s", answer->text),
-               answer->retry_ms == 0 ? RETRY_MS : answer->retry_ms);
+        if (again)
+            rows->shards[at] = AGAIN;
+        else
+            refuse(rows, at, err_set(code, "%s", answer->text),
+                   answer->retry_ms == 0 ? RETRY_MS : answer->retry_ms);
         left--;
     }
+    rows->again |= again;
 }
 
 /* ---- One row ------------------------------------------------------------------------------- */
@@ -129,6 +144,10 @@ static bool place(struct ingest_request *request, const char *text, uint32_t siz
     } else if (err != ERR_OK) {
         refuse(rows, rows->placed++, err, may_pass(err) ? RETRY_MS : 0);
     } else {
+        if ((rows->shards[rows->placed] & SPARED) != 0) {
+            bytes_put_u8(&request->spare, (uint8_t)rows->placed);
+            bytes_put_string(&request->spare, text, size);
+        }
         rows->placed++;
     }
     return true;
@@ -139,6 +158,10 @@ void ingest_rows_put(struct ingest_rows *rows, struct block_sender *sender)
     struct block_share *share = &sender->shares[sender->share_count - 1];
 
     rows->shards[rows->placed] = (uint16_t)sender->shard;
+    if (sender->fresh_round == sender->round)
+        rows->shards[rows->placed] |= SPARED;
+    else
+        sender->known_round = sender->round;
     if (share->rows == 1)
         share->first = rows->placed;
 }
@@ -171,14 +194,19 @@ bool ingest_rows_add(struct ingest_request *request, const char *text, uint32_t 
 
 size_t ingest_rows_resume(struct ingest_request *request)
 {
-    const struct ingest_rows *rows = request->single;
+    struct ingest_rows *rows = request->single;
     struct reader reader = reader_on(request->carry.data, request->carry.size);
     size_t used = 0;
 
     while (rows->placed < rows->count) {
         size_t size;
-        const char *text = reader_string(&reader, UINT32_MAX, &size);
+        const char *text;
 
+        if (rows->repeats > 0 && rows->shards[rows->placed] != AGAIN) {
+            rows->placed++;
+            continue;
+        }
+        text = reader_string(&reader, UINT32_MAX, &size);
         if (!place(request, text, (uint32_t)size))
             break;
         used = (size_t)(text + size - (const char *)request->carry.data);
@@ -192,6 +220,38 @@ size_t ingest_rows_resume(struct ingest_request *request)
     request->rows = 0;
     request->uncharged_bytes = 0;
     return used;
+}
+
+bool ingest_rows_again(struct ingest_request *request)
+{
+    struct ingest_rows *rows = request->single;
+    struct reader reader = reader_on(request->spare.data, request->spare.size);
+    struct bytes *carry = &request->carry;
+
+    if (!rows->again)
+        return false;
+    while (reader_left(&reader) > 0 && !reader.bad) {
+        uint8_t at = reader_u8(&reader);
+        size_t size;
+        const char *text = reader_string(&reader, UINT32_MAX, &size);
+
+        if (rows->shards[at] == AGAIN)
+            bytes_put_string(carry, text, size);
+    }
+    bytes_clear(&request->spare);
+    for (uint32_t at = 0; at < rows->count; at++) {
+        if (rows->shards[at] < STORED)
+            rows->shards[at] = STORED;
+        else if (rows->shards[at] == AGAIN && carry->failed)
+            refuse(rows, at, err_set(ERR_NO_MEMORY, "a row that goes again"), RETRY_MS);
+    }
+    if (carry->failed)
+        return false;
+    request->ingest->carried += carry->size;
+    rows->again = false;
+    rows->repeats++;
+    rows->placed = 0;
+    return true;
 }
 
 void ingest_rows_end(struct ingest_request *request)

@@ -94,9 +94,27 @@ def test_any_numbers_are_answered_and_a_flood_is_held_back(site):
 
 def test_the_library_refuses_only_the_rows_of_series_above_the_limit(site):
     must(db(site, "create", "few", "--series-max", "8"))
+    site.wait_equal()
     codes = Library(site, "few", series=40, rows=200, pause_us=0).verify()
     assert set(codes) == {0, LIMIT}
     assert codes == codes[:40] * 5, "a row was refused with its neighbours"
+
+
+def test_a_series_above_the_limit_takes_no_other_row_with_it(site):
+    must(db(site, "create", "full", "--series-max", "100"))
+    before, count = applied(site), 10
+    with Device(site.nodes[1]) as device:
+        assert device.use("full") == STORED
+        assert set(device.write(*numbered(range(count)).values())) == {STORED}
+        for first in range(0, 20000, 200):
+            answers = device.write(*(f"load_rows,id={name} f0=1i" for n in range(first, first + 200)
+                                     for name in (n % 10, f"new{n}")))
+            assert set(answers[::2]) == {STORED}
+            count += answers.count(STORED)
+            if refused := {answer[:2] for answer in answers if answer != STORED}:
+                break
+    assert refused == {(LIMIT, 0)}
+    assert aggregate(site, "full", "count") == applied(site) - before == count
 
 
 def test_a_leader_dies_and_each_row_is_stored_once(site):
