@@ -230,11 +230,11 @@ static int run(struct service *service, const struct options *options,
     (void)snprintf(threads, sizeof threads, "%u", options->pool_threads + 1);
     turnstile_open(options->pool_threads);
     (void)setenv("UV_THREADPOOL_SIZE", threads, 1);
-    memory_open(options->memory.limit);
+    memory_open(budget_divided(options));
     segment_cache_limit(SEGMENT_CACHE_DIRECTORIES,
                         budget_part(memory_limit(), BUDGET_SEGMENTS, 1, DIRECTORIES_MAX));
-    log_info("memory.limit is %llu MiB", (unsigned long long)(memory_limit() >> 20));
-    if (memory_watch_start() != ERR_OK) {
+    log_info("memory.limit is %llu MiB", (unsigned long long)(options->memory.limit >> 20));
+    if (memory_watch_start(budget_resident(options)) != ERR_OK) {
         log_error("%s", err_detail());
         return EXIT_FAILURE;
     }

@@ -10,7 +10,8 @@ enum {
     KERNEL_PARTS = 16, /* A control group counts sockets, page tables and unwritten pages too. */
     CONNECTION_BYTES = 8 * 1024,
     TLS_CONNECTION_BYTES = 32 * 1024,
-    SERIES_BYTES = 8, /* What a merge takes for each series of its shard. */
+    SOCKET_BYTES = 4 * 1024, /* The part of either that the kernel has. */
+    SERIES_BYTES = 8,        /* What a merge takes for each series of its shard. */
 };
 
 static const struct {
@@ -33,6 +34,22 @@ static const struct {
     [BUDGET_POOL] = {"pool", 11, "seals and scans that run"},
     [BUDGET_COMPACTION] = {"compaction", 4, "merging segments"},
 };
+
+static uint32_t connection_bytes(const struct options *options)
+{
+    return options->tls.cert[0] != '\0' ? TLS_CONNECTION_BYTES : CONNECTION_BYTES;
+}
+
+uint64_t budget_divided(const struct options *options)
+{
+    return options->memory.limit - options->memory.connections;
+}
+
+uint64_t budget_resident(const struct options *options)
+{
+    return options->memory.limit -
+           options->memory.connections / connection_bytes(options) * SOCKET_BYTES;
+}
 
 uint64_t budget_bytes(uint64_t limit, enum budget budget)
 {
@@ -67,7 +84,7 @@ static void lower(uint64_t *setting, uint64_t most)
 
 static void lower_heads(struct options *options)
 {
-    uint64_t heads = budget_bytes(options->memory.limit, BUDGET_HEADS);
+    uint64_t heads = budget_bytes(budget_divided(options), BUDGET_HEADS);
     /* Both settings stay in their ranges. Shards keep to the budget all the same. */
     uint64_t least = options->cluster.shards < 64 ? 8 * MIB : 128 * KIB * options->cluster.shards;
 
@@ -79,15 +96,17 @@ static void lower_heads(struct options *options)
 void budget_apply(struct options *options)
 {
     struct options_limits *limits = &options->limits;
-    uint64_t limit = options->memory.limit;
-    uint32_t connection = options->tls.cert[0] != '\0' ? TLS_CONNECTION_BYTES : CONNECTION_BYTES;
+    uint64_t limit, connections = limits->connections;
 
+    lower(&options->memory.connections, options->memory.limit - BUDGET_LIMIT_MIN);
+    limit = budget_divided(options);
     lower_heads(options);
     options->storage.series_max = budget_series(limit, options->storage.series_max);
     lower(&options->storage.last_bytes, budget_bytes(limit, BUDGET_LAST_VALUES));
     lower(&options->storage.compact_memory, budget_bytes(limit, BUDGET_COMPACTION));
-    limits->connections =
-        (uint32_t)budget_part(limit, BUDGET_CONNECTIONS, connection, limits->connections);
+    lower(&connections, (budget_bytes(limit, BUDGET_CONNECTIONS) + options->memory.connections) /
+                            connection_bytes(options));
+    limits->connections = (uint32_t)connections;
     lower(&limits->inflight_bytes, budget_bytes(limit, BUDGET_INFLIGHT));
     lower(&limits->body_bytes, limits->inflight_bytes);
     lower(&limits->query_bytes,

@@ -3,6 +3,7 @@
  *
  *     memory.limit | program, threads | kernel | connections, ingest, ..., background: by shares |
  *
+ * ASIDE     memory.connections is taken off first. "Limit" is the rest, here and in memory.h.
  * SETTINGS  A setting that bounds memory is the most that its budget takes. budget_apply() lowers
  *           it to its share, so all code, and --print-config, see the value in force.
  * REPLICAS  Budgets decide what a node admits, when a leader orders a seal, and in how many steps
@@ -37,6 +38,11 @@ enum budget {
     BUDGET_COMPACTION,
     BUDGETS
 };
+
+/** The limit that is divided: memory.limit without memory.connections. */
+uint64_t budget_divided(const struct options *options);
+/** memory.limit without what the kernel takes of memory.connections. */
+uint64_t budget_resident(const struct options *options);
 
 /** The bytes of a budget, for a whole node with this memory.limit. A limit of 0 counts as the
  * highest. */

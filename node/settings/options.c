@@ -515,7 +515,7 @@ enum err options_print(const struct options *options, FILE *out)
         print_value(&settings[i], options, out);
         (void)fputc('\n', out);
     }
-    budget_print(options->memory.limit, out);
+    budget_print(budget_divided(options), out);
     if (fflush(out) != 0 || ferror(out))
         return err_set(ERR_IO, "writing the settings");
     return ERR_OK;

@@ -125,7 +125,8 @@ struct options {
         uint64_t last_bytes; /* For the whole node. Each shard has an equal part. */
     } storage;
     struct {
-        uint64_t limit; /* Bytes of the whole process. Other settings fit it: budget.h. */
+        uint64_t limit;       /* Bytes of the whole process. Other settings fit it: budget.h. */
+        uint64_t connections; /* Bytes of it that are set aside before it is divided. */
     } memory;
     struct options_limits limits;
     enum log_level log_level;

@@ -148,6 +148,9 @@ const struct setting settings[] = {
      "three quarters of the machine's memory, or the limit of the control group if that is less",
      "Memory of the whole process. Settings of storage and limits that exceed their share of it "
      "are lowered."},
+    {"memory.connections", SETTING_SIZE, AT(memory.connections), 0, TIB, "0", NULL,
+     "Set aside from memory.limit for more connections than their share allows: 8KiB each, with "
+     "TLS 32KiB. The rest, at least 48MiB, is divided as usual."},
 
     {"limits.connections", SETTING_COUNT, AT(limits.connections), 1, 1000000, "1024", NULL,
      "Open connections of clients, native, HTTP and tcp.port together."},

@@ -25,6 +25,7 @@ extern int mallctl(const char *name, void *old, size_t *old_size, void *value, s
 
 static struct {
     int statm; /* Stays open, so that it needs no descriptor when they have run out. -1: none. */
+    uint64_t limit;
     uv_thread_t thread;
     uv_mutex_t lock;
     uv_cond_t wake;
@@ -58,7 +59,7 @@ static enum memory_pressure pressure_of(uint64_t own, uint64_t limit)
 /* Returns the pause until the next look, in ms. */
 static uint64_t look(void)
 {
-    uint64_t limit = memory_limit(), pause_ms;
+    uint64_t limit = watch.limit, pause_ms;
     struct resident resident = measure();
 
     spill_tidy(resident.all > limit / 8 * 5);
@@ -86,8 +87,9 @@ static void run(void *arg)
     uv_mutex_unlock(&watch.lock);
 }
 
-enum err memory_watch_start(void)
+enum err memory_watch_start(uint64_t limit)
 {
+    watch.limit = limit;
     watch.stop = false;
     watch.statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
     if (watch.statm < 0)

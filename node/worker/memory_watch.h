@@ -17,11 +17,13 @@
 #ifndef NODE_WORKER_MEMORY_WATCH_H
 #define NODE_WORKER_MEMORY_WATCH_H
 
+#include <stdint.h>
+
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 
-/** ERR_NO_MEMORY: there is no thread. */
-MUST_CHECK enum err memory_watch_start(void);
+/** `limit` is in bytes. ERR_NO_MEMORY: there is no thread. */
+MUST_CHECK enum err memory_watch_start(uint64_t limit);
 void memory_watch_stop(void);
 
 #endif

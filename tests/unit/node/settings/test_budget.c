@@ -43,6 +43,23 @@ Test(budget, the_limit_wins_over_settings_and_lower_ones_stay)
     cr_assert_geq(options.storage.series_max, 2000000);
 }
 
+Test(budget, what_is_set_aside_for_connections_is_taken_from_the_others)
+{
+    parse(341 - 260, 4, "");
+    again = options;
+    parse(341, 4, "");
+    options.memory.connections = 260 * MIB;
+    options.limits.connections = 100000;
+    budget_apply(&options);
+    cr_assert_eq(options.limits.connections, again.limits.connections + 260 * 128);
+    cr_assert_geq(3 * options.limits.connections, 100000);
+    cr_assert_eq(options.storage.head_bytes_max, again.storage.head_bytes_max);
+    cr_assert_eq(options.limits.inflight_bytes, again.limits.inflight_bytes);
+    options.memory.connections = 1024 * MIB;
+    budget_apply(&options);
+    cr_assert_eq(budget_divided(&options), BUDGET_LIMIT_MIN);
+}
+
 Test(budget, three_gib_lower_no_default)
 {
     parse(1 << 20, 4, "");
