@@ -56,6 +56,8 @@ enum err lines_write(struct lines *lines, struct millrace *m, const char *text, 
             err = lines_write_row(m, lines->line, lines->now_ns);
         if (err == ERR_OK) {
             lines->rows++;
+            if (lines->on_row)
+                lines->on_row(lines->ctx, parser->number);
         } else if (lines_is_bad(err)) {
             lines->bad++;
             if (lines->on_bad)

@@ -19,6 +19,7 @@ struct lines {
     uint64_t rows, bad;
     /* Called for each bad line, with its number. err_detail() says what is wrong. */
     void (*on_bad)(void *ctx, uint32_t number);
+    void (*on_row)(void *ctx, uint32_t number); /* Likewise for each good one; may be NULL. */
     void *ctx;
 };
 

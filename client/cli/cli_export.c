@@ -10,7 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/cli/cli_row.h"
+#include "client/cli/cli_file.h"
+#include "client/cli/cli_progress.h"
 #include "client/cli/cli_select.h"
 #include "storage/base/clk.h"
 
@@ -23,7 +24,10 @@ static const char usage[] =
     "  --where TAG=VALUE[,...] only series with these tags, as in millrace query\n"
     "  --from TIME             from this time on (default: the beginning)\n"
     "  --to TIME               before this time (default: the end)\n"
-    "  --format NAME           lp (line protocol), csv, jsonl (default: lp)\n"
+    "  --zone ZONE             of --from and --to: Europe/Berlin, +01:00, local (default: UTC)\n"
+    "  --format NAME           lp (line protocol), csv, jsonl (default: by the name of FILE, "
+    "which\n"
+    "                          may also be .tsv, or .json for an array; else lp); .gz is packed\n"
     "  --consistency NAME      leader, linearizable, any (default: leader)\n"
     "  --again SECONDS         what is not answered in this time is asked again, of another node\n"
     "                          if there is one; then after twice as long, ... (default: 10)\n"
@@ -40,12 +44,12 @@ static const char usage[] =
     "TIME  now, -15m, 2026-01-31, 2026-01-31T12:00:00Z, 1700000000s, 1700000000000ms, ...\n"
     "\n"
     "Examples\n"
-    "  millrace export --db plant --format jsonl plant.jsonl\n"
-    "  millrace export --table cpu --where host=a --from -1d --format csv cpu.csv\n"
-    "  millrace export | gzip > all.lp.gz\n"
+    "  millrace export --db plant plant.jsonl.gz\n"
+    "  millrace export --table cpu --where host=a --from -1d cpu.csv\n"
+    "  millrace export | zstd > all.lp.zst\n"
     "\n" CLI_EXIT_HELP;
 
-enum { BUFFER_SIZE = 1 << 20, PATH_ROOM = 4096, PROGRESS_NS = 200000000 };
+enum { BUFFER_SIZE = 1 << 20, PATH_ROOM = 4096 };
 
 enum {
     OPTION_FORMAT = 256,
@@ -59,31 +63,19 @@ struct export
     struct cli_select select; /* select.table may be NULL: all tables. */
     struct millrace_query query;
     const char *path; /* NULL: standard output. */
+    bool has_format;  /* --format was given. */
 
     struct millrace *m;
     struct cli_row_printer printer;
     struct cli_row_field *fields; /* Owned: the fields of the part that is being printed. */
     struct cli_row_cell *cells;   /* Owned: the values of one row, in the order of `fields`. */
     size_t capacity;              /* Number of elements in `fields` and in `cells`. */
-    uint64_t rows, started_ns, shown_ns;
+    uint64_t rows, started_ns;
     bool progress;  /* Show the progress on the terminal. */
     bool no_memory; /* The export ended early, because there was no memory. */
 };
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
-
-static void show_progress(struct export *export)
-{
-    uint64_t now_ns = clk_now_ns();
-
-    if (!export->progress || now_ns - export->shown_ns < PROGRESS_NS)
-        return;
-    export->shown_ns = now_ns;
-    fprintf(stderr, "\r\033[K%" PRIu64 " rows, %.1f MB, %.0f rows/s, table %.40s ", export->rows,
-            (double)export->printer.bytes / 1e6,
-            (double)export->rows * 1e9 / (double)(now_ns - export->started_ns + 1),
-            export->query.table);
-}
 
 static bool begin_part(struct export *export, const struct millrace_result *part, size_t columns)
 {
@@ -176,7 +168,7 @@ static int take_part(void *ctx, const struct millrace_result *part)
     export->no_memory = !begin_part(export, part, columns);
     for (size_t at = 0; at < rows && !export->no_memory && !ferror(export->printer.out); at++)
         export->no_memory = !print_row(export, part, at, columns);
-    show_progress(export);
+    cli_progress_show(export->printer.bytes, export->rows);
     return export->no_memory || ferror(export->printer.out);
 }
 
@@ -285,10 +277,15 @@ static int export_all(struct export *export)
 
     if (got != MILLRACE_OK)
         return cli_failed("export", export->m, got);
+    if (export->progress)
+        cli_progress_start("export", "rows", 0);
+    (void)fputs(export->printer.array ? "[" : "", export->printer.out);
     code = export_tables(export, tables);
+    (void)fputs(export->printer.array ? "\n]\n" : "", export->printer.out);
+    cli_progress_stop();
     millrace_result_free(tables);
     if (export->progress)
-        fprintf(stderr, "\r\033[K%" PRIu64 " rows, %.1f MB in %.1f s\n", export->rows,
+        fprintf(stderr, "%" PRIu64 " rows, %.1f MB in %.1f s\n", export->rows,
                 (double)export->printer.bytes / 1e6,
                 (double)(clk_now_ns() - export->started_ns) / 1e9);
     return code;
@@ -297,6 +294,8 @@ static int export_all(struct export *export)
 /* At the end, report the values that line protocol cannot express. */
 static int name_unsaid(const struct export *export, int code)
 {
+    if (export->printer.raw && export->printer.format == CLI_ROW_CSV)
+        cli_error("export", 0, "note: some text is not UTF-8: import it with --encoding bytes");
     if (code != CLI_OK || export->printer.unsaid_rows + export->printer.unsaid_values == 0)
         return code;
     return cli_error("export", CLI_FAILED,
@@ -335,20 +334,27 @@ static int export_file(struct export *export)
 {
     char tmp[PATH_ROOM];
     FILE *out;
-    int code;
+    int code, fd;
 
     if (snprintf(tmp, sizeof tmp, "%s.tmp", export->path) >= (int)sizeof tmp)
         return cli_usage("export", "the path of FILE is too long");
-    out = fopen(tmp, "we");
-    if (out == NULL)
+    fd = open(tmp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+    if (fd < 0)
         return cannot(tmp);
-    (void)setvbuf(out, NULL, _IOFBF, BUFFER_SIZE);
-    export->printer.out = out;
-    code = export_all(export);
-    if (code == CLI_OK && (fflush(out) != 0 || fsync(fileno(out)) != 0))
+    out = export->printer.out = cli_file_stream(fd, export->path);
+    if (out == NULL) {
         code = cannot(tmp);
-    if (fclose(out) != 0 && code == CLI_OK)
+    } else {
+        (void)setvbuf(out, NULL, _IOFBF, BUFFER_SIZE);
+        code = export_all(export);
+        if (ferror(out) && code == CLI_OK)
+            code = cannot(tmp);
+        if (fclose(out) != 0 && code == CLI_OK)
+            code = cannot(tmp);
+    }
+    if (code == CLI_OK && fsync(fd) != 0)
         code = cannot(tmp);
+    close(fd);
     if (code == CLI_OK && (rename(tmp, export->path) != 0 || !sync_folder(export->path)))
         code = cannot(export->path);
     if (code != CLI_OK)
@@ -363,7 +369,7 @@ static int run(struct export *export)
     if (code != CLI_OK)
         return code;
     export->started_ns = clk_now_ns();
-    export->progress = cli_colours(stderr) && (export->path || !isatty(STDOUT_FILENO));
+    export->progress = isatty(STDERR_FILENO) && (export->path || !isatty(STDOUT_FILENO));
     if (export->path) {
         code = export_file(export);
     } else {
@@ -389,6 +395,7 @@ static int parse_option(struct export *export, int option)
 
     switch (option) {
     case OPTION_FORMAT:
+        export->has_format = true;
         if (!cli_row_format(optarg, &export->printer.format))
             return cli_usage("export", "--format %s: want " CLI_ROW_FORMATS, optarg);
         return CLI_OK;
@@ -419,6 +426,11 @@ static int check(struct export *export)
     query->to_ns = select->has_to ? select->to_ns : INT64_MAX;
     if (query->from_ns >= query->to_ns)
         return cli_usage("export", "--from is not before --to");
+    if (export->path && !export->has_format &&
+        cli_file_format(export->path, &export->printer.format)) {
+        export->printer.tabs = cli_file_ends(export->path, ".tsv");
+        export->printer.array = cli_file_ends(export->path, ".json");
+    }
     query->where = select->where;
     query->where_count = select->conditions.count;
     return cli_select_conditions(select, true);

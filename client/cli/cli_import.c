@@ -1,95 +1,130 @@
 /*
- * cli_import.c - `millrace import`: what `millrace export` and `millrace segment cat` print, back
- * into a site.
+ * cli_import.c - `millrace import`: exports, and the CSV and JSON of other programs, into a site.
  */
 #include <string.h>
 
 #include "client/cli/cli.h"
+#include "client/cli/cli_file.h"
+#include "client/cli/cli_list.h"
 #include "client/cli/cli_store.h"
+#include "client/cli/read/zone.h"
 
 static const char usage[] =
-    "millrace import [options] [FILE|-]...  store what export printed (standard input without "
-    "FILE)\n"
-    "\n" CLI_CONNECT_HELP "  --format NAME           lp (line protocol), csv, jsonl (default: by "
-    "the file's name, else lp)\n"
-    "  --table NAME            csv: the table, which the file does not name\n"
+    "millrace import [options] [FILE|-]...  store CSV, JSON or an export (default: standard "
+    "input)\n"
+    "\n" CLI_CONNECT_HELP "  --format NAME           lp (line protocol), csv, jsonl (also arrays)\n"
+    "                          (default: by the file's name; else csv with --table; else lp)\n"
+    "  --table NAME            the table of rows that do not name theirs\n"
+    "  --tags NAME[,...]       columns that are tags, besides the table's own; '' for none\n"
+    "  --time [DATE,]NAME      the column of the time (default: time, timestamp, date, ...)\n"
+    "  --zone ZONE             of times without one: Europe/Berlin, +01:00, local (default: UTC)\n"
+    "  --dates dmy|mdy         how to read 01/02/2026 (default: as other dates show)\n"
+    "  --decimal point|comma   how to read 1,234 and 1.234 (default: as other numbers show)\n"
+    "  --precision UNIT        of times that are numbers: ns, us, ms, s, m, h\n"
+    "                          (default: lp has ns; else what gives a year from 1990 to "
+    "2099)\n" CLI_STORE_ENCODING_HELP
     "  --timeout SECONDS       give up after so long without an answer (default: 120)\n"
     "  --json                  the summary as JSON on standard output\n"
     "\n"
-    "All rows go to the database of --db, which is made if it was never there. Bad lines are "
-    "named\n"
-    "and left out, the others are stored, and the exit code is 1. It may be ended and done again "
-    "at\n"
-    "any time: rows with the same series and time are stored once.\n"
+    "It reads what spreadsheets save, and what InfluxDB and VictoriaMetrics export, also gzipped.\n"
+    "All rows go to the database of --db, which is made if it was never there. Bad lines are\n"
+    "named and left out, the others are stored, and the exit code is 1. It may be ended and done\n"
+    "again at any time: rows with the same series and time are stored once.\n"
     "\n"
     "Examples\n"
-    "  millrace import --db plant plant.jsonl\n"
-    "  millrace import --table cpu cpu.csv\n"
+    "  millrace import --db plant plant.jsonl.gz\n"
+    "  millrace import --table climate --tags room --zone Europe/Berlin readings.csv\n"
     "  millrace export --db plant | millrace import --node other:7400 --db plant\n"
     "\n" CLI_EXIT_HELP;
 
-static bool ends_with(const char *text, const char *end)
+static int parse_option(struct cli_store_options *options, struct cli_list *tags, int option)
 {
-    size_t size = strlen(text), tail = strlen(end);
+    struct intake_options *read = &options->read;
+    struct cli_list time = {0};
 
-    return size >= tail && strcmp(text + size - tail, end) == 0;
+    switch (option) {
+    case 'f':
+        options->by_name = false;
+        if (!cli_row_format(strcmp(optarg, "json") == 0 ? "jsonl" : optarg, &options->format))
+            return cli_usage("import", "--format %s: want " CLI_ROW_FORMATS, optarg);
+        return CLI_OK;
+    case 'T':
+        read->table = optarg;
+        return *optarg != '\0' ? CLI_OK : cli_usage("import", "--table needs a name");
+    case 'g':
+        if (*optarg != '\0' && !cli_list_add(tags, optarg))
+            return cli_usage("import", "--tags: want names with commas between");
+        read->tags = tags->items;
+        read->tag_count = tags->count;
+        return CLI_OK;
+    case 'c':
+        if (!cli_list_add(&time, optarg) || time.count > 2)
+            return cli_usage("import", "--time: want a column, or those of date and time of day");
+        read->date = time.count == 2 ? time.items[0] : NULL;
+        read->time = time.items[time.count - 1];
+        return CLI_OK;
+    case 'z':
+        if (zone_set(optarg) != ERR_OK)
+            return cli_usage("import", "--zone %s: %s", optarg, err_detail());
+        return CLI_OK;
+    case 'o':
+        if (strcmp(optarg, "dmy") != 0 && strcmp(optarg, "mdy") != 0)
+            return cli_usage("import", "--dates %s: want dmy or mdy", optarg);
+        read->dates = *optarg == 'd' ? CALENDAR_DMY : CALENDAR_MDY;
+        return CLI_OK;
+    case 'm':
+        if (strcmp(optarg, "point") != 0 && strcmp(optarg, "comma") != 0)
+            return cli_usage("import", "--decimal %s: want point or comma", optarg);
+        read->decimal = *optarg == 'p' ? '.' : ',';
+        return CLI_OK;
+    default:
+        return cli_store_option(options, option);
+    }
 }
 
-static enum cli_row_format format_of(const char *name)
+static int settle_format(struct cli_store_options *options, char **names, int count)
 {
-    if (ends_with(name, ".csv"))
-        return CLI_ROW_CSV;
-    return ends_with(name, ".jsonl") ? CLI_ROW_JSONL : CLI_ROW_LINE;
+    const struct intake_options *read = &options->read;
+
+    if (options->by_name && read->table != NULL)
+        options->format = CLI_ROW_CSV;
+    for (int i = 0; i == 0 || i < count; i++) {
+        enum cli_row_format format = options->format;
+
+        if (options->by_name && count > 0)
+            (void)cli_file_format(names[i], &format);
+        if (format == CLI_ROW_LINE && (read->table || read->tags || read->time))
+            return cli_usage("import", "--table, --tags and --time go with --format csv or jsonl: "
+                                       "line protocol names its own");
+    }
+    return CLI_OK;
 }
 
 int cli_import(int argc, char **argv)
 {
-    static const struct option names[] = {CLI_CONNECT_OPTIONS,
+    static const struct option names[] = {CLI_STORE_OPTIONS,
                                           {"format", required_argument, NULL, 'f'},
                                           {"table", required_argument, NULL, 'T'},
-                                          {"timeout", required_argument, NULL, 't'},
-                                          {"json", no_argument, NULL, 'j'},
+                                          {"tags", required_argument, NULL, 'g'},
+                                          {"time", required_argument, NULL, 'c'},
+                                          {"zone", required_argument, NULL, 'z'},
+                                          {"dates", required_argument, NULL, 'o'},
+                                          {"decimal", required_argument, NULL, 'm'},
                                           {"help", no_argument, NULL, 'h'},
                                           {0}};
     struct cli_store_options options = {
-        .command = "import", .connect = {.timeout_ms = 120000}, .unit_ns = 1};
-    bool formatted = false;
-    uint64_t timeout_s;
-    int option;
+        .command = "import", .connect = {.timeout_ms = 120000}, .by_name = true};
+    struct cli_list tags = {0};
+    int code = CLI_OK, option;
 
-    while ((option = getopt_long(argc, argv, "h", names, NULL)) != -1) {
+    while (code == CLI_OK && (option = getopt_long(argc, argv, "h", names, NULL)) != -1) {
         if (option == 'h') {
             fputs(usage, stdout);
             return CLI_OK;
         }
-        if (option == 'N')
-            options.connect.nodes = optarg;
-        else if (option == 'D')
-            options.connect.database = optarg;
-        else if (option == 'T')
-            options.table = optarg;
-        else if (option == 'j')
-            options.json = true;
-        else if (option == 'f' && cli_row_format(optarg, &options.format))
-            formatted = true;
-        else if (option == 'f')
-            return cli_usage("import", "--format %s: want " CLI_ROW_FORMATS, optarg);
-        else if (option == 't' && cli_number(optarg, 1, 3600, &timeout_s))
-            options.connect.timeout_ms = (uint32_t)timeout_s * 1000;
-        else if (option == 't')
-            return cli_usage("import", "--timeout %s: want 1 to 3600 seconds", optarg);
-        else
-            return CLI_USAGE;
+        code = parse_option(&options, &tags, option);
     }
-    for (int i = optind; i < argc && !formatted; i++) {
-        if (i > optind && format_of(argv[i]) != options.format)
-            return cli_usage("import", "the files are of different formats: one at a time");
-        options.format = format_of(argv[i]);
-    }
-    if (options.format == CLI_ROW_CSV && (!options.table || !*options.table))
-        return cli_usage("import", "a CSV file does not name its table: say it with --table");
-    if (options.format != CLI_ROW_CSV && options.table)
-        return cli_usage("import", "--table goes with csv: other rows name their tables");
-    options.progress = cli_colours(stderr);
-    return cli_store(&options, argv + optind, argc - optind);
+    if (code == CLI_OK)
+        code = settle_format(&options, argv + optind, argc - optind);
+    return code == CLI_OK ? cli_store(&options, argv + optind, argc - optind) : code;
 }

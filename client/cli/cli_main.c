@@ -14,7 +14,7 @@ static const struct {
     {"write", cli_write, "store line protocol from files or standard input"},
     {"query", cli_query, "get rows, aggregates or newest values, or plot them"},
     {"export", cli_export, "print the rows of a database, to keep or to move them"},
-    {"import", cli_import, "store what export printed"},
+    {"import", cli_import, "store CSV, JSON, or what export printed"},
     {"db", cli_db, "make, alter, drop and list databases; how long rows are kept"},
     {"delete", cli_delete, "delete rows of a table"},
     {"collect", cli_collect, "measure this machine and store what it does"},

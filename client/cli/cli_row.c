@@ -8,6 +8,7 @@
 
 #include "client/cli/cli_print.h"
 #include "client/cli/cli_time.h"
+#include "client/wire/encoding.h"
 #include "client/wire/line_write.h"
 
 #define NO_PLACE      UINT32_MAX
@@ -264,13 +265,21 @@ static bool add_columns(struct cli_row_printer *printer, const struct cli_row *r
 
 /* ---- CSV: rows ----------------------------------------------------------------------------- */
 
-static void put_csv(struct bytes *out, const char *text, size_t size)
+static char separator_of(const struct cli_row_printer *printer)
 {
-    /* An empty string needs quotes: without them the row would have no value. */
-    bool quote = size == 0;
+    return printer->tabs ? '\t' : ',';
+}
+
+static void put_csv(struct cli_row_printer *printer, const char *text, size_t size)
+{
+    struct bytes *out = &printer->line;
+    /* An empty string needs quotes: without them the row would have no value. So does a title that
+     * begins with a blank, which would be taken for padding. */
+    bool quote = size == 0 || (!printer->headed && *text == ' ');
 
     for (size_t i = 0; i < size && !quote; i++)
-        quote = text[i] == ',' || text[i] == '"' || text[i] == '\n' || text[i] == '\r';
+        quote = text[i] == separator_of(printer) || text[i] == '"' || text[i] == '\n' ||
+                text[i] == '\r';
     if (!quote) {
         bytes_put(out, text, size);
         return;
@@ -285,18 +294,19 @@ static void put_csv(struct bytes *out, const char *text, size_t size)
 }
 
 /* Print a column's title, "NAME:what". */
-static void put_title(struct bytes *line, const struct bytes *name, const char *what)
+static void put_title(struct cli_row_printer *printer, const struct bytes *name, const char *what)
 {
+    struct bytes *line = &printer->line;
     struct bytes title = {0};
 
     bytes_put(&title, name->data, name->size);
     bytes_put_u8(&title, ':');
     put_text(&title, what);
-    bytes_put_u8(line, ',');
+    bytes_put_u8(line, (uint8_t)separator_of(printer));
     if (title.failed)
         line->failed = true;
     else
-        put_csv(line, (const char *)title.data, title.size);
+        put_csv(printer, (const char *)title.data, title.size);
     bytes_fini(&title);
 }
 
@@ -306,19 +316,21 @@ static void put_header(struct cli_row_printer *printer)
 
     put_text(line, "time");
     for (uint32_t i = 0; i < printer->tag_count; i++)
-        put_title(line, &printer->tags[i], "tag");
+        put_title(printer, &printer->tags[i], "tag");
     for (uint32_t i = 0; i < printer->column_count; i++)
-        put_title(line, &printer->columns[i].name, field_type_name(printer->columns[i].type));
+        put_title(printer, &printer->columns[i].name, field_type_name(printer->columns[i].type));
     bytes_put_u8(line, '\n');
     printer->headed = true;
 }
 
-static void put_cell(struct bytes *line, enum field_type type, const struct cli_row_cell *cell)
+static void put_cell(struct cli_row_printer *printer, enum field_type type,
+                     const struct cli_row_cell *cell)
 {
+    struct bytes *line = &printer->line;
     char text[CLI_PRINT_CELL_MAX];
 
     if (type == FIELD_STRING) {
-        put_csv(line, cell->text.data, cell->text.size);
+        put_csv(printer, cell->text.data, cell->text.size);
     } else if (!is_finite(type, cell->bits)) {
         put_no_number(line, cell->bits);
     } else {
@@ -340,9 +352,9 @@ static bool print_csv(struct cli_row_printer *printer, const struct cli_row *row
     cli_time_format(row->time_ns, text);
     put_text(line, text);
     for (uint32_t i = 0; i < printer->tag_count; i++) {
-        bytes_put_u8(line, ',');
+        bytes_put_u8(line, (uint8_t)separator_of(printer));
         if (tag < row->tag_count && compare(&printer->tags[i], row->tags[tag].name) == 0) {
-            put_csv(line, row->tags[tag].value.data, row->tags[tag].value.size);
+            put_csv(printer, row->tags[tag].value.data, row->tags[tag].value.size);
             tag++;
         }
     }
@@ -352,9 +364,9 @@ static bool print_csv(struct cli_row_printer *printer, const struct cli_row *row
         if (row->cells[i].present)
             printer->cells[printer->places[i]] = i;
     for (uint32_t i = 0; i < printer->column_count; i++) {
-        bytes_put_u8(line, ',');
+        bytes_put_u8(line, (uint8_t)separator_of(printer));
         if (printer->cells[i] != NO_PLACE)
-            put_cell(line, printer->columns[i].type, &row->cells[printer->cells[i]]);
+            put_cell(printer, printer->columns[i].type, &row->cells[printer->cells[i]]);
     }
     bytes_put_u8(line, '\n');
     return true;
@@ -410,6 +422,28 @@ static void put_json_name(struct bytes *out, bool *first, struct slice name)
     bytes_put_u8(out, ':');
 }
 
+static bool is_utf8(const struct bytes *line)
+{
+    return encoding_valid((struct slice){(const char *)line->data, line->size}) == line->size;
+}
+
+/* Make each byte of an unfinished row a character, and say so. */
+static void widen(struct bytes *line)
+{
+    struct bytes wide = {.failed = line->failed};
+
+    for (size_t i = 0; i < line->size; i++) {
+        uint8_t byte = line->data[i];
+
+        if (byte >= 0x80)
+            bytes_put_u8(&wide, (uint8_t)(0xc0 | byte >> 6));
+        bytes_put_u8(&wide, byte >= 0x80 ? byte & 0xbf : byte);
+    }
+    put_text(&wide, ",\"encoding\":\"bytes\"");
+    bytes_fini(line);
+    *line = wide;
+}
+
 static bool print_json(struct cli_row_printer *printer, const struct cli_row *row)
 {
     struct bytes *line = &printer->line;
@@ -417,6 +451,8 @@ static bool print_json(struct cli_row_printer *printer, const struct cli_row *ro
     bool first = true;
 
     cli_time_format(row->time_ns, time);
+    if (printer->array)
+        put_text(line, printer->bytes > 0 ? ",\n" : "\n");
     put_text(line, "{\"time\":\"");
     put_text(line, time);
     put_text(line, "\",\"database\":");
@@ -436,7 +472,10 @@ static bool print_json(struct cli_row_printer *printer, const struct cli_row *ro
         put_json_name(line, &first, printer->fields[i].name);
         put_json_value(line, printer->fields[i].type, &row->cells[i]);
     }
-    put_text(line, "}}\n");
+    bytes_put_u8(line, '}');
+    if (!is_utf8(line))
+        widen(line);
+    put_text(line, printer->array ? "}" : "}\n");
     return true;
 }
 
@@ -461,6 +500,10 @@ bool cli_row_print(struct cli_row_printer *printer, const struct cli_row *row)
     }
     if (!done || line->failed)
         return false;
+    if (printer->format != CLI_ROW_JSONL && !printer->raw && !is_utf8(line)) {
+        printer->raw = true;
+        (void)fputs(printer->format == CLI_ROW_LINE ? CLI_ROW_BYTES : "", printer->out);
+    }
     (void)fwrite(line->data, 1, line->size, printer->out);
     printer->bytes += line->size;
     return true;

@@ -1,6 +1,6 @@
 /*
  * cli_row.h - a row as line protocol, CSV or a line of JSON: what `millrace segment cat` and
- * `millrace export` print, and `millrace import` reads again (cli_row_read.h).
+ * `millrace export` print, and `millrace import` reads again (intake.h).
  *
  *     lp      cpu,host=a usage=1.5,n=3i 1700000000000000000           what `millrace write` reads
  *     csv     time,host:tag,n:integer,usage:float                     a header when columns change
@@ -14,7 +14,8 @@
  * CSV     RFC 4180. A column's name says whether it is a tag, or which type the field has. If there
  *         is nothing between two commas, the row has no such value. An empty string is "".
  * JSON    Floats have a point or an exponent, integers have neither. An unsigned integer is
- *         {"unsigned":7}. Bytes that are not valid UTF-8 stay as they are.
+ *         {"unsigned":7}. A row with text that is not UTF-8 has "encoding":"bytes", and each
+ *         character of its strings is one byte. Line protocol and CSV have the bytes as they are.
  * Floats  Infinities are inf and -inf. The usual NaN is nan, any other one is written as its bits,
  *         such as 0x7ff8000000000001. In JSON these are objects: {"float":"inf"}.
  */
@@ -32,6 +33,9 @@ enum cli_row_format { CLI_ROW_LINE, CLI_ROW_CSV, CLI_ROW_JSONL };
 
 /* How many different tag names one table may have, since each needs a column in CSV. */
 enum { CLI_ROW_TAGS_MAX = 1024 };
+
+/* A comment in line protocol, before the first line that is not UTF-8. */
+#define CLI_ROW_BYTES "# millrace: encoding bytes\n"
 
 #define CLI_ROW_FORMATS "lp, csv or jsonl"
 
@@ -65,6 +69,9 @@ struct cli_row_column {
 struct cli_row_printer {
     FILE *out;
     enum cli_row_format format;
+    bool tabs;  /* CSV: a tab is the separator. */
+    bool array; /* JSON: commas part the rows. The brackets are the caller's. */
+    bool raw;   /* Bytes that are not UTF-8 were printed. */
     const struct cli_row_field *fields; /* Borrowed. The fields of the rows that follow. */
     uint32_t field_count;
     uint64_t bytes; /* Bytes printed so far. */

@@ -6,19 +6,24 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "client/cli/cli.h"
-#include "client/cli/cli_row_read.h"
+#include "client/cli/cli_file.h"
+#include "client/cli/cli_progress.h"
 #include "client/cli/cli_time.h"
+#include "client/cli/read/epoch.h"
+#include "client/cli/read/source.h"
 #include "client/lines.h"
 #include "storage/base/clk.h"
 
 enum {
-    /* Bytes read at a time at first: at least one line of the greatest length. */
-    ROOM_FIRST = 2 * LINE_SIZE_MAX,
+    /* The first piece of CSV or JSON, which is surveyed: so many bytes, or what comes so soon. */
+    SURVEY_SIZE = 4 << 20,
+    SURVEY_MS = 500,
     BAD_NAMED_MAX = 10,
-    PROGRESS_NS = 200000000,
+    NOTES_MAX = 30,
 };
 
 /* Rows that the site refused for the same reason. */
@@ -30,14 +35,17 @@ struct refusal {
 struct store_run {
     const struct cli_store_options *options;
     struct millrace *m;
-    uint64_t rows, bad;
-    uint64_t bytes; /* Bytes read so far. */
+    uint64_t rows, bad, notes;
+    uint64_t bytes; /* Of the files before this one. */
+    uint64_t started_ns;
+    struct intake_options read;
+    struct intake *intake; /* Owned. For CSV and JSON. */
+
+    /* The file that is being read. */
     const char *name;
-    uint64_t started_ns, shown_ns;
-    /* For line protocol; other formats only use its member `line`. */
-    struct lines lines;
-    struct cli_row_reader *reader; /* Owned. For all other formats. */
-    uint64_t line;                 /* Number of the line where the current record begins, from 1. */
+    enum cli_row_format format;
+    struct lines lines; /* For line protocol. */
+    bool doubted;       /* The user was told that its precision looks wrong. */
 
     /* Written by the client library's thread, under `mutex`. */
     pthread_mutex_t mutex;
@@ -77,123 +85,215 @@ static bool is_hopeless(struct store_run *run)
     return hopeless;
 }
 
-static void name_bad(struct store_run *run, uint64_t number)
+static void name_bad(void *ctx, uint64_t line)
 {
+    struct store_run *run = ctx;
+
     if (run->bad++ < BAD_NAMED_MAX)
-        cli_error(run->options->command, 0, "%s: line %" PRIu64 ": %s", run->name, number,
+        cli_error(run->options->command, 0, "%s: line %" PRIu64 ": %s", run->name, line,
                   err_detail());
 }
 
+static void note(void *ctx, uint64_t line, const char *text)
+{
+    struct store_run *run = ctx;
+
+    if (run->notes++ < NOTES_MAX)
+        cli_error(run->options->command, 0, "%s: line %" PRIu64 ": note: %s", run->name, line,
+                  text);
+}
+
+/* ---- Line protocol ------------------------------------------------------------------------- */
+
+static void on_good_line(void *ctx, uint32_t number)
+{
+    struct store_run *run = ctx;
+    const struct line *line = run->lines.line;
+    char doubt[EPOCH_DOUBT_SIZE];
+
+    run->rows++;
+    if (!run->doubted && line->has_time &&
+        epoch_doubt(line->time_ns, run->lines.parser.time_unit_ns, doubt)) {
+        run->doubted = true;
+        note(run, number, doubt);
+    }
+}
+
+/* Name it, and the cause if that lies in the whole file. */
 static void on_bad_line(void *ctx, uint32_t number)
 {
-    name_bad(ctx, number);
-}
+    struct store_run *run = ctx;
+    struct slice raw = run->lines.parser.raw;
+    const char *blank;
+    int64_t ns;
 
-static void show_progress(struct store_run *run)
-{
-    struct millrace_counts counts;
-    uint64_t now_ns = clk_now_ns();
-
-    if (!run->options->progress || now_ns - run->shown_ns < PROGRESS_NS)
+    name_bad(run, number);
+    while (raw.size > 0 && (unsigned char)raw.data[raw.size - 1] <= ' ')
+        raw.size--;
+    if (raw.size == 0)
         return;
-    run->shown_ns = now_ns;
-    millrace_counts(run->m, &counts);
-    fprintf(stderr, "\r%" PRIu64 " rows stored, %.1f MB read, %.0f rows/s ",
-            counts.rows_acknowledged, (double)run->bytes / 1e6,
-            (double)counts.rows_acknowledged * 1e9 / (double)(now_ns - run->started_ns + 1));
-}
+    blank = memrchr(raw.data, ' ', raw.size);
+    if (number == 1 && (*raw.data == '{' || *raw.data == '[')) {
+        note(run, number, "for JSON, use millrace import --format jsonl");
+    } else if (number == 1 && memchr(raw.data, '=', raw.size) == NULL) {
+        note(run, number, "for CSV, use millrace import --format csv");
+    } else if (number == 1 && memchr(raw.data, '\r', raw.size) != NULL) {
+        note(run, number,
+             "lines end with a carriage return alone: pipe them through tr '\\r' '\\n'");
+    } else if (blank != NULL && !run->doubted) {
+        struct slice time = {blank + 1, (size_t)(raw.data + raw.size - blank - 1)};
 
-/* ---- Reading ------------------------------------------------------------------------------- */
-
-/* Store the complete records of a CSV or JSON text. */
-static enum err store_records(struct store_run *run, const char *text, size_t size, bool more,
-                              size_t *ret_used)
-{
-    struct cli_row_reader *reader = run->reader;
-    size_t record;
-    enum err err = ERR_OK;
-
-    *ret_used = 0;
-    while (*ret_used < size &&
-           (record = cli_row_read_size(reader, text + *ret_used, size - *ret_used, more)) > 0) {
-        const char *at = text + *ret_used;
-
-        err = cli_row_read(reader, at, record, run->lines.line);
-        if (err == ERR_OK)
-            err = lines_write_row(run->m, run->lines.line, 0);
-        if (err == ERR_OK)
-            run->rows++;
-        else if (lines_is_bad(err))
-            name_bad(run, run->line);
-        else if (err != ERR_END)
-            return err;
-        *ret_used += record;
-        for (const char *newline = at;
-             (newline = memchr(newline, '\n', (size_t)(at + record - newline))) != NULL; newline++)
-            run->line++;
+        run->doubted = epoch_read(time, run->lines.parser.time_unit_ns, &ns) == ERR_INVALID;
+        if (run->doubted)
+            note(run, number, err_detail());
     }
-    return ERR_OK;
 }
 
-static enum err store_text(struct store_run *run, const char *text, size_t size, bool more,
-                           size_t *ret_used)
+static enum err store_lines(struct store_run *run, struct slice text, bool more, size_t *ret_used)
 {
-    enum err err;
+    const char *mark = memchr(text.data, '#', text.size);
 
-    if (run->options->format != CLI_ROW_LINE)
-        return store_records(run, text, size, more, ret_used);
+    if (mark != NULL && !run->options->has_encoding &&
+        memmem(mark, text.size - (size_t)(mark - text.data), CLI_ROW_BYTES, strlen(CLI_ROW_BYTES)))
+        run->m->encoding = ENCODING_BYTES;
     run->lines.now_ns = cli_time_now_ns();
-    run->lines.rows = 0;
-    err = lines_write(&run->lines, run->m, text, size, more, ret_used);
-    run->rows += run->lines.rows;
+    return lines_write(&run->lines, run->m, text.data, text.size, more, ret_used);
+}
+
+/* Releases up to 0.2.0 export line protocol into files of any name. */
+static bool begins_with_line(struct store_run *run, struct slice text)
+{
+    struct line_parser parser;
+    bool good;
+
+    line_parser_init(&parser, 1);
+    line_parser_feed(&parser, text.data, text.size, 0);
+    good = line_parser_next(&parser, run->lines.line) == ERR_OK && run->lines.line->has_time;
+    line_parser_fini(&parser);
+    return good;
+}
+
+/* ---- CSV and JSON -------------------------------------------------------------------------- */
+
+static enum err ask_tags(void *ctx, struct slice table, struct bytes *out)
+{
+    struct store_run *run = ctx;
+    char name[NAME_SIZE_MAX + 1];
+    struct millrace_query query = {
+        .table = name, .about = "labels", .timeout_ms = run->options->connect.timeout_ms};
+    struct millrace_result *result;
+    struct millrace_value tag;
+    enum millrace_code code;
+
+    (void)snprintf(name, sizeof name, "%.*s", (int)table.size, table.data);
+    code = millrace_query(run->m, &query, &result);
+    if (code == MILLRACE_DENIED && run->read.tags == NULL)
+        note(run, 1, "you may not read which tags the table has: name them with --tags");
+    if (code == MILLRACE_NOT_FOUND || code == MILLRACE_DENIED)
+        return ERR_OK;
+    if (code != MILLRACE_OK)
+        return err_set((enum err)code, "the tags of the table: %s", millrace_last_error(run->m));
+    for (size_t i = 0; i < millrace_result_rows(result) && i < CLI_ROW_TAGS_MAX; i++)
+        if (millrace_result_get(result, i, 0, &tag))
+            bytes_put_string(out, tag.as.s.data, tag.as.s.size);
+    millrace_result_free(result);
+    return out->failed ? err_set(ERR_NO_MEMORY, "the tags of the table") : ERR_OK;
+}
+
+static enum err ask_types(void *ctx, struct line *row, bool any_bytes)
+{
+    struct millrace *m = ((struct store_run *)ctx)->m;
+    struct table *table;
+    uint32_t series = 0;
+    enum err err = names_series(m->names, row->table, row->tags, row->tag_count, &series);
+
+    if (err != ERR_OK)
+        return err;
+    m->encoding = any_bytes ? ENCODING_BYTES : ENCODING_UTF8;
+    table = names_table(m->names, names_series_at(m->names, series)->table);
+    err = client_declare(m, table, row->fields, row->field_count);
+    for (uint32_t i = 0; i < row->field_count && err == ERR_OK; i++) {
+        struct field *field;
+
+        err = names_field(table, row->fields[i].name.data, row->fields[i].name.size, &field);
+        if (err == ERR_OK)
+            row->fields[i].type = field->type;
+    }
     return err;
 }
 
-/* Enlarge the buffer, since one record fills it and is not complete. */
-static bool grow(char **text, size_t *room)
+static enum err store_row(void *ctx, const struct line *row, bool any_bytes)
 {
-    char *larger = realloc(*text, 2 * *room);
+    struct store_run *run = ctx;
+    enum err err;
 
-    if (larger == NULL)
-        return false;
-    *text = larger;
-    *room *= 2;
-    return true;
+    run->m->encoding = any_bytes ? ENCODING_BYTES : ENCODING_UTF8;
+    err = lines_write_row(run->m, row, 0);
+    run->rows += err == ERR_OK;
+    return err;
 }
 
-/* Store everything from `fd` as it arrives: a pipe may stay open for days. */
-static int store_fd(struct store_run *run, int fd)
+/* ---- Files --------------------------------------------------------------------------------- */
+
+static struct slice text_of(const struct bytes *text)
+{
+    return (struct slice){text->size > 0 ? (const char *)text->data : "", text->size};
+}
+
+/* Store the complete records of the text, and leave the rest in it. */
+static int store_text(struct store_run *run, struct bytes *text, bool more)
 {
     const char *command = run->options->command;
-    size_t size = 0, room = ROOM_FIRST;
-    char *text = malloc(room);
-    int code = text ? CLI_OK : cli_error(command, CLI_FAILED, "no memory");
-    bool more = true;
+    size_t used = 0;
+    enum err err = run->format == CLI_ROW_LINE
+                       ? store_lines(run, text_of(text), more, &used)
+                       : intake_feed(run->intake, text_of(text), more, &used);
 
-    while (more && code == CLI_OK && !is_hopeless(run)) {
-        ssize_t got = read(fd, text + size, room - size);
-        size_t used = 0;
-        enum err err;
+    if (run->format != CLI_ROW_LINE && (err == ERR_CANCELED || err == ERR_CORRUPT))
+        return cli_error(command, err == ERR_CANCELED ? CLI_USAGE : CLI_FAILED, "%s: %s", run->name,
+                         err_detail());
+    if (err != ERR_OK)
+        return cli_failed(command, run->m, client_fail(run->m, err));
+    text->size -= used;
+    if (used > 0)
+        memmove(text->data, text->data + used, text->size);
+    return CLI_OK;
+}
 
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got < 0) {
-            code = cli_error(command, CLI_FAILED, "%s: %s", run->name, strerror(errno));
+static enum err read_survey(struct source *source, struct bytes *text)
+{
+    enum err err = source_read(source, text);
+    uint64_t until_ms = clk_now_ns() / NS_PER_MS + SURVEY_MS;
+
+    while (err == ERR_OK && text->size < SURVEY_SIZE) {
+        uint64_t now_ms = clk_now_ns() / NS_PER_MS;
+
+        if (!source_is_ready(source, now_ms < until_ms ? (int)(until_ms - now_ms) : 0))
             break;
-        }
-        more = got > 0;
-        size += (size_t)got;
-        run->bytes += (uint64_t)got;
-        err = store_text(run, text, size, more, &used);
-        if (err != ERR_OK)
-            code = cli_failed(command, run->m, client_fail(run->m, err));
-        size -= used;
-        memmove(text, text + used, size);
-        if (size == room && !grow(&text, &room))
-            code = cli_error(command, CLI_FAILED, "no memory for a record of over %zu bytes", room);
-        show_progress(run);
+        err = source_read(source, text);
     }
-    free(text);
+    return err;
+}
+
+static int store_source(struct store_run *run, struct source *source)
+{
+    struct bytes text = {0};
+    struct err_note read;
+    int code;
+
+    err_save(&read, run->format == CLI_ROW_LINE ? ERR_OK : read_survey(source, &text));
+    if (run->options->by_name && run->read.table == NULL && begins_with_line(run, text_of(&text)))
+        run->format = CLI_ROW_LINE;
+    intake_begin(run->intake, run->format == CLI_ROW_JSONL);
+    while ((code = store_text(run, &text, read.code != ERR_END)) == CLI_OK && read.code == ERR_OK &&
+           !is_hopeless(run)) {
+        cli_progress_show(run->bytes + source_bytes(source), run->rows);
+        err_save(&read, source_read(source, &text));
+    }
+    if (read.code != ERR_OK && read.code != ERR_END)
+        code = cli_error(run->options->command, CLI_FAILED, "%s: %s", run->name, read.detail);
+    run->bytes += source_bytes(source);
+    bytes_fini(&text);
     return code;
 }
 
@@ -201,25 +301,53 @@ static int store_named(struct store_run *run, const char *name)
 {
     bool is_stdin = strcmp(name, "-") == 0;
     int fd = is_stdin ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC);
+    uint64_t records = run->rows + run->bad;
+    struct source *source;
     int code;
 
-    run->name = is_stdin ? "standard input" : name;
     if (fd < 0)
         return cli_error(run->options->command, CLI_FAILED, "%s: %s", name, strerror(errno));
-    if (lines_init(&run->lines, run->options->unit_ns) != ERR_OK) {
-        code = cli_error(run->options->command, CLI_FAILED, "%s", err_detail());
+    if (isatty(fd))
+        cli_progress_stop();
+    run->name = is_stdin ? "standard input" : name;
+    run->doubted = false;
+    run->m->encoding = run->read.encoding;
+    if (!run->options->by_name || !cli_file_format(name, &run->format))
+        run->format = run->options->format;
+    source = source_new(fd);
+    if (source == NULL ||
+        lines_init(&run->lines, run->read.unit_ns != 0 ? run->read.unit_ns : 1) != ERR_OK) {
+        code = cli_error(run->options->command, CLI_FAILED, "no memory");
     } else {
         run->lines.on_bad = on_bad_line;
+        run->lines.on_row = on_good_line;
         run->lines.ctx = run;
-        run->line = 1;
-        if (run->reader != NULL)
-            run->reader->headed = false;
-        code = store_fd(run, fd);
+        code = store_source(run, source);
         lines_fini(&run->lines);
     }
+    if (code == CLI_OK && !is_stdin && run->rows + run->bad == records && !is_hopeless(run))
+        cli_error(run->options->command, 0, "%s: note: it has no rows", name);
+    source_free(source);
     if (!is_stdin)
         close(fd);
     return code;
+}
+
+/* The bytes of all files; 0: they are not known. */
+static uint64_t size_of(char **names, int count)
+{
+    uint64_t total = 0;
+
+    for (int i = 0; i == 0 || i < count; i++) {
+        bool is_stdin = count == 0 || strcmp(names[i], "-") == 0;
+        struct stat file;
+
+        if ((is_stdin ? fstat(STDIN_FILENO, &file) : stat(names[i], &file)) != 0 ||
+            !S_ISREG(file.st_mode))
+            return 0;
+        total += (uint64_t)file.st_size;
+    }
+    return total;
 }
 
 /* ---- The summary --------------------------------------------------------------------------- */
@@ -253,8 +381,10 @@ static int finish(struct store_run *run, int code)
 
     seconds = (double)(clk_now_ns() - run->started_ns) / 1e9;
     millrace_counts(run->m, &counts);
-    if (options->progress)
-        fputs("\r\033[K", stderr);
+    cli_progress_stop();
+    if (run->notes > NOTES_MAX)
+        cli_error(options->command, 0, "%" PRIu64 " more notes are not shown",
+                  run->notes - NOTES_MAX);
     if (options->json)
         printf("{\"rows\":%" PRIu64 ",\"stored\":%" PRIu64 ",\"points\":%" PRIu64
                ",\"failed\":%" PRIu64 ",\"bad_lines\":%" PRIu64 ",\"seconds\":%.3f}\n",
@@ -278,7 +408,10 @@ static int store_all(struct store_run *run, char **names, int count)
 {
     int code = CLI_OK;
 
+    if (!run->options->has_encoding)
+        run->read.encoding = run->m->encoding;
     run->started_ns = clk_now_ns();
+    cli_progress_start(run->options->command, "rows", size_of(names, count));
     if (count == 0)
         code = store_named(run, "-");
     for (int i = 0; i < count && code == CLI_OK; i++)
@@ -290,32 +423,64 @@ int cli_store(const struct cli_store_options *options, char **names, int count)
 {
     struct millrace_options connect = options->connect;
     struct store_run *run = calloc(1, sizeof *run);
+    struct intake_sink sink = {run, ask_tags, ask_types, store_row, name_bad, note};
     int code;
 
     if (run == NULL)
         return cli_error(options->command, CLI_FAILED, "no memory");
     run->options = options;
     pthread_mutex_init(&run->mutex, NULL);
-    if (options->format != CLI_ROW_LINE) {
-        run->reader = calloc(1, sizeof *run->reader);
-        if (run->reader == NULL) {
-            free(run);
-            return cli_error(options->command, CLI_FAILED, "no memory");
-        }
-        run->reader->format = options->format;
-        run->reader->table = options->table;
-    }
+    run->read = options->read;
+    run->intake = intake_new(&run->read, &sink);
     connect.on_ack = on_ack;
     connect.ctx = run;
-    code = cli_open(options->command, &connect, &run->m);
+    code = run->intake == NULL ? cli_error(options->command, CLI_FAILED, "no memory")
+                               : cli_open(options->command, &connect, &run->m);
     if (code == CLI_OK) {
         code = store_all(run, names, count);
         millrace_close(run->m); /* Every row was answered, or given up and reported. */
     }
-    if (run->reader != NULL)
-        cli_row_read_fini(run->reader);
-    free(run->reader);
+    intake_free(run->intake);
     pthread_mutex_destroy(&run->mutex);
     free(run);
     return code;
+}
+
+/* ---- Options ------------------------------------------------------------------------------- */
+
+int cli_store_option(struct cli_store_options *options, int option)
+{
+    uint64_t timeout_s;
+
+    switch (option) {
+    case 'N':
+        options->connect.nodes = optarg;
+        return CLI_OK;
+    case 'D':
+        options->connect.database = optarg;
+        return CLI_OK;
+    case 'p':
+        options->read.unit_ns = line_time_unit(optarg, strlen(optarg));
+        if (options->read.unit_ns == 0)
+            return cli_usage(options->command, "--precision %s: want ns, us, ms, s, m or h",
+                             optarg);
+        return CLI_OK;
+    case 'e':
+        options->has_encoding = true;
+        if (!encoding_parse((struct slice){optarg, strlen(optarg)}, &options->read.encoding))
+            return cli_usage(options->command,
+                             "--encoding %s: want " ENCODING_NAMES "; UTF-16 needs no option",
+                             optarg);
+        return CLI_OK;
+    case 't':
+        if (!cli_number(optarg, 1, 3600, &timeout_s))
+            return cli_usage(options->command, "--timeout %s: want 1 to 3600 seconds", optarg);
+        options->connect.timeout_ms = (uint32_t)timeout_s * 1000;
+        return CLI_OK;
+    case 'j':
+        options->json = true;
+        return CLI_OK;
+    default:
+        return CLI_USAGE; /* getopt has printed what is wrong. */
+    }
 }

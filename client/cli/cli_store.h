@@ -11,17 +11,34 @@
 #define CLIENT_CLI_CLI_STORE_H
 
 #include "client/cli/cli_row.h"
+#include "client/cli/read/intake.h"
 #include "client/millrace.h"
 
 struct cli_store_options {
     const char *command; /* Name of the command, for messages. */
     struct millrace_options connect;
     enum cli_row_format format;
-    const char *table; /* For CSV: the table of the rows. */
-    int64_t unit_ns;   /* For line protocol: the unit of times. */
+    bool by_name;      /* `format` is only for files whose names say none. */
+    bool has_encoding; /* Else it is that of the library. */
     bool json;         /* Print the summary as JSON, to standard output. */
-    bool progress;     /* Show the progress on standard error, if that is a terminal. */
+    struct intake_options
+        read; /* Line protocol uses the encoding, and the unit: without one, ns. */
 };
+
+/* The shared options, as rows of the table for getopt_long(). */
+#define CLI_STORE_OPTIONS                                                                      \
+    CLI_CONNECT_OPTIONS, {"precision", required_argument, NULL, 'p'},                          \
+        {"encoding", required_argument, NULL, 'e'}, {"timeout", required_argument, NULL, 't'}, \
+    {                                                                                          \
+        "json", no_argument, NULL, 'j'                                                         \
+    }
+#define CLI_STORE_ENCODING_HELP                                                                \
+    "  --encoding NAME         lines that are not UTF-8: utf-8 refuses them, latin1 converts " \
+    "them,\n"                                                                                  \
+    "                          bytes keeps them (default: $MILLRACE_ENCODING, utf-8)\n"
+
+/** Handle one of them, with its value in optarg. Returns an exit code. */
+int cli_store_option(struct cli_store_options *options, int option);
 
 /** Store the files. "-" is standard input, and so is an empty list. Returns an exit code. */
 int cli_store(const struct cli_store_options *options, char **names, int count);

@@ -10,6 +10,7 @@
 #include "client/cli/cli.h"
 #include "client/cli/cli_time.h"
 #include "client/cli/offline/cli_damage.h"
+#include "client/cli/read/zone.h"
 #include "storage/disk/dry_disk.h"
 #include "storage/verify/segment_check.h"
 
@@ -30,6 +31,7 @@ static const char usage[] =
     "  --table NAME      cat, salvage: only this table; csv needs it if there are several\n"
     "  --from TIME       cat, salvage: from this time on\n"
     "  --to TIME         cat, salvage: before this time\n"
+    "  --zone ZONE       of these times: Europe/Berlin, +01:00, local (default: UTC)\n"
     "  --limit ROWS      cat, salvage: at most so many\n"
     "  --out FILE        cat, salvage: instead of standard output; must not exist\n"
     "\n"
@@ -54,6 +56,7 @@ enum {
     OPTION_TABLE,
     OPTION_FROM,
     OPTION_TO,
+    OPTION_ZONE,
     OPTION_LIMIT,
     OPTION_CATALOG,
     OPTION_OUT,
@@ -150,8 +153,6 @@ static int cat(struct cli_segment_options *options, char **paths, int count)
 
 static int parse_option(struct cli_segment_options *options, int option)
 {
-    int64_t now_ns = cli_time_now_ns();
-
     switch (option) {
     case 'j':
         options->json = true;
@@ -166,13 +167,9 @@ static int parse_option(struct cli_segment_options *options, int option)
     case OPTION_TABLE:
         options->table = optarg;
         break;
-    case OPTION_FROM:
-        if (!cli_time_parse(optarg, now_ns, &options->from_ns))
-            return cli_usage("segment", "--from %s: want a time", optarg);
-        break;
-    case OPTION_TO:
-        if (!cli_time_parse(optarg, now_ns, &options->to_ns))
-            return cli_usage("segment", "--to %s: want a time", optarg);
+    case OPTION_ZONE:
+        if (zone_set(optarg) != ERR_OK)
+            return cli_usage("segment", "--zone %s: %s", optarg, err_detail());
         break;
     case OPTION_LIMIT:
         if (!cli_number(optarg, 1, UINT64_MAX, &options->limit))
@@ -222,6 +219,7 @@ int cli_segment(int argc, char **argv)
         {"table", required_argument, NULL, OPTION_TABLE},
         {"from", required_argument, NULL, OPTION_FROM},
         {"to", required_argument, NULL, OPTION_TO},
+        {"zone", required_argument, NULL, OPTION_ZONE},
         {"limit", required_argument, NULL, OPTION_LIMIT},
         {"catalog", required_argument, NULL, OPTION_CATALOG},
         {"out", required_argument, NULL, OPTION_OUT},
@@ -230,6 +228,7 @@ int cli_segment(int argc, char **argv)
     };
     struct cli_segment_options options = {
         .from_ns = INT64_MIN, .to_ns = INT64_MAX, .limit = UINT64_MAX};
+    const char *from = NULL, *to = NULL; /* Read when the zone is known. */
     struct dry_disk dry;
     int code = CLI_OK, option;
 
@@ -239,8 +238,17 @@ int cli_segment(int argc, char **argv)
             fputs(usage, stdout);
             return CLI_OK;
         }
-        code = parse_option(&options, option);
+        if (option == OPTION_FROM)
+            from = optarg;
+        else if (option == OPTION_TO)
+            to = optarg;
+        else
+            code = parse_option(&options, option);
     }
+    if (code == CLI_OK && from != NULL)
+        code = cli_time_option("segment", "from", from, cli_time_now_ns(), &options.from_ns);
+    if (code == CLI_OK && to != NULL)
+        code = cli_time_option("segment", "to", to, cli_time_now_ns(), &options.to_ns);
     if (code == CLI_OK && options.from_ns >= options.to_ns)
         code = cli_usage("segment", "--from is not before --to");
     if (code == CLI_OK && optind >= argc)

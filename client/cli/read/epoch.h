@@ -2,7 +2,7 @@
  * epoch.h - times that are a number of seconds, ms, us or ns since 1970.
  *
  * Each unit is a thousand times the next, so at most one of them puts a number between 1990 and
- * 2100. That is the number's likely unit. A time that lands in 1970 or after 2100, though its
+ * 2100. That is the number's likely unit. A time that lands in 1970 or after 2262, though its
  * number has a likely unit, was probably read with a wrong precision.
  *
  * Thread    Any.
@@ -15,10 +15,15 @@
 #include "storage/base/err.h"
 #include "storage/base/slice.h"
 
+enum { EPOCH_DOUBT_SIZE = 128 };
+
 /** The likely unit of a number, in ns; 0: it has none. */
 int64_t epoch_likely_unit(int64_t number);
 /** "s", "ms", "us" or "ns", for a likely unit. Static. */
 const char *epoch_unit_name(int64_t unit_ns);
+
+/** Whether a time that was read in `unit_ns` looks like one of another unit. If so, say it. */
+bool epoch_doubt(int64_t time_ns, int64_t unit_ns, char out[EPOCH_DOUBT_SIZE]);
 
 /**
  * Read [-]digits[.digits] exactly; a comma may stand for the point. unit_ns 0: in its likely unit.

@@ -1,0 +1,191 @@
+#include "client/cli/read/cell.h"
+
+#include <strings.h>
+
+#include "client/wire/decimal.h"
+
+#define NAN_BITS      UINT64_C(0x7ff8000000000000)
+#define INFINITY_BITS UINT64_C(0x7ff0000000000000)
+#define SIGN_BIT      (UINT64_C(1) << 63)
+
+struct number {
+    struct decimal decimal; /* It borrows the cell, or `plain`. */
+    char plain[DECIMAL_SIZE_MAX];
+};
+
+bool cell_among(struct slice text, const char *words)
+{
+    for (const char *end; (end = strchr(words, ' ')) != NULL; words = end + 1)
+        if ((size_t)(end - words) == text.size && strncasecmp(words, text.data, text.size) == 0)
+            return true;
+    return false;
+}
+
+struct slice cell_trim(struct slice text)
+{
+    while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t'))
+        text = (struct slice){text.data + 1, text.size - 1};
+    while (text.size > 0 && (text.data[text.size - 1] == ' ' || text.data[text.size - 1] == '\t'))
+        text.size--;
+    return text;
+}
+
+/* ---- Digits -------------------------------------------------------------------------------- */
+
+static bool take(struct slice *text, const char *start)
+{
+    size_t size = strlen(start);
+
+    if (text->size < size || memcmp(text->data, start, size) != 0)
+        return false;
+    *text = (struct slice){text->data + size, text->size - size};
+    return true;
+}
+
+static size_t copy_digits(struct slice *text, char **out)
+{
+    size_t count = 0;
+
+    for (; text->size > 0 && *text->data >= '0' && *text->data <= '9'; text->size--, count++)
+        *(*out)++ = *text->data++;
+    return count;
+}
+
+static bool take_group_mark(struct slice *text, char mark)
+{
+    return take(text, mark == '.' ? "," : ".") || take(text, " ") || take(text, "'") ||
+           take(text, "\xc2\xa0") || take(text, "\xe2\x80\xaf") || take(text, "\xe2\x80\x99");
+}
+
+static bool read_number(struct slice text, char mark, struct number *number)
+{
+    char *out = number->plain;
+    size_t digits;
+    bool may_group;
+
+    if (text.size == 0 || text.size > sizeof number->plain)
+        return false;
+    if (mark == '.' &&
+        decimal_read(text.data, text.data + text.size, &number->decimal) == text.data + text.size)
+        return true;
+    if (take(&text, "-") || take(&text, "\xe2\x88\x92"))
+        *out++ = '-';
+    else
+        (void)take(&text, "+");
+    digits = copy_digits(&text, &out);
+    may_group = digits >= 1 && digits <= 3 && *(out - digits) != '0';
+    for (const char *first = text.data, *next = first; take_group_mark(&text, mark);
+         next = text.data)
+        if (!may_group || *next != *first || copy_digits(&text, &out) != 3 ||
+            (text.size > 0 && (*text.data | 0x20) == 'e'))
+            return false;
+    if (take(&text, mark == '.' ? "." : ","))
+        *out++ = '.';
+    else if (digits == 0)
+        return false;
+    memcpy(out, text.data, text.size);
+    out += text.size;
+    return decimal_read(number->plain, out, &number->decimal) == out;
+}
+
+/* Read a float that has no decimal digits. */
+static bool read_special(struct slice text, uint64_t *ret_bits)
+{
+    uint64_t bits = 0;
+
+    if (cell_among(text, "nan -nan ")) {
+        bits = NAN_BITS;
+    } else if (cell_among(text, "inf +inf -inf infinity +infinity -infinity ")) {
+        bits = INFINITY_BITS | (*text.data == '-' ? SIGN_BIT : 0);
+    } else if (text.size == 18 && take(&text, "0x")) {
+        for (size_t i = 0; i < text.size; i++) {
+            char c = text.data[i];
+
+            if (!(c >= '0' && c <= '9') && !(c >= 'a' && c <= 'f'))
+                return false;
+            bits = bits << 4 | (uint64_t)(c <= '9' ? c - '0' : c - 'a' + 10);
+        }
+    } else {
+        return false;
+    }
+    *ret_bits = bits;
+    return true;
+}
+
+/* Turn 1450.0 and 1.45e3 into 1450. Any other fraction stays one. */
+static void make_whole(struct decimal *decimal)
+{
+    const char *end = decimal->end;
+
+    while (end[-1] == '0' && end - 1 > decimal->text)
+        end--;
+    if (end[-1] == '.' && !decimal->exact) {
+        struct decimal before;
+
+        if (decimal_read(decimal->text, end - 1, &before) != NULL)
+            *decimal = before;
+    } else if (decimal->exact) {
+        for (; decimal->exponent < 0 && decimal->mantissa % 10 == 0; decimal->exponent++)
+            decimal->mantissa /= 10;
+        for (; decimal->exponent > 0 && decimal->mantissa <= UINT64_MAX / 10; decimal->exponent--)
+            decimal->mantissa *= 10;
+        decimal->fraction = decimal->exponent != 0;
+    }
+}
+
+/* ---- Meaning ------------------------------------------------------------------------------- */
+
+enum cell_look cell_look(struct slice text)
+{
+    struct number number;
+    uint64_t bits;
+    bool by_point = read_number(text, '.', &number);
+
+    if (text.size > 0 && (memchr(text.data, '.', text.size) || memchr(text.data, ',', text.size))) {
+        /* 192.168.100.200 is no number, unless its column has others. */
+        if (read_number(text, ',', &number) && (by_point || number.decimal.fraction))
+            return by_point ? CELL_EITHER : CELL_COMMA;
+        return by_point ? CELL_POINT : CELL_TEXT;
+    }
+    if (by_point)
+        return number.decimal.fraction ? CELL_FLOAT : CELL_WHOLE;
+    if (cell_among(text, "true false "))
+        return CELL_BOOLEAN;
+    /* Sixteen hex digits are more often the address of a device than the bits of a float. */
+    if (read_special(text, &bits) && *text.data != '0')
+        return CELL_FLOAT;
+    return text.size == 0 || cell_among(text, "n/a na #n/a null none - ") ? CELL_MISSING
+                                                                          : CELL_TEXT;
+}
+
+bool cell_read(struct slice text, enum field_type type, char mark, uint64_t *ret_bits)
+{
+    struct number number;
+    int64_t integer;
+    double real;
+
+    if (type == FIELD_BOOL) {
+        bool yes = cell_among(text, "true t yes on 1 ");
+
+        if (!yes && !cell_among(text, "false f no off 0 "))
+            return false;
+        *ret_bits = yes;
+        return true;
+    }
+    if (!read_number(text, mark, &number))
+        return type == FIELD_FLOAT && read_special(text, ret_bits);
+    if (type == FIELD_FLOAT) {
+        if (!decimal_to_float(&number.decimal, &real))
+            return false;
+        memcpy(ret_bits, &real, sizeof real);
+        return true;
+    }
+    if (number.decimal.fraction)
+        make_whole(&number.decimal);
+    if (type == FIELD_UINT)
+        return decimal_to_uint(&number.decimal, ret_bits);
+    if (!decimal_to_int(&number.decimal, &integer))
+        return false;
+    *ret_bits = (uint64_t)integer;
+    return true;
+}

@@ -1,0 +1,302 @@
+#include "client/cli/read/csv.h"
+
+#include "client/cli/read/epoch.h"
+
+enum { ABOVE_MAX = 1000, TIME_SIZE_MAX = 80 };
+
+static void forget_annotations(struct csv_header *header)
+{
+    csv_cells_fini(&header->groups);
+    csv_cells_fini(&header->datatypes);
+    csv_cells_fini(&header->defaults);
+}
+
+void csv_reset(struct csv *csv)
+{
+    forget_annotations(&csv->header);
+    csv_cells_fini(&csv->header.titles);
+    csv_cells_fini(&csv->cells);
+    bytes_fini(&csv->room);
+    csv->state = CSV_ABOVE;
+    csv->separator = 0;
+    csv->cr_is_text = csv->amid_rows = false;
+    csv->above = 0;
+}
+
+enum err csv_end(const struct csv *csv, const struct draft *draft)
+{
+    if (csv->state != CSV_ABOVE || csv->above == 0)
+        return ERR_OK;
+    return err_set(ERR_CORRUPT,
+                   "no header has a column \"%s\" between commas, semicolons or tabs: name the "
+                   "column of the time with --time; the file begins with \"%s\"",
+                   draft->options->time ? draft->options->time : "time", csv->first.text);
+}
+
+/* ---- Rows ---------------------------------------------------------------------------------- */
+
+static struct slice text_at(const struct csv *csv, uint32_t at)
+{
+    struct slice text = csv->header.keeps_blanks && at < csv->cells.count
+                            ? csv->cells.texts[at]
+                            : csv_cells_at(&csv->cells, at);
+
+    return text.size > 0 ? text : csv_cells_at(&csv->header.defaults, at);
+}
+
+/* Add "a=1,b=2". A backslash makes a comma, a blank or an equals sign part of the text. */
+static enum err add_tag_list(struct csv *csv, struct draft *draft, struct slice list)
+{
+    enum err err = ERR_OK;
+    char *out;
+
+    bytes_clear(&csv->room);
+    out = (char *)bytes_add(&csv->room, list.size + 1);
+    if (out == NULL)
+        return err_set(ERR_NO_MEMORY, "tags of %zu bytes", list.size);
+    for (size_t at = 0; at < list.size && err == ERR_OK; at++) {
+        const char *name = out, *value = NULL;
+
+        for (; at < list.size && list.data[at] != ','; at++) {
+            if (list.data[at] == '\\' && at + 1 < list.size && strchr(", =", list.data[at + 1]))
+                *out++ = list.data[++at];
+            else if (list.data[at] == '=' && value == NULL)
+                value = out;
+            else
+                *out++ = list.data[at];
+        }
+        if (value == NULL)
+            return err_set(ERR_INVALID, "column \"tags\" has \"%s\": want TAG=VALUE,...",
+                           quote(list).text);
+        err = draft_tag(draft, (struct slice){name, (size_t)(value - name)},
+                        (struct slice){value, (size_t)(out - value)});
+    }
+    return err;
+}
+
+static enum err add_cell(struct csv *csv, struct draft *draft, uint32_t at)
+{
+    const struct csv_header *header = &csv->header;
+    const struct csv_column *column = &header->columns[at];
+    struct draft_value value = {text_at(csv, at), DRAFT_CELL, column->type};
+    /* Where even the time is in quotes, all cells are, and "" is no more than an empty cell. */
+    bool meant = csv->cells.quoted[at] && (header->ours || !csv->cells.quoted[header->time_at]);
+
+    if (value.text.size == 0 && !meant && column->role != CSV_VALUE)
+        return ERR_OK;
+    if (value.text.size == 0 && column->type == FIELD_STRING && csv->cells.quoted[header->time_at])
+        draft_note(draft, DRAFT_QUOTES, "column \"%s\": \"\" is stored as an empty string",
+                   quote(column->name).text);
+    switch (column->role) {
+    case CSV_OPEN:
+        return draft_column(draft, column->name, value);
+    case CSV_TAG:
+        return draft_tag(draft, column->name, value.text);
+    case CSV_FIELD:
+        return draft_field(draft, column->name, value);
+    case CSV_VALUE:
+        return draft_field(draft, text_at(csv, header->field_at), value);
+    case CSV_TAG_LIST:
+        return add_tag_list(csv, draft, value.text);
+    case CSV_UNNAMED:
+        if (at > 0)
+            return err_set(ERR_INVALID, "column %u has a value, but no name in the header", at + 1);
+        draft_note(draft, DRAFT_UNNAMED, "the first column has no name, and is left out");
+        return ERR_OK;
+    default:
+        return ERR_OK;
+    }
+}
+
+static enum err check_width(const struct csv *csv, struct draft *draft)
+{
+    uint32_t count = csv->cells.count, wanted = csv->header.count;
+
+    while (count > wanted && csv_cells_at(&csv->cells, count - 1).size == 0)
+        count--;
+    if (count != wanted)
+        return err_set(ERR_INVALID, "it has %s columns than its header, %u%s",
+                       count > wanted ? "more" : "fewer", wanted,
+                       count > wanted ? "; a value with the separator in it needs quotes" : "");
+    if (csv->cells.count > csv->header.titles.count)
+        draft_note(draft, DRAFT_WIDER, "it ends with more separators than its header has");
+    return ERR_OK;
+}
+
+static enum err read_row(struct csv *csv, struct draft *draft)
+{
+    const struct csv_header *header = &csv->header;
+    struct slice time = text_at(csv, header->time_at), date = text_at(csv, header->date_at);
+    char both[TIME_SIZE_MAX];
+    bool apart = date.size > 0 && date.size + time.size < sizeof both && time.size > 2 &&
+                 (time.data[1] == ':' || time.data[2] == ':');
+    enum err err = check_width(csv, draft);
+
+    if (apart) {
+        memcpy(both, date.data, date.size);
+        both[date.size] = ' ';
+        memcpy(both + date.size + 1, time.data, time.size);
+        time = (struct slice){both, date.size + 1 + time.size};
+    }
+    if (err == ERR_OK)
+        err = draft_begin(draft, text_at(csv, header->table_at), header->ours);
+    if (err == ERR_OK)
+        err = draft_time(draft, time);
+    csv->amid_rows |= err == ERR_OK;
+    for (uint32_t i = 0; i < header->count && err == ERR_OK; i++)
+        if (!apart || i != header->date_at)
+            err = add_cell(csv, draft, i);
+    return err == ERR_OK ? draft_end(draft) : err;
+}
+
+/* ---- Other records ------------------------------------------------------------------------- */
+
+/* Read "#datatype,string,..." or "#datatype string,...". ERR_END: it is no annotation. */
+static enum err read_annotation(struct csv *csv, struct slice record)
+{
+    struct csv_header *header = &csv->header;
+    size_t quotes = record.data[0] == '"', at = quotes;
+    struct csv_cells *cells;
+    struct slice word;
+
+    if (at == record.size || record.data[at] != '#')
+        return ERR_END;
+    while (at < record.size && strchr("\" ,;\t", record.data[at]) == NULL)
+        at++;
+    word = (struct slice){record.data + quotes, at - quotes};
+    if (cell_among(word, "#constant #concat #timezone "))
+        return err_set(ERR_CORRUPT, "%s is not read: use a column, --table or --zone instead",
+                       quote(word).text);
+    at += quotes;
+    if (at >= record.size || !cell_among(word, "#group #datatype #default "))
+        return ERR_END;
+    if (csv->state != CSV_ANNOTATED)
+        forget_annotations(header);
+    csv->state = CSV_ANNOTATED;
+    record = (struct slice){record.data + at, record.size - at};
+    csv->separator = memchr(record.data, '\t', record.size)  ? '\t'
+                     : memchr(record.data, ';', record.size) ? ';'
+                                                             : ',';
+    cells = cell_among(word, "#group ")     ? &header->groups
+            : cell_among(word, "#default ") ? &header->defaults
+                                            : &header->datatypes;
+    return csv_cells_split(cells, record, csv->separator);
+}
+
+static enum err read_header(struct csv *csv, struct draft *draft, struct slice record, bool by_cr)
+{
+    struct csv_header *header = &csv->header;
+    enum err err = csv_cells_split(&header->titles, record, csv->separator);
+
+    if (csv->above > 0)
+        draft_note(draft, DRAFT_ABOVE, "this is the header; \"%s\"%s above it is passed over",
+                   csv->first.text, csv->above > 1 ? " and what else is" : "");
+    if (csv->state != CSV_ANNOTATED)
+        forget_annotations(header);
+    if (header->titles.filled == 2 && cell_among(csv_cells_at(&header->titles, 1), "error ") &&
+        cell_among(csv_cells_at(&header->titles, 2), "reference ")) {
+        csv->state = CSV_FAILED;
+        return err;
+    }
+    if (err == ERR_OK)
+        err = csv_header_read(header, draft);
+    csv->state = err == ERR_OK ? CSV_ROWS : CSV_LOST;
+    csv->cr_is_text = err == ERR_OK && header->ours && !by_cr;
+    csv->amid_rows = false;
+    draft->separator = csv->separator;
+    return err;
+}
+
+/* Whether the record is a header with some separator. If so, that is the separator now. */
+static bool find_separator(struct csv *csv, const struct draft *draft, struct slice record)
+{
+    /* Names have commas more often than semicolons or tabs; those in an export may have all. */
+    bool ours = record.size > 5 && memcmp(record.data, "time,", 5) == 0;
+
+    for (const char *separator = ours ? "," : "\t;,"; *separator != '\0'; separator++) {
+        if (csv_cells_split(&csv->cells, record, *separator) == ERR_OK &&
+            csv_header_fits(draft, &csv->cells)) {
+            csv->separator = *separator;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_like_time(struct slice text)
+{
+    int64_t ns;
+
+    return epoch_read(text, 1, &ns) != ERR_NOT_FOUND ||
+           calendar_read(text, NULL, &ns) != ERR_NOT_FOUND;
+}
+
+static enum err pass_over(struct csv *csv, const struct draft *draft, struct slice record)
+{
+    struct slice first = {record.data, 0};
+
+    while (first.size < record.size && strchr(",;\t", record.data[first.size]) == NULL)
+        first.size++;
+    if (csv->state == CSV_ABOVE && csv->above++ == 0)
+        csv->first = quote(record);
+    if (csv->state == CSV_ABOVE && csv->above > ABOVE_MAX)
+        return csv_end(csv, draft);
+    if (csv->state == CSV_LOST || (first.size < record.size && is_like_time(first)))
+        return err_set(ERR_INVALID, "it has no good header before it");
+    return ERR_OK;
+}
+
+static enum err read_under_header(struct csv *csv, struct draft *draft, struct slice record,
+                                  bool by_cr)
+{
+    const struct csv_header *header = &csv->header;
+    enum err err = csv_cells_split(&csv->cells, record, csv->separator);
+    struct slice time = csv_cells_at(&csv->cells, header->time_at);
+
+    if (record.data[0] == '#' && (header->time_at == 0 || csv->cells.count < header->count)) {
+        draft_note(draft, DRAFT_COMMENT, "\"%s\" is taken for a comment", quote(record).text);
+        return ERR_OK;
+    }
+    if (csv->amid_rows ? slice_equal(time, header->columns[header->time_at].name)
+                       : !is_like_time(time)) {
+        if (find_separator(csv, draft, record))
+            return read_header(csv, draft, record, by_cr);
+        err = csv_cells_split(&csv->cells, record, csv->separator);
+    }
+    return err == ERR_OK ? read_row(csv, draft) : err;
+}
+
+static bool is_empty(struct slice record)
+{
+    /* DOS ends a file with 0x1a. */
+    for (size_t i = 0; i < record.size; i++)
+        if (record.data[i] == '\0' || strchr(" ,;\t\"\x1a", record.data[i]) == NULL)
+            return false;
+    return true;
+}
+
+enum err csv_read(struct csv *csv, struct draft *draft, struct slice record)
+{
+    bool by_cr = record.data[record.size - 1] == '\r';
+    enum err err;
+
+    record.size -= record.data[record.size - 1] == '\n';
+    record.size -= record.size > 0 && record.data[record.size - 1] == '\r';
+    if (is_empty(record)) {
+        csv->amid_rows = false;
+        return ERR_OK;
+    }
+    err = read_annotation(csv, record);
+    if (err != ERR_END)
+        return err;
+    if (csv->state == CSV_ROWS)
+        return read_under_header(csv, draft, record, by_cr);
+    if (csv->state == CSV_FAILED) {
+        csv->state = CSV_LOST;
+        return err_set(ERR_INVALID, "InfluxDB ended the export with an error: %s",
+                       quote((struct slice){record.data + 1, record.size - 1}).text);
+    }
+    if (csv->state == CSV_ANNOTATED || find_separator(csv, draft, record))
+        return read_header(csv, draft, record, by_cr);
+    return pass_over(csv, draft, record);
+}

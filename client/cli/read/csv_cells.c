@@ -1,0 +1,76 @@
+#include "client/cli/read/csv_cells.h"
+
+#include "client/cli/read/cell.h"
+
+void csv_cells_fini(struct csv_cells *cells)
+{
+    bytes_fini(&cells->room);
+    cells->count = cells->filled = 0;
+}
+
+static char *skip_blanks(char *at, const char *end)
+{
+    while (at < end && *at == ' ')
+        at++;
+    return at;
+}
+
+/* Take the quotes out, in place. Returns the byte after the last; NULL: there is none. */
+static char *unquote(char *start, const char *end, struct slice *ret_text)
+{
+    char *out = start;
+
+    for (char *at = start + 1; at < end; at++) {
+        if (*at == '"' && (++at == end || *at != '"')) {
+            *ret_text = (struct slice){start, (size_t)(out - start)};
+            return at;
+        }
+        *out++ = *at;
+    }
+    return NULL;
+}
+
+enum err csv_cells_split(struct csv_cells *cells, struct slice record, char separator)
+{
+    char *at, *end;
+
+    cells->count = cells->filled = 0;
+    bytes_clear(&cells->room);
+    at = (char *)bytes_add(&cells->room, record.size + 1);
+    if (at == NULL)
+        return err_set(ERR_NO_MEMORY, "a record of %zu bytes", record.size);
+    memcpy(at, record.data, record.size);
+    end = at + record.size;
+    for (*end = separator; at <= end; at++) {
+        char *first = skip_blanks(at, end);
+        struct slice text = {at, 0};
+        bool quoted = *first == '"';
+
+        if (quoted) {
+            at = unquote(first, end, &text);
+            if (at == NULL)
+                return err_set(ERR_INVALID, "a quote is not closed");
+            at = skip_blanks(at, end);
+            if (*at != separator)
+                return err_set(ERR_INVALID, "something follows a closed quote");
+        } else {
+            at = rawmemchr(at, separator);
+            text.size = (size_t)(at - text.data);
+        }
+        if (cells->count < CSV_CELLS_MAX) {
+            cells->filled += cell_trim(text).size > 0;
+            cells->quoted[cells->count] = quoted;
+            cells->texts[cells->count++] = text;
+        } else if (text.size > 0) {
+            return err_set(ERR_LIMIT, "more than %d columns", CSV_CELLS_MAX);
+        }
+    }
+    return ERR_OK;
+}
+
+struct slice csv_cells_at(const struct csv_cells *cells, uint32_t at)
+{
+    if (at >= cells->count)
+        return (struct slice){"", 0};
+    return cells->quoted[at] ? cells->texts[at] : cell_trim(cells->texts[at]);
+}

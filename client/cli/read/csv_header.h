@@ -1,0 +1,53 @@
+/*
+ * csv_header.h - what the columns of a CSV text are, by its header.
+ *
+ *     ours         time,host:tag,usage:float      every blank is part of its name or value
+ *     ordinary     Host;Usage;Time                types and ::tag, ::field may be added
+ *     InfluxDB 1   name,tags,time,usage           or name,time,host,usage
+ *     InfluxDB 2   ,result,table,_start,_stop,_time,_value,_field,_measurement,host
+ *                  perhaps pivoted, perhaps under #group, #datatype and #default
+ *
+ * Thread    The caller's.
+ */
+#ifndef CLIENT_CLI_READ_CSV_HEADER_H
+#define CLIENT_CLI_READ_CSV_HEADER_H
+
+#include "client/cli/read/csv_cells.h"
+#include "client/cli/read/draft.h"
+
+#define CSV_NONE UINT32_MAX
+
+enum csv_role {
+    CSV_OPEN, /* A tag or a field. */
+    CSV_TAG,
+    CSV_FIELD,
+    CSV_VALUE,    /* A field whose name is in the column `field_at`. */
+    CSV_TAG_LIST, /* a=1,b=2 */
+    CSV_UNNAMED,
+    CSV_OTHER, /* The time, the table, or something that is not stored. */
+};
+
+struct csv_column {
+    struct slice name;
+    enum csv_role role;
+    enum field_type type; /* 0: it is not stated. */
+};
+
+struct csv_header {
+    /* Filled by the caller. The last three are annotations, and may be empty. */
+    struct csv_cells titles, groups, datatypes, defaults;
+
+    struct csv_column columns[CSV_CELLS_MAX];
+    uint32_t count;                                /* Up to the last column with a name. */
+    uint32_t time_at, date_at, table_at, field_at; /* CSV_NONE: there is no such column. */
+    bool ours;
+    bool keeps_blanks; /* A program wrote it, so blanks around a value are part of it. */
+};
+
+/** Whether a record may be a header: it names a time and something else, and has no date. */
+bool csv_header_fits(const struct draft *draft, const struct csv_cells *cells);
+
+/** Work out the columns. ERR_INVALID: it is a bad header; ERR_CANCELED: the options do not fit. */
+MUST_CHECK enum err csv_header_read(struct csv_header *header, const struct draft *draft);
+
+#endif

@@ -1,0 +1,443 @@
+#include "client/cli/read/draft.h"
+
+#include <inttypes.h>
+#include <math.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <strings.h>
+
+#include "client/cli/read/epoch.h"
+#include "client/wire/quote.h"
+
+enum { FLOAT_DIGITS = 15 }; /* A float holds every integer of so many digits. */
+
+void draft_reset(struct draft *draft)
+{
+    known_fini(&draft->known);
+    repeats_clear(&draft->repeats);
+    draft->saw_point = draft->saw_comma = false;
+    draft->dates = draft->options->dates;
+    draft->topics = 0;
+}
+
+void draft_note(struct draft *draft, enum draft_topic topic, const char *format, ...)
+{
+    char text[2 * ERR_DETAIL_MAX];
+    va_list args;
+
+    if (draft->surveying || (topic != DRAFT_COLUMN && (draft->topics >> topic & 1)))
+        return;
+    draft->topics |= 1U << topic;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    draft->sink->note(draft->sink->ctx, draft->line, text);
+}
+
+enum err draft_blame(struct draft *draft, enum err err)
+{
+    if (err != ERR_INVALID && err != ERR_LIMIT && err != ERR_TYPE_CONFLICT)
+        return err;
+    if (!draft->surveying)
+        draft->sink->bad(draft->sink->ctx, draft->line);
+    return ERR_OK;
+}
+
+/* ---- Names --------------------------------------------------------------------------------- */
+
+bool draft_is_named(struct slice name, const char *option)
+{
+    return option != NULL && strlen(option) == name.size &&
+           strncasecmp(option, name.data, name.size) == 0;
+}
+
+unsigned draft_time_rank(const struct draft *draft, struct slice name)
+{
+    if (draft->options->time != NULL)
+        return draft_is_named(name, draft->options->time);
+    if (cell_among(name, "time _time "))
+        return memcmp(name.data, "time", 4) == 0 ? 4 : 3;
+    if (cell_among(name, "timestamp @timestamp datetime date_time date/time "))
+        return 2;
+    return cell_among(name, "date ts ");
+}
+
+char draft_take_kind(struct slice *name)
+{
+    static const struct slice kinds[] = {{"::tag", 5}, {"::field", 7}};
+
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        if (name->size > kinds[i].size &&
+            memcmp(name->data + name->size - kinds[i].size, kinds[i].data, kinds[i].size) == 0) {
+            name->size -= kinds[i].size;
+            return kinds[i].data[2];
+        }
+    }
+    return 0;
+}
+
+/* ---- Collecting ---------------------------------------------------------------------------- */
+
+enum err draft_begin(struct draft *draft, struct slice table, bool ours)
+{
+    const char *given = draft->options->table;
+
+    if (table.size == 0 && given == NULL)
+        return err_set(ERR_INVALID, "the row has no \"table\": say it with --table");
+    if (table.size == 0)
+        table = (struct slice){given, strlen(given)};
+    else if (given != NULL && !slice_equal(table, (struct slice){given, strlen(given)}))
+        draft_note(draft, DRAFT_TABLE, "rows that name their table (\"%s\") do not go to --table",
+                   quote(table).text);
+    draft->row.table = table;
+    draft->row.tag_count = draft->row.field_count = 0;
+    draft->row.has_time = true;
+    draft->ours = ours;
+    draft->any_bytes = draft->options->encoding == ENCODING_BYTES;
+    draft->tags_open = false;
+    return known_make_room(&draft->known);
+}
+
+enum err draft_time(struct draft *draft, struct slice text)
+{
+    int64_t unit_ns = draft->options->unit_ns;
+    char doubt[EPOCH_DOUBT_SIZE];
+    enum err err;
+
+    text = cell_trim(text);
+    err = epoch_read(text, unit_ns, &draft->row.time_ns);
+    if (err == ERR_OK && unit_ns != 0 && epoch_doubt(draft->row.time_ns, unit_ns, doubt))
+        draft_note(draft, DRAFT_PRECISION, "%s", doubt);
+    if (err == ERR_NOT_FOUND)
+        err = calendar_read(text, &draft->dates, &draft->row.time_ns);
+    if (err == ERR_NOT_FOUND && cell_look(text) >= CELL_WHOLE)
+        err = err_set(
+            ERR_INVALID,
+            "want plain digits; a spreadsheet rounds long numbers, unless their column is text");
+    if (err != ERR_OK)
+        return err_wrap(ERR_INVALID, "\"%s\" is no time", quote(text).text);
+    if (draft->dates != draft->options->dates)
+        draft_note(draft, DRAFT_DATES, "dates are read with the %s first, as some of them show",
+                   draft->dates == CALENDAR_DMY ? "day" : "month");
+    return ERR_OK;
+}
+
+enum err draft_tag(struct draft *draft, struct slice name, struct slice value)
+{
+    if (value.size == 0)
+        return ERR_OK;
+    if (draft->row.tag_count == TAG_COUNT_MAX)
+        return err_set(ERR_LIMIT, "more than %d tags", TAG_COUNT_MAX);
+    draft->row.tags[draft->row.tag_count++] = (struct tag){name, value};
+    return ERR_OK;
+}
+
+static void count_value(struct known_column *column, struct draft_value value)
+{
+    enum cell_look look = cell_look(cell_trim(value.text));
+
+    if (value.form == DRAFT_QUOTED && look >= CELL_WHOLE)
+        column->quoted++;
+    else if (value.form == DRAFT_QUOTED || look == CELL_TEXT)
+        column->texts++;
+    else if (value.form == DRAFT_INTEGER)
+        column->integers++;
+    else if (look == CELL_BOOLEAN)
+        column->booleans++;
+    else if (look != CELL_MISSING)
+        column->floats++;
+}
+
+/* The type that the field has, or should get. 0: no value has shown any. */
+static enum field_type type_of(const struct known_column *column)
+{
+    uint32_t numbers = column->integers + column->floats;
+
+    if (column->type != 0)
+        return column->type;
+    if (numbers > 0 && numbers >= column->texts && numbers >= column->booleans)
+        return column->floats > 0 ? FIELD_FLOAT : FIELD_INT;
+    if (column->booleans > 0 && column->booleans >= column->texts)
+        return FIELD_BOOL;
+    return column->texts + column->quoted > 0 ? FIELD_STRING : 0;
+}
+
+/* Learn from a cell that is no string. False: it stands for no value. */
+static bool weigh_cell(struct draft *draft, struct slice name, struct slice text)
+{
+    enum cell_look look = cell_look(text);
+
+    draft->saw_point |= look == CELL_POINT;
+    draft->saw_comma |= look == CELL_COMMA;
+    if (look == CELL_MISSING && text.size > 0)
+        draft_note(draft, DRAFT_MISSING, "column \"%s\": \"%s\" and the like are taken as no value",
+                   quote(name).text, quote(text).text);
+    return look != CELL_MISSING;
+}
+
+enum err draft_field(struct draft *draft, struct slice name, struct draft_value value)
+{
+    struct known_column *column = NULL;
+    uint32_t at = draft->row.field_count;
+
+    if (at == LINE_FIELDS_MAX)
+        return err_set(ERR_LIMIT, "more than %d fields", LINE_FIELDS_MAX);
+    if (value.type == 0) {
+        enum err err = known_find(&draft->known, draft->row.table, name, &column);
+
+        if (err != ERR_OK)
+            return err;
+        if (draft->surveying || type_of(column) == 0)
+            count_value(column, value);
+        value.type = type_of(column);
+    }
+    if (value.form == DRAFT_CELL && value.type != FIELD_STRING &&
+        !weigh_cell(draft, name, cell_trim(value.text)))
+        return ERR_OK;
+    draft->row.fields[at] =
+        (struct line_field){.name = name, .type = value.type, .text = value.text};
+    draft->forms[at] = value.form;
+    draft->columns[at] = column;
+    draft->row.field_count++;
+    return ERR_OK;
+}
+
+static enum err learn_tags(struct draft *draft)
+{
+    struct known_column *column;
+    struct bytes names = {0};
+    struct reader reader;
+    enum err err = known_find(&draft->known, draft->row.table, (struct slice){"", 0}, &column);
+
+    if (err != ERR_OK || column->is_tag)
+        return err;
+    column->is_tag = true;
+    err = draft->sink->tags(draft->sink->ctx, draft->row.table, &names);
+    reader = reader_on(names.size > 0 ? (const char *)names.data : "", names.size);
+    while (err == ERR_OK && reader_left(&reader) > 0) {
+        struct slice name;
+
+        name.data = reader_string(&reader, names.size, &name.size);
+        err = known_find(&draft->known, draft->row.table, name, &column);
+        if (err == ERR_OK)
+            column->is_tag = true;
+    }
+    bytes_fini(&names);
+    return err;
+}
+
+enum err draft_column(struct draft *draft, struct slice name, struct draft_value value)
+{
+    const struct intake_options *options = draft->options;
+    struct known_column *column = NULL;
+    enum err err;
+
+    for (size_t i = 0; i < options->tag_count; i++)
+        if (draft_is_named(name, options->tags[i]))
+            return draft_tag(draft, (struct slice){options->tags[i], name.size}, value.text);
+    err = learn_tags(draft);
+    if (err == ERR_OK)
+        err = known_find(&draft->known, draft->row.table, name, &column);
+    if (err != ERR_OK)
+        return err;
+    if (column->is_tag)
+        return draft_tag(draft, name, value.text);
+    draft->tags_open = options->tags == NULL;
+    return draft_field(draft, name, value);
+}
+
+/* ---- Values -------------------------------------------------------------------------------- */
+
+/* Choose the decimal mark for 1,234 or 1.234. 0: nothing tells. */
+static char settle_mark(struct draft *draft, struct slice text, enum draft_form form)
+{
+    bool has_point = memchr(text.data, '.', text.size) != NULL;
+    bool point = draft->saw_point, comma = draft->saw_comma;
+
+    if (form != DRAFT_CELL)
+        return has_point ? '.' : 0;
+    if (has_point && (comma ? point && draft->separator == ',' : point || draft->separator != ';'))
+        return '.';
+    if (point == comma && (comma || !has_point))
+        return 0;
+    draft_note(draft, DRAFT_DECIMAL, "\"%s\" is read with a decimal %s%s; else say --decimal %s",
+               quote(text).text, comma ? "comma" : "point",
+               point || comma ? ", as other numbers have it" : "", comma ? "point" : "comma");
+    return comma ? ',' : '.';
+}
+
+static char mark_of(struct draft *draft, struct slice text, enum draft_form form)
+{
+    enum cell_look look;
+
+    if (form >= DRAFT_BARE)
+        return '.';
+    if (draft->options->decimal != 0)
+        return draft->options->decimal;
+    if (draft->saw_point && !draft->saw_comma && memchr(text.data, ',', text.size) == NULL)
+        return '.';
+    look = cell_look(text);
+    if (look == CELL_EITHER)
+        return settle_mark(draft, text, form);
+    return look == CELL_COMMA || look == CELL_TEXT ? ',' : '.';
+}
+
+/* Say what a number has lost, which nobody had called a float. */
+static void note_loss(struct draft *draft, const struct line_field *field, struct slice text)
+{
+    struct slice digits = {text.data + (*text.data == '-'), text.size - (*text.data == '-')};
+    uint64_t whole;
+    double real;
+
+    memcpy(&real, &field->bits, sizeof real);
+    if (text.size > 1 && *text.data == '0' && cell_look(text) == CELL_WHOLE)
+        draft_note(draft, DRAFT_ZEROS,
+                   "column \"%s\": \"%s\" is stored as a number; a tag or NAME:string keeps zeros",
+                   quote(field->name).text, quote(text).text);
+    if (text.size > FLOAT_DIGITS && cell_look(text) == CELL_WHOLE &&
+        (fabs(real) >= 0x1p64 ||
+         (cell_read(digits, FIELD_UINT, '.', &whole) && whole != (uint64_t)fabs(real))))
+        draft_note(
+            draft, DRAFT_ROUNDED,
+            "column \"%s\": %s is rounded to a float; a tag or NAME:integer keeps all digits",
+            quote(field->name).text, quote(text).text);
+}
+
+/* Say what became of a text, where the user may have meant something else. */
+static void note_text(struct draft *draft, const struct line_field *field, enum draft_form form,
+                      struct known_column *column)
+{
+    bool string = field->type == FIELD_STRING;
+
+    if (column->noted)
+        return;
+    column->noted = string || form == DRAFT_QUOTED;
+    if (form == DRAFT_QUOTED && (!string || column->quoted > column->texts))
+        draft_note(draft, DRAFT_COLUMN, "field \"%s\": \"%s\" is in quotes, and is stored as %s%s",
+                   quote(field->name).text, quote(field->text).text, field_type_name(field->type),
+                   string ? "; a number has no quotes" : "");
+    else if (string && draft->tags_open)
+        draft_note(draft, DRAFT_COLUMN,
+                   "column \"%s\" is stored as a field of strings; if it is a tag, say --tags",
+                   quote(field->name).text);
+    else if (string && form == DRAFT_CELL &&
+             (column->floats > 0 ||
+              (field->text.size > 0 && strchr("-0123456789", *field->text.data) != NULL)))
+        draft_note(draft, DRAFT_COLUMN, "column \"%s\" (\"%s\") is stored as strings, not numbers",
+                   quote(field->name).text, quote(field->text).text);
+}
+
+/* The type that a value of JSON has by itself. */
+static enum field_type own_type(struct slice text, enum draft_form form)
+{
+    if (form != DRAFT_BARE)
+        return form == DRAFT_QUOTED ? FIELD_STRING : FIELD_INT;
+    return cell_among(text, "true false ") ? FIELD_BOOL : FIELD_FLOAT;
+}
+
+static enum err read_value(struct draft *draft, struct line_field *field, enum draft_form form,
+                           struct known_column *column)
+{
+    struct slice text = cell_trim(field->text);
+    bool good = form < DRAFT_BARE;
+
+    if (field->type != FIELD_STRING) {
+        char mark = mark_of(draft, text, form);
+
+        if (mark == 0)
+            return err_set(ERR_INVALID,
+                           "\"%s\" may have decimals or thousands: say --decimal comma or "
+                           "--decimal point",
+                           quote(text).text);
+        good = cell_read(text, field->type, mark, &field->bits);
+    }
+    if (good && column != NULL) {
+        note_text(draft, field, form, column);
+        if (field->type == FIELD_FLOAT)
+            note_loss(draft, field, text);
+    } else if (column != NULL && form != DRAFT_CELL) {
+        /* The sink names the conflict, or finds that the table was made anew. */
+        field->type = own_type(text, form);
+        column->type = 0;
+        good = field->type == FIELD_STRING || cell_read(text, field->type, '.', &field->bits);
+    }
+    if (good)
+        return ERR_OK;
+    return err_set(ERR_INVALID, "\"%s\" is no %s%s", quote(text).text, field_type_name(field->type),
+                   form == DRAFT_INTEGER ? " of 64 bits (an unsigned one is {\"unsigned\":...})"
+                                         : "");
+}
+
+/* ---- Ending -------------------------------------------------------------------------------- */
+
+static enum err check_repeat(struct draft *draft)
+{
+    uint64_t earlier = 0;
+    enum err err = repeats_add(&draft->repeats, &draft->row, draft->line, &earlier);
+
+    if (err != ERR_OK || earlier == 0)
+        return err;
+    if (draft->tags_open)
+        return err_set(ERR_CANCELED,
+                       "it has the time of line %" PRIu64 " and would replace it: name the columns "
+                       "that tell rows apart with --tags, or say --tags '' to keep the later row",
+                       earlier);
+    draft_note(draft, DRAFT_REPEAT,
+               "it has the tags and the time of line %" PRIu64 "; of such rows the last one stays",
+               earlier);
+    return ERR_OK;
+}
+
+static enum err settle_types(struct draft *draft, uint32_t count)
+{
+    enum field_type stated[LINE_FIELDS_MAX];
+    struct line_field *fields = draft->row.fields;
+    bool open = false;
+    enum err err;
+
+    for (uint32_t i = 0; i < count; i++) {
+        open |= draft->columns[i] != NULL && draft->columns[i]->type == 0;
+        stated[i] = fields[i].type;
+    }
+    if (!open)
+        return ERR_OK;
+    err = draft->sink->types(draft->sink->ctx, &draft->row, draft->any_bytes);
+    for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
+        if (draft->columns[i] != NULL)
+            draft->columns[i]->type = fields[i].type;
+        else
+            fields[i].type = stated[i];
+    }
+    return err;
+}
+
+static enum err store(struct draft *draft)
+{
+    struct line *row = &draft->row;
+    enum err err = settle_types(draft, row->field_count);
+
+    for (uint32_t i = 0; i < row->field_count && err == ERR_OK; i++) {
+        err = read_value(draft, &row->fields[i], draft->forms[i], draft->columns[i]);
+        if (err != ERR_OK)
+            err = err_wrap(err, "%s \"%s\"", draft->forms[i] == DRAFT_CELL ? "column" : "field",
+                           quote(row->fields[i].name).text);
+    }
+    return err == ERR_OK ? draft->sink->row(draft->sink->ctx, row, draft->any_bytes) : err;
+}
+
+enum err draft_end(struct draft *draft)
+{
+    enum err err;
+
+    if (draft->row.field_count == 0) {
+        if (draft->ours)
+            return err_set(ERR_INVALID, "it has no value of any field");
+        draft_note(draft, DRAFT_EMPTY, "rows without a value of any field are passed over");
+        return ERR_OK;
+    }
+    err = draft->ours ? ERR_OK : check_repeat(draft);
+    if (err == ERR_OK && !draft->surveying)
+        err = store(draft);
+    draft->row.field_count = 0;
+    return err;
+}

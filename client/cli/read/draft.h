@@ -1,0 +1,105 @@
+/*
+ * draft.h - a row whose values are still text, and the rules that all formats share.
+ *
+ *     draft_begin()  draft_time()  draft_tag(), draft_field(), draft_column() ...  draft_end()
+ *
+ * A value has the type that its file states, else that of the table's field. A new field gets the
+ * type of most values that the survey saw; for numbers that is float. A column is a tag if its
+ * file, --tags or the table says so.
+ *
+ * Owner     All texts are borrowed until draft_end().
+ * Errors    ERR_INVALID, ERR_LIMIT, ERR_TYPE_CONFLICT: the row is bad. Others end the text.
+ * Thread    The caller's.
+ */
+#ifndef CLIENT_CLI_READ_DRAFT_H
+#define CLIENT_CLI_READ_DRAFT_H
+
+#include "client/cli/read/cell.h"
+#include "client/cli/read/intake.h"
+#include "client/cli/read/known.h"
+#include "client/cli/read/repeats.h"
+
+/* How a value was written. */
+enum draft_form {
+    DRAFT_CELL,    /* CSV: only its look tells what it is. */
+    DRAFT_QUOTED,  /* JSON: a string. */
+    DRAFT_BARE,    /* JSON: a number or a boolean. */
+    DRAFT_INTEGER, /* JSON as we export it: a number without a point. */
+};
+
+struct draft_value {
+    struct slice text;
+    enum draft_form form;
+    enum field_type type; /* What the file states; 0: nothing. */
+};
+
+/* Each of these is said once for a file. */
+enum draft_topic {
+    DRAFT_ABOVE,
+    DRAFT_COMMENT,
+    DRAFT_DATES,
+    DRAFT_DECIMAL,
+    DRAFT_EMPTY,
+    DRAFT_MISSING,
+    DRAFT_PRECISION,
+    DRAFT_QUOTES,
+    DRAFT_REPEAT,
+    DRAFT_ROUNDED,
+    DRAFT_TABLE,
+    DRAFT_UNNAMED,
+    DRAFT_WIDER,
+    DRAFT_ZEROS,
+    DRAFT_COLUMN, /* But this one for each column. */
+};
+
+struct draft {
+    const struct intake_options *options;
+    const struct intake_sink *sink;
+
+    /* The file. */
+    bool surveying; /* Nothing is stored or said. */
+    uint64_t line;  /* Where the record begins, from 1. */
+    char separator; /* Of CSV. */
+    bool saw_point, saw_comma;
+    enum calendar_order dates;
+    uint32_t topics; /* A bit for each one that was said. */
+    struct known known;
+    struct repeats repeats;
+
+    /* The row. */
+    bool ours;      /* It has the form of our exports, in which a later row may replace it. */
+    bool any_bytes; /* Its texts need not be UTF-8. */
+    bool tags_open; /* A column was taken for a field only because nobody said otherwise. */
+    struct line row;
+    enum draft_form forms[LINE_FIELDS_MAX];
+    struct known_column *columns[LINE_FIELDS_MAX]; /* NULL where the file states the type. */
+};
+
+/** Forget the file, and free all memory. Options and sink stay. */
+void draft_reset(struct draft *draft);
+
+void draft_note(struct draft *draft, enum draft_topic topic, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+/** If `err` is the fault of one record, tell the sink and return ERR_OK. Else return it. */
+MUST_CHECK enum err draft_blame(struct draft *draft, enum err err);
+
+/** How well a name fits the column of the time: the highest wins, 0 does not fit. */
+unsigned draft_time_rank(const struct draft *draft, struct slice name);
+/** Whether a name is the one that an option has, in any case. `option` may be NULL. */
+bool draft_is_named(struct slice name, const char *option);
+/** Take "::tag" or "::field" off a name, as `millrace query` adds them. Returns 't', 'f' or 0. */
+char draft_take_kind(struct slice *name);
+
+/** Begin a row of this table; empty: of --table. */
+MUST_CHECK enum err draft_begin(struct draft *draft, struct slice table, bool ours);
+/** Set its time, from a date or a number. */
+MUST_CHECK enum err draft_time(struct draft *draft, struct slice text);
+/** Add a tag, unless the value is empty. */
+MUST_CHECK enum err draft_tag(struct draft *draft, struct slice name, struct slice value);
+MUST_CHECK enum err draft_field(struct draft *draft, struct slice name, struct draft_value value);
+/** Add what may be a tag or a field. */
+MUST_CHECK enum err draft_column(struct draft *draft, struct slice name, struct draft_value value);
+/** Give the values their types, and the row to the sink. Table and tags stay for another row. */
+MUST_CHECK enum err draft_end(struct draft *draft);
+
+#endif

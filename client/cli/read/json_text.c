@@ -1,0 +1,251 @@
+#include "client/cli/read/json_text.h"
+
+#include <stdint.h>
+
+static enum err bad(const struct json_text *json, const char *what)
+{
+    return err_set(ERR_INVALID, "JSON: %s at byte %zu", what, (size_t)(json->at - json->start) + 1);
+}
+
+/* ---- Words --------------------------------------------------------------------------------- */
+
+static void skip_blanks(struct json_text *json)
+{
+    while (json->at < json->end &&
+           (*json->at == ' ' || *json->at == '\t' || *json->at == '\r' || *json->at == '\n'))
+        json->at++;
+}
+
+char json_text_peek(struct json_text *json)
+{
+    skip_blanks(json);
+    return json->at < json->end ? *json->at : '\0';
+}
+
+static bool take(struct json_text *json, char wanted)
+{
+    if (json_text_peek(json) != wanted)
+        return false;
+    json->at++;
+    return true;
+}
+
+static bool take_word(struct json_text *json, const char *word)
+{
+    size_t size = strlen(word);
+
+    if ((size_t)(json->end - json->at) < size || memcmp(json->at, word, size) != 0)
+        return false;
+    json->at += size;
+    return true;
+}
+
+/* ---- Strings ------------------------------------------------------------------------------- */
+
+static bool take_hex(struct json_text *json, uint32_t *ret_number)
+{
+    uint32_t number = 0;
+
+    if (json->end - json->at < 4)
+        return false;
+    for (int i = 0; i < 4; i++) {
+        char c = *json->at++;
+
+        if (c >= '0' && c <= '9')
+            number = number * 16 + (uint32_t)(c - '0');
+        else if ((c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F'))
+            number = number * 16 + (uint32_t)((c | 0x20) - 'a') + 10;
+        else
+            return false;
+    }
+    *ret_number = number;
+    return true;
+}
+
+static void put_utf8(struct json_text *json, uint32_t code)
+{
+    if (code < 0x80) {
+        *json->room++ = (char)code;
+        return;
+    }
+    if (code < 0x800) {
+        *json->room++ = (char)(0xc0 | code >> 6);
+    } else {
+        if (code < 0x10000) {
+            *json->room++ = (char)(0xe0 | code >> 12);
+        } else {
+            *json->room++ = (char)(0xf0 | code >> 18);
+            *json->room++ = (char)(0x80 | (code >> 12 & 0x3f));
+        }
+        *json->room++ = (char)(0x80 | (code >> 6 & 0x3f));
+    }
+    *json->room++ = (char)(0x80 | (code & 0x3f));
+}
+
+/* Read the digits after "\u". A pair of surrogates makes one character; a single one is an
+ * error. */
+static bool take_unicode(struct json_text *json)
+{
+    uint32_t code, low;
+
+    if (!take_hex(json, &code) || (code >= 0xdc00 && code < 0xe000))
+        return false;
+    if (code >= 0xd800 && code < 0xdc00) {
+        if (!take_word(json, "\\u") || !take_hex(json, &low) || low < 0xdc00 || low >= 0xe000)
+            return false;
+        code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
+    }
+    put_utf8(json, code);
+    return true;
+}
+
+static bool take_escape(struct json_text *json)
+{
+    static const char names[] = "\"\\/bfnrt", bytes[] = "\"\\/\b\f\n\r\t";
+    const char *found;
+    char c = json->at < json->end ? *json->at++ : '\0';
+
+    if (c == 'u')
+        return take_unicode(json);
+    found = c == '\0' ? NULL : strchr(names, c);
+    if (found == NULL)
+        return false;
+    *json->room++ = bytes[found - names];
+    return true;
+}
+
+static enum err read_string(struct json_text *json, struct slice *ret)
+{
+    const char *start, *plain;
+    char *room = json->room;
+
+    if (!take(json, '"'))
+        return bad(json, "a string is missing");
+    start = plain = json->at;
+    while (json->at < json->end && *json->at != '"') {
+        if ((unsigned char)*json->at < 0x20)
+            return bad(json, "a control character in a string");
+        if (*json->at++ != '\\')
+            continue;
+        memcpy(json->room, plain, (size_t)(json->at - 1 - plain));
+        json->room += json->at - 1 - plain;
+        if (!take_escape(json))
+            return bad(json, "an unknown escape");
+        plain = json->at;
+    }
+    if (json->at == json->end)
+        return bad(json, "a string does not end");
+    if (plain == start) {
+        *ret = (struct slice){start, (size_t)(json->at - start)};
+    } else {
+        memcpy(json->room, plain, (size_t)(json->at - plain));
+        json->room += json->at - plain;
+        *ret = (struct slice){room, (size_t)(json->room - room)};
+    }
+    json->at++;
+    return ERR_OK;
+}
+
+/* Turn the characters of a string, which may be in `room` already, into bytes there. */
+static enum err narrow(struct json_text *json, char *room, struct slice *text)
+{
+    json->room = room;
+    for (size_t i = 0; i < text->size; i++) {
+        unsigned byte = (unsigned char)text->data[i];
+
+        if (byte >= 0x80 && ((byte & 0xfe) != 0xc2 || ++i == text->size))
+            return bad(json, "a character above U+00FF in a row of \"encoding\":\"bytes\"");
+        *json->room++ = (char)(byte < 0x80 ? byte : byte << 6 | (text->data[i] & 0x3f));
+    }
+    *text = (struct slice){room, (size_t)(json->room - room)};
+    return ERR_OK;
+}
+
+/* ---- Values -------------------------------------------------------------------------------- */
+
+static bool ends_word(char c)
+{
+    return (unsigned char)c <= ' ' || c == ',' || c == ':' || c == '"' || c == '{' || c == '}' ||
+           c == '[' || c == ']';
+}
+
+enum err json_text_scalar(struct json_text *json, struct slice *ret_text)
+{
+    char *room = json->room;
+    const char *start;
+
+    if (json_text_peek(json) == '"') {
+        enum err err = read_string(json, ret_text);
+
+        return err == ERR_OK && json->as_bytes ? narrow(json, room, ret_text) : err;
+    }
+    for (start = json->at; json->at < json->end && !ends_word(*json->at);)
+        json->at++;
+    *ret_text = (struct slice){start, (size_t)(json->at - start)};
+    return json->at > start ? ERR_OK : bad(json, "a value is missing");
+}
+
+enum err json_text_skip(struct json_text *json)
+{
+    char c = json_text_peek(json), *room = json->room;
+    bool quoted = false;
+    size_t depth = 0;
+
+    if (c != '{' && c != '[') {
+        struct slice text;
+        enum err err = json_text_scalar(json, &text);
+
+        json->room = room;
+        return err;
+    }
+    for (const char *at = json->at; at < json->end; at++) {
+        if (*at == '"') {
+            quoted = !quoted;
+        } else if (quoted) {
+            at += *at == '\\' && at + 1 < json->end;
+        } else if (*at == '{' || *at == '[') {
+            depth++;
+        } else if ((*at == '}' || *at == ']') && --depth == 0) {
+            json->at = at + 1;
+            return ERR_OK;
+        }
+    }
+    return bad(json, "an object or array without an end");
+}
+
+/* Go to the next element between `opening` and `closing`. A comma may follow the last. */
+static enum err next(struct json_text *json, bool *first, char opening, char closing)
+{
+    bool parted = take(json, *first ? opening : ',');
+
+    if (*first && !parted)
+        return bad(json, opening == '{' ? "an object is missing" : "an array is missing");
+    *first = false;
+    if (take(json, closing))
+        return ERR_END;
+    if (parted)
+        return ERR_OK;
+    return bad(json,
+               closing == '}' ? "a \",\" or \"}\" is missing" : "a \",\" or \"]\" is missing");
+}
+
+enum err json_text_member(struct json_text *json, bool *first, struct slice *ret_name)
+{
+    enum err err = next(json, first, '{', '}');
+
+    if (err == ERR_OK && json_text_peek(json) != '"')
+        return bad(json, "a name in double quotes is missing");
+    if (err == ERR_OK)
+        err = json_text_scalar(json, ret_name);
+    if (err == ERR_OK && !take(json, ':'))
+        return bad(json, "a \":\" is missing");
+    skip_blanks(json);
+    return err;
+}
+
+enum err json_text_item(struct json_text *json, bool *first, struct slice *ret_text)
+{
+    enum err err = next(json, first, '[', ']');
+
+    return err == ERR_OK ? json_text_scalar(json, ret_text) : err;
+}

@@ -1,0 +1,559 @@
+/*
+ * Rows that are printed and read again, and texts that nobody printed.
+ */
+#include <criterion/criterion.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/cli/cli_row.h"
+#include "client/cli/read/intake.h"
+#include "client/wire/line_write.h"
+#include "tests/support/seed.h"
+
+enum { ROWS = 300, FIELDS = 8, TAGS = 4, TEXT_MAX = 24 };
+
+static struct slice text_of(const char *text)
+{
+    return (struct slice){text, strlen(text)};
+}
+
+/* Bytes that formats treat in their own ways, and any others. */
+static struct slice random_text(uint64_t *chance, size_t least, char room[TEXT_MAX])
+{
+    static const char hostile[] = "\",:\n\r\\{}[] \t=#'a\x7f\xc3\xa9";
+    size_t size = least + seed_below(chance, TEXT_MAX - least);
+
+    for (size_t i = 0; i < size; i++)
+        room[i] = seed_below(chance, 4) > 0 ? hostile[seed_below(chance, sizeof hostile)]
+                                            : (char)seed_below(chance, 256);
+    return (struct slice){room, size};
+}
+
+static uint64_t random_bits(uint64_t *chance)
+{
+    static const uint64_t special[] = {
+        0,           UINT64_C(1) << 63, 0x7ff0000000000000, 0xfff0000000000000,
+        1,           UINT64_MAX,        0x7ff8000000000000, 0x7ff8000000000001,
+        1 << 24 | 1, INT64_MAX,         0x4340000000000001, 0x3ff0000000000000};
+
+    return seed_below(chance, 2) == 0 ? special[seed_below(chance, 12)] : seed_next(chance);
+}
+
+struct table {
+    struct cli_row_field fields[FIELDS];
+    struct slice tags[TAGS];
+    char room[FIELDS + TAGS][TEXT_MAX];
+};
+
+/* Names are different: they begin with their numbers. */
+static void make_table(struct table *table, uint64_t *chance)
+{
+    for (uint32_t i = 0; i < FIELDS + TAGS; i++) {
+        struct slice name = random_text(chance, 1, table->room[i]);
+
+        table->room[i][0] = (char)('0' + i);
+        if (i < FIELDS)
+            table->fields[i] = (struct cli_row_field){name, FIELD_FLOAT + i % 5};
+        else
+            table->tags[i - FIELDS] = name;
+    }
+}
+
+struct written {
+    struct tag tags[TAGS];
+    struct cli_row_cell cells[FIELDS];
+    char room[TAGS + FIELDS][TEXT_MAX];
+    uint32_t tag_count, cell_count;
+    int64_t time_ns;
+};
+
+static void make_row(struct written *row, const struct table *table, uint64_t *chance)
+{
+    row->tag_count = row->cell_count = 0;
+    for (uint32_t i = 0; i < TAGS; i++)
+        if (seed_below(chance, 2) == 0)
+            row->tags[row->tag_count++] =
+                (struct tag){table->tags[i], random_text(chance, 1, row->room[i])};
+    for (uint32_t i = 0; i < FIELDS; i++) {
+        struct cli_row_cell *cell = &row->cells[i];
+
+        *cell = (struct cli_row_cell){.present = i == 0 || seed_below(chance, 2) == 0,
+                                      .bits = random_bits(chance)};
+        if (table->fields[i].type == FIELD_BOOL)
+            cell->bits &= 1;
+        if (table->fields[i].type == FIELD_STRING)
+            cell->text = random_text(chance, 0, row->room[TAGS + i]);
+        row->cell_count += cell->present;
+    }
+    row->time_ns = (int64_t)random_bits(chance);
+}
+
+static void assert_row(const struct line *line, const struct table *table,
+                       const struct written *row)
+{
+    uint32_t found = 0;
+
+    cr_assert_eq(line->time_ns, row->time_ns);
+    cr_assert_eq(line->tag_count, row->tag_count);
+    for (uint32_t i = 0; i < row->tag_count; i++) {
+        cr_assert(slice_equal(line->tags[i].name, row->tags[i].name));
+        cr_assert(slice_equal(line->tags[i].value, row->tags[i].value));
+    }
+    cr_assert_eq(line->field_count, row->cell_count);
+    for (uint32_t i = 0; i < line->field_count; i++) {
+        const struct line_field *field = &line->fields[i];
+
+        for (uint32_t own = 0; own < FIELDS; own++) {
+            if (!slice_equal(field->name, table->fields[own].name))
+                continue;
+            found++;
+            cr_assert_eq(field->type, table->fields[own].type);
+            if (field->type == FIELD_STRING)
+                cr_assert(slice_equal(field->text, row->cells[own].text));
+            else
+                cr_assert_eq(field->bits, row->cells[own].bits, "%d: %llx not %llx",
+                             (int)field->type, (unsigned long long)field->bits,
+                             (unsigned long long)row->cells[own].bits);
+        }
+    }
+    cr_assert_eq(found, line->field_count);
+}
+
+/* ---- A site whose table "old" has the tag host, the integer n, the float f and the string s -- */
+
+struct site {
+    struct bytes stored, said;
+    const struct table *table;
+    const struct written *next; /* The row that has to come; NULL: any. */
+};
+
+static enum err on_tags(void *ctx, struct slice table, struct bytes *out)
+{
+    (void)ctx;
+    if (slice_equal(table, text_of("old")))
+        bytes_put_string(out, "host", 4);
+    return ERR_OK;
+}
+
+static enum err on_types(void *ctx, struct line *row, bool any_bytes)
+{
+    (void)ctx;
+    (void)any_bytes;
+    for (uint32_t i = 0; i < row->field_count && slice_equal(row->table, text_of("old")); i++) {
+        char name = *row->fields[i].name.data;
+
+        row->fields[i].type = name == 'n' ? FIELD_INT : name == 'f' ? FIELD_FLOAT : FIELD_STRING;
+    }
+    return ERR_OK;
+}
+
+/* Keeps it as line protocol, with the time in seconds since 2026-01-31. */
+static enum err on_row(void *ctx, const struct line *row, bool any_bytes)
+{
+    struct site *site = ctx;
+
+    (void)any_bytes;
+    if (site->next != NULL) {
+        assert_row(row, site->table, site->next++);
+        return ERR_OK;
+    }
+    cr_assert(line_write_head(row->table, row->tags, row->tag_count, &site->stored));
+    for (const struct line_field *at = row->fields; at < row->fields + row->field_count; at++)
+        cr_assert(line_write_field(at == row->fields, at->name, at->type, at->bits, at->text,
+                                   &site->stored));
+    line_write_time(row->time_ns / 1000000000 - 1769817600, &site->stored);
+    return ERR_OK;
+}
+
+static void say(struct site *site, const char *kind, uint64_t line, const char *text)
+{
+    char all[1024];
+
+    bytes_put(&site->said, all,
+              (size_t)snprintf(all, sizeof all, "%s %d: %s\n", kind, (int)line, text));
+}
+
+static void on_bad(void *ctx, uint64_t line)
+{
+    say(ctx, "bad", line, err_detail());
+}
+
+static void on_note(void *ctx, uint64_t line, const char *text)
+{
+    say(ctx, "note", line, text);
+}
+
+/* Read a text that grows by `step` bytes at a time. */
+static void read_text(struct site *site, const struct intake_options *options, bool json,
+                      struct slice text, size_t step)
+{
+    struct intake_sink sink = {site, on_tags, on_types, on_row, on_bad, on_note};
+    struct intake *intake = intake_new(options, &sink);
+    enum err err = ERR_OK;
+
+    intake_begin(intake, json);
+    for (size_t at = 0, end = 0, used = 0; end < text.size && err == ERR_OK; at += used) {
+        end = text.size - end > step ? end + step : text.size;
+        err = intake_feed(intake, (struct slice){text.data + at, end - at}, end < text.size, &used);
+    }
+    if (err != ERR_OK)
+        say(site, "end", 0, err_detail());
+    bytes_put_u8(&site->stored, 0);
+    bytes_put_u8(&site->said, 0);
+    intake_free(intake);
+}
+
+/* ---- Our own texts ------------------------------------------------------------------------- */
+
+static void print_and_read(enum cli_row_format format, uint64_t *chance)
+{
+    static struct table table;
+    static struct written rows[ROWS];
+    bool json = format == CLI_ROW_JSONL;
+    struct intake_options options = {.table = "t",
+                                     .encoding = json ? ENCODING_UTF8 : ENCODING_BYTES};
+    struct site site = {.table = &table, .next = rows};
+    struct cli_row_printer printer = {.format = format, .tabs = seed_below(chance, 2) == 0};
+    char *text;
+    size_t size;
+
+    printer.out = open_memstream(&text, &size);
+    make_table(&table, chance);
+    cr_assert(cli_row_fields(&printer, table.fields, FIELDS));
+    for (uint32_t i = 0; i < ROWS; i++) {
+        make_row(&rows[i], &table, chance);
+        cr_assert(cli_row_print(&printer, &(struct cli_row){.database = text_of("d"),
+                                                            .table = text_of("t"),
+                                                            .tags = rows[i].tags,
+                                                            .tag_count = rows[i].tag_count,
+                                                            .cells = rows[i].cells,
+                                                            .time_ns = rows[i].time_ns}));
+    }
+    (void)fclose(printer.out);
+    read_text(&site, &options, json, (struct slice){text, size}, 1 + seed_below(chance, 50));
+    cr_assert_eq(site.next, rows + ROWS, "%.400s", site.said.data);
+    bytes_fini(&site.stored);
+    bytes_fini(&site.said);
+    cli_row_fini(&printer);
+    free(text);
+}
+
+Test(intake, brings_every_csv_back_to_the_bit)
+{
+    uint64_t chance = seed_of_run("intake csv");
+
+    for (int i = 0; i < 20; i++)
+        print_and_read(CLI_ROW_CSV, &chance);
+}
+
+Test(intake, brings_every_json_back_to_the_bit)
+{
+    uint64_t chance = seed_of_run("intake jsonl");
+
+    for (int i = 0; i < 20; i++)
+        print_and_read(CLI_ROW_JSONL, &chance);
+}
+
+/* ---- Others' texts ------------------------------------------------------------------------- */
+
+struct example {
+    struct intake_options options;
+    const char *text, *stored;
+    const char *said; /* A part of it; empty: nothing is said. */
+};
+
+static const char *const host[] = {"host"};
+
+static void check(const struct example *examples, size_t count)
+{
+    for (const struct example *at = examples; at < examples + count; at++) {
+        struct site site = {0};
+        const char *said;
+
+        read_text(&site, &at->options, *at->text == '{' || *at->text == '[', text_of(at->text),
+                  1 << 20);
+        said = (const char *)site.said.data;
+        cr_expect_str_eq((char *)site.stored.data, at->stored, "%.400s=> %s%s", at->text,
+                         site.stored.data, said);
+        cr_expect(*at->said ? strstr(said, at->said) != NULL : *said == '\0', "%.400s=> %s",
+                  at->text, said);
+        bytes_fini(&site.stored);
+        bytes_fini(&site.said);
+    }
+}
+
+Test(intake, takes_csv_as_spreadsheets_save_it)
+{
+    static const struct example examples[] = {
+        {{.table = "t", .tags = host, .tag_count = 1},
+         "Host;v;ok;TIME;\r\na;\"20,5\";TRUE;2026-01-31;\r\n;;;;\r\n\r\n",
+         "t,host=a v=20.5,ok=true 0\n",
+         ""},
+        {{.table = "t"},
+         "v\tTime\r1\t2026-01-31\r2\t2026-01-31 00:01\r",
+         "t v=1 0\nt v=2 60\n",
+         ""},
+        {{.table = "t"},
+         "Report\nDate,2026-01-31\n\ntime,v\n2026-01-31,1\n",
+         "t v=1 0\n",
+         "note 4: this is the header"},
+        {{.table = "t"},
+         "time, h:tag, n:integer\n2026-01-31, \"a,b\", 1450.0\n",
+         "t,h=a\\,b n=1450i 0\n",
+         ""},
+        {{.table = "t"},
+         "time,s:string\n2026-01-31, 5\" \n2026-01-31 00:01,\"\"\n",
+         "t s=\" 5\\\" \" 0\nt s=\"\" 60\n",
+         ""},
+        {{.table = "old"},
+         "time,host,n,f,s\n2026-01-31,7,9007199254740993.000000,1,007\n",
+         "old,host=7 n=9007199254740993i,f=1,s=\"007\" 0\n",
+         "field of strings"},
+        {{.table = "t"},
+         "time,ip\n2026-01-31,192.168.100.200\n",
+         "t ip=\"192.168.100.200\" 0\n",
+         "field of strings"},
+        {{.table = "old"},
+         "time,n\n2026-01-31,1.45E+03\n2026-01-31 00:01,1.5\n",
+         "old n=1450i 0\n",
+         "bad 3: column \"n\": \"1.5\" is no integer"},
+        {{.table = "t"}, "Date;Time;v\n31.01.2026;0:01;1.234,5\n", "t v=1234.5 60\n", ""},
+        {{.table = "t", .time = "Zeit"},
+         "Zeit;v\n1769817660;1\n1769817720000;2\n",
+         "t v=1 60\nt v=2 120\n",
+         ""},
+        {{.table = "old"},
+         "time,time::tag,host::tag,host\n2026-01-31,a,b,c\n",
+         "old,time=a,host=b host=\"c\" 0\n",
+         ""},
+        {{.table = "t"},
+         "time,v\n2026-01-31,n/a\n2026-01-31 00:01,2\n",
+         "t v=2 60\n",
+         "\"n/a\" and the like"},
+        {{.table = "t"},
+         "time,v\n2026-01-31,#DIV/0!\n2026-01-31 00:01,2\n",
+         "t v=2 60\n",
+         "bad 2: column \"v\""},
+        {{.table = "t"}, ",time,v\n0,2026-01-31,1\n", "t v=1 0\n", "first column has no name"},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(intake, guesses_nothing_in_silence)
+{
+    static const struct example examples[] = {
+        {{.table = "t"},
+         "time;v\n2026-01-31;1,234\n",
+         "",
+         "bad 2: column \"v\": \"1,234\" may have"},
+        {{.table = "t", .decimal = '.'}, "time;v\n2026-01-31;1,234\n", "t v=1234 0\n", ""},
+        {{.table = "t"},
+         "time;v\n2026-01-31;1.234\n2026-01-31 00:01;0,5\n",
+         "t v=1234 0\nt v=0.5 60\n",
+         "with a decimal comma"},
+        {{.table = "t"}, "time;v\n2026-01-31;1.125\n", "t v=1.125 0\n", "with a decimal point"},
+        {{.table = "t"}, "time;a;b;c\n2026-01-31;1.234;0,5;0.5\n", "", "--decimal"},
+        {{.table = "t"}, "time,v\n01/02/2026,1\n", "", "--dates dmy"},
+        {{.table = "t"},
+         "time,v\n01/02/2026,1\n31/01/2026,2\n",
+         "t v=1 86400\nt v=2 0\n",
+         "day first"},
+        {{.table = "t"}, "time,v\n1.76982E+18,1\n", "", "rounds long numbers"},
+        {{.table = "t"}, "time,s:string\n\"2026-01-31\",\"\"\n", "t s=\"\" 0\n", "empty string"},
+        {{.table = "t"}, "time;v\n2026-01-31;1 234,125\n", "t v=1234.125 0\n", ""},
+        {{.table = "t"}, "time,v\n46053.5,1\n", "", "--precision"},
+        {{.table = "t", .unit_ns = 1},
+         "time,v\n1769817600,1\n",
+         "t v=1 -1769817599\n",
+         "like --precision s"},
+        {{.table = "t"},
+         "time,id,v\n2026-01-31,1,5\n2026-01-31,2,5\n",
+         "",
+         "end 0: line 3: it has the time of line 2"},
+        {{.table = "t", .tags = host, .tag_count = 1},
+         "time,host,v\n2026-01-31,a,1\n2026-01-31,a,2\n",
+         "t,host=a v=1 0\nt,host=a v=2 0\n",
+         "the last one stays"},
+        {{.table = "t"}, "time,host\n2026-01-31,a\n", "t host=\"a\" 0\n", "if it is a tag"},
+        {{.table = "t"}, "time,id\n2026-01-31,007\n", "t id=7 0\n", "keeps zeros"},
+        {{.table = "t"},
+         "time,v\n2026-01-31,9007199254740993\n",
+         "t v=9007199254740992 0\n",
+         "rounded"},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(intake, refuses_csv_that_does_not_fit_its_header)
+{
+    static const struct example examples[] = {
+        {{.table = "t"}, "2026-01-31,1\n", "", "--time"},
+        {{0}, "time,v\n", "", "--table"},
+        {{.table = "t", .tags = host, .tag_count = 1}, "time,hots\n", "", "no column \"host\""},
+        {{.table = "t"},
+         "time,a:tag,v:flaot\n2026-01-31,a,1\n",
+         "",
+         "bad 2: it has no good header"},
+        {{.table = "t"}, "time,v,v\n", "", "\"v\" twice"},
+        {{.table = "t"}, "time,a,b\n2026-01-31,1\n", "", "fewer columns"},
+        {{.table = "t"}, "time,a\n2026-01-31,1,5\n", "", "more columns"},
+        {{.table = "t"}, "time,a:float\n2026-01-31,\n", "", "no value"},
+        {{.table = "t"}, "time,a:boolean\n2026-01-31,2\n", "", "no boolean"},
+        {{.table = "t"}, "time,a\n2026-01-31,\"x\"y\n", "", "follows a closed"},
+        {{.table = "t"},
+         "time,v\n2026-01-31,\"1\n2026-01-31 00:01,\"2\"\n",
+         "t v=2 60\n",
+         "bad 2: a quote is not closed"},
+        {{.table = "t"},
+         "time,s:string\n2026-01-31,a\nsoon,time\n2026-01-31 00:01,b\n",
+         "t s=\"a\" 0\nt s=\"b\" 60\n",
+         "bad 3: \"soon\" is no time"},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(intake, takes_csv_of_influxdb)
+{
+    static const struct example examples[] = {
+        {{0},
+         "#group,false,false,true,false,false,true,true,true\n"
+         "#datatype,string,long,dateTime:RFC3339,dateTime:RFC3339,long,string,string,string\n"
+         "#default,_result,,,,,,,z\n"
+         ",result,table,_start,_time,_value,_field,_measurement,h\n"
+         ",,0,2026-01-31,2026-01-31 00:01,3,n,m,\n"
+         "\n"
+         "#datatype,string,long,dateTime:RFC3339,string,string,unsignedLong\n"
+         "#group,false,false,false,true,true,false\n"
+         ",result,table,_time,_measurement,h,u\n"
+         ",,1,2026-01-31,m,a,4\n"
+         "\n"
+         "#datatype,string,string\n"
+         ",error,reference\n"
+         ",out of memory,\n",
+         "m,h=z n=3i 60\nm,h=a u=4u 0\n",
+         "error: out of memory"},
+        {{0},
+         ",result,table,_time,_value,_field,_measurement,id\n,_result,0,2026-01-31,1,v,m,7\n",
+         "m,id=7 v=1 0\n",
+         ""},
+        {{0},
+         "#datatype measurement,tag,long,ignored,dateTime\nm,h,n,x,at\ncpu,a,1,y,2026-01-31\n",
+         "cpu,h=a n=1i 0\n",
+         ""},
+        {{.table = "t"}, "#timezone +0100\ntime,v\n2026-01-31,1\n", "", "--zone"},
+        {{0},
+         "name,tags,time,v\nm,\"a=x\\ y,b=,c=1\",1769817600000000000,1\n",
+         "m,a=x\\ y,c=1 v=1 0\n",
+         ""},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(intake, takes_json_of_others)
+{
+    static const struct example examples[] = {
+        {{0},
+         "[\n"
+         " {\"fields\" : {\"a\": 1e3, \"b\":-7, \"c\":\"\\ud83d\\ude00\\/}\", \"d\":null},\n"
+         "  \"more\":[1,{\"x\":null},\"]\"], \"time\":1769817600, \"table\":\"t\"}\n"
+         "]",
+         "t a=1000,b=-7i,c=\"😀/}\" 0\n",
+         ""},
+        {{0},
+         "{\"time\":\"2026-01-31\",\"table\":\"old\",\"fields\":{\"f\":1,\"n\":2.0}}\n",
+         "old f=1,n=2i 0\n",
+         ""},
+        {{0},
+         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"v\":1}}\n"
+         "{\"time\":\"2026-01-31 00:01\",\"table\":\"t\",\"fields\":{\"v\":1.5}}\n",
+         "t v=1 0\nt v=1.5 60\n",
+         ""},
+        {{0},
+         "{\"time\":\"2026-01-31\",\"table\":\"old\",\"fields\":{\"f\":\"1.5\"}}\n",
+         "old f=1.5 0\n",
+         "in quotes, and is stored as float"},
+        {{0},
+         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"v\":\"1.5\"}}\n",
+         "t v=\"1.5\" 0\n",
+         "in quotes, and is stored as string"},
+        {{.table = "t", .tags = host, .tag_count = 1},
+         "[{\"Time\":\"2026-01-31\",\"host\":7,\"v\":1},{\"Time\":\"2026-01-31 00:01\",\"v\":2}]",
+         "t,host=7 v=1 0\nt v=2 60\n",
+         ""},
+        {{0},
+         "{\"fields\":{\"v\":1},\"name\":\"m\",\"tags\":{\"a\":\"b\"},\"timestamp\":1769817600}",
+         "m,a=b v=1 0\n",
+         ""},
+        {{0},
+         "{\"metric\":{\"job\":\"x\",\"__name__\":\"up\"},\"values\":[1,null,0.5],\"timestamps\":["
+         "1769817600000,1769817601000,1769817602000]}",
+         "up,job=x value=1 0\nup,job=x value=0.5 2\n",
+         "without a value"},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(intake, refuses_json_that_is_no_row)
+{
+    static const struct example examples[] = {
+        {{0},
+         "{\"fields\":\n{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"v\":1}}\n",
+         "t v=1i 0\n",
+         "bad 1"},
+        {{0},
+         "[{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"v\":1}}\n",
+         "t v=1i 0\n",
+         "cut off"},
+        {{0},
+         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"database\":\"a\",\"fields\":{\"v\":1}}\n"
+         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"database\":\"b\",\"fields\":{\"v\":2}}\n",
+         "t v=1i 0\n",
+         "one database at a time"},
+        {{0},
+         "{\"metric\":{\"__name__\":\"up\"},\"values\":[1],\"timestamps\":[]}",
+         "",
+         "1 values and 0"},
+        {{0}, "{\"metric\":{\"__name__\":null},\"values\":[1],\"timestamps\":[1]}", "", "--table"},
+        {{0}, "{}", "", "no \"table\""},
+        {{0}, "{\"table\":\"t\",\"fields\":{\"a\":1}}", "", "no \"time\""},
+        {{0}, "{\"time\":\"now\",\"table\":\"t\",\"fields\":{\"a\":1}}\n", "", "no time"},
+        {{0}, "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{}}\n", "", "bad 1"},
+        {{0}, "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":null}}\n", "", "bad 1"},
+        {{0},
+         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":{\"int\":1}}}\n",
+         "",
+         "bad 1"},
+        {{0},
+         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":{\"unsigned\":-1}}}\n",
+         "",
+         "bad 1"},
+        {{0},
+         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":9223372036854775808}}\n",
+         "",
+         "bad 1"},
+        {{0},
+         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":\"\\ud800\"}}\n",
+         "",
+         "bad 1"},
+        {{0}, "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":\"x}}\n", "", "bad 1"},
+        {{0}, "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":x}}\n", "", "bad 1"},
+        {{0}, "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":[1]}}\n", "", "bad 1"},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(intake, goes_on_after_a_line_that_is_too_long)
+{
+    char *text;
+
+    cr_assert_gt(
+        asprintf(&text, "time,v\n%*s\n2026-01-31,1\n", INTAKE_CSV_MAX + 20, "2026-02-01,2"), 0);
+    check(&(struct example){{.table = "t"}, text, "t v=1 0\n", "bad 2: it has 32 MiB"}, 1);
+    free(text);
+}
