@@ -25,12 +25,13 @@ SECOND = 1_000_000_000
 START = 1_700_000_000 * SECOND
 REPEATS = 5
 SERVERS: list[type[Database]] = [Site, Node, VictoriaMetrics, InfluxDB]
+# Series are few, so that each server knows them after the warm-up.
 LOADS = {
     "single": ("one line a post, 64 connections", "--connections 64 --series 1000"),
-    "sensors": ("one field, 1000 lines a post", "--connections 4 --batch 1000"),
-    "rows": ("ten fields", "--connections 4 --batch 1000 --series 10000"),
-    "tsbs": ("ten tags, ten integers", "--connections 4 --batch 1000 --series 4000"),
-    "late": ("one field, one row in ten late", "--connections 4 --batch 1000 --fields 1"),
+    "sensors": ("one field, 1000 lines a post", "--connections 4 --batch 1000 --series 10000"),
+    "rows": ("ten fields", "--connections 4 --batch 1000 --series 1000"),
+    "tsbs": ("ten tags, ten integers", "--connections 4 --batch 1000 --series 1000"),
+    "late": ("one field, one row in ten late", "--connections 4 --batch 1000 --fields 1 --series 10000"),
     "new-series": ("new series", "--connections 4 --batch 1000 --fields 1 --series 100000000"),
 }
 
@@ -152,7 +153,8 @@ def main() -> None:
     print_table(["over HTTP", *(kind.name for kind in SERVERS)],
                 [row for name in arguments.only for row in rows_of(name, results)])
     print(f"{time.strftime('%F')}, {results[0]['cores']} cores, medians of {arguments.rounds} rounds; load average "
-          f"{load:.1f} before, at most {max(run['load_average'] for run in results):.1f}.")
+          f"{load:.1f} before, at most {max(run['load_average'] for run in results):.1f}.\n"
+          "victoria-metrics acknowledges before any sync. Millrace's queries include the start of its command.")
 
 
 if __name__ == "__main__":

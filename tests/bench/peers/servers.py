@@ -184,7 +184,9 @@ class Node(Database):
         shards = json.loads(ask(self.admin, "/status"))["shards"]
         rows, sealed, size = (sum(shard[what] for shard in shards)
                               for what in ("rows", "segment_rows", "segment_bytes"))
-        return size / (points * sealed / rows) if sealed else float("nan")
+        if not sealed:
+            raise RuntimeError(f"{self.name} has sealed nothing: give it more --rows")
+        return size / (points * sealed / rows)
 
     def query(self, question: Question, from_s: int, to_s: int) -> int:
         where = ["--where", "=".join(question.where)] if question.where else []
@@ -214,6 +216,7 @@ class VictoriaMetrics(Database):
     def query(self, question: Question, from_s: int, to_s: int) -> int:
         where = '{{{}="{}"}}'.format(*question.where) if question.where else ""
         function = {"mean": "avg", "max": "max"}[question.aggregate]
+        to_s += {"1h": 3600, "1d": 86400}[question.every]  # Its windows are named by their ends.
         parameters = urllib.parse.urlencode({
             "query": f"{function}({function}_over_time({question.table}_{question.field}{where}[{question.every}]))",
             "start": from_s, "end": to_s, "step": question.every, "nocache": 1})
