@@ -39,7 +39,7 @@ static const char style[] =
     ".x,.y{position:absolute;color:var(--soft);white-space:nowrap}"
     ".x{top:100%;transform:translate(-50%,6px)}.y{right:100%;transform:translate(-8px,50%)}"
     ".at,.warm{position:absolute;top:0;bottom:0}"
-    ".warm{background:#8882;color:var(--soft);text-indent:6px;overflow:hidden;white-space:nowrap}"
+    ".warm{background:#8882;color:var(--soft);text-indent:6px;white-space:nowrap}"
     ".at:hover{background:#8883}.at:hover div{display:block}"
     ".at div{display:none;position:absolute;z-index:1;padding:6px 10px;white-space:nowrap;"
     "background:var(--card);border:1px solid var(--rule);border-radius:6px;pointer-events:none}"

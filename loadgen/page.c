@@ -11,7 +11,6 @@
 #include "loadgen/chart.h"
 #include "loadgen/html.h"
 #include "loadgen/machine.h"
-#include "loadgen/report.h"
 
 static_assert((int)TIMELINE_STEPS_MAX <= CHART_POINTS_MAX, "a point for each step");
 static_assert((int)USAGE_SAMPLES_MAX <= CHART_POINTS_MAX, "a point for each sample");
@@ -65,6 +64,29 @@ static double latency_ms(const struct result *result, double percent)
     return result->tally.counts.rows == 0 ? NAN : tally_ms(&result->tally, percent);
 }
 
+static void write_amount(FILE *out, uint64_t count, const char *one, const char *many)
+{
+    html_count(out, count);
+    fprintf(out, "&nbsp;%s &middot; ", count == 1 ? one : many);
+}
+
+static void write_load(FILE *out, const struct result *result)
+{
+    const struct plan *plan = &result->plan;
+
+    fprintf(out, "Workload <b>%s</b>, protocol <b>%s</b> &middot; ",
+            plan_workload_name(plan->workload), plan_protocol_name(plan->protocol));
+    if (plan->workload != WORKLOAD_REPLAY) {
+        write_amount(out, plan->series, "series", "series");
+        write_amount(out, plan->fields, "field", "fields");
+    }
+    write_amount(out, plan->connections, "connection", "connections");
+    if (plan->protocol == PLAN_MESSAGES)
+        write_amount(out, plan->in_flight, "under way", "under way");
+    write_amount(out, plan->batch, "row at a time", "rows at a time");
+    fprintf(out, "%.1f&nbsp;s", result->tally.seconds);
+}
+
 static void write_header(FILE *out, const struct result *result, const struct search *search)
 {
     const struct tally *tally = &result->tally;
@@ -80,7 +102,7 @@ static void write_header(FILE *out, const struct result *result, const struct se
         fprintf(out, "No rate kept a P99 of %g&nbsp;ms", result->plan.p99_ms);
     }
     fputs("</h1><p>", out);
-    report_title(out, result);
+    write_load(out, result);
     fputs("</p>", out);
     write_verdict(out, result);
     fputs("</header>\n<div class=tiles>", out);
@@ -112,10 +134,11 @@ static void write_rate(FILE *out, const struct result *result, bool errors)
 {
     struct chart chart;
 
-    begin_chart(&chart, result, errors ? "Failures" : "Rate",
-                errors ? "errors a second" : "acknowledged rows a second");
+    begin_chart(&chart, result, errors ? "Errors" : "Rate",
+                errors ? "a second" : "acknowledged rows a second");
     add_line(&chart, errors ? "errors/s" : "rows/s", errors ? "bad" : "c0");
-    chart.wide = chart.filled = true;
+    chart.wide = !errors;
+    chart.filled = true;
     chart.count = result->timeline.count;
     for (uint32_t i = 0; i < chart.count; i++) {
         const struct timeline_step *step = &result->timeline.steps[i];
@@ -274,7 +297,7 @@ static void write_errors(FILE *out, const struct result *result)
         return;
     }
     write_rate(out, result, true);
-    fputs("<section class=wide><h2>Errors</h2><table>", out);
+    fputs("<section><h2>Errors <small>by kind</small></h2><table>", out);
     for (int c = 0; c < RUN_CODES; c++) {
         if (result->errors[c] == 0)
             continue;

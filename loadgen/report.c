@@ -9,20 +9,20 @@
 
 /* ---- For people ---------------------------------------------------------------------------- */
 
-void report_title(FILE *out, const struct result *result)
+static void print_title(const struct result *result)
 {
     static const char *const protocols[] = {"native protocol", "line protocol over HTTP",
                                             "messages"};
     const struct plan *plan = &result->plan;
 
-    fprintf(out, "%s, %s, ", protocols[plan->protocol], plan_workload_name(plan->workload));
+    printf("%s, %s, ", protocols[plan->protocol], plan_workload_name(plan->workload));
     if (plan->workload != WORKLOAD_REPLAY)
-        fprintf(out, "%u series, %u fields, ", plan->series, plan->fields);
+        printf("%u series, %u fields, ", plan->series, plan->fields);
     if (plan->protocol == PLAN_MESSAGES)
-        fprintf(out, "%u under way, %u a write, ", plan->in_flight, plan->batch);
+        printf("%u under way, %u a write, ", plan->in_flight, plan->batch);
     else
-        fprintf(out, "batches of %u rows, ", plan->batch);
-    fprintf(out, "%u connections, %.1f s", plan->connections, result->tally.seconds);
+        printf("batches of %u rows, ", plan->batch);
+    printf("%u connections, %.1f s", plan->connections, result->tally.seconds);
 }
 
 void report_trial(const struct search_trial *trial)
@@ -75,7 +75,7 @@ static void print_summary(const struct result *result, const struct search *sear
 {
     const struct tally *tally = &result->tally;
 
-    report_title(stdout, result);
+    print_title(result);
     printf("\n  acknowledged  %" PRIu64 " points: %.0f points/s, %.0f rows/s, %.0f requests/s\n",
            tally->counts.points, tally_per_s(tally, tally->counts.points),
            tally_per_s(tally, tally->counts.rows), tally_per_s(tally, tally->counts.requests));
@@ -86,7 +86,7 @@ static void print_summary(const struct result *result, const struct search *sear
            result->nodes_cpu_s);
     printf("  generator     took %.0f %% of %u cores%s\n", result->own_share * 100, machine_cores(),
            result->own_share > 0.5 ||
-                   result->own_cpu_s > 0.9 * result->whole_s * result->plan.writers
+                   result->own_share * machine_cores() > 0.9 * result->plan.writers
                ? ": it may be the limit"
                : "");
     print_findings(result);

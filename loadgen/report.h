@@ -8,8 +8,6 @@
 
 #include "loadgen/search.h"
 
-/** What was run, in a line without its end. It holds no text of the user's. */
-void report_title(FILE *out, const struct result *result);
 /** One line about a rate that was tried. */
 void report_trial(const struct search_trial *trial);
 /** The summary for people, and the JSON if it was asked for. False if that could not be written. */

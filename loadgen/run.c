@@ -210,6 +210,7 @@ static void *writer_main(void *arg)
     return NULL;
 }
 
+/* They connect, and wait at the gate, which stays locked. */
 static void start_writers(struct run *run)
 {
     atomic_store(&run->begun, 0);
@@ -232,7 +233,6 @@ static void start_writers(struct run *run)
         nap(NS_PER_MS);
     run->start_ns = clk_now_ns();
     run->end_ns = run->start_ns + (uint64_t)((run->plan.warmup_s + run->plan.duration_s) * 1e9);
-    (void)pthread_mutex_unlock(&run->gate);
 }
 
 void run_writers(struct run *run, struct result *result)
@@ -245,6 +245,7 @@ void run_writers(struct run *run, struct result *result)
     timeline_init(&result->timeline, run->plan.warmup_s + run->plan.duration_s);
     start_writers(run);
     cpu_s = machine_own_cpu_s();
+    (void)pthread_mutex_unlock(&run->gate);
     if (run->plan.html != NULL)
         usage_start(&result->usage, run, 2 * result->timeline.every_s);
     until_ns = watch(run, result, &warm) + 1;
@@ -261,7 +262,8 @@ void run_writers(struct run *run, struct result *result)
     tally_all(run, until_ns, &result->tally);
     timeline_add(&result->timeline, &result->tally);
     result->whole_s = result->tally.seconds;
-    result->own_share = result->own_cpu_s / result->whole_s / machine_cores();
+    if (result->sent > 0)
+        result->own_share = result->own_cpu_s / result->whole_s / machine_cores();
     if (warm.seconds > 0 && warm.seconds < result->whole_s)
         tally_subtract(&result->tally, &warm);
 }

@@ -131,7 +131,7 @@ def site(tmp_path_factory):
 # ---- Programs ------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("protocol", ["native", "http"])
+@pytest.mark.parametrize("protocol", ["native", "http", "messages"])
 @pytest.mark.parametrize("who", ["admin", "admin.crt"])
 def test_the_load_generator_logs_in(site, who, protocol):
     result = site.load(who, "--protocol", protocol, "--db", f"{who}-{protocol}", "--duration", "0.3",
