@@ -2,6 +2,7 @@
 import concurrent.futures
 import json
 import re
+import socket
 import ssl
 import time
 import urllib.error
@@ -10,7 +11,7 @@ import urllib.request
 import pytest
 
 from fleet import LOGS, PASSPHRASE, Fleet
-from lab import run
+from lab import NETWORK, run
 from releases import BROKEN, FIRST, NEXT, ROOT, TODAY
 
 long = pytest.mark.long
@@ -22,7 +23,10 @@ PRESS = {"name": "press", "roles": ["writer"], "databases": ["plant"], "limits":
 @pytest.fixture(scope="module")
 def fleet(lab):
     fleet = Fleet(lab)
-    fleet.sites["s1"]["millrace_clients"] = [DEVICE, PRESS]
+    fleet.sites["s1"]["millrace_clients"] = [DEVICE, PRESS, *({**PRESS, "name": name} for name in ("udp", "tcp"))]
+    fleet.sites["s1"]["millrace_settings"] = {
+        "udp": {"port": 8089, "database": "plant", "allow": [f"{NETWORK}.1.0/24", "fd00::/8"]},
+        "tcp": {"port": 9009, "database": "plant", "allow": f"{NETWORK}.1.1, {NETWORK}.2.1"}}
     fleet.hosts["s1n3"]["millrace_backup_schedule"] = "yearly"
     if "s2" in fleet.sites:
         fleet.sites["s2"]["millrace_version"] = FIRST
@@ -81,6 +85,14 @@ def test_one_run_makes_sites_that_take_and_answer_rows(fleet):
     for host in fleet.hosts_of("s2"):  # For a later test. The clock is this machine's: -x leaves it alone.
         fleet.lab.ssh(host, "sudo systemd-run --quiet chronyd -n -x")
     assert fleet.lab.ssh("s1n2", "sudo millrace status").count(" up ") == 3
+
+
+def test_lines_over_udp_and_tcp_pass_firewall_and_unit(fleet):
+    for name, kind, port in (("udp", socket.SOCK_DGRAM, 8089), ("tcp", socket.SOCK_STREAM, 9009)):
+        with socket.socket(type=kind) as sender:
+            sender.connect((fleet.lab.addresses()["s1n2"], port))
+            sender.sendall(f"plain,over={name} v=1\n".encode())
+        fleet.lab.wait("s1n2", f"sudo millrace query --db plant --table plain | grep {name}")
 
 
 def test_a_second_run_changes_nothing(fleet):
