@@ -158,8 +158,8 @@ def test_the_admin_socket_of_a_follower_reaches_the_whole_site(site):
 
 # By the first column of the table.
 OPERATIONS = {
-    "`/ping`, `/health`, `/ready`": lambda site, who: [
-        site.get(who, path) for path in ("/ping", "/health", "/ready")],
+    "`/ping`, `/health`, `/ready`, `/settings`": lambda site, who: [
+        site.get(who, path) for path in ("/ping", "/health", "/ready", "/settings")],
     "`/metrics`, `/status`, `millrace status`": lambda site, who: [
         site.get(who, "/metrics"), site.get(who, "/status", port=site.node.admin), site.run(who, "status")],
     "queries, exports": lambda site, who: [
@@ -383,3 +383,29 @@ def test_clients_outlive_restart_rejoin_and_restore(make_cluster, tmp_path):
     cluster.start()
     wait_until(lambda: write() == 204, "the restored site does not know the token")
     assert site.admin("role", "list", "--json") == clients
+
+
+def test_query_shows_and_changes_what_a_client_may_and_policies_have_the_rights_of_their_database(site):
+    def query(who, q):
+        return site.request(who, "/query", data=f"q={q}")
+
+    site.add("miller", "writer", "--db", "mill")
+    assert query("nobody", "SHOW DATABASES").status == 401
+    for who, q in [("reader", "CREATE DATABASE mill"), ("miller", "CREATE DATABASE other"),
+                   ("miller", "CREATE DATABASE mill WITH DURATION 1d"), ("miller", "SHOW RETENTION POLICIES ON plant"),
+                   ("miller", "CREATE DATABASE mill; DROP DATABASE mill"),
+                   ("writer", "CREATE RETENTION POLICY r ON plant DURATION 1d"),
+                   ("writer", "ALTER RETENTION POLICY autogen ON plant DURATION 1d")]:
+        wait_until(lambda: query(who, q).status == 403, f"{who} may {q}")
+    assert "values" not in query("miller", "SHOW DATABASES").text
+    assert '[["mill"]]' in query("miller", "CREATE DATABASE mill; SHOW DATABASES").text
+    site.admin("db", "create", "mill/own")
+    assert "same right" in query("admin", "CREATE RETENTION POLICY r ON mill DURATION INF").text
+    assert "own" not in query("miller", "SHOW DATABASES; SHOW RETENTION POLICIES ON mill").text
+    for policy, database in ("r", "mill/r"), ("own", "mill"):
+        assert site.get("miller", f"/write?db=mill&rp={policy}", data=f"{policy} v=4711i")
+        assert "4711" in site.admin("query", "--db", database, "--table", policy, "--format", "csv")
+        assert site.run("miller", "write", "-", "--db", f"mill/{policy}", data=ROW) == (policy == "r")
+    assert "error" not in query("admin", "DROP DATABASE mill").text
+    wait_until(lambda: query("miller", "CREATE DATABASE mill").status == 403, "a writer undoes a drop")
+    site.admin("role", "drop", "miller")
