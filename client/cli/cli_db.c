@@ -496,11 +496,11 @@ static int parse_option(struct arguments *arguments, int option)
 
 static int check(const struct arguments *arguments)
 {
-    bool lists = arguments->verb && strcmp(arguments->verb, "list") == 0;
-    bool alters = arguments->verb && strcmp(arguments->verb, "alter") == 0;
+    bool lists = strcmp(arguments->verb, "list") == 0;
+    bool alters = strcmp(arguments->verb, "alter") == 0;
     bool sets = arguments->sets_retention || arguments->sets_bytes || arguments->sets_series;
 
-    if (!arguments->verb)
+    if (*arguments->verb == '\0')
         return cli_usage("db", "want create, alter, drop or list");
     if (!lists && !alters && strcmp(arguments->verb, "create") != 0 &&
         strcmp(arguments->verb, "drop") != 0)
@@ -541,7 +541,7 @@ int cli_db(int argc, char **argv)
         }
         code = parse_option(&arguments, option);
     }
-    arguments.verb = optind < argc ? argv[optind++] : NULL;
+    arguments.verb = optind < argc ? argv[optind++] : "";
     arguments.name = optind < argc ? argv[optind++] : NULL;
     if (code == CLI_OK && optind < argc)
         code = cli_usage("db", "what is \"%s\"?", argv[optind]);

@@ -152,7 +152,7 @@ def test_troubles_under_load_lose_and_double_nothing(make_cluster):
         writer = WRITERS[len(verified) % len(WRITERS)]
         load = Library(cluster, database) if writer == "library" else Generator(cluster, database, writer)
         try:
-            wait_until(lambda: cluster.run("query", "--db", database, "--table", "load_rows", "--limit", "1",
+            wait_until(lambda: cluster.run("query", "--db", database, "--table", "load_rows", "--agg", "count",
                                            "--format", "csv").stdout.count("\n") > 1, "the load does not begin")
             for trouble in chaos.chance.sample(Chaos.TROUBLES, len(Chaos.TROUBLES)):
                 node = chaos.chance.choice(cluster.nodes)
