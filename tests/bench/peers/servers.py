@@ -180,13 +180,14 @@ class Node(Database):
 
     def bytes_a_value(self, points: int) -> float:
         """Of one node's segments: what no seal has taken in yet stands in the log."""
-        time.sleep(1)
-        shards = json.loads(ask(self.admin, "/status"))["shards"]
-        rows, sealed, size = (sum(shard[what] for shard in shards)
-                              for what in ("rows", "segment_rows", "segment_bytes"))
-        if not sealed:
-            raise RuntimeError(f"{self.name} has sealed nothing: give it more --rows")
-        return size / (points * sealed / rows)
+        for _ in range(DEADLINE_S):
+            time.sleep(1)
+            shards = json.loads(ask(self.admin, "/status"))["shards"]
+            rows, sealed, size = (sum(shard[what] for shard in shards)
+                                  for what in ("rows", "segment_rows", "segment_bytes"))
+            if sealed:
+                return size / (points * sealed / rows)
+        raise RuntimeError(f"{self.name} has sealed nothing: give it more --rows")
 
     def query(self, question: Question, from_s: int, to_s: int) -> int:
         where = ["--where", "=".join(question.where)] if question.where else []
