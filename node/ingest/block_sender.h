@@ -91,7 +91,8 @@ void block_sender_fini(struct block_sender *sender);
  * database, and this one may be new (`id` is BLOCK_ID_NONE). */
 MUST_CHECK enum err block_sender_check_series(const struct block_sender *sender,
                                               struct slice database, uint32_t id);
-/** Get the handle of a series for the following rows. `cache_tag` is returned with its id. One without an id may cut the block. */
+/** Get the handle of a series for the following rows. `cache_tag` is returned with its id. One
+ * without an id may cut the block. */
 MUST_CHECK enum err block_sender_series(struct block_sender *sender, const void *key,
                                         size_t key_size, size_t table_key_size, uint64_t key_hash,
                                         uint32_t id, uint64_t cache_tag, uint32_t *ret_handle);

@@ -72,6 +72,20 @@ static void run_loop(void)
     CHECK(poll(&ready, 1, 0) == 0);
 }
 
+/* Rows that cannot be sent get their answers all the same, and the client closes. */
+static void run_without_a_site(struct fake_site *site)
+{
+    struct millrace_options options = {.nodes = fake_site_nodes(site), .timeout_ms = 50};
+
+    CHECK(millrace_messages_open(&options, NULL, &messages) == MILLRACE_OK);
+    for (uint64_t server = 1; server <= 3; server++)
+        fake_site_kill(site, server);
+    for (uint32_t number = WRITTEN; number < ROWS; number++)
+        CHECK(put(number) == MILLRACE_OK);
+    CHECK(put(1) == MILLRACE_UNAVAILABLE);
+    CHECK(millrace_messages_close(messages) == MILLRACE_UNAVAILABLE);
+}
+
 int main(void)
 {
     uint64_t seed = seed_of_run("messages_stress");
@@ -97,6 +111,7 @@ int main(void)
         CHECK(i == ROWS || answers[i] == 1);
         CHECK(fake_site_stored(site, i) == (i % BAD_EVERY != 0));
     }
+    run_without_a_site(site);
     fake_site_stop(site);
     return 0;
 }
