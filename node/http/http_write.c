@@ -49,7 +49,8 @@ static enum err read_precision(const struct http_conn *conn, int64_t *ret_unit_n
     return ERR_OK;
 }
 
-/* Read the parameters that say how to write. `consistency` and `no_sync` change nothing: a write is acknowledged when a majority has it on disk, and every later query sees it. */
+/* Read the parameters that say how to write. `consistency` and `no_sync` change nothing: a write is
+ * acknowledged when a majority has it on disk, and every later query sees it. */
 static enum err read_manner(struct http_conn *conn)
 {
     char value[HTTP_URL_MAX + 1];

@@ -22,7 +22,8 @@ void line_ports_tick(struct worker *worker, uint64_t now_ms);
 void line_ports_drain(struct worker *worker);
 /** Whether all that has come is stored or refused. */
 bool line_ports_are_idle(const struct worker *worker);
-/** After line_ports_drain(): give up what is left. Handles count in worker->closing until they are closed. */
+/** After line_ports_drain(): give up what is left. Handles count in worker->closing until they are
+ * closed. */
 void line_ports_close(struct worker *worker);
 /** After the loop has ended. */
 void line_ports_fini(struct worker *worker);

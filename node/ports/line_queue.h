@@ -4,8 +4,8 @@
  *     line_queue_add() --> waits --> has a slot: the ingest has it --> stored, or refused for good
  *                                         ^-- a pause <-- an error that may pass --'
  *
- * PIECES   A piece is whole lines of one source. It keeps the time at which it came, so a second try
- *          makes the same rows, also of lines without a time.
+ * PIECES   A piece is whole lines of one source. It keeps the time at which it came, so a second
+ *          try makes the same rows, also of lines without a time.
  * RIGHTS   With access.required each try is judged as a write of the client "udp" or "tcp".
  * MEMORY   Pieces and their requests count in the budget of ingest. The caller keeps to
  *          line_queue_room(), which leaves most of that budget to the rows: text that filled it
@@ -48,8 +48,8 @@ bool line_queue_admits(const struct line_queue *queue, const struct sockaddr_sto
                        struct line_source *ret_source);
 /** How many more bytes of text it should be given now. */
 uint64_t line_queue_room(const struct line_queue *queue);
-/** Add a piece: copies of `head` and `tail`, joined. `owner` may be NULL. False: there is no memory,
- * and it was dropped. */
+/** Add a piece: copies of `head` and `tail`, joined. `owner` may be NULL. False: there is no
+ * memory, and it was dropped. */
 bool line_queue_add(struct line_queue *queue, const struct line_source *source, struct slice head,
                     struct slice tail, void *owner);
 /** Several times a second: go on with the pieces whose pause is over. */

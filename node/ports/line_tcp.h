@@ -26,7 +26,8 @@ void line_tcp_tick(struct line_tcp *tcp, uint64_t now_ms);
 void line_tcp_drain(struct line_tcp *tcp);
 /** Whether all connections have ended, with their lines. */
 bool line_tcp_is_idle(const struct line_tcp *tcp);
-/** After line_tcp_drain(): give up what is left. Handles count in worker->closing until they are closed. */
+/** After line_tcp_drain(): give up what is left. Handles count in worker->closing until they are
+ * closed. */
 void line_tcp_close(struct line_tcp *tcp);
 /** After the loop has ended. */
 void line_tcp_free(struct line_tcp *tcp);
