@@ -186,6 +186,14 @@ static size_t recognize(struct encoding_reader *reader, const uint8_t *first, si
     return 0;
 }
 
+bool encoding_is_wide(struct slice start)
+{
+    struct encoding_reader reader = {0};
+
+    (void)recognize(&reader, (const uint8_t *)start.data, start.size);
+    return reader.width > 1;
+}
+
 /* A surrogate that is alone is put like a character, which is not valid UTF-8. */
 static void put_unit(struct encoding_reader *reader, uint32_t unit, struct bytes *out)
 {

@@ -46,6 +46,9 @@ void encoding_put_latin1(struct bytes *out, struct slice text);
  * Latin-1. */
 void encoding_put_json(struct bytes *out, struct slice text);
 
+/** Whether a text with this start is UTF-16 or UTF-32, as encoding_read() judges. */
+bool encoding_is_wide(struct slice start);
+
 /** A text that comes in pieces. A zeroed struct is at its start. */
 struct encoding_reader {
     uint8_t width; /* Bytes of a unit: 1, 2 (UTF-16) or 4 (UTF-32); 0: not known yet. */

@@ -9,7 +9,8 @@
  *
  *   names    \, \= and "\ " are the bare byte, and so is \" in tables and fields. A backslash
  *            before anything else is itself. With `v3`, as in InfluxDB 3, \\ is one backslash, and
- *            \" and a table's \= stay as they are. No name or tag value is empty, no name has a NUL.
+ *            \" and a table's \= stay as they are. No name or tag value is empty. No name has a
+ *            NUL.
  *   text     UTF-8, or as `encoding` says. A byte order mark before a line is passed over.
  *   values   float: 1.5 1. .5 -1e3; integer: 1i; unsigned: 1u; boolean: t T true True TRUE f F
  *            false False FALSE; string: "...", in which \" and \\ are escapes and newlines are

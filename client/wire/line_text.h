@@ -20,7 +20,8 @@ MUST_CHECK enum err line_text_check_name(const char *what, struct slice name);
 /** The same for a table and the names of its tags. */
 MUST_CHECK enum err line_text_check_head(struct slice table, const struct tag *tags, size_t count);
 
-/** The same for the table and fields of a DECLARE frame. One that is malformed passes: the meta group refuses it. ERR_NO_MEMORY. */
+/** The same for the table and fields of a DECLARE frame. One that is malformed passes: the
+ * meta group refuses it. ERR_NO_MEMORY. */
 MUST_CHECK enum err line_text_check_declare(const void *payload, size_t size);
 
 /** Check the line at parser->raw, which was parsed into `line`. Latin-1 is parsed again as UTF-8.

@@ -14,7 +14,8 @@ struct quote {
     char text[QUOTE_MAX + 4]; /* Ends with "..." if it was cut. */
 };
 
-/** Quote at most QUOTE_MAX bytes, cut between UTF-8 characters. Control bytes and those that are not UTF-8 become '?'. */
+/** Quote at most QUOTE_MAX bytes, cut between UTF-8 characters. Control bytes and those that are
+ * not UTF-8 become '?'. */
 struct quote quote(struct slice bytes);
 
 #endif

@@ -247,6 +247,11 @@ static void read_bytes(struct conn *of, const uint8_t *bytes, size_t size)
         finish(conn);
         return;
     }
+    if (!conn->had_line && conn->rest.size == 0 && encoding_is_wide((struct slice){text, size})) {
+        line_source_drop(&conn->source, size, "this is UTF-16; send UTF-8, or use HTTP");
+        finish(conn);
+        return;
+    }
     if (conn->skips) {
         const char *newline = memchr(text, '\n', size);
         size_t skipped = newline == NULL ? size : (size_t)(newline - text) + 1;

@@ -1,0 +1,169 @@
+"""Names and text: NULs, encodings, backslashes and long lines at each door, and what the first release stored."""
+import base64
+import gzip
+import json
+import os
+import pathlib
+import random
+import shutil
+import socket
+import subprocess
+
+import pytest
+
+import odd_lines
+from cluster import BIN, ENVIRONMENT, Cluster, total, wait_until
+
+OLD = os.environ.get("MILLRACE_OLD_BIN")
+MIB = 1 << 20
+needs_old = pytest.mark.skipif(not OLD, reason="MILLRACE_OLD_BIN names no programs of the first release")
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    cluster = Cluster(tmp_path_factory.mktemp("text"), nodes=1, shards=1, workers=1)
+    try:
+        cluster.nodes[0].start(*(f"--set={port}.{setting}" for port in ("udp", "tcp") for setting in (
+            f"port={cluster.base + 4}", "database=port", "precision=ns", "allow=127.0.0.1")))
+        cluster.wait_ready()
+        yield cluster
+    finally:
+        codes = cluster.close()
+    assert codes == [0], cluster.nodes[0].tail()
+    shutil.rmtree(cluster.dir)
+
+
+def run(cluster, *arguments, data=b"", code=0, **environment):
+    """What a command prints, as bytes."""
+    result = subprocess.run([BIN / "millrace", *arguments, "--node", cluster.natives()], input=data, timeout=120,
+                            capture_output=True, env=dict(ENVIRONMENT, **environment), check=False)
+    assert result.returncode == code, result.stderr
+    return result.stderr if code else result.stdout
+
+
+def lines(cluster, database):
+    return sorted(run(cluster, "export", "--db", database).splitlines())
+
+
+def refusals(node, path, body):
+    status, answer = node.post(path, body)
+    assert status == 400, answer
+    return {line["line_number"]: line["error_message"] for line in json.loads(answer)["lines"]}
+
+
+def write(node, path, body):
+    wait_until(lambda: node.post(path, body)[0] == 204, "it is not taken")
+
+
+def long_line(size, at=1):
+    return b'm s="' + base64.b64encode(random.Random(at).randbytes(size))[:size - 8] + b'" %d' % at
+
+
+def test_odd_lines_are_read_as_influxdb_does_or_for_a_reason(site):
+    cases = [json.loads(line) for line in odd_lines.GOLDEN.read_text().splitlines()]
+    assert [(case["line"], case["precision"]) for case in cases] == odd_lines.LINES
+    for case, ours in zip(cases, odd_lines.of_millrace(site)):
+        assert odd_lines.text(ours) == odd_lines.text(case.get("millrace", case["influxdb"])), case
+
+
+def test_refusals_name_line_and_cause_over_http_and_in_the_library(site):
+    bad = {b"a\0 v=1": 'table name "a?" has a NUL', b"m,b\0=x v=1": 'tag name "b?" has a NUL',
+           b"m c\0=1": 'field name "c?" has a NUL', b"m,t=K\xf6ln v=1": "Latin-1",
+           b"m,url=%s v=1" % (b"x" * 1025): 'tag "url": its value has 1025 bytes, at most 1024',
+           b"m%s v=1" % b"".join(b",t%d=%s" % (i, b"x" * (1000 + i)) for i in range(17)):
+               '16384 bytes; its longest tag is "t16"'}
+    body = b"\n".join([*bad, b"m v=1 1"])
+    said = refusals(site.nodes[0], "/write?db=bad", body)
+    printed = run(site, "write", "--db", "bad2", data=body, code=1).decode()
+    for number, cause in enumerate(bad.values(), 1):
+        assert cause in said[number] and f"line {number}: {said[number]}" in printed
+    assert lines(site, "bad") == lines(site, "bad2") == [b"m v=1 1"]
+    assert "database is not UTF-8" in refusals(site.nodes[0], "/write?db=K%F6ln", b"m v=1")[1]
+
+
+def test_every_encoding_gives_the_same_rows(site):
+    node, text = site.nodes[0], 'maß,ort=Köln preis="5 €" %d'
+    ways = [("utf-8-sig", "", {}), ("utf-16", "", {}), ("utf-16-be", "", {}), ("cp1252", "latin1", {}),
+            ("utf-8", "latin1", {}), ("cp1252", "", {"Content-Type": 'text/plain; Charset="ISO-8859-1"'})]
+    for at, (encoding, asked, headers) in enumerate(ways):
+        assert node.post(f"/write?db=same&encoding={asked}", (text % at).encode(encoding), headers)[0] == 204
+    assert node.post("/api/v3/write_lp?db=same&precision=ns&accept_partial=false",
+                     gzip.compress((text % 6).encode("utf-16")), {"Content-Encoding": "gzip"})[0] == 204
+    run(site, "write", "--db", "same", data=(text % 7).encode("cp1252"), MILLRACE_ENCODING="latin1")
+    assert lines(site, "same") == [(text % at).encode() for at in range(8)]
+    assert "invalid encoding" in node.post("/write?db=same&encoding=koi8", b"m v=1")[1]
+
+
+def test_utf16_is_read_from_a_datagram_and_named_on_a_stream(site):
+    address, text = ("127.0.0.1", site.base + 4), 'm s="温" 1\n'
+    with socket.create_connection(address) as stream:
+        stream.sendall(text.replace("1", "2").encode("utf-16"))
+        wait_until(lambda: "this is UTF-16" in site.nodes[0].tail(), "it is not named")
+    with socket.socket(type=socket.SOCK_DGRAM) as sender:
+        sender.sendto(text.encode("utf-16"), address)
+    wait_until(lambda: site.run("export", "--db", "port").stdout == text, "it is not read")
+
+
+def test_the_route_decides_on_two_backslashes(site):
+    for at, path in enumerate(["/write?", "/api/v3/write_lp?precision=ns&", "/write?"]):
+        assert site.nodes[0].post(path + "db=slash", rb"m,p=C:\\x v=1 %d" % at)[0] == 204
+    assert lines(site, "slash") == [rb"m,p=C:\\x v=1 0", rb"m,p=C:\\x v=1 2", rb"m,p=C:\x v=1 1"]
+
+
+def test_the_longest_line_is_stored_exported_and_imported(site):
+    grows = b'n s="' + b"\\a" * (MIB // 2 - 3) + b'"'  # Its export has a time, and each backslash twice.
+    said = refusals(site.nodes[0], "/write?db=long", b"\n".join([long_line(MIB), long_line(MIB + 1, 2), grows]))
+    assert list(said) == [2] and str(MIB) in said[2]
+    stored = lines(site, "long")
+    assert len(stored) == 2 and stored[0] == long_line(MIB)
+    for form in ("lp", "jsonl"):
+        run(site, "import", "--db", form, "--format", form, "-",
+            data=run(site, "export", "--db", "long", "--format", form))
+        assert lines(site, form) == stored
+
+
+def check_old_names(cluster):
+    def values(table, *arguments):
+        rows = json.loads(run(cluster, "query", "--db", "old", "--table", table, "--json", *arguments).decode())
+        return [{name: value for name, value in row.items() if name != "time"} for row in rows]
+
+    assert values("m") == [{"t␀a": "x", "t␀b": "y", "v": 1, "v␀": 2}]
+    for _ in range(2):  # The second answer may come from a cache.
+        assert values("m", "--last", "--field", "v␀", "--where", "t␀a=x")[0]["v␀"] == 2
+    assert values("m", "--agg", "sum", "--group-by", "t␀b") == [{"t␀b": "y", "v": 1, "v␀": 2}]
+    assert values("m", "--labels") == [{"label": "t␀a"}, {"label": "t␀b"}]
+    assert values("m", "--values", "t␀a") == [{"t␀a": "x"}]
+    assert values("m␀") == [{"v": 3}]
+    assert [row["v␀"] for row in values("alike")] == [4, 5]
+    assert values("latin") == [{"ort": "Köln", "s": "°"}]
+
+
+@needs_old
+def test_what_the_first_release_takes_is_applied_read_and_moved(make_cluster):
+    cluster = make_cluster(shards=1, workers=1, settings="storage: {seal_bytes: 1MiB}\n")
+    old, new = cluster.nodes[0], cluster.nodes[1]
+    old.bin = pathlib.Path(OLD).resolve()
+    cluster.start()
+    body = (b'm,t\0a=x,t\0b=y v=1,v\0=2 1\nm\0 v=3 1\nlatin,ort=K\xf6ln s="\xb0" 1\n'
+            + "alike v\0=4 1\nalike v␀=5 2".encode())
+    write(old, "/write?db=old", body)
+    write(new, "/write?db=long", long_line(MIB))
+    write(new, "/write?db=long", long_line(MIB, 2))
+    wait_until(lambda: min(total(cluster, "segments")) > 0, "nothing is sealed")
+    cluster.wait_equal()
+    assert cluster.run("export", "--db", "long", "--consistency", "any", node=old).stdout.encode().splitlines() == [
+        long_line(MIB), long_line(MIB, 2)]
+
+    assert old.stop() == 0
+    old.bin = BIN
+    old.start("--set", "databases.encoding=bytes", "--set", "limits.body_bytes=64KiB")
+    cluster.wait_ready()
+    write(old, "/write?db=old", b'latin,ort=K\xf6ln s="\xb0" 1')  # An old device stays in its series.
+    check_old_names(cluster)
+    stored = lines(cluster, "old")
+    assert [line for line in stored if line[:1] != b"#"] == sorted(body.replace(b"\0", "␀".encode()).splitlines())
+    for form in ("lp", "jsonl"):
+        export = run(cluster, "export", "--db", "old", "--format", form)
+        assert form == "lp" or all(json.loads(line.decode()) for line in export.splitlines())
+        run(cluster, "import", "--db", form, "--format", form, "-", data=export)
+        assert lines(cluster, form) == stored
