@@ -135,7 +135,8 @@ static enum err begin(struct http_conn *conn)
     err = influxql_begin(query, (struct slice){text, strlen(text)});
     if (err != ERR_OK)
         return err;
-    /* A link or a picture in any web page makes such a request, and no Origin tells of it. Other clients have to pass: python3-influxdb sends any statement by GET. */
+    /* A link or a picture in any web page makes such a request, and no Origin tells of it. Other
+     * clients have to pass: python3-influxdb sends any statement by GET. */
     if (query->changes && own->from_browser && conn->parser.method != HTTP_POST)
         return err_set(ERR_DENIED, "a GET of a browser changes nothing: send a POST");
     own->task = handlers->site->task_new(handlers->ctx, &conn->request.key, query);

@@ -26,7 +26,8 @@ struct http_route {
 
 /** Find the route of the request. Never NULL, since there is one for "not found" too. */
 const struct http_route *http_route_find(const struct http_conn *conn);
-/** For begin() and end(): the request waits, and the same function is called again when the server is woken. */
+/** For begin() and end(): the request waits, and the same function is called again when the server
+ * is woken. */
 void http_route_hold(struct http_conn *conn);
 /** Answer with an error that does not come from a write: {"code", "message", "error"}. */
 void http_route_error(struct http_conn *conn, unsigned status, const char *headers,

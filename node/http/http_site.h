@@ -23,7 +23,8 @@ struct http_site {
     enum err (*hold)(uint64_t *counted, uint64_t bytes);
     /* The query has begun, and is borrowed until task_free(). NULL: there is no memory. */
     struct query_task *(*task_new)(void *ctx, const struct access_key *key, struct influxql *query);
-    /* Go on, until the query is `done`. An error ends the task: ERR_DENIED, or one that may pass. */
+    /* Go on, until the query is `done`. An error ends the task: ERR_DENIED, or one that may
+     * pass. */
     enum err (*task_step)(struct query_task *task);
     void (*task_free)(struct query_task *task);
 };
