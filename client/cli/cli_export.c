@@ -13,6 +13,7 @@
 #include "client/cli/cli_file.h"
 #include "client/cli/cli_progress.h"
 #include "client/cli/cli_select.h"
+#include "client/cli/cli_typo.h"
 #include "storage/base/clk.h"
 
 static const char usage[] =
@@ -225,6 +226,8 @@ static int export_table(struct export *export, const char *table)
     if (ferror(export->printer.out))
         return cli_error("export", CLI_FAILED, "%s cannot be written: %s",
                          export->path ? export->path : "standard output", strerror(errno));
+    if (got == MILLRACE_OK && export->select.table && export->rows == 0)
+        cli_typo_note("export", export->m, &export->query, NULL, false);
     return got == MILLRACE_OK ? CLI_OK : cli_failed("export", export->m, got);
 }
 
@@ -253,6 +256,7 @@ static int export_tables(struct export *export, const struct millrace_result *ta
             continue;
         printed++;
         code = export_table(export, table);
+        export->query.table = NULL;
     }
     if (count == 0)
         return cli_error("export", CLI_FAILED,

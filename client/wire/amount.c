@@ -54,7 +54,7 @@ static bool take_part(const char **text, struct part *part)
 {
     const char *at = *text;
 
-    *part = (struct part){0};
+    *part = (struct part){.word = {at, 0}};
     if (!is_digit(*at))
         return false;
     for (; is_digit(*at); at++)

@@ -111,6 +111,7 @@ def test_an_export_of_victoriametrics(site):
     ("write", "time,v\n", 1, "--format csv"),
     ("import --table t", "PK\3\4....", 1, "save it as CSV"),
     ("import --format csv", "time,v:float\n", 2, "--table"),
+    ("export --db start --table t --where dya=mo", "", 0, '"day"'),
     ("import --zone Berlin", "", 2, "Europe/Berlin")])
 def test_a_slip_is_named_with_its_way_out(site, command, data, code, said):
     result = site.run(*command.split(), data=data)

@@ -1,6 +1,7 @@
 #include "client/cli/read/cutter.h"
 
 enum { AT_START, IN_PLAIN, IN_QUOTES, AT_QUOTE, AT_ESCAPE };
+enum { PLAIN_MAX = 4096 }; /* A text may have no line feed at all. */
 
 static size_t cut(struct cutter *cutter, size_t size)
 {
@@ -17,8 +18,24 @@ static size_t cut_first_line(struct cutter *cutter, struct slice text)
     return cut(cutter, cutter->first_line);
 }
 
+/* The size of the first line, if nothing in it needs a closer look; else 0. */
+static size_t plain_line(struct slice text)
+{
+    const char *end = memchr(text.data, '\n', text.size < PLAIN_MAX ? text.size : PLAIN_MAX);
+    size_t size = end == NULL ? 0 : (size_t)(end - text.data);
+
+    if (size == 0 || memchr(text.data, '"', size) != NULL ||
+        memchr(text.data, '\r', size - 1) != NULL)
+        return 0;
+    return size + 1;
+}
+
 size_t cutter_csv(struct cutter *cutter, struct slice text, bool more, char separator, bool lone_cr)
 {
+    size_t plain = cutter->seen == 0 ? plain_line(text) : 0;
+
+    if (plain > 0)
+        return cut(cutter, plain);
     for (; cutter->seen < text.size; cutter->seen++) {
         size_t size = cutter->seen + 1;
         char c = text.data[cutter->seen];

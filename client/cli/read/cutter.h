@@ -7,7 +7,7 @@
  *
  * A damaged record takes no good line with it. One with a quote that is not closed ends with its
  * first line. An object that is not closed ends before the next line that begins with a brace.
- * No byte is looked at more than twice, however the text is cut into pieces.
+ * The work is linear in the size of the text, however that is cut into pieces.
  *
  * Thread    The caller's.
  */

@@ -165,8 +165,12 @@ static enum field_type type_of(const struct known_column *column)
 /* Learn from a cell that is no string. False: it stands for no value. */
 static bool weigh_cell(struct draft *draft, struct slice name, struct slice text)
 {
-    enum cell_look look = cell_look(text);
+    enum cell_look look;
 
+    if (draft->saw_point && text.size > 0 && *text.data >= '0' && *text.data <= '9' &&
+        memchr(text.data, ',', text.size) == NULL)
+        return true; /* The usual number, which shows nothing new. */
+    look = cell_look(text);
     draft->saw_point |= look == CELL_POINT;
     draft->saw_comma |= look == CELL_COMMA;
     if (look == CELL_MISSING && text.size > 0)

@@ -35,7 +35,7 @@ struct intake_options {
     enum encoding encoding;
 };
 
-/** Where rows go. ERR_INVALID, ERR_LIMIT and ERR_TYPE_CONFLICT refuse a row; others end the text. */
+/** Where rows go. ERR_INVALID, ERR_LIMIT and ERR_TYPE_CONFLICT refuse a row; others end all. */
 struct intake_sink {
     void *ctx;
     /** Append the names of the table's tags, each with bytes_put_string(). */
