@@ -161,7 +161,7 @@ static void print_fixed(const struct cli_table *table)
     }
 }
 
-/* `shown` has a bit for each column. A name that is wider than its column gets a line of its own. */
+/* `shown` has a bit for each column. A name wider than its column gets a line of its own. */
 static void print_row(const struct cli_table *table, const struct row *row, const size_t *widths,
                       unsigned shown)
 {
