@@ -21,6 +21,7 @@
 #include "replication/raft/raft_wire.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
+#include "storage/base/probe.h"
 
 enum {
     SLOW_TICK_MS = 100,
@@ -51,6 +52,7 @@ static void collect_log(struct worker *worker)
 
     if (durable == worker->durable)
         return;
+    PROBE(log_collected, durable - worker->durable);
     worker->durable = durable;
     for (struct shard *shard = shard_first(worker); shard != NULL; shard = shard_next(shard))
         group_durable(shard->group, durable);
@@ -133,6 +135,7 @@ static void worker_turn(uv_prepare_t *prepare)
 {
     struct worker *worker = prepare->data;
 
+    PROBE(turn_ends, worker->number);
     worker->turns++;
     if (worker->phase == WORKER_CLOSING) {
         worker_send_mail(worker); /* Other workers may still wait for answers. */

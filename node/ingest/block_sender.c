@@ -8,6 +8,7 @@
 #include "node/worker/memory.h"
 #include "node/worker/worker.h"
 #include "storage/base/check.h"
+#include "storage/base/probe.h"
 #include "storage/block/block.h"
 
 enum {
@@ -288,6 +289,7 @@ static void send_block(struct sent_block *block)
     write->request.route =
         (struct route){.kind = ROUTE_WRITE, .origin = sender->worker, .done = block_answered};
     write->request.shard = sender->shard;
+    PROBE(block_sent, sender->shard);
     /* The block may be answered and freed before this returns. */
     router_write(sender->worker, &write->request);
 }

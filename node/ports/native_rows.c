@@ -19,6 +19,7 @@
 #include "client/wire/row_wire.h"
 #include "node/ingest/ingest_internal.h"
 #include "node/ports/native_internal.h"
+#include "storage/base/probe.h"
 
 struct native_run {
     struct ingest_rows rows;
@@ -65,6 +66,7 @@ static void run_done(void *ctx, const struct ingest_result *result)
     struct native_run *run = ctx;
 
     (void)result;
+    PROBE(rows_answered, run->rows.count);
     for (uint32_t at = 0; at < run->rows.count && !run->conn->gone; at++) {
         struct bytes bytes = {0};
         uint32_t from = at;
@@ -179,6 +181,7 @@ void native_rows_end(struct frame_conn *frames)
     if (run == NULL)
         return;
     conn->run = NULL;
+    PROBE(rows_taken, run->rows.count);
     native_request_begins(conn, run->size);
     ingest_rows_end(run->request);
 }

@@ -16,6 +16,7 @@
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
+#include "storage/base/probe.h"
 #include "storage/store_damage.h"
 
 /* A follower that answers "not now" leaves entries to the log. Before it does so, it keeps this
@@ -465,6 +466,7 @@ static void answer_outcome(struct shard *shard, struct write_request *request,
 {
     switch (outcome) {
     case STORE_APPLIED:
+        PROBE(block_committed, shard->number - 1);
         metric_time(METRIC_TIME_COMMIT, clk_now_ns() - request->proposed_ns);
         answer_ok(shard, request);
         break;

@@ -12,6 +12,7 @@
 #include "replication/raft/raft_wire.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
+#include "storage/base/probe.h"
 
 enum {
     /* Pause between two lines in the log about an entry that cannot be read, since a follower asks
@@ -31,6 +32,7 @@ static uint64_t io_append(void *ctx, struct group *group, const struct log_recor
     struct shard *shard = ctx;
 
     (void)group;
+    PROBE(log_queued, record->group);
     return log_port_append(shard->worker->log, record);
 }
 

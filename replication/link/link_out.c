@@ -4,6 +4,7 @@
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
+#include "storage/base/probe.h"
 
 enum {
     PROBE_MS_MAX = 2000, /* Time for the answer to a probe: well within that for a greeting. */
@@ -358,6 +359,7 @@ static void send_batch(struct link_out *out)
 
     if (out->writing || out->state.now != UP || !link_queue_take(&out->queue, batch))
         return;
+    PROBE(link_sends, out->peer.server);
     if (conn_write(&out->conn, &batch->write, batch->parts, batch->part_count, batch_done) !=
         ERR_OK) {
         link_batch_done(batch);

@@ -14,6 +14,7 @@
 #include "storage/base/log_line.h"
 #include "storage/base/mailbox.h"
 #include "storage/base/metric.h"
+#include "storage/base/probe.h"
 #include "storage/base/thread.h"
 
 static _Noreturn void end_process(enum err err)
@@ -97,14 +98,18 @@ static void list_records(struct log_writer *writer, size_t count)
 static void write_and_sync(struct log *log, struct log_record *const *records, size_t count)
 {
     uint64_t start_ns;
-    enum err err = log_write(log, records, count);
+    enum err err;
 
+    PROBE(log_taken, count);
+    err = log_write(log, records, count);
     if (err != ERR_OK)
         end_process(err);
+    PROBE(log_written, count);
     start_ns = clk_now_ns();
     err = log_sync(log);
     if (err != ERR_OK)
         end_process(err);
+    PROBE(log_synced, count);
     metric_time(METRIC_TIME_SYNC, clk_now_ns() - start_ns);
     metric_add(METRIC_LOG_WRITES, 1);
     metric_add(METRIC_LOG_SYNCS, 1);
