@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/net/conn_now.h"
 #include "client/net/refusal.h"
 #include "client/wire/message.h"
 #include "node/worker/memory.h"
@@ -271,6 +272,20 @@ static unsigned fill_parts(const struct frame_conn *frames, uv_buf_t *parts)
     return used;
 }
 
+/* ERR_OK: `write` owns the queued frames now. ERR_END: the socket has taken all of them. */
+static enum err write_out(struct frame_conn *frames, struct frame_write *write, uv_buf_t *parts)
+{
+    unsigned count = fill_parts(frames, parts);
+
+    frames->out_bytes -= conn_now_write(&frames->conn, parts, count);
+    if (frames->out_bytes == 0)
+        return ERR_END;
+    write->frames = frames;
+    write->out = frames->out;
+    write->count = frames->out_count;
+    return conn_write(&frames->conn, &write->write, parts, count, written);
+}
+
 void frame_conn_flush(struct frame_conn *frames)
 {
     struct frame_write *write;
@@ -281,16 +296,15 @@ void frame_conn_flush(struct frame_conn *frames)
         return;
     write = malloc(sizeof *write);
     parts = malloc(frames->out_count * 2 * sizeof *parts);
-    if (write == NULL || parts == NULL) {
+    if (write == NULL || parts == NULL)
         err = err_set(ERR_NO_MEMORY, "no memory for an answer");
-    } else {
-        write->frames = frames;
-        write->out = frames->out;
-        write->count = frames->out_count;
-        err = conn_write(&frames->conn, &write->write, parts, fill_parts(frames, parts), written);
-    }
+    else
+        err = write_out(frames, write, parts);
     free(parts);
-    if (err != ERR_OK) {
+    if (err == ERR_END) {
+        free(write);
+        drop_out(frames->out, frames->out_count);
+    } else if (err != ERR_OK) {
         free(write);
         frame_conn_close(frames, err_detail()); /* Drops the frames too. */
         return;

@@ -1,5 +1,6 @@
 #include <inttypes.h>
 
+#include "client/net/conn_now.h"
 #include "replication/link/link_internal.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
@@ -360,13 +361,18 @@ static void send_batch(struct link_out *out)
     if (out->writing || out->state.now != UP || !link_queue_take(&out->queue, batch))
         return;
     PROBE(link_sends, out->peer.server);
-    if (conn_write(&out->conn, &batch->write, batch->parts, batch->part_count, batch_done) !=
-        ERR_OK) {
+    /* If more is queued, batch_done() has to come and send it. */
+    if (out->queue.urgent.head == NULL && out->queue.bulk.head == NULL &&
+        conn_now_write(&out->conn, batch->parts, batch->part_count) == batch->bytes) {
+        link_batch_done(batch);
+    } else if (conn_write(&out->conn, &batch->write, batch->parts, batch->part_count, batch_done) ==
+               ERR_OK) {
+        out->writing = true;
+    } else {
         link_batch_done(batch);
         leave(out, err_detail());
         return;
     }
-    out->writing = true;
     stats->bytes_out += batch->bytes;
     metric_add(METRIC_LINK_SENT, batch->bytes);
     stats->frames_out += batch->frame_count;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "client/net/conn.h"
+#include "client/net/conn_now.h"
 #include "storage/base/bytes.h"
 
 struct end {
@@ -145,6 +146,38 @@ Test(conn, writes_all_parts_in_their_order)
     cr_assert_eq(server.ended, ERR_END);
     cr_assert_eq(client.writes_done, 2);
     cr_assert_eq(client.conn.queued_bytes, 0);
+    close_both();
+}
+
+Test(conn, writes_at_once_until_the_socket_is_full_and_never_overtakes)
+{
+    static char text[CONN_NOW_BYTES_MAX + 1];
+    static struct conn_write write;
+    enum { SIZE = 7001, HEAD = 13 };
+    uv_buf_t parts[2] = {uv_buf_init(text, sizeof text)}, late = uv_buf_init(text, 1);
+    size_t total = 0, taken;
+
+    for (size_t i = 0; i < sizeof text; i++)
+        text[i] = (char)(i % 127);
+    connect_both();
+    cr_assert_eq(conn_now_write(&client.conn, parts, 1), 0, "too large");
+    do {
+        parts[0] = uv_buf_init(text, HEAD);
+        parts[1] = uv_buf_init(text + HEAD, SIZE - HEAD);
+        taken = conn_now_write(&client.conn, parts, 2);
+        cr_assert_eq(taken + parts[0].len + parts[1].len, SIZE);
+        total += SIZE;
+    } while (taken == SIZE);
+    cr_assert_gt(total, SIZE);
+    cr_assert_eq(conn_write(&client.conn, &write, parts, 2, written), ERR_OK);
+    conn_read(&server.conn, true);
+    while (server.got.size < total) {
+        if (client.writes_done == 0)
+            cr_assert_eq(conn_now_write(&client.conn, &late, 1), 0);
+        (void)uv_run(&loop, UV_RUN_ONCE);
+    }
+    for (size_t at = 0; at < total; at += SIZE)
+        cr_assert_arr_eq(server.got.data + at, text, SIZE);
     close_both();
 }
 
