@@ -364,101 +364,6 @@ enum err log_sync(struct log *log)
     return ERR_OK;
 }
 
-/* ---- Reading back, from any thread --------------------------------------------------------- */
-
-/* Read `size` bytes at `from`, both aligned, into new memory. The first `have` of them are in
- * `head` already. */
-static enum err read_after(const struct log *log, const struct log_file *file, uint64_t from,
-                           size_t size, const uint8_t *head, size_t have, uint8_t **ret_bytes)
-{
-    uint8_t *bytes = aligned_alloc(LOG_ALIGN, size);
-    enum err err;
-
-    if (bytes == NULL)
-        return err_set(ERR_NO_MEMORY, "log: read of %zu bytes", size);
-    if (have > 0)
-        memcpy(bytes, head, have);
-    err = log->options.disk->read(file->part.file, from + have, bytes + have, size - have);
-    if (err != ERR_OK) {
-        free(bytes);
-        return err;
-    }
-    *ret_bytes = bytes;
-    return ERR_OK;
-}
-
-static enum err damaged(const struct log *log, uint64_t position)
-{
-    return err_set(ERR_CORRUPT, "log %s/%08" PRIu32 ".log: offset %" PRIu64 ": not the entry",
-                   log->dir, log_position_file(position), log_position_offset(position));
-}
-
-static enum err read_entry(const struct log *log, const struct log_file *file, uint64_t position,
-                           uint32_t group, uint64_t index, struct buf **ret_payload)
-{
-    enum { FIRST_READ = 64 * 1024 };
-    uint64_t offset = log_position_offset(position);
-    uint64_t from = offset / LOG_ALIGN * LOG_ALIGN;
-    size_t skip = (size_t)(offset - from);
-    size_t have, need;
-    struct log_record_header header;
-    struct buf *payload = NULL;
-    uint8_t *bytes, *more;
-    enum err err;
-
-    if (offset + sizeof header > file->part.bytes)
-        return damaged(log, position);
-    have = file->part.bytes - from < FIRST_READ ? (size_t)(file->part.bytes - from) : FIRST_READ;
-    err = read_after(log, file, from, have, NULL, 0, &bytes);
-    if (err != ERR_OK)
-        return err;
-
-    memcpy(&header, bytes + skip, sizeof header);
-    err = damaged(log, position);
-    if (!log_record_plausible(&header, position, file->part.id, file->part.bytes - offset) ||
-        header.kind != LOG_ENTRY || header.group != group || header.index != index)
-        goto free_bytes;
-    need = (size_t)log_align(skip + sizeof header + header.size);
-    if (need > have) {
-        err = read_after(log, file, from, need, bytes, have, &more);
-        if (err != ERR_OK)
-            goto free_bytes;
-        free(bytes);
-        bytes = more;
-        err = damaged(log, position);
-    }
-    if (!log_record_intact(&header, bytes + skip + sizeof header))
-        goto free_bytes;
-    payload = buf_new(header.size);
-    if (payload == NULL) {
-        err = err_set(ERR_NO_MEMORY, "log: entry of %u bytes", header.size);
-        goto free_bytes;
-    }
-    memcpy(payload->bytes, bytes + skip + sizeof header, header.size);
-    payload->size = header.size;
-    *ret_payload = payload;
-    err = ERR_OK;
-
-free_bytes:
-    free(bytes);
-    return err;
-}
-
-enum err log_read(struct log *log, uint64_t position, uint32_t group, uint64_t index,
-                  struct buf **ret_payload)
-{
-    struct log_file *file = log_files_pin(log, log_position_file(position));
-    enum err err;
-
-    if (file == NULL)
-        return err_set(ERR_NOT_FOUND,
-                       "log %s: file %" PRIu32 " of group %u's entry %" PRIu64 " is gone", log->dir,
-                       log_position_file(position), group, index);
-    err = read_entry(log, file, position, group, index, ret_payload);
-    log_files_unpin(log, file);
-    return err;
-}
-
 void log_stats(struct log *log, struct log_stats *ret_stats)
 {
     (void)pthread_mutex_lock(&log->lock);
@@ -569,6 +474,8 @@ void log_close(struct log *log)
     log_files_fini(log);
     for (uint32_t g = 0; log->groups != NULL && g < log->options.groups; g++)
         free(log->groups[g].configuration);
+    for (int i = 0; i < LOG_SPANS; i++)
+        free(log->spans[i].bytes);
     free(log->groups);
     free(log->stage);
     free(log->dir);

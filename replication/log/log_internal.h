@@ -1,7 +1,8 @@
 /*
  * log_internal.h - what the files of the shared log share: for log*.c only.
  *
- *     log.c            open, write, sync, read
+ *     log.c            open, write, sync
+ *     log_read.c       entries that followers lack
  *     log_files.c      the files: make, recycle, release; the table that all threads look at
  *     log_room.c       ballast, and writes that wait for space
  *     log_recovery.c   what a start finds in them
@@ -30,6 +31,15 @@ enum {
     LOG_STAGE_BYTES = LOG_WINDOW_BYTES,
     LOG_CONFIGURATION_MAX = 64 * 1024,
     LOG_PATH_ROOM = 32, /* Bytes of a path after the directory's name. */
+    LOG_SPANS = 4,
+    LOG_SPAN_BYTES = 64 * 1024,
+};
+
+/** Bytes of a file, as they were when log_read() read them. */
+struct log_span {
+    uint64_t position; /* Aligned. */
+    uint8_t *bytes;    /* Owned. */
+    size_t size;
 };
 
 struct log_file {
@@ -103,6 +113,7 @@ struct log {
     bool preparing;        /* A thread makes a file. Others wait for it. */
     uint64_t claimed_seen; /* `claimed` at the last sync, for other threads. */
     struct log_stats stats;
+    struct log_span spans[LOG_SPANS]; /* By group, modulo their number. */
 };
 
 /* ---- log_files.c --------------------------------------------------------------------------- */

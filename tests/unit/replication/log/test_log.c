@@ -409,6 +409,34 @@ Test(log, reads_an_entry_back_at_its_position)
     fixture_free(fixture);
 }
 
+/* Each round after the first is written into bytes that were read before. */
+Test(log, reads_small_entries_back_together)
+{
+    enum { ROUNDS = 3, ENTRIES = 50 };
+    struct fixture *fixture = fixture_new(1024 * 1024);
+
+    cr_assert_eq(fixture_open(fixture), ERR_OK);
+    for (size_t first = 0; first < (size_t)ROUNDS * ENTRIES; first += ENTRIES) {
+        uint64_t reads;
+
+        for (size_t i = 0; i < ENTRIES; i++)
+            fixture_add_entry(fixture, i, 1, first + i + 1, 100);
+        cr_assert_eq(fixture_write(fixture, ENTRIES), ERR_OK);
+        cr_assert_eq(fixture_sync(fixture), ERR_OK);
+        reads = mem_disk_calls(fixture->disk, MEM_DISK_READ);
+        for (size_t i = first; i < first + ENTRIES; i++) {
+            const struct log_record *record = &fixture->written[i].record;
+            struct buf *payload = NULL;
+
+            cr_assert_eq(log_read(fixture->log, record->position, 1, i + 1, &payload), ERR_OK);
+            cr_assert(payload->size == 100 && payload->bytes[99] == fixture_byte(record, 99));
+            buf_unref(payload);
+        }
+        cr_assert_eq(mem_disk_calls(fixture->disk, MEM_DISK_READ) - reads, 1);
+    }
+    fixture_free(fixture);
+}
+
 Test(log, reads_nothing_but_the_entry_asked_for)
 {
     struct fixture *fixture = fixture_new(FILE_BYTES);
