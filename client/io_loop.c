@@ -248,7 +248,7 @@ static void stop(struct io *io)
         batch_sender_abandon(io, &io->senders[i]);
     call_abandon_all(io);
     for (uint32_t i = 0; i < io->session_count; i++)
-        session_close(io->sessions[i], "the client was closed");
+        session_close(io->sessions[i], io->shards == 0 ? "no answer" : "the client was closed");
     uv_close((uv_handle_t *)&io->tick, NULL);
     uv_close((uv_handle_t *)&io->doorbell, NULL);
 }
