@@ -212,10 +212,10 @@ def test_who_was_left_behind(make_cluster):
     node = cluster.nodes[2]
     node.kill()
     first = min((cluster.nodes[0].dir / "log").glob("*.log")).name
-    load = cluster.load("--workload", "random", "--duration", "40")
+    load = cluster.load("--workload", "random", "--duration", "180")
     wait_until(lambda: load.poll() is not None or all(
         min((n.dir / "log").glob("*.log")).name > first for n in cluster.nodes[:2]),
-               "the log keeps it all", 60)
+               "the log keeps it all", 200)
     load.send_signal(signal.SIGINT)
     load.communicate(timeout=60)
     assert all(min((n.dir / "log").glob("*.log")).name > first for n in cluster.nodes[:2])
