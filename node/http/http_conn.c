@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/net/conn_now.h"
 #include "node/http/http_cors.h"
 #include "node/http/http_internal.h"
 #include "storage/base/check.h"
@@ -116,7 +117,10 @@ static void decide(struct http_conn *conn)
         move(conn, HTTP_INFLATING);
         http_server_inflate(conn->server);
     } else if (request->complete) {
-        conn_read(&conn->conn, false);
+        /* Most senders are silent until the answer, and to stop and start reading costs system
+         * calls. So it stops only when something has come. */
+        if (conn->input.size > 0 || conn->conn.tls != NULL)
+            conn_read(&conn->conn, false);
         move(conn, HTTP_WAITING);
         request->route->end(conn);
     } else {
@@ -166,12 +170,22 @@ static void room(struct conn *of, uint8_t **ret_room, size_t *ret_size)
     *ret_size = sizeof conn->server->room;
 }
 
+static bool owes_answer(const struct http_conn *conn)
+{
+    return conn->sm.now == HTTP_WAITING || conn->sm.now == HTTP_WRITING;
+}
+
 static void read_bytes(struct conn *of, const uint8_t *bytes, size_t size)
 {
     struct http_conn *conn = CONTAINER_OF(of, struct http_conn, conn);
 
-    if (conn->sm.now == HTTP_READING)
+    if (conn->sm.now == HTTP_READING) {
         take(conn, (const char *)bytes, size);
+    } else if (owes_answer(conn)) {
+        conn_read(of, false);
+        bytes_put(&conn->input, bytes, size);
+        conn->ended = conn->input.failed;
+    }
     /* In state LINGERING the bytes are dropped. */
 }
 
@@ -184,7 +198,11 @@ static void end(struct conn *of, enum err err)
 
     if (err == ERR_VERSION)
         conn_try_write(of, demand, sizeof demand - 1);
-    if (err == ERR_INVALID && (conn->sm.now == HTTP_WAITING || conn->sm.now == HTTP_WRITING)) {
+    if (of->tls == NULL && (err == ERR_END ? owes_answer(conn) : conn->sm.now == HTTP_WAITING)) {
+        conn->ended = true; /* The request counts, and the sender may still read. */
+        return;
+    }
+    if (err == ERR_INVALID && owes_answer(conn)) {
         conn->request.keep_alive = false; /* First the answer. */
         return;
     }
@@ -194,31 +212,38 @@ static void end(struct conn *of, enum err err)
 
 /* ---- Answers ------------------------------------------------------------------------------- */
 
+static inline void put(struct http_conn *conn, const char *text)
+{
+    bytes_put(&conn->out, text, strlen(text));
+}
+
 static void put_head(struct http_conn *conn, const struct http_answer *answer)
 {
     bool old = conn->parser.http_major < 1 ||
                (conn->parser.http_major == 1 && conn->parser.http_minor == 0);
-    char head[512];
-    int size = snprintf(head, sizeof head,
-                        "HTTP/1.1 %u %s\r\nDate: %s\r\nX-Influxdb-Version: 1.8-millrace%s\r\n"
-                        "X-Influxdb-Build: OSS\r\n%s%s",
-                        answer->status, http_status_str((enum http_status)answer->status),
-                        http_server_date(conn->server), conn->server->options.version,
-                        http_cors_headers(conn),
-                        !conn->request.keep_alive ? "Connection: close\r\n"
-                        : old                     ? "Connection: keep-alive\r\n"
-                                                  : "");
+    unsigned status = answer->status;
+    char line[] = "HTTP/1.1 000 ", type[256];
 
-    CHECK(size > 0);
-    CHECK((size_t)size < sizeof head);
-    bytes_put(&conn->out, head, (size_t)size);
+    for (char *digit = line + strlen("HTTP/1.1 00"); *digit == '0'; digit--, status /= 10)
+        *digit = (char)('0' + status % 10);
+    put(conn, line);
+    put(conn, http_status_str((enum http_status)answer->status));
+    put(conn, "\r\nDate: ");
+    put(conn, http_server_date(conn->server));
+    put(conn, "\r\nX-Influxdb-Version: 1.8-millrace");
+    put(conn, conn->server->options.version);
+    put(conn, "\r\nX-Influxdb-Build: OSS\r\n");
+    put(conn, http_cors_headers(conn));
+    if (!conn->request.keep_alive)
+        put(conn, "Connection: close\r\n");
+    else if (old)
+        put(conn, "Connection: keep-alive\r\n");
     if (answer->headers != NULL)
-        bytes_put(&conn->out, answer->headers, strlen(answer->headers));
+        put(conn, answer->headers);
     if (answer->type != NULL) {
-        size = snprintf(head, sizeof head, "Content-Type: %s\r\nContent-Length: %zu\r\n",
-                        answer->type, answer->body.size);
-        CHECK(size > 0);
-        bytes_put(&conn->out, head, (size_t)size);
+        (void)snprintf(type, sizeof type, "Content-Type: %s\r\nContent-Length: %zu\r\n",
+                       answer->type, answer->body.size);
+        put(conn, type);
     }
     bytes_put(&conn->out, "\r\n", 2);
 }
@@ -238,7 +263,12 @@ void http_answer(struct http_conn *conn, const struct http_answer *answer)
     if (answer->type != NULL && conn->parser.method != HTTP_HEAD)
         bytes_put(&conn->out, answer->body.data, answer->body.size);
     part = uv_buf_init((char *)conn->out.data, (unsigned)conn->out.size);
-    if (conn->out.failed || conn_write(&conn->conn, &conn->out_write, &part, 1, written) != ERR_OK)
+    /* A request that has come already waits for the next turn: calls would nest without end. */
+    if (answer->at_once && !conn->out.failed && conn->input.size == 0 &&
+        conn_now_write(&conn->conn, &part, 1) == conn->out.size)
+        written(&conn->out_write, ERR_OK);
+    else if (conn->out.failed ||
+             conn_write(&conn->conn, &conn->out_write, &part, 1, written) != ERR_OK)
         http_conn_close(conn);
 }
 
@@ -272,7 +302,7 @@ static void written(struct conn_write *write, enum err err)
         return;
     if (conn->out.capacity > HTTP_ROOM)
         bytes_fini(&conn->out);
-    if (err != ERR_OK) {
+    if (err != ERR_OK || conn->ended) {
         http_conn_close(conn);
     } else if (!conn->request.keep_alive) {
         linger(conn);

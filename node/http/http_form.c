@@ -3,9 +3,9 @@
 /* The place of the first `sign` from `at` on, or the end. */
 static size_t find(struct slice text, size_t at, char sign)
 {
-    while (at < text.size && text.data[at] != sign)
-        at++;
-    return at;
+    const char *found = at < text.size ? memchr(text.data + at, sign, text.size - at) : NULL;
+
+    return found != NULL ? (size_t)(found - text.data) : text.size;
 }
 
 struct slice http_form_of_url(struct slice url)

@@ -87,6 +87,7 @@ struct http_conn {
     http_parser parser;
     struct bytes input; /* Owned: bytes that were read, but not parsed yet. */
     size_t input_at;
+    bool ended;          /* No more can be read: it is closed after the answer. */
     struct bytes packed; /* Owned: bytes that were parsed, but not inflated yet. */
     size_t packed_at;
     struct bytes out; /* Owned: the answer. */
@@ -147,6 +148,7 @@ struct http_answer {
     const char *type;    /* The Content-Type; NULL: there is no body. */
     const char *headers; /* Further headers, each with \r\n; "" or NULL: none. */
     struct slice body;   /* Copied. */
+    bool at_once;        /* The request may be reset before http_answer() returns. */
 };
 
 /** Answer the current request, which is complete. */

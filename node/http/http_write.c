@@ -349,7 +349,7 @@ static void answer_result(struct http_conn *conn, const struct ingest_result *re
     struct bytes body = {0};
 
     if (status == HTTP_STATUS_NO_CONTENT) {
-        http_answer(conn, &(struct http_answer){.status = status});
+        http_answer(conn, &(struct http_answer){.status = status, .at_once = true});
         return;
     }
     make_message(conn->write.dialect, result, message);

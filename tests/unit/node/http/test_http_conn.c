@@ -225,3 +225,25 @@ Test(http_conn, a_reader_who_leaves_takes_his_connection_with_him)
         turn();
     cr_assert_eq(atomic_load(&site.connections), 0);
 }
+
+Test(http_conn, what_comes_before_the_answer_waits_for_it_even_the_end)
+{
+    for (unsigned further = 0; further < 3; further++) {
+        struct client *client = dial();
+
+        site.ingest.hold = true;
+        say(client, held_write);
+        turn_until(HTTP_WAITING);
+        cr_assert(conn()->conn.reading);
+        for (unsigned i = 0; i < further; i++)
+            say(client, held_write);
+        cr_assert_eq(shutdown(client->fd, SHUT_WR), 0);
+        TURN_UNTIL(!conn()->conn.reading);
+        site.ingest.hold = false;
+        wait_end(client);
+        cr_assert_eq(client->answers, 1 + further);
+        cr_assert_eq(client->status[further], 204);
+        cr_assert_eq(site.ingest.abandoned, 0);
+        hang_up(client);
+    }
+}
