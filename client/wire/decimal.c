@@ -45,26 +45,6 @@ static bool is_digit(char c)
     return (unsigned char)(c - '0') < 10;
 }
 
-/* Count the digits at the start of eight bytes. After the exclusive or, a digit is a byte below 10.
- * The addition sets bit 7 of all other bytes, and carries nothing into a neighbour. */
-static unsigned leading_digits(uint64_t word)
-{
-    uint64_t off = word ^ 0x3030303030303030u;
-    uint64_t others = ((off & 0x7f7f7f7f7f7f7f7fu) + 0x7676767676767676u) | off;
-
-    others &= 0x8080808080808080u;
-    return others == 0 ? 8 : (unsigned)__builtin_ctzll(others) / 8;
-}
-
-/* Convert eight ASCII digits (or zero bytes) to a number. Each step joins neighbours: digits to
- * pairs, pairs to groups of four, and these to one number. */
-static uint32_t eight_value(uint64_t word)
-{
-    word = (word & 0x0f0f0f0f0f0f0f0fu) * 2561 >> 8;
-    word = (word & 0x00ff00ff00ff00ffu) * 6553601 >> 16;
-    return (uint32_t)((word & 0x0000ffff0000ffffu) * 42949672960001u >> 32);
-}
-
 /* Append the digits from `at` on to `*mantissa`, which wraps if there are too many. */
 static inline const char *read_digits(const char *at, const char *end, uint64_t *mantissa)
 {
@@ -75,9 +55,9 @@ static inline const char *read_digits(const char *at, const char *end, uint64_t 
         unsigned count;
 
         memcpy(&word, at, sizeof word);
-        count = leading_digits(word);
+        count = decimal_leading_digits(word);
         if (count > 0)
-            value = value * powers[count] + eight_value(word << (64 - 8 * count));
+            value = value * powers[count] + decimal_eight_value(word << (64 - 8 * count));
         at += count;
         if (count < 8) {
             *mantissa = value;

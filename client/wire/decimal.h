@@ -41,4 +41,24 @@ bool decimal_to_int(const struct decimal *decimal, int64_t *ret_value);
 /** False: there was a fraction or a minus sign, or it is out of range. */
 bool decimal_to_uint(const struct decimal *decimal, uint64_t *ret_value);
 
+/* Count the digits at the start of eight bytes. After the exclusive or, a digit is a byte below 10.
+ * The addition sets bit 7 of all other bytes, and carries nothing into a neighbour. */
+static inline unsigned decimal_leading_digits(uint64_t word)
+{
+    uint64_t off = word ^ 0x3030303030303030u;
+    uint64_t others = ((off & 0x7f7f7f7f7f7f7f7fu) + 0x7676767676767676u) | off;
+
+    others &= 0x8080808080808080u;
+    return others == 0 ? 8 : (unsigned)__builtin_ctzll(others) / 8;
+}
+
+/* Convert eight ASCII digits (or zero bytes) to a number. Each step joins neighbours: digits to
+ * pairs, pairs to groups of four, and these to one number. */
+static inline uint32_t decimal_eight_value(uint64_t word)
+{
+    word = (word & 0x0f0f0f0f0f0f0f0fu) * 2561 >> 8;
+    word = (word & 0x00ff00ff00ff00ffu) * 6553601 >> 16;
+    return (uint32_t)((word & 0x0000ffff0000ffffu) * 42949672960001u >> 32);
+}
+
 #endif

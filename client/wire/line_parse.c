@@ -532,9 +532,20 @@ static inline const char *take_time(struct text *text, const char *at, struct li
 
 static const char *take_line(struct text *text, const char *at, struct line *line)
 {
-    at = take_head(text, at, line);
-    if (at == NULL)
-        return NULL;
+    struct slice known = text->parser->known;
+
+    if (at == known.data && known.size > 0 && known.size < (size_t)(text->end - at)) {
+        line->head = known;
+        line->table = (struct slice){at, 0};
+        line->tag_count = 0;
+        at += known.size + 1;
+        (void)next_stop_beyond(text, at);
+    } else {
+        (void)next_stop_beyond(text, at);
+        at = take_head(text, at, line);
+        if (at == NULL)
+            return NULL;
+    }
     at = line_skip_blanks(at, text->end);
     if (line_ends_at(at, text->end))
         return bad(text, err_set(ERR_INVALID, "no fields after \"%s\"", quote(line->head).text));
@@ -562,7 +573,6 @@ enum err line_parse(struct line_parser *parser, const char *at, const char *end,
     struct text text = {.parser = parser, .start = at, .end = end};
 
     parser->scratch_size = 0;
-    (void)next_stop_beyond(&text, at);
     at = take_line(&text, at, ret_line);
     ret_parse->end = at;
     ret_parse->string = text.string;

@@ -3,8 +3,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
 
 #include "client/wire/line_parse.h"
+#include "client/wire/line_short.h"
 #include "client/wire/line_text.h"
 
 enum { PLAIN_AHEAD = 4096 }; /* Bytes after a line that are checked with it. */
@@ -162,7 +166,33 @@ static enum err check_text(struct line_parser *parser, struct line *line)
     return parser->plain >= parser->at ? ERR_OK : line_text_check(parser, line);
 }
 
-enum err line_parser_next(struct line_parser *parser, struct line *ret_line)
+struct slice line_parser_head(const struct line_parser *parser)
+{
+    const char *at = parser->at, *end = parser->end;
+
+    /* An unfinished line would be searched again for each piece. */
+    if (parser->unfinished.at > 0 || parser->skipping)
+        return (struct slice){at, 0};
+#ifdef __SSE2__
+    for (; end - at >= 16; at += 16) {
+        __m128i bytes = _mm_loadu_si128((const __m128i *)(const void *)at);
+        __m128i ends = _mm_or_si128(_mm_cmpeq_epi8(bytes, _mm_set1_epi8(' ')),
+                                    _mm_cmpeq_epi8(bytes, _mm_set1_epi8('\n')));
+        int found =
+            _mm_movemask_epi8(_mm_or_si128(ends, _mm_cmpeq_epi8(bytes, _mm_set1_epi8('\\'))));
+
+        if (found != 0) {
+            at += __builtin_ctz((unsigned)found);
+            break;
+        }
+    }
+#endif
+    while (at < end && *at != ' ' && *at != '\n' && *at != '\\')
+        at++;
+    return (struct slice){parser->at, at < end && *at == ' ' ? (size_t)(at - parser->at) : 0};
+}
+
+static enum err next_of_any_kind(struct line_parser *parser, struct line *ret_line)
 {
     struct line_parse parse;
     /* Parsing stops here: at the end of the text, or of the longest line that is allowed. */
@@ -194,6 +224,19 @@ enum err line_parser_next(struct line_parser *parser, struct line *ret_line)
         err = line_parse(parser, parser->at, end, ret_line, &parse) == ERR_NO_MEMORY ? ERR_NO_MEMORY
                                                                                      : err;
     leave_line(parser, end, parse.string || err != ERR_OK);
+    return err;
+}
+
+enum err line_parser_next(struct line_parser *parser, struct line *ret_line)
+{
+    bool known = parser->known.size > 0 && parser->known.data == parser->at;
+    const char *end = known ? line_short_parse(parser, ret_line) : NULL;
+    enum err err = ERR_OK;
+
+    if (end != NULL)
+        leave_line(parser, end, false);
+    else
+        err = next_of_any_kind(parser, ret_line);
     return err == ERR_OK && parser->at > parser->plain ? check_text(parser, ret_line) : err;
 }
 
@@ -222,6 +265,7 @@ void line_parser_feed(struct line_parser *parser, const char *text, size_t size,
 {
     parser->at = text;
     parser->plain = text;
+    parser->known = (struct slice){NULL, 0};
     parser->end = size > 0 ? text + size : text; /* An empty text may be NULL. */
     parser->lines = number;
     parser->more = false;

@@ -83,6 +83,7 @@ struct line_parser {
     enum encoding encoding; /* May be set by the caller, as may `v3`. */
     bool v3;
     const char *plain;             /* The text before this is ASCII without NUL, or was checked. */
+    struct slice known;            /* May be set by the caller: see line_parser_head(). */
     struct line_search unfinished; /* Of the line that the last piece ended in. */
     struct bytes converted;        /* Owned: the line as UTF-8, if it was Latin-1. */
     /* Set by the caller after line_parser_feed(): another piece of the text follows. */
@@ -107,6 +108,16 @@ void line_parser_rest(struct line_parser *parser);
  * text has to start with (at most size_max bytes; empty if the piece ended with a whole line).
  */
 void line_parser_feed(struct line_parser *parser, const char *text, size_t size, uint32_t number);
+
+/**
+ * What is likely to be the head of the next line: the text before its first space. Empty: there is
+ * no space, or a backslash before it.
+ *
+ * If it equals the head of an earlier good line, the caller may put it into `known`. It is then not
+ * parsed again: the line comes with an empty `table` and without tags. A line that has to be
+ * converted comes whole all the same.
+ */
+struct slice line_parser_head(const struct line_parser *parser);
 
 /**
  * The next line that is neither blank nor a comment.

@@ -27,6 +27,7 @@ struct ingest {
     int64_t stamped_ns; /* The last time that a single row was given. */
     /* Here because it is too large for the stack. */
     struct line line;
+    struct cached_series *series; /* That of `line`; NULL: it has to be looked up. */
 };
 
 /*
@@ -108,7 +109,9 @@ void ingest_resume(struct ingest_request *request, uint64_t resume_ms);
 void ingest_fail(struct ingest_request *request, enum err code, const char *text);
 /** Whether the client has anything left of a rate. Otherwise the request has failed. */
 bool ingest_allows(struct ingest_request *request, enum access_limit rate);
-/** Store the row of a line. ERR_END: the line waits for types, or for the time. */
+/** As line_parser_next(), into the ingest's `line` and `series`. */
+MUST_CHECK enum err ingest_next_line(struct ingest_request *request);
+/** Store the row of that line. ERR_END: the line waits for types, or for the time. */
 MUST_CHECK enum err ingest_take_line(struct ingest_request *request, const struct line *line);
 /** Parse as much of the kept text as possible. */
 void ingest_go_on(struct ingest_request *request);

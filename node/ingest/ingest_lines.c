@@ -148,20 +148,37 @@ static enum err check_fields(struct ingest_request *request, struct cached_table
             return err_set(ERR_TYPE_CONFLICT,
                            "field type conflict: input field \"%.*s\" on measurement \"%.*s\" is "
                            "type %s, already exists as type %s",
-                           (int)field->name.size, field->name.data, (int)line->table.size,
-                           line->table.data, field_type_name(field->type), field_type_name(type));
+                           (int)field->name.size, field->name.data, (int)table->name.size,
+                           table->name.data, field_type_name(field->type), field_type_name(type));
     }
     return ERR_OK;
 }
 
 /* ---- Lines --------------------------------------------------------------------------------- */
 
+enum err ingest_next_line(struct ingest_request *request)
+{
+    struct ingest *ingest = request->ingest;
+    struct slice head = line_parser_head(&request->parser);
+    enum err err;
+
+    ingest->series =
+        head.size > 0 ? series_cache_find(&ingest->cache, request->database, head) : NULL;
+    request->parser.known = ingest->series != NULL ? head : (struct slice){NULL, 0};
+    err = line_parser_next(&request->parser, &ingest->line);
+    if (ingest->line.table.size > 0) /* The parser has found another head. */
+        ingest->series = NULL;
+    return err;
+}
+
 static enum err find_series(struct ingest_request *request, const struct line *line,
                             struct cached_series **ret_series)
 {
     struct series_cache *cache = &request->ingest->cache;
-    struct cached_series *series = series_cache_find(cache, request->database, line->head);
+    struct cached_series *series = request->ingest->series;
 
+    if (series == NULL)
+        series = series_cache_find(cache, request->database, line->head);
     if (series != NULL) {
         *ret_series = series;
         return ERR_OK;
@@ -340,7 +357,7 @@ size_t ingest_parse(struct ingest_request *request, const char *text, size_t siz
     line_parser_feed(parser, text, size, request->lines);
     parser->more = !request->text_ended;
     while (request->state.now == INGEST_OPEN) {
-        enum err err = line_parser_next(parser, line);
+        enum err err = ingest_next_line(request);
 
         if (err == ERR_END)
             break;

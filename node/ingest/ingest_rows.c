@@ -66,13 +66,13 @@ void ingest_rows_failed(const struct block_share *share, const struct answer *an
 
 /* ---- One row ------------------------------------------------------------------------------- */
 
-static enum err parse(struct line_parser *parser, const char *text, uint32_t size,
-                      struct line *ret_line)
+static enum err parse(struct ingest_request *request, const char *text, uint32_t size)
 {
+    struct line_parser *parser = &request->parser;
     enum err err;
 
     line_parser_feed(parser, text, size, 0);
-    err = line_parser_next(parser, ret_line);
+    err = ingest_next_line(request);
     if (err == ERR_END)
         return err_set(ERR_INVALID, "the message has no row: want one line of line protocol");
     if (err == ERR_OK && parser->at != parser->end)
@@ -130,7 +130,7 @@ static bool place(struct ingest_request *request, const char *text, uint32_t siz
     if (request->state.now != INGEST_OPEN)
         return false;
     series_cache_follow(&request->ingest->cache, request->ingest->worker->schema.forgets);
-    err = parse(&request->parser, text, size, line);
+    err = parse(request, text, size);
     if (err == ERR_OK)
         err = take(request, line);
     if (request->parser.scratch != NULL || request->parser.converted.data != NULL)

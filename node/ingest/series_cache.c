@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "client/wire/line_text.h"
-#include "storage/base/varint.h"
+#include "storage/base/bytes.h"
 #include "storage/block/block.h"
+
+enum { FETCH_AHEAD = 4 }; /* Series. */
 
 void series_cache_init(struct series_cache *cache, uint64_t bytes_max)
 {
@@ -72,49 +74,70 @@ void series_cache_follow(struct series_cache *cache, uint64_t forgets)
 
 /* ---- Series -------------------------------------------------------------------------------- */
 
-static uint64_t head_hash(struct slice database, struct slice head)
+static uint32_t head_hash(struct slice database, struct slice head)
 {
-    return key_hash(head.data, head.size) ^ (key_hash(database.data, database.size) << 1);
+    return (uint32_t)(key_hash(head.data, head.size) ^
+                      (key_hash(database.data, database.size) << 1));
 }
 
-/* A key begins with its database: a varint with the size, then the name. */
-static bool is_of_database(const struct cached_series *series, struct slice database)
+/* Compare the first and the last `word` bytes of two names of one size. */
+static inline bool same_ends(struct slice a, struct slice b, size_t word)
 {
-    uint8_t size[VARINT_SIZE_MAX];
-    size_t used = (size_t)(varint_put(size, database.size) - size);
-
-    return series->key_size >= used + database.size &&
-           memcmp(cached_series_key(series), size, used) == 0 &&
-           memcmp(cached_series_key(series) + used, database.data, database.size) == 0;
+    return memcmp(a.data, b.data, word) == 0 &&
+           memcmp(a.data + a.size - word, b.data + a.size - word, word) == 0;
 }
 
-static struct cached_slot *find_slot(const struct series_cache *cache, uint64_t hash,
+/* As slice_equal(). Most names are so short that calling memcmp() takes longer than comparing. */
+static inline bool same_name(struct slice a, struct slice b)
+{
+    if (a.size != b.size || a.size < 4 || a.size > 32)
+        return slice_equal(a, b);
+    if (a.size <= 8)
+        return same_ends(a, b, 4);
+    return a.size <= 16 ? same_ends(a, b, 8) : same_ends(a, b, 16);
+}
+
+static inline bool is_series(const struct cached_series *series, struct slice database,
+                             struct slice head)
+{
+    return same_name((struct slice){series->head, series->head_size}, head) &&
+           same_name(series->table->database, database);
+}
+
+static struct cached_slot *find_slot(const struct series_cache *cache, uint32_t hash,
                                      struct slice database, struct slice head)
 {
-    uint32_t at = (uint32_t)hash & (cache->capacity - 1);
+    uint32_t at = hash & (cache->capacity - 1);
 
     for (; cache->slots[at].number != 0; at = (at + 1) & (cache->capacity - 1)) {
-        const struct cached_series *series;
-
-        if (cache->slots[at].hash != hash)
-            continue;
-        series = series_at(cache, cache->slots[at].number - 1);
-        if (series->head_size == head.size && memcmp(series->head, head.data, head.size) == 0 &&
-            is_of_database(series, database))
+        if (cache->slots[at].hash == hash &&
+            is_series(series_at(cache, cache->slots[at].number - 1), database, head))
             break;
     }
     return &cache->slots[at];
 }
 
-struct cached_series *series_cache_find(const struct series_cache *cache, struct slice database,
+struct cached_series *series_cache_find(struct series_cache *cache, struct slice database,
                                         struct slice head)
 {
-    const struct cached_slot *slot;
+    uint32_t at = cache->next_at;
 
-    if (cache->capacity == 0)
+    if (cache->count == 0)
         return NULL;
-    slot = find_slot(cache, head_hash(database, head), database, head);
-    return slot->number == 0 ? NULL : series_at(cache, slot->number - 1);
+    if (!cache->in_turn || at >= cache->count || !is_series(series_at(cache, at), database, head)) {
+        const struct cached_slot *slot =
+            find_slot(cache, head_hash(database, head), database, head);
+
+        if (slot->number == 0)
+            return NULL;
+        at = slot->number - 1;
+        cache->in_turn = at == cache->next_at;
+    } else if (at + 2 * FETCH_AHEAD < cache->count) {
+        __builtin_prefetch(series_at(cache, at + 2 * FETCH_AHEAD));
+        __builtin_prefetch(series_at(cache, at + FETCH_AHEAD)->head);
+    }
+    cache->next_at = at + 1;
+    return series_at(cache, at);
 }
 
 struct cached_series *series_cache_by_tag(const struct series_cache *cache, uint64_t tag)
@@ -132,7 +155,7 @@ static enum err grow(struct series_cache *cache)
     if (slots == NULL)
         return err_set(ERR_NO_MEMORY, "a cache of %u series", capacity);
     for (uint32_t i = 0; i < cache->capacity; i++) {
-        uint32_t at = (uint32_t)cache->slots[i].hash & (capacity - 1);
+        uint32_t at = cache->slots[i].hash & (capacity - 1);
 
         if (cache->slots[i].number == 0)
             continue;
@@ -162,6 +185,14 @@ static enum err take_place(struct series_cache *cache, struct cached_series **re
     return ERR_OK;
 }
 
+static void name_table(struct cached_table *table)
+{
+    struct reader key = reader_on(table->key, table->key_size);
+
+    table->database.data = reader_string(&key, KEY_SIZE_MAX, &table->database.size);
+    table->name.data = reader_string(&key, KEY_SIZE_MAX, &table->name.size);
+}
+
 static enum err find_table(struct series_cache *cache, const char *key, size_t key_size,
                            struct cached_table **ret_table)
 {
@@ -178,6 +209,7 @@ static enum err find_table(struct series_cache *cache, const char *key, size_t k
         }
         memcpy(table->key, key, key_size);
         table->key_size = (uint32_t)key_size;
+        name_table(table);
         table->next = *list;
         *list = table;
         cache->bytes += sizeof *table + key_size;
@@ -259,7 +291,7 @@ enum err series_cache_add(struct series_cache *cache, struct slice database, str
 
 static bool is_field(const struct cached_field *field, struct slice name)
 {
-    return field->name_size == name.size && memcmp(field->name, name.data, name.size) == 0;
+    return same_name((struct slice){field->name, field->name_size}, name);
 }
 
 unsigned series_cache_find_field(const struct cached_table *table, uint32_t guess,

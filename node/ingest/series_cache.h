@@ -6,6 +6,9 @@
  * carries 4 bytes instead of the key. A table leads to its fields and their types in the order of
  * the last line, so the next line finds each field where it expects it.
  *
+ * Collectors send their series in the same order each time. While they do, the next series is tried
+ * first, which needs no hash and reads memory in order.
+ *
  * Thread    The worker's.
  * Memory    At most bytes_max. When that is used up, the whole cache is emptied and fills again.
  *           Pointers from it are good until the next call that may add something.
@@ -24,8 +27,9 @@ struct cached_field {
 };
 
 struct cached_table {
-    struct cached_table *next; /* The next table whose key has the same hash. */
-    char *key;                 /* Owned: the table key. */
+    struct cached_table *next;   /* The next table whose key has the same hash. */
+    char *key;                   /* Owned: the table key. */
+    struct slice database, name; /* Borrowed from `key`. */
     uint32_t key_size;
     uint32_t field_count;
     uint32_t field_capacity;
@@ -52,7 +56,7 @@ struct cached_series {
 };
 
 struct cached_slot {
-    uint64_t hash;   /* Hash of the database and the head. */
+    uint32_t hash;   /* Hash of the database and the head. */
     uint32_t number; /* The place of the series in the chunks, plus 1; 0: the slot is free. */
 };
 
@@ -68,6 +72,8 @@ struct series_cache {
     struct cached_slot *slots; /* Owned. */
     uint32_t capacity;
     uint32_t count;
+    uint32_t next_at; /* The place after the series that was found last. */
+    bool in_turn;     /* That series was at `next_at` itself. */
     struct cached_series
         *chunks[CACHE_CHUNKS_MAX]; /* Owned: chunks of CACHE_CHUNK series each. They never move. */
     /* Owned. Lists of tables, by the hash of their keys. */
@@ -91,7 +97,7 @@ static inline const char *cached_series_key(const struct cached_series *series)
 }
 
 /** Find a series by its database and the head of a line. NULL: it is not in the cache. */
-struct cached_series *series_cache_find(const struct series_cache *cache, struct slice database,
+struct cached_series *series_cache_find(struct series_cache *cache, struct slice database,
                                         struct slice head);
 
 /** Find a series by its tag. NULL: it is no longer in the cache. */

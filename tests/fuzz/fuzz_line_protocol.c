@@ -69,6 +69,33 @@ static void decode(struct slice text, size_t cut)
         bytes_fini(&rooms[i]);
 }
 
+/* A good line says the same when its head is known. */
+static void parse_known(const struct line_parser *first, const struct line *whole)
+{
+    static struct line line;
+    struct line_parser parser;
+
+    line_parser_init(&parser, first->time_unit_ns);
+    parser.encoding = first->encoding;
+    parser.v3 = first->v3;
+    line_parser_feed(&parser, first->raw.data, first->raw.size, 0);
+    parser.known = line_parser_head(&parser);
+    if (parser.known.size > 0 && whole->head.data == first->raw.data) {
+        CHECK(line_parser_next(&parser, &line) == ERR_OK);
+        CHECK(slice_equal(line.head, whole->head));
+        CHECK(line.has_time == whole->has_time);
+        CHECK(line.time_ns == whole->time_ns);
+        CHECK(line.field_count == whole->field_count);
+        for (uint32_t i = 0; i < line.field_count; i++) {
+            CHECK(slice_equal(line.fields[i].name, whole->fields[i].name));
+            CHECK(slice_equal(line.fields[i].text, whole->fields[i].text));
+            CHECK(line.fields[i].type == whole->fields[i].type);
+            CHECK(line.fields[i].bits == whole->fields[i].bits);
+        }
+    }
+    line_parser_fini(&parser);
+}
+
 static void drain(struct line_parser *parser)
 {
     static struct line line;
@@ -78,6 +105,7 @@ static void drain(struct line_parser *parser)
         if (err == ERR_OK) {
             read_line(&line);
             check_text(&line, parser->encoding);
+            parse_known(parser, &line);
         }
         CHECK(parser->number <= parser->lines + 1);
         read_slice(parser->raw);

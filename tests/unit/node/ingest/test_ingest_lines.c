@@ -363,3 +363,23 @@ Test(ingest_lines, a_line_has_so_many_fields_and_no_more)
     bytes_fini(&text);
     close_ingest();
 }
+
+/* ---- Known heads --------------------------------------------------------------------------- */
+
+Test(ingest_lines, a_line_that_only_begins_with_a_known_head_has_its_own_series)
+{
+    struct ingest_request *request;
+
+    open_ingest();
+    request = begin(false);
+    request->parser.encoding = ENCODING_LATIN1;
+    give(request,
+         "t,k=a v=0i 1\nt,k=ab v=1i 2\nt,k=a\\ b v=2i 3\nt,k=a,l=b v=3i 4\nt,k=a  v=4i 5\n"
+         "t,k=a \nt,k=\xc3\xa9 v=5i 6\nt,k=\xc3\xa9 v=6i,w\xe9=1 7\n",
+         true);
+    settle();
+    cr_assert_eq(result.accepted, 7);
+    cr_assert_str_eq(errors[0].text, "no fields after \"t,k=a\"");
+    cr_assert_eq(ingest->cache.count, 6); /* The last line is Latin-1, its head too. */
+    close_ingest();
+}

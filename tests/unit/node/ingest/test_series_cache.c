@@ -98,3 +98,28 @@ Test(series_cache, fields_are_found_at_their_place_and_elsewhere)
     cr_assert_eq(series_cache_find_field(table, 0, text("d")), 0);
     series_cache_fini(&cache);
 }
+
+Test(series_cache, the_one_whose_turn_it_is_has_to_match_in_every_byte)
+{
+    struct series_cache cache;
+    char database[41] = "";
+
+    for (size_t size = 1; size < sizeof database; size++) {
+        struct cached_series *next;
+
+        memset(database, 'd', size);
+        series_cache_init(&cache, 1 << 20);
+        (void)add(&cache, database, 0);
+        next = add(&cache, database, 1);
+        cr_assert_not_null(series_cache_find(&cache, text(database), text("cpu,host=h0")));
+        cr_assert(cache.in_turn);
+        for (size_t at = 0; at < size; database[at++] = 'd') {
+            database[at] = 'x';
+            cr_assert_null(series_cache_find(&cache, text(database), text("cpu,host=h1")));
+        }
+        cr_assert_null(series_cache_find(&cache, text(database), text("cpu,host=h2")));
+        cr_assert_eq(series_cache_find(&cache, text(database), text("cpu,host=h1")), next);
+        cr_assert_null(series_cache_find(&cache, text(database), text("")));
+        series_cache_fini(&cache);
+    }
+}
