@@ -322,6 +322,15 @@ static enum err wait_for_room(struct millrace *m)
     return io_wait_room(m->io, m->room, m->timeout_ns);
 }
 
+/* Only the caller's thread writes the counter, so it needs no locked addition. */
+static void count_row(struct millrace *m)
+{
+    _Atomic uint64_t *written = &m->io->counts.rows_written;
+
+    atomic_store_explicit(written, atomic_load_explicit(written, memory_order_relaxed) + 1,
+                          memory_order_relaxed);
+}
+
 enum err client_write_row(struct millrace *m, uint32_t series_number, int64_t time_ns,
                           const struct line_field *fields, size_t count)
 {
@@ -352,18 +361,18 @@ enum err client_write_row(struct millrace *m, uint32_t series_number, int64_t ti
     if (err == ERR_OK)
         err = wait_for_room(m);
     if (err == ERR_OK)
-        err = rows_add(m->rows, series, table->key_size, time_ns, fields, count, m->tag);
+        err = rows_add(m->rows, series, table, time_ns, fields, count, m->tag);
     if (err == ERR_OK)
-        atomic_fetch_add_explicit(&m->io->counts.rows_written, 1, memory_order_relaxed);
+        count_row(m);
     return err;
 }
 
 /* Set each member by itself. Building a struct and copying it costs more here than everything else,
  * because its wide loads have to wait for the narrow stores. */
-static enum err set_field(struct line_field *field, const struct millrace_value *value)
+static inline enum err set_field(struct line_field *field, struct slice name,
+                                 const struct millrace_value *value)
 {
-    field->name.data = value->name;
-    field->name.size = strlen(value->name);
+    field->name = name;
     field->type = (enum field_type)value->type;
     switch (value->type) {
     case MILLRACE_FLOAT_TYPE:
@@ -389,16 +398,47 @@ static enum err set_field(struct line_field *field, const struct millrace_value 
     return ERR_OK;
 }
 
+/* Fill m->fields if the row is like most: numbers in fields that the table has, with
+ * their decided types. There is nothing else to check then. */
+static bool take_usual(struct millrace *m, struct table *table, const struct millrace_value *values,
+                       size_t count)
+{
+    if (count == 0 || count > FIELD_COUNT_MAX || m->encoding == ENCODING_LATIN1)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        const struct field *field = names_known_field(table, values[i].name, (uint32_t)i);
+
+        if (!field || field->type != (enum field_type)values[i].type ||
+            field->type == FIELD_STRING ||
+            set_field(&m->fields[i], (struct slice){field->name, field->size}, &values[i]) !=
+                ERR_OK)
+            return false;
+    }
+    return true;
+}
+
 enum millrace_code millrace_write(struct millrace *m, uint32_t series, int64_t time_ns,
                                   const struct millrace_value *values, size_t count)
 {
+    struct series *named = names_series_at(m->names, series);
+    struct table *table = named ? names_table_of(m->names, series) : NULL;
     enum err err = ERR_OK;
 
+    if (table && take_usual(m, table, values, count)) {
+        err = wait_for_room(m);
+        if (err == ERR_OK)
+            err = rows_queue(m->rows, named, table, time_ns, m->fields, count, m->tag);
+        if (err != ERR_OK)
+            return client_fail(m, err);
+        count_row(m);
+        return MILLRACE_OK;
+    }
     if (count > FIELD_COUNT_MAX)
         err = err_set(ERR_LIMIT, "a row of %zu values, at most %d are allowed", count,
                       FIELD_COUNT_MAX);
     for (size_t i = 0; i < count && err == ERR_OK; i++)
-        err = set_field(&m->fields[i], &values[i]);
+        err = set_field(&m->fields[i], (struct slice){values[i].name, strlen(values[i].name)},
+                        &values[i]);
     if (err == ERR_OK && m->encoding == ENCODING_LATIN1)
         err = client_convert_fields(m, count);
     if (err == ERR_OK)

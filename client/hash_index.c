@@ -1,6 +1,9 @@
 #include "client/hash_index.h"
 
 #include <stdlib.h>
+#include <string.h>
+
+#include "storage/base/huge.h"
 
 enum { CAPACITY_FIRST = 16, COUNT_MAX = 1 << 30 };
 
@@ -25,9 +28,10 @@ static enum err grow(struct hash_index *index)
 
     bigger.capacity = index->capacity ? index->capacity * 2 : CAPACITY_FIRST;
     bigger.count = index->count;
-    bigger.slots = calloc(bigger.capacity, sizeof *bigger.slots);
+    bigger.slots = huge_alloc(bigger.capacity * sizeof *bigger.slots);
     if (!bigger.slots)
         return err_set(ERR_NO_MEMORY, "an index of %u names", (unsigned)bigger.capacity);
+    memset(bigger.slots, 0, bigger.capacity * sizeof *bigger.slots);
     for (uint32_t i = 0; i < index->capacity; i++) {
         if (index->slots[i].number != 0)
             put(&bigger, index->slots[i]);

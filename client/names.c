@@ -5,6 +5,7 @@
 
 #include "client/wire/line_text.h"
 #include "client/wire/quote.h"
+#include "storage/base/huge.h"
 #include "storage/block/block.h"
 
 /* Series and keys are allocated in large chunks that never move, since the I/O thread keeps
@@ -28,6 +29,9 @@ struct names {
     struct series **chunks; /* Owned: chunks of SERIES_CHUNK series each. */
     uint32_t chunk_count;
     uint32_t series_count;
+    /* Owned: the table of each series, small enough for the cache. UINT8_MAX: the series tells. */
+    uint8_t *tables_of;
+    uint32_t tables_of_capacity;
     struct hash_index series_by_key;
     struct key_room *keys; /* Owned. */
 };
@@ -91,6 +95,7 @@ void names_free(struct names *names)
     }
     free(names->tables);
     free(names->chunks);
+    free(names->tables_of);
     hash_index_fini(&names->table_by_key);
     hash_index_fini(&names->series_by_key);
     free((char *)names->database.data);
@@ -165,6 +170,13 @@ struct table *names_table(struct names *names, uint32_t table)
     return &names->tables[table];
 }
 
+struct table *names_table_of(struct names *names, uint32_t series)
+{
+    uint32_t table = names->table_count == 1 ? 0 : names->tables_of[series];
+
+    return &names->tables[table < UINT8_MAX ? table : names_series_at(names, series)->table];
+}
+
 static enum err add_field(struct table *table, struct slice name, uint64_t hash)
 {
     struct field field = {.size = name.size};
@@ -199,25 +211,37 @@ static bool field_is(const struct field *field, const char *name, size_t size)
     return field->size == size && memcmp(field->name, name, size) == 0;
 }
 
+/* The place of a field; table->field_count: there is none. */
+static uint32_t search_field(const struct table *table, const char *name, size_t size)
+{
+    struct hash_cursor cursor = hash_index_find(&table->by_name, key_hash(name, size));
+    uint32_t at;
+
+    while (hash_index_next(&table->by_name, &cursor, &at)) {
+        if (field_is(&table->fields[at], name, size))
+            return at;
+    }
+    return table->field_count;
+}
+
+const struct field *names_known_field(struct table *table, const char *name, uint32_t at)
+{
+    if (at >= table->field_count || strcmp(table->fields[at].name, name) != 0)
+        at = search_field(table, name, strlen(name));
+    return at < table->field_count ? &table->fields[at] : NULL;
+}
+
 enum err names_field(struct table *table, const char *name, size_t size, struct field **ret_field)
 {
-    struct hash_cursor cursor;
-    uint64_t hash;
     uint32_t at = table->guess;
-    bool found = false;
 
-    if (at >= table->field_count || !field_is(&table->fields[at], name, size)) {
-        hash = key_hash(name, size);
-        cursor = hash_index_find(&table->by_name, hash);
-        while (!found && hash_index_next(&table->by_name, &cursor, &at))
-            found = field_is(&table->fields[at], name, size);
-        if (!found) {
-            enum err err = add_field(table, (struct slice){name, size}, hash);
+    if (at >= table->field_count || !field_is(&table->fields[at], name, size))
+        at = search_field(table, name, size);
+    if (at == table->field_count) {
+        enum err err = add_field(table, (struct slice){name, size}, key_hash(name, size));
 
-            if (err != ERR_OK)
-                return err;
-            at = table->field_count - 1;
-        }
+        if (err != ERR_OK)
+            return err;
     }
     table->guess = at + 1 < table->field_count ? at + 1 : 0;
     *ret_field = &table->fields[at];
@@ -271,7 +295,7 @@ static struct series *next_free_series(struct names *names)
         if (!chunks)
             return NULL;
         names->chunks = chunks;
-        chunks[chunk] = calloc(SERIES_CHUNK, sizeof **chunks);
+        chunks[chunk] = huge_alloc(SERIES_CHUNK * sizeof **chunks);
         if (!chunks[chunk])
             return NULL;
         names->chunk_count++;
@@ -290,6 +314,10 @@ static enum err add_series(struct names *names, const uint8_t *key, size_t size,
         return err;
     if (names->series_count >= SERIES_MAX)
         return err_set(ERR_LIMIT, "more than %d series", SERIES_MAX);
+    err = array_grow((void **)&names->tables_of, names->series_count, &names->tables_of_capacity,
+                     sizeof *names->tables_of);
+    if (err != ERR_OK)
+        return err;
     series = next_free_series(names);
     if (!series)
         return err_set(ERR_NO_MEMORY, "series %u", (unsigned)names->series_count);
@@ -303,7 +331,8 @@ static enum err add_series(struct names *names, const uint8_t *key, size_t size,
     series->shard = key_shard(hash, names->shards);
     series->key_size = (uint32_t)size;
     series->table = table;
-    series->hash = hash;
+    series->batch = series->place = 0;
+    names->tables_of[names->series_count] = table < UINT8_MAX ? (uint8_t)table : UINT8_MAX;
     names->series_count++;
     return ERR_OK;
 }

@@ -3,10 +3,11 @@
  *
  * Names are kept for the client's life, so a row refers to them by numbers and pointers, and they
  * are compared only once. There are few tables and fields, but perhaps millions of series. Each
- * takes 48 bytes and its key.
+ * takes 33 bytes, its key and its part of an index.
  *
- * Thread   The caller's, under the lock of rows.h. One exception: `id` of a series, which the
- *          thread of io.h stores when the first block with that series is answered.
+ * Thread   The caller's. Series, keys and the names of fields never move, and the thread of io.h
+ *          reads them. It stores `id` of a series when the first block with that series is
+ *          answered. `batch` and `place` are under the lock of rows.h.
  */
 #ifndef CLIENT_NAMES_H
 #define CLIENT_NAMES_H
@@ -44,8 +45,7 @@ struct series {
     uint32_t batch; /* Number of the batch in which `place` is valid (rows.c). */
     uint32_t place;
     uint32_t key_size;
-    uint32_t table; /* Number of the table, for names_table(). */
-    uint64_t hash;
+    uint32_t table;     /* Number of the table, for names_table(). */
     const uint8_t *key; /* Borrowed from the names. */
 };
 
@@ -73,6 +73,13 @@ struct series *names_series_at(struct names *names, uint32_t series);
 
 /** The table with this number, as a series has it. Borrowed until a table is added. */
 struct table *names_table(struct names *names, uint32_t table);
+
+/** The table of a series that exists, likewise. It spares the cache miss of reading the series. */
+struct table *names_table_of(struct names *names, uint32_t series);
+
+/** The field with this NUL-terminated name; NULL: there is none. The one at place `at` is tried
+ * first. Borrowed as below. */
+const struct field *names_known_field(struct table *table, const char *name, uint32_t at);
 
 /** Find a field of the table. A new one is added, without a type. Borrowed until the next field is
  * added. ERR_INVALID: the name is empty; ERR_LIMIT: it is too long, or there are more than

@@ -12,12 +12,36 @@
  * strings must stay far below the limit of a frame and an entry (16 MiB). */
 enum { BATCH_BYTES_MAX = 4 * 1024 * 1024 };
 
+/* Enough rows to overlap their cache misses; the queue itself stays in the first cache. */
+enum { QUEUE_ROWS = 64, QUEUE_FIELDS = 256 };
+
+enum { AHEAD = 16 }; /* How many rows ahead the places of tags are prefetched. */
+
+struct row {
+    struct series *series;
+    struct slice table_key; /* Borrowed from the names. */
+    int64_t time_ns;
+    const struct line_field *fields; /* NULL: it is in the queue, and has `numbers`. */
+    const struct block_number *numbers;
+    size_t count;
+    void *tag;
+};
+
+/* Rows `first` to `end` - 1 are taken, and in no builder yet. */
+struct queue {
+    uint32_t first, end; /* Both 0 if it is empty. */
+    uint32_t field_count;
+    uint64_t first_ns; /* When row 0 was taken. */
+    struct row rows[QUEUE_ROWS];
+    struct block_number numbers[QUEUE_FIELDS];
+};
+
 struct shard_rows {
     struct block_builder *builder; /* Owned. Made for the first row. */
     /* Number of the current batch, from 1. A series' `place` is valid only for the batch in which
      * it was given. */
     uint32_t batch;
-    struct series **members; /* Owned: the series in the builder, by their `place`. */
+    struct series **members; /* Owned: the series without an id in the builder, by their `place`. */
     uint32_t member_capacity;
     uint32_t member_count;
     /* Owned, as is times_ns: the caller's tag and the time of each row. Both move into the
@@ -33,9 +57,13 @@ struct rows {
     struct rows_options options;
     pthread_mutex_t mutex; /* Guards the members below. */
     struct shard_rows *shards;
-    uint32_t filled; /* Number of builders that have rows. */
-    size_t bytes;    /* Bytes in all builders. */
+    uint32_t filled;  /* Number of builders that have rows. */
+    size_t bytes;     /* Bytes in all builders. */
+    uint32_t fullest; /* No builder has more rows. */
+    struct queue queue;
 };
+
+static enum err drain(struct rows *rows);
 
 /* ---- Life ---------------------------------------------------------------------------------- */
 
@@ -113,6 +141,24 @@ static void encode(struct shard_rows *shard, struct batch *batch)
     free(places);
 }
 
+/* The builder was emptied: no series has a place in it. */
+static void begin_batch(struct rows *rows, struct shard_rows *shard)
+{
+    shard->member_count = 0;
+    shard->batch++;
+    rows->bytes -= shard->bytes;
+    shard->bytes = 0;
+}
+
+static void find_fullest(struct rows *rows)
+{
+    rows->fullest = 0;
+    for (uint32_t i = 0; i < rows->options.shards; i++) {
+        if (count_rows(&rows->shards[i]) > rows->fullest)
+            rows->fullest = count_rows(&rows->shards[i]);
+    }
+}
+
 static enum err cut(struct rows *rows, uint32_t at)
 {
     struct shard_rows *shard = &rows->shards[at];
@@ -137,11 +183,11 @@ static enum err cut(struct rows *rows, uint32_t at)
     shard->tags = NULL;
     shard->times_ns = NULL;
     shard->tag_capacity = 0;
-    shard->member_count = 0;
-    shard->batch++;
-    rows->bytes -= shard->bytes;
-    shard->bytes = 0;
+    begin_batch(rows, shard);
     rows->filled--;
+    /* A figure that is too high does no harm until it shortens the queue. */
+    if (rows->fullest + QUEUE_ROWS > rows->options.batch_rows)
+        find_fullest(rows);
     rows->options.on_batch(rows->options.ctx, batch);
     return ERR_OK;
 }
@@ -160,7 +206,9 @@ enum err rows_cut_all(struct rows *rows)
     enum err err;
 
     pthread_mutex_lock(&rows->mutex);
-    err = cut_all(rows);
+    err = drain(rows);
+    if (err == ERR_OK)
+        err = cut_all(rows);
     pthread_mutex_unlock(&rows->mutex);
     return err;
 }
@@ -170,7 +218,9 @@ enum err rows_cut(struct rows *rows, uint32_t shard)
     enum err err;
 
     pthread_mutex_lock(&rows->mutex);
-    err = cut(rows, shard);
+    err = drain(rows);
+    if (err == ERR_OK)
+        err = cut(rows, shard);
     pthread_mutex_unlock(&rows->mutex);
     return err;
 }
@@ -182,14 +232,15 @@ bool rows_linger(struct rows *rows, uint64_t now_ns)
     /* The caller's thread is adding a row or encoding a block. Look again at the next tick. */
     if (pthread_mutex_trylock(&rows->mutex) != 0)
         return true;
+    left = drain(rows) != ERR_OK;
     for (uint32_t i = 0; i < rows->options.shards && rows->filled > 0; i++) {
         struct shard_rows *shard = &rows->shards[i];
 
-        if (count_rows(shard) > 0 && now_ns - shard->first_ns >= rows->options.linger_ns &&
+        if (count_rows(shard) > 0 && now_ns >= shard->first_ns + rows->options.linger_ns &&
             cut(rows, i) != ERR_OK)
             break; /* There is no memory. The rows stay, and the next tick tries again. */
     }
-    left = rows->filled > 0;
+    left |= rows->filled > 0;
     pthread_mutex_unlock(&rows->mutex);
     return left;
 }
@@ -197,18 +248,15 @@ bool rows_linger(struct rows *rows, uint64_t now_ns)
 /* ---- Adding -------------------------------------------------------------------------------- */
 
 /* Find the series in the builder, or add it. */
-static enum err place_series(struct shard_rows *shard, struct series *series, size_t table_key_size)
+static enum err place_series(struct shard_rows *shard, struct series *series,
+                             struct slice table_key)
 {
     uint32_t id = atomic_load_explicit(&series->id, memory_order_relaxed);
-    uint32_t place;
+    uint32_t place = shard->member_count;
     enum err err;
 
     if (series->batch == shard->batch)
         return ERR_OK;
-    err = block_builder_series(shard->builder, series->key, series->key_size, table_key_size,
-                               series->hash, id, &place);
-    if (err != ERR_OK)
-        return err;
     if (place >= shard->member_capacity) {
         uint32_t capacity = (place + 1) * 2;
         struct series **members = realloc(shard->members, capacity * sizeof(struct series *));
@@ -218,9 +266,16 @@ static enum err place_series(struct shard_rows *shard, struct series *series, si
         shard->members = members;
         shard->member_capacity = capacity;
     }
-    shard->members[place] = series;
-    if (place >= shard->member_count)
-        shard->member_count = place + 1;
+    /* With an id the series' own key is not needed, which would be another cache miss. */
+    err = block_builder_add_series(shard->builder,
+                                   id == BLOCK_ID_NONE ? (const char *)series->key : table_key.data,
+                                   series->key_size, table_key.size, id, &place);
+    if (err != ERR_OK)
+        return err;
+    DCHECK(place == shard->member_count);
+    if (id == BLOCK_ID_NONE)
+        shard->members[place] = series;
+    shard->member_count++;
     series->place = place;
     series->batch = shard->batch;
     return ERR_OK;
@@ -260,70 +315,143 @@ static enum err keep_tag(struct shard_rows *shard, uint32_t row, int64_t time_ns
         shard->times_ns = times_ns;
         shard->tag_capacity = capacity;
     }
+    if (row + AHEAD < shard->tag_capacity) {
+        __builtin_prefetch(&shard->tags[row + AHEAD], 1);
+        __builtin_prefetch(&shard->times_ns[row + AHEAD], 1);
+    }
     shard->tags[row] = tag;
     shard->times_ns[row] = time_ns;
     return ERR_OK;
 }
 
-static enum err put_row(struct rows *rows, struct series *series, size_t table_key_size,
-                        int64_t time_ns, const struct line_field *fields, size_t count, void *tag)
+static enum err put_row(struct rows *rows, struct shard_rows *shard, const struct row *row)
 {
-    struct shard_rows *shard = &rows->shards[series->shard];
-    uint32_t row;
+    uint32_t at;
     enum err err = ERR_OK;
 
     if (!shard->builder)
         err = block_builder_new(&shard->builder);
     if (err == ERR_OK)
-        err = place_series(shard, series, table_key_size);
+        err = place_series(shard, row->series, row->table_key);
     if (err != ERR_OK)
         return err;
-    row = block_builder_rows(shard->builder);
+    at = block_builder_rows(shard->builder);
     if (rows->options.keep_tags)
-        err = keep_tag(shard, row, time_ns, tag);
+        err = keep_tag(shard, at, row->time_ns, row->tag);
     if (err == ERR_OK)
-        err = block_builder_row(shard->builder, series->place, time_ns);
+        err = block_builder_row(shard->builder, row->series->place, row->time_ns);
     if (err != ERR_OK)
         return err;
-    err = put_fields(shard->builder, fields, count);
+    err = row->fields ? put_fields(shard->builder, row->fields, row->count)
+                      : block_builder_numbers(shard->builder, row->numbers, (uint32_t)row->count);
     if (err != ERR_OK) {
         block_builder_undo_row(shard->builder);
         return err;
     }
-    if (row == 0) {
-        shard->first_ns = uv_hrtime();
+    if (at >= rows->fullest)
+        rows->fullest = at + 1;
+    if (at == 0) {
+        shard->first_ns = rows->queue.end > 0 ? rows->queue.first_ns : uv_hrtime();
         if (rows->filled++ == 0)
             rows->options.on_rows(rows->options.ctx);
     }
     return ERR_OK;
 }
 
-enum err rows_add(struct rows *rows, struct series *series, size_t table_key_size, int64_t time_ns,
-                  const struct line_field *fields, size_t count, void *tag)
+/* A row without strings fits an empty block, so it only fails for lack of memory. */
+static enum err add_row(struct rows *rows, const struct row *row)
 {
-    struct shard_rows *shard = &rows->shards[series->shard];
+    uint32_t at = row->series->shard;
+    struct shard_rows *shard = &rows->shards[at];
     size_t bytes;
+    enum err err = put_row(rows, shard, row);
+
+    if (err == ERR_LIMIT || err == ERR_TYPE_CONFLICT) {
+        /* The block has no room for another series, table or field, or has the field with a type
+         * that the site has freed since. Begin a new one. */
+        if (count_rows(shard) == 0) { /* What refused rows have left fills it. */
+            block_builder_reset(shard->builder);
+            begin_batch(rows, shard);
+        }
+        err = cut(rows, at);
+        if (err == ERR_OK)
+            err = put_row(rows, shard, row);
+    }
+    if (err != ERR_OK)
+        return err;
+    bytes = block_builder_bytes(shard->builder);
+    rows->bytes += bytes - shard->bytes;
+    shard->bytes = bytes;
+    /* The row was taken in any case. If the cut fails for lack of memory, a later row tries
+     * again. */
+    if (block_builder_rows(shard->builder) >= rows->options.batch_rows || bytes >= BATCH_BYTES_MAX)
+        cut(rows, at);
+    if (rows->bytes > rows->options.bytes_max)
+        cut_all(rows);
+    return ERR_OK;
+}
+
+enum err rows_add(struct rows *rows, struct series *series, const struct table *table,
+                  int64_t time_ns, const struct line_field *fields, size_t count, void *tag)
+{
+    struct slice key = {(const char *)table->key, table->key_size};
     enum err err;
 
     pthread_mutex_lock(&rows->mutex);
-    err = put_row(rows, series, table_key_size, time_ns, fields, count, tag);
-    if (err == ERR_LIMIT && count_rows(shard) > 0) {
-        /* The block has no room for another series, table or field. Begin a new one. */
-        err = cut(rows, series->shard);
-        if (err == ERR_OK)
-            err = put_row(rows, series, table_key_size, time_ns, fields, count, tag);
+    err = drain(rows);
+    if (err == ERR_OK)
+        err = add_row(rows, &(struct row){series, key, time_ns, fields, NULL, count, tag});
+    pthread_mutex_unlock(&rows->mutex);
+    return err;
+}
+
+/* ---- The queue ----------------------------------------------------------------------------- */
+
+/* Move its rows into their builders. ERR_NO_MEMORY: the rest stays until the next time. */
+static enum err drain(struct rows *rows)
+{
+    struct queue *queue = &rows->queue;
+
+    for (uint32_t i = queue->first; i < queue->end; i++)
+        __builtin_prefetch(queue->rows[i].series, 1);
+    for (; queue->first < queue->end; queue->first++) {
+        enum err err = add_row(rows, &queue->rows[queue->first]);
+
+        if (err != ERR_OK)
+            return err;
     }
+    queue->first = queue->end = queue->field_count = 0;
+    return ERR_OK;
+}
+
+enum err rows_queue(struct rows *rows, struct series *series, const struct table *table,
+                    int64_t time_ns, const struct line_field *fields, size_t count, void *tag)
+{
+    struct slice key = {(const char *)table->key, table->key_size};
+    struct queue *queue = &rows->queue;
+    enum err err = ERR_OK;
+
+    if (count > QUEUE_FIELDS)
+        return rows_add(rows, series, table, time_ns, fields, count, tag);
+    pthread_mutex_lock(&rows->mutex);
+    if (queue->end == QUEUE_ROWS || queue->field_count + count > QUEUE_FIELDS)
+        err = drain(rows);
     if (err == ERR_OK) {
-        bytes = block_builder_bytes(shard->builder);
-        rows->bytes += bytes - shard->bytes;
-        shard->bytes = bytes;
-        /* The row was taken in any case. If the cut fails for lack of memory, a later row tries
-         * again. */
-        if (block_builder_rows(shard->builder) >= rows->options.batch_rows ||
-            bytes >= BATCH_BYTES_MAX)
-            cut(rows, series->shard);
-        if (rows->bytes > rows->options.bytes_max)
-            cut_all(rows);
+        struct block_number *copies = queue->numbers + queue->field_count;
+
+        for (size_t i = 0; i < count; i++) {
+            copies[i].name = fields[i].name;
+            copies[i].type = fields[i].type;
+            copies[i].bits = fields[i].bits;
+        }
+        if (queue->end == 0)
+            queue->first_ns = uv_hrtime();
+        queue->field_count += (uint32_t)count;
+        queue->rows[queue->end++] = (struct row){series, key, time_ns, NULL, copies, count, tag};
+        /* A batch may be full now; or the builders are empty, and nobody calls rows_linger(). */
+        if ((rows->fullest + queue->end >= rows->options.batch_rows || rows->filled == 0) &&
+            drain(rows) != ERR_OK)
+            rows->options.on_rows(rows->options.ctx);
     }
     pthread_mutex_unlock(&rows->mutex);
     return err;

@@ -3,6 +3,11 @@
  *
  *     rows_add() --row--> builder of its shard --batch_rows, linger, bytes_max, flush--> on_batch
  *
+ * Among a million series each one misses the cache. So rows_queue() does not read the series: its
+ * rows wait in a short queue, whose series are then fetched all at once. Every other function
+ * empties the queue first, and it is never longer than a batch has room. So rows keep their order,
+ * and a batch leaves with its row number `batch_rows`.
+ *
  * The caller's thread empties a builder that is full, so blocks are encoded where the rows come
  * from. The I/O thread does so when the oldest row has waited for `linger_ns`. One lock guards the
  * builders. The caller's thread rarely waits for it, since the I/O thread gives up if it is taken.
@@ -39,9 +44,14 @@ void rows_free(struct rows *rows); /* Drops rows that are not in a batch yet. NU
  *
  * Errors  ERR_LIMIT, ERR_NO_MEMORY: the row was not taken
  */
-MUST_CHECK enum err rows_add(struct rows *rows, struct series *series, size_t table_key_size,
+MUST_CHECK enum err rows_add(struct rows *rows, struct series *series, const struct table *table,
                              int64_t time_ns, const struct line_field *fields, size_t count,
                              void *tag);
+
+/** The same, faster, for a row without strings whose fields borrow their names from `table`. */
+MUST_CHECK enum err rows_queue(struct rows *rows, struct series *series, const struct table *table,
+                               int64_t time_ns, const struct line_field *fields, size_t count,
+                               void *tag);
 
 /** Make batches of all rows. ERR_NO_MEMORY: some rows stay until the next time. Caller's thread. */
 MUST_CHECK enum err rows_cut_all(struct rows *rows);

@@ -11,6 +11,7 @@ struct native {
     struct millrace *client;
     /* Owned. For each series of this writer the client's number plus 1; 0: not asked for yet. */
     uint32_t *series;
+    uint32_t coming[CLOCK_ROWS]; /* The series of the next rows, by row % CLOCK_ROWS. */
     char names[PLAN_FIELDS_MAX][16];
     struct millrace_value values[PLAN_FIELDS_MAX];
 };
@@ -58,11 +59,22 @@ static enum millrace_code find_series(struct native *native, uint32_t series, ui
     return MILLRACE_OK;
 }
 
+/* In random order each handle misses the cache. Fetched together, they wait once. */
+static void look_ahead(struct native *native, uint64_t row)
+{
+    const struct workload *workload = &native->writer->run->workload;
+
+    for (uint32_t i = 0; i < CLOCK_ROWS; i++) {
+        native->coming[i] = workload_row_series(workload, native->writer->number, row + i);
+        __builtin_prefetch(&native->series[native->coming[i] / workload->writers]);
+    }
+}
+
 static enum millrace_code write_row(struct native *native, uint64_t row)
 {
     struct run_writer *writer = native->writer;
     const struct workload *workload = &writer->run->workload;
-    uint32_t series = workload_row_series(workload, writer->number, row);
+    uint32_t series = native->coming[row % CLOCK_ROWS];
     uint32_t handle = 0;
     enum millrace_code code = find_series(native, series, &handle);
 
@@ -99,6 +111,8 @@ static void generate(struct native *native)
             run_error(writer, MILLRACE_NO_MEMORY, err_detail());
             break;
         }
+        if (row % CLOCK_ROWS == 0)
+            look_ahead(native, row);
         code = write_row(native, row);
         if (code != MILLRACE_OK) {
             run_error(writer, code, millrace_last_error(native->client));

@@ -87,6 +87,19 @@ const char *workload_series_tag(const struct workload *workload)
     return workload->kind == WORKLOAD_TSBS ? "hostname" : "device";
 }
 
+/* "d" and the number, without the cost of snprintf(). */
+static void name_device(uint32_t series, char *ret_name)
+{
+    size_t digits = 1;
+
+    for (uint32_t rest = series; rest >= 10; rest /= 10)
+        digits++;
+    ret_name[0] = 'd';
+    ret_name[digits + 1] = '\0';
+    for (; digits > 0; digits--, series /= 10)
+        ret_name[digits] = (char)('0' + series % 10);
+}
+
 uint32_t workload_tags(const struct workload *workload, uint32_t series,
                        struct workload_tag *ret_tags)
 {
@@ -101,7 +114,7 @@ uint32_t workload_tags(const struct workload *workload, uint32_t series,
 
     if (workload->kind != WORKLOAD_TSBS) {
         ret_tags[0].name = "device";
-        (void)snprintf(ret_tags[0].value, WORKLOAD_TEXT_MAX, "d%u", series);
+        name_device(series, ret_tags[0].value);
         ret_tags[1].name = WORKLOAD_RUN_TAG;
         memcpy(ret_tags[1].value, workload->run, sizeof workload->run);
         return workload->run[0] == '\0' ? 1 : 2;

@@ -9,6 +9,9 @@
 #include "storage/block/entry.h"
 #include "storage/codec/column_string.h"
 
+/* For steps on the way of a row that take less time than their calls would. */
+#define INLINE static inline __attribute__((always_inline))
+
 enum {
     FIELDS_MIN = 8,
     ROWS_MIN = 8,
@@ -124,41 +127,44 @@ static inline bool reserve(struct block_builder *builder, void *array, size_t el
     return count < *capacity || grow(builder, array, element, count, capacity, first);
 }
 
-/* Most names have 8 to 16 bytes and are compared as two overlapping words, because a call of
- * memcmp() would take longer. */
-static inline bool same_bytes(struct slice slice, const char *other, size_t size)
+/* The builders of all shards append to more arrays than the processor follows by itself. */
+INLINE void fetch_after(const void *element)
 {
-    uint64_t a, b, c, d;
+    __builtin_prefetch((const void *)((uintptr_t)element + 2 * CACHE_LINE), 1);
+}
 
+/* Compare the first and the last `word` bytes, which may overlap. */
+INLINE bool same_ends(const char *one, const char *other, size_t size, size_t word)
+{
+    return memcmp(one, other, word) == 0 &&
+           memcmp(one + size - word, other + size - word, word) == 0;
+}
+
+/* Names are short, and are compared as words: a call of memcmp() would take longer. */
+INLINE bool same_bytes(struct slice slice, const char *other, size_t size)
+{
     if (slice.size != size)
         return false;
-    if (size < sizeof a || size > 2 * sizeof a)
+    if (size < 2 || size > 32)
         return memcmp(slice.data, other, size) == 0;
-    memcpy(&a, slice.data, sizeof a);
-    memcpy(&b, other, sizeof b);
-    memcpy(&c, slice.data + size - sizeof c, sizeof c);
-    memcpy(&d, other + size - sizeof d, sizeof d);
-    return ((a ^ b) | (c ^ d)) == 0;
+    if (size < 4)
+        return same_ends(slice.data, other, size, 2);
+    if (size < 8)
+        return same_ends(slice.data, other, size, 4);
+    if (size <= 16)
+        return same_ends(slice.data, other, size, 8);
+    return same_ends(slice.data, other, size, 16);
 }
 
 /* ---- Series and tables --------------------------------------------------------------------- */
 
-static enum err find_table(struct block_builder *builder, const void *key, size_t size,
-                           uint32_t *ret_table)
+static enum err search_table(struct block_builder *builder, const void *key, size_t size,
+                             uint32_t *ret_table)
 {
     struct builder_table *table;
-    uint64_t hash;
-    uint32_t at;
+    uint64_t hash = key_hash(key, size);
+    uint32_t at = key_map_find(&builder->table_keys, hash, key, size);
 
-    if (builder->series_count > 0) { /* Usually the table of the series added last. */
-        at = builder->series[builder->series_count - 1].table;
-        if (same_bytes(builder->tables[at]->key, key, size)) {
-            *ret_table = at;
-            return ERR_OK;
-        }
-    }
-    hash = key_hash(key, size);
-    at = key_map_find(&builder->table_keys, hash, key, size);
     *ret_table = at;
     if (at != KEY_MAP_NONE)
         return ERR_OK;
@@ -179,6 +185,17 @@ static enum err find_table(struct block_builder *builder, const void *key, size_
     builder->encoded_max += size + TABLE_COST;
     *ret_table = at;
     return ERR_OK;
+}
+
+INLINE enum err find_table(struct block_builder *builder, const void *key, size_t size,
+                           uint32_t *ret_table)
+{
+    if (builder->series_count > 0) { /* Usually the table of the series added last. */
+        *ret_table = builder->series[builder->series_count - 1].table;
+        if (same_bytes(builder->tables[*ret_table]->key, key, size))
+            return ERR_OK;
+    }
+    return search_table(builder, key, size, ret_table);
 }
 
 /* Series that were added with an id are compared by hash and id, the others by their keys. */
@@ -220,52 +237,63 @@ static void put_slot(struct block_builder *builder, uint32_t number)
     builder->slots[at] = hash >> 32 << 32 | (number + 1);
 }
 
-/* Make room for one more series. False: no memory. */
-static bool reserve_series(struct block_builder *builder)
+/* Make room for more series, and for their slots if they are searched. False: no memory. */
+static bool grow_series(struct block_builder *builder, bool searched)
 {
     struct block_arena *arena = &builder->arena;
     uint32_t count = builder->series_count;
     uint32_t capacity = 2 * builder->series_capacity;
     struct builder_series *series;
-    uint64_t *slots;
+    uint64_t *slots = NULL;
 
-    if (count < builder->series_capacity)
-        return true;
     while (capacity < SERIES_MIN || capacity < builder->series_before)
         capacity = capacity == 0 ? SERIES_MIN : 2 * capacity;
     series =
         block_arena_grow(arena, builder->series, count * sizeof *series, capacity * sizeof *series);
-    slots = block_arena_take(arena, 2 * (size_t)capacity * sizeof *slots);
-    if (series == NULL || slots == NULL)
+    if (searched)
+        slots = block_arena_take(arena, 2 * (size_t)capacity * sizeof *slots);
+    if (series == NULL || (searched && slots == NULL))
         return false;
-    memset(slots, 0, 2 * (size_t)capacity * sizeof *slots);
     builder->series = series;
     builder->series_capacity = capacity;
     builder->slots = slots;
+    if (!searched)
+        return true;
+    memset(slots, 0, 2 * (size_t)capacity * sizeof *slots);
     for (uint32_t number = 0; number < count; number++)
         put_slot(builder, number);
     return true;
 }
 
-static enum err add_series(struct block_builder *builder, const struct builder_series *series,
-                           uint32_t *ret_series)
+INLINE enum err add_series(struct block_builder *builder, struct slice key, size_t table_key_size,
+                           uint32_t id, bool searched, uint32_t *ret_series)
 {
-    uint32_t at = builder->series_count;
-    char *key = NULL;
+    uint32_t at = builder->series_count, table;
+    char *copy = NULL;
+    enum err err;
 
-    if (!reserve_series(builder))
+    CHECK(key.size <= KEY_SIZE_MAX);
+    CHECK(table_key_size <= key.size);
+    DCHECK(at == 0 || searched == (builder->slots != NULL));
+    if (at == BLOCK_SERIES_MAX || builder->encoded_max > ENCODED_ROW_MAX)
+        return err_set(ERR_LIMIT, "block: %u series and %u rows fill it", at, builder->rows);
+    err = find_table(builder, key.data, table_key_size, &table);
+    if (err != ERR_OK)
+        return err;
+    if (at == builder->series_capacity && !grow_series(builder, searched))
         return no_memory(builder);
-    if (series->id == BLOCK_ID_NONE) {
-        key = block_arena_take(&builder->arena, series->key.size);
-        if (key == NULL)
+    if (id == BLOCK_ID_NONE) {
+        copy = block_arena_take(&builder->arena, key.size);
+        if (copy == NULL)
             return no_memory(builder);
-        memcpy(key, series->key.data, series->key.size);
+        memcpy(copy, key.data, key.size);
+        builder->encoded_max += key.size;
     }
-    builder->series[at] = *series;
-    builder->series[at].key.data = key;
+    builder->series[at] =
+        (struct builder_series){.key = {copy, key.size}, .id = id, .table = table};
+    fetch_after(&builder->series[at]);
     builder->series_count++;
-    builder->encoded_max += (key != NULL ? series->key.size : 0) + SERIES_COST;
-    put_slot(builder, at);
+    builder->encoded_max += SERIES_COST;
     *ret_series = at;
     return ERR_OK;
 }
@@ -274,23 +302,28 @@ enum err block_builder_series(struct block_builder *builder, const void *key, si
                               size_t table_key_size, uint64_t hash, uint32_t id,
                               uint32_t *ret_series)
 {
-    struct builder_series series = {.hash = hash, .key = {key, key_size}, .id = id};
     uint32_t at = find_series(builder, hash, key, key_size, id);
-    enum err err;
 
-    if (at != KEY_MAP_NONE) {
-        if (id != BLOCK_ID_NONE)
-            builder->series[at].id = id; /* The sender may have learned it since. */
-        *ret_series = at;
-        return ERR_OK;
+    if (at == KEY_MAP_NONE) {
+        enum err err =
+            add_series(builder, (struct slice){key, key_size}, table_key_size, id, true, &at);
+
+        if (err != ERR_OK)
+            return err;
+        builder->series[at].hash = hash;
+        put_slot(builder, at);
+    } else if (id != BLOCK_ID_NONE) {
+        builder->series[at].id = id; /* The sender may have learned it since. */
     }
-    CHECK(key_size <= KEY_SIZE_MAX);
-    CHECK(table_key_size <= key_size);
-    if (builder->series_count == BLOCK_SERIES_MAX || builder->encoded_max > ENCODED_ROW_MAX)
-        return err_set(ERR_LIMIT, "block: %u series and %u rows fill it", builder->series_count,
-                       builder->rows);
-    err = find_table(builder, key, table_key_size, &series.table);
-    return err != ERR_OK ? err : add_series(builder, &series, ret_series);
+    *ret_series = at;
+    return ERR_OK;
+}
+
+enum err block_builder_add_series(struct block_builder *builder, const void *key, size_t key_size,
+                                  size_t table_key_size, uint32_t id, uint32_t *ret_series)
+{
+    return add_series(builder, (struct slice){key, key_size}, table_key_size, id, false,
+                      ret_series);
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
@@ -313,6 +346,8 @@ enum err block_builder_row(struct block_builder *builder, uint32_t series, int64
                  &table->row_capacity, ROWS_MIN))
         return no_memory(builder);
     DCHECK(table->rows < table->row_capacity);
+    fetch_after(&table->series[table->rows]);
+    fetch_after(&table->times_ns[table->rows]);
     table->series[table->rows] = series;
     table->times_ns[table->rows++] = time_ns;
     builder->rows++;
@@ -401,7 +436,7 @@ static enum err take_other_type(struct builder_field *field, enum field_type typ
     return ERR_OK;
 }
 
-static enum err add_value(struct block_builder *builder, struct builder_field *field, uint64_t bits)
+INLINE enum err add_value(struct block_builder *builder, struct builder_field *field, uint64_t bits)
 {
     uint32_t row = builder->table->rows - 1;
     uint32_t rows_capacity = field->capacity;
@@ -455,6 +490,47 @@ enum err block_builder_value(struct block_builder *builder, const char *name, si
     enum err err = find_field(builder, name, name_size, type, &at);
 
     return err != ERR_OK ? err : add_value(builder, &builder->table->fields[at], bits);
+}
+
+enum err block_builder_numbers(struct block_builder *builder, const struct block_number *numbers,
+                               uint32_t count)
+{
+    struct builder_table *table = builder->table;
+    uint32_t at = 0, usual;
+    uint16_t row;
+    enum err err = ERR_OK;
+
+    static_assert(ENCODED_ROW_MAX + ROW_COST + FIELD_COUNT_MAX * VALUE_COST < ENCODED_MAX,
+                  "a row that was begun has room for a number in each field");
+    CHECK(table != NULL);
+    DCHECK(builder->row_points == 0);
+    row = (uint16_t)(table->rows - 1);
+    usual = count < table->names.count ? count : table->names.count;
+    for (struct builder_field *field = table->fields; at < usual; at++, field++) {
+        uint32_t place = field->count;
+
+        if (field->given != numbers[at].name.data || field->name.size != numbers[at].name.size ||
+            field->type != numbers[at].type || place == field->capacity)
+            break;
+        fetch_after(&field->values[place]);
+        fetch_after(&field->rows[place]);
+        field->values[place] = numbers[at].bits;
+        field->rows[place] = row;
+        field->count = place + 1;
+    }
+    builder->last = at == 0 ? KEY_MAP_NONE : at - 1;
+    builder->points += at;
+    builder->row_points = at;
+    builder->encoded_max += (size_t)at * VALUE_COST;
+    for (; at < count && err == ERR_OK; at++) {
+        struct slice name = numbers[at].name;
+
+        err =
+            block_builder_value(builder, name.data, name.size, numbers[at].type, numbers[at].bits);
+        if (err == ERR_OK)
+            table->fields[builder->last].given = name.data;
+    }
+    return err;
 }
 
 enum err block_builder_string(struct block_builder *builder, const char *name, size_t name_size,

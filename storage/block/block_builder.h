@@ -46,6 +46,12 @@ MUST_CHECK enum err block_builder_series(struct block_builder *builder, const vo
                                          size_t key_size, size_t table_key_size, uint64_t hash,
                                          uint32_t id, uint32_t *ret_series);
 
+/** The same without the search, for a caller that knows which series it has added. Of a series with
+ * an id only the table key is read. Not in one block with block_builder_series(). */
+MUST_CHECK enum err block_builder_add_series(struct block_builder *builder, const void *key,
+                                             size_t key_size, size_t table_key_size, uint32_t id,
+                                             uint32_t *ret_series);
+
 /** Begin a row. ERR_LIMIT: the block has BLOCK_ROWS_MAX rows, or it may take more than half of
  * ENTRY_SIZE_MAX: finish it first. ERR_NO_MEMORY. */
 MUST_CHECK enum err block_builder_row(struct block_builder *builder, uint32_t series,
@@ -64,6 +70,17 @@ MUST_CHECK enum err block_builder_value(struct block_builder *builder, const cha
                                         size_t name_size, enum field_type type, uint64_t bits);
 MUST_CHECK enum err block_builder_string(struct block_builder *builder, const char *name,
                                          size_t name_size, const void *data, size_t size);
+
+struct block_number {
+    struct slice name; /* Stays where it is, unchanged, until the builder is empty again. */
+    enum field_type type;
+    uint64_t bits;
+};
+
+/** block_builder_value() for each, in a row that has no field yet. Fields in the order of the
+ * table's first row are known by the addresses of their names. */
+MUST_CHECK enum err block_builder_numbers(struct block_builder *builder,
+                                          const struct block_number *numbers, uint32_t count);
 
 /** Remove the row just begun, because another field of its line is bad. Its series stays. */
 void block_builder_undo_row(struct block_builder *builder);

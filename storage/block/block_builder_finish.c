@@ -170,9 +170,28 @@ static uint8_t *put_directory(const struct work *work, unsigned id_width, uint8_
 
 static void sort_by_places(struct work *work, const struct builder_table *table)
 {
-    for (uint32_t row = 0; row < table->rows; row++)
+    uint32_t places = work->builder->series_count, rows = table->rows;
+    uint32_t *starts = work->ranks;
+
+    for (uint32_t row = 0; row < rows; row++)
         work->keys[row] = work->places[table->series[row]];
-    radix_sort(work->keys, table->rows, work->order, work->spare);
+    if (rows < places / 2) {
+        radix_sort(work->keys, rows, work->order, work->spare);
+        return;
+    }
+    /* With so many rows a counter for each place pays: one pass does it, and is stable too. */
+    memset(starts, 0, places * sizeof *starts);
+    for (uint32_t row = 0; row < rows; row++)
+        starts[work->keys[row]]++;
+    for (uint32_t place = 0, start = 0; place < places; place++) {
+        uint32_t count = starts[place];
+
+        starts[place] = start;
+        start += count;
+    }
+    for (uint32_t at = 0; at < rows; at++)
+        work->spare[starts[work->keys[work->order[at]]]++] = work->order[at];
+    memcpy(work->order, work->spare, rows * sizeof *work->order);
 }
 
 static void sort_by_times(struct work *work, const struct builder_table *table, int64_t min)

@@ -23,6 +23,7 @@ static_assert(BLOCK_ROWS_MAX <= 1 << 16, "a row's number in its table is kept in
 
 struct builder_field {
     struct slice name; /* Borrowed from the table's map. */
+    const char *given; /* Where block_builder_numbers() was given the name; NULL: it was not. */
     enum field_type type;
     uint32_t
         next; /* The field that followed this one in an earlier row, and probably will again. */
@@ -62,7 +63,7 @@ struct block_builder {
     uint32_t series_capacity; /* Series that `series` can take. */
     uint32_t series_before;   /* Series of the previous block: the first capacity of this one. */
     /* Hash table of the series, with 2 * series_capacity slots. A slot has the upper half of the
-     * hash, then number + 1; 0: empty. */
+     * hash, then number + 1; 0: empty. NULL with block_builder_add_series(). */
     uint64_t *slots;
     struct key_map table_keys;     /* Table key -> number. */
     struct builder_table **tables; /* By number. */
