@@ -55,8 +55,14 @@ uint32_t key_index_find(const struct key_index *index, const void *owner, key_in
 
 void key_index_prefetch(const struct key_index *index, uint64_t hash)
 {
-    if (index->capacity > 0)
-        __builtin_prefetch(&index->slots[home_of(index, bits_of(hash))]);
+    uint32_t home = home_of(index, bits_of(hash));
+
+    if (index->capacity == 0)
+        return;
+    /* The search for a new key often runs into the next cache line. */
+    __builtin_prefetch(&index->slots[home]);
+    __builtin_prefetch(
+        &index->slots[(home + CACHE_LINE / sizeof *index->slots) & (index->capacity - 1)]);
 }
 
 static void put(struct key_index *index, uint32_t hash_bits, uint32_t number)

@@ -85,21 +85,12 @@ size_t key_write(struct slice database, struct slice table, const struct tag *ta
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
-/* Returns the byte after the slice. NULL: it is damaged, or an earlier one was. */
-static const uint8_t *get_slice(const uint8_t *at, const uint8_t *end, struct slice *ret_slice)
+static const uint8_t *get_long_slice(const uint8_t *at, const uint8_t *end, struct slice *ret_slice)
 {
     uint8_t shortest[VARINT_SIZE_MAX];
-    const uint8_t *after;
     uint64_t size = 0;
+    const uint8_t *after = varint_get(at, end, &size);
 
-    if (at != NULL && at < end && *at < 0x80) { /* Nearly always: a size of one byte. */
-        size = *at++;
-        if (size > (size_t)(end - at))
-            return NULL;
-        *ret_slice = (struct slice){(const char *)at, (size_t)size};
-        return at + size;
-    }
-    after = at == NULL ? NULL : varint_get(at, end, &size);
     if (after == NULL || size > NAME_SIZE_MAX || size > (size_t)(end - after))
         return NULL;
     /* 0x81 0x00 means 1 just as 0x01 does. If both were allowed, one series could have two keys. */
@@ -107,6 +98,23 @@ static const uint8_t *get_slice(const uint8_t *at, const uint8_t *end, struct sl
         return NULL;
     *ret_slice = (struct slice){(const char *)after, (size_t)size};
     return after + size;
+}
+
+/* Returns the byte after the slice. NULL: it is damaged, or an earlier one was. */
+static inline __attribute__((always_inline)) const uint8_t *
+get_slice(const uint8_t *at, const uint8_t *end, struct slice *ret_slice)
+{
+    size_t size;
+
+    if (at == NULL || at >= end)
+        return NULL;
+    if (*at >= 0x80) /* Rare: a size of more than one byte. */
+        return get_long_slice(at, end, ret_slice);
+    size = *at++;
+    if (size > (size_t)(end - at))
+        return NULL;
+    *ret_slice = (struct slice){(const char *)at, size};
+    return at + size;
 }
 
 size_t key_table_size(const void *key, size_t size)

@@ -73,6 +73,11 @@ MUST_CHECK enum err block_view(const void *bytes, size_t size, bool verify_body,
  * memory. */
 struct block_view block_view_again(const void *bytes, size_t size);
 
+/** As block_view(), for bytes that have passed it before: the checksums show that they are the
+ * same, so ids and keys are not read. */
+MUST_CHECK enum err block_view_intact(const void *bytes, size_t size, bool verify_body,
+                                      struct block_view *ret_view);
+
 /** The next key of a fresh series, borrowed. Start with *at = 0. False: there are no more. */
 bool block_view_next_key(const struct block_view *view, size_t *at, const char **ret_key,
                          size_t *ret_size);

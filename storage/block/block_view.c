@@ -96,7 +96,8 @@ static const char *directory_fault(const struct block_view *view)
     return reader_done(&reader) ? NULL : "directory size";
 }
 
-enum err block_view(const void *bytes, size_t size, bool verify_body, struct block_view *ret_view)
+static enum err check(const void *bytes, size_t size, bool is_new, bool verify_body,
+                      struct block_view *ret_view)
 {
     struct block_view view = {.size = size};
     struct block_header *header = &view.header;
@@ -122,8 +123,10 @@ enum err block_view(const void *bytes, size_t size, bool verify_body, struct blo
     if (crc != header->directory_crc)
         return err_set(ERR_CORRUPT, "block: directory checksum is 0x%08x, not 0x%08x", crc,
                        header->directory_crc);
-    fault =
-        find_directory(&view, start + sizeof *header) ? directory_fault(&view) : "size of parts";
+    if (!find_directory(&view, start + sizeof *header))
+        fault = "size of parts";
+    else if (is_new)
+        fault = directory_fault(&view);
     if (fault != NULL)
         return err_set(ERR_CORRUPT, "block: bad %s in the directory of %u ids and %u keys", fault,
                        header->known, header->fresh);
@@ -135,6 +138,17 @@ enum err block_view(const void *bytes, size_t size, bool verify_body, struct blo
     }
     *ret_view = view;
     return ERR_OK;
+}
+
+enum err block_view(const void *bytes, size_t size, bool verify_body, struct block_view *ret_view)
+{
+    return check(bytes, size, true, verify_body, ret_view);
+}
+
+enum err block_view_intact(const void *bytes, size_t size, bool verify_body,
+                           struct block_view *ret_view)
+{
+    return check(bytes, size, false, verify_body, ret_view);
 }
 
 struct block_view block_view_again(const void *bytes, size_t size)

@@ -235,7 +235,7 @@ uint32_t catalog_find_table(const struct catalog *catalog, struct slice key)
 uint32_t catalog_table(const struct catalog *catalog, uint32_t id)
 {
     CHECK(id < catalog_total(catalog));
-    return table_of(part_of(catalog->parts, id), id);
+    return catalog->tables == 1 ? 0 : table_of(part_of(catalog->parts, id), id);
 }
 
 /* ---- Tables and databases ------------------------------------------------------------------ */
@@ -419,7 +419,7 @@ struct slice catalog_view_key(const struct catalog_view *view, uint32_t id, char
 uint32_t catalog_view_table(const struct catalog_view *view, uint32_t id)
 {
     CHECK(id < view->count);
-    return table_of(part_of(view->parts, id), id);
+    return view->tables == 1 ? 0 : table_of(part_of(view->parts, id), id);
 }
 
 struct slice catalog_view_table_key(const struct catalog_view *view, uint32_t table)

@@ -5,6 +5,7 @@
 
 #include "storage/base/check.h"
 #include "storage/block/key_map.h"
+#include "storage/block/radix.h"
 #include "storage/catalog/catalog_writer.h"
 
 enum { SERIES_A_CHECK = 4096 }; /* How many series are done between two looks at `cancel`. */
@@ -123,6 +124,53 @@ static int compare(const void *a, const void *b)
     return slice_compare(((const struct sorted *)a)->text, ((const struct sorted *)b)->text);
 }
 
+/* For each text a number that sorts as it does, or is equal: eight bytes after those that all texts
+ * begin with. */
+static void find_starts(const struct key_map *map, uint64_t *ret_starts)
+{
+    size_t common = map->count > 0 ? map->keys[0].size : 0;
+
+    for (uint32_t i = 1; i < map->count; i++) {
+        common = map->keys[i].size < common ? map->keys[i].size : common;
+        while (common > 0 && memcmp(map->keys[i].data, map->keys[0].data, common) != 0)
+            common--;
+    }
+    for (uint32_t i = 0; i < map->count; i++) {
+        struct slice text = map->keys[i];
+        uint64_t start = 0;
+
+        for (size_t at = common; at < common + sizeof start; at++)
+            start = start << 8 | (at < text.size ? (uint8_t)text.data[at] : 0u);
+        ret_starts[i] = start;
+    }
+}
+
+/* Only texts with equal starts are compared. `order` is scratch. False: no memory. */
+static bool sort_texts(const struct key_map *map, uint32_t *order, struct sorted *ret_sorted)
+{
+    uint64_t *starts = malloc(((size_t)map->count + 1) * sizeof *starts);
+    uint32_t *spare = malloc(((size_t)map->count + 1) * sizeof *spare);
+
+    if (starts == NULL || spare == NULL) {
+        free(starts);
+        free(spare);
+        return false;
+    }
+    find_starts(map, starts);
+    for (uint32_t i = 0; i < map->count; i++)
+        order[i] = i;
+    radix_sort(starts, map->count, order, spare);
+    free(spare);
+    for (uint32_t first = 0, end = 0; first < map->count; first = end) {
+        for (; end < map->count && starts[order[end]] == starts[order[first]]; end++)
+            ret_sorted[end] = (struct sorted){map->keys[order[end]], order[end]};
+        if (end - first > 1)
+            qsort(ret_sorted + first, end - first, sizeof *ret_sorted, compare);
+    }
+    free(starts);
+    return true;
+}
+
 /* Sort the texts of a map. ret_ranks gives the rank of each text by its number. The caller frees
  * both. NULL: no memory. */
 static struct sorted *sort(const struct key_map *map, uint32_t **ret_ranks)
@@ -130,15 +178,11 @@ static struct sorted *sort(const struct key_map *map, uint32_t **ret_ranks)
     struct sorted *sorted = malloc(((size_t)map->count + 1) * sizeof *sorted);
     uint32_t *ranks = malloc(((size_t)map->count + 1) * sizeof *ranks);
 
-    if (sorted == NULL || ranks == NULL) {
+    if (sorted == NULL || ranks == NULL || !sort_texts(map, ranks, sorted)) {
         free(sorted);
         free(ranks);
         return NULL;
     }
-    for (uint32_t i = 0; i < map->count; i++)
-        sorted[i] = (struct sorted){map->keys[i], i};
-    if (map->count > 1)
-        qsort(sorted, map->count, sizeof *sorted, compare);
     for (uint32_t i = 0; i < map->count; i++)
         ranks[sorted[i].number] = i;
     *ret_ranks = ranks;

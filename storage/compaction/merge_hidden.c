@@ -81,3 +81,16 @@ enum err merge_hidden_times(const struct merge_plan *plan, struct merge_source *
         err = mark(plan, source, tombstone);
     return err;
 }
+
+enum err merge_hidden_times_of(const struct merge_plan *plan, struct merge_source *source,
+                               uint32_t first, uint32_t end)
+{
+    enum err err;
+
+    if (merge_hidden_some(plan, source))
+        return merge_hidden_times(plan, source);
+    source->has_deleted = false;
+    err = grow_rows(source, source->reader.section.rows);
+    return err == ERR_OK ? section_read_some_times(&source->reader, first, end, source->times_ns)
+                         : err;
+}

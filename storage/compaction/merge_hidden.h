@@ -17,6 +17,10 @@ bool merge_hidden_some(const struct merge_plan *plan, const struct merge_source 
 /** After merge_plan_runs(): read the times of the current section into source->times_ns, and find
  * its hidden rows. ERR_CORRUPT, ERR_IO, ERR_NO_MEMORY. */
 MUST_CHECK enum err merge_hidden_times(const struct merge_plan *plan, struct merge_source *source);
+/** The same, for at least the rows of runs `first` to `end` - 1. */
+MUST_CHECK enum err merge_hidden_times_of(const struct merge_plan *plan,
+                                          struct merge_source *source, uint32_t first,
+                                          uint32_t end);
 
 /** After merge_hidden_times(): whether a row is hidden. */
 static inline bool merge_hidden_row(const struct merge_source *source, uint32_t row)

@@ -32,7 +32,7 @@ enum err merge_plan_open(const struct merge_plan *plan, const struct snapshot_so
     /* The head may have lain in memory for long: check a block once more before it is written for
      * good. Readers of segments check every frame. */
     if (from->segment == NULL)
-        err = block_view(from->entry->bytes + from->offset, from->size, true, &view);
+        err = block_view_intact(from->entry->bytes + from->offset, from->size, true, &view);
     source->reader.source = from;
     if (err == ERR_OK)
         err = section_open(&source->reader, from, plan->series);
@@ -160,6 +160,7 @@ static enum err find_table(struct merge_plan *plan, uint32_t number, struct merg
         return err_set(ERR_NO_MEMORY, "%u tables", plan->table_count + 1);
     }
     table->number = number;
+    table->mark = plan->table_count < UINT16_MAX ? (uint16_t)(plan->table_count + 1) : 0;
     plan->table_at[number] = plan->table_count;
     plan->tables[plan->table_count++] = table;
     *ret_table = table;
@@ -196,9 +197,11 @@ static enum err count_runs(struct merge_plan *plan, struct merge_source *source,
         uint32_t before = plan->rows[id];
 
         /* Admission has checked it. Rows in a wrong table would be worse than a failed merge. */
-        if (catalog_view_table(plan->series, id) != table->number)
+        if ((table->mark == 0 || plan->marks[id] != table->mark) &&
+            catalog_view_table(plan->series, id) != table->number)
             err = err_set(ERR_CORRUPT, "section %u: series %u is of another table",
                           source->reader.at, id);
+        plan->marks[id] = table->mark;
         if (whole)
             plan->rows[id] += end - row;
         for (uint32_t at = row; at < end && !whole; at++)
@@ -360,12 +363,15 @@ enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *
                                 .cancel = cancel};
     plan->rows = calloc((size_t)series->count + 1, sizeof *plan->rows);
     plan->table_at = malloc(((size_t)series->tables + 1) * sizeof *plan->table_at);
-    if (plan->rows == NULL || plan->table_at == NULL) {
+    plan->marks = calloc((size_t)series->count + 1, sizeof *plan->marks);
+    if (plan->rows == NULL || plan->marks == NULL || plan->table_at == NULL) {
         err = err_set(ERR_NO_MEMORY, "counting the rows of %u series", series->count);
     } else {
         memset(plan->table_at, 0xff, series->tables * sizeof *plan->table_at);
         err = count_sources(plan);
     }
+    free(plan->marks);
+    plan->marks = NULL;
     if (err == ERR_OK)
         err = order_series(plan);
     if (err != ERR_OK)

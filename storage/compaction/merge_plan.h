@@ -12,6 +12,7 @@
 
 struct merge_table {
     uint32_t number;
+    uint16_t mark; /* Differs from those of the other tables; 0: they are too many. */
     uint64_t rows;
     uint64_t text_bytes;          /* Bytes of all strings, roughly. */
     struct segment_field *fields; /* Owned, as their names are. */
@@ -39,6 +40,9 @@ struct merge_plan {
     uint32_t *rows;            /* Owned: by series id, how many rows it has. */
     uint32_t *order;           /* Owned: ids with rows, in the order of (table number, id). */
     uint32_t order_count;
+    /* Owned, only while rows are counted: by series id, the `mark` of the table that the catalog
+     * has confirmed; 0: none. In random order it would else be asked for every row. */
+    uint16_t *marks;
     uint32_t *table_at;          /* Owned: by table number, its place in `tables`. */
     struct merge_table **tables; /* Owned: those with rows, in the order of their numbers. */
     uint32_t table_count;

@@ -17,7 +17,7 @@ struct piece {
 enum {
     /* Fields that are decoded at a time, before they are written into the rows. */
     COLUMNS_MAX = 64,
-    AHEAD = 10, /* How many pieces ahead the first row is prefetched. */
+    AHEAD = 16, /* How many pieces ahead the first row is prefetched. */
     /* Values that are decoded at a time: they fit into a core's cache. */
     COLUMN_VALUES = 1 << 17,
 };
@@ -38,6 +38,9 @@ struct loaded {
     struct scratch room;  /* Of the pieces: up to one for each row, as a run may be cut by time. */
     struct piece *pieces; /* Borrowed from `room`. */
     uint32_t piece_count;
+    /* The runs, and their rows, outside of which the section has nothing of the slice. Rows in
+     * random order put a part of every block into every slice: only that part is decoded. */
+    uint32_t first_run, end_run, first_row, end_row;
 };
 
 /* ---- Making stages ------------------------------------------------------------------------- */
@@ -188,10 +191,10 @@ static void find_pieces(const struct merge_slice *slice, const struct merge_stag
     const struct section *section = &source->reader.section;
     bool whole = section->time_min_ns >= slice->from_ns && section->time_max_ns <= slice->to_ns &&
                  !source->has_deleted;
-    uint32_t row = 0;
+    uint32_t row = loaded->first_row;
 
     loaded->piece_count = 0;
-    for (uint32_t run = 0; run < section->runs; run++) {
+    for (uint32_t run = loaded->first_run; run < loaded->end_run; run++) {
         uint32_t *cursor = &stages->cursor[source->ids[run]];
         uint32_t end = row + source->counts[run];
 
@@ -234,7 +237,8 @@ static enum err read_column(struct merge_stage *stage, struct loaded *loaded, ui
     uint64_t *values = (uint64_t *)loaded->values.bytes + (size_t)loaded->column_count * rows;
     uint8_t *present = (uint8_t *)loaded->present.bytes + (size_t)loaded->column_count * rows;
     const char *text = NULL;
-    enum err err = section_read_field(&loaded->source.reader, field, present, values, &text);
+    enum err err = section_read_some_values(&loaded->source.reader, field, loaded->first_row,
+                                            loaded->end_row, present, values, &text);
 
     if (err == ERR_OK && text != NULL)
         err = copy_text(&stage->texts[at], loaded, present, values, text);
@@ -267,8 +271,9 @@ static uint32_t find_bits(const struct loaded *loaded, struct bits *ret_bits)
 }
 
 /* Prefetch the first row of a later piece: most pieces are a single row, far from the one
- * before. */
-static void fetch_row(const struct merge_stage *stage, const struct loaded *loaded, uint32_t at)
+ * before. Inlined by force: gcc drops calls of a function that does nothing but prefetch. */
+static inline __attribute__((always_inline)) void
+fetch_row(const struct merge_stage *stage, const struct loaded *loaded, uint32_t at)
 {
     const uint64_t *row;
 
@@ -283,10 +288,29 @@ static void fetch_row(const struct merge_stage *stage, const struct loaded *load
 static void begin_row(uint64_t *row, int64_t time_ns, uint32_t bits)
 {
     row[0] = (uint64_t)time_ns;
-    if (bits == 1) /* Nearly always true, and quicker than a call. */
-        row[1] = 0;
-    else
-        memset(row + 1, 0, bits * sizeof *row);
+    memset(row + 1, 0, bits * sizeof *row);
+}
+
+/* The usual case of put_values(): the rows are new, and one word says which fields they have. The
+ * fewer steps a row takes, the more of their cache misses overlap. */
+static void put_new_rows(const struct merge_stage *stage, const struct loaded *loaded,
+                         const uint32_t *at, uint64_t bits)
+{
+    const int64_t *times_ns = loaded->source.times_ns;
+    uint32_t columns = loaded->column_count, words = stage->words;
+
+    for (uint32_t i = 0; i < loaded->piece_count; i++) {
+        struct piece piece = loaded->pieces[i];
+        uint64_t *row = merge_stage_row(stage, piece.to);
+
+        fetch_row(stage, loaded, i + AHEAD);
+        for (uint32_t from = piece.from; from < piece.from + piece.count; from++, row += words) {
+            row[0] = (uint64_t)times_ns[from];
+            row[1] = bits;
+            for (uint32_t c = 0; c < columns; c++)
+                row[at[c]] = loaded->columns[c].values[from];
+        }
+    }
 }
 
 static void put_values(const struct merge_stage *stage, const struct loaded *loaded, bool first)
@@ -298,6 +322,10 @@ static void put_values(const struct merge_stage *stage, const struct loaded *loa
 
     for (uint32_t c = 0; c < loaded->column_count; c++)
         at[c] = segment_row_at(stage->table->field_count, loaded->columns[c].field);
+    if (first && row_bits == 1) {
+        put_new_rows(stage, loaded, at, bits_count > 0 ? bits[0].bits : 0);
+        return;
+    }
     for (uint32_t i = 0; i < loaded->piece_count; i++) {
         const struct piece *piece = &loaded->pieces[i];
         uint64_t *row = merge_stage_row(stage, piece->to);
@@ -368,23 +396,39 @@ static enum err copy_fields(struct merge_stage *stage, struct loaded *loaded)
     return ERR_OK;
 }
 
-static bool touches(const struct merge_stages *stages, const struct merge_source *source)
+static bool is_wanted(const struct merge_stages *stages, const uint32_t ids[2], uint32_t id)
 {
-    for (uint32_t run = 0; run < source->reader.section.runs; run++)
-        if (stages->cursor[source->ids[run]] != NONE)
-            return true;
-    return false;
+    return id >= ids[0] && id <= ids[1] && stages->cursor[id] != NONE;
+}
+
+/* Leave out the runs at both ends that are not of the slice. False: none is left. */
+static bool narrow(const struct merge_stages *stages, const uint32_t ids[2], struct loaded *loaded)
+{
+    const struct merge_source *source = &loaded->source;
+    uint32_t first = 0, end = source->reader.section.runs;
+    uint32_t first_row = 0, end_row = source->reader.section.rows;
+
+    while (first < end && !is_wanted(stages, ids, source->ids[first]))
+        first_row += source->counts[first++];
+    while (first < end && !is_wanted(stages, ids, source->ids[end - 1]))
+        end_row -= source->counts[--end];
+    loaded->first_run = first;
+    loaded->end_run = end;
+    loaded->first_row = first_row;
+    loaded->end_row = end_row;
+    return first < end;
 }
 
 static enum err copy_section(const struct merge_plan *plan, const struct merge_slice *slice,
-                             struct merge_stages *stages, struct loaded *loaded)
+                             struct merge_stages *stages, struct loaded *loaded,
+                             const uint32_t ids[2])
 {
     struct merge_stage *stage;
     enum err err = merge_plan_runs(plan, &loaded->source);
 
-    if (err != ERR_OK || !touches(stages, &loaded->source))
+    if (err != ERR_OK || !narrow(stages, ids, loaded))
         return err;
-    err = merge_hidden_times(plan, &loaded->source);
+    err = merge_hidden_times_of(plan, &loaded->source, loaded->first_run, loaded->end_run);
     if (err == ERR_OK)
         err = loaded_reserve(loaded);
     if (err != ERR_OK)
@@ -406,7 +450,7 @@ static enum err copy_source(const struct merge_plan *plan, const struct merge_sl
         if (reader->section.series_min <= ids[1] && reader->section.series_max >= ids[0] &&
             reader->section.time_min_ns <= slice->to_ns &&
             reader->section.time_max_ns >= slice->from_ns)
-            err = merge_plan_wrap(copy_section(plan, slice, stages, loaded), &loaded->source);
+            err = merge_plan_wrap(copy_section(plan, slice, stages, loaded, ids), &loaded->source);
     }
     return err;
 }

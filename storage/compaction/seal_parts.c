@@ -159,8 +159,8 @@ static enum err see_databases(struct finder *finder, const struct block_view *vi
 static enum err note_block(struct finder *finder, const struct head_block *block, uint32_t stamp)
 {
     struct block_view view;
-    enum err err =
-        block_view(block->entry->bytes + sizeof(struct entry_header), block->size, false, &view);
+    enum err err = block_view_intact(block->entry->bytes + sizeof(struct entry_header), block->size,
+                                     false, &view);
 
     if (err == ERR_OK)
         err = see_databases(finder, &view, stamp);

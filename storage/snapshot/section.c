@@ -17,8 +17,8 @@ static enum err open_block(struct section_reader *reader)
 {
     const struct snapshot_source *source = reader->source;
     /* The body was checked when the entry was applied, and has not left memory since. */
-    enum err err =
-        block_view(source->entry->bytes + source->offset, source->size, false, &reader->view);
+    enum err err = block_view_intact(source->entry->bytes + source->offset, source->size, false,
+                                     &reader->view);
 
     if (err == ERR_OK)
         err = block_load(&reader->view, &reader->block);

@@ -145,3 +145,35 @@ Test(catalog_run, tells_which_label_has_most_values)
     cr_assert_str_eq(label.name, "");
     catalog_view_fini(&view);
 }
+
+Test(catalog_run, sorts_values_of_any_bytes_and_lengths)
+{
+    enum { VALUES = 4094 };
+    const struct catalog_values *values;
+    struct catalog_values_walk one, other;
+    struct catalog_view view;
+
+    /* After a common start, all texts of 1 to 11 bytes that are 0 or 255. */
+    for (uint32_t i = 0; i < VALUES; i++) {
+        char text[16] = "id-", key[64];
+        struct tag tag = {{"n", 1}, {text, 3}};
+        size_t size;
+
+        for (uint32_t bits = 2 + i * 7 % VALUES; bits > 1; bits /= 2)
+            text[tag.value.size++] = bits % 2 ? '\xff' : '\0';
+        size = key_write((struct slice){"d", 1}, (struct slice){"t", 1}, &tag, 1, key, sizeof key);
+        cr_assert_eq(catalog_add(catalog, (struct slice){key, size}, 4, key_hash(key, size)),
+                     ERR_OK);
+        catalog_confirm(catalog);
+    }
+    view = catalog_view(catalog);
+    catalog_run_unref(run);
+    cr_assert_eq(catalog_build(&view, SERIES, SERIES + VALUES, 3, NULL, &run), ERR_OK);
+    catalog_view_fini(&view);
+    values = &run->names[0].values;
+    cr_assert_eq(values->count, VALUES);
+    for (uint32_t i = 1; i < VALUES; i++)
+        cr_assert_lt(slice_compare(catalog_values_get(values, i - 1, &one),
+                                   catalog_values_get(values, i, &other)),
+                     0);
+}
