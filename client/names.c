@@ -10,7 +10,7 @@
 
 /* Series and keys are allocated in large chunks that never move, since the I/O thread keeps
  * pointers to them. */
-enum { SERIES_CHUNK = 4096, KEY_ROOM = 256 * 1024, SERIES_MAX = 1 << 28 };
+enum { SERIES_CHUNK = 65536, KEY_ROOM = 256 * 1024, SERIES_MAX = 1 << 28 };
 
 struct key_room {
     struct key_room *next;
@@ -295,7 +295,9 @@ static struct series *next_free_series(struct names *names)
         if (!chunks)
             return NULL;
         names->chunks = chunks;
-        chunks[chunk] = huge_alloc(SERIES_CHUNK * sizeof **chunks);
+        /* A chunk is a huge page. Not the first: a few series take only the pages they touch. */
+        chunks[chunk] = chunk == 0 ? aligned_alloc(CACHE_LINE, SERIES_CHUNK * sizeof **chunks)
+                                   : huge_alloc(SERIES_CHUNK * sizeof **chunks);
         if (!chunks[chunk])
             return NULL;
         names->chunk_count++;

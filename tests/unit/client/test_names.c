@@ -47,7 +47,7 @@ Test(names, leaves_series_where_they_are_when_more_come)
     struct series *first = NULL;
     char host[16];
 
-    for (uint32_t i = 0; i < 20000; i++) {
+    for (uint32_t i = 0; i < 70000; i++) {
         struct tag tag = {text("host"), {host, 0}};
         uint32_t number;
 
@@ -57,9 +57,9 @@ Test(names, leaves_series_where_they_are_when_more_come)
         if (i == 0)
             first = names_series_at(names, 0);
     }
-    cr_assert_eq(names_series_count(names), 20000);
+    cr_assert_eq(names_series_count(names), 70000);
     cr_assert_eq(names_series_at(names, 0), first);
-    cr_assert_null(names_series_at(names, 20000));
+    cr_assert_null(names_series_at(names, 70000));
     names_free(names);
 }
 
