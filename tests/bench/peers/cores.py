@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """What a row costs the workers of a node as they become more: perf stat on their threads, and the node's counters.
 
-One node of its own, with the same shards, connections and rows each time. Time on a core counts, not time on the
-clock, so there may be more workers than cores. Workers that waited for each other's locks would show as switches.
+One node of its own with 8 shards. Each worker brings its share of clients, as on a larger machine. With --same-load
+they share the clients of one, so that their blocks get smaller. Time on a core counts, not time on the clock, so there
+may be more workers than cores. Workers that waited for each other's locks would show as switches.
 """
 import argparse
 import os
@@ -14,11 +15,10 @@ import subprocess
 from probes import threads_of
 from servers import Node, ask, fresh, print_table, short
 
-SENSORS = "--workload sensors --series 10000"
-LOADS = {
-    "native": SENSORS,
-    "lines": f"--protocol http {SENSORS} --batch 5000 --connections 32",
-    "messages": f"--protocol messages {SENSORS} --connections 64 --in-flight 500 --batch 100",
+LOADS = {  # Flags, and the last one's value for each worker.
+    "native": ("--connections", 1),
+    "lines": ("--protocol http --batch 5000 --connections", 8),
+    "messages": ("--protocol messages --in-flight 500 --batch 100 --connections", 32),
 }
 
 
@@ -63,13 +63,15 @@ def main() -> None:
     parser.add_argument("--workers", nargs="+", type=int, default=[1, 2, 4, 8])
     parser.add_argument("--rounds", type=int, default=3, help="the table has their medians")
     parser.add_argument("--seconds", type=float, default=2)
+    parser.add_argument("--same-load", action="store_true", help="no more clients for more workers")
     arguments = parser.parse_args()
 
     table = []
     for name in arguments.only:
-        flags = f"{LOADS[name]} --warmup 0 --duration {arguments.seconds}"
-        rounds = [[measure(arguments.bin, flags, workers) for workers in arguments.workers]
-                  for _ in range(arguments.rounds)]
+        flags, share = LOADS[name]
+        flags = f"--workload sensors --series 10000 --warmup 0 --duration {arguments.seconds} {flags}"
+        rounds = [[measure(arguments.bin, f"{flags} {share * (1 if arguments.same_load else workers)}", workers)
+                   for workers in arguments.workers] for _ in range(arguments.rounds)]
         for workers, runs in zip(arguments.workers, zip(*rounds)):
             medians = map(statistics.median, zip(*runs))
             table.append([name, str(workers), *(short(median) if median else "-" for median in medians)])

@@ -59,7 +59,7 @@ def hops_of(passes: list[Pass]) -> Optional[list[float]]:
 
 def draw(title: str, commits: list[list[float]]) -> None:
     middle = sorted(commits, key=sum)[len(commits) // 4:len(commits) - len(commits) // 4]
-    print(f"\n{title}: {len(commits)} commits, {statistics.mean(map(sum, middle)):.0f} us")
+    print(f"\n{title}: {len(commits)} commits, {statistics.mean(sum(hops) for hops in middle):.0f} us")
     for hop, times in zip(HOPS, zip(*middle)):
         mean = statistics.mean(times)
         print(f"  {hop:33}{mean:5.0f} {'#' * min(70, round(mean / US_A_MARK))}".rstrip())
