@@ -169,6 +169,7 @@ static enum err cut(struct rows *rows, uint32_t at)
     batch = calloc(1, sizeof *batch);
     if (!batch)
         return err_set(ERR_NO_MEMORY, "a batch");
+    CHECK(shard->member_count > 0);
     batch->shard = at;
     batch->rows = block_builder_rows(shard->builder);
     batch->points = block_builder_points(shard->builder);
