@@ -21,6 +21,7 @@ from test_crashes import SEED
 from test_retention import db, must
 
 MINUTES = float(os.environ.get("CHAOS_MINUTES", "0"))
+GIVE_UP_S = 10  # BLOCK_SENDER_GIVE_UP_MS
 WRITERS = os.environ.get("CHAOS_WRITERS", "native,http,messages,library").split(",")
 HOLD_S = 4 if MINUTES else 1  # The longest that a trouble lasts.
 RATE = "5000" if MINUTES else "1000"  # Rows a second. Followers have to keep up, also beside other tests.
@@ -129,6 +130,8 @@ class Generator:
         output, _ = self.process.communicate(timeout=180)
         print(output)
         assert self.process.returncode == 0 and "lost 0, doubled 0, invented 0" in output, output
+        if "over HTTP" in output:  # Rows that got 503 may arrive until the node gives their block up.
+            time.sleep(GIVE_UP_S)
 
 
 def count(cluster, database, node=None):
