@@ -31,20 +31,38 @@ const char *line_source_transport(enum line_transport transport)
     return transport == LINE_UDP ? "udp" : "tcp";
 }
 
-struct line_source line_source_of(enum line_transport transport, const struct in6_addr *address)
+/* The place of an address; `used`: it has none. */
+static uint32_t find(const struct table *table, uint32_t used, const struct in6_addr *address)
 {
-    struct table *table = &tables[transport];
-    uint32_t at = 0, used;
+    uint32_t at = 0;
+
+    while (at < used && !IN6_ARE_ADDR_EQUAL(&table->addresses[at], address))
+        at++;
+    return at;
+}
+
+static uint32_t add(struct table *table, const struct in6_addr *address)
+{
+    uint32_t at, used;
 
     (void)pthread_mutex_lock(&lock);
     used = atomic_load(&table->used);
-    while (at < used && !IN6_ARE_ADDR_EQUAL(&table->addresses[at], address))
-        at++;
+    at = find(table, used, address);
     if (at == used && at < LINE_SOURCES_MAX) {
         table->addresses[at] = *address;
         atomic_store(&table->used, used + 1);
     }
     (void)pthread_mutex_unlock(&lock);
+    return at;
+}
+
+struct line_source line_source_of(enum line_transport transport, const struct in6_addr *address)
+{
+    struct table *table = &tables[transport];
+    uint32_t used = atomic_load(&table->used), at = find(table, used, address);
+
+    if (at == used && at < LINE_SOURCES_MAX)
+        at = add(table, address);
     return (struct line_source){transport, at, *address};
 }
 
