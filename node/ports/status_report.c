@@ -9,6 +9,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "client/wire/encoding.h"
 #include "client/wire/level.h"
 #include "node/ports/keys.h"
 #include "node/ports/line_source.h"
@@ -16,7 +17,6 @@
 #include "node/ports/status_disk.h"
 #include "node/ports/status_history.h"
 #include "node/ports/status_memory.h"
-#include "node/query/json_text.h"
 #include "node/repair/scrub.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/scrub_list.h"
@@ -206,7 +206,7 @@ static json_t *shard_json(struct node *node, uint32_t group)
 /* Make a string of an error's text, which may have been cut inside of a character. */
 static json_t *json_detail(const char *text)
 {
-    return json_stringn(text, json_text_valid((struct slice){text, strlen(text)}));
+    return json_stringn(text, encoding_valid((struct slice){text, strlen(text)}));
 }
 
 static void add_damage(void *arg, const struct scrub_damage *damage)

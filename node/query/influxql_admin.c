@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
+#include "client/wire/encoding.h"
 #include "client/wire/quote.h"
-#include "node/query/json_text.h"
 
 /* As in InfluxDB. Nobody is asked here, and 3m that were meant as months would erase all rows. */
 #define DURATION_MIN_NS (UINT64_C(3600) * 1000000000)
@@ -41,7 +41,7 @@ static enum err check_name(struct slice name)
 {
     if (name.size == 0)
         return err_set(ERR_INVALID, "invalid name");
-    if (json_text_valid(name) < name.size)
+    if (encoding_valid(name) < name.size)
         return err_set(ERR_INVALID, "invalid name: it is not UTF-8");
     for (size_t i = 0; i < name.size; i++) {
         if ((unsigned char)name.data[i] < 0x20 || name.data[i] == 0x7f)

@@ -12,8 +12,4 @@
 /** Append `text` in quotes. Bytes that are not valid UTF-8 become U+FFFD. */
 void json_text_put(struct bytes *out, struct slice text);
 
-/** How many bytes at the start of `text` are valid UTF-8. A text that was cut may end inside of a
- * character. */
-size_t json_text_valid(struct slice text);
-
 #endif

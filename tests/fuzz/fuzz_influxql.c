@@ -2,8 +2,8 @@
  * InfluxQL: the first byte chooses the form of the answer, the rest is the query. Every statement
  * gets a result, every order is one that the meta group can read, and JSON is closed and UTF-8.
  */
+#include "client/wire/encoding.h"
 #include "node/query/influxql.h"
-#include "node/query/json_text.h"
 #include "storage/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -49,7 +49,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         influxql_answer_refuse(&query.answer, err_detail());
     out = (struct slice){(const char *)query.answer.out.data, query.answer.out.size};
     CHECK(query.answer.depth == 0);
-    CHECK(query.answer.csv || json_text_valid(out) == out.size);
+    CHECK(query.answer.csv || encoding_valid(out) == out.size);
     bytes_fini(&query.answer.out);
     return 0;
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/wire/encoding.h"
 #include "node/query/json_text.h"
 #include "tests/support/seed.h"
 
@@ -44,13 +45,13 @@ Test(json_text, replaces_what_is_no_utf8)
 
 Test(json_text, tells_how_much_is_utf8)
 {
-    cr_assert_eq(json_text_valid((struct slice){"", 0}), 0);
-    cr_assert_eq(json_text_valid((struct slice){"plain", 5}), 5);
-    cr_assert_eq(json_text_valid((struct slice){"a\xe2\x82\xac", 4}), 4);
-    cr_assert_eq(json_text_valid((struct slice){"a\xe2\x82", 3}), 1);
-    cr_assert_eq(json_text_valid((struct slice){"\xff"
-                                                "a",
-                                                2}),
+    cr_assert_eq(encoding_valid((struct slice){"", 0}), 0);
+    cr_assert_eq(encoding_valid((struct slice){"plain", 5}), 5);
+    cr_assert_eq(encoding_valid((struct slice){"a\xe2\x82\xac", 4}), 4);
+    cr_assert_eq(encoding_valid((struct slice){"a\xe2\x82", 3}), 1);
+    cr_assert_eq(encoding_valid((struct slice){"\xff"
+                                               "a",
+                                               2}),
                  0);
 }
 
