@@ -80,28 +80,11 @@ static uint32_t head_hash(struct slice database, struct slice head)
                       (key_hash(database.data, database.size) << 1));
 }
 
-/* Compare the first and the last `word` bytes of two names of one size. */
-static inline bool same_ends(struct slice a, struct slice b, size_t word)
-{
-    return memcmp(a.data, b.data, word) == 0 &&
-           memcmp(a.data + a.size - word, b.data + a.size - word, word) == 0;
-}
-
-/* As slice_equal(). Most names are so short that calling memcmp() takes longer than comparing. */
-static inline bool same_name(struct slice a, struct slice b)
-{
-    if (a.size != b.size || a.size < 4 || a.size > 32)
-        return slice_equal(a, b);
-    if (a.size <= 8)
-        return same_ends(a, b, 4);
-    return a.size <= 16 ? same_ends(a, b, 8) : same_ends(a, b, 16);
-}
-
 static inline bool is_series(const struct cached_series *series, struct slice database,
                              struct slice head)
 {
-    return same_name((struct slice){series->head, series->head_size}, head) &&
-           same_name(series->table->database, database);
+    return slice_equal_short((struct slice){series->head, series->head_size}, head) &&
+           slice_equal_short(series->table->database, database);
 }
 
 static struct cached_slot *find_slot(const struct series_cache *cache, uint32_t hash,
@@ -291,7 +274,7 @@ enum err series_cache_add(struct series_cache *cache, struct slice database, str
 
 static bool is_field(const struct cached_field *field, struct slice name)
 {
-    return same_name((struct slice){field->name, field->name_size}, name);
+    return slice_equal_short((struct slice){field->name, field->name_size}, name);
 }
 
 unsigned series_cache_find_field(const struct cached_table *table, uint32_t guess,

@@ -18,6 +18,26 @@ static inline bool slice_equal(struct slice a, struct slice b)
     return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
 }
 
+/** Compare the first and the last `word` bytes of two slices of one size. They may overlap. */
+static inline __attribute__((always_inline)) bool slice_ends_equal(struct slice a, struct slice b,
+                                                                   size_t word)
+{
+    return memcmp(a.data, b.data, word) == 0 &&
+           memcmp(a.data + a.size - word, b.data + a.size - word, word) == 0;
+}
+
+/** As slice_equal(), for names on the way of a row: calling memcmp() takes longer than they do. */
+static inline __attribute__((always_inline)) bool slice_equal_short(struct slice a, struct slice b)
+{
+    if (a.size != b.size || a.size < 2 || a.size > 32)
+        return slice_equal(a, b);
+    if (a.size < 4)
+        return slice_ends_equal(a, b, 2);
+    if (a.size < 8)
+        return slice_ends_equal(a, b, 4);
+    return a.size <= 16 ? slice_ends_equal(a, b, 8) : slice_ends_equal(a, b, 16);
+}
+
 /** Below, at or above 0 if `a` sorts before, with or after `b`. A prefix sorts first. */
 static inline int slice_compare(struct slice a, struct slice b)
 {

@@ -133,29 +133,6 @@ INLINE void fetch_after(const void *element)
     __builtin_prefetch((const void *)((uintptr_t)element + 2 * CACHE_LINE), 1);
 }
 
-/* Compare the first and the last `word` bytes, which may overlap. */
-INLINE bool same_ends(const char *one, const char *other, size_t size, size_t word)
-{
-    return memcmp(one, other, word) == 0 &&
-           memcmp(one + size - word, other + size - word, word) == 0;
-}
-
-/* Names are short, and are compared as words: a call of memcmp() would take longer. */
-INLINE bool same_bytes(struct slice slice, const char *other, size_t size)
-{
-    if (slice.size != size)
-        return false;
-    if (size < 2 || size > 32)
-        return memcmp(slice.data, other, size) == 0;
-    if (size < 4)
-        return same_ends(slice.data, other, size, 2);
-    if (size < 8)
-        return same_ends(slice.data, other, size, 4);
-    if (size <= 16)
-        return same_ends(slice.data, other, size, 8);
-    return same_ends(slice.data, other, size, 16);
-}
-
 /* ---- Series and tables --------------------------------------------------------------------- */
 
 static enum err search_table(struct block_builder *builder, const void *key, size_t size,
@@ -192,7 +169,7 @@ INLINE enum err find_table(struct block_builder *builder, const void *key, size_
 {
     if (builder->series_count > 0) { /* Usually the table of the series added last. */
         *ret_table = builder->series[builder->series_count - 1].table;
-        if (same_bytes(builder->tables[*ret_table]->key, key, size))
+        if (slice_equal_short(builder->tables[*ret_table]->key, (struct slice){key, size}))
             return ERR_OK;
     }
     return search_table(builder, key, size, ret_table);
@@ -206,7 +183,7 @@ static inline bool is_series(const struct builder_series *series, uint64_t hash,
         return false;
     if (series->key.data == NULL)
         return series->id == id;
-    return same_bytes(series->key, key, size);
+    return slice_equal_short(series->key, (struct slice){key, size});
 }
 
 static uint32_t find_series(const struct block_builder *builder, uint64_t hash, const void *key,
@@ -472,7 +449,8 @@ static inline enum err find_field(struct block_builder *builder, const char *nam
     CHECK(table != NULL);
     /* Rows of a table usually have the same fields in the same order. */
     at = builder->last == KEY_MAP_NONE ? table->first : table->fields[builder->last].next;
-    if (at == KEY_MAP_NONE || !same_bytes(table->fields[at].name, name, name_size)) {
+    if (at == KEY_MAP_NONE ||
+        !slice_equal_short(table->fields[at].name, (struct slice){name, name_size})) {
         enum err err = search_field(builder, name, name_size, type, &at);
 
         if (err != ERR_OK)
