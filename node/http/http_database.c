@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "node/http/http_internal.h"
-#include "node/query/influxql_site.h"
+#include "node/influxql/influxql_site.h"
 #include "storage/base/clk.h"
 
 static enum err check_name(const char *parameter, const char *name)

@@ -5,7 +5,7 @@
 
 #include "node/http/http_form.h"
 #include "node/http/http_internal.h"
-#include "node/query/influxql.h"
+#include "node/influxql/influxql.h"
 
 enum {
     LONG_URL_MAX = 64 * 1024,

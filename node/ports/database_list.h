@@ -13,7 +13,7 @@
 #ifndef NODE_PORTS_DATABASE_LIST_H
 #define NODE_PORTS_DATABASE_LIST_H
 
-#include "node/query/influxql_site.h"
+#include "node/influxql/influxql_site.h"
 
 struct worker;
 

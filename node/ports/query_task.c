@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
+#include "node/influxql/influxql.h"
 #include "node/ports/database_list.h"
-#include "node/query/influxql.h"
 #include "node/routing/router.h"
 #include "node/shard/meta.h"
 #include "node/worker/gate.h"

@@ -3,7 +3,7 @@
  * gets a result, every order is one that the meta group can read, and JSON is closed and UTF-8.
  */
 #include "client/wire/encoding.h"
-#include "node/query/influxql.h"
+#include "node/influxql/influxql.h"
 #include "storage/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -7,7 +7,7 @@
 #define TESTS_SUPPORT_EMPTY_SITE_H
 
 #include "node/http/http_site.h"
-#include "node/query/influxql.h"
+#include "node/influxql/influxql.h"
 
 static inline enum err empty_site_find(void *ctx, const struct access_key *key, struct slice name,
                                        uint64_t since_ns)

@@ -1,4 +1,4 @@
-#include "node/query/influxql_statement.h"
+#include "node/influxql/influxql_statement.h"
 
 #include <stdio.h>
 

@@ -7,8 +7,8 @@
  * Owner    All is borrowed for one call.
  * Thread   Any.
  */
-#ifndef NODE_QUERY_INFLUXQL_SITE_H
-#define NODE_QUERY_INFLUXQL_SITE_H
+#ifndef NODE_INFLUXQL_INFLUXQL_SITE_H
+#define NODE_INFLUXQL_INFLUXQL_SITE_H
 
 #include "client/wire/access.h"
 #include "client/wire/message.h"

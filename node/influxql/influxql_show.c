@@ -1,4 +1,4 @@
-#include "node/query/influxql_show.h"
+#include "node/influxql/influxql_show.h"
 
 #include <inttypes.h>
 #include <stdio.h>

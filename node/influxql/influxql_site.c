@@ -1,4 +1,4 @@
-#include "node/query/influxql_site.h"
+#include "node/influxql/influxql_site.h"
 
 const struct influxql_database *influxql_site_find(const struct influxql_site *site,
                                                    struct slice name)

@@ -1,6 +1,6 @@
-#include "node/query/influxql.h"
+#include "node/influxql/influxql.h"
 
-#include "node/query/influxql_show.h"
+#include "node/influxql/influxql_show.h"
 #include "storage/base/check.h"
 
 static bool changes(const struct influxql_statement *statement)

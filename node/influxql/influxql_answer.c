@@ -1,4 +1,4 @@
-#include "node/query/influxql_answer.h"
+#include "node/influxql/influxql_answer.h"
 
 #include <inttypes.h>
 #include <stdio.h>

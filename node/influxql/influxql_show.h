@@ -5,12 +5,12 @@
  *
  * Thread   Any.
  */
-#ifndef NODE_QUERY_INFLUXQL_SHOW_H
-#define NODE_QUERY_INFLUXQL_SHOW_H
+#ifndef NODE_INFLUXQL_INFLUXQL_SHOW_H
+#define NODE_INFLUXQL_INFLUXQL_SHOW_H
 
-#include "node/query/influxql_answer.h"
-#include "node/query/influxql_site.h"
-#include "node/query/influxql_statement.h"
+#include "node/influxql/influxql_answer.h"
+#include "node/influxql/influxql_site.h"
+#include "node/influxql/influxql_statement.h"
 
 /** Write the series; the caller ends the result. ERR_INVALID, ERR_NOT_FOUND: of the database. */
 MUST_CHECK enum err influxql_show(const struct influxql_statement *statement,

@@ -1,4 +1,4 @@
-#include "node/query/influxql_admin.h"
+#include "node/influxql/influxql_admin.h"
 
 #include <stdio.h>
 

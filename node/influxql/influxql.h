@@ -11,11 +11,11 @@
  *
  * Thread   One.
  */
-#ifndef NODE_QUERY_INFLUXQL_H
-#define NODE_QUERY_INFLUXQL_H
+#ifndef NODE_INFLUXQL_INFLUXQL_H
+#define NODE_INFLUXQL_INFLUXQL_H
 
-#include "node/query/influxql_admin.h"
-#include "node/query/influxql_answer.h"
+#include "node/influxql/influxql_admin.h"
+#include "node/influxql/influxql_answer.h"
 
 enum { INFLUXQL_TEXT_MAX = 64 * 1024 };
 

@@ -8,11 +8,11 @@
  *
  * Thread   Any.
  */
-#ifndef NODE_QUERY_INFLUXQL_ADMIN_H
-#define NODE_QUERY_INFLUXQL_ADMIN_H
+#ifndef NODE_INFLUXQL_INFLUXQL_ADMIN_H
+#define NODE_INFLUXQL_INFLUXQL_ADMIN_H
 
-#include "node/query/influxql_site.h"
-#include "node/query/influxql_statement.h"
+#include "node/influxql/influxql_site.h"
+#include "node/influxql/influxql_statement.h"
 
 struct influxql_plan {
     struct message_database order; /* op 0: nothing is left to do. Its name is in `name`. */

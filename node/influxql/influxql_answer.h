@@ -8,8 +8,8 @@
  *
  * Thread   One.
  */
-#ifndef NODE_QUERY_INFLUXQL_ANSWER_H
-#define NODE_QUERY_INFLUXQL_ANSWER_H
+#ifndef NODE_INFLUXQL_INFLUXQL_ANSWER_H
+#define NODE_INFLUXQL_INFLUXQL_ANSWER_H
 
 #include "storage/base/bytes.h"
 #include "storage/base/types.h"

@@ -11,8 +11,8 @@
  *
  * Thread   Any.
  */
-#ifndef NODE_QUERY_INFLUXQL_STATEMENT_H
-#define NODE_QUERY_INFLUXQL_STATEMENT_H
+#ifndef NODE_INFLUXQL_INFLUXQL_STATEMENT_H
+#define NODE_INFLUXQL_INFLUXQL_STATEMENT_H
 
 #include "node/query/token.h"
 
