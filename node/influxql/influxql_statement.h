@@ -5,6 +5,7 @@
  *     DROP DATABASE d                          ALTER RETENTION POLICY r ON d options
  *     SHOW DATABASES                           DROP RETENTION POLICY r ON d
  *     SHOW USERS, GRANTS FOR u, ...            SHOW RETENTION POLICIES [ON d]
+ *     SELECT, DELETE, DROP SERIES, DROP MEASUREMENT and SHOW about tables: influxql_clause.h
  *
  * Options come in any order, each once. The other statements of InfluxDB 1.8 are known by their
  * first words, so that they can be refused by name; their rest is passed over up to a semicolon.
@@ -14,6 +15,7 @@
 #ifndef NODE_INFLUXQL_INFLUXQL_STATEMENT_H
 #define NODE_INFLUXQL_INFLUXQL_STATEMENT_H
 
+#include "node/influxql/influxql_tree.h"
 #include "node/query/token.h"
 
 enum influxql_kind {
@@ -24,11 +26,20 @@ enum influxql_kind {
     INFLUXQL_SHOW_GRANTS,
     INFLUXQL_SHOW_CONTINUOUS,
     INFLUXQL_SHOW_SUBSCRIPTIONS,
+    INFLUXQL_SHOW_MEASUREMENTS, /* From here to INFLUXQL_SELECT they read tables. */
+    INFLUXQL_SHOW_SERIES,
+    INFLUXQL_SHOW_FIELD_KEYS,
+    INFLUXQL_SHOW_TAG_KEYS,
+    INFLUXQL_SHOW_TAG_VALUES,
+    INFLUXQL_SELECT,
     INFLUXQL_CREATE_DATABASE, /* From here on they change something. */
     INFLUXQL_DROP_DATABASE,
     INFLUXQL_CREATE_POLICY,
     INFLUXQL_ALTER_POLICY,
     INFLUXQL_DROP_POLICY,
+    INFLUXQL_DELETE,
+    INFLUXQL_DROP_SERIES,
+    INFLUXQL_DROP_MEASUREMENT,
 };
 
 struct influxql_statement {
@@ -39,6 +50,9 @@ struct influxql_statement {
     uint64_t duration_ns;             /* 0: for ever. */
     char database[NAME_SIZE_MAX + 1]; /* "": none is named. */
     char name[NAME_SIZE_MAX + 1];     /* Of the policy or the user; "": none is named. */
+    bool cardinality, exact;          /* SHOW has these words. */
+    struct influxql_clauses clauses;
+    struct influxql_tree tree; /* Owned: the memory of the clauses. */
 };
 
 /** Read the next statement. ERR_END: there is none; ERR_INVALID names the place. */
