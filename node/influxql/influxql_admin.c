@@ -13,8 +13,8 @@ struct change {
     const struct influxql_statement *statement;
     const struct influxql_site *site;
     struct slice d, r;
-    struct slice whole;                           /* d/r */
-    const struct influxql_database *own, *policy; /* d and d/r; NULL: there is none. */
+    struct slice whole;                      /* d/r */
+    const struct job_database *own, *policy; /* d and d/r; NULL: there is none. */
     bool is_autogen;
     struct influxql_plan *plan;
 };
@@ -50,13 +50,13 @@ static enum err check_name(struct slice name)
     return ERR_OK;
 }
 
-static bool differs(const struct change *change, const struct influxql_database *database)
+static bool differs(const struct change *change, const struct job_database *database)
 {
     return change->statement->has_duration &&
            change->statement->duration_ns != database->info.retention_ns;
 }
 
-static enum err alter(const struct change *change, const struct influxql_database *database)
+static enum err alter(const struct change *change, const struct job_database *database)
 {
     return differs(change, database) ? order(change, DATABASE_ALTER, database->info.name) : ERR_OK;
 }
@@ -97,7 +97,7 @@ static enum err create_database(const struct change *change)
 static enum err drop_database(const struct change *change)
 {
     for (uint32_t i = 0; i < change->site->count; i++) {
-        const struct influxql_database *other = &change->site->databases[i];
+        const struct job_database *other = &change->site->databases[i];
 
         if (influxql_site_policy(other, change->d).size == 0)
             continue;
@@ -116,7 +116,7 @@ static enum err drop_database(const struct change *change)
 
 static enum err create_policy(const struct change *change)
 {
-    const struct influxql_database *known = change->is_autogen ? change->own : change->policy;
+    const struct job_database *known = change->is_autogen ? change->own : change->policy;
     enum err err;
 
     if (known != NULL && differs(change, known))

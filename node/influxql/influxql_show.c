@@ -13,7 +13,7 @@ static struct slice slice_of(const char *text)
 }
 
 /* A policy is listed by its whole name where its database is not: nothing is out of sight. */
-static bool is_listed(const struct influxql_site *site, const struct influxql_database *database)
+static bool is_listed(const struct influxql_site *site, const struct job_database *database)
 {
     struct slice owner = policy_owner(database->info.name);
 
@@ -80,7 +80,7 @@ static enum err show_policies(const struct influxql_site *site, const char *name
 {
     static const char *const columns[] = {"name",     "duration", "shardGroupDuration",
                                           "replicaN", "default",  NULL};
-    const struct influxql_database *own = influxql_site_find(site, slice_of(name));
+    const struct job_database *own = influxql_site_find(site, slice_of(name));
     char replicas[16];
 
     if (name[0] == '\0')
@@ -91,7 +91,7 @@ static enum err show_policies(const struct influxql_site *site, const char *name
     influxql_answer_series(answer, no_name, columns);
     show_policy(slice_of(INFLUXQL_AUTOGEN), &own->info, replicas, true, answer);
     for (uint32_t i = 0; i < site->count; i++) {
-        const struct influxql_database *other = &site->databases[i];
+        const struct job_database *other = &site->databases[i];
         struct slice policy = influxql_site_policy(other, own->info.name);
 
         if (policy.size > 0 && !slice_equal(policy, slice_of(INFLUXQL_AUTOGEN)) &&

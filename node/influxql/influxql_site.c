@@ -1,7 +1,6 @@
 #include "node/influxql/influxql_site.h"
 
-const struct influxql_database *influxql_site_find(const struct influxql_site *site,
-                                                   struct slice name)
+const struct job_database *influxql_site_find(const struct influxql_site *site, struct slice name)
 {
     for (uint32_t i = 0; i < site->count; i++) {
         if (slice_equal(site->databases[i].info.name, name))
@@ -10,7 +9,7 @@ const struct influxql_database *influxql_site_find(const struct influxql_site *s
     return NULL;
 }
 
-struct slice influxql_site_policy(const struct influxql_database *database, struct slice d)
+struct slice influxql_site_policy(const struct job_database *database, struct slice d)
 {
     struct slice name = database->info.name;
 

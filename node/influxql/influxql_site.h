@@ -13,26 +13,21 @@
 #include "client/wire/access.h"
 #include "client/wire/message.h"
 #include "client/wire/policy.h"
+#include "node/query/job_schema.h"
 
 #define INFLUXQL_AUTOGEN "autogen"
 
-struct influxql_database {
-    struct message_database_info info;
-    bool is_policy; /* It was made as one. */
-};
-
 struct influxql_site {
-    const struct influxql_database *databases; /* In the order in which they were first made. */
+    const struct job_database *databases; /* In the order in which they were first made. */
     uint32_t count;
     uint32_t replicas;
     const struct access_client *client; /* Who asks; NULL: one who may do everything. */
 };
 
 /** Find a database by its whole name. NULL: there is none. */
-const struct influxql_database *influxql_site_find(const struct influxql_site *site,
-                                                   struct slice name);
+const struct job_database *influxql_site_find(const struct influxql_site *site, struct slice name);
 /** The r of a database d/r, however it was made. Empty: its name is not of that form. */
-struct slice influxql_site_policy(const struct influxql_database *database, struct slice d);
+struct slice influxql_site_policy(const struct job_database *database, struct slice d);
 /** Whether the asker is an admin of the database, or has one of these roles for it. */
 bool influxql_site_allows(const struct influxql_site *site, unsigned roles, struct slice name);
 

@@ -17,8 +17,8 @@
 #define LEASE_NS (META_SPREAD_MS * MS_NS * 3 / 4)
 
 struct database_list {
-    struct bytes encoded;                /* Owned: the leader's answer. */
-    struct influxql_database *databases; /* Owned. Their names are in `encoded`. */
+    struct bytes encoded;           /* Owned: the leader's answer. */
+    struct job_database *databases; /* Owned. Their names are in `encoded`. */
     uint32_t count;
     uint64_t as_of_ns; /* When they were asked for; 0: there are none. */
     uint64_t asked_ns; /* When the question that is under way was asked; 0: none is. */
@@ -46,7 +46,7 @@ static void forget(struct database_list *list)
 
 /* ---- Asking -------------------------------------------------------------------------------- */
 
-static enum err mark(const struct worker *worker, struct influxql_database *database)
+static enum err mark(const struct worker *worker, struct job_database *database)
 {
     const struct schema_database *known;
 

@@ -10,10 +10,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void run(struct influxql *query)
 {
-    static const struct influxql_database databases[] = {
-        {.info.name = {"d", 1}},
-        {.info.name = {"d/\xff\"", 4}},
-        {.info.name = {"d/r", 3}, .is_policy = true}};
+    static const struct job_database databases[] = {{.info.name = {"d", 1}},
+                                                    {.info.name = {"d/\xff\"", 4}},
+                                                    {.info.name = {"d/r", 3}, .is_policy = true}};
     struct influxql_site site = {.databases = databases, .count = 3};
 
     while (!query->done) {

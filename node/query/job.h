@@ -1,0 +1,101 @@
+/*
+ * job.h - the work for one answer, as a state machine that knows no language, socket or thread.
+ *
+ *     task --step()--> job --JOB_LOOK-->  the task fetches the schema         --.
+ *      ^                   --JOB_ASK--->  asks the shards                       |
+ *      |                   --JOB_ORDER->  carries orders to their groups        |
+ *      |                   --JOB_REST-->  lets JOB_REST_MS pass                 |
+ *      |                   --JOB_MORE-->  sends what is in `out`, if it is much |
+ *      '------------------------------------ until JOB_DONE or an error <-------'
+ *
+ * A step takes some milliseconds, and stops writing when job_is_full(). A job may step another job
+ * with its own `env`, and pass on what that one says. It may be freed between any two steps.
+ *
+ * Memory   A job charges its account before it allocates, and refunds what it frees.
+ * Thread   One at a time, not always the same.
+ */
+#ifndef NODE_QUERY_JOB_H
+#define NODE_QUERY_JOB_H
+
+#include "client/wire/access.h"
+#include "node/query/job_memory.h"
+#include "node/query/job_schema.h"
+#include "storage/query/columns.h"
+#include "storage/query/query.h"
+
+enum { JOB_PIECE = 64 * 1024, JOB_REST_MS = 200 };
+
+enum job_next { JOB_MORE, JOB_LOOK, JOB_ASK, JOB_ORDER, JOB_REST, JOB_DONE };
+
+/** A query of the site and its whole answer. It is zeroed at first, and may be asked again. The
+ * task sets the consistency, judges the right to read, and asks on through a change of leader. */
+struct job_ask {
+    struct query query; /* What it points to stays until the next step. */
+    /* ERR_OK, or ERR_LIMIT: there are no columns, and the job may ask for less. */
+    struct err_note outcome;
+    struct columns columns;  /* All batches in one. Without rows it may have no columns. */
+    uint64_t charged;        /* Bytes that the account has for `columns`. */
+    struct query_place next; /* After a page. */
+};
+
+/** A frame for a group's leader. It is sent once: the job decides what follows an error. */
+struct job_order {
+    uint16_t frame;        /* FRAME_DATABASE, FRAME_DELETE */
+    struct slice message;  /* Its payload. This and `database` stay until the next step. */
+    struct slice database; /* The task judges whether the asker may change it. */
+    struct err_note outcome;
+};
+
+/** What a job wants to see. */
+struct job_look {
+    /* The tables of this database and its policies; "": of all; NULL: none. */
+    const char *database;
+    /* With all that was acknowledged anywhere before now. It costs a round to the meta group. */
+    bool fresh;
+};
+
+/** What a task and its job share. It outlives the job. */
+struct job_env {
+    /* The task's: */
+    int64_t now_ns; /* The same for the whole request. */
+    uint32_t shards, replicas, level;
+    struct job_memory memory;
+    struct bytes out;  /* The job appends. The task counts it, and takes bytes between steps. */
+    uint64_t stale_ms; /* The age of the oldest replica that has answered. */
+    /* From one JOB_LOOK to the next: */
+    const struct job_schema *schema;
+    const struct access_client *client; /* Who asks; NULL: one who may do everything. */
+
+    /* The job's, for what its step says. Arrays may have any length, and stay the job's. */
+    struct job_look look;
+    struct job_ask *asks;
+    uint32_t ask_count;
+    struct job_order *orders;
+    uint32_t order_count;
+};
+
+/** The first member of each kind of job. */
+struct job {
+    /* An error ends the job. Its detail is for the asker. */
+    enum err (*step)(struct job *job, struct job_env *env, enum job_next *ret_next);
+    void (*free)(struct job *job, struct job_env *env);
+    /* The task has met an error, whose detail is set. ERR_OK: the job has put it into its answer,
+     * and is done. NULL: it never does. */
+    enum err (*fail)(struct job *job, struct job_env *env, enum err err);
+};
+
+/** Whether it is time for JOB_MORE. */
+static inline bool job_is_full(const struct job_env *env)
+{
+    return env->out.size >= JOB_PIECE || env->out.failed;
+}
+
+/** Free the answer of an ask, and refund it. The task does that too before it asks again. */
+static inline void job_ask_clear(struct job_env *env, struct job_ask *ask)
+{
+    columns_fini(&ask->columns);
+    job_memory_refund(&env->memory, ask->charged);
+    ask->charged = 0;
+}
+
+#endif
