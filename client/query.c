@@ -18,7 +18,7 @@ static const char *const agg_names[QUERY_AGG_END] = {
     [QUERY_RAW] = "none", [QUERY_COUNT] = "count", [QUERY_MIN] = "min",     [QUERY_MAX] = "max",
     [QUERY_SUM] = "sum",  [QUERY_MEAN] = "mean",   [QUERY_FIRST] = "first", [QUERY_LAST] = "last",
 };
-static const char *const op_names[QUERY_OP_END] = {
+static const char *const op_names[QUERY_FINDS] = {
     [QUERY_EQUAL] = "=",
     [QUERY_NOT_EQUAL] = "!=",
     [QUERY_MATCHES] = "=~",
@@ -69,7 +69,7 @@ static enum err fill_where(const struct millrace_query *from, struct query *quer
 
         match->name = from->where[i].tag;
         match->value = from->where[i].value;
-        err = find_name("operator", from->where[i].op, op_names, QUERY_OP_END, &match->op);
+        err = find_name("operator", from->where[i].op, op_names, QUERY_FINDS, &match->op);
     }
     return err;
 }

@@ -6,6 +6,9 @@
 
 #include "client/wire/message_internal.h"
 #include "storage/base/check.h"
+#include "storage/query/row_filter.h"
+
+enum { FLAG_BUT = 1, FLAG_TIMES = 2, FLAG_SKIP_NAN = 4, FLAG_SLICE = 8, FLAGS_END = 16 };
 
 static void put_name(const char *name, struct bytes *out)
 {
@@ -47,25 +50,45 @@ void message_put_query(const struct query *query, uint32_t shard, uint32_t timeo
     bytes_put_u32(out, query->page.shard);
     bytes_put_u32(out, query->page.series_first);
     bytes_put_u32(out, query->page.series_last);
+    if (!query_has_tail(query))
+        return;
+    bytes_put_u64(out, (uint64_t)query->origin_ns);
+    bytes_put_u8(out, (uint8_t)(query->but * FLAG_BUT | query->times * FLAG_TIMES |
+                                query->skip_nan * FLAG_SKIP_NAN | query->slice.on * FLAG_SLICE));
+    bytes_put_string(out, query->filter.size > 0 ? query->filter.data : "", query->filter.size);
+    if (!query->slice.on)
+        return;
+    bytes_put_u8(out, query->slice.descending);
+    bytes_put_u32(out, query->slice.bytes);
+    put_name(query->slice.after != NULL ? query->slice.after : "", out);
+    bytes_put_u64(out, (uint64_t)query->slice.after_ns);
+    bytes_put_u64(out, query->slice.after_count);
 }
 
 /* Copy a string into the scratch memory, with a NUL. message_get_query() has made enough space for
  * all, so earlier strings do not move. */
+static const char *copy_text(struct slice text, struct bytes *room)
+{
+    uint8_t *copy = room->data + room->size;
+
+    CHECK(room->size + text.size + 1 <= room->capacity);
+    memcpy(copy, text.data, text.size);
+    copy[text.size] = '\0';
+    room->size += text.size + 1;
+    return (const char *)copy;
+}
+
+static const char *get_text(struct reader *r, size_t size_min, size_t size_max, struct bytes *room)
+{
+    struct slice text = message_get_string(r, size_max);
+
+    r->bad = r->bad || text.size < size_min || memchr(text.data, 0, text.size) != NULL;
+    return r->bad ? "" : copy_text(text, room);
+}
+
 static const char *get_name(struct reader *r, size_t size_min, struct bytes *room)
 {
-    struct slice name = message_get_string(r, NAME_SIZE_MAX);
-    uint8_t *copy;
-
-    if (r->bad || name.size < size_min || memchr(name.data, 0, name.size) != NULL) {
-        r->bad = true;
-        return "";
-    }
-    CHECK(room->size + name.size + 1 <= room->capacity);
-    copy = room->data + room->size;
-    memcpy(copy, name.data, name.size);
-    copy[name.size] = '\0';
-    room->size += name.size + 1;
-    return (const char *)copy;
+    return get_text(r, size_min, NAME_SIZE_MAX, room);
 }
 
 /* Read a count. One that is too large makes the message bad, so nothing is written past the
@@ -89,12 +112,37 @@ static void get_query_names(struct reader *r, struct query *query, struct bytes 
     query->where_count = get_count(r, QUERY_TAGS_MAX);
     for (uint32_t i = 0; i < query->where_count; i++) {
         query->where[i].name = get_name(r, 1, room);
-        query->where[i].value = get_name(r, 0, room);
+        query->where[i].value = get_text(r, 0, QUERY_PATTERN_MAX, room);
         query->where[i].op = reader_u8(r);
+        r->bad |= !query_op_has_pattern(query->where[i].op) &&
+                  strlen(query->where[i].value) > NAME_SIZE_MAX;
     }
     query->group_count = get_count(r, QUERY_TAGS_MAX);
     for (uint32_t i = 0; i < query->group_count; i++)
         query->group_by[i] = get_name(r, 1, room);
+}
+
+static void get_tail(struct reader *r, struct query *query, struct bytes *room)
+{
+    uint8_t flags;
+
+    query->origin_ns = (int64_t)reader_u64(r);
+    flags = reader_u8(r);
+    query->but = flags & FLAG_BUT;
+    query->times = flags & FLAG_TIMES;
+    query->skip_nan = flags & FLAG_SKIP_NAN;
+    query->slice.on = flags & FLAG_SLICE;
+    query->filter = message_get_string(r, ROW_FILTER_SIZE_MAX);
+    r->bad |= flags >= FLAGS_END || !query_has_tail(query);
+    if (!r->bad)
+        query->filter.data = copy_text(query->filter, room);
+    if (!query->slice.on)
+        return;
+    query->slice.descending = message_get_bool(r);
+    query->slice.bytes = reader_u32(r);
+    query->slice.after = get_text(r, 0, QUERY_AFTER_MAX, room);
+    query->slice.after_ns = (int64_t)reader_u64(r);
+    query->slice.after_count = reader_u64(r);
 }
 
 static enum err check_query(const struct query *query)
@@ -109,15 +157,14 @@ static enum err check_query(const struct query *query)
         return message_out_of_range("QUERY", "consistency", query->consistency);
     if (query->about >= QUERY_ABOUT_END)
         return message_out_of_range("QUERY", "about", query->about);
-    if ((query->about >= QUERY_TABLES) != (query->table[0] == '\0'))
-        return err_set(ERR_INVALID, "query: rows, series, labels and values are of a table, and "
-                                    "tables and databases of none");
+    if (query->table[0] == '\0' ? query->about == QUERY_ROWS : query->about >= QUERY_TABLES)
+        return err_set(ERR_INVALID, "query: rows are of a table, and tables and databases of none");
     if (query->about >= QUERY_TABLES && query->where_count > 0)
         return err_set(ERR_INVALID, "query: tables have no tags to be chosen by");
     if (query->about != QUERY_ROWS && (query->last || query->agg != QUERY_RAW))
         return err_set(ERR_INVALID, "query: series, labels and values have no aggregate");
-    if (query->page.on &&
-        (query->about != QUERY_ROWS || query->last || query->agg != QUERY_RAW || query->limit > 0))
+    if (query->page.on && (query->about != QUERY_ROWS || query->last || query->agg != QUERY_RAW ||
+                           (query->limit > 0 && !query->slice.on)))
         return err_set(ERR_INVALID, "query: a page has raw rows, and as many as fit");
     if (query->about == QUERY_VALUES && query->field_count != 1)
         return err_set(ERR_INVALID, "query: values of %u labels, not of one", query->field_count);
@@ -126,9 +173,10 @@ static enum err check_query(const struct query *query)
                        query->every_ns);
     if (query->last && query->agg != QUERY_RAW)
         return err_set(ERR_INVALID, "query: 'last' and an aggregate exclude each other");
-    if (query->agg == QUERY_RAW && (query->every_ns > 0 || query->group_count > 0))
+    if (query->agg == QUERY_RAW &&
+        (query->every_ns > 0 || (query->group_count > 0 && !query->slice.on)))
         return err_set(ERR_INVALID, "query: windows and groups need an aggregate, such as mean");
-    return ERR_OK;
+    return query_check_tail(query);
 }
 
 enum err message_get_query(const void *bytes, size_t size, struct message_query *ret)
@@ -162,6 +210,8 @@ enum err message_get_query(const void *bytes, size_t size, struct message_query 
     query->page.shard = reader_u32(&r);
     query->page.series_first = reader_u32(&r);
     query->page.series_last = reader_u32(&r);
+    if (reader_left(&r) > 0)
+        get_tail(&r, query, &message.room);
 
     err = reader_done(&r) ? check_query(query) : message_malformed("QUERY", size);
     if (err != ERR_OK) {

@@ -110,7 +110,9 @@ static void finish_aggregate(struct query_run *run)
         return;
     }
     run->rows = columns.rows;
-    if (columns.rows > 0)
+    if (columns.rows > 0 && run->sink.whole != NULL)
+        run->sink.whole(run->sink.ctx, &columns);
+    else if (columns.rows > 0)
         pass_columns(run, &columns);
     columns_fini(&columns);
 }
@@ -186,9 +188,15 @@ static void make_room(struct query_run *run, struct query_request *request)
 
 /* ---- A shard's answer ---------------------------------------------------------------------- */
 
+/* The most rows of the whole answer; 0: no limit. */
+static uint64_t rows_max(const struct query_run *run)
+{
+    return run->message.query.slice.on ? 0 : run->message.query.limit;
+}
+
 static enum err take_rows(struct query_run *run, struct buf *bytes)
 {
-    uint64_t limit = run->message.query.limit;
+    uint64_t limit = rows_max(run);
     struct columns columns = {0};
     enum err err;
 
@@ -224,7 +232,7 @@ static void take_parts(struct query_run *run, struct query_request *request)
                       (unsigned long long)bytes_max);
         fail(run, ERR_LIMIT, err_detail());
     }
-    if (run->message.query.limit == 0)
+    if (rows_max(run) == 0)
         run->rows += request->rows;
     run->place = request->next;
     if (request->stale_ms > run->stale_ms)
@@ -330,7 +338,7 @@ static void ask_shard(struct query_run *run, uint32_t number, uint64_t now_ms)
 
 static enum err check(const struct query *query, uint32_t shards)
 {
-    if (query->about < QUERY_TABLES && (query->table == NULL || query->table[0] == '\0'))
+    if (query->table == NULL || (query->about == QUERY_ROWS && query->table[0] == '\0'))
         return err_set(ERR_INVALID, "a query names no table");
     if (query->page.on && query->page.shard >= shards)
         return err_set(ERR_INVALID, "a page of shard %u: there are %u", query->page.shard, shards);
@@ -346,7 +354,7 @@ static enum err check(const struct query *query, uint32_t shards)
         return err_set(ERR_INVALID, "every goes with an aggregate, and is positive");
     if (query->last && query->agg != QUERY_RAW)
         return err_set(ERR_INVALID, "last goes without an aggregate");
-    return ERR_OK;
+    return query_check_tail(query);
 }
 
 enum err query_start(struct worker *worker, struct message_query *message,

@@ -17,6 +17,7 @@
 #include "client/wire/message.h"
 #include "node/worker/worker.h"
 
+struct columns;
 struct query_run;
 
 struct query_sink {
@@ -25,6 +26,9 @@ struct query_sink {
     void (*batch)(void *ctx, struct buf *columns);
     /* Called once, after the last batch. The query is freed afterwards. `end` is borrowed. */
     void (*end)(void *ctx, const struct message_query_end *end);
+    /* If not NULL, it gets the result of an aggregate in place of `batch`, not encoded. To keep the
+     * columns, copy the struct and zero it. Rows of a group share the bytes of their tags. */
+    void (*whole)(void *ctx, struct columns *columns);
 };
 
 enum { QUERY_RUNS_MAX = 64 }; /* Limit for the queries that one worker runs at a time. */

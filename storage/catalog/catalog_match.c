@@ -106,8 +106,8 @@ static enum err accept(struct matcher *matcher, uint32_t at, const struct catalo
     struct slice text = {where->value, strlen(where->value)};
     struct catalog_values_walk walk;
 
-    accepted->inverse = where->op == QUERY_NOT_EQUAL || where->op == QUERY_NOT_MATCHES;
-    if (where->op == QUERY_MATCHES || where->op == QUERY_NOT_MATCHES) {
+    accepted->inverse = query_op_is_negated(where->op);
+    if (query_op_has_pattern(where->op)) {
         narrow(values, label_match_prefix(matcher->match, matcher->first + at), accepted);
         return try_values(matcher, at, values);
     }

@@ -1,9 +1,7 @@
 /*
  * label_match.h - compiled conditions on tags: =, !=, =~, !~.
  *
- * A pattern has to match the whole value, as in Prometheus: "a.*" means every value that starts
- * with a. Patterns are those of PCRE2, over bytes. The steps of a match are limited, so that no
- * pattern can keep a thread busy for long.
+ * Their patterns are those of pattern.h.
  *
  * Thread   One at a time.
  */

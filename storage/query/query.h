@@ -3,6 +3,9 @@
  *
  * The client library fills in this struct, QUERY frames carry it, and scans read it. Strings are
  * NUL-terminated and belong to the owner of the struct.
+ *
+ * LEVEL 4   has the members behind `page`, operators 4 and 5, patterns over NAME_SIZE_MAX bytes and
+ *           lists without a table. They are sent only if used, and an older node refuses them.
  */
 #ifndef STORAGE_QUERY_QUERY_H
 #define STORAGE_QUERY_QUERY_H
@@ -10,6 +13,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "storage/base/attrs.h"
+#include "storage/base/err.h"
 #include "storage/base/types.h"
 
 /* The numbers are part of the protocol: append only. */
@@ -32,10 +37,24 @@ enum query_op {
     QUERY_NOT_EQUAL = 1,
     QUERY_MATCHES = 2, /* The pattern (PCRE2) matches the whole value. */
     QUERY_NOT_MATCHES = 3,
+    QUERY_FINDS = 4, /* The pattern is found in the value, read as characters (pattern.h). */
+    QUERY_NOT_FINDS = 5,
     QUERY_OP_END
 };
 
-/* What a query returns. The numbers are part of the protocol: append only. */
+static inline bool query_op_has_pattern(uint32_t op)
+{
+    return op >= QUERY_MATCHES;
+}
+
+static inline bool query_op_is_negated(uint32_t op)
+{
+    return op == QUERY_NOT_EQUAL || op == QUERY_NOT_MATCHES || op == QUERY_NOT_FINDS;
+}
+
+/* What a query returns. The numbers are part of the protocol: append only. Series, labels and
+ * values of the table "" are those of all tables. Each row then has its table in the *field*
+ * "table", since a tag may have that name. */
 enum query_about {
     QUERY_ROWS = 0,
     QUERY_SERIES = 1,    /* The tags of each series. */
@@ -48,7 +67,12 @@ enum query_about {
 
 enum query_consistency { QUERY_LEADER = 0, QUERY_LINEARIZABLE = 1, QUERY_ANY = 2 };
 
-enum { QUERY_FIELDS_MAX = 256, QUERY_TAGS_MAX = 32 };
+enum {
+    QUERY_FIELDS_MAX = 256,
+    QUERY_TAGS_MAX = 32,
+    QUERY_PATTERN_MAX = 64 * 1024, /* Bytes of a pattern. */
+    QUERY_AFTER_MAX = 128 * 1024,  /* Bytes of query_slice.after. */
+};
 
 struct query_match {
     const char *name;
@@ -75,6 +99,16 @@ struct query_place {
 };
 #define QUERY_PLACE_END UINT32_MAX
 
+/* A page whose raw rows come in order of their groups and times. `limit` is for each group. */
+struct query_slice {
+    bool on; /* False: the other members are not used. */
+    bool descending;
+    uint32_t bytes;    /* How large the slice should be. */
+    const char *after; /* The group at which the slice before ended; NULL or "": there was none. */
+    int64_t after_ns;
+    uint64_t after_count;
+};
+
 struct query {
     const char *database;
     const char *table;
@@ -94,6 +128,27 @@ struct query {
     uint32_t consistency; /* enum query_consistency */
     uint32_t about;       /* enum query_about. Except for QUERY_ROWS, times are ignored. */
     struct query_page page;
+
+    int64_t origin_ns; /* Windows start at origin_ns + n * every_ns, for any whole n. */
+    /* Aggregates: group by all tags but those of `group_by`. The result has a column for each tag
+     * that one of its groups has, sorted by name. */
+    bool but;
+    /* min, max, first, last: behind all fields, the result has a COLUMN_TIME for each, of the same
+     * name, with the time of the chosen row. Of equal extremes the earliest counts. Of first or
+     * last values of one time the largest counts, but false for the first of booleans. */
+    bool times;
+    bool skip_nan; /* A float that is NaN is no value. Not with `last`. */
+    /* What a row has to meet besides `where` (row_filter.h); size 0: nothing. It may name fields
+     * that are not asked for. With `last`, and for lists, it names only tags. */
+    struct slice filter;
+    struct query_slice slice;
 };
+
+/** Whether one of the members behind `page` is used. */
+bool query_has_tail(const struct query *query);
+/** ERR_INVALID: those members do not fit the others; the errors of row_filter_check(). */
+MUST_CHECK enum err query_check_tail(const struct query *query);
+/** The level (client/wire/level.h) that a node needs to answer. */
+uint32_t query_level(const struct query *query);
 
 #endif

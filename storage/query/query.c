@@ -1,0 +1,49 @@
+#include "storage/query/query.h"
+
+#include <string.h>
+
+#include "storage/query/row_filter.h"
+
+bool query_has_tail(const struct query *query)
+{
+    return query->origin_ns != 0 || query->but || query->times || query->skip_nan ||
+           query->slice.on || query->filter.size > 0;
+}
+
+static enum err check_filter(const struct query *query)
+{
+    bool has_fields = false;
+    enum err err = row_filter_check(query->filter, &has_fields);
+
+    if (err == ERR_OK && query->about >= QUERY_TABLES)
+        return err_set(ERR_INVALID, "query: tables have no tags to be chosen by");
+    if (err == ERR_OK && has_fields && (query->last || query->about != QUERY_ROWS))
+        return err_set(ERR_INVALID, "query: lists and last values are chosen by tags, not fields");
+    return err;
+}
+
+enum err query_check_tail(const struct query *query)
+{
+    bool chooses = query->agg == QUERY_MIN || query->agg == QUERY_MAX ||
+                   query->agg == QUERY_FIRST || query->agg == QUERY_LAST;
+
+    if (query->but && query->agg == QUERY_RAW && !query->slice.on)
+        return err_set(ERR_INVALID, "query: groups need an aggregate, such as mean");
+    if (query->times && !chooses)
+        return err_set(ERR_INVALID, "query: only min, max, first and last have a row's time");
+    if (query->skip_nan && query->last)
+        return err_set(ERR_INVALID, "query: last values are as stored; the aggregate skips NaN");
+    if (query->slice.on && !query->page.on)
+        return err_set(ERR_INVALID, "query: a slice is a page of one shard");
+    return query->filter.size > 0 ? check_filter(query) : ERR_OK;
+}
+
+uint32_t query_level(const struct query *query)
+{
+    bool is_new = query_has_tail(query) || (query->about < QUERY_TABLES && query->table[0] == '\0');
+
+    for (uint32_t i = 0; i < query->where_count; i++)
+        is_new |=
+            query->where[i].op >= QUERY_FINDS || strlen(query->where[i].value) > NAME_SIZE_MAX;
+    return is_new ? 4 : 1;
+}
