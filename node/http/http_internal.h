@@ -16,6 +16,7 @@
 
 #include "client/net/conn.h"
 #include "node/http/gzip.h"
+#include "node/http/http_prometheus.h"
 #include "node/http/http_query.h"
 #include "node/http/http_route.h"
 #include "node/http/http_server.h"
@@ -74,6 +75,7 @@ struct http_request {
     char field[24], value[250];        /* The current header. Longer ones are not needed. */
     struct access_key key;             /* Who sends it, as far as the headers say. */
     uint8_t field_size, value_size;
+    struct http_prometheus prometheus;
     struct http_query query;
     char refuse_text[ERR_DETAIL_MAX];
     char url[HTTP_URL_MAX + 1];

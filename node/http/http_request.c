@@ -100,6 +100,7 @@ static void finish_header(struct http_request *request)
         request->expects = strcasecmp(request->value, "100-continue") == 0;
         request->other_expectation = !request->expects;
     }
+    http_prometheus_header(&request->prometheus, request->field, request->value);
     http_query_header(&request->query, request->field, request->value);
     request->field[0] = request->value[0] = '\0';
     request->field_size = request->value_size = 0;
@@ -146,7 +147,7 @@ static void check_headers(struct http_conn *conn)
         http_refuse(conn, HTTP_STATUS_FORBIDDEN, "%s", objection);
     else if (request->other_transfer)
         http_refuse(conn, HTTP_STATUS_NOT_IMPLEMENTED, "Transfer-Encoding: only chunked is taken");
-    else if (request->other_coding)
+    else if (request->other_coding && http_prometheus_route(request->url) == NULL)
         http_refuse(conn, HTTP_STATUS_UNSUPPORTED_MEDIA_TYPE,
                     "Content-Encoding: only gzip is taken");
     else if (request->other_expectation)

@@ -219,7 +219,9 @@ static const struct http_route *find_path(const struct http_conn *conn)
     while (route->path != NULL &&
            (strlen(route->path) != size || memcmp(route->path, conn->request.url, size) != 0))
         route++;
-    return route->path != NULL ? route : NULL;
+    if (route->path != NULL)
+        return route;
+    return conn->server->options.admin ? NULL : http_prometheus_route(conn->request.url);
 }
 
 static void wrong_method(struct http_conn *conn)

@@ -8,6 +8,7 @@
 #include "client/wire/line_protocol.h"
 #include "client/wire/message.h"
 #include "node/ingest/ingest_internal.h"
+#include "node/ingest/ingest_remote.h"
 #include "node/worker/memory.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
@@ -85,6 +86,7 @@ enum err ingest_new(struct worker *worker, struct ingest **ret_ingest)
 
 static void free_request(struct ingest_request *request)
 {
+    ingest_remote_drop(request);
     line_parser_fini(&request->parser);
     bytes_fini(&request->carry);
     bytes_fini(&request->spare);
@@ -312,6 +314,11 @@ void ingest_go_on(struct ingest_request *request)
         end_text(request);
         return;
     }
+    if (request->remote_write != 0) {
+        ingest_remote_go_on(request);
+        end_text(request);
+        return;
+    }
     if (request->state.now == INGEST_OPEN && request->checking && !request->text_ended)
         return;
     if (request->state.now == INGEST_OPEN && request->checking) {
@@ -383,6 +390,7 @@ enum err ingest_begin(struct ingest *ingest, const struct ingest_options *option
     request->ctx = ctx;
     request->all_or_nothing = options->all_or_nothing;
     request->checking = options->all_or_nothing;
+    request->remote_write = options->remote_write;
     request->is_stream = options->is_stream;
     request->now_ns = options->came_ns > 0 ? options->came_ns : site_time_now(&node->time);
     request->began_ns = clk_now_ns();
@@ -421,7 +429,8 @@ static void take_text(struct ingest_request *request, const char *text, size_t s
         ingest_go_on(request);
         return;
     }
-    if (request->carry.size == 0 && state->now == INGEST_OPEN && !request->checking) {
+    if (request->carry.size == 0 && state->now == INGEST_OPEN && !request->checking &&
+        request->remote_write == 0) {
         /* Usually the text is parsed in place, and only an incomplete last line is kept. */
         size_t used = size > 0 || last ? ingest_parse(request, text, size) : 0;
 
@@ -447,8 +456,10 @@ static void take_text(struct ingest_request *request, const char *text, size_t s
 void ingest_text(struct ingest_request *request, const char *text, size_t size, bool last)
 {
     struct bytes room = {0};
-    struct slice piece = encoding_read(&request->reader, (struct slice){text, size}, last, &room);
+    struct slice piece = {text, size};
 
+    if (request->remote_write == 0)
+        piece = encoding_read(&request->reader, piece, last, &room);
     if (request->reader.width > 1) /* Half a character of UTF-16 is not Latin-1. */
         request->parser.encoding = ENCODING_UTF8;
     if (room.failed && (request->state.now == INGEST_OPEN || request->state.now == INGEST_ASKING))

@@ -63,6 +63,7 @@ struct ingest_options {
     /* One bad line refuses the whole request, and nothing is stored. The text is kept until its
      * end. */
     bool all_or_nothing;
+    uint8_t remote_write; /* 1, 2: the text is a message of that version (ingest_remote.h). */
     struct allowance *allowance; /* Of the client; NULL: there are no limits. */
 };
 

@@ -17,7 +17,8 @@ struct ingest {
     struct worker *worker;
     struct block_sender *senders; /* Owned: one for each shard. */
     uint32_t sender_count;
-    uint32_t requests; /* Number of requests that have begun and not ended. */
+    uint32_t requests;    /* Number of requests that have begun and not ended. */
+    uint32_t asked_ahead; /* Declarations under way that no request waits for. */
     struct series_cache cache;
     struct ingest_request *finished, **finished_end; /* Requests whose `done` has to be called. */
     /* Requests that wait for their resume_ms, to parse a line or ask for types again. */
@@ -65,8 +66,10 @@ struct ingest_request {
     void *ctx;
     struct slice database; /* Points into `database_name`. */
     bool all_or_nothing, is_stream;
-    struct allowance *allowance; /* Of the client; NULL: there are no limits. */
-    uint32_t rows;               /* Rows that were parsed, and are not charged yet. */
+    uint8_t remote_write;         /* As in its options. */
+    struct ingest_remote *remote; /* Owned: its message, while that is stored. */
+    struct allowance *allowance;  /* Of the client; NULL: there are no limits. */
+    uint32_t rows;                /* Rows that were parsed, and are not charged yet. */
     bool checking;     /* The whole text is collected and checked before any of it is stored. */
     bool text_ended;   /* There will be no more text. */
     uint32_t pending;  /* Number of shares in blocks that are not settled. */

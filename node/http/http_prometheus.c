@@ -1,0 +1,223 @@
+#include "node/http/http_prometheus.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <strings.h>
+
+#include "node/http/http_form.h"
+#include "node/http/http_internal.h"
+
+#define PREFIX        "/prometheus/"
+#define PROTOBUF      "application/x-protobuf"
+#define MESSAGE_1     "prometheus.WriteRequest"
+#define MESSAGE_2     "io.prometheus.write.v2.Request"
+#define WRITTEN(what) "X-Prometheus-Remote-Write-" what "-Written: "
+
+static const char text_type[] = "text/plain; charset=utf-8";
+
+/* ---- The request --------------------------------------------------------------------------- */
+
+static bool is_word(const char *text, const char *word)
+{
+    return strcspn(text, "\"; \t") == strlen(word) && strncasecmp(text, word, strlen(word)) == 0;
+}
+
+void http_prometheus_header(struct http_prometheus *said, const char *field, const char *value)
+{
+    const char *message;
+
+    if (strcasecmp(field, "Content-Encoding") == 0)
+        said->is_snappy = strcasecmp(value, "snappy") == 0;
+    if (strcasecmp(field, "Content-Type") != 0)
+        return;
+    said->other_type = !is_word(value, PROTOBUF);
+    message = said->other_type ? NULL : strcasestr(value, "proto=");
+    if (message == NULL)
+        return;
+    message += strlen("proto=");
+    message += *message == '"';
+    said->is_second = is_word(message, MESSAGE_2);
+    said->other_type = !said->is_second && !is_word(message, MESSAGE_1);
+}
+
+/* The NAME of /prometheus/NAME/..., not decoded. Without one it is empty, and at the start. */
+static struct slice name_in(const char *url)
+{
+    if (strncmp(url, PREFIX, strlen(PREFIX)) != 0)
+        return (struct slice){url, 0};
+    return (struct slice){url + strlen(PREFIX), strcspn(url + strlen(PREFIX), "/?")};
+}
+
+static bool decode_name(const struct http_request *request, char name[NAME_SIZE_MAX + 1])
+{
+    struct slice path = name_in(request->url);
+
+    if (!http_form_decode(path.size > 0 ? path : http_form_find(http_url_form(request), "db"), name,
+                          NAME_SIZE_MAX + 1))
+        return false;
+    /* In a path a plus is no space. */
+    for (size_t from = 0, to = 0; from < path.size; from += path.data[from] == '%' ? 3 : 1, to++) {
+        if (path.data[from] == '+')
+            name[to] = '+';
+    }
+    for (const char *at = name; *at != '\0'; at++) {
+        if ((unsigned char)*at < 0x20 || *at == 0x7f)
+            return false;
+    }
+    if (name[0] == '\0')
+        memcpy(name, "default", sizeof "default");
+    return true;
+}
+
+/* Find the database, and check the sender's right to it. False: the request is refused. */
+static bool find_database(struct http_conn *conn, char name[NAME_SIZE_MAX + 1])
+{
+    if (decode_name(&conn->request, name))
+        return http_access_allows(conn, conn->request.route->roles,
+                                  (struct slice){name, strlen(name)});
+    http_refuse(conn, HTTP_STATUS_BAD_REQUEST,
+                "the name of the database has over %d bytes, a control character, or a %% without "
+                "two digits after it",
+                NAME_SIZE_MAX);
+    return false;
+}
+
+/* A body that names no encoding is Snappy too. False: the request is refused. */
+static bool check_encoding(struct http_conn *conn)
+{
+    const struct http_request *request = &conn->request;
+
+    if (!request->is_gzip && (!request->other_coding || request->prometheus.is_snappy))
+        return true;
+    http_refuse(conn, HTTP_STATUS_UNSUPPORTED_MEDIA_TYPE, "Content-Encoding: only snappy is taken");
+    return false;
+}
+
+static unsigned status_of(enum err code)
+{
+    switch (code) {
+    case ERR_INVALID:
+    case ERR_TYPE_CONFLICT:
+    case ERR_LIMIT:
+    case ERR_TOO_OLD:
+        return HTTP_STATUS_BAD_REQUEST;
+    case ERR_DENIED:
+        return HTTP_STATUS_FORBIDDEN;
+    case ERR_NOT_FOUND:
+        return HTTP_STATUS_NOT_FOUND;
+    case ERR_TOO_LARGE:
+        return HTTP_STATUS_PAYLOAD_TOO_LARGE;
+    default:
+        return HTTP_STATUS_SERVICE_UNAVAILABLE;
+    }
+}
+
+/* ---- Remote write -------------------------------------------------------------------------- */
+
+static void written(void *ctx, const struct ingest_result *result)
+{
+    struct http_conn *conn = ctx;
+    char headers[256], retry[32] = "", text[2 * ERR_DETAIL_MAX] = "";
+    struct http_answer answer = {.type = text_type, .headers = headers};
+
+    conn->write.ingest = NULL;
+    if (result->code != ERR_OK) {
+        answer.status = status_of(result->code);
+        (void)snprintf(text, sizeof text, "%s\n", result->text);
+    } else if (result->error_count > 0) {
+        answer.status = HTTP_STATUS_BAD_REQUEST;
+        (void)snprintf(text, sizeof text,
+                       "series %" PRIu32 " \"%s\": %s; samples refused: %" PRIu64
+                       ", stored: %" PRIu64 "\n",
+                       result->errors->line, result->errors->original, result->errors->text,
+                       result->rejected, result->accepted);
+    } else {
+        answer.status = HTTP_STATUS_NO_CONTENT;
+        answer.type = NULL;
+        answer.at_once = true;
+    }
+    if (answer.status == HTTP_STATUS_SERVICE_UNAVAILABLE)
+        (void)snprintf(retry, sizeof retry, "Retry-After: %" PRIu32 "\r\n",
+                       result->retry_s > 0 ? result->retry_s : 1);
+    (void)snprintf(headers, sizeof headers, "%s%s%" PRIu64 "\r\n%s0\r\n%s0\r\n", retry,
+                   WRITTEN("Samples"), result->accepted, WRITTEN("Histograms"),
+                   WRITTEN("Exemplars"));
+    answer.body = (struct slice){text, strlen(text)};
+    http_answer(conn, &answer);
+}
+
+static void write_begin(struct http_conn *conn)
+{
+    const struct http_handlers *handlers = &conn->server->handlers;
+    char database[NAME_SIZE_MAX + 1];
+    struct ingest_options options = {.database = database,
+                                     .remote_write = conn->request.prometheus.is_second ? 2 : 1};
+    enum err err;
+
+    if (!find_database(conn, database) || !check_encoding(conn))
+        return;
+    if (conn->request.prometheus.other_type) {
+        http_refuse(conn, HTTP_STATUS_UNSUPPORTED_MEDIA_TYPE,
+                    "Content-Type: only " PROTOBUF " is taken, with proto=" MESSAGE_1
+                    " or " MESSAGE_2 "; line protocol goes to /write");
+        return;
+    }
+    options.allowance = conn->seat;
+    err = handlers->ingest_begin(handlers->ingest, &options, written, conn, &conn->write.ingest);
+    if (err != ERR_OK)
+        err_save(&conn->write.failed, err);
+}
+
+static void write_end(struct http_conn *conn)
+{
+    struct ingest_result result = {.code = conn->write.failed.code};
+
+    if (conn->write.ingest != NULL) {
+        http_write_end(conn);
+        return;
+    }
+    memcpy(result.text, conn->write.failed.detail, sizeof result.text);
+    written(conn, &result);
+}
+
+/* ---- The table ----------------------------------------------------------------------------- */
+
+static void refuse_promql(struct http_conn *conn)
+{
+    static const char body[] =
+        "{\"status\":\"error\",\"errorType\":\"not_found\",\"error\":\"PromQL and its API are not "
+        "supported: ask a Prometheus that has /api/v1/read of this node as its remote_read, or "
+        "send InfluxQL to /query\"}\n";
+
+    http_answer(conn, &(struct http_answer){.status = HTTP_STATUS_NOT_FOUND,
+                                            .type = "application/json",
+                                            .body = {body, sizeof body - 1}});
+}
+
+const struct http_route *http_prometheus_route(const char *url)
+{
+    enum { GET = 1 << HTTP_GET, POST = 1 << HTTP_POST };
+    static const struct http_route routes[] = {
+        {"/api/v1/write", POST, write_begin, http_write_body, write_end, ACCESS_WRITER},
+    };
+    static const struct http_route promql = {"/api/v1/", GET | POST, NULL, NULL, refuse_promql, 0};
+    static const char *const promql_words[] = {
+        "query",    "query_range", "query_exemplars", "series",  "labels", "label",
+        "metadata", "rules",       "alerts",          "targets", "status", "format_query"};
+    struct slice name = name_in(url);
+    struct slice path = {name.data + name.size, strcspn(name.data + name.size, "?")};
+
+    for (size_t i = 0; i < sizeof routes / sizeof *routes; i++) {
+        if (slice_equal(path, (struct slice){routes[i].path, strlen(routes[i].path)}))
+            return &routes[i];
+    }
+    if (strncmp(path.data, promql.path, strlen(promql.path)) != 0)
+        return NULL;
+    path.data += strlen(promql.path);
+    path.size = strcspn(path.data, "/?");
+    for (size_t i = 0; i < sizeof promql_words / sizeof *promql_words; i++) {
+        if (slice_equal(path, (struct slice){promql_words[i], strlen(promql_words[i])}))
+            return &promql;
+    }
+    return NULL;
+}

@@ -1,0 +1,31 @@
+/*
+ * http_prometheus.h - the routes that Prometheus knows.
+ *
+ *     /api/v1/write                      database `default`
+ *     /api/v1/write?db=NAME              database NAME
+ *     /prometheus/NAME/api/v1/write      the same, and this counts before the parameter
+ *
+ * STATUS   Senders repeat a request after a 5xx, and drop it after any 4xx, 429 included. So all
+ *          that may pass is 503, and nothing else is. Errors are plain text, for their logs.
+ * Thread   The worker's.
+ */
+#ifndef NODE_HTTP_HTTP_PROMETHEUS_H
+#define NODE_HTTP_HTTP_PROMETHEUS_H
+
+#include <stdbool.h>
+
+#include "node/http/http_route.h"
+
+/** What the headers of the current request say. */
+struct http_prometheus {
+    bool is_snappy;  /* By Content-Encoding. */
+    bool is_second;  /* By Content-Type: remote write 2.0. */
+    bool other_type; /* Content-Type names no message that is known. */
+};
+
+/** Note what a header says, if it matters here. */
+void http_prometheus_header(struct http_prometheus *said, const char *field, const char *value);
+/** Find the route of a URL. NULL: it is none of these. */
+const struct http_route *http_prometheus_route(const char *url);
+
+#endif

@@ -1,0 +1,323 @@
+#include "node/ingest/ingest_remote.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/wire/message.h"
+#include "node/ingest/ingest_internal.h"
+#include "node/prometheus/remote_write.h"
+#include "node/prometheus/snappy.h"
+#include "node/worker/memory.h"
+#include "storage/base/clk.h"
+#include "storage/base/metric.h"
+
+enum {
+    TURN_BYTES = 1024 * 1024, /* Limit for the work of one turn: heads, and ITEM_BYTES. */
+    ITEM_BYTES = 32,          /* What a series or a sample counts there. */
+    AHEAD_MAX = 256,          /* Limit for the types that a worker has asked for in advance. */
+};
+
+struct ingest_remote {
+    uint64_t counted;      /* What it has of `carried`. */
+    struct slice *symbols; /* Owned. */
+    struct remote_write start, write;
+    struct remote_write_series series; /* The current one. */
+    uint32_t number;                   /* Of that series, from 1. */
+    const uint8_t *asked_to;           /* Types were asked for in advance up to here. */
+    uint64_t work;                     /* Of this turn. */
+    size_t size;                       /* Of the message. */
+    char head[REMOTE_WRITE_HEAD_MAX];
+    char message[];
+};
+
+/* ---- The message --------------------------------------------------------------------------- */
+
+/* Whether a request that has `held` bytes may take `more`. ERR_TOO_LARGE, ERR_BUSY. */
+static enum err check_room(uint64_t held, uint64_t more)
+{
+    uint64_t most = memory_budget(BUDGET_INGEST) / 4 * 3;
+
+    if (held + more > most)
+        return err_set(ERR_TOO_LARGE,
+                       "the message needs %" PRIu64 " bytes, and memory.limit leaves %" PRIu64
+                       ": lower max_samples_per_send",
+                       held + more, most);
+    return memory_fits(BUDGET_INGEST, more) ? ERR_OK : memory_refuse(BUDGET_INGEST);
+}
+
+static void count(struct ingest_request *request, uint64_t bytes)
+{
+    struct ingest *ingest = request->ingest;
+
+    request->remote->counted += bytes;
+    ingest->carried += bytes;
+    memory_hold(BUDGET_INGEST, &ingest->counted, ingest->counted + bytes);
+}
+
+static enum err find_symbols(struct ingest_request *request)
+{
+    struct ingest_remote *remote = request->remote;
+    size_t size = remote->start.symbol_count * sizeof *remote->symbols;
+    enum err err = check_room(request->carry.size + remote->counted, size);
+
+    if (err != ERR_OK)
+        return err;
+    remote->symbols = malloc(size);
+    if (remote->symbols == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for %u symbols", remote->start.symbol_count);
+    count(request, size);
+    remote_write_symbols(&remote->start, remote->symbols);
+    return ERR_OK;
+}
+
+static enum err unpack(struct ingest_request *request)
+{
+    struct slice body = {(const char *)request->carry.data, request->carry.size};
+    uint64_t most = request->ingest->worker->node->options.limits.body_bytes;
+    struct ingest_remote *remote;
+    size_t size = 0;
+    enum err err = snappy_size(body, &size);
+
+    if (err == ERR_OK && size > most)
+        err = err_set(ERR_TOO_LARGE,
+                      "the message has %zu bytes, at most %" PRIu64
+                      " are taken (limits.body_bytes): lower max_samples_per_send",
+                      size, most);
+    if (err == ERR_OK)
+        err = check_room(body.size, sizeof *remote + size);
+    if (err != ERR_OK)
+        return err;
+    remote = request->remote = malloc(sizeof *remote + size);
+    if (remote == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for a message of %zu bytes", size);
+    memset(remote, 0, offsetof(struct ingest_remote, head));
+    remote->size = size;
+    count(request, sizeof *remote + size);
+    err = snappy_unpack(body, remote->message);
+    if (err == ERR_OK)
+        err = remote_write_open((struct slice){remote->message, size}, request->remote_write,
+                                &remote->start);
+    if (err == ERR_OK && remote->start.symbol_count > 0)
+        err = find_symbols(request);
+    remote->write = remote->start;
+    remote->asked_to = remote->start.rest.at;
+    return err;
+}
+
+void ingest_remote_drop(struct ingest_request *request)
+{
+    if (request->remote == NULL)
+        return;
+    request->ingest->carried -= request->remote->counted;
+    free(request->remote->symbols);
+    free(request->remote);
+    request->remote = NULL;
+}
+
+/* ---- Types in advance ---------------------------------------------------------------------- */
+
+/* Nobody waits for this. After an error the type is asked for again when its sample is due. */
+static void type_decided(struct route *route)
+{
+    struct declare_request *declare = (struct declare_request *)route;
+
+    if (route->answer.code == ERR_OK)
+        route->answer.code = router_learn_types(route->origin, declare);
+    route->origin->ingest->asked_ahead--;
+    router_free_declare(declare);
+}
+
+static void ask_type(struct ingest *ingest, const struct message_declare *message)
+{
+    struct declare_request *declare = calloc(1, sizeof *declare);
+
+    if (declare == NULL)
+        return;
+    declare->route =
+        (struct route){.kind = ROUTE_DECLARE, .origin = ingest->worker, .done = type_decided};
+    message_put_declare(message, &declare->message);
+    ingest->asked_ahead++;
+    router_declare(ingest->worker, declare);
+}
+
+/* Add the hash of a key to a list. False: it is there already. */
+static bool note_once(uint64_t *hashes, uint32_t *hash_count, struct slice key)
+{
+    uint64_t hash = key_hash(key.data, key.size);
+
+    for (uint32_t at = *hash_count; at > 0; at--) {
+        if (hashes[at - 1] == hash)
+            return false;
+    }
+    hashes[(*hash_count)++] = hash;
+    return true;
+}
+
+static void ask_ahead(struct ingest_request *request)
+{
+    static const struct slice field = {REMOTE_WRITE_FIELD, sizeof REMOTE_WRITE_FIELD - 1};
+    struct ingest *ingest = request->ingest;
+    struct remote_write write = request->remote->write;
+    struct message_declare message = {.count = 1, .fields = {{.name = field, .type = FIELD_FLOAT}}};
+    char head[REMOTE_WRITE_HEAD_MAX], key[2 * (NAME_SIZE_MAX + 2)];
+    uint64_t hashes[AHEAD_MAX], work = 0;
+    uint32_t hash_count = 0;
+
+    while (ingest->asked_ahead < AHEAD_MAX && hash_count < AHEAD_MAX && work < TURN_BYTES) {
+        struct remote_write_series series;
+        enum err err = remote_write_next(&write, head, &series);
+
+        if (err == ERR_END)
+            break;
+        work += ITEM_BYTES + (err == ERR_OK ? series.head.size : sizeof head);
+        if (err != ERR_OK || series.samples == 0 ||
+            remote_write_labels(series.head, &ingest->line) != ERR_OK)
+            continue;
+        message.table_key = (struct slice){
+            key, key_write_table(request->database, ingest->line.table, key, sizeof key)};
+        if (schema_map_find(&ingest->worker->schema, message.table_key, field) == 0 &&
+            note_once(hashes, &hash_count, message.table_key))
+            ask_type(ingest, &message);
+    }
+    request->remote->asked_to = write.rest.at;
+}
+
+/* ---- Samples ------------------------------------------------------------------------------- */
+
+/* Refuse samples of the current series. The detail of `code` is set. */
+static void reject(struct ingest_request *request, enum err code, uint32_t samples)
+{
+    struct line *line = &request->ingest->line;
+    struct ingest_error *error;
+
+    if (request->checking)
+        return; /* They come again when the others are stored. */
+    metric_add(METRIC_INGEST_REJECTED, samples);
+    request->result.rejected += samples;
+    if (request->errors != NULL)
+        return;
+    error = request->errors = calloc(1, sizeof *error);
+    if (error == NULL) {
+        ingest_fail(request, ERR_NO_MEMORY, "no memory to name the bad series");
+        return;
+    }
+    request->result.error_count = 1;
+    error->line = request->remote->number;
+    error->code = code;
+    (void)snprintf(error->text, sizeof error->text, "%s", err_detail());
+    if (remote_write_labels(request->remote->series.head, line) == ERR_OK || line->table.size > 0)
+        (void)snprintf(error->original, sizeof error->original, "%.*s", (int)line->table.size,
+                       line->table.data);
+}
+
+static void reject_series(struct ingest_request *request, enum err code)
+{
+    reject(request, code, request->remote->series.samples);
+    request->remote->series.samples = 0;
+}
+
+static void take_sample(struct ingest_request *request)
+{
+    struct ingest *ingest = request->ingest;
+    struct ingest_remote *remote = request->remote;
+    struct remote_write_series before = remote->series;
+    enum err err = ERR_OK;
+
+    remote->work += ITEM_BYTES;
+    if (ingest->series == NULL)
+        ingest->series = series_cache_find(&ingest->cache, request->database, before.head);
+    if (ingest->series == NULL) {
+        remote->work += before.head.size;
+        err = remote_write_labels(before.head, &ingest->line);
+    }
+    if (err != ERR_OK) {
+        reject_series(request, err);
+        return;
+    }
+    err = remote_write_sample(&remote->series, &ingest->line);
+    if (err == ERR_OK)
+        err = ingest_take_line(request, &ingest->line);
+    if (err == ERR_END) {
+        remote->series = before;
+        /* The first table makes the database. A client at its limit makes no tables. */
+        if (remote->write.rest.at >= remote->asked_to && !request->checking &&
+            schema_map_has_database(&ingest->worker->schema, request->database))
+            ask_ahead(request);
+    } else if (err == ERR_NO_MEMORY || err == ERR_DISK_FULL || err == ERR_UNAVAILABLE) {
+        ingest_fail(request, err, err_detail()); /* This is not the fault of the sample. */
+    } else if (err != ERR_OK) {
+        reject(request, err, 1);
+    }
+}
+
+/* False: there is none. */
+static bool next_series(struct ingest_request *request)
+{
+    struct ingest_remote *remote = request->remote;
+    enum err err = remote_write_next(&remote->write, remote->head, &remote->series);
+
+    if (err == ERR_END && request->checking) {
+        request->checking = false;
+        remote->write = remote->start;
+        remote->number = 0;
+        return true;
+    }
+    if (err == ERR_END)
+        return false;
+    request->ingest->series = NULL;
+    remote->number++;
+    remote->work +=
+        ITEM_BYTES + (err == ERR_LIMIT ? sizeof remote->head : remote->series.head.size);
+    if (remote->series.histograms > 0 && !request->checking)
+        metric_add(METRIC_INGEST_REJECTED, remote->series.histograms);
+    if (err != ERR_OK)
+        reject_series(request, err);
+    return true;
+}
+
+static void take_turn(struct ingest_request *request)
+{
+    struct ingest *ingest = request->ingest;
+    struct ingest_remote *remote = request->remote;
+    bool waits = request->pending > 0 && !memory_fits(BUDGET_INGEST, TURN_BYTES);
+
+    series_cache_follow(&ingest->cache, ingest->worker->schema.forgets);
+    ingest->series = NULL;
+    remote->work = 0;
+    /* After a block has failed the sender repeats all of it. */
+    while (request->state.now == INGEST_OPEN && request->result.code == ERR_OK) {
+        if (waits || remote->work >= TURN_BYTES) {
+            sm_move(&request->state, INGEST_ASKING);
+            ingest_resume(request, worker_now_ms() + 1);
+        } else if (remote->series.samples > 0) {
+            take_sample(request);
+        } else if (!next_series(request)) {
+            break;
+        }
+    }
+    if (request->allowance != NULL && !request->checking) {
+        allowance_charge(request->allowance, ACCESS_ROWS, request->rows, clk_now_ns());
+        if (request->state.now != INGEST_ASKING)
+            allowance_charge(request->allowance, ACCESS_BYTES, remote->size, clk_now_ns());
+    }
+    request->rows = 0;
+}
+
+void ingest_remote_go_on(struct ingest_request *request)
+{
+    if (request->state.now == INGEST_OPEN && !request->text_ended)
+        return;
+    if (request->state.now == INGEST_OPEN && request->remote == NULL) {
+        enum err err = unpack(request);
+
+        if (err != ERR_OK)
+            ingest_fail(request, err, err_detail());
+    }
+    request->ingest->carried -= request->carry.size;
+    bytes_fini(&request->carry);
+    if (request->state.now == INGEST_OPEN && request->remote != NULL)
+        take_turn(request);
+    if (request->state.now != INGEST_ASKING)
+        ingest_remote_drop(request);
+}
