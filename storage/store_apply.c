@@ -307,6 +307,9 @@ static enum err apply_seal(struct store *store, uint64_t index, struct buf *entr
     if (err != ERR_OK)
         return err;
     if (order.tombstone.size > 0) {
+        err = store_retire_deleted(store, order.tombstone);
+        if (err != ERR_OK)
+            return err;
         tombstones_add(&store->tombstones, index, order.tombstone);
         if (store->tombstones.failed)
             return err_set(ERR_NO_MEMORY, "tombstones");

@@ -106,6 +106,8 @@ MUST_CHECK enum err store_retired_load(struct store *store, struct buf *ids);
 void store_retired_fini(struct store *store);
 /** Retire all series of a database. Takes a look at each series of the shard. ERR_NO_MEMORY. */
 MUST_CHECK enum err store_retire(struct store *store, struct slice database);
+/** The same for the series that a checked tombstone retires, if it does. */
+MUST_CHECK enum err store_retire_deleted(struct store *store, struct slice bytes);
 /** The series of this block count again. ERR_NO_MEMORY. */
 MUST_CHECK enum err store_revive(struct store *store, const struct block_view *view);
 uint32_t store_retired_of(const struct store *store, struct slice database);

@@ -159,3 +159,8 @@ enum err store_plan_cleans(const struct store *store, struct seal_clean *ret_cle
     *ret_count = count;
     return err;
 }
+
+size_t store_proof_backlog(const struct store *store)
+{
+    return store->tombstones.size;
+}

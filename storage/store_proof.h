@@ -31,4 +31,7 @@ void store_proof_done(struct store *store, struct proof_job *job, bool failed);
 MUST_CHECK enum err store_plan_cleans(const struct store *store, struct seal_clean *ret_cleans,
                                       uint32_t *ret_count);
 
+/** Bytes of the deletes that segments still need. */
+size_t store_proof_backlog(const struct store *store);
+
 #endif

@@ -1,9 +1,11 @@
 /*
- * store_retired.c - the series of dropped databases (snapshot/retired.h), as the log decides them.
+ * store_retired.c - series that were dropped (snapshot/retired.h), as the log decides them.
  */
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/check.h"
+#include "storage/block/tombstone.h"
 #include "storage/store_internal.h"
 
 static uint32_t database_of(const struct store *store, uint32_t id)
@@ -78,6 +80,51 @@ enum err store_retire(struct store *store, struct slice database)
         if (database_of(store, id) == number)
             store->retired.ids->bytes[id / 8] |= (uint8_t)(1u << id % 8);
     return count(store);
+}
+
+static enum err retire_chosen(struct store *store, const struct catalog_view *view,
+                              const struct tombstone *tombstone, const bool *tables)
+{
+    char room[CATALOG_KEY_ROOM];
+    bool some = false;
+
+    for (uint32_t id = 0; id < view->count; id++) {
+        enum err err;
+
+        if (!tables[catalog_table(store->catalog, id)] || retired_has(store->retired.ids, id))
+            continue;
+        if (!tombstone_is_whole(tombstone) &&
+            !tombstone_matches(tombstone, catalog_view_key(view, id, room)))
+            continue;
+        err = own(&store->retired, view->count / 8 + 1);
+        if (err != ERR_OK)
+            return err;
+        store->retired.ids->bytes[id / 8] |= (uint8_t)(1u << id % 8);
+        some = true;
+    }
+    return some ? count(store) : ERR_OK;
+}
+
+enum err store_retire_deleted(struct store *store, struct slice bytes)
+{
+    struct tombstone tombstone;
+    struct catalog_view view;
+    bool *tables;
+    enum err err = tombstone_get(bytes.data, bytes.size, &tombstone);
+
+    CHECK(err == ERR_OK);
+    if (!tombstone_is_wide(&tombstone) || !tombstone_has_all_times(&tombstone))
+        return ERR_OK;
+    tables = calloc((size_t)catalog_tables(store->catalog) + 1, sizeof *tables);
+    if (tables == NULL)
+        return err_set(ERR_NO_MEMORY, "the tables of a delete");
+    view = catalog_view(store->catalog);
+    for (uint32_t i = 0; i < view.tables; i++)
+        tables[i] = tombstone_has_table(&tombstone, catalog_view_table_key(&view, i));
+    err = retire_chosen(store, &view, &tombstone, tables);
+    catalog_view_fini(&view);
+    free(tables);
+    return err;
 }
 
 enum err store_revive(struct store *store, const struct block_view *view)

@@ -373,6 +373,7 @@ bool peer_serve(struct worker *worker, uint64_t from, const struct frame_header 
     case FRAME_FINALIZE:
     case FRAME_ACCESS:
     case FRAME_FORGET:
+    case FRAME_APPLIED:
         serve_order(worker, from, header, payload);
         return true;
     case FRAME_STATUS:

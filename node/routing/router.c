@@ -9,6 +9,7 @@
 #include "client/wire/message.h"
 #include "node/shard/meta.h"
 #include "node/shard/shard.h"
+#include "node/shard/shard_applied.h"
 #include "storage/base/buf.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
@@ -16,6 +17,7 @@
 enum {
     SLOTS_MAX = 1 << 16, /* Limit for the requests of one worker that other nodes have. */
     EXPIRES_MS = 10000,
+    AT_ONCE_MS = 3000, /* The same for what a node answers without waiting for anything. */
     RETRY_MS = 50,
     /* How much longer to wait than the shard does, so that its own time-out comes first. */
     QUERY_GRACE_MS = 2000,
@@ -245,7 +247,9 @@ static void run_order(struct worker *worker, void *arg)
 {
     struct order_request *request = arg;
 
-    if (request->group == 0)
+    if (request->frame == FRAME_APPLIED)
+        shard_applied(worker->groups[request->group], request);
+    else if (request->group == 0)
         meta_order(worker->node->meta, request);
     else
         shard_delete(worker->groups[request->group], request);
@@ -351,7 +355,7 @@ void router_order(struct worker *worker, struct order_request *request)
         router_fail(worker, &request->route, ERR_VERSION, 0);
     else
         ask_peer(worker, &request->route, server, request->frame, buf_from(&request->message),
-                 EXPIRES_MS, true);
+                 request->frame == FRAME_APPLIED ? AT_ONCE_MS : EXPIRES_MS, true);
 }
 
 void router_query(struct worker *worker, struct query_request *request)
@@ -481,6 +485,7 @@ void router_frame(struct worker *worker, uint64_t from, const struct frame_heade
     case FRAME_FINALIZE_OK:
     case FRAME_ACCESS_OK:
     case FRAME_FORGET_OK:
+    case FRAME_APPLIED_OK:
     case FRAME_STATUS_OK:
     case FRAME_SHARD_ROWS:
     case FRAME_SHARD_PART:

@@ -61,7 +61,8 @@ static enum err take_declare_ok(struct declare_request *request, const struct bu
 static bool answers_order(uint16_t type)
 {
     return type == FRAME_DATABASE_OK || type == FRAME_DELETE_OK || type == FRAME_FINALIZE_OK ||
-           type == FRAME_ACCESS_OK || type == FRAME_FORGET_OK || type == FRAME_STATUS_OK;
+           type == FRAME_ACCESS_OK || type == FRAME_FORGET_OK || type == FRAME_STATUS_OK ||
+           type == FRAME_APPLIED_OK;
 }
 
 static enum err take_order_ok(struct order_request *request, const struct buf *payload)

@@ -21,6 +21,7 @@ enum {
     /* After this time a compaction gets an order of its own, and does not wait for the next
      * seal. */
     ALONE_MS = 10 * 1000,
+    CROWDED_PART = 8, /* Of what makes deletes wait. */
 };
 
 /* ---- A task of the compactor's thread ------------------------------------------------------- */
@@ -161,6 +162,17 @@ static void age(struct shard_aged *aged, uint64_t index, uint64_t now_ms, uint64
     aged->since_ms = now_ms;
 }
 
+/* Many deletes slow scans down, and further ones would have to wait: they are erased at once. */
+static bool is_crowded(const struct shard *shard)
+{
+    struct store_stats stats;
+
+    store_stats(shard->store, &stats);
+    return node_level(shard->worker->node) >= 4 &&
+           (stats.tombstones >= TOMBSTONES_WAIT_COUNT / CROWDED_PART ||
+            store_proof_backlog(shard->store) >= TOMBSTONES_WAIT_SIZE / CROWDED_PART);
+}
+
 void shard_compact_tick(struct shard *shard, uint64_t now_ms)
 {
     uint64_t index = store_applied_index(shard->store);
@@ -171,6 +183,8 @@ void shard_compact_tick(struct shard *shard, uint64_t now_ms)
         return;
     if (shard->led_since_ms != 0 && now_ms - shard->proved_ms >= PROVE_MS) {
         shard->proved_ms = now_ms;
+        if (is_crowded(shard))
+            shard->erase.index = shard->erase.next = index;
         prove(shard);
     }
     if (store_wants_compaction(shard->store))

@@ -72,6 +72,8 @@ void shard_seal_now(struct shard *shard);
 void shard_seal_again(struct shard *shard);
 /** Queue a segment that was made of others; shard_compact_end() follows when it is taken in. */
 void shard_adopt(struct shard *shard, struct compact_job *job);
+/** Whether a seal waits for another one. */
+bool shard_seals_wait(const struct shard *shard);
 /** The group whose shard is to seal next, though its head is not full; 0: none is. */
 uint32_t shard_seal_turn(struct node *node);
 /** Every tick of the leader that has no seal under way: order one, if it is time. */

@@ -13,6 +13,7 @@
 #include "storage/block/seal_order.h"
 #include "storage/block/tombstone.h"
 #include "storage/catalog/database_map.h"
+#include "storage/store_proof.h"
 
 enum { LOOK_MS = 1000, RETRY_BUSY_MS = 50 };
 
@@ -176,41 +177,53 @@ enum err shard_check_database(const struct shard *shard, struct slice table_key)
 
 /* ---- Deletes ------------------------------------------------------------------------------- */
 
-/* The key of the table of which a delete removes all rows; empty: it leaves some. */
-static struct slice whole_table(struct slice bytes)
+/* The site may have freed the tables' types, and this node may not have heard of that yet. */
+static void ask_types_again(struct shard *shard, struct slice bytes)
 {
     struct tombstone tombstone;
-    bool whole = bytes.size > 0 && tombstone_get(bytes.data, bytes.size, &tombstone) == ERR_OK &&
-                 tombstone_is_whole(&tombstone);
 
-    return whole ? tombstone.table_key : (struct slice){"", 0};
+    if (bytes.size > 0 && tombstone_get(bytes.data, bytes.size, &tombstone) == ERR_OK &&
+        tombstone_is_whole(&tombstone))
+        schema_map_doubt(&shard->worker->schema, &tombstone);
 }
 
-/* The site may have freed the table's types, and this node may not have heard of that yet. */
-static void ask_types_again(struct shard *shard, struct slice tombstone)
+static enum err check_delete(const struct shard *shard, struct slice bytes)
 {
-    struct slice table_key = whole_table(tombstone);
+    bool level_4 = node_level(shard->worker->node) >= 4;
+    struct tombstone tombstone;
+    struct store_stats stats;
+    uint64_t times;
+    enum err err = tombstone_get(bytes.data, bytes.size, &tombstone);
 
-    if (table_key.size > 0)
-        schema_map_forget(&shard->worker->schema, (struct slice){"", 0}, table_key);
+    if (err != ERR_OK)
+        return err;
+    if (tombstone_is_wide(&tombstone) && !level_4)
+        return err_set(ERR_VERSION, "this delete needs level 4: millrace cluster finalize");
+    /* A whole table is deleted twice (client/client_delete.c). */
+    times = tombstone_is_whole(&tombstone) ? 2 : 1;
+    store_stats(shard->store, &stats);
+    if (!level_4 && stats.tombstones >= times * TOMBSTONES_MAX)
+        return err_set(
+            ERR_LIMIT,
+            "shard %u: %d deletes hide rows that its segments still hold, the most there "
+            "may be",
+            shard->number - 1, (int)TOMBSTONES_MAX);
+    if (level_4 && (stats.tombstones >= times * TOMBSTONES_WAIT_COUNT ||
+                    store_proof_backlog(shard->store) >= times * TOMBSTONES_WAIT_SIZE))
+        return err_set(ERR_BUSY, "shard %u is still erasing the rows of %u earlier deletes",
+                       shard->number - 1, (unsigned)stats.tombstones);
+    return ERR_OK;
 }
 
 static enum err propose_delete(struct shard *shard, struct order_request *request)
 {
     struct message_delete message;
-    struct store_stats stats;
     struct buf *entry = NULL;
     bool drops;
     enum err err = message_get_delete(request->message.data, request->message.size, &message);
 
-    store_stats(shard->store, &stats);
-    /* A whole table is deleted twice (client/client_delete.c). */
-    if (err == ERR_OK &&
-        stats.tombstones >= (whole_table(message.tombstone).size > 0 ? 2u : 1u) * TOMBSTONES_MAX)
-        err = err_set(ERR_LIMIT,
-                      "shard %u: %d deletes hide rows that its segments still hold, the most there "
-                      "may be",
-                      shard->number - 1, (int)TOMBSTONES_MAX);
+    if (err == ERR_OK)
+        err = check_delete(shard, message.tombstone);
     if (err == ERR_OK) {
         ask_types_again(shard, message.tombstone);
         entry = shard_seal_order(shard, message.tombstone, &drops);
@@ -273,6 +286,18 @@ static void teach(struct shard *shard, struct slice name)
         worker_teach_cutoff(worker, &worker->node->workers[i], name, shard->number - 1, cutoff_ns);
 }
 
+static void doubt_database(struct shard *shard, struct slice name)
+{
+    struct bytes key = {0};
+    struct tombstone all = {.table_key = {"", 0}}; /* Without memory, of all databases. */
+
+    bytes_put_string(&key, name.data, name.size);
+    if (!key.failed)
+        all.table_key = (struct slice){(const char *)key.data, key.size};
+    schema_map_doubt(&shard->worker->schema, &all);
+    bytes_fini(&key);
+}
+
 void shard_teach_cutoffs(struct shard *shard, const struct buf *seal)
 {
     struct seal_database database;
@@ -301,7 +326,7 @@ void shard_teach_cutoffs(struct shard *shard, const struct buf *seal)
         if (database.drop == 0 && database.cutoff_ns == INT64_MIN)
             continue;
         if (database.drop != 0)
-            schema_map_forget(&shard->worker->schema, database.name, (struct slice){"", 0});
+            doubt_database(shard, database.name);
         log_info("shard=%u database=\"%.*s\" drops %s", shard->number - 1, (int)database.name.size,
                  database.name.data, database.drop != 0 ? "all rows" : "the oldest rows");
         teach(shard, database.name);

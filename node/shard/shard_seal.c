@@ -146,6 +146,11 @@ void shard_seal_again(struct shard *shard)
         shard_seal(shard, job);
 }
 
+bool shard_seals_wait(const struct shard *shard)
+{
+    return shard->seals != NULL && shard->seals->next != NULL;
+}
+
 void shard_adopt(struct shard *shard, struct compact_job *job)
 {
     queue_task(shard, NULL, job);

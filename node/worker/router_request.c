@@ -31,6 +31,12 @@ enum err router_read_order(uint16_t frame, const struct buf *payload, struct ord
     *ret_answer = frame + 1; /* The answer's type follows that of the question. */
     request->frame = frame;
     bytes_put(&request->message, payload->bytes, payload->size);
+    if (frame == FRAME_APPLIED) {
+        struct reader reader = reader_on(payload->bytes, payload->size);
+
+        request->group = reader_u32(&reader);
+        return reader_done(&reader) ? ERR_OK : err_set(ERR_INVALID, "APPLIED names no group");
+    }
     if (frame != FRAME_DELETE)
         return ERR_OK;
     err = message_get_delete(payload->bytes, payload->size, &message);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "storage/block/seal_order.h"
+#include "storage/block/tombstone.h"
 
 static uint64_t field_hash(struct slice table_key, struct slice field)
 {
@@ -50,10 +51,12 @@ void schema_map_fini(struct schema_map *map)
 
 unsigned schema_map_find(const struct schema_map *map, struct slice table_key, struct slice field)
 {
+    const struct schema_field *slot;
+
     if (map->capacity == 0)
         return 0;
-    return find_slot(map->slots, map->capacity, field_hash(table_key, field), table_key, field)
-        ->type;
+    slot = find_slot(map->slots, map->capacity, field_hash(table_key, field), table_key, field);
+    return slot->doubted ? 0 : slot->type;
 }
 
 static enum err grow(struct schema_map *map)
@@ -95,8 +98,12 @@ enum err schema_map_add(struct schema_map *map, struct slice table_key, struct s
             return err;
     }
     slot = find_slot(map->slots, map->capacity, hash, table_key, field);
-    if (slot->type != 0)
+    if (slot->type != 0) {
+        if (slot->doubted)
+            slot->type = (uint8_t)type;
+        slot->doubted = false;
         return ERR_OK;
+    }
     names = malloc(table_key.size + field.size + 1);
     if (names == NULL)
         return err_set(ERR_NO_MEMORY, "schema: a field's name");
@@ -149,6 +156,18 @@ void schema_map_forget(struct schema_map *map, struct slice database, struct sli
                        (struct slice){field.table_key, field.table_key_size},
                        (struct slice){field.name, field.name_size}) = field;
         }
+    }
+}
+
+void schema_map_doubt(struct schema_map *map, const struct tombstone *tombstone)
+{
+    map->forgets++;
+    for (uint32_t i = 0; i < map->capacity; i++) {
+        struct schema_field *slot = &map->slots[i];
+
+        if (slot->type != 0 &&
+            tombstone_has_table(tombstone, (struct slice){slot->table_key, slot->table_key_size}))
+            slot->doubted = true;
     }
 }
 

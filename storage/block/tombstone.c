@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/block/choice.h"
 
 void tombstone_put(const struct tombstone *tombstone, struct bytes *out)
 {
@@ -19,6 +20,10 @@ void tombstone_put(const struct tombstone *tombstone, struct bytes *out)
         bytes_put_string(out, tag.data, tag.size);
         bytes_put_string(out, value.data, value.size);
         bytes_put_u8(out, tombstone->conditions[i].negate);
+    }
+    if (tombstone_is_wide(tombstone)) {
+        bytes_put_string(out, tombstone->tables.data, tombstone->tables.size);
+        bytes_put_string(out, tombstone->choice.data, tombstone->choice.size);
     }
 }
 
@@ -42,7 +47,26 @@ static bool is_database_key(struct slice key)
     return reader_done(&reader) && database > 0;
 }
 
-static enum err decode(const void *bytes, size_t size, bool listed, struct tombstone *ret)
+enum origin { FROM_ORDER, FROM_DISK, FROM_CHECKED_LIST };
+
+/* Read what follows the conditions. False: it does not fit the key. */
+static bool read_rest(struct reader *reader, enum origin origin, struct tombstone *tombstone)
+{
+    struct slice *tables = &tombstone->tables, *choice = &tombstone->choice;
+
+    if (reader_done(reader))
+        return is_table_key(tombstone->table_key) ||
+               (origin != FROM_ORDER && is_database_key(tombstone->table_key));
+    tables->data = reader_string(reader, TOMBSTONE_SIZE_MAX, &tables->size);
+    choice->data = reader_string(reader, TOMBSTONE_SIZE_MAX, &choice->size);
+    if (!reader_done(reader) || tombstone->condition_count > 0 ||
+        !is_database_key(tombstone->table_key))
+        return false;
+    return origin == FROM_CHECKED_LIST ||
+           (choice_set_is_valid(*tables) && (choice->size == 0 || choice_is_valid(*choice)));
+}
+
+static enum err decode(const void *bytes, size_t size, enum origin origin, struct tombstone *ret)
 {
     struct reader reader = reader_on(bytes, size);
     struct tombstone tombstone = {.index = 0};
@@ -66,8 +90,7 @@ static enum err decode(const void *bytes, size_t size, bool listed, struct tombs
         negate = reader_u8(&reader);
         tombstone.conditions[i].negate = negate == 1;
     }
-    if (!reader_done(&reader) || negate > 1 ||
-        !(is_table_key(tombstone.table_key) || (listed && is_database_key(tombstone.table_key))))
+    if (negate > 1 || !read_rest(&reader, origin, &tombstone))
         return err_set(ERR_INVALID, "a delete of %zu bytes is cut, or names no table", size);
     if (tombstone.first_ns > tombstone.last_ns)
         return err_set(ERR_INVALID, "a delete of no time: it ends before it begins");
@@ -77,35 +100,37 @@ static enum err decode(const void *bytes, size_t size, bool listed, struct tombs
 
 enum err tombstone_get(const void *bytes, size_t size, struct tombstone *ret)
 {
-    return decode(bytes, size, false, ret);
+    return decode(bytes, size, FROM_ORDER, ret);
 }
 
 /* Names follow their sizes, so a table's key begins with no key but its own and its database's. */
 bool tombstone_has_table(const struct tombstone *tombstone, struct slice table_key)
 {
-    return tombstone->table_key.size <= table_key.size &&
-           memcmp(tombstone->table_key.data, table_key.data, tombstone->table_key.size) == 0;
-}
+    size_t size = tombstone->table_key.size;
+    struct reader rest;
+    struct slice table;
 
-static struct slice tag_of(const struct key_parts *parts, struct slice name)
-{
-    for (size_t i = 0; i < parts->tag_count; i++) {
-        if (slice_equal(parts->tags[i].name, name))
-            return parts->tags[i].value;
-    }
-    return (struct slice){"", 0};
+    if (size > table_key.size || memcmp(tombstone->table_key.data, table_key.data, size) != 0)
+        return false;
+    if (!tombstone_is_wide(tombstone))
+        return true;
+    rest = reader_on(table_key.data + size, table_key.size - size);
+    table.data = reader_string(&rest, NAME_SIZE_MAX, &table.size);
+    return !rest.bad && choice_set_has(tombstone->tables, table);
 }
 
 bool tombstone_matches(const struct tombstone *tombstone, struct slice series_key)
 {
     struct key_parts parts;
 
-    if (tombstone->condition_count == 0)
+    if (tombstone->condition_count == 0 && tombstone->choice.size == 0)
         return true;
     if (key_parse(series_key.data, series_key.size, &parts) != 0)
         return false;
+    if (tombstone->choice.size > 0)
+        return choice_has(tombstone->choice, &parts);
     for (uint32_t i = 0; i < tombstone->condition_count; i++) {
-        struct slice value = tag_of(&parts, tombstone->conditions[i].tag);
+        struct slice value = choice_tag(&parts, tombstone->conditions[i].tag);
 
         if (slice_equal(value, tombstone->conditions[i].value) == tombstone->conditions[i].negate)
             return false;
@@ -133,7 +158,7 @@ bool tombstones_next(struct reader *list, struct tombstone *ret_tombstone, struc
     if (list->bad)
         return false;
     if (ret_tombstone != NULL) {
-        enum err err = decode(bytes.data, bytes.size, true, ret_tombstone);
+        enum err err = decode(bytes.data, bytes.size, FROM_CHECKED_LIST, ret_tombstone);
 
         CHECK(err == ERR_OK);
         ret_tombstone->index = index;
@@ -143,15 +168,19 @@ bool tombstones_next(struct reader *list, struct tombstone *ret_tombstone, struc
     return true;
 }
 
-bool tombstones_have_database(const struct bytes *list)
+uint32_t tombstones_level(const struct bytes *list)
 {
     struct reader reader = reader_on(list->data, list->size);
     struct tombstone tombstone;
+    uint32_t level = 1;
 
-    while (tombstones_next(&reader, &tombstone, NULL))
+    while (tombstones_next(&reader, &tombstone, NULL)) {
+        if (tombstone_is_wide(&tombstone))
+            return 4;
         if (is_database_key(tombstone.table_key))
-            return true;
-    return false;
+            level = 2;
+    }
+    return level;
 }
 
 uint32_t tombstones_count(const struct bytes *list)
@@ -192,7 +221,8 @@ enum err tombstones_check(const void *bytes, size_t size)
         uint64_t index = reader_u64(&reader);
 
         one.data = reader_string(&reader, TOMBSTONE_SIZE_MAX, &one.size);
-        if (reader.bad || index < before || decode(one.data, one.size, true, &tombstone) != ERR_OK)
+        if (reader.bad || index < before ||
+            decode(one.data, one.size, FROM_DISK, &tombstone) != ERR_OK)
             return err_set(ERR_CORRUPT, "a delete in the list of them is damaged");
         before = index;
     }

@@ -4,9 +4,14 @@
  *     string table key | i64 first | i64 last | u32 conditions
  *     for each: string tag, string value, u8 negate
  *
+ * From level 4 on it may be WIDE. Then the key ends after the name of the database, there are no
+ * conditions, and this follows (choice.h). A wide one of all times retires its series (retired.h).
+ *
+ *     string set of tables | string choice of series; empty: all
+ *
  * The same bytes are in the DELETE frame, in the order that the leader makes of it (seal_order.h),
- * and in the manifest until no segment has such rows. Only there may a key end after the name of
- * the database. It then stands for all tables, and keeps rows gone whose cutoff was taken back.
+ * and in the manifest until no segment has such rows. Only there may the key of a database stand
+ * without tables. It then means all of them, and keeps rows gone whose cutoff was taken back.
  */
 #ifndef STORAGE_BLOCK_TOMBSTONE_H
 #define STORAGE_BLOCK_TOMBSTONE_H
@@ -23,6 +28,9 @@ enum {
     TOMBSTONE_SIZE_MAX = 128 * 1024, /* Bytes: enough even if all names are at their limits. */
     /** A shard with this many refuses deletes until some are gone. */
     TOMBSTONES_MAX = 256,
+    /* From level 4 on it lets them wait instead, at this number or these bytes. */
+    TOMBSTONES_WAIT_COUNT = 1024,
+    TOMBSTONES_WAIT_SIZE = 1024 * 1024,
 };
 
 struct tombstone {
@@ -33,6 +41,7 @@ struct tombstone {
         struct slice tag, value; /* The tag has this value. A missing tag has the value "". */
         bool negate;             /* The tag has any other value. */
     } conditions[TOMBSTONE_CONDITIONS_MAX];
+    struct slice tables, choice; /* Empty unless it is wide. */
     uint64_t index; /* The log index of the order: only rows before it are deleted. Not encoded. */
 };
 
@@ -43,11 +52,21 @@ MUST_CHECK enum err tombstone_get(const void *bytes, size_t size, struct tombsto
 /** Whether the tombstone is about rows of that table. */
 bool tombstone_has_table(const struct tombstone *tombstone, struct slice table_key);
 
-/** Whether it removes all rows of its table. */
+static inline bool tombstone_is_wide(const struct tombstone *tombstone)
+{
+    return tombstone->tables.size > 0;
+}
+
+static inline bool tombstone_has_all_times(const struct tombstone *tombstone)
+{
+    return tombstone->first_ns == INT64_MIN && tombstone->last_ns == INT64_MAX;
+}
+
+/** Whether it removes all rows of its tables. */
 static inline bool tombstone_is_whole(const struct tombstone *tombstone)
 {
-    return tombstone->condition_count == 0 && tombstone->first_ns == INT64_MIN &&
-           tombstone->last_ns == INT64_MAX;
+    return tombstone->condition_count == 0 && tombstone->choice.size == 0 &&
+           tombstone_has_all_times(tombstone);
 }
 
 /** Whether a series of the table meets the conditions. */
@@ -59,8 +78,8 @@ void tombstones_add(struct bytes *list, uint64_t index, struct slice tombstone);
 /** The next tombstone of a list that has been checked. False: there is none. *ret_bytes is the
  * encoded tombstone. Both results may be NULL. */
 bool tombstones_next(struct reader *list, struct tombstone *ret_tombstone, struct slice *ret_bytes);
-/** Whether one of them is about all tables of a database. */
-bool tombstones_have_database(const struct bytes *list);
+/** The level that a list needs: 4 with a wide one, 2 with one of a whole database, else 1. */
+uint32_t tombstones_level(const struct bytes *list);
 uint32_t tombstones_count(const struct bytes *list);
 /** Decode the tombstones up to log index `upto` into an array, which the caller frees. They borrow
  * from the list. ERR_NO_MEMORY. */

@@ -256,16 +256,26 @@ static struct compaction get_compaction(struct reader *reader)
     return compaction;
 }
 
+/* The lowest one that can say it all. */
+static uint16_t version_for(const struct bytes *tombstones, bool has_retired)
+{
+    uint32_t level = tombstones_level(tombstones);
+
+    if (level == 4)
+        return MANIFEST_VERSION_LEVEL_4;
+    return level == 2 || has_retired ? MANIFEST_VERSION_LEVEL_2 : MANIFEST_VERSION;
+}
+
 void manifest_encode(const struct manifest *manifest, struct bytes *out)
 {
-    bool level_2 = manifest->retired != NULL || tombstones_have_database(&manifest->tombstones);
+    uint16_t version = version_for(&manifest->tombstones, manifest->retired != NULL);
     size_t start = out->size;
     uint64_t size;
     uint32_t crc;
 
     bytes_put_u32(out, MANIFEST_MAGIC);
     bytes_put_u32(out, 0);
-    bytes_put_u16(out, level_2 ? MANIFEST_VERSION_LEVEL_2 : MANIFEST_VERSION);
+    bytes_put_u16(out, version);
     bytes_put_u16(out, 0);
     bytes_put_u32(out, manifest->shard);
     bytes_put_u64(out, 0);
@@ -285,7 +295,7 @@ void manifest_encode(const struct manifest *manifest, struct bytes *out)
     bytes_put(out, manifest->cutoffs.data, manifest->cutoffs.size);
     bytes_put_u32(out, (uint32_t)manifest->tombstones.size);
     bytes_put(out, manifest->tombstones.data, manifest->tombstones.size);
-    if (level_2)
+    if (version >= MANIFEST_VERSION_LEVEL_2)
         bytes_put_u32(out, manifest->retired == NULL ? 0 : manifest->retired->size);
     if (manifest->retired != NULL)
         bytes_put(out, manifest->retired->bytes, manifest->retired->size);
@@ -434,13 +444,13 @@ static enum err get_list(struct reader *reader, enum err (*check)(const void *by
     return ret_list->failed ? err_set(ERR_NO_MEMORY, "a list of %u bytes", size) : ERR_OK;
 }
 
-static enum err get_retired(struct manifest *manifest, struct reader *reader, bool level_2)
+static enum err get_retired(struct manifest *manifest, struct reader *reader, uint16_t version)
 {
-    uint32_t size = level_2 ? reader_u32(reader) : 0;
+    uint32_t size = version >= MANIFEST_VERSION_LEVEL_2 ? reader_u32(reader) : 0;
     const uint8_t *bytes = reader_take(reader, size);
     uint32_t series = catalog_files_series(&manifest->catalog);
 
-    if (reader->bad || level_2 != (size > 0 || tombstones_have_database(&manifest->tombstones)) ||
+    if (reader->bad || version != version_for(&manifest->tombstones, size > 0) ||
         size > series / 8 + 1 || (size > series / 8 && bytes[size - 1] >> series % 8 != 0))
         return err_set(ERR_CORRUPT, "%u bytes of retired series do not fit", size);
     if (size == 0)
@@ -474,7 +484,7 @@ static enum err get_body(struct manifest *manifest, struct reader *reader, uint1
     if (err == ERR_OK)
         err = get_list(reader, tombstones_check, &manifest->tombstones);
     if (err == ERR_OK)
-        err = get_retired(manifest, reader, version == MANIFEST_VERSION_LEVEL_2);
+        err = get_retired(manifest, reader, version);
     if (err != ERR_OK)
         return err;
     bytes_put(&manifest->producers, reader->at, reader_left(reader));
@@ -504,9 +514,9 @@ enum err manifest_decode(const void *bytes, size_t size, struct manifest *ret_ma
         return err;
     (void)reader_u64(&reader); /* Skip magic and checksum. */
     version = reader_u16(&reader);
-    if (version != MANIFEST_VERSION && version != MANIFEST_VERSION_LEVEL_2)
-        return err_set(ERR_VERSION, "written in version %u, this program reads %d and %d", version,
-                       MANIFEST_VERSION, MANIFEST_VERSION_LEVEL_2);
+    if (version < MANIFEST_VERSION || version > MANIFEST_VERSION_LEVEL_4)
+        return err_set(ERR_VERSION, "written in version %u, this program reads %d to %d", version,
+                       MANIFEST_VERSION, MANIFEST_VERSION_LEVEL_4);
     (void)reader_u16(&reader);
     manifest.shard = reader_u32(&reader);
     if (reader_u64(&reader) != size)

@@ -12,7 +12,7 @@
  *     u32 compactions, then for each: what is known of the segment, cutoff, numbers of its inputs
  *     u32 bytes of cutoffs, cutoffs (cutoffs.h)
  *     u32 bytes of tombstones, tombstones (tombstone.h)
- *     version 5: u32 bytes of retired series, their set (retired.h)
+ *     from version 5 on: u32 bytes of retired series, their set (retired.h)
  *     producers (producers.h)
  *
  * ORDER     Segments are in log order: by last index, then by number. If two have a row of the same
@@ -40,6 +40,7 @@ enum {
     MANIFEST_VERSION = 4,
     /* Only with what level 2 brings: retired series, or a tombstone of a whole database. */
     MANIFEST_VERSION_LEVEL_2 = 5,
+    MANIFEST_VERSION_LEVEL_4 = 6, /* Only with a wide tombstone. */
     MANIFEST_SEGMENTS_MAX = 1 << 20,
     MANIFEST_SIZE_MAX = 256 * 1024 * 1024, /* Bytes: bounds what a reader allocates. */
 };

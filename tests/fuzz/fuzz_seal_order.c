@@ -17,6 +17,8 @@ static void check_tombstone(struct slice bytes)
 
     CHECK(tombstone_get(bytes.data, bytes.size, &tombstone) == ERR_OK);
     (void)tombstone_matches(&tombstone, tombstone.table_key);
+    (void)tombstone_has_table(&tombstone, (struct slice){"\2db\3cpu", 7});
+    (void)tombstone_matches(&tombstone, (struct slice){"\2db\3cpu\4host\1a", 14});
     tombstone_put(&tombstone, &again);
     CHECK(tombstone_get(again.data, again.size, &tombstone) == ERR_OK);
     bytes_fini(&again);

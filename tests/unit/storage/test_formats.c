@@ -244,7 +244,7 @@ Test(formats, retired_series_and_a_cutoff_taken_back_are_written_as_the_golden_o
     cr_assert_arr_eq(bytes, want, size);
     cr_assert_eq(manifest_decode(want, size, &manifest), ERR_OK, "%s", err_detail());
     cr_assert(manifest.retired->size == 1 && manifest.retired->bytes[0] == 1 << 5);
-    cr_assert(tombstones_have_database(&manifest.tombstones));
+    cr_assert_eq(tombstones_level(&manifest.tombstones), 2);
     manifest_fini(&manifest);
     free(bytes);
     free(want);

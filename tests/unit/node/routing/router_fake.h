@@ -15,6 +15,7 @@
 #include "node/routing/router.h"
 #include "node/shard/meta.h"
 #include "node/shard/shard.h"
+#include "node/shard/shard_applied.h"
 #include "storage/base/buf.h"
 
 enum { SHARDS = 2, HERE = 1, THERE = 2, ELSEWHERE = 3 };
@@ -75,6 +76,11 @@ void meta_order(struct meta *meta, struct order_request *request)
 {
     (void)meta;
     answer_here(&request->route);
+}
+
+void shard_applied(struct shard *shard, struct order_request *request)
+{
+    shard_delete(shard, request);
 }
 
 void shard_delete(struct shard *shard, struct order_request *request)

@@ -1,0 +1,193 @@
+#include "storage/block/choice.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* ---- Sets ---------------------------------------------------------------------------------- */
+
+static int compare(const void *left, const void *right)
+{
+    const struct slice *a = left, *b = right;
+    size_t common = a->size < b->size ? a->size : b->size;
+    int order = common == 0 ? 0 : memcmp(a->data, b->data, common);
+
+    return order != 0 ? order : (a->size > b->size) - (a->size < b->size);
+}
+
+uint32_t choice_set_sort(struct slice *texts, uint32_t count)
+{
+    uint32_t kept = 0;
+
+    if (count > 1)
+        qsort(texts, count, sizeof *texts, compare);
+    for (uint32_t i = 0; i < count; i++)
+        if (kept == 0 || compare(&texts[kept - 1], &texts[i]) != 0)
+            texts[kept++] = texts[i];
+    return kept;
+}
+
+void choice_set_put(const struct slice *sorted, uint32_t count, struct bytes *out)
+{
+    size_t end = 0;
+
+    bytes_put_u32(out, count);
+    for (uint32_t i = 0; i < count; i++) {
+        end += sorted[i].size;
+        bytes_put_u32(out, (uint32_t)end);
+    }
+    for (uint32_t i = 0; i < count; i++)
+        bytes_put(out, sorted[i].data, sorted[i].size);
+}
+
+static uint32_t word(struct slice set, uint32_t at)
+{
+    uint32_t value;
+
+    memcpy(&value, set.data + sizeof value * at, sizeof value);
+    return value;
+}
+
+uint32_t choice_set_count(struct slice set)
+{
+    return word(set, 0);
+}
+
+struct slice choice_set_text(struct slice set, uint32_t at)
+{
+    const char *texts = set.data + sizeof(uint32_t) * (choice_set_count(set) + 1);
+    uint32_t start = at == 0 ? 0 : word(set, at);
+
+    return (struct slice){texts + start, word(set, at + 1) - start};
+}
+
+bool choice_set_is_valid(struct slice set)
+{
+    struct reader reader = reader_on(set.data, set.size);
+    uint32_t count = reader_u32(&reader), end = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t start = end;
+
+        end = reader_u32(&reader);
+        if (reader.bad || end < start)
+            return false;
+    }
+    if (reader.bad || reader_left(&reader) != end)
+        return false;
+    for (uint32_t i = 1; i < count; i++) {
+        struct slice before = choice_set_text(set, i - 1), text = choice_set_text(set, i);
+
+        if (compare(&before, &text) >= 0)
+            return false;
+    }
+    return true;
+}
+
+bool choice_set_has(struct slice set, struct slice text)
+{
+    uint32_t first = 0, end = choice_set_count(set);
+
+    while (first < end) {
+        uint32_t middle = first + (end - first) / 2;
+        struct slice other = choice_set_text(set, middle);
+        int order = compare(&text, &other);
+
+        if (order == 0)
+            return true;
+        if (order < 0)
+            end = middle;
+        else
+            first = middle + 1;
+    }
+    return false;
+}
+
+/* ---- Choices ------------------------------------------------------------------------------- */
+
+size_t choice_begin(enum choice_kind kind, struct bytes *out)
+{
+    bytes_put_u8(out, (uint8_t)kind);
+    bytes_put_u32(out, 0);
+    return out->size;
+}
+
+void choice_end(size_t begun, struct bytes *out)
+{
+    uint32_t size = (uint32_t)(out->size - begun);
+
+    if (!out->failed)
+        memcpy(out->data + begun - sizeof size, &size, sizeof size);
+}
+
+struct part {
+    uint8_t kind;
+    struct slice tag, set;  /* Of CHOICE_IN and CHOICE_NOT_IN. */
+    struct reader operands; /* Of the others. */
+};
+
+static struct part next_part(struct reader *reader)
+{
+    struct part part = {.kind = reader_u8(reader)};
+    uint32_t size = reader_u32(reader);
+    const uint8_t *rest = reader_take(reader, size);
+
+    part.operands = reader_on(rest, reader->bad ? 0 : size);
+    if (part.kind <= CHOICE_NOT_IN) {
+        part.tag.data = reader_string(&part.operands, NAME_SIZE_MAX, &part.tag.size);
+        part.set = (struct slice){(const char *)part.operands.at, reader_left(&part.operands)};
+    }
+    return part;
+}
+
+static bool next_is_valid(struct reader *reader, unsigned depth)
+{
+    struct part part = next_part(reader);
+
+    if (reader->bad || part.kind < CHOICE_IN || part.kind > CHOICE_ANY || depth > CHOICE_DEPTH_MAX)
+        return false;
+    if (part.kind <= CHOICE_NOT_IN)
+        return choice_set_is_valid(part.set);
+    while (reader_left(&part.operands) > 0)
+        if (!next_is_valid(&part.operands, depth + 1))
+            return false;
+    return true;
+}
+
+bool choice_is_valid(struct slice choice)
+{
+    struct reader reader = reader_on(choice.data, choice.size);
+
+    return next_is_valid(&reader, 1) && reader_done(&reader);
+}
+
+struct slice choice_tag(const struct key_parts *series, struct slice name)
+{
+    for (size_t i = 0; i < series->tag_count; i++) {
+        if (slice_equal(series->tags[i].name, name))
+            return series->tags[i].value;
+    }
+    return (struct slice){"", 0};
+}
+
+static bool next_has(struct reader *reader, const struct key_parts *series)
+{
+    struct part part = next_part(reader);
+    bool all = part.kind == CHOICE_ALL;
+
+    if (part.kind <= CHOICE_NOT_IN) {
+        struct slice value = part.tag.size == 0 ? series->table : choice_tag(series, part.tag);
+
+        return choice_set_has(part.set, value) == (part.kind == CHOICE_IN);
+    }
+    while (reader_left(&part.operands) > 0)
+        if (next_has(&part.operands, series) != all)
+            return !all;
+    return all;
+}
+
+bool choice_has(struct slice choice, const struct key_parts *series)
+{
+    struct reader reader = reader_on(choice.data, choice.size);
+
+    return next_has(&reader, series);
+}
