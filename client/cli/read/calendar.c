@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "client/cli/read/zone.h"
+#include "client/wire/time_zone.h"
 
 #define SECOND INT64_C(1000000000)
 
@@ -154,17 +155,14 @@ static void take_offset(const char **text, struct written *time)
 
 static enum err count_days(int year, int month, int day, int64_t *ret_days)
 {
-    static const int before[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365};
-    bool leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    int past = year - 1;
+    int64_t first;
 
     if (month < 1 || month > 12)
         return err_set(ERR_INVALID, "there is no month %d", month);
-    if (day < 1 || day > before[month] - before[month - 1] + (leap && month == 2))
+    first = time_zone_month_days(year, month);
+    if (day < 1 || first + day > time_zone_month_days(year, month + 1))
         return err_set(ERR_INVALID, "month %d of %d has no day %d", month, year, day);
-    /* 719162 days lie between the years 1 and 1970. */
-    *ret_days = past * 365 + past / 4 - past / 100 + past / 400 - 719162 + before[month - 1] +
-                (leap && month > 2) + day - 1;
+    *ret_days = first + day - 1;
     return ERR_OK;
 }
 

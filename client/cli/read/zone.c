@@ -1,16 +1,15 @@
 #include "client/cli/read/zone.h"
 
-#include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
 
+#include "client/wire/time_zone.h"
+
 enum { DAY_S = 86400 };
 
-static bool has_rules;       /* The C library knows the offset. */
-static int32_t fixed_east_s; /* The offset otherwise. */
+static bool is_local;          /* The C library knows the offset. */
+static struct time_zone rules; /* Otherwise these do, once they are set. */
 
 bool zone_take_offset(const char **text, int32_t *ret_east_s)
 {
@@ -33,43 +32,21 @@ bool zone_take_offset(const char **text, int32_t *ret_east_s)
     return true;
 }
 
-/* The C library takes an unknown name for UTC without a word, so look at the file first. */
-static enum err load_rules(const char *name)
-{
-    const char *folder = getenv("TZDIR");
-    char setting[PATH_MAX], magic[4];
-    bool known = false;
-    FILE *file;
-
-    (void)snprintf(setting, sizeof setting, ":%s/%s",
-                   folder && *folder == '/' ? folder : "/usr/share/zoneinfo", name);
-    file = strstr(name, "..") == NULL ? fopen(setting + 1, "re") : NULL;
-    if (file != NULL) {
-        known = fread(magic, sizeof magic, 1, file) == 1 && memcmp(magic, "TZif", 4) == 0;
-        (void)fclose(file);
-    }
-    if (!known)
-        return err_set(ERR_INVALID, "no such zone: want UTC, local, +01:00, or a name of the "
-                                    "package tzdata, such as Europe/Berlin");
-    return setenv("TZ", setting, 1) == 0 ? ERR_OK : err_set(ERR_NO_MEMORY, "no memory");
-}
-
 enum err zone_set(const char *name)
 {
     const char *at = name;
-    int32_t east_s = 0;
-    enum err err;
+    struct time_zone named = {.count = 1, .begin_s = {INT64_MIN}};
+    bool local = strcasecmp(name, "local") == 0;
 
-    if (strcasecmp(name, "UTC") == 0 || (zone_take_offset(&at, &east_s) && *at == '\0')) {
-        has_rules = false;
-        fixed_east_s = east_s;
-        return ERR_OK;
-    }
-    err = strcasecmp(name, "local") == 0 ? ERR_OK : load_rules(name);
-    if (err != ERR_OK)
-        return err;
-    tzset();
-    has_rules = true;
+    if (local)
+        tzset();
+    else if (strcasecmp(name, "UTC") != 0 &&
+             !(zone_take_offset(&at, named.east_s) && *at == '\0') &&
+             time_zone_load(name, &named) != ERR_OK)
+        return err_set(ERR_INVALID, "no such zone: want UTC, local, +01:00, or a name of the "
+                                    "package tzdata, such as Europe/Berlin");
+    is_local = local;
+    rules = named;
     return ERR_OK;
 }
 
@@ -78,8 +55,8 @@ int32_t zone_offset_s(int64_t utc_s)
     time_t moment = utc_s;
     struct tm tm;
 
-    if (!has_rules)
-        return fixed_east_s;
+    if (!is_local)
+        return rules.count == 0 ? 0 : time_zone_offset_s(&rules, utc_s);
     return localtime_r(&moment, &tm) != NULL ? (int32_t)tm.tm_gmtoff : 0;
 }
 

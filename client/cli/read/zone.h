@@ -1,11 +1,10 @@
 /*
  * zone.h - the time zone of --zone: that of all times that do not name their own.
  *
- * A process has one, because the C library that reads the system's rules has one. It is UTC until
- * it is set, whatever $TZ says. A "wall" time is what the zone's clocks show, counted in seconds
- * since 1970 as if it were UTC.
+ * A process has one. It is UTC until it is set, whatever $TZ says. A "wall" time is what the zone's
+ * clocks show, counted in seconds since 1970 as if it were UTC.
  *
- * Thread    zone_set() changes the environment: before other threads start. The others: any.
+ * Thread    zone_set(): before other threads start. The others: any.
  */
 #ifndef CLIENT_CLI_READ_ZONE_H
 #define CLIENT_CLI_READ_ZONE_H
