@@ -1,0 +1,124 @@
+#include "node/query/arith.h"
+
+#include <math.h>
+
+static const struct {
+    const char *name;
+    double (*of_one)(double);
+} functions[ARITH_OP_END] = {
+    [ARITH_POW] = {"pow", NULL},      [ARITH_LOG] = {"log", NULL},
+    [ARITH_ATAN2] = {"atan2", NULL},  [ARITH_ABS] = {"abs", fabs},
+    [ARITH_FLOOR] = {"floor", floor}, [ARITH_CEIL] = {"ceil", ceil},
+    [ARITH_ROUND] = {"round", round}, [ARITH_SQRT] = {"sqrt", sqrt},
+    [ARITH_EXP] = {"exp", exp},       [ARITH_LN] = {"ln", log},
+    [ARITH_LOG2] = {"log2", log2},    [ARITH_LOG10] = {"log10", log10},
+    [ARITH_SIN] = {"sin", sin},       [ARITH_COS] = {"cos", cos},
+    [ARITH_TAN] = {"tan", tan},       [ARITH_ASIN] = {"asin", asin},
+    [ARITH_ACOS] = {"acos", acos},    [ARITH_ATAN] = {"atan", atan},
+};
+
+enum arith_op arith_find(const char *name)
+{
+    enum arith_op op = ARITH_POW;
+
+    while (op < ARITH_OP_END && strcmp(functions[op].name, name) != 0)
+        op++;
+    return op;
+}
+
+unsigned arith_type(enum arith_op op, unsigned left, unsigned right)
+{
+    bool on_bits = op >= ARITH_AND && op <= ARITH_XOR;
+
+    if (on_bits && (left ? left : right) == FIELD_BOOL && (right ? right : left) == FIELD_BOOL)
+        return FIELD_BOOL;
+    if (!points_is_number(left) || !points_is_number(right))
+        return 0;
+    if (op >= ARITH_POW)
+        return op >= ARITH_ABS && op <= ARITH_ROUND ? left : FIELD_FLOAT;
+    if (left == FIELD_FLOAT || right == FIELD_FLOAT)
+        return on_bits ? 0 : FIELD_FLOAT;
+    if (left == FIELD_UINT || right == FIELD_UINT)
+        return FIELD_UINT;
+    return op == ARITH_DIVIDE ? FIELD_FLOAT : FIELD_INT;
+}
+
+static double of_floats(enum arith_op op, double x, double y)
+{
+    switch ((int)op) {
+    case ARITH_ADD:
+        return x + y;
+    case ARITH_SUBTRACT:
+        return x - y;
+    case ARITH_MULTIPLY:
+        return x * y;
+    case ARITH_DIVIDE:
+        return y == 0 ? 0 : x / y;
+    case ARITH_MODULO:
+        return fmod(x, y);
+    case ARITH_POW:
+        return pow(x, y);
+    case ARITH_LOG:
+        return log(x) / log(y);
+    case ARITH_ATAN2:
+        return atan2(x, y);
+    default:
+        return functions[op].of_one(x);
+    }
+}
+
+static uint64_t of_integers(enum arith_op op, bool has_sign, uint64_t x, uint64_t y)
+{
+    switch ((int)op) {
+    case ARITH_ADD:
+        return x + y;
+    case ARITH_SUBTRACT:
+        return x - y;
+    case ARITH_MULTIPLY:
+        return x * y;
+    case ARITH_DIVIDE:
+        return y == 0 ? 0 : x / y;
+    case ARITH_MODULO:
+        if (y == 0 || (has_sign && (int64_t)y == -1)) /* INT64_MIN % -1 would trap. */
+            return 0;
+        return has_sign ? (uint64_t)((int64_t)x % (int64_t)y) : x % y;
+    case ARITH_AND:
+        return x & y;
+    case ARITH_OR:
+        return x | y;
+    case ARITH_XOR:
+        return x ^ y;
+    case ARITH_ABS:
+        return has_sign && (int64_t)x < 0 ? -x : x;
+    default: /* There is nothing to round. */
+        return x;
+    }
+}
+
+void arith_run(enum arith_op op, const struct points *left, const struct points *right,
+               uint32_t count, struct points *out)
+{
+    const struct points x = *left, y = *right, to = *out;
+    unsigned type = arith_type(op, x.type, y.type);
+
+    out->type = type;
+    for (uint32_t i = 0; i < count; i++) {
+        bool present = type != 0 && x.present[i] && y.present[i];
+        uint64_t bits = 0;
+
+        if (type == FIELD_BOOL) {
+            present = x.present[i] || y.present[i];
+            bits = of_integers(op, false, x.present[i] && x.bits[i], y.present[i] && y.bits[i]);
+        } else if (present && type == FIELD_FLOAT) {
+            double result =
+                of_floats(op, points_number(x.type, x.bits[i]), points_number(y.type, y.bits[i]));
+
+            present = !isnan(result);
+            bits = points_bits(result);
+        } else if (present) {
+            bits = of_integers(op, type == FIELD_INT, x.bits[i], y.bits[i]);
+        }
+        to.bits[i] = bits;
+        to.present[i] = present;
+    }
+}

@@ -1,0 +1,50 @@
+/*
+ * windows.h - where the windows of an aggregate begin, also where clocks are changed.
+ *
+ * A window begins when the zone's clocks reach a multiple of the width, plus the offset. So a day
+ * has 23 or 25 hours if the clocks are changed in it. A multiple that the clocks jump over counts at
+ * the jump, and one that they show twice counts the first time. Windows that are no wider than the
+ * change just go on: no hour has 120 minutes.
+ *
+ *     days in Berlin    | 24 h | 24 h | 23 h | 24 h | 24 h |
+ *     stretches         |-------------|------|-------------|     each is one ask of the shards
+ *
+ * A start that 64 bits cannot express is INT64_MIN or INT64_MAX.
+ *
+ * Thread   Any.
+ */
+#ifndef NODE_QUERY_WINDOWS_H
+#define NODE_QUERY_WINDOWS_H
+
+#include <stdbool.h>
+
+#include "client/wire/time_zone.h"
+
+struct windows {
+    int64_t every_ns; /* Above 0 for the functions here. */
+    int64_t offset_ns;
+    const struct time_zone *zone; /* Borrowed. NULL: UTC. */
+};
+
+/** Windows that start at origin_ns + n * every_ns. */
+struct windows_stretch {
+    int64_t origin_ns, every_ns;
+    int64_t to_ns; /* Exclusive. */
+};
+
+/** The start of the window that has this time. */
+int64_t windows_start(const struct windows *windows, int64_t time_ns);
+/** The start of the window after that one. */
+int64_t windows_next(const struct windows *windows, int64_t time_ns);
+/** The windows of equal width from the one that has this time on. */
+struct windows_stretch windows_stretch(const struct windows *windows, int64_t time_ns);
+
+/** List the starts from `first_ns` to `last_ns`, which are starts and may be in either order.
+ * Returns how many: 1 to `room`. */
+uint32_t windows_list(const struct windows *windows, int64_t first_ns, int64_t last_ns,
+                      uint32_t room, int64_t *times_ns);
+
+/** time_ns + count * width_ns, or the nearest time that there is. */
+int64_t windows_shift(int64_t time_ns, int64_t count, int64_t width_ns);
+
+#endif
