@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 import urllib.parse
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from cluster import Cluster, free_ports, give_back, wait_until
@@ -106,7 +107,9 @@ def is_up(port: int) -> bool:
     return False
 
 
-def ask_influxdb(folder: pathlib.Path) -> list[str]:
+@contextlib.contextmanager
+def influxdb(folder: pathlib.Path) -> Iterator[int]:
+    """Run it, and give its port."""
     if not shutil.which("influxd"):
         subprocess.run(["sudo"] * (os.getuid() != 0) + ["apt-get", "install", "-y", "influxdb"], check=True)
     port = free_ports(10)
@@ -117,7 +120,7 @@ def ask_influxdb(folder: pathlib.Path) -> list[str]:
     with subprocess.Popen(["influxd", "-config", config], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as peer:
         try:
             wait_until(lambda: is_up(port), "influxd does not answer")
-            return [send(port, case) for case in CASES]
+            yield port
         finally:
             peer.terminate()
             give_back(port)
@@ -126,7 +129,8 @@ def ask_influxdb(folder: pathlib.Path) -> list[str]:
 def main() -> int:
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(Cluster(folder, nodes=1, shards=1)) as cluster:
         cluster.start()
-        answers = list(zip(CASES, ask_influxdb(pathlib.Path(folder)), [send(cluster.nodes[0].http, c) for c in CASES]))
+        with influxdb(pathlib.Path(folder)) as port:
+            answers = [(case, send(port, case), send(cluster.nodes[0].http, case)) for case in CASES]
     wrong = [(case, theirs, ours) for case, theirs, ours in answers if (theirs != ours) != bool(case.why)]
     for found in wrong:
         print(*found, sep="\n")

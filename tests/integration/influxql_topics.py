@@ -1,0 +1,126 @@
+#!/usr/bin/env python3
+"""Compare statements about rows with Debian's influxdb, and keep the answers in tests/golden/influxql_TOPIC.jsonl.
+
+    MILLRACE_BIN=build/dev/bin tests/integration/influxql_topics.py [TOPIC...]
+
+A topic is a file influxql_cases_TOPIC.py with a list CASES. Both servers get the rows of influxql_data.py in the
+database "d"; the site has three nodes, and half of the rows are sealed. A topic that changes rows, or wants more,
+names a DATABASE of its own, and may have LINES for it. test_influxql_topics.py replays the golden files.
+"""
+import contextlib
+import importlib
+import json
+import math
+import pathlib
+import sys
+import tempfile
+import urllib.error
+import urllib.request
+from collections.abc import Iterator
+from typing import Any
+
+import influxql_data
+from cluster import Cluster, total, wait_until
+from influxql_oracle import GOLDEN, Case, influxdb, send
+
+TOPICS = sorted(path.stem.split("_", 2)[2] for path in pathlib.Path(__file__).parent.glob("influxql_cases_*.py"))
+
+
+def golden(topic: str) -> pathlib.Path:
+    return GOLDEN.with_name(f"influxql_{topic}.jsonl")
+
+
+def write(port: int, database: str, lines: list[str]) -> None:
+    def is_taken() -> bool:
+        with contextlib.suppress(urllib.error.HTTPError):
+            urllib.request.urlopen(f"http://127.0.0.1:{port}/write?db={database}", "\n".join(lines).encode()).close()
+            return True
+        return False
+    wait_until(is_taken, "the rows are refused")
+
+
+def load(port: int, database: str, lines: list[str], site: Cluster | None = None) -> None:
+    send(port, Case(f'CREATE DATABASE "{database}"'))
+    write(port, database, lines[::2])
+    if site:
+        seal(site, database)
+    write(port, database, lines[1::2])
+
+
+def seal(site: Cluster, database: str) -> None:
+    """A delete seals what there is, even if it is of nothing."""
+    wait_until(lambda: site.run("delete", "--db", database, "--table", "cpu", "--where", "host=nobody",
+                                "--yes").returncode == 0, "the delete is refused")
+    wait_until(lambda: all(total(site, "segments")), "nothing was sealed")
+
+
+@contextlib.contextmanager
+def loaded_site(folder: pathlib.Path) -> Iterator[Cluster]:
+    site = Cluster(folder, shards=3, settings="storage: {erase_after: 1s}\n")
+    try:
+        site.start()
+        load(site.nodes[0].http, "d", influxql_data.lines(), site)
+        yield site
+    finally:
+        codes = site.close()
+        assert set(codes) <= {0}, [node.tail() for node in site.nodes]
+
+
+@contextlib.contextmanager
+def both() -> Iterator[tuple[int, Cluster]]:
+    """The port of InfluxDB, and a site."""
+    with tempfile.TemporaryDirectory() as name, influxdb(pathlib.Path(name)) as port:
+        with loaded_site(pathlib.Path(name) / "site") as site:
+            load(port, "d", influxql_data.lines())
+            yield port, site
+
+
+def answers(topic: str, server: int | Cluster) -> list[tuple[Case, str]]:
+    """The nodes of a site are asked in turn."""
+    module = importlib.import_module(f"influxql_cases_{topic}")
+    ports, site = ([server], None) if isinstance(server, int) else ([node.http for node in server.nodes], server)
+    database = getattr(module, "DATABASE", "d")
+    if database != "d":
+        load(ports[0], database, influxql_data.lines() + getattr(module, "LINES", []), site)
+    cases = [case if "db=" in case.url else case._replace(url=f"db={database}&{case.url}") for case in module.CASES]
+    return [(case, send(ports[i % len(ports)], case)) for i, case in enumerate(cases)]
+
+
+def is_near(a: Any, b: Any) -> bool:
+    if isinstance(a, dict) and isinstance(b, dict):
+        return a.keys() == b.keys() and all(is_near(a[key], b[key]) for key in a)
+    if isinstance(a, list) and isinstance(b, list):
+        return len(a) == len(b) and all(map(is_near, a, b))
+    if {type(a), type(b)} in ({float}, {float, int}):
+        return math.isclose(a, b, rel_tol=1e-12, abs_tol=1e-12)
+    return type(a) is type(b) and a == b
+
+
+def same(a: str, b: str) -> bool:
+    """Equal as JSON. Floats may differ by 1e-12: our sums are exact, and Go has a library of its own for sin and ln."""
+    with contextlib.suppress(ValueError):
+        return a[:4] == b[:4] and is_near(*([json.loads(line) for line in x[4:].splitlines()] for x in (a, b)))
+    return a == b
+
+
+def compare(topic: str, port: int, site: Cluster) -> bool:
+    rows, good = [], True
+    for (case, theirs), (_, ours) in zip(answers(topic, port), answers(topic, site)):
+        if same(theirs, ours) == bool(case.why):
+            print(f"{case.q}   [{case.why}]\n  influxdb {theirs.strip()[:1000]}\n  millrace {ours.strip()[:1000]}")
+            good = False
+        rows.append({"q": case.q, "influxdb": theirs} | ({} if same(theirs, ours) else
+                                                         {"why": case.why, "millrace": ours}))
+    print(f"{topic}: {sum('why' not in row for row in rows)} of {len(rows)} answers are equal")
+    if good:
+        golden(topic).write_text("".join(json.dumps(row) + "\n" for row in rows))
+    return good
+
+
+def main() -> int:
+    with both() as (port, site):
+        return 0 if all([compare(topic, port, site) for topic in sys.argv[1:] or TOPICS]) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
