@@ -5,5 +5,12 @@ target_link_libraries(node_core
     PUBLIC replication storage wire block base PkgConfig::UV
     PRIVATE PkgConfig::YAML PkgConfig::ZLIB PkgConfig::JANSSON ${HTTP_PARSER})
 
+add_custom_command(OUTPUT http_page_text.c
+    COMMAND ${CMAKE_COMMAND} -DOUT=${CMAKE_CURRENT_BINARY_DIR}/http_page_text.c
+        -P ${CMAKE_CURRENT_SOURCE_DIR}/http/page/embed.cmake
+    DEPENDS http/page/embed.cmake http/page/page.html http/page/page.css http/page/page.js
+    VERBATIM)
+target_sources(node_core PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/http_page_text.c)
+
 add_executable(millraced main.c)
 target_link_libraries(millraced PRIVATE node_core allocator warnings)

@@ -87,8 +87,13 @@ static void resume(struct http_conn *conn)
     decide(conn);
 }
 
-static const char *refusal_headers(unsigned status)
+static const char *refusal_headers(const struct http_request *request)
 {
+    unsigned status = request->refuse_status;
+
+    /* With Basic the browser would put its own dialog in front of the page. */
+    if (status == HTTP_STATUS_UNAUTHORIZED && request->page.from_script)
+        return "WWW-Authenticate: Bearer realm=\"millrace\"\r\n";
     if (status == HTTP_STATUS_UNAUTHORIZED) /* Some send a password only when they are asked. */
         return "WWW-Authenticate: Basic realm=\"millrace\"\r\n"
                "WWW-Authenticate: Bearer realm=\"millrace\"\r\n";
@@ -107,7 +112,7 @@ static void decide(struct http_conn *conn)
         http_write_reset(conn);
         http_query_reset(conn);
         request->keep_alive = false;
-        http_route_error(conn, request->refuse_status, refusal_headers(request->refuse_status),
+        http_route_error(conn, request->refuse_status, refusal_headers(request),
                          request->refuse_text);
     } else if (request->held) {
         conn_read(&conn->conn, false);

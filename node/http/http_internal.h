@@ -16,6 +16,7 @@
 
 #include "client/net/conn.h"
 #include "node/http/gzip.h"
+#include "node/http/http_page.h"
 #include "node/http/http_prometheus.h"
 #include "node/http/http_query.h"
 #include "node/http/http_route.h"
@@ -76,6 +77,7 @@ struct http_request {
     struct access_key key;             /* Who sends it, as far as the headers say. */
     uint8_t field_size, value_size;
     struct http_prometheus prometheus;
+    struct http_page page;
     struct http_query query;
     char refuse_text[ERR_DETAIL_MAX];
     char url[HTTP_URL_MAX + 1];

@@ -101,6 +101,7 @@ static void finish_header(struct http_request *request)
         request->other_expectation = !request->expects;
     }
     http_prometheus_header(&request->prometheus, request->field, request->value);
+    http_page_header(&request->page, request->field, request->value);
     http_query_header(&request->query, request->field, request->value);
     request->field[0] = request->value[0] = '\0';
     request->field_size = request->value_size = 0;

@@ -199,6 +199,8 @@ static const struct http_route data_routes[] = {
     {"/health", METHOD(GET) | METHOD(HEAD), NULL, NULL, health, 0},
     {"/ready", METHOD(GET) | METHOD(HEAD), NULL, NULL, ready, 0},
     {"/metrics", METHOD(GET) | METHOD(HEAD), NULL, NULL, metrics, ACCESS_READER},
+    {"/", METHOD(GET) | METHOD(HEAD), NULL, NULL, http_page_end, 0},
+    {"/page/status", METHOD(GET) | METHOD(HEAD), NULL, NULL, status, ACCESS_READER},
     {NULL, 0, NULL, NULL, NULL, 0},
 };
 
@@ -250,7 +252,7 @@ const struct http_route *http_route_find(const struct http_conn *conn)
     static const struct http_route preflight = {"", 0, NULL, NULL, allow_page, 0};
     const struct http_route *route = find_path(conn);
 
-    if (route == NULL)
+    if (route == NULL || (route->end == http_page_end && !conn->request.page.wanted))
         return &none;
     if (conn->parser.method == HTTP_OPTIONS && http_cors_is_open(conn))
         return &preflight;
