@@ -84,8 +84,12 @@ enum frame_type {
     FRAME_USE_OK = 59,     /* empty */
     FRAME_ROW = 60,        /* a message: one line of line protocol */
     FRAME_ROW_OK = 61,     /* u32: so many rows, from this request on, are stored */
-    FRAME_APPLIED = 70,    /* Peers: how far a replica is; u32: the group */
-    FRAME_APPLIED_OK = 71, /* u64: the applied index; u8, 1: seals wait there */
+
+    FRAME_INFLUXQL = 64,      /* statements (statement.h) */
+    FRAME_INFLUXQL_PART = 65, /* of their answer */
+    FRAME_INFLUXQL_MORE = 66, /* for the next part; empty */
+    FRAME_APPLIED = 70,       /* Peers: how far a replica is; u32: the group */
+    FRAME_APPLIED_OK = 71,    /* u64: the applied index; u8, 1: seals wait there */
 };
 
 struct frame_header {

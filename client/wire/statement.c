@@ -1,0 +1,89 @@
+#include "client/wire/statement.h"
+
+#include <string.h>
+
+#include "storage/query/query.h"
+
+enum { KNOWN = 1, BITS = 2, OFFSET = 4, NAME = 8, TEXT = 16 };
+
+/* What follows the byte of each kind, in this order. */
+static const uint8_t members[UINT8_MAX + 1] = {
+    [STATEMENT_NULL] = KNOWN,
+    [FIELD_FLOAT] = BITS,
+    [FIELD_INT] = BITS,
+    [FIELD_UINT] = BITS,
+    [FIELD_BOOL] = BITS,
+    [FIELD_STRING] = TEXT,
+    [STATEMENT_TIME] = BITS | OFFSET,
+    [STATEMENT_SERIES] = NAME,
+    [STATEMENT_TAG] = NAME | TEXT,
+    [STATEMENT_COLUMN] = NAME,
+    [STATEMENT_WARNING] = TEXT,
+    [STATEMENT_RESULT] = BITS | TEXT,
+};
+
+static struct slice get_text(struct reader *reader)
+{
+    struct slice text = {0};
+
+    text.data = reader_string(reader, reader_left(reader), &text.size);
+    return text;
+}
+
+void statement_put(const struct statement *statement, struct bytes *out)
+{
+    bytes_put_u8(out, (uint8_t)statement->consistency);
+    bytes_put_string(out, statement->database.data, statement->database.size);
+    bytes_put_string(out, statement->text.data, statement->text.size);
+}
+
+enum err statement_get(const void *bytes, size_t size, struct statement *ret_statement)
+{
+    struct reader reader = reader_on(bytes, size);
+    uint32_t consistency = reader_u8(&reader);
+    struct slice database = get_text(&reader), text = get_text(&reader);
+
+    if (!reader_done(&reader) || consistency > QUERY_ANY || database.size > NAME_SIZE_MAX ||
+        memchr(database.data, '\0', database.size) || memchr(text.data, '\0', text.size))
+        return err_set(ERR_INVALID, "INFLUXQL: want a consistency, a database and a text");
+    *ret_statement = (struct statement){database, text, consistency};
+    return ERR_OK;
+}
+
+void statement_put_item(const struct statement_item *item, struct bytes *out)
+{
+    unsigned has = members[item->kind];
+
+    bytes_put_u8(out, (uint8_t)item->kind);
+    if (has & BITS)
+        bytes_put_u64(out, item->bits);
+    if (has & OFFSET)
+        bytes_put_u32(out, (uint32_t)item->offset_s);
+    if (has & NAME)
+        bytes_put_string(out, item->name.data, item->name.size);
+    if (has & TEXT)
+        bytes_put_string(out, item->text.data, item->text.size);
+}
+
+enum err statement_get_item(struct reader *reader, struct statement_item *ret_item)
+{
+    struct statement_item item = {0};
+    unsigned has;
+
+    if (reader_done(reader))
+        return ERR_END;
+    item.kind = reader_u8(reader);
+    has = members[item.kind];
+    if (has & BITS)
+        item.bits = reader_u64(reader);
+    if (has & OFFSET)
+        item.offset_s = (int32_t)reader_u32(reader);
+    if (has & NAME)
+        item.name = get_text(reader);
+    if (has & TEXT)
+        item.text = get_text(reader);
+    if (has == 0 || reader->bad)
+        return err_set(ERR_INVALID, "INFLUXQL_PART: an item of kind %u cannot be read", item.kind);
+    *ret_item = item;
+    return ERR_OK;
+}
