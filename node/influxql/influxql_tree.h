@@ -18,11 +18,14 @@
 #include "storage/base/err.h"
 #include "storage/base/types.h"
 
-enum { /* Of one statement. */
+/* Of all statements of a query together: patterns, and the bytes that parameters stand for. */
+enum { INFLUXQL_PATTERNS_MAX = 512, INFLUXQL_BOUND_SIZE_MAX = 256 * 1024 };
+/* Of one statement. */
+enum {
     INFLUXQL_DEPTH_MAX = 100,
     INFLUXQL_SUBQUERY_DEPTH_MAX = 8,
     INFLUXQL_NODES_MAX = 16384,
-    INFLUXQL_PATTERNS_MAX = 64,
+    INFLUXQL_SOURCES_MAX = 1024,
     INFLUXQL_TREE_SIZE_MAX = 2 << 20,
 };
 
@@ -125,6 +128,8 @@ void *influxql_tree_take(struct influxql_tree *tree, size_t size);
 
 /** As it is written: "+", "AND". Static. */
 const char *influxql_tree_op_name(enum influxql_op op);
+/** "float", "tag". Static. */
+const char *influxql_tree_cast_name(unsigned cast);
 /** Whether it is the name `time`, in any case. */
 bool influxql_tree_is_time(const struct influxql_expr *expr);
 

@@ -95,6 +95,17 @@ static const char *cut_number(const char *at, const char *end, enum token_kind *
     return pass(at, end, is_in_duration);
 }
 
+static const char *cut_sign(const char *at, const char *end)
+{
+    static const char *const pairs[] = {"!=", "<>", "<=", ">=", "=~", "!~", "::"};
+
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+        if (begins(at, end, pairs[i]))
+            return at + 2;
+    }
+    return pass(at + 1, end, continues_character);
+}
+
 void token_next(struct token *token)
 {
     const char *end = token->query.data + token->query.size;
@@ -106,14 +117,20 @@ void token_next(struct token *token)
         token->kind = TOKEN_BAD;
     } else if (*at == '"' || *at == '\'') {
         after = cut_quoted(at, end, &token->kind);
-    } else if (is_digit(*at)) {
+    } else if (begins(at, end, "$\"")) {
+        after = cut_quoted(at + 1, end, &token->kind);
+        token->kind = token->kind == TOKEN_BAD ? TOKEN_BAD : TOKEN_PARAMETER;
+    } else if (*at == '$') {
+        token->kind = TOKEN_PARAMETER;
+        after = pass(at + 1, end, is_in_word);
+    } else if (is_digit(*at) || (*at == '.' && at + 1 < end && is_digit(at[1]))) {
         after = cut_number(at, end, &token->kind);
     } else if (is_in_word(*at)) {
         token->kind = TOKEN_WORD;
         after = pass(at, end, is_in_word);
     } else {
         token->kind = TOKEN_SIGN;
-        after = pass(at + 1, end, continues_character);
+        after = cut_sign(at, end);
     }
     token->text = (struct slice){at, (size_t)(after - at)};
 }
@@ -168,6 +185,48 @@ enum err token_take_name(struct token *token, char name[NAME_SIZE_MAX + 1])
         name[size++] = (char)(escaped && c == 'n' ? '\n' : c);
     }
     name[size] = '\0';
+    token_next(token);
+    return ERR_OK;
+}
+
+enum err token_take_parameter(struct token *token, char name[NAME_SIZE_MAX + 1])
+{
+    if (token->text.size == 1)
+        return err_set(ERR_INVALID, "empty bound parameter");
+    token->text = (struct slice){token->text.data + 1, token->text.size - 1};
+    token->kind = token->text.data[0] == '"' ? TOKEN_NAME : TOKEN_WORD;
+    return token_take_name(token, name);
+}
+
+enum err token_cut_pattern(struct token *token)
+{
+    const char *after =
+        cut_quoted(token->text.data, token->query.data + token->query.size, &token->kind);
+
+    if (token->kind == TOKEN_BAD)
+        return token_fail(token, "a pattern without an end");
+    token->kind = TOKEN_PATTERN;
+    token->text.size = (size_t)(after - token->text.data);
+    return ERR_OK;
+}
+
+enum err token_take_text(struct token *token, char *room)
+{
+    for (size_t at = 1; at < token->text.size - 1; at++) {
+        bool escaped = token->text.data[at] == '\\';
+        char c;
+
+        at += escaped;
+        c = token->text.data[at];
+        if (c == '\0')
+            return token_fail(token, "a NUL in the text");
+        if (escaped && token->kind == TOKEN_PATTERN && c != '/')
+            *room++ = '\\';
+        if (escaped && token->kind == TOKEN_TEXT && strchr("n\\\"'", c) == NULL)
+            return token_fail(token, "a backslash has to be doubled in the text");
+        *room++ = (char)(escaped && token->kind == TOKEN_TEXT && c == 'n' ? '\n' : c);
+    }
+    *room = '\0';
     token_next(token);
     return ERR_OK;
 }
