@@ -314,6 +314,7 @@ bool catalog_run_codes(const struct catalog_run *run, uint32_t at, struct catalo
     if (number >= run->header.shapes || run->shapes[number].tags > group.columns)
         return false;
     shape = &run->shapes[number];
+    ret_codes->ranks[0] = 0; /* gcc does not see that without tags none is read. */
     for (uint32_t i = 0; i < shape->tags; i++) {
         ret_codes->ranks[i] = catalog_group_value(&group, 1 + i, at % CATALOG_GROUP);
         if (ret_codes->ranks[i] >= run->names[shape->names[i]].values.count)

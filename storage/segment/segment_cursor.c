@@ -130,7 +130,7 @@ static enum err grow_columns(struct segment_cursor *cursor, uint32_t count)
 static enum err take_chunks(struct segment_cursor *cursor)
 {
     struct reader reader = reader_on(cursor->piece.data, cursor->piece.size);
-    struct segment_cursor_column *runs, *times;
+    struct segment_cursor_column *runs = NULL, *times = NULL;
     const char *fault;
     enum err err = find_column(cursor, 0, &runs);
 
@@ -195,7 +195,7 @@ static const char *stats_fault(const struct segment_cursor *cursor,
 static enum err load_stats(struct segment_cursor *cursor, uint32_t field,
                            struct segment_cursor_column **ret_column)
 {
-    struct segment_cursor_column *column;
+    struct segment_cursor_column *column = NULL;
     struct reader reader;
     const char *fault;
     enum err err = find_column(cursor, SEGMENT_COLUMNS + field, &column);
