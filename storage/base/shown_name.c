@@ -26,6 +26,20 @@ struct slice shown_name(struct slice stored, char room[NAME_SIZE_MAX])
     return (struct slice){room, size};
 }
 
+struct slice shown_name_stored(const char *shown, char *room)
+{
+    struct slice asked = {shown, strlen(shown)}, stored = {room, 0};
+    const char *sign = strstr(shown, long_sign) != NULL ? long_sign : short_sign;
+
+    while (*shown != '\0') {
+        bool is_sign = strncmp(shown, sign, strlen(sign)) == 0;
+
+        room[stored.size++] = (char)(is_sign ? 0 : *shown);
+        shown += is_sign ? strlen(sign) : 1;
+    }
+    return shown_name_is(stored, asked) ? stored : asked;
+}
+
 bool shown_name_is(struct slice stored, struct slice asked)
 {
     char room[NAME_SIZE_MAX];

@@ -15,6 +15,9 @@
 /** The name without NULs: itself, or borrowed from `room`. */
 struct slice shown_name(struct slice stored, char room[NAME_SIZE_MAX]);
 
+/** The name with NULs that is shown so, else the name itself. `room` takes as many bytes. */
+struct slice shown_name_stored(const char *shown, char *room);
+
 /** Whether a query that says `asked` means this name. */
 bool shown_name_is(struct slice stored, struct slice asked);
 
