@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "storage/base/types.h"
+#include "storage/block/choice.h"
 #include "storage/block/tombstone.h"
 #include "storage/compaction/manifest.h"
 #include "tests/support/replica.h"
@@ -31,6 +32,8 @@ static const struct golden {
            DENSE_ROWS},
   /* A manifest of version 5. */
     level_2 = {"store_v3", {"manifest.mrm"}, 0, 0, 0},
+  /* One of version 6. */
+    level_4 = {"store_v4", {"manifest.mrm"}, 0, 0, 0},
   /* Segments of version 2. */
     old = {"store_v1",
            {"manifest.mrm", "00000004.mrc", "00000001.mrs", "00000002.mrs", "00000003.mrs",
@@ -245,6 +248,57 @@ Test(formats, retired_series_and_a_cutoff_taken_back_are_written_as_the_golden_o
     cr_assert_eq(manifest_decode(want, size, &manifest), ERR_OK, "%s", err_detail());
     cr_assert(manifest.retired->size == 1 && manifest.retired->bytes[0] == 1 << 5);
     cr_assert_eq(tombstones_level(&manifest.tombstones), 2);
+    manifest_fini(&manifest);
+    free(bytes);
+    free(want);
+    replica_fini(&replica);
+}
+
+static struct buf *drop_series(const char *host)
+{
+    struct bytes tables = {0}, choice = {0}, bytes = {0};
+    size_t begun = choice_begin(CHOICE_IN, &choice);
+    struct buf *entry;
+
+    bytes_put_string(&choice, "host", 4);
+    choice_set_put(&(struct slice){host, strlen(host)}, 1, &choice);
+    choice_end(begun, &choice);
+    choice_set_put(&(struct slice){"cpu", 3}, 1, &tables);
+    tombstone_put(&(struct tombstone){.table_key = {"\2db", 3},
+                                      .first_ns = INT64_MIN,
+                                      .last_ns = INT64_MAX,
+                                      .tables = {(char *)tables.data, tables.size},
+                                      .choice = {(char *)choice.data, choice.size}},
+                  &bytes);
+    entry = seal_order_entry(0, 6,
+                             &(struct seal_content){.tombstone = {(char *)bytes.data, bytes.size}});
+    bytes_fini(&tables);
+    bytes_fini(&choice);
+    bytes_fini(&bytes);
+    return entry;
+}
+
+Test(formats, a_wide_tombstone_is_written_as_the_golden_one)
+{
+    enum store_outcome outcome;
+    struct manifest manifest;
+    struct replica replica;
+    size_t size = 0, golden_size;
+    uint8_t *bytes, *want;
+
+    replica_init(&replica);
+    cr_assert_eq(replica_open(&replica), ERR_OK, "%s", err_detail());
+    write_sample(&replica);
+    cr_assert_eq(replica_apply(&replica, drop_series("edge-4"), &outcome), ERR_OK);
+    if (getenv("GOLDEN_WRITE") != NULL)
+        write_golden(&replica, &level_4);
+    want = read_golden(&level_4, 0, &golden_size);
+    bytes = mem_disk_get(replica.disk, "data/manifest.mrm", &size);
+    cr_assert_eq(size, golden_size);
+    cr_assert_arr_eq(bytes, want, size);
+    cr_assert_eq(manifest_decode(want, size, &manifest), ERR_OK, "%s", err_detail());
+    cr_assert_eq(manifest.retired->bytes[0], 1 << 3, "the fourth series");
+    cr_assert_eq(tombstones_level(&manifest.tombstones), 4);
     manifest_fini(&manifest);
     free(bytes);
     free(want);

@@ -9,6 +9,7 @@
 #include "node/shard/shard_internal.h"
 #include "storage/base/clk.h"
 #include "storage/block/seal_order.h"
+#include "storage/block/tombstone.h"
 #include "tests/support/replica.h"
 
 #define HOUR_NS   INT64_C(3600000000000)
@@ -332,4 +333,44 @@ Test(shard_retention, a_delete_that_cannot_be_done_says_so)
     cr_assert_eq(last_code, ERR_UNAVAILABLE);
     cr_assert_str_eq(last_text, "leadership moved", "each is told why");
     buf_unref(proposed);
+}
+
+Test(shard_retention, a_deleted_table_has_its_types_asked_for_again_but_listed)
+{
+    const struct slice cpu = {"\2db\3cpu", 7}, mem = {"\2db\3mem", 7}, v = {"v", 1};
+
+    cr_assert_eq(schema_map_add(&worker.schema, cpu, v, FIELD_INT), ERR_OK);
+    cr_assert_eq(schema_map_add(&worker.schema, mem, v, FIELD_INT), ERR_OK);
+    propose_says = ERR_BUSY;
+    ask_delete(ALL, sizeof ALL - 1);
+    cr_assert_eq(schema_map_find(&worker.schema, cpu, v), 0);
+    cr_assert_eq(schema_map_find(&worker.schema, mem, v), FIELD_INT);
+    cr_assert_eq(worker.schema.count, 2);
+    cr_assert_eq(schema_map_add(&worker.schema, cpu, v, FIELD_STRING), ERR_OK);
+    cr_assert_eq(schema_map_find(&worker.schema, cpu, v), FIELD_STRING);
+}
+
+Test(shard_retention, wide_deletes_need_level_4_and_wait_when_there_are_many)
+{
+    const struct tombstone wide = {
+        .table_key = {"\2db", 3}, .last_ns = 9, .tables = {"\1\0\0\0\3\0\0\0cpu", 11}};
+    struct bytes bytes = {0};
+    enum store_outcome outcome;
+
+    put("cpu", 1);
+    seal();
+    tombstone_put(&wide, &bytes);
+    node.level = 3;
+    ask_delete((char *)bytes.data, bytes.size);
+    cr_assert_eq(last_code, ERR_VERSION);
+    node.level = 4;
+    for (int i = 0; i < TOMBSTONES_WAIT_COUNT; i++) {
+        ask_delete((char *)bytes.data, bytes.size);
+        cr_assert_eq(last_code, ERR_END, "%d: %s", i, last_text);
+        cr_assert_eq(replica_apply(&replica, proposed, &outcome), ERR_OK);
+        shard_end_deletes(&shard, UINT64_MAX, ERR_OK);
+    }
+    ask_delete((char *)bytes.data, bytes.size);
+    cr_assert_eq(last_code, ERR_BUSY);
+    bytes_fini(&bytes);
 }
