@@ -41,6 +41,16 @@ enum last_answer store_last(struct store *store, uint32_t id, uint32_t field,
 
 /* ---- Learning ------------------------------------------------------------------------------ */
 
+bool store_last_serves(const struct query *query)
+{
+    for (uint32_t i = 0; i < query->where_count; i++)
+        if (query->where[i].op != QUERY_EQUAL)
+            return false;
+    if (query->about != QUERY_ROWS || query->filter.size > 0)
+        return false;
+    return query->agg == QUERY_RAW ? query->last : query->agg == QUERY_LAST && query->every_ns == 0;
+}
+
 void store_last_begin(const struct store *store, const struct query *query,
                       struct last_found *found)
 {
@@ -48,10 +58,8 @@ void store_last_begin(const struct store *store, const struct query *query,
     found->epoch = store->last.epoch;
     found->series = catalog_count(store->catalog);
     /* With an end or a limit, a scan does not see the newest values of all series. */
-    found->wanted = store->options.last_bytes > 0 && query->last && query->agg == QUERY_RAW &&
-                    query->about == QUERY_ROWS && query->limit == 0 && query->to_ns == INT64_MAX;
-    for (uint32_t i = 0; i < query->where_count; i++)
-        found->wanted &= query->where[i].op == QUERY_EQUAL;
+    found->wanted = store->options.last_bytes > 0 && query->last && store_last_serves(query) &&
+                    query->limit == 0 && query->to_ns == INT64_MAX;
 }
 
 /* Whether rows of one of the series may have been applied since the scan began. */

@@ -23,6 +23,15 @@
 #include "storage/scan/scan.h"
 #include "storage/store.h"
 
+/** Whether a query is of a kind that is answered from memory: last values, or the aggregate `last`
+ * without windows, of series whose tags equal given values. */
+bool store_last_serves(const struct query *query);
+
+/** As store_last_query(), in place of scan_aggregate(). Appends the encoded aggregate to `out`. */
+MUST_CHECK enum err store_last_aggregate(struct store *store, const struct query *query,
+                                         const struct scan_limits *limits, struct bytes *out,
+                                         bool *ret_known);
+
 /** Answer a query as scan_page() would on a snapshot of this moment. *ret_known is set if all
  * values were known and `batch` has got them. Otherwise nothing was handed out. The errors of
  * scan_page(). */

@@ -9,6 +9,7 @@
 #include "storage/base/bytes.h"
 #include "storage/base/shown_name.h"
 #include "storage/scan/scan_batch.h"
+#include "storage/scan/scan_group.h"
 #include "storage/store_damage.h"
 #include "storage/store_internal.h"
 #include "storage/store_last.h"
@@ -152,7 +153,7 @@ static bool see(struct known *known, uint32_t column, const struct last_value *v
         return false; /* The newest value before to_ns is not known. */
     if (value->time_ns < known->from_ns)
         return true;
-    if (seen->type != 0 && seen->type != value->type)
+    if ((seen->type != 0 && seen->type != value->type) || scan_group_skips(known->query, value))
         return false;
     seen->type = value->type;
     return true;
@@ -316,25 +317,74 @@ static enum err answer(struct known *known, const struct scan_limits *limits, sc
     return err;
 }
 
+static enum err add_series(const struct known *known, const struct catalog_view *view, uint32_t id,
+                           struct aggregate *into)
+{
+    uint32_t line = last_cache_find(&known->store->last, id), group = UINT32_MAX, field = 0;
+    enum err err = ERR_OK;
+
+    for (uint32_t column = 0; column < known->column_count && err == ERR_OK; column++) {
+        struct last_value value;
+
+        if (last_cache_get(&known->store->last, line, known->fields[column], &value) !=
+                LAST_VALUE ||
+            value.time_ns < known->from_ns)
+            continue;
+        err = aggregate_field(into, known->columns[column].name, value.type, &field);
+        if (err == ERR_OK && group == UINT32_MAX)
+            err = scan_group_find(view, known->query, id, into, &group);
+        if (err == ERR_OK)
+            err = scan_group_add_last(into, group, field, &value);
+    }
+    return err;
+}
+
+static enum err encode(const struct known *known, const struct scan_limits *limits,
+                       struct bytes *out)
+{
+    struct catalog_view view = catalog_view(known->store->catalog);
+    struct aggregate *aggregate = NULL;
+    enum err err = aggregate_new(known->query, limits->memory_bytes, &aggregate);
+
+    for (uint32_t i = 0; i < known->set->count && err == ERR_OK; i++)
+        err = add_series(known, &view, known->set->ids[i], aggregate);
+    if (err == ERR_OK)
+        aggregate_encode(aggregate, out);
+    aggregate_free(aggregate);
+    catalog_view_fini(&view);
+    return err;
+}
+
+/* False: only a scan can answer. */
+static bool find_known(struct store *store, const struct query *query, struct known *known)
+{
+    struct cutoff cutoff;
+
+    if (!store_last_serves(query) || query->page.on || store->last_sets.count == 0 ||
+        store_lacks_catalog(store))
+        return false;
+    *known = (struct known){.store = store, .query = query, .set = find_set(store, query)};
+    cutoff =
+        cutoffs_find(&store->cutoffs, (struct slice){query->database, strlen(query->database)});
+    known->from_ns = cutoff.before_ns > query->from_ns ? cutoff.before_ns : query->from_ns;
+    return known->set != NULL && see_series(known);
+}
+
 enum err store_last_query(struct store *store, const struct query *query,
                           const struct scan_limits *limits, scan_batch_cb take, void *arg,
                           bool *ret_known)
 {
-    struct known known = {.store = store, .query = query, .from_ns = query->from_ns};
-    struct cutoff cutoff;
+    struct known known;
 
-    *ret_known = false;
-    if (!query->last || query->agg != QUERY_RAW || query->about != QUERY_ROWS || query->page.on ||
-        store->last_sets.count == 0 || store_lacks_catalog(store))
-        return ERR_OK;
-    for (uint32_t i = 0; i < query->where_count; i++)
-        if (query->where[i].op != QUERY_EQUAL)
-            return ERR_OK;
-    known.set = find_set(store, query);
-    cutoff =
-        cutoffs_find(&store->cutoffs, (struct slice){query->database, strlen(query->database)});
-    if (cutoff.before_ns > known.from_ns)
-        known.from_ns = cutoff.before_ns;
-    *ret_known = known.set != NULL && see_series(&known);
+    *ret_known = query->agg == QUERY_RAW && find_known(store, query, &known);
     return *ret_known ? answer(&known, limits, take, arg) : ERR_OK;
+}
+
+enum err store_last_aggregate(struct store *store, const struct query *query,
+                              const struct scan_limits *limits, struct bytes *out, bool *ret_known)
+{
+    struct known known;
+
+    *ret_known = query->agg == QUERY_LAST && find_known(store, query, &known);
+    return *ret_known ? encode(&known, limits, out) : ERR_OK;
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/routing/query_merge.h"
 #include "node/routing/router.h"
 #include "node/shard/shard.h"
 #include "node/worker/memory.h"
@@ -33,8 +34,8 @@ struct query_run {
     struct query_run *next;
     struct worker *worker;
     struct message_query message;
-    struct query_sink sink; /* The sink's `end` is NULL when the query was abandoned. */
-    struct aggregate *aggregate;
+    struct query_sink sink;   /* The sink's `end` is NULL when the query was abandoned. */
+    struct query_merge merge; /* Only for an aggregate. */
     /* Bytes of the budget of aggregates. While it has none of what it needs, no shard is asked. */
     uint64_t needs, has;
     uint64_t started_ns, deadline_ms;
@@ -55,6 +56,11 @@ struct run_request {
     struct query_run *run;
 };
 
+static bool is_aggregate(const struct query_run *run)
+{
+    return run->message.query.agg != QUERY_RAW;
+}
+
 /* ---- The end ------------------------------------------------------------------------------- */
 
 static void free_run(struct query_run *run)
@@ -65,8 +71,7 @@ static void free_run(struct query_run *run)
         at = &(*at)->next;
     *at = run->next;
     run->worker->query_count--;
-    if (run->aggregate != NULL)
-        aggregate_free(run->aggregate);
+    query_merge_fini(&run->merge);
     memory_hold(BUDGET_AGGREGATES, &run->has, 0);
     message_query_fini(&run->message);
     free(run);
@@ -80,14 +85,11 @@ static void fail(struct query_run *run, enum err code, const char *text)
     (void)snprintf(run->text, sizeof run->text, "%s", text);
 }
 
-static void pass_columns(struct query_run *run, const struct columns *columns)
+static void pass_encoded(struct query_run *run, struct bytes *columns)
 {
-    struct bytes bytes = {0};
-    struct buf *buf;
+    struct buf *buf = columns->size > FRAME_PAYLOAD_MAX ? NULL : buf_from(columns);
 
-    columns_encode(columns, &bytes);
-    buf = bytes.size > FRAME_PAYLOAD_MAX ? NULL : buf_from(&bytes);
-    if (bytes.size > FRAME_PAYLOAD_MAX) {
+    if (columns->size > FRAME_PAYLOAD_MAX) {
         fail(run, ERR_LIMIT,
              "the result does not fit one answer; ask for less, or narrow the time");
     } else if (buf == NULL) {
@@ -97,24 +99,15 @@ static void pass_columns(struct query_run *run, const struct columns *columns)
         run->sink.batch(run->sink.ctx, buf);
         buf_unref(buf);
     }
-    bytes_fini(&bytes);
 }
 
-static void finish_aggregate(struct query_run *run)
+static void pass_aggregate(struct query_run *run)
 {
-    struct columns columns = {0};
-    enum err err = aggregate_finish(run->aggregate, &columns);
-
-    if (err != ERR_OK) {
-        fail(run, err, err_detail());
-        return;
-    }
-    run->rows = columns.rows;
-    if (columns.rows > 0 && run->sink.whole != NULL)
-        run->sink.whole(run->sink.ctx, &columns);
-    else if (columns.rows > 0)
-        pass_columns(run, &columns);
-    columns_fini(&columns);
+    run->rows = run->merge.result.rows;
+    if (run->rows > 0 && run->merge.encodes)
+        pass_encoded(run, &run->merge.encoded);
+    else if (run->rows > 0)
+        run->sink.whole(run->sink.ctx, &run->merge.result);
 }
 
 /* The query has failed, or was abandoned. So cancel the requests that are still under way. */
@@ -134,13 +127,20 @@ static bool end_if_done(struct query_run *run)
 {
     struct message_query_end end;
 
+    if (run->code == ERR_OK && is_aggregate(run)) {
+        enum err err = query_merge_run(&run->merge, run->left == 0);
+
+        if (err != ERR_OK)
+            fail(run, err, err_detail());
+    }
     if (run->code != ERR_OK && run->under_way > 0 && !run->starting && !run->canceled)
         cancel_parts(run);
-    if (run->under_way > 0 || run->starting || (run->left > 0 && run->code == ERR_OK))
+    if (run->under_way > 0 || run->starting || run->merge.in_pool ||
+        (run->left > 0 && run->code == ERR_OK))
         return false;
     if (run->sink.end != NULL) {
-        if (run->code == ERR_OK && run->aggregate != NULL)
-            finish_aggregate(run);
+        if (run->code == ERR_OK && is_aggregate(run))
+            pass_aggregate(run);
         metric_time(METRIC_TIME_QUERY, clk_now_ns() - run->started_ns);
         end = (struct message_query_end){.code = run->code,
                                          .rows = run->rows,
@@ -151,6 +151,11 @@ static bool end_if_done(struct query_run *run)
     }
     free_run(run);
     return true;
+}
+
+static void merged(struct query_merge *merge)
+{
+    (void)end_if_done(CONTAINER_OF(merge, struct query_run, merge));
 }
 
 /* ---- Memory of aggregates ------------------------------------------------------------------ */
@@ -176,7 +181,7 @@ static void make_room(struct query_run *run, struct query_request *request)
     struct answer *answer = &request->route.answer;
     uint64_t needs = request->bytes * node->shards * AGGREGATE_GROWS;
 
-    if (answer->code != ERR_OK || run->aggregate == NULL || request->bytes <= MEMORY_SMALL)
+    if (answer->code != ERR_OK || !is_aggregate(run) || request->bytes <= MEMORY_SMALL)
         return;
     if (needs > run->needs)
         run->needs = needs < aggregate_max(node) ? needs : aggregate_max(node);
@@ -198,6 +203,7 @@ static enum err take_rows(struct query_run *run, struct buf *bytes)
 {
     uint64_t limit = rows_max(run);
     struct columns columns = {0};
+    struct bytes cut = {0};
     enum err err;
 
     if (bytes->size > FRAME_PAYLOAD_MAX)
@@ -215,7 +221,9 @@ static enum err take_rows(struct query_run *run, struct buf *bytes)
     if (columns.rows > limit - run->rows)
         columns.rows = (uint32_t)(limit - run->rows);
     run->rows += columns.rows;
-    pass_columns(run, &columns);
+    columns_encode(&columns, &cut);
+    pass_encoded(run, &cut);
+    bytes_fini(&cut);
     columns_fini(&columns);
     return ERR_OK;
 }
@@ -226,7 +234,7 @@ static void take_parts(struct query_run *run, struct query_request *request)
 
     /* Rows stay in memory until the client has read them, so they are limited. */
     run->bytes += request->bytes;
-    if (run->bytes > bytes_max && run->aggregate == NULL) {
+    if (run->bytes > bytes_max && !is_aggregate(run)) {
         (void)err_set(ERR_LIMIT,
                       "the result is larger than limits.query_bytes, %llu; ask for less at a time",
                       (unsigned long long)bytes_max);
@@ -241,11 +249,11 @@ static void take_parts(struct query_run *run, struct query_request *request)
         struct query_part *part = &request->parts[i];
         enum err err;
 
-        if (part->aggregate != (run->aggregate != NULL))
+        if (part->aggregate != is_aggregate(run))
             err = err_set(ERR_INVALID, "shard %u answered with the wrong kind of result",
                           request->shard);
         else if (part->aggregate)
-            err = aggregate_merge(run->aggregate, part->bytes->bytes, part->bytes->size);
+            err = query_merge_add(&run->merge, part->bytes);
         else
             err = take_rows(run, part->bytes);
         if (err != ERR_OK)
@@ -374,7 +382,10 @@ enum err query_start(struct worker *worker, struct message_query *message,
     if (err == ERR_OK && message->query.agg != QUERY_RAW) {
         /* The aggregate keeps a pointer to the query, so it has to be this copy. */
         run->message = *message;
-        err = aggregate_new(&run->message.query, aggregate_max(worker->node), &run->aggregate);
+        run->merge =
+            (struct query_merge){.worker = worker, .wake = merged, .encodes = sink->whole == NULL};
+        err =
+            aggregate_new(&run->message.query, aggregate_max(worker->node), &run->merge.aggregate);
         if (err != ERR_OK)
             free(run);
     }

@@ -4,8 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/aggregate/aggregate_order.h"
 #include "storage/aggregate/aggregate_table.h"
+#include "storage/aggregate/aggregate_timed.h"
 #include "storage/base/check.h"
+#include "storage/base/shown_name.h"
 #include "storage/codec/column_int.h"
 
 /* ---- Groups, rows, fields ------------------------------------------------------------------ */
@@ -29,6 +32,9 @@ enum err aggregate_new(const struct query *query, uint64_t memory_max,
     }
     aggregate->query = query;
     aggregate->agg = (enum query_agg)query->agg;
+    aggregate->shift_ns = query->every_ns > 0 ? query->origin_ns % query->every_ns : 0;
+    if (aggregate->shift_ns < 0)
+        aggregate->shift_ns += query->every_ns;
     aggregate->memory_max = memory_max;
     *ret_aggregate = aggregate;
     return ERR_OK;
@@ -41,12 +47,13 @@ void aggregate_free(struct aggregate *aggregate)
     for (uint32_t i = 0; i < aggregate->field_count; i++) {
         struct aggregate_field *field = &aggregate->fields[i];
 
-        for (uint32_t row = 0; row < field->capacity; row++)
+        for (uint32_t row = 0; row < field->count; row++)
             aggregate_cell_fini(aggregate->agg, field->type, &field->cells[row]);
         free(field->cells);
         free(field->name);
     }
     free(aggregate->fields);
+    free(aggregate->latest);
     free(aggregate->runs);
     free(aggregate->rows);
     free(aggregate->row_slots);
@@ -63,8 +70,38 @@ enum err aggregate_group(struct aggregate *aggregate, const struct slice *tag_va
     bytes_clear(key);
     for (uint32_t i = 0; i < aggregate->query->group_count; i++)
         bytes_put_string(key, tag_values[i].data, tag_values[i].size);
-    if (key->failed)
-        return err_set(ERR_NO_MEMORY, "aggregate: no memory for a group's tags");
+    return aggregate_table_group(aggregate, ret_group);
+}
+
+static bool is_named(const struct query *query, struct slice name)
+{
+    for (uint32_t i = 0; i < query->group_count; i++)
+        if (shown_name_is(name, (struct slice){query->group_by[i], strlen(query->group_by[i])}))
+            return true;
+    return false;
+}
+
+enum err aggregate_series(struct aggregate *aggregate, const struct key_parts *series,
+                          uint32_t *ret_group)
+{
+    const struct query *query = aggregate->query;
+    struct slice values[QUERY_TAGS_MAX];
+
+    if (!query->but) {
+        for (uint32_t i = 0; i < query->group_count; i++)
+            values[i] = key_tag(series, query->group_by[i]);
+        return aggregate_group(aggregate, values, ret_group);
+    }
+    bytes_clear(&aggregate->key);
+    for (size_t i = 0; i < series->tag_count; i++) {
+        const struct tag *tag = &series->tags[i];
+
+        if (tag->name.size == 0 || tag->value.size == 0 || is_named(query, tag->name))
+            continue;
+        bytes_put_string(&aggregate->key, tag->name.data, tag->name.size);
+        bytes_put_string(&aggregate->key, tag->value.data, tag->value.size);
+    }
+    bytes_put_string(&aggregate->key, "", 0);
     return aggregate_table_group(aggregate, ret_group);
 }
 
@@ -129,12 +166,13 @@ static uint32_t window_end(const int64_t *times_ns, uint32_t at, uint32_t end, i
 }
 
 /* Adjacent runs of the same row become one, so that all series of a group are added at once. Not
- * for first and last, which need runs whose times ascend. */
+ * for first, last and `times`, which need runs whose times ascend. */
 static enum err add_run(struct aggregate *aggregate, uint32_t row, uint32_t start, uint32_t rows)
 {
     enum err err;
 
-    if (aggregate->run_count > 0 && aggregate->agg != QUERY_FIRST && aggregate->agg != QUERY_LAST) {
+    if (aggregate->run_count > 0 && aggregate->agg != QUERY_FIRST && aggregate->agg != QUERY_LAST &&
+        !aggregate->query->times) {
         struct aggregate_run *before = &aggregate->runs[aggregate->run_count - 1];
 
         if (before->cell == row && before->start + before->rows == start) {
@@ -147,19 +185,6 @@ static enum err add_run(struct aggregate *aggregate, uint32_t row, uint32_t star
     if (err == ERR_OK)
         aggregate->runs[aggregate->run_count++] = (struct aggregate_run){start, rows, row};
     return err;
-}
-
-/* Find a row. Usually it is the one after the row found last. */
-static enum err find_row(struct aggregate *aggregate, int64_t window, uint32_t group,
-                         uint32_t *ret_row)
-{
-    uint32_t next = aggregate->row_last + 1;
-
-    if (next >= aggregate->row_count || aggregate->rows[next].window != window ||
-        aggregate->rows[next].group != group)
-        return aggregate_table_row(aggregate, window, group, ret_row);
-    *ret_row = aggregate->row_last = next;
-    return ERR_OK;
 }
 
 void aggregate_begin(struct aggregate *aggregate, const int64_t *times_ns)
@@ -192,13 +217,59 @@ enum err aggregate_rows(struct aggregate *aggregate, uint32_t group, uint32_t st
             next = window_end(times_ns, at, end, last_ns, before);
             before = next - at;
         }
-        err = find_row(aggregate, first_ns, group, &row);
+        err = aggregate_table_find(aggregate, first_ns, group, &row);
         if (err == ERR_OK)
             err = add_run(aggregate, row, at, next - at);
         if (err != ERR_OK)
             return err;
     }
     return ERR_OK;
+}
+
+static enum err add_to_cells(struct aggregate *aggregate, const struct aggregate_field *field,
+                             const struct aggregate_run *runs, uint32_t run_count,
+                             const struct aggregate_column *column)
+{
+    if (!aggregate_table_is_timed(aggregate, field->type))
+        return aggregate_cell_add(aggregate->agg, field->type, field->cells, runs, run_count,
+                                  column, &aggregate->memory);
+    aggregate_timed_add(aggregate->agg, field->type, field->cells, runs, run_count, column);
+    return ERR_OK;
+}
+
+/* How many values there are before the first NaN. */
+static uint32_t count_numbers(const uint64_t *bits, uint32_t count)
+{
+    uint32_t at = 0;
+
+    while (at < count && !aggregate_order_nan(bits[at]))
+        at++;
+    return at;
+}
+
+/* Add runs. From the first NaN on that is to be skipped, add the pieces between NaNs. */
+static enum err add_column(struct aggregate *aggregate, const struct aggregate_field *field,
+                           const struct aggregate_run *runs, uint32_t run_count,
+                           const struct aggregate_column *column)
+{
+    const uint64_t *bits = column->bits;
+    uint32_t i =
+        aggregate->query->skip_nan && field->type == FIELD_FLOAT && bits != NULL ? 0 : run_count;
+    enum err err;
+
+    while (i < run_count && count_numbers(bits + runs[i].start, runs[i].rows) == runs[i].rows)
+        i++;
+    err = add_to_cells(aggregate, field, runs, i, column);
+    for (; i < run_count; i++) {
+        struct aggregate_run piece = runs[i];
+
+        for (uint32_t end = piece.start + piece.rows; piece.start < end && err == ERR_OK;
+             piece.start += piece.rows + 1) {
+            piece.rows = count_numbers(bits + piece.start, end - piece.start);
+            err = add_to_cells(aggregate, field, &piece, piece.rows > 0, column);
+        }
+    }
+    return err;
 }
 
 enum err aggregate_values(struct aggregate *aggregate, uint32_t field_at, const uint8_t *present,
@@ -211,8 +282,7 @@ enum err aggregate_values(struct aggregate *aggregate, uint32_t field_at, const 
     CHECK(field_at < aggregate->field_count);
     err = aggregate_table_make_cells(aggregate, field_at);
     if (err == ERR_OK)
-        err = aggregate_cell_add(aggregate->agg, field->type, field->cells, aggregate->runs,
-                                 aggregate->run_count, &column, &aggregate->memory);
+        err = add_column(aggregate, field, aggregate->runs, aggregate->run_count, &column);
     return err == ERR_OK ? aggregate_table_check(aggregate) : err;
 }
 
@@ -225,8 +295,8 @@ enum err aggregate_part(struct aggregate *aggregate, uint32_t group, int64_t tim
 
     CHECK(group < aggregate->groups.count);
     CHECK(field < aggregate->field_count);
-    err = aggregate_table_row(aggregate, aggregate_table_window(aggregate, time_ns, &last_ns),
-                              group, &row);
+    err = aggregate_table_find(aggregate, aggregate_table_window(aggregate, time_ns, &last_ns),
+                               group, &row);
     return err == ERR_OK ? aggregate_table_combine(aggregate, field, row, part) : err;
 }
 
@@ -277,8 +347,7 @@ enum err aggregate_add_values(struct aggregate *aggregate, uint32_t field_at,
         const struct aggregate_run run = {runs[i].first, (uint32_t)(runs[i].end - runs[i].first),
                                           runs[i].into};
 
-        err = aggregate_cell_add(aggregate->agg, field->type, field->cells, &run, 1, &column,
-                                 &aggregate->memory);
+        err = add_column(aggregate, field, &run, 1, &column);
     }
     return err == ERR_OK ? aggregate_table_check(aggregate) : err;
 }
@@ -289,184 +358,4 @@ bool aggregate_one_window(const struct aggregate *aggregate, int64_t time_ns, in
 
     return aggregate_table_window(aggregate, time_ns, &last_ns) ==
            aggregate_table_window(aggregate, other_ns, &last_ns);
-}
-
-/* ---- As bytes ------------------------------------------------------------------------------
- *
- *     u8 agg | i64 every | varint tags
- *     varint groups | for each: a string for each tag
- *     varint rows   | for each: varint group, i64 window
- *     varint fields | for each: string name, u8 type, varint cells
- *                               for each: varint row - (last row + 1), cell
- */
-
-static void encode_field(const struct aggregate *aggregate, const struct aggregate_field *field,
-                         struct bytes *out)
-{
-    uint32_t cells = 0, next = 0;
-
-    for (uint32_t row = 0; row < field->capacity; row++)
-        cells += field->cells[row].count > 0;
-    bytes_put_string(out, field->name, field->name_size);
-    bytes_put_u8(out, (uint8_t)field->type);
-    bytes_put_varint(out, cells);
-    for (uint32_t row = 0; row < field->capacity; row++) {
-        if (field->cells[row].count == 0)
-            continue;
-        bytes_put_varint(out, row - next);
-        aggregate_cell_put(aggregate->agg, field->type, &field->cells[row], out);
-        next = row + 1;
-    }
-}
-
-void aggregate_encode(const struct aggregate *aggregate, struct bytes *out)
-{
-    bytes_put_u8(out, (uint8_t)aggregate->agg);
-    bytes_put_u64(out, (uint64_t)aggregate->query->every_ns);
-    bytes_put_varint(out, aggregate->query->group_count);
-    bytes_put_varint(out, aggregate->groups.count);
-    for (uint32_t i = 0; i < aggregate->groups.count; i++)
-        bytes_put(out, aggregate->groups.keys[i].data, aggregate->groups.keys[i].size);
-    bytes_put_varint(out, aggregate->row_count);
-    for (uint32_t i = 0; i < aggregate->row_count; i++) {
-        bytes_put_varint(out, aggregate->rows[i].group);
-        bytes_put_u64(out, (uint64_t)aggregate->rows[i].window);
-    }
-    bytes_put_varint(out, aggregate->field_count);
-    for (uint32_t i = 0; i < aggregate->field_count; i++)
-        encode_field(aggregate, &aggregate->fields[i], out);
-}
-
-static enum err malformed(const char *part)
-{
-    return err_set(ERR_INVALID, "part of an aggregate: its %s are cut short or out of range", part);
-}
-
-/* Read a count of things that take at least `size` bytes each. If fewer bytes follow, the count is
- * damaged. */
-static uint32_t get_count(struct reader *r, size_t size)
-{
-    uint64_t count = reader_varint(r);
-
-    if (count > AGGREGATE_TABLE_MAX || count > reader_left(r) / size)
-        r->bad = true;
-    return r->bad ? 0 : (uint32_t)count;
-}
-
-/* Read the groups. `map` gets the number that each of them has here. */
-static enum err merge_groups(struct aggregate *aggregate, struct reader *r, uint32_t *map,
-                             uint32_t groups)
-{
-    struct slice values[QUERY_TAGS_MAX];
-
-    for (uint32_t i = 0; i < groups; i++) {
-        enum err err;
-
-        for (uint32_t tag = 0; tag < aggregate->query->group_count; tag++)
-            values[tag].data = reader_string(r, NAME_SIZE_MAX, &values[tag].size);
-        if (r->bad)
-            return malformed("groups");
-        err = aggregate_group(aggregate, values, &map[i]);
-        if (err != ERR_OK)
-            return err;
-    }
-    return ERR_OK;
-}
-
-/* Read the rows. `map` gets the number that each of them has here. */
-static enum err merge_rows(struct aggregate *aggregate, struct reader *r, const uint32_t *groups,
-                           uint32_t group_count, uint32_t *map, uint32_t rows)
-{
-    for (uint32_t i = 0; i < rows; i++) {
-        uint64_t group = reader_varint(r);
-        int64_t window = (int64_t)reader_u64(r), last_ns;
-        enum err err;
-
-        if (r->bad || group >= group_count ||
-            aggregate_table_window(aggregate, window, &last_ns) != window)
-            return malformed("windows");
-        err = aggregate_table_row(aggregate, window, groups[group], &map[i]);
-        if (err != ERR_OK)
-            return err;
-    }
-    return ERR_OK;
-}
-
-static enum err merge_field(struct aggregate *aggregate, struct reader *r, const uint32_t *rows,
-                            uint32_t row_count)
-{
-    struct slice name;
-    unsigned type;
-    uint32_t field, cells;
-    uint64_t row = 0;
-    enum err err;
-
-    name.data = reader_string(r, NAME_SIZE_MAX, &name.size);
-    type = reader_u8(r);
-    cells = get_count(r, 2);
-    if (r->bad || type == 0 || type >= FIELD_TYPE_END ||
-        !aggregate_cell_takes(aggregate->agg, (enum field_type)type))
-        return malformed("fields");
-    err = aggregate_field(aggregate, name, (enum field_type)type, &field);
-    for (uint32_t i = 0; i < cells && err == ERR_OK; i++, row++) {
-        struct aggregate_cell cell;
-        struct aggregate_bins room;
-        uint64_t gap = reader_varint(r);
-
-        aggregate_cell_get(aggregate->agg, (enum field_type)type, r, &room, &cell);
-        if (r->bad || gap >= row_count || row + gap >= row_count)
-            return malformed("cells");
-        row += gap;
-        err = aggregate_table_combine(aggregate, field, rows[row], &cell);
-    }
-    return err;
-}
-
-static enum err merge_fields(struct aggregate *aggregate, struct reader *r, const uint32_t *rows,
-                             uint32_t row_count)
-{
-    uint32_t fields = get_count(r, 3);
-
-    for (uint32_t i = 0; i < fields; i++) {
-        enum err err = merge_field(aggregate, r, rows, row_count);
-
-        if (err != ERR_OK)
-            return err;
-    }
-    return reader_done(r) ? ERR_OK : malformed("fields");
-}
-
-enum err aggregate_merge(struct aggregate *aggregate, const void *bytes, size_t size)
-{
-    const struct query *query = aggregate->query;
-    struct reader r = reader_on(bytes, size);
-    unsigned agg = reader_u8(&r);
-    int64_t every_ns = (int64_t)reader_u64(&r);
-    uint64_t tags = reader_varint(&r);
-    uint32_t group_count, row_count, *groups = NULL, *rows = NULL;
-    enum err err;
-
-    if (r.bad || agg != aggregate->agg || every_ns != query->every_ns || tags != query->group_count)
-        return err_set(ERR_INVALID, "part of an aggregate: it answers another question");
-
-    /* Without tags there is only one group, and it takes no bytes. */
-    group_count = tags > 0 ? get_count(&r, (size_t)tags) : (uint32_t)reader_varint(&r);
-    if (r.bad || (tags == 0 && group_count > 1))
-        return malformed("groups");
-    groups = malloc(sizeof *groups * ((size_t)group_count + 1));
-    err = groups == NULL ? err_set(ERR_NO_MEMORY, "aggregate: no memory to merge")
-                         : merge_groups(aggregate, &r, groups, group_count);
-    if (err != ERR_OK)
-        goto free_groups;
-
-    row_count = get_count(&r, 9);
-    rows = malloc(sizeof *rows * ((size_t)row_count + 1));
-    err = rows == NULL ? err_set(ERR_NO_MEMORY, "aggregate: no memory to merge")
-                       : merge_rows(aggregate, &r, groups, group_count, rows, row_count);
-    if (err == ERR_OK)
-        err = merge_fields(aggregate, &r, rows, row_count);
-    free(rows);
-free_groups:
-    free(groups);
-    return err;
 }

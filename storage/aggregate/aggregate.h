@@ -13,8 +13,10 @@
  * SUMS     They are exact, and rounded once at the end. So the result is the same to the bit,
  *          whatever the order of rows, blocks, shards and replicas. If a sum of integers does not
  *          fit into 64 bits, the column becomes float. For floats see aggregate_sum.h.
- * NAN      min and max skip NaN unless all values are NaN. Sums and means do not skip it.
+ * NAN      min and max skip NaN unless all values are NaN. Sums and means do not skip it. With the
+ *          query's skip_nan it is no value for any aggregate.
  * WINDOWS  They start at multiples of every_ns, also before 1970: -1 is in the window [-every, 0).
+ *          The query's origin_ns shifts them.
  *
  * Thread   One at a time for each struct aggregate.
  */
@@ -31,8 +33,8 @@
 struct aggregate;
 
 /**
- * Make an empty aggregate. It uses the query's agg (not QUERY_RAW), every_ns, group_by, fields and
- * limit.
+ * Make an empty aggregate. It uses the query's agg (not QUERY_RAW), windows, groups, fields,
+ * times, skip_nan and limit.
  *
  * query       borrowed until aggregate_free()
  * memory_max  bytes for groups, windows and cells; other functions return ERR_LIMIT above it
@@ -46,6 +48,10 @@ void aggregate_free(struct aggregate *aggregate); /* NULL is allowed. */
  * order; a missing tag is an empty value. ERR_LIMIT, ERR_NO_MEMORY. */
 MUST_CHECK enum err aggregate_group(struct aggregate *aggregate, const struct slice *tag_values,
                                     uint32_t *ret_group);
+
+/** As aggregate_group(), from all tags of the series, sorted by name. Only this one knows `but`. */
+MUST_CHECK enum err aggregate_series(struct aggregate *aggregate, const struct key_parts *series,
+                                     uint32_t *ret_group);
 
 #define AGGREGATE_SKIP UINT32_MAX /* A field that this aggregate leaves out. */
 
@@ -73,6 +79,7 @@ MUST_CHECK enum err aggregate_rows(struct aggregate *aggregate, uint32_t group, 
  *
  * field    from aggregate_field(), not AGGREGATE_SKIP
  * present  NULL: all rows have the field. `bits` are 0 for rows without it
+ * bits     may be NULL for a count, if none of them is a NaN to skip
  * text     the bytes of strings
  * Errors   ERR_LIMIT, ERR_NO_MEMORY. Some of the values may have been added then
  */
@@ -124,7 +131,7 @@ MUST_CHECK enum err aggregate_merge(struct aggregate *aggregate, const void *byt
 
 /** Make the result, with at most query->limit rows, sorted by tags, then time. Its columns are the
  * start of each window, unless there is only one, then the group_by tags, then the fields, in the
- * query's order or else by name. */
+ * query's order or else by name, then their times if the query asks for them. */
 MUST_CHECK enum err aggregate_finish(struct aggregate *aggregate, struct columns *ret_columns);
 
 #endif

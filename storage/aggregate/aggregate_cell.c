@@ -341,7 +341,7 @@ static enum err add_run(enum query_agg agg, enum field_type type, struct aggrega
                         const struct aggregate_run *run, const struct aggregate_column *column,
                         uint64_t *memory)
 {
-    const uint64_t *bits = column->bits + run->start;
+    const uint64_t *bits = agg == QUERY_COUNT ? NULL : column->bits + run->start;
     const uint8_t *present = column->present == NULL ? NULL : column->present + run->start;
     uint64_t count = present == NULL ? run->rows : count_present(present, run->rows);
     enum err err = ERR_OK;
@@ -539,7 +539,7 @@ void aggregate_cell_put(enum query_agg agg, enum field_type type, const struct a
     }
 }
 
-static void get_sum(enum field_type type, struct reader *reader, struct aggregate_bins *room,
+static void get_sum(enum field_type type, struct reader *reader, union aggregate_room *room,
                     struct aggregate_cell *cell)
 {
     struct aggregate_sum sum = {0};
@@ -557,7 +557,7 @@ static void get_sum(enum field_type type, struct reader *reader, struct aggregat
 }
 
 void aggregate_cell_get(enum query_agg agg, enum field_type type, struct reader *reader,
-                        struct aggregate_bins *room, struct aggregate_cell *ret_cell)
+                        union aggregate_room *room, struct aggregate_cell *ret_cell)
 {
     struct aggregate_cell cell = {.count = reader_varint(reader)};
 

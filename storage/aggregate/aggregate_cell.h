@@ -115,6 +115,6 @@ void aggregate_cell_put(enum query_agg agg, enum field_type type, const struct a
 /** Decode untrusted bytes. The cell borrows strings from them, and `room` if it needs bins. Sets
  * reader->bad. */
 void aggregate_cell_get(enum query_agg agg, enum field_type type, struct reader *reader,
-                        struct aggregate_bins *room, struct aggregate_cell *ret_cell);
+                        union aggregate_room *room, struct aggregate_cell *ret_cell);
 
 #endif

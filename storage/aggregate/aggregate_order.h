@@ -1,5 +1,5 @@
 /*
- * aggregate_order.h - which of two values is the minimum or maximum. Private to aggregate*.c.
+ * aggregate_order.h - which of two values is the minimum or maximum.
  *
  *     NaN (never replaces a value, any value replaces it)    -inf ... -0.0  0.0 ... inf
  */

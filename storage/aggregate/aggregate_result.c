@@ -1,51 +1,135 @@
+/*
+ * aggregate_result.c - makes the result of an aggregate: its rows, sorted, as columns.
+ */
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/aggregate/aggregate_order.h"
 #include "storage/aggregate/aggregate_table.h"
+#include "storage/codec/column_string.h"
 
-/* aggregate_result.c - makes the result of an aggregate: its rows, sorted, as columns. */
-
-struct result_row {
-    uint32_t rank; /* The position of its group, sorted by tag values. */
-    uint32_t row;
-    int64_t window;
-};
-
+/* All arrays are owned. */
 struct result {
-    struct slice *tags;      /* Owned: group_count times the query's tags. */
-    uint32_t *ranks;         /* Owned: the rank of each group, then as many numbers for sorting. */
-    struct result_row *rows; /* Owned: the rows that have values, sorted. */
+    struct slice *names; /* The tags that get a column. */
+    uint32_t name_count;
+    struct slice *tags; /* By group, then by name: the values. */
+    uint32_t *groups;   /* Sorted by their tags. */
+    uint32_t *ends;     /* By group: where its rows end in `rows`. */
+    uint32_t *rows;     /* Those that have values, sorted. */
     uint32_t row_count;
-    uint32_t *fields;   /* Owned: the fields, in the order of their columns. */
-    uint32_t *field_at; /* Owned: the column of each of `fields`. */
-    bool *exact;        /* Owned: for each of `fields`, whether all its sums are exact. */
-    uint32_t tag_at[QUERY_TAGS_MAX];
+    uint32_t *fields; /* In the order of their columns. */
 };
 
-struct group_order {
-    const struct slice *tags;
-    uint32_t tag_count;
-};
+static enum err no_memory(const struct aggregate *aggregate)
+{
+    return err_set(ERR_NO_MEMORY, "aggregate: no memory for a result of %u rows",
+                   aggregate->row_count);
+}
+
+/* Tags are in an aggregate once a group, and in its result once a row. */
+static enum err check_size(const struct aggregate *aggregate, uint32_t rows, uint32_t tags,
+                           size_t size)
+{
+    if (!aggregate->query->but || (uint64_t)rows * tags * size <= aggregate->memory_max)
+        return ERR_OK;
+    return err_set(ERR_LIMIT,
+                   "the result has %u rows of %u tags, and would need more than %" PRIu64
+                   " bytes: use wider windows, fewer tags or a shorter time",
+                   rows, tags, aggregate->memory_max);
+}
+
+/* ---- Tags ---------------------------------------------------------------------------------- */
+
+static struct reader key_of(const struct aggregate *aggregate, uint32_t group)
+{
+    return reader_on(aggregate->groups.keys[group].data, aggregate->groups.keys[group].size);
+}
+
+/* Where a name is among the sorted names, or belongs. Mostly that is `guess`. */
+static uint32_t find_name(const struct result *result, struct slice name, uint32_t guess)
+{
+    uint32_t low = 0, high = result->name_count;
+
+    if (guess < high && slice_equal(result->names[guess], name))
+        return guess;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if (slice_compare(result->names[middle], name) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static enum err list_names(const struct aggregate *aggregate, struct result *result)
+{
+    const struct query *query = aggregate->query;
+    struct slice *names = result->names;
+
+    for (uint32_t i = 0; i < query->group_count && !query->but; i++)
+        names[result->name_count++] =
+            (struct slice){query->group_by[i], strlen(query->group_by[i])};
+    for (uint32_t group = 0; group < aggregate->groups.count && query->but; group++) {
+        struct reader key = key_of(aggregate, group);
+        struct tag tag;
+
+        for (uint32_t at = 0; aggregate_table_next_tag(&key, &tag); at++) {
+            at = find_name(result, tag.name, at);
+            if (at < result->name_count && slice_equal(names[at], tag.name))
+                continue;
+            if (result->name_count == COLUMNS_MAX)
+                return err_set(ERR_LIMIT, "more than %d columns in a result", COLUMNS_MAX);
+            memmove(names + at + 1, names + at, (result->name_count++ - at) * sizeof *names);
+            names[at] = tag.name;
+        }
+    }
+    return check_size(aggregate, aggregate->groups.count, result->name_count, sizeof *result->tags);
+}
+
+static enum err list_tags(const struct aggregate *aggregate, struct result *result)
+{
+    result->tags =
+        calloc((size_t)aggregate->groups.count * result->name_count + 1, sizeof *result->tags);
+    if (result->tags == NULL)
+        return no_memory(aggregate);
+    for (uint32_t group = 0; group < aggregate->groups.count; group++) {
+        struct slice *values = result->tags + (size_t)group * result->name_count;
+        struct reader key = key_of(aggregate, group);
+        bool but = aggregate->query->but;
+        struct tag tag;
+
+        for (uint32_t at = 0; at < result->name_count; at++)
+            values[at].data = but ? "" : reader_string(&key, NAME_SIZE_MAX, &values[at].size);
+        for (uint32_t at = 0; but && aggregate_table_next_tag(&key, &tag); at++) {
+            at = find_name(result, tag.name, at);
+            values[at] = tag.value;
+        }
+    }
+    return ERR_OK;
+}
+
+/* ---- Order --------------------------------------------------------------------------------- */
 
 static int compare_groups(const void *a, const void *b, void *arg)
 {
-    const struct group_order *by = arg;
-    const struct slice *x = by->tags + (size_t) * (const uint32_t *)a * by->tag_count;
-    const struct slice *y = by->tags + (size_t) * (const uint32_t *)b * by->tag_count;
+    const struct result *result = arg;
+    size_t first = *(const uint32_t *)a, second = *(const uint32_t *)b, count = result->name_count;
     int order = 0;
 
-    for (uint32_t i = 0; i < by->tag_count && order == 0; i++)
-        order = slice_compare(x[i], y[i]);
+    for (size_t i = 0; i < count && order == 0; i++)
+        order = slice_compare(result->tags[first * count + i], result->tags[second * count + i]);
     return order;
 }
 
-static int compare_rows(const void *a, const void *b)
+static int compare_rows(const void *a, const void *b, void *arg)
 {
-    const struct result_row *x = a, *y = b;
+    const struct aggregate_row *rows = arg;
+    int64_t x = rows[*(const uint32_t *)a].window, y = rows[*(const uint32_t *)b].window;
 
-    if (x->rank != y->rank)
-        return x->rank < y->rank ? -1 : 1;
-    return (x->window > y->window) - (x->window < y->window);
+    return (x > y) - (x < y);
 }
 
 static int compare_fields(const void *a, const void *b, void *arg)
@@ -55,49 +139,64 @@ static int compare_fields(const void *a, const void *b, void *arg)
     return strcmp(fields[*(const uint32_t *)a].name, fields[*(const uint32_t *)b].name);
 }
 
-static void rank_groups(const struct aggregate *aggregate, struct result *result)
+/* A minimum or maximum is NaN only if all values were. Where NaN is no value, it is none. */
+static void drop_nans(struct aggregate *aggregate)
 {
-    uint32_t *by_tags = result->ranks + aggregate->groups.count; /* The second half of `ranks`. */
-    uint32_t tag_count = aggregate->query->group_count;
-    struct group_order order = {result->tags, tag_count};
+    if (!aggregate->query->skip_nan || (aggregate->agg != QUERY_MIN && aggregate->agg != QUERY_MAX))
+        return;
+    for (uint32_t i = 0; i < aggregate->field_count; i++) {
+        struct aggregate_field *field = &aggregate->fields[i];
 
-    for (uint32_t i = 0; i < aggregate->groups.count; i++) {
-        struct slice key = aggregate->groups.keys[i];
-        struct reader r = reader_on(key.data, key.size);
-
-        for (uint32_t tag = 0; tag < tag_count; tag++) {
-            struct slice *value = &result->tags[(size_t)i * tag_count + tag];
-
-            value->data = reader_string(&r, NAME_SIZE_MAX, &value->size);
-        }
-        by_tags[i] = i;
+        for (uint32_t row = 0; row < field->count && field->type == FIELD_FLOAT; row++)
+            if (aggregate_order_nan(field->cells[row].as.bits))
+                field->cells[row] = (struct aggregate_cell){0};
     }
-    qsort_r(by_tags, aggregate->groups.count, sizeof *by_tags, compare_groups, &order);
-    for (uint32_t i = 0; i < aggregate->groups.count; i++)
-        result->ranks[by_tags[i]] = i;
+}
+
+static bool has_cell(const struct aggregate_field *field, uint32_t row)
+{
+    return row < field->count && field->cells[row].count > 0;
 }
 
 static bool has_cells(const struct aggregate *aggregate, uint32_t row)
 {
-    for (uint32_t i = 0; i < aggregate->field_count; i++) {
-        const struct aggregate_field *field = &aggregate->fields[i];
-
-        if (row < field->capacity && field->cells[row].count > 0)
+    for (uint32_t i = 0; i < aggregate->field_count; i++)
+        if (has_cell(&aggregate->fields[i], row))
             return true;
-    }
     return false;
 }
 
+/* Sort by counting. That keeps the rows of a group as they came, which is by time unless one had to
+ * be searched. */
 static void order_rows(const struct aggregate *aggregate, struct result *result)
 {
-    for (uint32_t i = 0; i < aggregate->row_count; i++) {
-        const struct aggregate_row *row = &aggregate->rows[i];
+    uint32_t groups = aggregate->groups.count;
 
-        if (has_cells(aggregate, i))
-            result->rows[result->row_count++] =
-                (struct result_row){result->ranks[row->group], i, row->window};
+    for (uint32_t i = 0; i < groups; i++)
+        result->groups[i] = i;
+    qsort_r(result->groups, groups, sizeof *result->groups, compare_groups, result);
+    for (uint32_t row = 0; row < aggregate->row_count; row++)
+        result->ends[aggregate->rows[row].group] += has_cells(aggregate, row);
+    for (uint32_t i = 0; i < groups; i++) {
+        uint32_t rows = result->ends[result->groups[i]];
+
+        result->ends[result->groups[i]] = result->row_count;
+        result->row_count += rows;
     }
-    qsort(result->rows, result->row_count, sizeof *result->rows, compare_rows);
+    for (uint32_t row = 0; row < aggregate->row_count; row++)
+        if (result->row_count == aggregate->row_count || has_cells(aggregate, row))
+            result->rows[result->ends[aggregate->rows[row].group]++] = row;
+    for (uint32_t i = 0, start = 0; i < groups && aggregate->hashed > 0; i++) {
+        uint32_t *rows = result->rows + start, count = result->ends[result->groups[i]] - start;
+        uint32_t sorted = 1;
+
+        while (sorted < count &&
+               compare_rows(&rows[sorted - 1], &rows[sorted], aggregate->rows) < 0)
+            sorted++;
+        if (sorted < count)
+            qsort_r(rows, count, sizeof *rows, compare_rows, aggregate->rows);
+        start += count;
+    }
 }
 
 static void order_fields(const struct aggregate *aggregate, struct result *result)
@@ -124,119 +223,171 @@ static void order_fields(const struct aggregate *aggregate, struct result *resul
 
 /* ---- Into columns --------------------------------------------------------------------------- */
 
-static enum err add_columns(const struct aggregate *aggregate, struct result *result,
+static enum err add_column(struct columns *columns, struct slice name, enum column_kind kind,
+                           enum field_type type, struct column **ret_column)
+{
+    uint32_t at = 0;
+    enum err err = columns_column(columns, name, kind, type, &at);
+
+    if (err == ERR_OK)
+        *ret_column = &columns->columns[at];
+    return err;
+}
+
+static enum err put_text(struct column *column, struct slice text, uint64_t *ret_bits)
+{
+    size_t offset = column->text.size;
+
+    bytes_put(&column->text, text.data, text.size);
+    if (column->text.failed || column->text.size > UINT32_MAX)
+        return err_set(ERR_NO_MEMORY, "column %s: %zu bytes of text", column->name,
+                       offset + text.size);
+    *ret_bits = column_string_make((uint32_t)offset, (uint32_t)text.size);
+    return ERR_OK;
+}
+
+static enum err put_windows(const struct aggregate *aggregate, const struct result *result,
                             struct columns *columns)
 {
-    const struct query *query = aggregate->query;
-    uint32_t time_at;
-    enum err err = ERR_OK;
+    struct column *column = NULL;
+    enum err err = add_column(columns, (struct slice){"time", 4}, COLUMN_TIME, FIELD_INT, &column);
 
-    if (query->every_ns > 0)
-        err = columns_column(columns, (struct slice){"time", 4}, COLUMN_TIME, FIELD_INT, &time_at);
-    for (uint32_t i = 0; i < query->group_count && err == ERR_OK; i++) {
-        struct slice name = {query->group_by[i], strlen(query->group_by[i])};
+    if (err != ERR_OK || columns->rows == 0)
+        return err;
+    memset(column->present, 1, columns->rows);
+    for (uint32_t i = 0; i < columns->rows; i++)
+        column->values[i] = (uint64_t)aggregate->rows[result->rows[i]].window;
+    return ERR_OK;
+}
 
-        err = columns_column(columns, name, COLUMN_TAG, FIELD_STRING, &result->tag_at[i]);
-    }
-    for (uint32_t i = 0; i < aggregate->field_count && err == ERR_OK; i++) {
-        const struct aggregate_field *field = &aggregate->fields[result->fields[i]];
-        bool exact = true;
+static enum err put_tag(const struct result *result, uint32_t tag, struct columns *columns)
+{
+    struct column *column = NULL;
+    enum err err = add_column(columns, result->names[tag], COLUMN_TAG, FIELD_STRING, &column);
 
-        for (uint32_t row = 0; row < field->capacity && exact; row++)
-            exact = aggregate_cell_is_exact(aggregate->agg, field->type, &field->cells[row]);
-        result->exact[i] = exact;
-        err = columns_column(columns, (struct slice){field->name, field->name_size}, COLUMN_FIELD,
-                             aggregate_cell_type(aggregate->agg, field->type, exact),
-                             &result->field_at[i]);
+    for (uint32_t i = 0, start = 0, end; start < columns->rows && err == ERR_OK; i++, start = end) {
+        uint32_t group = result->groups[i];
+        struct slice value = result->tags[(size_t)group * result->name_count + tag];
+        uint64_t bits = 0;
+
+        end = result->ends[group] < columns->rows ? result->ends[group] : columns->rows;
+        if (value.size == 0 || end == start)
+            continue;
+        err = put_text(column, value, &bits);
+        memset(column->present + start, 1, end - start);
+        for (uint32_t row = start; row < end; row++)
+            column->values[row] = bits;
     }
     return err;
 }
 
-static enum err set_fields(const struct aggregate *aggregate, const struct result *result,
-                           uint32_t row, struct columns *columns)
+static enum err put_field(enum query_agg agg, const struct aggregate_field *field,
+                          const struct result *result, struct columns *columns)
 {
-    for (uint32_t i = 0; i < aggregate->field_count; i++) {
-        const struct aggregate_field *field = &aggregate->fields[result->fields[i]];
-        const struct aggregate_cell *cell;
-        enum err err = ERR_OK;
+    struct column *column = NULL;
+    bool exact = true;
+    enum err err;
 
-        if (row >= field->capacity || field->cells[row].count == 0)
+    for (uint32_t row = 0; row < field->count && exact && agg == QUERY_SUM; row++)
+        exact = aggregate_cell_is_exact(agg, field->type, &field->cells[row]);
+    err = add_column(columns, (struct slice){field->name, field->name_size}, COLUMN_FIELD,
+                     aggregate_cell_type(agg, field->type, exact), &column);
+    for (uint32_t i = 0; i < columns->rows && err == ERR_OK; i++) {
+        uint32_t row = result->rows[i];
+
+        if (!has_cell(field, row))
             continue;
-        cell = &field->cells[row];
-        if (field->type == FIELD_STRING && aggregate->agg != QUERY_COUNT)
-            err = columns_set_string(columns, result->field_at[i], cell->as.text.data,
-                                     cell->as.text.size);
+        column->present[i] = 1;
+        if (column->type == FIELD_STRING)
+            err = put_text(column, field->cells[row].as.text, &column->values[i]);
         else
-            columns_set(columns, result->field_at[i],
-                        aggregate_cell_bits(aggregate->agg, field->type, result->exact[i], cell));
-        if (err != ERR_OK)
-            return err;
+            column->values[i] = aggregate_cell_bits(agg, field->type, exact, &field->cells[row]);
     }
-    return ERR_OK;
+    return err;
 }
 
-static enum err add_row(const struct aggregate *aggregate, const struct result *result,
-                        const struct result_row *at, struct columns *columns)
+static enum err put_times(const struct aggregate_field *field, const struct result *result,
+                          struct columns *columns)
+{
+    struct column *column = NULL;
+    enum err err = add_column(columns, (struct slice){field->name, field->name_size}, COLUMN_TIME,
+                              FIELD_INT, &column);
+
+    for (uint32_t i = 0; i < columns->rows && err == ERR_OK; i++) {
+        if (has_cell(field, result->rows[i])) {
+            column->present[i] = 1;
+            column->values[i] = (uint64_t)field->cells[result->rows[i]].time_ns;
+        }
+    }
+    return err;
+}
+
+static enum err put_all(const struct aggregate *aggregate, const struct result *result,
+                        struct columns *columns)
 {
     const struct query *query = aggregate->query;
-    uint32_t group = aggregate->rows[at->row].group;
-    const struct slice *tags = result->tags + (size_t)group * query->group_count;
-    enum err err = columns_row(columns);
+    uint32_t rows = query->limit > 0 && query->limit < result->row_count ? (uint32_t)query->limit
+                                                                         : result->row_count;
+    enum err err = check_size(aggregate, rows, result->name_count, sizeof(uint64_t) + 1);
 
+    if (err == ERR_OK)
+        err = columns_rows(columns, rows);
+    columns->capacity = columns->rows; /* There is no column yet, and no row will be added. */
     if (err == ERR_OK && query->every_ns > 0)
-        columns_set(columns, 0, (uint64_t)at->window);
-    for (uint32_t i = 0; i < query->group_count && err == ERR_OK; i++) {
-        if (tags[i].size > 0)
-            err = columns_set_string(columns, result->tag_at[i], tags[i].data, tags[i].size);
-    }
-    return err == ERR_OK ? set_fields(aggregate, result, at->row, columns) : err;
+        err = put_windows(aggregate, result, columns);
+    for (uint32_t i = 0; i < result->name_count && err == ERR_OK; i++)
+        err = put_tag(result, i, columns);
+    for (uint32_t i = 0; i < aggregate->field_count && err == ERR_OK; i++)
+        err = put_field(aggregate->agg, &aggregate->fields[result->fields[i]], result, columns);
+    for (uint32_t i = 0; i < aggregate->field_count && query->times && err == ERR_OK; i++)
+        err = put_times(&aggregate->fields[result->fields[i]], result, columns);
+    return err;
 }
+
+/* ---- The result ---------------------------------------------------------------------------- */
 
 static void result_fini(struct result *result)
 {
+    free(result->names);
     free(result->tags);
-    free(result->ranks);
+    free(result->groups);
+    free(result->ends);
     free(result->rows);
     free(result->fields);
-    free(result->field_at);
-    free(result->exact);
 }
 
 /* Each array gets one element more than it needs, because malloc(0) may return NULL. */
 static bool result_init(struct result *result, const struct aggregate *aggregate)
 {
-    size_t groups = (size_t)aggregate->groups.count + 1,
-           fields = (size_t)aggregate->field_count + 1;
+    size_t groups = (size_t)aggregate->groups.count + 1;
 
     *result = (struct result){
-        .tags = calloc(groups * (aggregate->query->group_count + 1), sizeof *result->tags),
-        .ranks = calloc(2 * groups, sizeof *result->ranks),
+        .names =
+            calloc(aggregate->query->but ? COLUMNS_MAX : QUERY_TAGS_MAX, sizeof *result->names),
+        .groups = calloc(groups, sizeof *result->groups),
+        .ends = calloc(groups, sizeof *result->ends),
         .rows = calloc((size_t)aggregate->row_count + 1, sizeof *result->rows),
-        .fields = calloc(fields, sizeof *result->fields),
-        .field_at = calloc(fields, sizeof *result->field_at),
-        .exact = calloc(fields, sizeof *result->exact),
+        .fields = calloc((size_t)aggregate->field_count + 1, sizeof *result->fields),
     };
-    return result->tags != NULL && result->ranks != NULL && result->rows != NULL &&
-           result->fields != NULL && result->field_at != NULL && result->exact != NULL;
+    return result->names != NULL && result->groups != NULL && result->ends != NULL &&
+           result->rows != NULL && result->fields != NULL;
 }
 
 enum err aggregate_finish(struct aggregate *aggregate, struct columns *ret_columns)
 {
-    uint64_t limit = aggregate->query->limit == 0 ? UINT64_MAX : aggregate->query->limit;
     struct columns columns = {0};
     struct result result;
-    enum err err = ERR_NO_MEMORY;
+    enum err err =
+        result_init(&result, aggregate) ? list_names(aggregate, &result) : no_memory(aggregate);
 
-    if (!result_init(&result, aggregate)) {
-        (void)err_set(err, "aggregate: no memory for a result of %u rows", aggregate->row_count);
-    } else {
-        rank_groups(aggregate, &result);
+    if (err == ERR_OK)
+        err = list_tags(aggregate, &result);
+    if (err == ERR_OK) {
+        drop_nans(aggregate);
         order_rows(aggregate, &result);
         order_fields(aggregate, &result);
-        err = add_columns(aggregate, &result, &columns);
+        err = put_all(aggregate, &result, &columns);
     }
-    for (uint32_t i = 0; i < result.row_count && i < limit && err == ERR_OK; i++)
-        err = add_row(aggregate, &result, &result.rows[i], &columns);
     result_fini(&result);
     if (err != ERR_OK) {
         columns_fini(&columns);

@@ -7,6 +7,7 @@
 #include "storage/base/check.h"
 
 enum { LANES = 8, BIN_BITS = 32, EXPONENT_BIAS = 1075 };
+enum { ALLOCATION_BYTES = 16 }; /* What malloc() adds to each piece. */
 
 #define SIGN       (UINT64_C(1) << 63)
 #define NUMBER_MAX 2251799813685248.0 /* 2^51: numbers below it have 15 reliable decimal digits. */
@@ -145,36 +146,66 @@ void aggregate_sum_add_decimals(struct aggregate_sum *into, unsigned form, int64
 
 /* ---- Other values -------------------------------------------------------------------------- */
 
-static enum err make_bins(struct aggregate_sum *into, uint64_t *memory)
+static size_t size_of(unsigned count)
 {
-    if (into->bins != NULL)
+    return sizeof(struct aggregate_bins) + count * sizeof(int128);
+}
+
+/* Have bins, and among them `first` to `end` - 1, which may be none. */
+static enum err make_bins(struct aggregate_sum *into, unsigned first, unsigned end,
+                          uint64_t *memory)
+{
+    struct aggregate_bins *old = into->bins, *bins;
+
+    if (old != NULL && (first == end || (first >= old->first && end - old->first <= old->count)))
         return ERR_OK;
-    into->bins = calloc(1, sizeof *into->bins);
-    if (into->bins == NULL)
+    if (old != NULL && old->count > 0) {
+        unsigned old_end = (unsigned)old->first + old->count;
+
+        first = old->first < first ? old->first : first;
+        end = old_end > end ? old_end : end;
+    }
+    bins = calloc(1, size_of(end - first));
+    if (bins == NULL)
         return err_set(ERR_NO_MEMORY, "aggregate: no memory for a sum of floats");
-    *memory += sizeof *into->bins;
+    *memory += size_of(end - first) + ALLOCATION_BYTES;
+    if (old != NULL) {
+        *bins = *old;
+        for (unsigned i = 0; i < old->count; i++)
+            bins->bins[old->first - first + i] = old->bins[i];
+        *memory -= size_of(old->count) + ALLOCATION_BYTES;
+        free(old);
+    }
+    bins->first = (uint8_t)first;
+    bins->count = (uint8_t)(end - first);
+    into->bins = bins;
     return ERR_OK;
 }
 
-static void add_other(struct aggregate_bins *into, uint64_t bits)
+static enum err add_other(struct aggregate_sum *sum, uint64_t bits, uint64_t *memory)
 {
     const uint64_t one = UINT64_C(1) << 52;
-    unsigned exponent = (unsigned)(bits >> 52) & 0x7ff;
+    unsigned exponent = (unsigned)(bits >> 52) & 0x7ff, bin = exponent / BIN_BITS;
     uint64_t fraction = bits & (one - 1);
+    enum err err = make_bins(sum, bin, bin + (exponent != 0x7ff), memory);
+    struct aggregate_bins *into = sum->bins;
     int128 number;
 
+    if (err != ERR_OK)
+        return err;
     if (exponent == 0x7ff) {
         into->nan |= fraction != 0;
         into->positive |= fraction == 0 && (bits & SIGN) == 0;
         into->negative |= fraction == 0 && (bits & SIGN) != 0;
-        return;
+        return ERR_OK;
     }
     if (exponent == 0)
         exponent = 1; /* A denormal number has no leading one. */
     else
         fraction |= one;
     number = (int128)fraction << exponent % BIN_BITS;
-    into->bins[exponent / BIN_BITS] += (bits & SIGN) != 0 ? -number : number;
+    into->bins[bin - into->first] += (bits & SIGN) != 0 ? -number : number;
+    return ERR_OK;
 }
 
 /* Add values one by one, each to the decimals or to the bins. */
@@ -191,10 +222,9 @@ static enum err add_mixed(struct aggregate_sum *into, const uint64_t *bits, uint
             aggregate_sum_add_decimals(into, (unsigned)form, number);
             continue;
         }
-        err = make_bins(into, memory);
+        err = add_other(into, bits[i], memory);
         if (err != ERR_OK)
             return err;
-        add_other(into->bins, bits[i]);
     }
     return ERR_OK;
 }
@@ -233,11 +263,14 @@ enum err aggregate_sum_combine(struct aggregate_sum *into, const struct aggregat
         return overflow();
     if (from->bins == NULL)
         return ERR_OK;
-    if (make_bins(into, memory) != ERR_OK)
+    if (make_bins(into, from->bins->first, from->bins->first + from->bins->count, memory) != ERR_OK)
         return ERR_NO_MEMORY;
-    for (uint32_t i = 0; i < AGGREGATE_SUM_BINS; i++)
-        if (__builtin_add_overflow(into->bins->bins[i], from->bins->bins[i], &into->bins->bins[i]))
+    for (int i = 0; i < from->bins->count; i++) {
+        int128 *bin = &into->bins->bins[from->bins->first - into->bins->first + i];
+
+        if (__builtin_add_overflow(*bin, from->bins->bins[i], bin))
             return overflow();
+    }
     into->bins->nan |= from->bins->nan;
     into->bins->positive |= from->bins->positive;
     into->bins->negative |= from->bins->negative;
@@ -250,6 +283,8 @@ static double decimals_as_float(int128 decimals)
     unsigned form = AGGREGATE_SUM_FORM_MAX;
     int64_t small;
 
+    if (decimals < INT64_C(1) << 53 && decimals > -(INT64_C(1) << 53))
+        return (double)(int64_t)decimals / powers[form];
     while (form > 0 && (decimals > INT64_MAX || decimals < INT64_MIN) && decimals % 10 == 0) {
         decimals /= 10;
         form--;
@@ -281,8 +316,8 @@ double aggregate_sum_value(const struct aggregate_sum *sum)
         return (double)NAN;
     if (bins->positive || bins->negative)
         return bins->positive ? (double)INFINITY : -(double)INFINITY;
-    for (int i = AGGREGATE_SUM_BINS - 1; i >= 0; i--)
-        value += ldexp((double)bins->bins[i], BIN_BITS * i - EXPONENT_BIAS);
+    for (int i = bins->count - 1; i >= 0; i--)
+        value += ldexp((double)bins->bins[i], BIN_BITS * (bins->first + i) - EXPONENT_BIAS);
     return value + decimals_as_float(sum->decimals);
 }
 
@@ -302,10 +337,10 @@ void aggregate_sum_put(const struct aggregate_sum *sum, struct bytes *out)
                                                    (bins->negative ? HAS_NEGATIVE : 0)));
     if (bins == NULL)
         return;
-    for (uint32_t i = 0; i < AGGREGATE_SUM_BINS; i++)
-        used |= bins->bins[i] != 0 ? UINT64_C(1) << i : 0;
+    for (uint32_t i = 0; i < bins->count; i++)
+        used |= bins->bins[i] != 0 ? UINT64_C(1) << (bins->first + i) : 0;
     bytes_put_u64(out, used);
-    for (uint32_t i = 0; i < AGGREGATE_SUM_BINS; i++)
+    for (uint32_t i = 0; i < bins->count; i++)
         if (bins->bins[i] != 0)
             bytes_put(out, &bins->bins[i], sizeof bins->bins[i]);
 }
@@ -320,7 +355,7 @@ static int128 get_number(struct reader *reader)
     return number;
 }
 
-void aggregate_sum_get(struct reader *reader, struct aggregate_bins *room,
+void aggregate_sum_get(struct reader *reader, union aggregate_room *room,
                        struct aggregate_sum *ret_sum)
 {
     struct aggregate_sum sum = {.decimals = get_number(reader)};
@@ -331,13 +366,13 @@ void aggregate_sum_get(struct reader *reader, struct aggregate_bins *room,
     if (flags != 0 && !reader->bad) {
         uint64_t used = reader_u64(reader);
 
-        *room = (struct aggregate_bins){.nan = (flags & HAS_NAN) != 0,
-                                        .positive = (flags & HAS_POSITIVE) != 0,
-                                        .negative = (flags & HAS_NEGATIVE) != 0};
-        for (uint32_t i = 0; i < AGGREGATE_SUM_BINS; i++)
-            if (used >> i & 1)
-                room->bins[i] = get_number(reader);
-        sum.bins = room;
+        room->bins = (struct aggregate_bins){.nan = (flags & HAS_NAN) != 0,
+                                             .positive = (flags & HAS_POSITIVE) != 0,
+                                             .negative = (flags & HAS_NEGATIVE) != 0};
+        sum.bins = &room->bins;
+        sum.bins->first = used == 0 ? 0 : (uint8_t)__builtin_ctzll(used);
+        for (used >>= sum.bins->first; used != 0; used >>= 1)
+            sum.bins->bins[sum.bins->count++] = used & 1 ? get_number(reader) : 0;
     }
     *ret_sum = sum;
 }

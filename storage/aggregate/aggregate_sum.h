@@ -9,7 +9,7 @@
  *               in units of 10^-12 in 128 bits: 2^36 values of the largest size.
  *     other     any other finite value. Its 53 bits are shifted into one of 64 bins. A bin has 128
  *               bits and is for 32 exponents, so this is exact, too. Bins are allocated when first
- *               needed.
+ *               needed: the values of a window mostly need one or two.
  *     not finite  only sets a flag.
  *
  * Nothing is rounded before aggregate_sum_value(). So the result is the same to the bit, however
@@ -35,8 +35,15 @@ enum {
 
 /** The sum of values that are no decimals. */
 struct aggregate_bins {
-    int128 bins[AGGREGATE_SUM_BINS]; /* Bin b is in units of 2^(32 b - 1075). */
-    bool nan, positive, negative;    /* There was a NaN, +infinity, -infinity. */
+    bool nan, positive, negative; /* There was a NaN, +infinity, -infinity. */
+    uint8_t first, count;         /* The bins that are there; all others are 0. */
+    int128 bins[];                /* From bin `first` on. Bin b is in units of 2^(32 b - 1075). */
+};
+
+/** Room for all bins. */
+union aggregate_room {
+    struct aggregate_bins bins;
+    int128 all[1 + AGGREGATE_SUM_BINS];
 };
 
 struct aggregate_sum {
@@ -77,7 +84,7 @@ double aggregate_sum_value(const struct aggregate_sum *sum);
 
 void aggregate_sum_put(const struct aggregate_sum *sum, struct bytes *out);
 /** Decode untrusted bytes. ret_sum->bins is `room` or NULL. Sets reader->bad. */
-void aggregate_sum_get(struct reader *reader, struct aggregate_bins *room,
+void aggregate_sum_get(struct reader *reader, union aggregate_room *room,
                        struct aggregate_sum *ret_sum);
 
 #endif

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/aggregate/aggregate_timed.h"
+
 /* ---- Memory -------------------------------------------------------------------------------- */
 
 static enum err charge(struct aggregate *aggregate, uint64_t size)
@@ -19,7 +21,7 @@ static enum err charge(struct aggregate *aggregate, uint64_t size)
     return ERR_OK;
 }
 
-/* Make room for `count` elements in *array, by doubling it. New elements are all zeros. */
+/* Make room for `count` elements in *array, by doubling it. New ones are not touched. */
 static enum err grow(struct aggregate *aggregate, void *array, uint32_t *capacity, size_t size,
                      uint32_t count)
 {
@@ -38,7 +40,6 @@ static enum err grow(struct aggregate *aggregate, void *array, uint32_t *capacit
     moved = realloc(old, more * size);
     if (moved == NULL)
         return err_set(ERR_NO_MEMORY, "aggregate: no memory for %" PRIu32 " rows", more);
-    memset(moved + *capacity * size, 0, (more - *capacity) * size);
     memcpy(array, &moved, sizeof moved);
     *capacity = more;
     return ERR_OK;
@@ -58,9 +59,21 @@ int64_t aggregate_table_window(const struct aggregate *aggregate, int64_t time_n
     into = time_ns % every_ns;
     if (into < 0)
         into += every_ns;
+    into -= aggregate->shift_ns;
+    if (into < 0)
+        into += every_ns;
     if (time_ns <= INT64_MAX - (every_ns - 1 - into))
         *ret_last_ns = time_ns + (every_ns - 1 - into);
     return time_ns < INT64_MIN + into ? INT64_MIN : time_ns - into;
+}
+
+bool aggregate_table_next_tag(struct reader *key, struct tag *ret_tag)
+{
+    ret_tag->name.data = reader_string(key, NAME_SIZE_MAX, &ret_tag->name.size);
+    if (ret_tag->name.size == 0)
+        return false;
+    ret_tag->value.data = reader_string(key, NAME_SIZE_MAX, &ret_tag->value.size);
+    return true;
 }
 
 enum err aggregate_table_group(struct aggregate *aggregate, uint32_t *ret_group)
@@ -70,12 +83,18 @@ enum err aggregate_table_group(struct aggregate *aggregate, uint32_t *ret_group)
     size_t held = aggregate->arena.size;
     uint32_t group = key_map_find(&aggregate->groups, hash, key->data, key->size);
 
+    if (key->failed)
+        return err_set(ERR_NO_MEMORY, "aggregate: no memory for a group's tags");
     if (group == KEY_MAP_NONE) {
         enum err err = charge(aggregate, key->size);
 
         group = aggregate->groups.count;
+        if (err == ERR_OK)
+            err = grow(aggregate, &aggregate->latest, &aggregate->latest_capacity,
+                       sizeof *aggregate->latest, group + 1);
         if (err != ERR_OK)
             return err;
+        aggregate->latest[group] = (struct aggregate_latest){0};
         if (group == AGGREGATE_TABLE_MAX ||
             !key_map_add(&aggregate->groups, &aggregate->arena, hash, key->data, key->size))
             return err_set(ERR_NO_MEMORY, "aggregate: no memory for %" PRIu32 " groups", group + 1);
@@ -109,59 +128,59 @@ static uint32_t find_slot(const struct aggregate *aggregate, int64_t window, uin
     }
 }
 
-/* Make room for one more row. */
-static enum err grow_rows(struct aggregate *aggregate)
+/* Bring the hash table up to date. */
+static enum err hash_rows(struct aggregate *aggregate)
 {
-    uint32_t more = aggregate->slot_count == 0 ? 16 : 2 * aggregate->slot_count, *slots;
-    enum err err = grow(aggregate, &aggregate->rows, &aggregate->row_capacity,
-                        sizeof *aggregate->rows, aggregate->row_count + 1);
+    uint32_t more = aggregate->slot_count == 0 ? 16 : aggregate->slot_count;
 
-    if (err != ERR_OK || aggregate->row_count < aggregate->slot_count / 2)
-        return err;
-    if (aggregate->row_count >= AGGREGATE_TABLE_MAX)
-        return err_set(ERR_LIMIT, "the aggregate has %" PRIu32 " rows: use wider windows",
-                       aggregate->row_count);
-    err = charge(aggregate, (uint64_t)(more - aggregate->slot_count) * sizeof *slots);
-    if (err != ERR_OK)
-        return err;
-    slots = calloc(more, sizeof *slots);
-    if (slots == NULL)
-        return err_set(ERR_NO_MEMORY, "aggregate: no memory for %" PRIu32 " rows", more / 2);
-    free(aggregate->row_slots);
-    aggregate->row_slots = slots;
-    aggregate->slot_count = more;
-    for (uint32_t i = 0; i < aggregate->row_count; i++)
-        slots[find_slot(aggregate, aggregate->rows[i].window, aggregate->rows[i].group)] = i + 1;
+    while (more / 2 < aggregate->row_count)
+        more *= 2;
+    if (more > aggregate->slot_count) {
+        uint32_t *slots;
+        enum err err = charge(aggregate, (uint64_t)(more - aggregate->slot_count) * sizeof *slots);
+
+        if (err != ERR_OK)
+            return err;
+        slots = calloc(more, sizeof *slots);
+        if (slots == NULL)
+            return err_set(ERR_NO_MEMORY, "aggregate: no memory for %" PRIu32 " rows", more / 2);
+        free(aggregate->row_slots);
+        aggregate->row_slots = slots;
+        aggregate->slot_count = more;
+        aggregate->hashed = 0;
+    }
+    while (aggregate->hashed < aggregate->row_count) {
+        const struct aggregate_row *row = &aggregate->rows[aggregate->hashed++];
+
+        aggregate->row_slots[find_slot(aggregate, row->window, row->group)] = aggregate->hashed;
+    }
     return ERR_OK;
 }
 
 enum err aggregate_table_row(struct aggregate *aggregate, int64_t window, uint32_t group,
                              uint32_t *ret_row)
 {
-    uint32_t slot = 0;
+    struct aggregate_latest *latest = &aggregate->latest[group];
+    bool is_later = latest->row == 0 || window > latest->window;
+    enum err err = is_later ? ERR_OK : hash_rows(aggregate);
+    uint32_t slot;
 
-    /* Most series have the same windows in the same order. */
-    for (uint32_t at = aggregate->row_last; at < aggregate->row_count; at++) {
-        const struct aggregate_row *row = &aggregate->rows[at];
-
-        if (row->window == window && row->group == group) {
-            *ret_row = aggregate->row_last = at;
-            return ERR_OK;
-        }
-        if (at > aggregate->row_last)
-            break;
-    }
-    if (aggregate->slot_count > 0)
-        slot = aggregate->row_slots[find_slot(aggregate, window, group)];
+    if (err != ERR_OK)
+        return err;
+    slot = is_later ? 0 : aggregate->row_slots[find_slot(aggregate, window, group)];
     if (slot == 0) {
-        enum err err = grow_rows(aggregate);
-
+        if (aggregate->row_count >= AGGREGATE_TABLE_MAX)
+            return err_set(ERR_LIMIT, "the aggregate has %" PRIu32 " rows: use wider windows",
+                           aggregate->row_count);
+        err = grow(aggregate, &aggregate->rows, &aggregate->row_capacity, sizeof *aggregate->rows,
+                   aggregate->row_count + 1);
         if (err != ERR_OK)
             return err;
         aggregate->rows[aggregate->row_count] = (struct aggregate_row){window, group};
         slot = ++aggregate->row_count;
-        aggregate->row_slots[find_slot(aggregate, window, group)] = slot;
     }
+    if (is_later)
+        *latest = (struct aggregate_latest){window, slot};
     *ret_row = aggregate->row_last = slot - 1;
     return ERR_OK;
 }
@@ -189,9 +208,18 @@ enum err aggregate_table_add_field(struct aggregate *aggregate, struct slice nam
 enum err aggregate_table_make_cells(struct aggregate *aggregate, uint32_t field_at)
 {
     struct aggregate_field *field = &aggregate->fields[field_at];
+    enum err err;
 
-    return grow(aggregate, &field->cells, &field->capacity, sizeof *field->cells,
-                aggregate->row_count);
+    if (field->count == aggregate->row_count)
+        return ERR_OK;
+    err = grow(aggregate, &field->cells, &field->capacity, sizeof *field->cells,
+               aggregate->row_count);
+    if (err != ERR_OK)
+        return err;
+    memset(field->cells + field->count, 0,
+           (aggregate->row_count - field->count) * sizeof *field->cells);
+    field->count = aggregate->row_count;
+    return ERR_OK;
 }
 
 enum err aggregate_table_make_run(struct aggregate *aggregate)
@@ -211,7 +239,10 @@ enum err aggregate_table_combine(struct aggregate *aggregate, uint32_t field_at,
     struct aggregate_field *field = &aggregate->fields[field_at];
     enum err err = aggregate_table_make_cells(aggregate, field_at);
 
-    if (err == ERR_OK)
+    if (err == ERR_OK && aggregate_table_is_timed(aggregate, field->type))
+        aggregate_timed_offer(aggregate->agg, field->type, &field->cells[row], cell->as.bits,
+                              cell->time_ns);
+    else if (err == ERR_OK)
         err = aggregate_cell_combine(aggregate->agg, field->type, &field->cells[row], cell,
                                      &aggregate->memory);
     return err == ERR_OK ? aggregate_table_check(aggregate) : err;

@@ -14,6 +14,7 @@
  *          '-- aggregates -----> scan_overlap  which series need merging; the others go from the
  *                                              decoded columns into the aggregate (aggregate.h)
  *
+ * A filter drops series in scan_match, and merged rows in scan_sieve.
  * scan_labels answers what series and tags there are, from scan_match alone.
  *
  * Runs in the pool. The limits bound the memory, whatever the query asks for. With less memory a
@@ -56,6 +57,11 @@ MUST_CHECK enum err scan_found(const struct snapshot *snapshot, const struct que
 /** Aggregate the rows that the query asks for, and add the results to `into`. */
 MUST_CHECK enum err scan_aggregate(const struct snapshot *snapshot, const struct query *query,
                                    const struct scan_limits *limits, struct aggregate *into);
+
+/** As scan_aggregate(). For `last` without windows or filter, `found` gets each series' values. */
+MUST_CHECK enum err scan_aggregate_found(const struct snapshot *snapshot, const struct query *query,
+                                         const struct scan_limits *limits, struct aggregate *into,
+                                         struct last_found *found);
 
 /**
  * A digest of the contents: the sum over all distinct (series key, time, field, value) of their

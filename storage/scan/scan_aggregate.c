@@ -2,10 +2,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/scan/scan_group.h"
 #include "storage/scan/scan_hidden.h"
+#include "storage/scan/scan_index.h"
+#include "storage/scan/scan_last.h"
 #include "storage/scan/scan_overlap.h"
 #include "storage/scan/scan_packed.h"
 #include "storage/scan/scan_regions.h"
+#include "storage/scan/scan_stream.h"
 
 /* Aggregate the rows of a region. If two blocks have the same row, only the later one counts. So
  * scan_overlap.h first finds the series for which that can happen:
@@ -13,6 +17,9 @@
  *     overlapping   their rows are collected and merged, in parts that fit the memory
  *     all others    are added section by section: whole chunks from the segment's index if it
  *                   knows the result, the rest column by column, as it is decoded
+ *
+ * A filter on fields needs whole rows, so with one all series are merged. `last` without windows
+ * reads only the newest values (scan_last.h).
  */
 
 enum { GROUP_NONE = -1, FIELD_NONE = -2 };
@@ -28,7 +35,9 @@ struct aggregate_to {
     uint32_t overlapping;                   /* How many series of the region overlap. */
     const struct snapshot_source *split_up; /* Its index lacks sums: add its sections one by one. */
     struct scan_packed packed;
-    bool has_packed; /* `packed` has the runs of the current section. */
+    bool has_packed;          /* `packed` has the runs of the current section. */
+    struct last_found *found; /* Borrowed: gets the last values. NULL: not wanted. */
+    struct bytes again;       /* Ids of series whose last value is a NaN to skip, ascending. */
 };
 
 /* ---- Groups and fields ---------------------------------------------------------------------- */
@@ -48,21 +57,8 @@ static enum err begin_groups(struct aggregate_to *to, const struct scan_region *
 
 static enum err find_group(struct aggregate_to *to, uint32_t id, uint32_t *ret_group)
 {
-    const struct scan_decode *decode = &to->regions->decode;
-    const struct query *query = decode->query;
-    char room[CATALOG_KEY_ROOM];
-    struct slice values[QUERY_TAGS_MAX];
-    struct key_parts parts;
-    struct slice key;
-
-    if (query->group_count == 0)
-        return aggregate_group(to->into, NULL, ret_group);
-    key = catalog_view_key(decode->snapshot->series, id, room);
-    if (key_parse(key.data, key.size, &parts) != 0)
-        return err_set(ERR_CORRUPT, "series %" PRIu32 " has no canonical key", id);
-    for (uint32_t i = 0; i < query->group_count; i++)
-        values[i] = key_tag(&parts, query->group_by[i]);
-    return aggregate_group(to->into, values, ret_group);
+    return scan_group_find(to->regions->decode.snapshot->series, to->regions->query, id, to->into,
+                           ret_group);
 }
 
 static enum err find_field(struct aggregate_to *to, uint32_t column, uint32_t *ret_field)
@@ -138,22 +134,23 @@ static enum err add_field(struct aggregate_to *to, const struct scan_field *aske
     struct scan_decode *decode = &to->regions->decode;
     bool all = asked->values == decode->section_rows, done = false;
     uint32_t agg = decode->query->agg;
+    bool packed = all && agg != QUERY_COUNT && !decode->query->times;
     const char *strings = NULL;
     enum err err = ERR_OK;
 
-    if (all && agg != QUERY_COUNT && !to->has_packed) {
+    if (all && agg == QUERY_COUNT && !scan_index_may_skip(decode, asked))
+        return aggregate_values(to->into, field, NULL, NULL, NULL);
+    if (packed && !to->has_packed) {
         err = scan_packed_begin(&to->packed, to->into, decode->section_rows);
         to->has_packed = err == ERR_OK;
     }
-    if (err == ERR_OK && all && agg != QUERY_COUNT)
+    if (err == ERR_OK && packed)
         err = scan_packed_add(&to->packed, to->into, &decode->reader, agg, asked->field, field,
                               &done);
     if (err != ERR_OK || done)
         return err;
-    if (!all ||
-        agg != QUERY_COUNT) /* If all rows have the field, they are counted without values. */
-        err = section_read_some_values(&decode->reader, asked->field, decode->first_row,
-                                       decode->end_row, decode->present, decode->bits, &strings);
+    err = section_read_some_values(&decode->reader, asked->field, decode->first_row,
+                                   decode->end_row, decode->present, decode->bits, &strings);
     return err == ERR_OK ? aggregate_values(to->into, field, all ? NULL : decode->present,
                                             decode->bits, strings)
                          : err;
@@ -178,22 +175,6 @@ static enum err add_fields(struct aggregate_to *to)
 
 /* ---- What the index knows ------------------------------------------------------------------- */
 
-/* The place of the first id that is not below `id`. The ids ascend. */
-static uint32_t lower_bound(const uint32_t *ids, uint32_t count, uint32_t id)
-{
-    uint32_t low = 0;
-
-    while (count > low) {
-        uint32_t middle = low + (count - low) / 2;
-
-        if (ids[middle] < id)
-            low = middle + 1;
-        else
-            count = middle;
-    }
-    return low;
-}
-
 /* Whether every series from the section's first to its last is asked for, does not overlap, and
  * belongs to the same group. */
 static bool is_one_group(const struct aggregate_to *to)
@@ -204,14 +185,16 @@ static bool is_one_group(const struct aggregate_to *to)
     const uint32_t *ids = decode->match->ids;
     const uint32_t *first, *end;
 
-    if (decode->query->where_count > 0 || decode->query->group_count > 0 ||
-        section->series_min < ids[region->lo] || section->series_max > ids[region->hi - 1])
+    if (decode->query->where_count > 0 || decode->query->group_count > 0 || decode->query->but ||
+        decode->query->filter.size > 0 || section->series_min < ids[region->lo] ||
+        section->series_max > ids[region->hi - 1])
         return false;
     if (region->only == NULL || to->overlapping == 0)
         return true;
     first = ids + region->lo +
-            lower_bound(ids + region->lo, region->hi - region->lo, section->series_min);
-    end = first + lower_bound(first, (uint32_t)(ids + region->hi - first), section->series_max);
+            scan_match_lower_bound(ids + region->lo, region->hi - region->lo, section->series_min);
+    end = first +
+          scan_match_lower_bound(first, (uint32_t)(ids + region->hi - first), section->series_max);
     return memchr(region->only + (first - ids - region->lo), !region->want,
                   (size_t)(end - first) + 1) == NULL;
 }
@@ -254,7 +237,8 @@ static uint32_t count_alike(struct aggregate_to *to)
     const struct section first = reader->section;
     uint32_t at = reader->at, agg = decode->query->agg, next;
 
-    if (agg == QUERY_FIRST || agg == QUERY_LAST || to->split_up == decode->source)
+    if (agg == QUERY_FIRST || agg == QUERY_LAST || decode->query->times ||
+        to->split_up == decode->source)
         return 1;
     for (next = at + 1; next < reader->count; next++) {
         const struct section *section = &reader->section;
@@ -270,71 +254,6 @@ static uint32_t count_alike(struct aggregate_to *to)
     }
     section_go(reader, at);
     return next - at;
-}
-
-/* Whether the index has every sum that the query needs of these sections. */
-static bool has_sums(const struct scan_decode *decode, uint32_t sections)
-{
-    enum query_agg agg = (enum query_agg)decode->query->agg;
-
-    for (uint32_t i = 0; i < decode->asked_count && (agg == QUERY_SUM || agg == QUERY_MEAN); i++) {
-        const struct scan_field *asked = &decode->asked[i];
-
-        for (uint32_t k = 0; k < sections && aggregate_cell_takes(agg, asked->type); k++)
-            if (asked->stats[k].count > 0 && asked->stats[k].sum_form == SEGMENT_SUM_NONE)
-                return false;
-    }
-    return true;
-}
-
-static uint64_t extreme_of(uint32_t agg, enum field_type type, const struct segment_stats *stats,
-                           uint32_t sections)
-{
-    uint64_t bits[SEGMENT_GROUP_CHUNKS];
-    uint32_t count = 0;
-
-    for (uint32_t k = 0; k < sections; k++) {
-        bits[count] = agg == QUERY_MIN ? stats[k].min : stats[k].max;
-        count += stats[k].count > 0;
-    }
-    return aggregate_cell_extreme((enum query_agg)agg, type, bits, count);
-}
-
-static int128 sum_of(enum field_type type, const struct segment_stats *stats, uint32_t sections)
-{
-    int128 sum = 0;
-
-    for (uint32_t k = 0; k < sections; k++)
-        if (stats[k].count > 0)
-            sum += (int128)stats[k].sum *
-                   (type == FIELD_FLOAT ? aggregate_sum_unit(stats[k].sum_form) : 1);
-    return sum;
-}
-
-/* Make the cell of a field from the index of these sections. False: the field has to be decoded. */
-static bool make_cell(const struct scan_decode *decode, const struct scan_field *asked,
-                      uint32_t sections, struct aggregate_cell *ret_cell)
-{
-    const struct section *section = &decode->reader.section;
-    const struct segment_stats *stats = asked->stats;
-    enum field_type type = asked->type;
-    uint32_t agg = decode->query->agg;
-    struct aggregate_cell cell = {.count = asked->values};
-
-    if (agg == QUERY_MIN || agg == QUERY_MAX) {
-        cell.as.bits = extreme_of(agg, type, stats, sections);
-    } else if (agg == QUERY_SUM || agg == QUERY_MEAN) {
-        if (sections == 1 && stats->sum_form == SEGMENT_SUM_NONE)
-            return false;
-        cell.as.sum = sum_of(type, stats, sections);
-    } else if (agg == QUERY_FIRST || agg == QUERY_LAST) {
-        if (section->runs > 1 || stats->count < section->rows || type == FIELD_STRING)
-            return false; /* The index does not know the value or its time. */
-        cell.as.bits = agg == QUERY_FIRST ? stats->first : stats->last;
-        cell.time_ns = agg == QUERY_FIRST ? section->time_min_ns : section->time_max_ns;
-    }
-    *ret_cell = cell;
-    return true;
 }
 
 /* Add the fields whose result is known from the index. *ret_left: how many have to be decoded. */
@@ -355,7 +274,7 @@ static enum err add_known(struct aggregate_to *to, uint32_t group, uint32_t sect
         err = find_field(to, asked->column, &field);
         if (err != ERR_OK || field == AGGREGATE_SKIP)
             continue;
-        if (make_cell(decode, asked, sections, &cell)) {
+        if (scan_index_cell(decode, asked, sections, &cell)) {
             err = aggregate_part(to->into, group, decode->reader.section.time_min_ns, field, &cell);
             asked->values = 0; /* Nothing is left to decode. */
         } else {
@@ -373,7 +292,7 @@ static enum err add_whole(struct aggregate_to *to, uint32_t group, uint32_t *ret
     uint32_t sections = count_alike(to);
     enum err err = scan_decode_fields(decode, sections);
 
-    if (err == ERR_OK && sections > 1 && !has_sums(decode, sections)) {
+    if (err == ERR_OK && sections > 1 && !scan_index_has_sums(decode, sections)) {
         /* Do not look ahead again in this source: it would fail for every section. */
         to->split_up = decode->source;
         sections = 1;
@@ -526,21 +445,111 @@ static enum err add_region(void *arg, const struct scan_region *region, enum sca
     return err;
 }
 
-enum err scan_aggregate(const struct snapshot *snapshot, const struct query *query,
-                        const struct scan_limits *limits, struct aggregate *into)
+/* ---- Filtered rows, last values ------------------------------------------------------------- */
+
+static enum err add_filtered(void *arg, const struct scan_region *region, enum scan_fit *ret_fit)
+{
+    struct aggregate_to *to = arg;
+    struct scan_stream stream;
+    enum err err;
+
+    if (!scan_stream_fits(&to->regions->decode, region))
+        return merge_part(to, region, ret_fit);
+    scan_stream_init(&stream, add_merged, to);
+    err = scan_stream_region(&stream, &to->regions->decode, region);
+    scan_stream_fini(&stream);
+    return err;
+}
+
+static enum err add_last_of(struct aggregate_to *to, const struct scan_last *last, uint32_t slot)
+{
+    const struct scan_decode *decode = last->decode;
+    uint32_t id = decode->match->ids[decode->region.lo + slot], group = (uint32_t)GROUP_NONE;
+    enum err err = ERR_OK;
+
+    for (uint32_t column = 0; column < decode->column_count && err == ERR_OK; column++) {
+        struct last_value value;
+        uint32_t field = AGGREGATE_SKIP;
+
+        if (!scan_last_value(last, column, slot, &value))
+            continue;
+        if (scan_group_skips(decode->query, &value)) {
+            bytes_put(&to->again, &id, sizeof id);
+            return to->again.failed ? err_set(ERR_NO_MEMORY, "scan: a list of series") : ERR_OK;
+        }
+        err = find_field(to, column, &field);
+        if (err == ERR_OK && group == (uint32_t)GROUP_NONE)
+            err = find_group(to, id, &group);
+        if (err == ERR_OK)
+            err = scan_group_add_last(to->into, group, field, &value);
+    }
+    return err;
+}
+
+static enum err add_last(void *arg, const struct scan_region *region, enum scan_fit *ret_fit)
+{
+    struct aggregate_to *to = arg;
+    struct scan_last last;
+    enum err err;
+
+    scan_last_init(&last, &to->regions->decode, to->regions->limits->memory_bytes);
+    err = scan_last_region(&last, region);
+    if (last.full)
+        *ret_fit = SCAN_TOO_MANY_SERIES;
+    else if (err == ERR_OK && to->found != NULL)
+        scan_last_tell(&last, to->found);
+    for (uint32_t slot = 0; slot < last.slots && !last.full && err == ERR_OK; slot++)
+        err = add_last_of(to, &last, slot);
+    scan_last_fini(&last);
+    return err;
+}
+
+/* -------------------------------------------------------------------------------------------- */
+
+static enum err add_regions(struct aggregate_to *to)
+{
+    struct scan_regions *regions = to->regions;
+
+    if (regions->match.filter != NULL)
+        return scan_regions_run(regions, SCAN_BY_TIME, add_filtered, to);
+    /* Do not estimate: it is not known yet how many rows have to be collected. */
+    regions->row_size = 0;
+    if (regions->query->agg == QUERY_LAST && regions->query->every_ns == 0) {
+        enum err err = scan_regions_run(regions, SCAN_WHOLE_SERIES, add_last, to);
+
+        if (err != ERR_OK || to->again.size == 0)
+            return err;
+        /* A last value that is added twice changes nothing. */
+        memcpy(regions->match.ids, to->again.data, to->again.size);
+        regions->match.count = (uint32_t)(to->again.size / sizeof *regions->match.ids);
+    }
+    return scan_regions_run(regions, SCAN_BY_TIME, add_region, to);
+}
+
+enum err scan_aggregate_found(const struct snapshot *snapshot, const struct query *query,
+                              const struct scan_limits *limits, struct aggregate *into,
+                              struct last_found *found)
 {
     struct scan_regions regions;
-    struct aggregate_to to = {.regions = &regions, .into = into, .merged_id = CATALOG_NONE};
+    struct aggregate_to to = {
+        .regions = &regions, .into = into, .merged_id = CATALOG_NONE, .found = found};
     enum err err = scan_regions_init(&regions, snapshot, query, limits);
 
     if (err != ERR_OK)
         return err;
-    /* Do not estimate: it is not known yet how many rows have to be collected. */
-    regions.row_size = 0;
-    err = scan_regions_run(&regions, SCAN_BY_TIME, add_region, &to);
+    if (found != NULL)
+        last_found_series(found, regions.match.ids, regions.match.count);
+    err = add_regions(&to);
+    bytes_fini(&to.again);
     free(to.fields);
     free(to.groups);
     scan_packed_fini(&to.packed);
     scan_regions_fini(&regions);
     return err;
+}
+
+enum err scan_aggregate(const struct snapshot *snapshot, const struct query *query,
+                        const struct scan_limits *limits, struct aggregate *into)
+{
+    return scan_aggregate_found(snapshot, query, limits, into, NULL);
 }

@@ -89,13 +89,18 @@ static enum err find_field(struct scan_batch *batch, uint32_t column, uint32_t *
     return err;
 }
 
+static uint32_t shown_count(const struct scan_batch *batch)
+{
+    return batch->decode->column_count - batch->decode->hidden_count;
+}
+
 /* Whether the last batch had a column for every tag and field that is known by now. Then its
  * columns are used again. */
 static bool has_all_columns(const struct scan_batch *batch)
 {
     uint32_t known = 0;
 
-    for (uint32_t i = 0; i < batch->decode->column_count; i++)
+    for (uint32_t i = 0; i < shown_count(batch); i++)
         known += batch->decode->columns[i].type != 0;
     return batch->columns.count > 0 && batch->tag_columns == batch->tags.count &&
            batch->columns.count == 1 + batch->tag_columns + known;
@@ -119,7 +124,7 @@ static enum err begin(struct scan_batch *batch)
     }
     for (uint32_t i = 0; i < batch->field_capacity; i++)
         batch->field_at[i] = SCAN_COLUMN_NONE;
-    for (uint32_t i = 0; i < batch->decode->column_count && err == ERR_OK; i++) {
+    for (uint32_t i = 0; i < shown_count(batch) && err == ERR_OK; i++) {
         if (batch->decode->columns[i].type != 0)
             err = find_field(batch, i, &at);
     }

@@ -6,8 +6,19 @@
 
 #include "storage/base/check.h"
 #include "storage/base/shown_name.h"
+#include "storage/scan/scan_filter.h"
 
 enum { ROWS_MIN = SEGMENT_CHUNK_ROWS };
+
+/* If the query lists its fields: the position of a field in that list, or SCAN_COLUMN_NONE. */
+static uint32_t find_asked(const struct scan_decode *decode, struct slice name)
+{
+    for (uint32_t i = 0; i < decode->column_count; i++) {
+        if (shown_name_is(name, decode->columns[i].name))
+            return i;
+    }
+    return SCAN_COLUMN_NONE;
+}
 
 /* ---- Lifetime ------------------------------------------------------------------------------ */
 
@@ -15,21 +26,27 @@ enum err scan_decode_init(struct scan_decode *decode, const struct snapshot *sna
                           const struct query *query, const struct scan_limits *limits,
                           const struct scan_match *match)
 {
-    uint32_t asked = query != NULL ? query->field_count : 0;
+    uint32_t asked = query != NULL ? query->field_count : 0, more = 0;
+    const struct slice *filtered =
+        asked > 0 && match->filter != NULL ? scan_filter_fields(match->filter, &more) : NULL;
 
     *decode = (struct scan_decode){
         .snapshot = snapshot,
         .query = query,
         .limits = limits,
         .match = match,
-        .columns = calloc((size_t)asked + 1, sizeof *decode->columns),
+        .columns = calloc((size_t)asked + more + 1, sizeof *decode->columns),
         .column_count = asked,
-        .column_capacity = asked + 1,
+        .column_capacity = asked + more + 1,
     };
     if (decode->columns == NULL)
         return err_set(ERR_NO_MEMORY, "scan: no memory for %" PRIu32 " fields", asked);
     for (uint32_t i = 0; i < asked; i++)
         decode->columns[i].name = (struct slice){query->fields[i], strlen(query->fields[i])};
+    for (uint32_t i = 0; i < more; i++)
+        if (find_asked(decode, filtered[i]) == SCAN_COLUMN_NONE)
+            decode->columns[decode->column_count++].name = filtered[i];
+    decode->hidden_count = decode->column_count - asked;
     return ERR_OK;
 }
 
@@ -102,16 +119,6 @@ static enum err add_column(struct scan_decode *decode, uint64_t hash, struct sli
     name.data = decode->names.keys[decode->column_count].data + key->size - name.size;
     decode->columns[decode->column_count++] = (struct scan_column){name, type};
     return ERR_OK;
-}
-
-/* If the query lists its fields: the position of a field in that list, or SCAN_COLUMN_NONE. */
-static uint32_t find_asked(const struct scan_decode *decode, struct slice name)
-{
-    for (uint32_t i = 0; i < decode->column_count; i++) {
-        if (shown_name_is(name, decode->columns[i].name))
-            return i;
-    }
-    return SCAN_COLUMN_NONE;
 }
 
 static enum err find_or_add(struct scan_decode *decode, const struct segment_field *field,
@@ -192,7 +199,7 @@ static bool is_asked(struct scan_decode *decode, struct slice name)
 {
     uint32_t column = find_asked(decode, name);
 
-    if (column == SCAN_COLUMN_NONE || !shown_name_has_sign(decode->query->fields[column]))
+    if (column == SCAN_COLUMN_NONE || !shown_name_has_sign(decode->columns[column].name.data))
         return column != SCAN_COLUMN_NONE;
     for (uint32_t i = 0; i < decode->asked_count; i++) {
         if (find_asked(decode, section_field(&decode->reader, decode->asked[i].field).name) ==

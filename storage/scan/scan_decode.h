@@ -72,6 +72,7 @@ struct scan_decode {
 
     struct scan_column *columns; /* Owned. */
     uint32_t column_count, column_capacity;
+    uint32_t hidden_count;    /* So many columns at the end are read only for the filter. */
     struct block_arena arena; /* The memory of `names`. */
     struct key_map names;     /* Numbers of columns, by name. Not used if the query lists fields. */
     struct bytes name;        /* For building a key of `names`. */

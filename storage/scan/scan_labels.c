@@ -27,6 +27,7 @@ struct labels {
     struct key_map texts;     /* Labels or values, once each. */
     struct columns columns;   /* The batch that is being filled. */
     uint64_t bytes_left, rows_left;
+    bool tells_table; /* The query named none: `query` is a copy that names each in turn. */
 };
 
 /* ---- Batches ------------------------------------------------------------------------------- */
@@ -50,6 +51,8 @@ static enum err flush(struct labels *labels)
 /* Start a row. ERR_END: the query's limit is reached. */
 static enum err begin_row(struct labels *labels)
 {
+    const char *table = labels->query->table;
+    uint32_t at = 0;
     enum err err = ERR_OK;
 
     if (labels->rows_left == 0)
@@ -58,7 +61,13 @@ static enum err begin_row(struct labels *labels)
     if (labels->columns.rows >= BATCH_ROWS ||
         (labels->columns.rows % 256 == 255 && columns_bytes(&labels->columns) >= BATCH_BYTES))
         err = flush(labels);
-    return err == ERR_OK ? columns_row(&labels->columns) : err;
+    if (err == ERR_OK)
+        err = columns_row(&labels->columns);
+    if (err != ERR_OK || !labels->tells_table)
+        return err;
+    err = columns_column(&labels->columns, (struct slice){"table", 5}, COLUMN_FIELD, FIELD_STRING,
+                         &at);
+    return err == ERR_OK ? columns_set_string(&labels->columns, at, table, strlen(table)) : err;
 }
 
 static enum err put_tag(struct labels *labels, struct slice name, struct slice value)
@@ -223,7 +232,7 @@ static enum err gather_texts(struct labels *labels)
 
         while (at < labels->match.count && labels->match.ids[at] < end)
             at++;
-        if (parts[i].run != NULL)
+        if (parts[i].run != NULL && at > first)
             err = add_run(labels, parts[i].run, labels->match.ids + first, at - first);
         for (; parts[i].run == NULL && first < at && err == ERR_OK; first++)
             err = add_key(labels, labels->match.ids[first]);
@@ -308,6 +317,35 @@ static enum err find_living(const struct labels *labels, bool *living)
     return err;
 }
 
+/* Answer for one table what is asked of all. */
+static enum err put_lists(struct labels *labels, struct slice table)
+{
+    const struct query *of_all = labels->query;
+    struct query query = *of_all;
+    char name[NAME_SIZE_MAX + 1];
+    enum err err;
+
+    memcpy(name, table.data, table.size);
+    name[table.size] = '\0';
+    query.table = name;
+    labels->query = &query;
+    err = put_matching(labels);
+    if (err == ERR_OK && query.about == QUERY_SERIES)
+        err = flush(labels); /* The next table has other tags. */
+    labels->query = of_all;
+    labels->texts = (struct key_map){0};
+    block_arena_reset(&labels->arena);
+    scan_match_fini(&labels->match);
+    return err;
+}
+
+static enum err put_table(struct labels *labels, struct slice table)
+{
+    enum err err = begin_row(labels);
+
+    return err == ERR_OK ? put_tag(labels, (struct slice){"table", 5}, table) : err;
+}
+
 static enum err put_tables(struct labels *labels)
 {
     struct slice database = {labels->query->database, strlen(labels->query->database)};
@@ -331,9 +369,8 @@ static enum err put_tables(struct labels *labels)
         if (err != ERR_OK || !slice_equal(parts.database, database) ||
             (living != NULL && !living[table]))
             continue;
-        err = begin_row(labels);
-        if (err == ERR_OK)
-            err = put_tag(labels, (struct slice){"table", 5}, shown_name(parts.table, room));
+        parts.table = shown_name(parts.table, room);
+        err = labels->tells_table ? put_lists(labels, parts.table) : put_table(labels, parts.table);
     }
     free(living);
     return err;
@@ -353,12 +390,13 @@ enum err scan_labels(const struct snapshot *snapshot, const struct query *query,
         .arg = arg,
         .bytes_left = limits->result_bytes,
         .rows_left = query->limit > 0 ? query->limit : UINT64_MAX,
+        .tells_table = query->about != QUERY_TABLES && query->table[0] == '\0',
     };
     enum err err;
 
     if (query->about == QUERY_VALUES && query->field_count != 1)
         return err_set(ERR_INVALID, "values of %u labels: name one", query->field_count);
-    if (query->about == QUERY_TABLES)
+    if (query->about == QUERY_TABLES || labels.tells_table)
         err = put_tables(&labels);
     else
         err = put_matching(&labels);

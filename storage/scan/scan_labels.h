@@ -6,6 +6,8 @@
  *     QUERY_VALUES   a row for each value of their label query->fields[0]: that tag
  *     QUERY_TABLES   a row for each table of the database: tag "table"
  *
+ * If the query names no table, the first three are those of each table, with the field "table".
+ *
  * Without conditions, labels and values are read from the lists that each run has. Several shards
  * may return the same row: the caller removes duplicates.
  *
@@ -17,7 +19,7 @@
 #include "storage/scan/scan.h"
 
 /**
- * Batches have tag columns only. The times of the query are ignored.
+ * The times of the query are ignored.
  *
  * Errors  ERR_LIMIT: labels or values over limits->memory_bytes, or over result_bytes; ERR_CORRUPT,
  *         ERR_NO_MEMORY, ERR_CANCELED, ERR_TIMEOUT; those of `batch`

@@ -289,17 +289,48 @@ static bool take_block(struct scan_last *last, const struct snapshot_source *sou
     return true;
 }
 
+/* NULL: no value was found yet. */
+static const struct scan_last_cell *cell_at(const struct scan_last *last, uint32_t column,
+                                            uint32_t slot)
+{
+    const struct scan_last_cell *cells =
+        column < last->column_capacity ? last->cells[column] : NULL;
+
+    return cells != NULL && cells[slot].source != NULL ? &cells[slot] : NULL;
+}
+
+/* Whether a group of a segment may have a newer value for one of its series. So a series that fell
+ * silent long ago does not make the scan read the past of all others. */
+static bool may_be_newer(const struct scan_last *last, const struct snapshot_source *source)
+{
+    const uint32_t *ids = last->decode->match->ids + last->decode->region.lo;
+    uint32_t columns = last->decode->query->field_count;
+
+    for (uint32_t slot = scan_match_lower_bound(ids, last->slots, source->series_min);
+         slot < last->slots && ids[slot] <= source->series_max; slot++) {
+        if (columns == 0)
+            return true;
+        for (uint32_t column = 0; column < columns; column++) {
+            const struct scan_last_cell *cell = cell_at(last, column, slot);
+
+            if (cell == NULL || cell->time_ns < source->time_max_ns)
+                return true;
+        }
+    }
+    return false;
+}
+
 static bool needs_source(void *arg, const struct scan_decode *decode,
                          const struct snapshot_source *source)
 {
     struct scan_last *last = arg;
     struct block_view view;
 
-    if (last->slots > FEW)
-        return true;
-    if (source->time_max_ns <= last->known_ns)
+    if (last->known_ns > INT64_MIN && source->time_max_ns <= last->known_ns)
         return false;
     if (source->entry == NULL)
+        return may_be_newer(last, source);
+    if (last->slots > FEW)
         return true;
     view = block_view_again(source->entry->bytes + source->offset, source->size);
     return block_view_may_have(&view, decode->match->ids + decode->region.lo, last->slots) &&
@@ -313,8 +344,11 @@ static enum err take_some(void *arg, struct scan_decode *decode)
     struct scan_last *last = arg;
     enum err err = take_section(last, decode);
 
-    if (err == ERR_OK && last->slots <= FEW && decode->kept > 0)
+    last->rows += decode->kept;
+    if (err == ERR_OK && last->rows >= (last->slots <= FEW ? 1 : last->slots)) {
         last->known_ns = oldest_known(last);
+        last->rows = 0;
+    }
     return err;
 }
 
@@ -369,24 +403,27 @@ enum err scan_last_run(const struct scan_last *last, scan_merge_cb take, void *a
     return err;
 }
 
+bool scan_last_value(const struct scan_last *last, uint32_t column, uint32_t slot,
+                     struct last_value *ret_value)
+{
+    const struct scan_last_cell *cell = cell_at(last, column, slot);
+
+    if (cell == NULL)
+        return false;
+    *ret_value = (struct last_value){
+        .time_ns = cell->time_ns, .type = last->decode->columns[column].type, .bits = cell->bits};
+    if (ret_value->type == FIELD_STRING)
+        ret_value->text = (struct slice){cell->text, (size_t)(cell->bits >> 32)};
+    return true;
+}
+
 void scan_last_tell(const struct scan_last *last, struct last_found *found)
 {
     const uint32_t *ids = last->decode->match->ids + last->decode->region.lo;
+    struct last_value value;
 
-    for (uint32_t column = 0; column < last->column_capacity && !found->failed; column++) {
-        const struct scan_last_cell *cells = last->cells[column];
-        const struct scan_column *field = &last->decode->columns[column];
-
-        for (uint32_t slot = 0; cells != NULL && slot < last->slots; slot++) {
-            const struct scan_last_cell *cell = &cells[slot];
-            struct last_value value = {
-                .time_ns = cell->time_ns, .type = field->type, .bits = cell->bits};
-
-            if (cell->source == NULL)
-                continue;
-            if (field->type == FIELD_STRING)
-                value.text = (struct slice){cell->text, (size_t)(cell->bits >> 32)};
-            last_found_add(found, ids[slot], field->name, &value);
-        }
-    }
+    for (uint32_t column = 0; column < last->column_capacity && !found->failed; column++)
+        for (uint32_t slot = 0; slot < last->slots; slot++)
+            if (scan_last_value(last, column, slot, &value))
+                last_found_add(found, ids[slot], last->decode->columns[column].name, &value);
 }

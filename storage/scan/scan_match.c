@@ -8,6 +8,7 @@
 #include "storage/catalog/catalog_match.h"
 #include "storage/catalog/catalog_run.h"
 #include "storage/catalog/label_index.h"
+#include "storage/scan/scan_filter.h"
 
 /* How many series are done between two looks at the clock: about half a millisecond. */
 enum { SERIES_A_CHECK = 4096 };
@@ -261,6 +262,30 @@ static void keep_page(struct scan_match *match, const struct query_page *page)
     match->count = kept;
 }
 
+static enum err keep_passing(struct finder *finder, struct slice program)
+{
+    struct scan_match *match = &finder->match;
+    uint32_t kept = 0, fields = 0;
+    enum err err = scan_filter_new(program, finder->limits, &match->filter);
+
+    if (err != ERR_OK)
+        return err;
+    for (uint32_t i = 0; i < match->count && err == ERR_OK; i++) {
+        enum scan_filter_rows rows = SCAN_FILTER_NONE;
+
+        err = scan_filter_series(match->filter, finder->view, match->ids[i], &rows);
+        if (rows != SCAN_FILTER_NONE)
+            match->ids[kept++] = match->ids[i];
+    }
+    match->count = kept;
+    (void)scan_filter_fields(match->filter, &fields);
+    if (fields == 0) {
+        scan_filter_free(match->filter);
+        match->filter = NULL;
+    }
+    return err;
+}
+
 enum err scan_match_find(const struct catalog_view *view, const struct query *query,
                          const struct scan_limits *limits, struct scan_match *ret_match)
 {
@@ -271,18 +296,36 @@ enum err scan_match_find(const struct catalog_view *view, const struct query *qu
         err = take_all(&finder);
     else if (err == ERR_OK && scan_match_table(view, query, &finder.match.table))
         err = is_narrow(query) ? find_page(&finder, &query->page) : find(&finder, query);
+    if (err == ERR_OK && query != NULL && query->page.on)
+        keep_page(&finder.match, &query->page);
+    if (err == ERR_OK && query != NULL && query->filter.size > 0)
+        err = keep_passing(&finder, query->filter);
     if (err != ERR_OK) {
         scan_match_fini(&finder.match);
         return err;
     }
-    if (query != NULL && query->page.on)
-        keep_page(&finder.match, &query->page);
     *ret_match = finder.match;
     return ERR_OK;
 }
 
 void scan_match_fini(struct scan_match *match)
 {
+    scan_filter_free(match->filter);
     free(match->ids);
     *match = (struct scan_match){0};
+}
+
+uint32_t scan_match_lower_bound(const uint32_t *ids, uint32_t count, uint32_t id)
+{
+    uint32_t low = 0;
+
+    while (count > low) {
+        uint32_t middle = low + (count - low) / 2;
+
+        if (ids[middle] < id)
+            low = middle + 1;
+        else
+            count = middle;
+    }
+    return low;
 }

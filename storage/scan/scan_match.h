@@ -10,16 +10,19 @@
 #include "storage/query/query.h"
 #include "storage/scan/scan.h"
 
+struct scan_filter;
+
 struct scan_match {
     uint32_t *ids;  /* Owned: ascending. They are not counted against the scan's memory_bytes. */
     uint32_t count; /* Series that match. */
     uint32_t table; /* Number of the query's table. CATALOG_NONE: no such table, or no query. */
+    struct scan_filter *filter; /* Owned: the query's, if it names fields. Else NULL. */
 };
 
 /**
  * Find the series of the query's table whose tags satisfy all conditions. A tag that a series does
  * not have counts as "". A query for a page matches only the series of that page. NULL matches all
- * series of all tables.
+ * series of all tables. Series of which no row can pass the filter are left out.
  *
  * Errors  ERR_NO_MEMORY; ERR_CANCELED, ERR_TIMEOUT (limits)
  * Thread  the scan's
@@ -31,5 +34,8 @@ void scan_match_fini(struct scan_match *match);
 /** Find the number of the query's table. False: it is not in this shard. */
 bool scan_match_table(const struct catalog_view *view, const struct query *query,
                       uint32_t *ret_table);
+
+/** The place of the first id that is not below `id`. The ids ascend. */
+uint32_t scan_match_lower_bound(const uint32_t *ids, uint32_t count, uint32_t id);
 
 #endif

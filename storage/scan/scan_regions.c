@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/scan/scan_sieve.h"
 
 /* A split takes one region off the stack and puts two on. Series can be halved 32 times, times 64
  * times. */
@@ -236,10 +237,26 @@ static enum err collect_region(struct scan_regions *regions, const struct scan_r
     return err;
 }
 
+struct sifted {
+    const struct scan_decode *decode;
+    scan_merge_cb take;
+    void *arg;
+};
+
+static enum err sift(void *arg, uint32_t id, const struct scan_chunk *chunk, uint32_t start,
+                     uint32_t rows)
+{
+    const struct sifted *to = arg;
+
+    return scan_sieve(to->decode, to->take, to->arg, id, chunk, start, rows);
+}
+
 enum err scan_regions_collect(struct scan_regions *regions, const struct scan_region *region,
                               scan_merge_cb take, void *arg, enum scan_fit *ret_fit)
 {
-    return collect_region(regions, region, take, arg, NULL, ret_fit);
+    struct sifted to = {&regions->decode, take, arg};
+
+    return collect_region(regions, region, sift, &to, NULL, ret_fit);
 }
 
 /* Ignore merged rows: scan_regions_find_twice() only needs `twice`. */

@@ -3,6 +3,8 @@
 #include <inttypes.h>
 #include <stdint.h>
 
+#include "storage/scan/scan_sieve.h"
+
 void scan_stream_init(struct scan_stream *stream, scan_merge_cb take, void *arg)
 {
     *stream = (struct scan_stream){.take = take, .arg = arg};
@@ -17,7 +19,7 @@ void scan_stream_fini(struct scan_stream *stream)
 /* The most memory that a decoded chunk takes. */
 static uint64_t chunk_bytes(const struct scan_decode *decode, uint32_t fields)
 {
-    uint32_t listed = decode->query->field_count;
+    uint32_t listed = decode->query->field_count + decode->hidden_count;
 
     if (listed > 0 && listed < fields)
         fields = listed;
@@ -103,8 +105,9 @@ static enum err hand_out(void *arg, struct scan_decode *decode)
     for (uint32_t i = 0; i < decode->run_count && err == ERR_OK; i++) {
         const struct scan_run *run = &decode->runs[i];
 
-        err = stream->take(stream->arg, decode->match->ids[decode->region.lo + run->slot],
-                           stream->chunk, run->start, run->rows);
+        err = scan_sieve(decode, stream->take, stream->arg,
+                         decode->match->ids[decode->region.lo + run->slot], stream->chunk,
+                         run->start, run->rows);
     }
     for (uint32_t i = 0; i < stream->chunk->field_count; i++)
         stream->chunk->fields[i].text = NULL;

@@ -112,7 +112,7 @@ static const char *tag_of(const struct world_series *series, const char *name)
 
 /* Patterns of the tests are also POSIX ones. The last few stay compiled: one is asked for with each
  * value of each series. */
-static bool matches(const char *value, const char *pattern)
+static bool matches(const char *value, const char *pattern, bool anywhere)
 {
     enum { KEPT = 8 };
     static struct {
@@ -123,7 +123,7 @@ static bool matches(const char *value, const char *pattern)
     char whole[256];
     uint32_t at = 0;
 
-    (void)snprintf(whole, sizeof whole, "^(%s)$", pattern);
+    (void)snprintf(whole, sizeof whole, anywhere ? "(%s)" : "^(%s)$", pattern);
     while (at < KEPT && strcmp(kept[at].whole, whole) != 0)
         at++;
     if (at == KEPT) {
@@ -143,10 +143,11 @@ bool world_matches(const struct world_series *series, const struct query *query)
     for (uint32_t i = 0; i < query->where_count; i++) {
         const struct query_match *match = &query->where[i];
         const char *value = tag_of(series, match->name);
-        bool is_pattern = match->op == QUERY_MATCHES || match->op == QUERY_NOT_MATCHES;
-        bool holds = is_pattern ? matches(value, match->value) : strcmp(value, match->value) == 0;
+        bool is_pattern = match->op >= QUERY_MATCHES;
+        bool holds = is_pattern ? matches(value, match->value, match->op >= QUERY_FINDS)
+                                : strcmp(value, match->value) == 0;
 
-        if (holds == (match->op == QUERY_NOT_EQUAL || match->op == QUERY_NOT_MATCHES))
+        if (holds == (match->op % 2 == 1))
             return false;
     }
     return true;

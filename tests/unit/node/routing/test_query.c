@@ -12,6 +12,7 @@
 #include "node/routing/router.h"
 #include "node/shard/shard.h"
 #include "node/worker/memory.h"
+#include "storage/aggregate/aggregate.h"
 #include "storage/base/buf.h"
 #include "storage/query/columns.h"
 
@@ -36,6 +37,15 @@ bool shard_is_damaged_everywhere(const struct node *node, uint32_t group)
     (void)node;
     cr_assert_geq(group, 1);
     return damaged_everywhere;
+}
+
+static struct pool_job *pooled; /* Given to the pool, and not run. */
+
+void worker_pool(struct worker *worker, struct pool_job *job)
+{
+    (void)worker;
+    cr_assert_null(pooled);
+    pooled = job;
 }
 
 void shard_scan_tick(struct worker *worker)
@@ -492,4 +502,68 @@ Test(query, a_large_aggregate_asks_again_when_it_has_memory)
     cr_assert_eq(end_count, 1);
     cr_assert_eq(end.code, ERR_OK);
     cr_assert_eq(memory_used(BUDGET_AGGREGATES), 0);
+}
+
+/* ---- Merging ------------------------------------------------------------------------------- */
+
+/* Answer with a count in each of so many windows, less `cut` bytes. */
+static void answer_counts(uint32_t windows, size_t cut)
+{
+    struct query_request *request = take(0);
+    struct aggregate_cell one = {.count = 1};
+    struct aggregate *aggregate;
+    struct bytes bytes = {0};
+    uint32_t group, field;
+
+    cr_assert_eq(aggregate_new(request->query, UINT64_MAX, &aggregate), ERR_OK);
+    cr_assert_eq(aggregate_group(aggregate, NULL, &group), ERR_OK);
+    cr_assert_eq(aggregate_field(aggregate, (struct slice){"v", 1}, FIELD_INT, &field), ERR_OK);
+    for (uint32_t i = 0; i < windows; i++)
+        cr_assert_eq(aggregate_part(aggregate, group, i, field, &one), ERR_OK);
+    aggregate_encode(aggregate, &bytes);
+    aggregate_free(aggregate);
+    bytes.size -= cut;
+    request->parts = malloc(sizeof *request->parts);
+    request->parts[request->part_count++] = (struct query_part){buf_from(&bytes), true};
+    bytes_fini(&bytes);
+    end_request(request, ERR_OK);
+}
+
+Test(query, merges_large_aggregates_in_the_pool_and_outlives_that_work)
+{
+    static const struct {
+        uint32_t windows, cut;
+        bool abandoned;
+        unsigned jobs, rows;
+    } cases[] = {{9, 0, false, 0, 9},
+                 {4000, 0, false, 2, 4000},
+                 {4000, 1, false, 1, 0},
+                 {4000, 0, true, 1, 0}};
+    struct message_query message = plain();
+
+    message.query.agg = QUERY_COUNT;
+    message.query.every_ns = 1;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        unsigned jobs = 0;
+
+        batch_rows = end_count = 0;
+        start_good(message);
+        while (held_count > 0)
+            answer_counts(cases[i].windows, cases[i].cut);
+        if (cases[i].abandoned)
+            query_abandon(run);
+        for (; pooled != NULL; jobs++) {
+            struct pool_job *job = pooled;
+
+            tick(1);
+            cr_assert_eq(worker.query_count, 1);
+            pooled = NULL;
+            job->run(job);
+            job->done(job);
+        }
+        cr_assert_eq(jobs, cases[i].jobs);
+        cr_assert_eq(batch_rows, cases[i].rows);
+        cr_assert_eq(end_count, !cases[i].abandoned);
+        cr_assert(cases[i].abandoned || end.code == (cases[i].cut > 0 ? ERR_INVALID : ERR_OK));
+    }
 }

@@ -64,7 +64,7 @@ static double sum_otherwise(uint64_t *chance, uint64_t *bits, uint32_t count)
     }
     for (uint32_t at = 0, some; at < count; at += some) {
         struct aggregate_sum part = {0}, read;
-        struct aggregate_bins room;
+        union aggregate_room room;
         struct bytes bytes = {0};
         struct reader reader;
 
@@ -169,7 +169,7 @@ Test(aggregate_sum, finds_one_form_for_a_column_or_says_no)
 Test(aggregate_sum, takes_no_nonsense)
 {
     struct aggregate_sum sum = {.decimals = (int128)INT64_MAX << 63}, more = sum;
-    struct aggregate_bins room;
+    union aggregate_room room;
     uint8_t bytes[17] = {0};
     struct reader reader;
     uint64_t memory = 0;

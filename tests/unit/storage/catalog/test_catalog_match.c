@@ -69,6 +69,8 @@ static void ask(const struct catalog_view *keys, const struct catalog_view *run)
             where->op = (uint32_t)seed_below(&chance, QUERY_OP_END);
             where->value = where->op < QUERY_MATCHES ? values[seed_below(&chance, 5)]
                                                      : patterns[seed_below(&chance, 9)];
+            if (where->op >= QUERY_FINDS && where->value[0] == '\xff') /* No character. */
+                where->value = "^host-0001?.*7";
         }
         expect_same(keys, run, &query);
     }

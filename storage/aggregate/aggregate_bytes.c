@@ -1,0 +1,207 @@
+/*
+ * aggregate_bytes.c - an aggregate on its way from a shard to the node that asked.
+ *
+ *     u8 agg | i64 every | varint tags
+ *     varint groups | for each: a string for each tag
+ *     varint rows   | for each: varint group, i64 window
+ *     varint fields | for each: string name, u8 type, varint cells
+ *                               for each: varint row - (last row + 1), cell
+ *
+ * With `but`, a group has a name and a value for each tag, then an empty name.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "storage/aggregate/aggregate_table.h"
+
+/* The aggregate whose bytes the cells have. */
+static enum query_agg form_of(const struct aggregate *aggregate)
+{
+    return aggregate->query->times ? QUERY_FIRST : aggregate->agg;
+}
+
+static void encode_field(const struct aggregate *aggregate, const struct aggregate_field *field,
+                         struct bytes *out)
+{
+    uint32_t cells = 0, next = 0;
+
+    for (uint32_t row = 0; row < field->count; row++)
+        cells += field->cells[row].count > 0;
+    bytes_put_string(out, field->name, field->name_size);
+    bytes_put_u8(out, (uint8_t)field->type);
+    bytes_put_varint(out, cells);
+    for (uint32_t row = 0; row < field->count; row++) {
+        if (field->cells[row].count == 0)
+            continue;
+        bytes_put_varint(out, row - next);
+        aggregate_cell_put(form_of(aggregate), field->type, &field->cells[row], out);
+        next = row + 1;
+    }
+}
+
+void aggregate_encode(const struct aggregate *aggregate, struct bytes *out)
+{
+    bytes_put_u8(out, (uint8_t)aggregate->agg);
+    bytes_put_u64(out, (uint64_t)aggregate->query->every_ns);
+    bytes_put_varint(out, aggregate->query->group_count);
+    bytes_put_varint(out, aggregate->groups.count);
+    for (uint32_t i = 0; i < aggregate->groups.count; i++)
+        bytes_put(out, aggregate->groups.keys[i].data, aggregate->groups.keys[i].size);
+    bytes_put_varint(out, aggregate->row_count);
+    for (uint32_t i = 0; i < aggregate->row_count; i++) {
+        bytes_put_varint(out, aggregate->rows[i].group);
+        bytes_put_u64(out, (uint64_t)aggregate->rows[i].window);
+    }
+    bytes_put_varint(out, aggregate->field_count);
+    for (uint32_t i = 0; i < aggregate->field_count; i++)
+        encode_field(aggregate, &aggregate->fields[i], out);
+}
+
+static enum err malformed(const char *part)
+{
+    return err_set(ERR_INVALID, "part of an aggregate: its %s are cut short or out of range", part);
+}
+
+/* Read a count of things that take at least `size` bytes each. If fewer bytes follow, the count is
+ * damaged. */
+static uint32_t get_count(struct reader *r, size_t size)
+{
+    uint64_t count = reader_varint(r);
+
+    if (count > AGGREGATE_TABLE_MAX || count > reader_left(r) / size)
+        r->bad = true;
+    return r->bad ? 0 : (uint32_t)count;
+}
+
+static enum err merge_values(struct aggregate *aggregate, struct reader *r, uint32_t *ret_group)
+{
+    struct slice values[QUERY_TAGS_MAX];
+
+    for (uint32_t tag = 0; tag < aggregate->query->group_count; tag++)
+        values[tag].data = reader_string(r, NAME_SIZE_MAX, &values[tag].size);
+    return r->bad ? malformed("groups") : aggregate_group(aggregate, values, ret_group);
+}
+
+static enum err merge_tags(struct aggregate *aggregate, struct reader *r, uint32_t *ret_group)
+{
+    struct key_parts series;
+    struct tag tag;
+
+    for (series.tag_count = 0; aggregate_table_next_tag(r, &tag); series.tag_count++) {
+        if (series.tag_count == TAG_COUNT_MAX)
+            return malformed("groups");
+        series.tags[series.tag_count] = tag;
+    }
+    return r->bad ? malformed("groups") : aggregate_series(aggregate, &series, ret_group);
+}
+
+/* Read the groups. `map` gets the number that each of them has here. */
+static enum err merge_groups(struct aggregate *aggregate, struct reader *r, uint32_t *map,
+                             uint32_t groups)
+{
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < groups && err == ERR_OK; i++)
+        err = aggregate->query->but ? merge_tags(aggregate, r, &map[i])
+                                    : merge_values(aggregate, r, &map[i]);
+    return err;
+}
+
+/* Read the rows. `map` gets the number that each of them has here. */
+static enum err merge_rows(struct aggregate *aggregate, struct reader *r, const uint32_t *groups,
+                           uint32_t group_count, uint32_t *map, uint32_t rows)
+{
+    for (uint32_t i = 0; i < rows; i++) {
+        uint64_t group = reader_varint(r);
+        int64_t window = (int64_t)reader_u64(r), last_ns;
+        enum err err;
+
+        if (r->bad || group >= group_count ||
+            aggregate_table_window(aggregate, window, &last_ns) != window)
+            return malformed("windows");
+        err = aggregate_table_find(aggregate, window, groups[group], &map[i]);
+        if (err != ERR_OK)
+            return err;
+    }
+    return ERR_OK;
+}
+
+static enum err merge_field(struct aggregate *aggregate, struct reader *r, const uint32_t *rows,
+                            uint32_t row_count)
+{
+    struct slice name;
+    unsigned type;
+    uint32_t field, cells;
+    uint64_t row = 0;
+    enum err err;
+
+    name.data = reader_string(r, NAME_SIZE_MAX, &name.size);
+    type = reader_u8(r);
+    cells = get_count(r, 2);
+    if (r->bad || type == 0 || type >= FIELD_TYPE_END ||
+        !aggregate_cell_takes(aggregate->agg, (enum field_type)type))
+        return malformed("fields");
+    err = aggregate_field(aggregate, name, (enum field_type)type, &field);
+    for (uint32_t i = 0; i < cells && err == ERR_OK; i++, row++) {
+        struct aggregate_cell cell;
+        union aggregate_room room;
+        uint64_t gap = reader_varint(r);
+
+        aggregate_cell_get(form_of(aggregate), (enum field_type)type, r, &room, &cell);
+        if (r->bad || gap >= row_count || row + gap >= row_count)
+            return malformed("cells");
+        row += gap;
+        err = aggregate_table_combine(aggregate, field, rows[row], &cell);
+    }
+    return err;
+}
+
+static enum err merge_fields(struct aggregate *aggregate, struct reader *r, const uint32_t *rows,
+                             uint32_t row_count)
+{
+    uint32_t fields = get_count(r, 3);
+
+    for (uint32_t i = 0; i < fields; i++) {
+        enum err err = merge_field(aggregate, r, rows, row_count);
+
+        if (err != ERR_OK)
+            return err;
+    }
+    return reader_done(r) ? ERR_OK : malformed("fields");
+}
+
+enum err aggregate_merge(struct aggregate *aggregate, const void *bytes, size_t size)
+{
+    const struct query *query = aggregate->query;
+    struct reader r = reader_on(bytes, size);
+    unsigned agg = reader_u8(&r);
+    int64_t every_ns = (int64_t)reader_u64(&r);
+    uint64_t tags = reader_varint(&r);
+    uint32_t group_count, row_count, *groups = NULL, *rows = NULL;
+    enum err err;
+
+    if (r.bad || agg != aggregate->agg || every_ns != query->every_ns || tags != query->group_count)
+        return err_set(ERR_INVALID, "part of an aggregate: it answers another question");
+
+    /* Without tags there is only one group, and it takes no bytes. */
+    tags = query->but ? 1 : tags;
+    group_count = tags > 0 ? get_count(&r, (size_t)tags) : (uint32_t)reader_varint(&r);
+    if (r.bad || (tags == 0 && group_count > 1))
+        return malformed("groups");
+    groups = malloc(sizeof *groups * ((size_t)group_count + 1));
+    err = groups == NULL ? err_set(ERR_NO_MEMORY, "aggregate: no memory to merge")
+                         : merge_groups(aggregate, &r, groups, group_count);
+    if (err != ERR_OK)
+        goto free_groups;
+
+    row_count = get_count(&r, 9);
+    rows = malloc(sizeof *rows * ((size_t)row_count + 1));
+    err = rows == NULL ? err_set(ERR_NO_MEMORY, "aggregate: no memory to merge")
+                       : merge_rows(aggregate, &r, groups, group_count, rows, row_count);
+    if (err == ERR_OK)
+        err = merge_fields(aggregate, &r, rows, row_count);
+    free(rows);
+free_groups:
+    free(groups);
+    return err;
+}

@@ -1,0 +1,41 @@
+/*
+ * scan_filter.h - run a row filter (row_filter.h): first for a series, then for its rows.
+ *
+ *     host = 'a' OR usage > 90   --series of a-->  true
+ *                                --series of b-->  false OR usage > 90   --row-->  true, false
+ *
+ * What depends on tags alone is computed once for a series. The clock is read as the work adds up,
+ * so that no filter outlasts its query.
+ *
+ * Thread   The scan's.
+ */
+#ifndef STORAGE_SCAN_SCAN_FILTER_H
+#define STORAGE_SCAN_SCAN_FILTER_H
+
+#include "storage/catalog/catalog.h"
+#include "storage/query/scan_limits.h"
+#include "storage/scan/scan_value.h"
+
+struct scan_filter;
+
+enum scan_filter_rows { SCAN_FILTER_NONE, SCAN_FILTER_SOME, SCAN_FILTER_ALL };
+
+/** `program` is untrusted. It and `limits` are borrowed until scan_filter_free(). The errors of
+ * row_filter_check() and pattern_new(); ERR_LIMIT: more than QUERY_FIELDS_MAX fields. */
+MUST_CHECK enum err scan_filter_new(struct slice program, const struct scan_limits *limits,
+                                    struct scan_filter **ret_filter);
+void scan_filter_free(struct scan_filter *filter); /* NULL is allowed. */
+
+/** The fields that it names, each once and with a NUL behind it. Borrowed. */
+const struct slice *scan_filter_fields(const struct scan_filter *filter, uint32_t *ret_count);
+
+/** Go to a series, and say which of its rows pass. ERR_CORRUPT; the errors of pattern_test() and
+ * scan_check(). */
+MUST_CHECK enum err scan_filter_series(struct scan_filter *filter, const struct catalog_view *view,
+                                       uint32_t id, enum scan_filter_rows *ret_rows);
+
+/** Whether a row of that series passes. `fields` has a value for each of scan_filter_fields(). */
+MUST_CHECK enum err scan_filter_row(struct scan_filter *filter, const struct scan_value *fields,
+                                    bool *ret_passes);
+
+#endif

@@ -1,0 +1,35 @@
+/*
+ * scan_value.h - the values of a row filter, and what its steps make of them (row_filter.h).
+ *
+ * Thread   Any.
+ */
+#ifndef STORAGE_SCAN_SCAN_VALUE_H
+#define STORAGE_SCAN_SCAN_VALUE_H
+
+#include "storage/query/row_filter.h"
+
+struct scan_value {
+    uint32_t type; /* enum field_type; 0: nothing. */
+    uint32_t size; /* Bytes of `text`. */
+    union {
+        uint64_t bits;
+        double number;
+        const char *text; /* Borrowed. */
+    };
+};
+
+static inline struct scan_value scan_value_bool(bool value)
+{
+    return (struct scan_value){.type = FIELD_BOOL, .bits = value};
+}
+
+static inline bool scan_value_is_true(struct scan_value value)
+{
+    return value.type == FIELD_BOOL && value.bits != 0;
+}
+
+struct scan_value scan_value_abs(struct scan_value value);
+/** The result of a step that takes two values. */
+struct scan_value scan_value_join(enum row_filter_op op, struct scan_value a, struct scan_value b);
+
+#endif
