@@ -55,10 +55,18 @@ MUST_CHECK enum err row_reader_next(struct row_reader *reader, struct job_env *e
                                     enum row_next *ret_next);
 /** Pass over the rest of the current group. */
 void row_reader_skip_group(struct row_reader *reader);
+/** Go on with another limit and direction: at the group that then follows the current one, or,
+ * after ROW_END, from the start. */
+void row_reader_change(struct row_reader *reader, struct job_env *env, uint64_t limit,
+                       bool descending);
 
 /* Of the current row, borrowed until row_reader_next(). `field` is a position in `fields`. */
 int64_t row_reader_time(const struct row_reader *reader);
 struct row_value row_reader_value(const struct row_reader *reader, uint32_t field);
+/** In this type: a number is cast, any other value counts as missing. */
+struct row_value row_reader_value_as(const struct row_reader *reader, uint32_t field,
+                                     unsigned type);
+struct row_value row_reader_tag(struct row_reader *reader, const char *name);
 const struct order_tags *row_reader_tags(struct row_reader *reader);
 
 #endif

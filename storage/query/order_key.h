@@ -16,6 +16,14 @@
 
 enum { ORDER_KEY_MAX = 3 * KEY_SIZE_MAX + 1 }; /* A NUL in a name is shown as three bytes. */
 
+/** The columns of a slice of rows (struct query_slice). */
+enum order_column {
+    ORDER_TIME,
+    ORDER_SERIES, /* Of kind COLUMN_TIME: the number of the slice's first row of the same series. */
+    ORDER_KEY,    /* A tag that only such first rows have. */
+    ORDER_FIELDS, /* From here on. */
+};
+
 struct order_key {
     const char *data; /* Borrowed. */
     uint32_t size;

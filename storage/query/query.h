@@ -99,12 +99,14 @@ struct query_place {
 };
 #define QUERY_PLACE_END UINT32_MAX
 
-/* A page whose raw rows come in order of their groups and times. `limit` is for each group. */
+/* A page whose raw rows come by group, time and series (scan_slice.h). `limit` is for each group. */
 struct query_slice {
     bool on; /* False: the other members are not used. */
     bool descending;
-    uint32_t bytes;    /* How large the slice should be. */
-    const char *after; /* The group at which the slice before ended; NULL or "": there was none. */
+    uint32_t bytes; /* How large the slice may be, as columns. Its last row may go beyond. */
+    /* The row before the slice: the key of its series (order_key.h), NULL or "" if there is none;
+     * its time; and how many rows of its group count against `limit` already. */
+    const char *after;
     int64_t after_ns;
     uint64_t after_count;
 };

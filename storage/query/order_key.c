@@ -1,0 +1,119 @@
+#include "storage/query/order_key.h"
+
+#include "storage/base/shown_name.h"
+
+enum { GROUP_END = 1, VALUE_END = 2, ESCAPE = 3, ESCAPED = 4, NAME_END = 255 };
+
+/* ---- Writing ------------------------------------------------------------------------------- */
+
+static char *put_text(char *out, struct slice text, uint8_t flip, uint8_t end)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t byte = (uint8_t)text.data[i] ^ flip;
+
+        if (byte < ESCAPED) {
+            *out++ = ESCAPE;
+            byte += ESCAPED;
+        }
+        *out++ = (char)byte;
+    }
+    *out++ = (char)end;
+    return out;
+}
+
+static char *put_tag(char *out, const struct tag *tag)
+{
+    char room[NAME_SIZE_MAX];
+
+    out = put_text(out, shown_name(tag->name, room), UINT8_MAX, NAME_END);
+    return put_text(out, tag->value, 0, VALUE_END);
+}
+
+static bool is_of_group(const struct tag *tag, const struct query *query)
+{
+    bool named = false;
+
+    for (uint32_t i = 0; i < query->group_count && !named; i++) {
+        const char *name = query->group_by[i];
+
+        named = shown_name_is(tag->name, (struct slice){name, strlen(name)});
+    }
+    return named != query->but && tag->value.size > 0;
+}
+
+struct order_key order_key_write(const struct key_parts *parts, const struct query *query,
+                                 char room[ORDER_KEY_MAX])
+{
+    const struct tag *others[TAG_COUNT_MAX];
+    uint32_t other_count = 0, group_size;
+    char *out = room;
+
+    for (size_t i = 0; i < parts->tag_count; i++) {
+        if (is_of_group(&parts->tags[i], query))
+            out = put_tag(out, &parts->tags[i]);
+        else
+            others[other_count++] = &parts->tags[i];
+    }
+    group_size = (uint32_t)(out - room);
+    *out++ = GROUP_END;
+    for (uint32_t i = 0; i < other_count; i++)
+        out = put_tag(out, others[i]);
+    return (struct order_key){room, (uint32_t)(out - room), group_size};
+}
+
+/* ---- Reading ------------------------------------------------------------------------------- */
+
+struct order_key order_key_of(struct slice bytes)
+{
+    uint32_t size = bytes.size < ORDER_KEY_MAX ? (uint32_t)bytes.size : ORDER_KEY_MAX;
+    const char *end = size > 0 ? memchr(bytes.data, GROUP_END, size) : NULL;
+
+    return (struct order_key){bytes.data, size, end != NULL ? (uint32_t)(end - bytes.data) : size};
+}
+
+/* Read from *at on, and go behind `end`. The text gets the same place in `room` as in the key. */
+static struct slice get_text(struct order_key key, uint32_t *at, uint8_t flip, uint8_t end,
+                             char *room)
+{
+    char *out = room + *at;
+    uint32_t next = *at;
+    size_t size = 0;
+
+    while (next < key.size) {
+        uint8_t byte = (uint8_t)key.data[next++];
+
+        if (byte == end)
+            break;
+        if (byte == ESCAPE && next < key.size)
+            byte = (uint8_t)(key.data[next++] - ESCAPED);
+        out[size++] = (char)(byte ^ flip);
+    }
+    *at = next;
+    return (struct slice){out, size};
+}
+
+void order_key_read(struct order_key key, struct order_tags *ret_tags)
+{
+    ret_tags->count = ret_tags->group_count = 0;
+    for (uint32_t at = 0; at < key.size && ret_tags->count < TAG_COUNT_MAX;) {
+        struct tag *tag = &ret_tags->tags[ret_tags->count];
+
+        if (at == key.group_size) {
+            at++;
+            continue;
+        }
+        ret_tags->count++;
+        ret_tags->group_count += at < key.group_size;
+        tag->name = get_text(key, &at, UINT8_MAX, NAME_END, ret_tags->text);
+        tag->value = get_text(key, &at, 0, VALUE_END, ret_tags->text);
+    }
+}
+
+struct slice order_key_tag(const struct order_tags *tags, struct slice name)
+{
+    for (uint32_t i = 0; i < tags->count; i++) {
+        if (slice_equal_short(tags->tags[i].name, name))
+            return tags->tags[i].value;
+    }
+    return (struct slice){"", 0};
+}

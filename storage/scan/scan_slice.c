@@ -1,0 +1,403 @@
+#include "storage/scan/scan_slice.h"
+
+#include <stdlib.h>
+
+#include "storage/scan/scan_pick.h"
+#include "storage/scan/scan_regions.h"
+
+enum {
+    SLICE_BYTES_MAX = 8 << 20,
+    /* Rows of one region narrow the time of the next, so regions are not as large as could be. */
+    REGION_BYTES_MAX = 64 << 20,
+    ROUND_FIRST = 8192, /* Series. */
+    ROUND_GROWS = 8,
+    BATCH_GROWS = 32, /* At most. */
+    WINDOW_GROWS = 4,
+};
+
+/* The rows that a source is guessed to have of a batch, as if they were spread evenly. */
+struct span {
+    struct scan_ticks ticks;
+    double rows;
+};
+
+struct slicer {
+    struct scan_limits limits;
+    struct scan_regions regions; /* Its match is the series that are being read. */
+    struct scan_match all;
+    struct scan_ticks asked; /* Of the query, as far as there are sources. */
+    struct span *spans;      /* Owned: with room for all sources. */
+    uint32_t span_count;
+    /* If the series that are being read are of one group, none is before this key. Else NULL. */
+    const struct order_key *least;
+    struct scan_pick pick;
+    struct scan_kept kept;
+};
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* ---- Ticks --------------------------------------------------------------------------------- */
+
+static struct scan_ticks both(struct scan_ticks a, struct scan_ticks b)
+{
+    return (struct scan_ticks){a.first > b.first ? a.first : b.first,
+                               a.last < b.last ? a.last : b.last};
+}
+
+static struct scan_ticks around(struct scan_ticks a, struct scan_ticks b)
+{
+    return (struct scan_ticks){a.first < b.first ? a.first : b.first,
+                               a.last > b.last ? a.last : b.last};
+}
+
+static bool is_empty(struct scan_ticks ticks)
+{
+    return ticks.first > ticks.last;
+}
+
+static double length(struct scan_ticks ticks)
+{
+    return is_empty(ticks) ? 0 : (double)((uint64_t)ticks.last - (uint64_t)ticks.first) + 1;
+}
+
+/* Times as ticks, or the other way round. */
+static struct scan_ticks turn(const struct slicer *slicer, int64_t first, int64_t last)
+{
+    return slicer->kept.direction > 0 ? (struct scan_ticks){first, last}
+                                      : (struct scan_ticks){~last, ~first};
+}
+
+static struct scan_region region_of(const struct slicer *slicer, struct scan_ticks ticks)
+{
+    struct scan_ticks times = turn(slicer, ticks.first, ticks.last);
+
+    return (struct scan_region){
+        .hi = slicer->regions.match.count, .from_ns = times.first, .last_ns = times.last};
+}
+
+/* ---- Windows ------------------------------------------------------------------------------- */
+
+static uint32_t ids_below(const struct scan_match *match, uint64_t id)
+{
+    uint32_t low = 0, high = match->count;
+
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if (match->ids[middle] < id)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* List the sources of the series that are being read. Returns the part of `ticks` around them. */
+static struct scan_ticks find_spans(struct slicer *slicer, struct scan_ticks ticks)
+{
+    const struct scan_decode *decode = &slicer->regions.decode;
+    struct scan_region region = region_of(slicer, ticks);
+    struct scan_ticks found = {INT64_MAX, INT64_MIN};
+
+    slicer->span_count = 0;
+    for (uint32_t i = 0; i < decode->snapshot->source_count; i++) {
+        const struct snapshot_source *source = &decode->snapshot->sources[i];
+        uint64_t end = (uint64_t)source->series_max + 1;
+        struct span *span = &slicer->spans[slicer->span_count];
+        uint32_t series;
+
+        if (!scan_decode_overlaps(decode, &region, source))
+            continue;
+        series = ids_below(decode->match, end) - ids_below(decode->match, source->series_min);
+        if (series == 0)
+            continue;
+        span->ticks = turn(slicer, source->time_min_ns, source->time_max_ns);
+        span->rows = (double)source->rows * series / (double)(end - source->series_min);
+        found = around(found, span->ticks);
+        slicer->span_count++;
+    }
+    return both(found, ticks);
+}
+
+static double guess_rows(const struct slicer *slicer, struct scan_ticks ticks)
+{
+    double rows = 0;
+
+    for (uint32_t i = 0; i < slicer->span_count; i++) {
+        const struct span *span = &slicer->spans[i];
+
+        rows += span->rows * length(both(span->ticks, ticks)) / length(span->ticks);
+    }
+    return rows;
+}
+
+/* The start of `ticks` that should have `rows` rows, and hardly more. */
+static struct scan_ticks choose_window(const struct slicer *slicer, struct scan_ticks ticks,
+                                       double rows)
+{
+    double has = guess_rows(slicer, ticks);
+
+    for (int64_t low = ticks.first; low < ticks.last && has > rows + rows / 16;) {
+        int64_t middle = low + (int64_t)(((uint64_t)ticks.last - (uint64_t)low) / 2);
+        double guess = guess_rows(slicer, (struct scan_ticks){ticks.first, middle});
+
+        if (guess < rows) {
+            low = middle + 1;
+        } else {
+            ticks.last = middle;
+            has = guess;
+        }
+    }
+    return ticks;
+}
+
+static enum err read_region(void *arg, const struct scan_region *whole, enum scan_fit *ret_fit)
+{
+    struct slicer *slicer = arg;
+    struct scan_ticks ticks = turn(slicer, whole->from_ns, whole->last_ns);
+    struct scan_region region;
+
+    if (slicer->least != NULL)
+        ticks = both(ticks, scan_kept_wanted(&slicer->kept, *slicer->least));
+    if (is_empty(ticks))
+        return ERR_OK;
+    region = region_of(slicer, ticks);
+    region.lo = whole->lo;
+    region.hi = whole->hi;
+    return scan_regions_collect(&slicer->regions, &region, scan_kept_add, &slicer->kept, ret_fit);
+}
+
+/* Read about `rows` rows from the start of *left, and take their time off it. */
+static enum err read_window(struct slicer *slicer, struct scan_ticks *left, double rows)
+{
+    struct scan_ticks window;
+    struct scan_region region;
+    enum err err;
+
+    *left = find_spans(slicer, *left);
+    if (is_empty(*left))
+        return ERR_OK;
+    window = choose_window(slicer, *left, rows);
+    region = region_of(slicer, window);
+    err = scan_regions_run_part(&slicer->regions, &region, SCAN_BY_SERIES, read_region, slicer);
+    scan_kept_settle(&slicer->kept);
+    if (window.last == left->last)
+        *left = (struct scan_ticks){INT64_MAX, INT64_MIN};
+    else
+        left->first = window.last + 1;
+    return err;
+}
+
+/* How many rows the first window of so many groups is meant to have. */
+static double first_window(const struct slicer *slicer, uint32_t groups)
+{
+    double room = (double)scan_kept_room(&slicer->kept);
+    double limit = (double)slicer->regions.query->limit * groups;
+
+    return limit > 0 && limit < room ? limit : room;
+}
+
+/* ---- Batches ------------------------------------------------------------------------------- */
+
+/* No row is missing before the last one. To fill the rest would mean to read chunks again. */
+static void end_if_half_full(struct scan_kept *kept)
+{
+    kept->full |= kept->bytes > kept->bytes_max / 2;
+}
+
+/* Read the series of the match, which are of one group. With a key of size 0 they are all of it. */
+static enum err read_group(struct slicer *slicer, struct order_key least)
+{
+    struct scan_ticks left = both(slicer->asked, scan_kept_wanted(&slicer->kept, least));
+    double rows = first_window(slicer, 1);
+    enum err err = ERR_OK;
+
+    slicer->least = &least;
+    while (err == ERR_OK && !is_empty(left)) {
+        err = read_window(slicer, &left, rows);
+        if (least.size == 0 && !is_empty(left))
+            end_if_half_full(&slicer->kept);
+        left = both(left, scan_kept_wanted(&slicer->kept, least));
+        rows *= WINDOW_GROWS;
+    }
+    slicer->least = NULL;
+    return err;
+}
+
+static int compare_ids(const void *left, const void *right)
+{
+    uint32_t a = *(const uint32_t *)left, b = *(const uint32_t *)right;
+
+    return (a > b) - (a < b);
+}
+
+/* Make the match those picked series from `lo` to before `hi` that are wanted at these ticks. */
+static void match_picked(struct slicer *slicer, uint32_t lo, uint32_t hi, struct scan_ticks ticks)
+{
+    struct scan_match *match = &slicer->regions.match;
+
+    match->count = 0;
+    for (uint32_t i = lo; i < hi; i++) {
+        const struct scan_picked *picked = slicer->pick.series[i];
+
+        if (!is_empty(both(ticks, scan_kept_wanted(&slicer->kept, picked->key))))
+            match->ids[match->count++] = picked->id;
+    }
+    qsort(match->ids, match->count, sizeof *match->ids, compare_ids);
+}
+
+static enum err read_batch(struct slicer *slicer, uint32_t lo, uint32_t hi, uint32_t groups)
+{
+    struct scan_ticks left = slicer->asked;
+    double rows = first_window(slicer, groups);
+    enum err err = ERR_OK;
+
+    if (groups == 1) {
+        struct order_key least = slicer->pick.series[lo]->key;
+
+        if (!slicer->pick.partial)
+            least.size = 0;
+        match_picked(slicer, lo, hi, left);
+        return read_group(slicer, least);
+    }
+    while (err == ERR_OK && !is_empty(left)) {
+        match_picked(slicer, lo, hi, left);
+        err = read_window(slicer, &left, rows);
+        rows *= WINDOW_GROWS;
+    }
+    return err;
+}
+
+/* ---- Rounds -------------------------------------------------------------------------------- */
+
+static uint32_t group_end(const struct scan_pick *pick, uint32_t at)
+{
+    struct order_key key = pick->series[at]->key;
+
+    while (at < pick->count && order_key_compare_groups(pick->series[at]->key, key) == 0)
+        at++;
+    return at;
+}
+
+static enum err read_whole_groups(struct slicer *slicer)
+{
+    struct scan_kept *kept = &slicer->kept;
+    uint64_t series = 1;
+    enum err err = ERR_OK;
+
+    for (uint32_t lo = 0, hi = 0; lo < slicer->pick.count && !kept->full && err == ERR_OK;
+         lo = hi) {
+        uint32_t groups = 0, before = kept->settled;
+
+        for (; hi < slicer->pick.count && hi - lo < series; groups++)
+            hi = group_end(&slicer->pick, hi);
+        err = read_batch(slicer, lo, hi, groups);
+        if (hi < slicer->pick.count || slicer->pick.more)
+            end_if_half_full(kept);
+        series = (uint64_t)(hi - lo) * BATCH_GROWS;
+        if (kept->settled > before)
+            series =
+                smaller(series, 1 + scan_kept_room(kept) * (hi - lo) / (kept->settled - before));
+    }
+    return err;
+}
+
+/* The picked series win all ties. If they fill the limit at the first time, no other is read. */
+static enum err read_large_group(struct slicer *slicer)
+{
+    struct order_key last = slicer->pick.series[slicer->pick.count - 1]->key;
+    enum err err = read_batch(slicer, 0, slicer->pick.count, 1);
+
+    if (err != ERR_OK || is_empty(both(slicer->asked, scan_kept_wanted(&slicer->kept, last))))
+        return err;
+    err = scan_pick_rest(&slicer->pick, &slicer->regions.match);
+    return err == ERR_OK ? read_group(slicer, last) : err;
+}
+
+static enum err read_all(struct slicer *slicer)
+{
+    const struct query *query = slicer->regions.query;
+    struct scan_pick *pick = &slicer->pick;
+    bool grouped = query->but || query->group_count > 0;
+    enum err err;
+
+    if (!grouped &&
+        (query->limit == 0 || query->limit > slicer->all.count / 2 || slicer->kept.after.size > 0))
+        return read_group(slicer, (struct order_key){0});
+    pick->count_max = grouped ? ROUND_FIRST : query->limit;
+    do {
+        err = scan_pick_next(pick);
+        if (err == ERR_OK)
+            err = pick->partial ? read_large_group(slicer) : read_whole_groups(slicer);
+        pick->count_max = smaller(pick->count_max * ROUND_GROWS, UINT32_MAX);
+    } while (err == ERR_OK && grouped && pick->more && !slicer->kept.full);
+    return err;
+}
+
+/* ---- The slice ----------------------------------------------------------------------------- */
+
+static enum err fill(struct slicer *slicer)
+{
+    const struct query *query = slicer->regions.query;
+    const struct snapshot *snapshot = slicer->regions.decode.snapshot;
+    const struct scan_match *match = &slicer->regions.match;
+    int64_t cutoff_ns =
+        snapshot_cutoff(snapshot, (struct slice){query->database, strlen(query->database)});
+    int64_t from_ns = query->from_ns > cutoff_ns ? query->from_ns : cutoff_ns;
+
+    if (match->count == 0 || snapshot->source_count == 0 || from_ns >= query->to_ns)
+        return ERR_OK;
+    slicer->all.count = match->count;
+    slicer->all.ids = malloc(match->count * sizeof *match->ids);
+    slicer->spans = malloc(snapshot->source_count * sizeof *slicer->spans);
+    if (slicer->all.ids == NULL || slicer->spans == NULL)
+        return err_set(ERR_NO_MEMORY, "scan: no memory for %u series", match->count);
+    memcpy(slicer->all.ids, match->ids, match->count * sizeof *match->ids);
+    slicer->asked =
+        find_spans(slicer, turn(slicer, from_ns, query->to_ns - (query->to_ns != INT64_MAX)));
+    return is_empty(slicer->asked) ? ERR_OK : read_all(slicer);
+}
+
+static enum err hand_out(const struct scan_kept *kept, scan_batch_cb take, void *arg)
+{
+    struct columns columns = {0};
+    enum err err = scan_kept_columns(kept, &columns);
+
+    if (err == ERR_OK)
+        err = take(arg, &columns);
+    columns_fini(&columns);
+    return err;
+}
+
+enum err scan_slice(const struct snapshot *snapshot, const struct query *query,
+                    const struct scan_limits *limits, scan_batch_cb take, void *arg,
+                    struct query_place *ret_next)
+{
+    uint64_t bytes = smaller(smaller(query->slice.bytes, SLICE_BYTES_MAX),
+                             smaller(limits->result_bytes, limits->memory_bytes / SCAN_KEPT_GROWS));
+    struct slicer slicer = {.limits = *limits};
+    enum err err;
+
+    /* Regions and picks share one part of the memory, and the kept rows have the other. */
+    slicer.limits.memory_bytes = smaller(limits->memory_bytes / 3 * 2, REGION_BYTES_MAX);
+    slicer.pick = (struct scan_pick){
+        .kept = &slicer.kept, .all = &slicer.all, .bytes_max = limits->memory_bytes / 6 + 1};
+    err = scan_regions_init(&slicer.regions, snapshot, query, &slicer.limits);
+    if (err != ERR_OK)
+        return err;
+    scan_kept_init(&slicer.kept, &slicer.regions.decode, bytes > 0 ? bytes : 1);
+    err = fill(&slicer);
+    scan_pick_fini(&slicer.pick);
+    if (err == ERR_OK && slicer.kept.settled > 0)
+        err = hand_out(&slicer.kept, take, arg);
+    if (err == ERR_OK)
+        *ret_next = (struct query_place){.series = slicer.kept.full ? 0 : QUERY_PLACE_END};
+    scan_kept_fini(&slicer.kept);
+    scan_regions_fini(&slicer.regions);
+    free(slicer.all.ids);
+    free(slicer.spans);
+    return err;
+}
