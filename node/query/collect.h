@@ -6,9 +6,10 @@
  * The result has the time, the tags of `groups`, the value, and a field for each of `beside`. Rows
  * are in the order of groups, then of windows. Distinct, top and bottom give several for a window.
  * The time is the window's start, or from_ns if there is one window. That of top and bottom is
- * their row's, and with query.times that of the other selectors too.
+ * their row's, and with query.times that of the other selectors too. Fields are told by their
+ * places, not by their names.
  *
- * Memory   The reader's, the result, and one window: median and percentile 8 bytes a point, or 24
+ * Memory   The reader's, the result, and one window: median and percentile 8 bytes a point, or 16
  *          and what is beside it; distinct and mode by different values; the others next to none.
  * Thread   The job's.
  */
@@ -57,8 +58,7 @@ struct collect_rule {
  * Make a job that answers `ask` as the task would. Its errors are those of row_reader.h.
  *
  * rule   Is copied; what it points to is borrowed.
- * ask    Borrowed, without columns. `agg` and `fields` of its query are not looked at. With
- *        slice.descending, distinct values are in the order of their last rows.
+ * ask    Borrowed, without columns. `agg` and `fields` of its query are not looked at.
  */
 MUST_CHECK enum err collect_new(struct job_env *env, const struct collect_rule *rule,
                                 struct job_ask *ask, struct job **ret_job);
