@@ -6,6 +6,7 @@
  *
  *   data     POST /write, /api/v2/write, /api/v3/write_lp    line protocol, plain or gzip
  *            GET, POST /query                                InfluxQL (http_query.h)
+ *            /api/v1/write, /api/v1/read, /federate          (http_prometheus.h)
  *            GET  /ping, /health, /ready, /metrics
  *   admin    GET  /ping, /health, /ready, /metrics, /status
  *
@@ -48,6 +49,7 @@ struct http_options {
     atomic_uint *connections;
     /* Static. The program's version for /health and headers, such as "0.1.0". */
     const char *version;
+    const char *plain_tables; /* Borrowed: prometheus.plain_tables. NULL: none. */
 };
 
 /** What the server needs from the node. */

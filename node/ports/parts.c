@@ -67,6 +67,7 @@ static enum err open_http(struct worker *worker, bool admin, struct http_server 
         .connections_max = node_connections_max(worker->node),
         .connections = &worker->node->connections,
         .version = MILLRACE_VERSION_TEXT,
+        .plain_tables = options->prometheus.plain_tables,
     };
     struct http_handlers handlers = {
         .ctx = worker,

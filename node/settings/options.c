@@ -442,7 +442,7 @@ static void print_value(const struct setting *setting, const void *base, FILE *o
     bool quoted = setting->kind == SETTING_TEXT || setting->kind == SETTING_HOST ||
                   setting->kind == SETTING_ADDRESS || setting->kind == SETTING_PATH ||
                   setting->kind == SETTING_FILE || setting->kind == SETTING_DATABASE ||
-                  setting->kind == SETTING_NETWORKS;
+                  setting->kind == SETTING_NETWORKS || setting->kind == SETTING_NAMES;
 
     setting_format(setting, base, text, sizeof text);
     if (!quoted) {

@@ -106,6 +106,9 @@ struct options {
         enum encoding encoding;
     } databases;
     struct {
+        char plain_tables[OPTIONS_PATH_MAX];
+    } prometheus;
+    struct {
         uint32_t election_ms;
         uint32_t heartbeat_ms;
     } raft;

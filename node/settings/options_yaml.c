@@ -140,7 +140,8 @@ static enum err read_value(struct walk *walk, const struct setting *setting, voi
 
     if (err != ERR_OK)
         return err;
-    if (setting->kind == SETTING_NETWORKS && walk->event.type == YAML_SEQUENCE_START_EVENT)
+    if ((setting->kind == SETTING_NETWORKS || setting->kind == SETTING_NAMES) &&
+        walk->event.type == YAML_SEQUENCE_START_EVENT)
         return read_list(walk, setting, base);
     if (walk->event.type != YAML_SCALAR_EVENT || is_empty_scalar(walk))
         err = err_set(ERR_INVALID, "%s: %s is expected", setting->path,

@@ -105,6 +105,9 @@ const struct setting settings[] = {
     {"databases.encoding", SETTING_ENCODING, AT(databases.encoding), 0, 0, "utf-8", NULL,
      "What becomes of a line that is not UTF-8, unless its request says: utf-8 refuses it, latin1 "
      "converts it, bytes stores it as it is."},
+
+    {"prometheus.plain_tables", SETTING_NAMES, AT(prometheus.plain_tables), 0, 0, "prometheus",
+     NULL, "Tables whose fields appear as metrics without the name of the table."},
     {"raft.election", SETTING_TIME, AT(raft.election_ms), 50, MINUTE, "300ms", NULL,
      "Followers elect a new leader after so long without one. At least 10 times the delay between "
      "nodes."},
@@ -233,6 +236,8 @@ const char *setting_kind_name(enum setting_kind kind)
         return "a database's name of at most 1023 bytes";
     case SETTING_NETWORKS:
         return "a list of up to 64 networks in 1023 bytes (example: 10.0.0.0/8, 192.0.2.7)";
+    case SETTING_NAMES:
+        return "a list of names in 1023 bytes";
     case SETTING_TLS:
         return "accept or demand";
     case SETTING_ENCODING:
@@ -407,7 +412,8 @@ static bool text_is_good(enum setting_kind kind, const char *text)
     if (kind == SETTING_ADDRESS)
         return inet_pton(AF_INET, text, &room) == 1 || inet_pton(AF_INET6, text, &room) == 1;
     for (const char *at = text; *at != '\0'; at++) {
-        if (kind == SETTING_PATH || kind == SETTING_FILE || kind == SETTING_DATABASE
+        if (kind == SETTING_PATH || kind == SETTING_FILE || kind == SETTING_DATABASE ||
+                    kind == SETTING_NAMES
                 ? (unsigned char)*at < 0x20
                 : !is_name_byte(*at) && !(kind == SETTING_HOST && *at == ':'))
             return false;
@@ -417,7 +423,8 @@ static bool text_is_good(enum setting_kind kind, const char *text)
 
 static enum err parse_text(const struct setting *setting, void *base, const char *text, size_t size)
 {
-    bool optional = setting->kind == SETTING_FILE || setting->kind == SETTING_NETWORKS;
+    bool optional = setting->kind == SETTING_FILE || setting->kind == SETTING_NETWORKS ||
+                    setting->kind == SETTING_NAMES;
     size_t room = optional || setting->kind == SETTING_PATH || setting->kind == SETTING_DATABASE
                       ? OPTIONS_PATH_MAX
                       : OPTIONS_NAME_MAX;
@@ -487,6 +494,7 @@ enum err setting_parse(const struct setting *setting, void *base, const char *te
     case SETTING_FILE:
     case SETTING_DATABASE:
     case SETTING_NETWORKS:
+    case SETTING_NAMES:
         return parse_text(setting, base, text, size);
     default:
         err = parse_number(setting, text, size, &value);
@@ -525,6 +533,7 @@ void setting_format(const struct setting *setting, const void *base, char *out, 
     case SETTING_FILE:
     case SETTING_DATABASE:
     case SETTING_NETWORKS:
+    case SETTING_NAMES:
         (void)snprintf(out, room, "%s", field);
         return;
     case SETTING_TLS:

@@ -38,6 +38,7 @@ enum setting_kind {
     SETTING_FILE,     /* The same; "": none. */
     SETTING_DATABASE, /* char[OPTIONS_PATH_MAX] */
     SETTING_NETWORKS, /* The same, as in networks.h; "": none. */
+    SETTING_NAMES,    /* The same: names between commas; "": none. */
     SETTING_TLS,      /* bool: TLS is demanded. */
     SETTING_LEVEL,    /* enum log_level */
     SETTING_ENCODING, /* enum encoding */

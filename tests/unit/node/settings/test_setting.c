@@ -64,6 +64,7 @@ static size_t width_of(enum setting_kind kind)
     case SETTING_FILE:
     case SETTING_DATABASE:
     case SETTING_NETWORKS:
+    case SETTING_NAMES:
         return OPTIONS_PATH_MAX;
     case SETTING_TEXT:
     case SETTING_HOST:
