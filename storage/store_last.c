@@ -58,7 +58,7 @@ void store_last_begin(const struct store *store, const struct query *query,
     found->epoch = store->last.epoch;
     found->series = catalog_count(store->catalog);
     /* With an end or a limit, a scan does not see the newest values of all series. */
-    found->wanted = store->options.last_bytes > 0 && query->last && store_last_serves(query) &&
+    found->wanted = store->options.last_bytes > 0 && store_last_serves(query) &&
                     query->limit == 0 && query->to_ns == INT64_MAX;
 }
 

@@ -318,12 +318,16 @@ void router_declare(struct worker *worker, struct declare_request *request)
                  EXPIRES_MS, true);
 }
 
-/* Check that the node can answer this frame: one that is newer than its program it does not. */
-static enum err check_level(const struct worker *worker, uint64_t server, uint16_t type)
+static uint32_t level_of_order(uint16_t type)
+{
+    /* STATUS is older, but at level 1 only clients ask for it. */
+    return type == FRAME_STATUS ? 2 : level_of_frame(type);
+}
+
+/* Check that the node can answer: what is newer than its program it does not. */
+static enum err check_level(const struct worker *worker, uint64_t server, uint32_t needed)
 {
     uint32_t level = links_level(worker->links, server);
-    /* STATUS is older, but at level 1 only clients ask for it. */
-    uint32_t needed = type == FRAME_STATUS ? 2 : level_of_frame(type);
 
     if (level == 0 || level >= needed)
         return ERR_OK; /* Without a connection, links_frame() says so. */
@@ -351,7 +355,7 @@ void router_order(struct worker *worker, struct order_request *request)
         router_fail(worker, &request->route, err_set(ERR_NO_MEMORY, "an order"), RETRY_MS);
     else if (server == 0)
         worker_call(worker, owner(worker, request->group), run_order, request);
-    else if (check_level(worker, server, request->frame) != ERR_OK)
+    else if (check_level(worker, server, level_of_order(request->frame)) != ERR_OK)
         router_fail(worker, &request->route, ERR_VERSION, 0);
     else
         ask_peer(worker, &request->route, server, request->frame, buf_from(&request->message),
@@ -370,6 +374,10 @@ void router_query(struct worker *worker, struct query_request *request)
         return;
     if (server == 0) {
         worker_call(worker, owner(worker, request->shard + 1), run_query, request);
+        return;
+    }
+    if (check_level(worker, server, query_level(request->query)) != ERR_OK) {
+        router_fail(worker, &request->route, ERR_VERSION, 0);
         return;
     }
     message_put_query(request->query, request->shard, request->timeout_ms, &bytes);

@@ -103,7 +103,8 @@ static enum err scan_to_aggregate(struct scan_task *task)
 
     if (err != ERR_OK)
         return err;
-    err = scan_aggregate(task->snapshot, task->request->query, &task->limits, aggregate);
+    err = scan_aggregate_found(task->snapshot, task->request->query, &task->limits, aggregate,
+                               task->found.wanted ? &task->found : NULL);
     if (err == ERR_OK) {
         aggregate_encode(aggregate, &bytes);
         err = add_part(task->request, &bytes, true);
@@ -311,10 +312,15 @@ static struct scan_limits limits_of(const struct shard *shard, struct query_requ
 static bool answer_known(struct shard *shard, struct query_request *request,
                          const struct scan_limits *limits)
 {
+    struct bytes bytes = {0};
     bool known;
-    enum err err =
-        store_last_query(shard->store, request->query, limits, take_batch, request, &known);
+    enum err err = store_last_aggregate(shard->store, request->query, limits, &bytes, &known);
 
+    if (!known)
+        err = store_last_query(shard->store, request->query, limits, take_batch, request, &known);
+    else if (err == ERR_OK)
+        err = add_part(request, &bytes, true);
+    bytes_fini(&bytes);
     if (!known)
         return false;
     metric_add(METRIC_LAST_KNOWN, 1);

@@ -6,7 +6,8 @@
 #include "storage/base/check.h"
 #include "storage/base/shown_name.h"
 
-enum { ABSENT = -1, VALUES_A_CHECK = 4096, GROUPS_A_CHECK = 1024 };
+/* Few values between two looks at the clock: a pattern may take milliseconds for one. */
+enum { ABSENT = -1, VALUES_A_CHECK = 16, GROUPS_A_CHECK = 1024 };
 
 /* For which of a label's values a condition holds: those with ranks from `lo` to `hi` - 1, and if
  * there are `bits`, only those whose bit is set. With `inverse` it holds for all other values. */

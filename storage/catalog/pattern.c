@@ -4,16 +4,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
+#include "storage/base/clk.h"
 #include "storage/block/key_map.h"
 
 enum {
     STEPS_MAX = 100000,   /* Steps that one match may take: about a millisecond. */
     MATCH_KIB_MAX = 1024, /* Memory that one match may take. */
-    SHOWN_MAX = 60,       /* Bytes of a name or a value in an error. */
+    /* PCRE2 counts steps anew from each place of a value. So a search tries this many places at a
+     * time, and may take SEARCH_MS_MAX of its thread's time. */
+    PLACES_AT_ONCE = 64,
+    SEARCH_MS_MAX = 250,
+    SHOWN_MAX = 60, /* Bytes of a name or a value in an error. */
 };
 
 struct pattern {
@@ -21,6 +27,7 @@ struct pattern {
     struct block_arena arena; /* The memory of `words`. */
     struct key_map words;
     pcre2_code *code; /* NULL: the pattern is the set `words`. */
+    bool anchored;    /* It can match only from the start. */
     pcre2_match_data *data;
     pcre2_match_context *context;
 };
@@ -94,21 +101,28 @@ static enum err make_set(struct pattern *pattern, struct slice list)
 
 static enum err compile(struct pattern *pattern, struct slice text, enum pattern_kind kind)
 {
-    uint32_t options =
-        kind == PATTERN_WHOLE
-            ? PCRE2_ANCHORED | PCRE2_ENDANCHORED | PCRE2_DOTALL | PCRE2_NEVER_UTF
-            : PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | PCRE2_DOLLAR_ENDONLY | PCRE2_NEVER_BACKSLASH_C;
+    uint32_t options = kind == PATTERN_WHOLE
+                           ? PCRE2_ANCHORED | PCRE2_ENDANCHORED | PCRE2_DOTALL | PCRE2_NEVER_UTF
+                           : PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | PCRE2_DOLLAR_ENDONLY |
+                                 PCRE2_NEVER_BACKSLASH_C | PCRE2_USE_OFFSET_LIMIT;
     PCRE2_SIZE at = 0;
     PCRE2_UCHAR reason[120] = "";
     int code = 0;
 
     pattern->code = pcre2_compile((PCRE2_SPTR)text.data, text.size, options | PCRE2_NO_AUTO_CAPTURE,
                                   &code, &at, NULL);
+    if (pattern->code == NULL && code == PCRE2_ERROR_PATTERN_TOO_LARGE)
+        return err_set(ERR_LIMIT,
+                       "the pattern for %s is over the limit of 64 KiB once compiled: shorten it, "
+                       "or list plain words as in ^(a|b)$",
+                       pattern->what);
     if (pattern->code == NULL) {
         (void)pcre2_get_error_message(code, reason, sizeof reason);
         return err_set(ERR_INVALID, "the pattern for %s: %s, at its byte %zu", pattern->what,
                        (const char *)reason, (size_t)at);
     }
+    (void)pcre2_pattern_info(pattern->code, PCRE2_INFO_ALLOPTIONS, &options);
+    pattern->anchored = options & PCRE2_ANCHORED;
     /* Three times as fast. Where code cannot be made at run time, it is interpreted. */
     (void)pcre2_jit_compile(pattern->code, PCRE2_JIT_COMPLETE);
     pattern->data = pcre2_match_data_create(1, NULL);
@@ -154,21 +168,62 @@ void pattern_free(struct pattern *pattern)
     free(pattern);
 }
 
+/* ---- Testing ------------------------------------------------------------------------------- */
+
+static enum err too_hard(const struct pattern *pattern, struct slice value, int limit,
+                         const char *unit)
+{
+    return err_set(ERR_LIMIT, "the pattern for %s takes over %d %s for the value %.*s: simplify it",
+                   pattern->what, limit, unit, value.size < SHOWN_MAX ? (int)value.size : SHOWN_MAX,
+                   value.data);
+}
+
+/* How long this thread has run. Other load on the machine does not count. */
+static int64_t thread_ms(void)
+{
+    struct timespec now = {0};
+
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+/* Try the next places from *at on, and move it to the character behind them. */
+static int try_places(struct pattern *pattern, struct slice value, size_t *at)
+{
+    size_t start = *at;
+
+    *at = pattern->anchored ? value.size : start + PLACES_AT_ONCE;
+    while (*at < value.size && ((uint8_t)value.data[*at] & 0xc0) == 0x80)
+        ++*at;
+    (void)pcre2_set_offset_limit(pattern->context, *at < value.size ? *at : PCRE2_UNSET);
+    return pcre2_match(pattern->code, (PCRE2_SPTR)value.data, value.size, start, 0, pattern->data,
+                       pattern->context);
+}
+
 enum err pattern_test(struct pattern *pattern, struct slice value, bool *ret_fits)
 {
+    uint64_t tick_ms = 0;
+    int64_t began_ms = -1;
+    size_t at = 0;
     int code;
 
     if (pattern->code == NULL) {
         *ret_fits = has_word(pattern, value);
         return ERR_OK;
     }
-    code = pcre2_match(pattern->code, (PCRE2_SPTR)value.data, value.size, 0, 0, pattern->data,
-                       pattern->context);
+    while ((code = try_places(pattern, value, &at)) == PCRE2_ERROR_NOMATCH && at < value.size) {
+        uint64_t before_ms = tick_ms;
+
+        tick_ms = clk_coarse_ms();
+        if (before_ms == 0 || tick_ms == before_ms)
+            continue; /* The thread's clock costs a system call. */
+        if (began_ms < 0)
+            began_ms = thread_ms();
+        else if (thread_ms() - began_ms > SEARCH_MS_MAX)
+            return too_hard(pattern, value, SEARCH_MS_MAX, "ms");
+    }
     if (code < 0 && code != PCRE2_ERROR_NOMATCH)
-        return err_set(ERR_LIMIT,
-                       "the pattern for %s takes over %d steps for the value %.*s: simplify it",
-                       pattern->what, STEPS_MAX,
-                       value.size < SHOWN_MAX ? (int)value.size : SHOWN_MAX, value.data);
+        return too_hard(pattern, value, STEPS_MAX, "steps");
     *ret_fits = code >= 0;
     return ERR_OK;
 }

@@ -29,7 +29,7 @@ MUST_CHECK enum err pattern_new(struct slice text, enum pattern_kind kind, const
                                 struct pattern **ret_pattern);
 void pattern_free(struct pattern *pattern); /* NULL is allowed. */
 
-/** Whether the pattern fits a value. ERR_LIMIT: it takes too many steps to tell. */
+/** Whether the pattern fits a value. ERR_LIMIT: it takes too many steps, or too long, to tell. */
 MUST_CHECK enum err pattern_test(struct pattern *pattern, struct slice value, bool *ret_fits);
 
 #endif

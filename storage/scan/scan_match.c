@@ -10,8 +10,8 @@
 #include "storage/catalog/label_index.h"
 #include "storage/scan/scan_filter.h"
 
-/* How many series are done between two looks at the clock: about half a millisecond. */
-enum { SERIES_A_CHECK = 4096 };
+enum { NARROW_SERIES = 4096 }; /* Looking at so many takes about half a millisecond. */
+enum { KEYS_A_CHECK = 16 };    /* Between looks at the clock: a pattern may be slow for each. */
 
 /* The search for the series of one query. */
 struct finder {
@@ -151,8 +151,8 @@ static enum err satisfies(struct finder *finder, uint32_t id, bool *ret_holds)
     struct slice key;
     enum err err = ERR_OK;
 
-    *ret_holds = catalog_view_table(finder->view, id) == finder->match.table;
-    if (!*ret_holds || count == 0)
+    *ret_holds = true;
+    if (count == 0)
         return ERR_OK;
     key = catalog_view_key(finder->view, id, room);
     *ret_holds = key_parse(key.data, key.size, &parts) == 0;
@@ -165,12 +165,15 @@ static enum err satisfies(struct finder *finder, uint32_t id, bool *ret_holds)
 
 static enum err find_in_keys(struct finder *finder, uint32_t first, uint32_t end)
 {
+    uint32_t tried = 0;
     enum err err = ERR_OK;
 
     for (uint32_t id = first; id < end && err == ERR_OK; id++) {
         bool holds = false;
 
-        if (id % SERIES_A_CHECK == 0)
+        if (catalog_view_table(finder->view, id) != finder->match.table)
+            continue;
+        if (++tried % KEYS_A_CHECK == 0)
             err = scan_check(finder->limits);
         if (err == ERR_OK)
             err = satisfies(finder, id, &holds);
@@ -219,7 +222,7 @@ static bool is_narrow(const struct query *query)
 {
     return query->page.on && query->where_count == 0 &&
            query->page.series_first <= query->page.series_last &&
-           query->page.series_last - query->page.series_first < SERIES_A_CHECK;
+           query->page.series_last - query->page.series_first < NARROW_SERIES;
 }
 
 static uint32_t find_shown_table(const struct catalog_view *view, struct slice database,

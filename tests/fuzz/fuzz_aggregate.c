@@ -31,6 +31,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     query.agg = 1 + data[0] % (QUERY_AGG_END - 1);
     query.group_count = data[1] & 3 & ~1u ? 2 : data[1] & 1;
     query.every_ns = data[1] >> 2;
+    query.but = query.skip_nan = data[0] & 0x80;
+    query.times = data[0] & 0x40;
+    query.origin_ns = -(data[0] >> 5);
+    if (query_check_tail(&query) != ERR_OK)
+        return 0;
     CHECK(aggregate_new(&query, MEMORY_MAX, &once) == ERR_OK);
     CHECK(aggregate_new(&query, UINT64_MAX, &again) == ERR_OK);
     if (aggregate_merge(once, data + 2, size - 2) == ERR_OK) {

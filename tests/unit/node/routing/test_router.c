@@ -521,3 +521,19 @@ Test(router, asks_no_node_for_what_its_program_does_not_know)
     cr_assert_eq(frame_count, 0);
     close_router();
 }
+
+Test(router, asks_no_older_node_a_query_that_it_cannot_read)
+{
+    struct query query = {.database = "db", .table = "t", .skip_nan = true};
+    struct query_request *request;
+
+    open_router();
+    level = 3;
+    request = new_query();
+    request->query = &query;
+    router_query(&worker, request);
+    cr_assert_eq(last.code, ERR_VERSION);
+    cr_assert_not_null(strstr(last.text, "speaks level 3 of 4: upgrade it first"));
+    cr_assert_eq(frame_count, 0);
+    close_router();
+}

@@ -182,3 +182,15 @@ Test(aggregate_sum, takes_no_nonsense)
     cr_assert_eq(aggregate_sum_combine(&sum, &more, &memory), ERR_OK);
     cr_assert_eq(aggregate_sum_combine(&sum, &more, &memory), ERR_INVALID);
 }
+
+Test(aggregate_sum, of_floats_of_like_size_takes_little_memory)
+{
+    const double values[] = {100.0 / 3, 1.0 / 3, 2000.0 / 7};
+    struct aggregate_sum sum = {0};
+    uint64_t bits[3], memory = 0;
+
+    memcpy(bits, values, sizeof bits);
+    cr_assert_eq(aggregate_sum_add(&sum, bits, 3, &memory), ERR_OK);
+    cr_assert_eq(memory, 64);
+    free(sum.bins);
+}

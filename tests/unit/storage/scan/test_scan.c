@@ -788,3 +788,33 @@ Test(scan, names_the_segment_that_is_damaged)
     snapshot_free(snapshot);
     replica_fini(&replica);
 }
+
+Test(scan, groups_by_all_tags_but_some_as_by_the_others)
+{
+    static struct world world;
+    uint64_t chance = seed_of_run("scan but");
+
+    world_make(&world, &chance, 20);
+    for (uint32_t i = 0; i < QUESTIONS; i++) {
+        struct query query = random_aggregate(&chance);
+        struct lines found = {0}, expected = world_aggregate(&world, &query);
+        struct aggregate *aggregate;
+        struct columns columns;
+
+        query.but = true;
+        query.group_by[0] = "rack";
+        query.group_by[1] = "site";
+        query.group_by[2] = "host";
+        query.group_count = 3 - query.group_count;
+        cr_assert_eq(aggregate_new(&query, UINT64_MAX, &aggregate), ERR_OK);
+        cr_assert_eq(scan_aggregate(&world.snapshot, &query, &ample, aggregate), ERR_OK);
+        cr_assert_eq(aggregate_finish(aggregate, &columns), ERR_OK);
+        lines_of_columns(&columns, true, &found);
+        assert_lines(&found, &expected);
+        aggregate_free(aggregate);
+        columns_fini(&columns);
+        lines_free(&found);
+        lines_free(&expected);
+    }
+    world_free(&world);
+}

@@ -1,6 +1,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "storage/query/row_filter.h"
 #include "storage/scan/scan_labels.h"
 #include "tests/support/seed.h"
 #include "tests/support/world.h"
@@ -150,5 +151,42 @@ Test(scan_labels, name_the_tables_of_a_database_alone)
     found.count = 0;
     cr_assert_eq(scan_labels(&world.snapshot, &query, &limits, take, &found), ERR_OK);
     cr_assert_eq(found.count, 0);
+    world_free(&world);
+}
+
+static enum err take_lines(void *arg, const struct columns *batch)
+{
+    lines_of_columns(batch, false, arg);
+    return ERR_OK;
+}
+
+Test(scan_labels, of_no_table_are_those_of_each_that_pass_the_filter)
+{
+    static const char *const expected[][4] = {
+        [QUERY_SERIES] = {" host=h0 site=a table:string=cpu", " host=h0 site=b table:string=cpu",
+                          " host=h0 table:string=mem"},
+        [QUERY_LABELS] = {" label=host table:string=cpu", " label=site table:string=cpu",
+                          " label=host table:string=mem"},
+        [QUERY_VALUES] = {" host=h0 table:string=cpu", " host=h0 table:string=mem"},
+    };
+    static struct world world;
+    struct query query = {.database = "db", .table = "", .fields = {"host"}, .field_count = 1};
+    struct bytes program = {0};
+    uint64_t chance = 1;
+
+    world_make(&world, &chance, 1);
+    row_filter_put_text(&program, ROW_FILTER_TAG, (struct slice){"host", 4});
+    row_filter_put_text(&program, ROW_FILTER_FINDS, (struct slice){"0", 1});
+    query.filter = (struct slice){(char *)program.data, program.size};
+    for (query.about = QUERY_SERIES; query.about <= QUERY_VALUES; query.about++) {
+        struct lines found = {0};
+
+        cr_assert_eq(scan_labels(&world.snapshot, &query, &limits, take_lines, &found), ERR_OK);
+        for (size_t i = 0; i < found.count; i++)
+            cr_assert_str_eq(found.lines[i], expected[query.about][i]);
+        cr_assert_null(expected[query.about][found.count]);
+        lines_free(&found);
+    }
+    bytes_fini(&program);
     world_free(&world);
 }
