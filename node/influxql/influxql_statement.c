@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-static const char by_query[] = "ask with the command millrace query";
-static const char by_delete[] = "delete rows with the command millrace delete";
+#include "node/influxql/influxql_clause.h"
+
 static const char by_role[] = "give rights with the commands millrace role and millrace token";
 static const char by_status[] = "look at millrace status, or at /metrics";
 static const char by_timer[] = "let a timer run millrace query --every and millrace write";
@@ -15,26 +15,26 @@ static const struct form {
     enum influxql_kind kind;
     const char *instead;
 } forms[] = {
-    {"SELECT", INFLUXQL_REFUSED, by_query},
-    {"DELETE", INFLUXQL_REFUSED, by_delete},
+    {"SELECT", INFLUXQL_SELECT, NULL},
+    {"DELETE", INFLUXQL_DELETE, NULL},
     {"SHOW CONTINUOUS QUERIES", INFLUXQL_SHOW_CONTINUOUS, NULL},
     {"SHOW DATABASES", INFLUXQL_SHOW_DATABASES, NULL},
     {"SHOW DIAGNOSTICS", INFLUXQL_REFUSED, by_status},
-    {"SHOW FIELD KEY", INFLUXQL_REFUSED, by_query},
-    {"SHOW FIELD KEYS", INFLUXQL_REFUSED, by_query},
+    {"SHOW FIELD KEY", INFLUXQL_SHOW_FIELD_KEYS, NULL},
+    {"SHOW FIELD KEYS", INFLUXQL_SHOW_FIELD_KEYS, NULL},
     {"SHOW GRANTS FOR", INFLUXQL_SHOW_GRANTS, NULL},
-    {"SHOW MEASUREMENT", INFLUXQL_REFUSED, by_query},
-    {"SHOW MEASUREMENTS", INFLUXQL_REFUSED, by_query},
+    {"SHOW MEASUREMENT", INFLUXQL_SHOW_MEASUREMENTS, NULL},
+    {"SHOW MEASUREMENTS", INFLUXQL_SHOW_MEASUREMENTS, NULL},
     {"SHOW QUERIES", INFLUXQL_REFUSED, by_status},
     {"SHOW RETENTION POLICIES", INFLUXQL_SHOW_POLICIES, NULL},
-    {"SHOW SERIES", INFLUXQL_REFUSED, "ask with the command millrace query --series"},
+    {"SHOW SERIES", INFLUXQL_SHOW_SERIES, NULL},
     {"SHOW SHARD GROUPS", INFLUXQL_REFUSED, by_status},
     {"SHOW SHARDS", INFLUXQL_REFUSED, by_status},
     {"SHOW STATS", INFLUXQL_REFUSED, by_status},
     {"SHOW SUBSCRIPTIONS", INFLUXQL_SHOW_SUBSCRIPTIONS, NULL},
-    {"SHOW TAG KEY", INFLUXQL_REFUSED, by_query},
-    {"SHOW TAG KEYS", INFLUXQL_REFUSED, "ask with the command millrace query --labels"},
-    {"SHOW TAG VALUES", INFLUXQL_REFUSED, "ask with the command millrace query --values"},
+    {"SHOW TAG KEY", INFLUXQL_SHOW_TAG_KEYS, NULL},
+    {"SHOW TAG KEYS", INFLUXQL_SHOW_TAG_KEYS, NULL},
+    {"SHOW TAG VALUES", INFLUXQL_SHOW_TAG_VALUES, NULL},
     {"SHOW USERS", INFLUXQL_SHOW_USERS, NULL},
     {"CREATE CONTINUOUS QUERY", INFLUXQL_REFUSED, by_timer},
     {"CREATE DATABASE", INFLUXQL_CREATE_DATABASE, NULL},
@@ -43,13 +43,13 @@ static const struct form {
     {"CREATE SUBSCRIPTION", INFLUXQL_REFUSED, by_sender},
     {"DROP CONTINUOUS QUERY", INFLUXQL_REFUSED, "a site has none"},
     {"DROP DATABASE", INFLUXQL_DROP_DATABASE, NULL},
-    {"DROP MEASUREMENT", INFLUXQL_REFUSED, by_delete},
+    {"DROP MEASUREMENT", INFLUXQL_DROP_MEASUREMENT, NULL},
     {"DROP RETENTION POLICY", INFLUXQL_DROP_POLICY, NULL},
-    {"DROP SERIES", INFLUXQL_REFUSED, by_delete},
-    {"DROP SHARD", INFLUXQL_REFUSED, by_delete},
+    {"DROP SERIES", INFLUXQL_DROP_SERIES, NULL},
+    {"DROP SHARD", INFLUXQL_REFUSED, "delete rows with DELETE"},
     {"DROP SUBSCRIPTION", INFLUXQL_REFUSED, "a site has none"},
     {"DROP USER", INFLUXQL_REFUSED, by_role},
-    {"EXPLAIN", INFLUXQL_REFUSED, by_query},
+    {"EXPLAIN", INFLUXQL_REFUSED, "send the SELECT alone"},
     {"GRANT", INFLUXQL_REFUSED, by_role},
     {"REVOKE", INFLUXQL_REFUSED, by_role},
     {"ALTER RETENTION POLICY", INFLUXQL_ALTER_POLICY, NULL},
@@ -196,7 +196,45 @@ static enum err read_rest(struct token *token, struct influxql_statement *statem
     }
 }
 
-enum err influxql_statement_read(struct token *token, struct influxql_statement *statement)
+static void refuse(struct influxql_statement *statement, const char *title, const char *instead)
+{
+    statement->kind = INFLUXQL_REFUSED;
+    statement->title = title;
+    statement->instead = instead;
+}
+
+static enum err read_clauses(struct token *token, const struct influxql_params *params,
+                             struct influxql_statement *statement)
+{
+    struct influxql_parser parser = {.token = token, .params = params, .tree = &statement->tree};
+
+    influxql_clause_read(&parser, statement);
+    if (parser.failed) {
+        influxql_statement_fini(statement);
+        return ERR_INVALID;
+    }
+    if (parser.has_into)
+        refuse(statement, "SELECT INTO", by_timer);
+    else if (statement->cardinality && statement->clauses.groups != NULL)
+        refuse(statement, "CARDINALITY with GROUP BY", "ask for each group with WHERE");
+    return ERR_OK;
+}
+
+static bool is_flux(struct token token)
+{
+    if (token_take(&token, "import"))
+        return token.kind == TOKEN_NAME;
+    return (token_take(&token, "from") || token_take(&token, "buckets")) && token_is(&token, "(");
+}
+
+void influxql_statement_fini(struct influxql_statement *statement)
+{
+    influxql_tree_fini(&statement->tree);
+    statement->clauses = (struct influxql_clauses){0};
+}
+
+enum err influxql_statement_read(struct token *token, const struct influxql_params *params,
+                                 struct influxql_statement *statement)
 {
     const struct form *form = forms;
     size_t known = 0;
@@ -206,12 +244,16 @@ enum err influxql_statement_read(struct token *token, struct influxql_statement 
         token_next(token);
     if (token->kind == TOKEN_END)
         return ERR_END;
+    if (is_flux(*token))
+        return err_set(ERR_INVALID, "Flux is not supported: choose InfluxQL as the query language");
     while (form != NULL && form->title[known] != '\0')
         form = take_word(token, form, &known);
     if (form == NULL)
         return ERR_INVALID;
     *statement = (struct influxql_statement){
         .kind = form->kind, .title = form->title, .instead = form->instead};
+    if (influxql_statement_reads(statement) || statement->kind >= INFLUXQL_DELETE)
+        return read_clauses(token, params, statement);
     err = read_rest(token, statement);
     return err != ERR_OK || is_over(token) ? err : token_expected(token, ";");
 }

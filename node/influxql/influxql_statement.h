@@ -15,7 +15,7 @@
 #ifndef NODE_INFLUXQL_INFLUXQL_STATEMENT_H
 #define NODE_INFLUXQL_INFLUXQL_STATEMENT_H
 
-#include "node/influxql/influxql_tree.h"
+#include "node/influxql/influxql_params.h"
 #include "node/query/token.h"
 
 enum influxql_kind {
@@ -55,8 +55,19 @@ struct influxql_statement {
     struct influxql_tree tree; /* Owned: the memory of the clauses. */
 };
 
-/** Read the next statement. ERR_END: there is none; ERR_INVALID names the place. */
+/** Read the next statement. ERR_END: there is none; ERR_INVALID names the place. `params` may
+ * be NULL. The statement is overwritten, not freed, and gets memory only if this succeeds. */
 MUST_CHECK enum err influxql_statement_read(struct token *token,
+                                            const struct influxql_params *params,
                                             struct influxql_statement *statement);
+
+/** Free its clauses. It may be zeroed, or freed already. */
+void influxql_statement_fini(struct influxql_statement *statement);
+
+/** Whether it reads tables. */
+static inline bool influxql_statement_reads(const struct influxql_statement *statement)
+{
+    return INFLUXQL_SHOW_MEASUREMENTS <= statement->kind && statement->kind <= INFLUXQL_SELECT;
+}
 
 #endif
