@@ -1,5 +1,6 @@
 #include "client/net/conn_now.h"
 
+#include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -36,4 +37,15 @@ size_t conn_now_write(struct conn *conn, uv_buf_t *parts, unsigned count)
         return 0;
     cut_off(parts, (size_t)sent);
     return (size_t)sent;
+}
+
+enum conn_now_side conn_now_side(const struct conn *conn)
+{
+    struct pollfd look = {.events = POLLRDHUP};
+
+    if (uv_fileno(&conn->handle, &look.fd) != 0)
+        return CONN_NOW_GONE;
+    if (poll(&look, 1, 0) <= 0)
+        return CONN_NOW_THERE;
+    return (look.revents & (POLLERR | POLLHUP)) != 0 ? CONN_NOW_GONE : CONN_NOW_SILENT;
 }

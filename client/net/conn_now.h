@@ -23,4 +23,13 @@ enum { CONN_NOW_BYTES_MAX = 8192 };
  */
 size_t conn_now_write(struct conn *conn, uv_buf_t *parts, unsigned count);
 
+enum conn_now_side {
+    CONN_NOW_THERE,
+    CONN_NOW_SILENT, /* It sends no more. It may have closed, or may still read. */
+    CONN_NOW_GONE,
+};
+
+/** What the kernel knows of the other side, also while the connection is not read. */
+enum conn_now_side conn_now_side(const struct conn *conn);
+
 #endif

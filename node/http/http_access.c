@@ -1,6 +1,6 @@
 /*
  * http_access.c - who sends a request, and with what rights: decided before a byte of the body is
- * looked at.
+ * looked at, unless that is a short form for /query.
  *
  *    Authorization: Token T, Bearer T, Basic (any name, T)    else    ?p=T    else the certificate
  */
@@ -70,7 +70,7 @@ static void find_key(const struct http_conn *conn, struct access_key *key)
     const struct identity *identity = conn_identity(&conn->conn);
     char token[HTTP_URL_MAX + 1];
 
-    if (http_parameter(conn, "p", token) && token[0] != '\0') {
+    if (http_query_parameter(conn, "p", token, sizeof token) && token[0] != '\0') {
         take_token(key, token, strlen(token));
     } else if (identity != NULL && identity->node == 0) {
         key->kind = ACCESS_CERTIFICATE;

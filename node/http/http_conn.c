@@ -222,16 +222,23 @@ static inline void put(struct http_conn *conn, const char *text)
     bytes_put(&conn->out, text, strlen(text));
 }
 
+bool http_conn_is_old(const struct http_conn *conn)
+{
+    return conn->parser.http_major < 1 ||
+           (conn->parser.http_major == 1 && conn->parser.http_minor == 0);
+}
+
+/* All but the empty line. */
 static void put_head(struct http_conn *conn, const struct http_answer *answer)
 {
-    bool old = conn->parser.http_major < 1 ||
-               (conn->parser.http_major == 1 && conn->parser.http_minor == 0);
     unsigned status = answer->status;
     char line[] = "HTTP/1.1 000 ", type[256];
 
     for (char *digit = line + strlen("HTTP/1.1 00"); *digit == '0'; digit--, status /= 10)
         *digit = (char)('0' + status % 10);
-    put(conn, line);
+    if (conn->server->draining || http_access_is_stranger(conn))
+        conn->request.keep_alive = false;
+    put(conn, line + conn->request.query.job.probed);
     put(conn, http_status_str((enum http_status)answer->status));
     put(conn, "\r\nDate: ");
     put(conn, http_server_date(conn->server));
@@ -241,7 +248,7 @@ static void put_head(struct http_conn *conn, const struct http_answer *answer)
     put(conn, http_cors_headers(conn));
     if (!conn->request.keep_alive)
         put(conn, "Connection: close\r\n");
-    else if (old)
+    else if (http_conn_is_old(conn))
         put(conn, "Connection: keep-alive\r\n");
     if (answer->headers != NULL)
         put(conn, answer->headers);
@@ -250,7 +257,6 @@ static void put_head(struct http_conn *conn, const struct http_answer *answer)
                        answer->type, answer->body.size);
         put(conn, type);
     }
-    bytes_put(&conn->out, "\r\n", 2);
 }
 
 static void written(struct conn_write *write, enum err err);
@@ -259,12 +265,11 @@ void http_answer(struct http_conn *conn, const struct http_answer *answer)
 {
     uv_buf_t part;
 
-    if (conn->server->draining || http_access_is_stranger(conn))
-        conn->request.keep_alive = false;
     conn->request.held = false;
     move(conn, HTTP_WRITING);
     bytes_clear(&conn->out);
     put_head(conn, answer);
+    put(conn, "\r\n");
     if (answer->type != NULL && conn->parser.method != HTTP_HEAD)
         bytes_put(&conn->out, answer->body.data, answer->body.size);
     part = uv_buf_init((char *)conn->out.data, (unsigned)conn->out.size);
@@ -277,12 +282,37 @@ void http_answer(struct http_conn *conn, const struct http_answer *answer)
         http_conn_close(conn);
 }
 
+void http_conn_begin_stream(struct http_conn *conn, const char *type, const char *headers)
+{
+    bool old = http_conn_is_old(conn);
+
+    conn->request.keep_alive = conn->request.keep_alive && !old;
+    put_head(conn, &(struct http_answer){.status = HTTP_STATUS_OK, .headers = headers});
+    put(conn, "Content-Type: ");
+    put(conn, type);
+    put(conn, old ? "\r\n\r\n" : "\r\nTransfer-Encoding: chunked\r\n\r\n");
+}
+
+void http_conn_end_stream(struct http_conn *conn)
+{
+    uv_buf_t part = uv_buf_init((char *)conn->out.data, (unsigned)conn->out.size);
+
+    move(conn, HTTP_WRITING);
+    if (conn->out.failed)
+        http_conn_close(conn);
+    else if (conn->out.size == 0)
+        written(&conn->out_write, ERR_OK);
+    else if (conn_write(&conn->conn, &conn->out_write, &part, 1, written) != ERR_OK)
+        written(&conn->out_write, ERR_IO);
+}
+
 /* The answer is written, and the connection is to be closed. Tell the sender, and go on reading
  * until it ends too. If we closed at once while data is on its way, the connection would be reset
  * and the answer lost. */
 static void linger(struct http_conn *conn)
 {
     move(conn, HTTP_LINGERING);
+    http_query_reset(conn);
     bytes_fini(&conn->input);
     bytes_fini(&conn->packed);
     if (conn_finish(&conn->conn) != ERR_OK)
@@ -305,7 +335,7 @@ static void written(struct conn_write *write, enum err err)
 
     if (conn->sm.now == HTTP_CLOSING)
         return;
-    if (conn->out.capacity > HTTP_ROOM)
+    if (conn->out.capacity > HTTP_URL_MAX) /* No budget counts it from now on. */
         bytes_fini(&conn->out);
     if (err != ERR_OK || conn->ended) {
         http_conn_close(conn);

@@ -6,11 +6,13 @@
 #include "node/http/http_form.h"
 #include "node/http/http_internal.h"
 #include "node/influxql/influxql.h"
+#include "node/influxql/influxql_text.h"
+#include "node/query/job.h"
 
 enum {
     LONG_URL_MAX = 64 * 1024,
     FORM_MAX = 4 * INFLUXQL_TEXT_MAX, /* A byte of the text may take three. */
-    ANSWER_MAX = 16 * 1024 * 1024,    /* No statement begins beyond it. */
+    STRANGER_FORM_MAX = 16 * 1024,
     CHUNK_ROWS = 10000,
 };
 
@@ -18,12 +20,10 @@ enum {
 static enum err count_memory(struct http_conn *conn)
 {
     struct http_query *own = &conn->request.query;
-    uint64_t bytes = own->url.capacity + own->form.capacity + own->text.capacity;
+    uint64_t bytes = own->url.capacity + own->form.capacity;
 
     if (own->url.failed || own->form.failed)
         return err_set(ERR_NO_MEMORY, "no memory for a query");
-    if (own->query != NULL) /* http_answer() makes a copy. */
-        bytes += sizeof *own->query + 2 * own->query->answer.out.capacity;
     return conn->server->handlers.site->hold(&own->counted, bytes);
 }
 
@@ -71,6 +71,17 @@ void http_query_header(struct http_query *query, const char *field, const char *
         query->from_browser = strncmp(value, "Mozilla/", 8) == 0;
 }
 
+bool http_query_awaits_token(struct http_conn *conn)
+{
+    struct http_request *request = &conn->request;
+
+    request->query.awaits_token =
+        request->route->end == http_query_end && conn->server->handlers.judge != NULL &&
+        request->key.kind == ACCESS_NOBODY && !request->from_page && !request->is_gzip &&
+        conn->parser.content_length <= STRANGER_FORM_MAX;
+    return request->query.awaits_token;
+}
+
 void http_query_body(struct http_conn *conn, const char *text, size_t size)
 {
     struct bytes *form = &conn->request.query.form;
@@ -82,17 +93,30 @@ void http_query_body(struct http_conn *conn, const char *text, size_t size)
         keep(conn, form, text, size);
 }
 
-static struct slice parameter(const struct http_conn *conn, const char *name)
+bool http_query_parameter(const struct http_conn *conn, const char *name, char *text, size_t room)
 {
-    const struct bytes *form = &conn->request.query.form;
-    struct slice value = http_form_find((struct slice){(const char *)form->data, form->size}, name);
+    const struct http_query *own = &conn->request.query;
+    struct slice form = {(const char *)own->form.data, own->form.size};
+    struct slice value =
+        own->is_multipart ? http_form_find_part(form, name) : http_form_find(form, name);
 
-    return value.data != NULL ? value : http_form_find(http_url_form(&conn->request), name);
+    if (value.data == NULL)
+        return http_form_decode(http_form_find(http_url_form(&conn->request), name), text, room);
+    if (!own->is_multipart)
+        return http_form_decode(value, text, room);
+    text[0] = '\0';
+    if (value.size >= room || memchr(value.data, 0, value.size) != NULL)
+        return false;
+    memcpy(text, value.data, value.size);
+    text[value.size] = '\0';
+    return true;
 }
 
-static bool is_true(const struct http_conn *conn, const char *name)
+static bool says(const struct http_conn *conn, const char *name, const char *value)
 {
-    return slice_equal(parameter(conn, name), (struct slice){"true", 4});
+    char text[16];
+
+    return http_query_parameter(conn, name, text, sizeof text) && strcmp(text, value) == 0;
 }
 
 /* As InfluxDB, take the default for what is no size. */
@@ -101,122 +125,129 @@ static uint32_t chunk_rows(const struct http_conn *conn)
     char text[10], *end;
     long rows;
 
-    (void)http_form_decode(parameter(conn, "chunk_size"), text, sizeof text);
+    (void)http_query_parameter(conn, "chunk_size", text, sizeof text);
     rows = strtol(text, &end, 10);
     return rows > 0 && *end == '\0' ? (uint32_t)rows : CHUNK_ROWS;
 }
 
-/* ERR_INVALID, ERR_DENIED, ERR_NO_MEMORY. */
-static enum err begin(struct http_conn *conn)
+/* As InfluxDB, take nanoseconds for what is no unit. */
+static int64_t epoch_ns(const struct http_conn *conn)
 {
-    const struct http_handlers *handlers = &conn->server->handlers;
-    struct http_query *own = &conn->request.query;
-    struct influxql *query = own->query;
-    struct slice q = parameter(conn, "q");
-    char *text = (char *)bytes_add(&own->text, q.size + 1);
-    enum err err;
+    static const struct {
+        const char *name;
+        int64_t ns;
+    } units[] = {{"", 0},           {"ms", 1000000},    {"u", 1000},
+                 {"s", 1000000000}, {"m", 60000000000}, {"h", 3600000000000},
+                 {"rfc3339", 0}};
 
-    query->answer.csv = own->wants_csv;
-    query->answer.pretty = is_true(conn, "pretty");
-    query->answer.chunk_rows = is_true(conn, "chunked") ? chunk_rows(conn) : 0;
-    if (text == NULL)
+    for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
+        if (says(conn, "epoch", units[i].name))
+            return units[i].ns;
+    }
+    return 1;
+}
+
+static struct influxql_style style_of(const struct http_conn *conn)
+{
+    return (struct influxql_style){
+        .form = conn->request.query.wants_csv ? &influxql_text_csv : &influxql_text_json,
+        .pretty = says(conn, "pretty", "true"),
+        .chunk_rows = says(conn, "chunked", "true") ? chunk_rows(conn) : 0,
+        .epoch_ns = epoch_ns(conn),
+    };
+}
+
+/* Decode the texts of a request into `room`. ERR_INVALID, ERR_NO_MEMORY. */
+static enum err read_texts(const struct http_conn *conn, struct bytes *room,
+                           struct influxql_request *request)
+{
+    enum { TEXTS = 4 };
+    static const char *const names[TEXTS] = {"q", "params", "db", "rp"};
+    struct slice *texts[TEXTS] = {&request->text, &request->params, &request->database,
+                                  &request->policy};
+    size_t left = conn->request.query.form.size + http_url_form(&conn->request).size + TEXTS;
+    char *at = (char *)bytes_add(room, left);
+
+    if (at == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a query");
-    if (own->is_multipart)
-        return err_set(ERR_INVALID, "multipart/form-data is not supported: send a plain form, as "
-                                    "curl --data-urlencode q@FILE does");
-    if (!http_form_decode(q, text, q.size + 1))
-        return err_set(ERR_INVALID, "parameter q has a NUL, or a %% without two digits after it");
-    if (!http_form_decode(parameter(conn, "db"), query->database, sizeof query->database))
-        return err_set(ERR_INVALID,
-                       "parameter db has over %d bytes, a NUL, or a %% without two digits after it",
-                       (int)NAME_SIZE_MAX);
-    if (text[strspn(text, " \t\r\n")] == '\0')
+    for (size_t i = 0; i < TEXTS; i++) {
+        if (!http_query_parameter(conn, names[i], at, left))
+            return err_set(ERR_INVALID,
+                           "parameter %s has a NUL, or a %% without two digits after it", names[i]);
+        *texts[i] = (struct slice){at, strlen(at)};
+        at += texts[i]->size + 1;
+        left -= texts[i]->size + 1;
+    }
+    if (strspn(request->text.data, " \t\r\n") == request->text.size)
         return err_set(ERR_INVALID, "missing required parameter \"q\"");
-    err = influxql_begin(query, (struct slice){text, strlen(text)});
-    if (err != ERR_OK)
-        return err;
-    /* A link or a picture in any web page makes such a request, and no Origin tells of it. Other
-     * clients have to pass: python3-influxdb sends any statement by GET. */
-    if (query->changes && own->from_browser && conn->parser.method != HTTP_POST)
-        return err_set(ERR_DENIED, "a GET of a browser changes nothing: send a POST");
-    own->task = handlers->site->task_new(handlers->ctx, &conn->request.key, query);
-    return own->task != NULL ? ERR_OK : err_set(ERR_NO_MEMORY, "no memory for a query");
+    return ERR_OK;
 }
 
 /* ---- The answer ---------------------------------------------------------------------------- */
 
-static enum err step(struct http_conn *conn)
+static const char *type_of(const struct http_conn *conn)
 {
-    struct http_query *own = &conn->request.query;
-    enum err err = conn->server->handlers.site->task_step(own->task);
-
-    if (err == ERR_OK && !own->query->done && own->query->answer.out.size > ANSWER_MAX)
-        err = err_set(ERR_LIMIT, "the answer has over %d bytes: send the statements in parts",
-                      ANSWER_MAX);
-    if (err != ERR_OK && own->query->answer.results == 0)
-        return err;
-    if (err != ERR_OK) /* The asker has to hear what was done before. */
-        influxql_fail(own->query, err_detail());
-    return count_memory(conn);
+    return conn->request.query.wants_csv ? "text/csv" : "application/json";
 }
 
-static void answer(struct http_conn *conn, enum err err)
+static void refuse(struct http_conn *conn, enum err err)
 {
-    struct influxql_answer *made = &conn->request.query.query->answer;
+    struct influxql_style style = style_of(conn);
+    struct bytes body = {0};
     struct http_answer http = {
-        .status = err == ERR_OK        ? HTTP_STATUS_OK
-                  : err == ERR_INVALID ? HTTP_STATUS_BAD_REQUEST
-                  : err == ERR_DENIED  ? HTTP_STATUS_FORBIDDEN
-                                       : HTTP_STATUS_SERVICE_UNAVAILABLE,
-        .type = made->csv ? "text/csv" : "application/json",
+        .status = err == ERR_INVALID || err == ERR_LIMIT ? HTTP_STATUS_BAD_REQUEST
+                  : err == ERR_DENIED                    ? HTTP_STATUS_FORBIDDEN
+                                                         : HTTP_STATUS_SERVICE_UNAVAILABLE,
+        .type = type_of(conn),
     };
 
-    if (err != ERR_OK)
-        influxql_answer_refuse(made, err_detail());
+    influxql_text_refuse(&style, err_detail(), &body);
     if (http.status == HTTP_STATUS_SERVICE_UNAVAILABLE)
         http.headers = "Retry-After: 1\r\n";
-    http.body = (struct slice){(const char *)made->out.data, made->out.size};
-    if (made->out.failed)
+    http.body = (struct slice){(const char *)body.data, body.size};
+    if (body.failed)
         http_conn_close(conn);
     else
         http_answer(conn, &http);
+    bytes_fini(&body);
 }
 
 void http_query_end(struct http_conn *conn)
 {
-    struct http_query *own = &conn->request.query;
-    enum err err = ERR_OK;
+    struct influxql_request request = {.style = style_of(conn)};
+    struct http_job_reply reply = {
+        .type = type_of(conn),
+        .refuse = refuse,
+        .consistency = says(conn, "consistency", "any")            ? QUERY_ANY
+                       : says(conn, "consistency", "linearizable") ? QUERY_LINEARIZABLE
+                                                                   : QUERY_LEADER,
+    };
+    struct bytes room = {0};
+    struct job *job = NULL;
+    enum err err = read_texts(conn, &room, &request);
 
-    if (own->query == NULL) {
-        own->query = calloc(1, sizeof *own->query);
-        if (own->query == NULL) {
-            http_conn_close(conn);
-            return;
-        }
-        err = begin(conn);
-    }
-    if (err == ERR_OK && !own->query->done) {
-        http_route_hold(conn); /* First, since the step may wake the server. */
-        err = step(conn);
-    }
-    if (err != ERR_OK || own->query->done)
-        answer(conn, err);
+    /* A link or a picture in any web page makes such a request, and no Origin tells of it. Other
+     * clients have to pass: python3-influxdb sends any statement by GET. */
+    if (conn->request.query.from_browser && conn->parser.method != HTTP_POST)
+        request.read_only = "a GET of a browser changes nothing: send a POST";
+    if (err == ERR_OK)
+        err = influxql_new(&request, &job);
+    reply.bytes = influxql_bytes(&request);
+    bytes_fini(&room);
+    if (err == ERR_OK)
+        http_job_start(conn, job, &reply);
+    else
+        refuse(conn, err);
 }
 
 void http_query_reset(struct http_conn *conn)
 {
-    const struct http_site *site = conn->server->handlers.site;
     struct http_query *own = &conn->request.query;
 
-    if (own->task != NULL)
-        site->task_free(own->task);
-    if (own->query != NULL)
-        bytes_fini(&own->query->answer.out);
-    free(own->query);
+    http_job_stop(conn);
     bytes_fini(&own->url);
     bytes_fini(&own->form);
-    bytes_fini(&own->text);
     if (own->counted > 0)
-        (void)site->hold(&own->counted, 0);
+        (void)conn->server->handlers.site->hold(&own->counted, 0);
     *own = (struct http_query){0};
 }

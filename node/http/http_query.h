@@ -3,25 +3,25 @@
  *
  * A parameter in the body counts before one in the URL.
  *
- * Memory   A URL of up to 64 KiB, a form of up to 256 KiB, the text and the answer belong to the
- *          request, and are counted (hold() of struct http_site) until it is over.
+ * Memory   A URL of up to 64 KiB and a form of up to 256 KiB belong to the request, and are counted
+ *          (hold() of struct http_site) until it is over.
  * Thread   The worker's.
  */
 #ifndef NODE_HTTP_HTTP_QUERY_H
 #define NODE_HTTP_HTTP_QUERY_H
 
+#include "node/http/http_job.h"
 #include "storage/base/bytes.h"
 
 struct http_conn;
 
 /** A part of the current request. */
 struct http_query {
-    struct bytes url;        /* Owned: all of a URL that is longer than others may be. */
-    struct bytes form;       /* Owned: the body. */
-    struct bytes text;       /* Owned: q, decoded. */
-    struct influxql *query;  /* Owned; NULL: the request is not complete. */
-    struct query_task *task; /* Owned. */
-    uint64_t counted;        /* Bytes that are counted for all of these. */
+    struct bytes url;  /* Owned: all of a URL that is longer than others may be. */
+    struct bytes form; /* Owned: the body. */
+    uint64_t counted;  /* Bytes that are counted for these. */
+    struct http_job job;
+    bool awaits_token; /* Nobody has said who sends it, but the form may. */
     /* By the headers Accept, Content-Type and User-Agent. */
     bool wants_csv, is_multipart, from_browser;
 };
@@ -30,6 +30,10 @@ struct http_query {
 void http_query_long_url(struct http_conn *conn, const char *text, size_t size);
 /** Note what a header says, if it matters here. */
 void http_query_header(struct http_query *query, const char *field, const char *value);
+/** When the headers have come: whether the sender is judged only after the body. */
+bool http_query_awaits_token(struct http_conn *conn);
+/** Decode a parameter, as http_form_decode(). */
+bool http_query_parameter(const struct http_conn *conn, const char *name, char *text, size_t room);
 void http_query_body(struct http_conn *conn, const char *text, size_t size);
 void http_query_end(struct http_conn *conn);
 /** Drop the current query, if there is one. */

@@ -176,7 +176,7 @@ static int headers_complete_cb(http_parser *parser)
     request->keep_alive = http_should_keep_alive(parser) != 0;
     http_url_drop_host(request);
     request->route = http_route_find(conn);
-    if (request->route->roles == 0 ||
+    if (request->route->roles == 0 || http_query_awaits_token(conn) ||
         http_access_allows(conn, request->route->roles, (struct slice){"", 0}))
         check_headers(conn);
     if (request->refuse_status == 0 && request->route->begin != NULL)
@@ -268,6 +268,8 @@ static int message_complete_cb(http_parser *parser)
 
     if (err != ERR_OK)
         refuse_gzip(conn, err);
+    else if (conn->request.query.awaits_token)
+        (void)http_access_allows(conn, conn->request.route->roles, (struct slice){"", 0});
     conn->request.complete = true;
     http_parser_pause(parser, 1); /* The next request has to wait until this one is answered. */
     return go_on(conn);

@@ -1,121 +1,318 @@
 #include "node/influxql/influxql.h"
 
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "node/influxql/influxql_change.h"
+#include "node/influxql/influxql_needs.h"
+#include "node/influxql/influxql_params.h"
 #include "node/influxql/influxql_show.h"
-#include "storage/base/check.h"
+
+enum { STALE_MS = 1000 }; /* A replica that is older is worth a warning. */
+
+static const influxql_job_cb jobs[INFLUXQL_DROP_MEASUREMENT + 1] = {
+    [INFLUXQL_CREATE_DATABASE] = influxql_change_new,
+    [INFLUXQL_DROP_DATABASE] = influxql_change_new,
+    [INFLUXQL_CREATE_POLICY] = influxql_change_new,
+    [INFLUXQL_ALTER_POLICY] = influxql_change_new,
+    [INFLUXQL_DROP_POLICY] = influxql_change_new,
+};
+
+/*
+ *     CHECKING --> READING --> LOOKING --> RUNNING --an error--> SKIPPING
+ *                     ^ ^----- done --------' | no memory
+ *                     '------ YIELDING <------'
+ */
+enum phase { CHECKING, READING, LOOKING, RUNNING, YIELDING, SKIPPING };
+
+struct influxql {
+    struct job job;
+    struct influxql_request request; /* Its texts are in `room`, each with a NUL. */
+    struct influxql_params *params;
+    struct influxql_answer answer;
+    uint32_t count; /* Number of statements. */
+    enum phase phase;
+    struct bytes rights; /* Of all statements at first, later of the current one. */
+
+    /* The current statement: */
+    struct token start, end;
+    struct influxql_statement statement;
+    uint64_t charged;   /* For its tree. */
+    uint64_t result_at; /* Bytes of the answer before its result. */
+    bool has_looked;    /* env->schema is good for it. */
+    struct influxql_site site;
+    struct influxql_job with;
+    struct job *inner; /* Owned; NULL: it has none now. */
+    char room[];
+};
 
 static bool changes(const struct influxql_statement *statement)
 {
     return statement->kind >= INFLUXQL_CREATE_DATABASE;
 }
 
-static enum err read_statement(const struct influxql *query, struct token *token,
-                               struct influxql_statement *statement)
+static bool is_about_tables(const struct influxql_statement *statement)
 {
-    enum err err = influxql_statement_read(token, statement);
-
-    if (err == ERR_OK && statement->kind == INFLUXQL_SHOW_POLICIES &&
-        statement->database[0] == '\0')
-        memcpy(statement->database, query->database, sizeof statement->database);
-    return err;
+    return influxql_statement_reads(statement) || statement->kind >= INFLUXQL_DELETE;
 }
 
-static void go_on(struct influxql *query)
+/* ---- Reading ------------------------------------------------------------------------------- */
+
+static enum err read_statement(struct influxql *query, struct token *token)
 {
-    query->done = query->answer.results == query->count;
-    if (query->done)
-        influxql_answer_end(&query->answer);
-    else
-        CHECK(read_statement(query, &query->token, &query->statement) == ERR_OK);
+    struct influxql_statement *statement = &query->statement;
+    enum err err = influxql_statement_read(token, query->params, statement);
+
+    if (err == ERR_OK && statement->database[0] == '\0' &&
+        (statement->kind == INFLUXQL_SHOW_POLICIES || is_about_tables(statement)))
+        memcpy(statement->database, query->request.database.data, query->request.database.size + 1);
+    return err != ERR_OK ? err : influxql_needs_rights(statement, &query->rights);
 }
 
-enum err influxql_begin(struct influxql *query, struct slice text)
+static void drop_statement(struct influxql *query, struct job_env *env)
 {
-    struct token token = token_first(text);
+    if (query->inner != NULL)
+        query->inner->free(query->inner, env);
+    query->inner = NULL;
+    influxql_statement_fini(&query->statement);
+    job_memory_refund(&env->memory, query->charged);
+    query->charged = 0;
+}
+
+static enum err check(struct influxql *query, struct job_env *env)
+{
+    struct token token = query->start;
     bool refused = false;
-    enum err err;
+    enum err err = influxql_params_new(query->request.params, &query->params);
 
-    if (text.size > INFLUXQL_TEXT_MAX)
-        return err_set(ERR_INVALID, "the query has over %d bytes: send its statements in parts",
-                       (int)INFLUXQL_TEXT_MAX);
-    query->token = token;
-    while ((err = influxql_statement_read(&token, &query->statement)) == ERR_OK) {
+    if (err == ERR_OK)
+        err = job_memory_charge(&env->memory, influxql_params_bytes(query->params), "params");
+    if (err != ERR_OK) {
+        influxql_params_free(query->params);
+        query->params = NULL;
+        return err;
+    }
+    while ((err = read_statement(query, &token)) == ERR_OK) {
         query->count++;
-        query->changes = query->changes || changes(&query->statement);
+        env->changes = env->changes || changes(&query->statement);
         refused = refused || query->statement.kind == INFLUXQL_REFUSED;
+        drop_statement(query, env);
     }
     /* Where a refused statement ends is a guess, since a pattern may have a semicolon. Nothing
      * behind it runs. */
-    if (err != ERR_END && !refused)
-        return err_wrap(err, "error parsing query");
-    go_on(query);
+    if (err == ERR_NO_MEMORY || (err != ERR_END && !refused))
+        return err_wrap(err == ERR_NO_MEMORY ? err : ERR_INVALID, "error parsing query");
+    if (env->changes && query->request.read_only != NULL)
+        return err_set(ERR_DENIED, "%s", query->request.read_only);
+    query->phase = READING;
     return ERR_OK;
 }
 
-static unsigned roles_for(const struct influxql_statement *statement)
-{
-    if (!changes(statement))
-        return ACCESS_READER | ACCESS_WRITER;
-    /* Telegraf sends it at each start, with the token that it writes with. */
-    if (statement->kind == INFLUXQL_CREATE_DATABASE && !statement->has_duration &&
-        statement->name[0] == '\0')
-        return ACCESS_WRITER;
-    return ACCESS_ADMIN;
-}
+/* ---- One statement ------------------------------------------------------------------------- */
 
-enum err influxql_judge(const struct influxql *query, bool all, influxql_judge_cb judge, void *ctx)
-{
-    struct influxql_statement statement = query->statement;
-    struct token token = query->token;
-    enum err err;
-
-    do {
-        err = judge(ctx, roles_for(&statement),
-                    (struct slice){statement.database, strlen(statement.database)});
-    } while (err == ERR_OK && all && read_statement(query, &token, &statement) == ERR_OK);
-    return err;
-}
-
-static void succeed(struct influxql *query)
-{
-    influxql_answer_result(&query->answer, query->plan.warning, "");
-    go_on(query);
-}
-
-const struct message_database *influxql_step(struct influxql *query,
-                                             const struct influxql_site *site)
+static enum err begin_statement(struct influxql *query, struct job_env *env, enum job_next *next)
 {
     const struct influxql_statement *statement = &query->statement;
     enum err err;
 
-    CHECK(!query->done);
-    query->plan = (struct influxql_plan){0};
-    if (statement->kind == INFLUXQL_REFUSED)
-        err = err_set(ERR_INVALID, "%s is not supported: %s", statement->title, statement->instead);
-    else if (changes(statement))
-        err = influxql_admin_plan(statement, site, &query->plan);
-    else
-        err = influxql_show(statement, site, &query->answer);
+    query->end = query->start;
+    err = read_statement(query, &query->end);
+    if (err == ERR_OK)
+        err = job_memory_charge(&env->memory, statement->tree.size, "the statement");
     if (err != ERR_OK)
-        influxql_fail(query, err_detail());
-    else if (query->plan.order.op == 0)
-        succeed(query);
-    else
-        return &query->plan.order;
-    return NULL;
+        return err;
+    query->charged = statement->tree.size;
+    env->look = (struct job_look){
+        .database = is_about_tables(statement) ? influxql_needs_database(statement) : NULL,
+        .fresh = statement->kind != INFLUXQL_SELECT || env->changes,
+        .rights = {(const char *)query->rights.data, query->rights.size},
+    };
+    query->phase = query->has_looked ? RUNNING : LOOKING;
+    *next = query->has_looked ? JOB_MORE : JOB_LOOK;
+    return ERR_OK;
 }
 
-void influxql_ordered(struct influxql *query)
+static void end_statement(struct influxql *query, struct job_env *env, enum err code,
+                          const char *error)
 {
-    CHECK(query->plan.order.op != 0);
-    if (!query->plan.more)
-        succeed(query);
+    if (code == ERR_OK && env->stale_ms == UINT64_MAX)
+        influxql_answer_warn(
+            &query->answer, "this node has not caught up since its start: any rows may be missing");
+    else if (code == ERR_OK && env->stale_ms >= STALE_MS)
+        influxql_answer_warn(&query->answer,
+                             "this node is behind: rows of the last %" PRIu64 " s may be missing",
+                             env->stale_ms / 1000 + 1);
+    influxql_answer_result(&query->answer, code, error);
+    drop_statement(query, env);
+    bytes_clear(&query->rights);
+    env->stale_ms = 0;
+    query->start = query->end;
+    query->result_at = env->taken + env->out.size;
+    query->has_looked = false;
+    query->phase = code == ERR_OK ? READING : SKIPPING;
 }
 
-void influxql_fail(struct influxql *query, const char *error)
+static enum err run_statement(struct influxql *query, struct job_env *env, enum job_next *next)
 {
-    CHECK(!query->done);
-    influxql_answer_result(&query->answer, "", error);
-    while (query->answer.results < query->count)
-        influxql_answer_result(&query->answer, "", "not executed");
-    go_on(query);
+    const struct influxql_statement *statement = &query->statement;
+    enum err err;
+
+    if (statement->kind == INFLUXQL_REFUSED)
+        return err_set(ERR_INVALID, "%s is not supported: %s", statement->title,
+                       statement->instead);
+    if (query->inner != NULL) {
+        err = query->inner->step(query->inner, env, next);
+    } else if (jobs[statement->kind] != NULL) {
+        err = jobs[statement->kind](&query->with, &query->inner);
+    } else if (is_about_tables(statement)) {
+        err = err_set(ERR_INVALID, "%s is not supported", statement->title);
+    } else {
+        query->answer.is_short = true;
+        err = influxql_show(statement, &query->site, &query->answer);
+        *next = JOB_DONE;
+    }
+    if (err == ERR_OK && *next == JOB_DONE) {
+        end_statement(query, env, ERR_OK, "");
+        *next = JOB_MORE;
+    }
+    return err;
+}
+
+/* ---- Errors -------------------------------------------------------------------------------- */
+
+/* Take back what the statement has written. False: it is too late. */
+static bool retract(struct influxql *query, struct job_env *env)
+{
+    if (query->answer.series > 0) {
+        if (!query->answer.style.form->can_retract || env->taken > query->result_at)
+            return false;
+        env->out.size = query->result_at - env->taken;
+    }
+    query->answer.series = 0;
+    return true;
+}
+
+static enum err fail(struct job *job, struct job_env *env, enum err err)
+{
+    struct influxql *query = (struct influxql *)job;
+    bool of_request = err == ERR_DENIED || err == ERR_UNAVAILABLE || err == ERR_BUSY ||
+                      err == ERR_NO_MEMORY || err == ERR_CANCELED;
+
+    if (query->phase == CHECKING)
+        return err;
+    if (query->phase == SKIPPING || query->answer.results == query->count)
+        return ERR_OK; /* Time has run out, and only the end is left to write. */
+    env->broken = !retract(query, env);
+    if (err == ERR_BUSY && !env->broken && !changes(&query->statement)) {
+        drop_statement(query, env);
+        query->phase = YIELDING;
+    } else if (of_request && query->answer.results == 0 && env->taken == 0) {
+        return err;
+    } else {
+        end_statement(query, env, err, err_detail());
+    }
+    return ERR_OK;
+}
+
+/* ---- The job ------------------------------------------------------------------------------- */
+
+static enum err advance(struct influxql *query, struct job_env *env, enum job_next *next)
+{
+    switch (query->phase) {
+    case CHECKING:
+        return check(query, env);
+    case READING:
+        return begin_statement(query, env, next);
+    case LOOKING:
+        query->has_looked = env->look.fresh || !influxql_needs_news(&query->with);
+        query->phase = query->has_looked ? RUNNING : LOOKING;
+        env->look.fresh = true;
+        *next = query->has_looked ? JOB_MORE : JOB_LOOK;
+        return ERR_OK;
+    case RUNNING:
+        return run_statement(query, env, next);
+    case YIELDING:
+        query->phase = READING;
+        *next = JOB_REST;
+        return ERR_OK;
+    default:
+        influxql_answer_result(&query->answer, ERR_CANCELED, "not executed");
+        return ERR_OK;
+    }
+}
+
+static enum err step(struct job *job, struct job_env *env, enum job_next *ret_next)
+{
+    struct influxql *query = (struct influxql *)job;
+    enum job_next next = JOB_MORE;
+    enum err err;
+
+    query->answer.out = &env->out;
+    query->with.env = env;
+    query->site = (struct influxql_site){env->schema->databases, env->schema->database_count,
+                                         env->replicas, env->client};
+    if (query->phase != CHECKING && query->answer.results == query->count) {
+        influxql_answer_end(&query->answer);
+        *ret_next = JOB_DONE;
+        return ERR_OK;
+    }
+    err = advance(query, env, &next);
+    *ret_next = err == ERR_OK ? next : JOB_MORE;
+    return err == ERR_OK ? ERR_OK : fail(job, env, err);
+}
+
+static void query_free(struct job *job, struct job_env *env)
+{
+    struct influxql *query = (struct influxql *)job;
+
+    drop_statement(query, env);
+    job_memory_refund(&env->memory, influxql_params_bytes(query->params));
+    influxql_params_free(query->params);
+    influxql_answer_fini(&query->answer);
+    bytes_fini(&query->rights);
+    free(query);
+}
+
+/* The room is zeroed. Returns what is left of it. */
+static char *keep(struct slice *text, char *room)
+{
+    if (text->size > 0)
+        memcpy(room, text->data, text->size);
+    text->data = room;
+    return room + text->size + 1;
+}
+
+uint64_t influxql_bytes(const struct influxql_request *request)
+{
+    return sizeof(struct influxql) + request->text.size + 1 + request->params.size + 1 +
+           request->database.size + 1 + request->policy.size + 1;
+}
+
+enum err influxql_new(const struct influxql_request *request, struct job **ret_job)
+{
+    struct influxql *query;
+    char *room;
+
+    if (request->text.size > INFLUXQL_TEXT_MAX)
+        return err_set(ERR_INVALID, "the query has over %d bytes: send its statements in parts",
+                       (int)INFLUXQL_TEXT_MAX);
+    if (request->database.size > NAME_SIZE_MAX || request->policy.size > NAME_SIZE_MAX)
+        return err_set(ERR_INVALID, "parameter db or rp has over %d bytes", (int)NAME_SIZE_MAX);
+    query = calloc(1, influxql_bytes(request));
+    if (query == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for a query");
+    query->job = (struct job){.step = step, .free = query_free, .fail = fail};
+    query->request = *request;
+    room = keep(&query->request.text, query->room);
+    room = keep(&query->request.params, room);
+    room = keep(&query->request.database, room);
+    (void)keep(&query->request.policy, room);
+    query->start = token_first(query->request.text);
+    query->answer.style = request->style;
+    query->with = (struct influxql_job){.statement = &query->statement,
+                                        .policy = query->request.policy.data,
+                                        .site = &query->site,
+                                        .answer = &query->answer};
+    *ret_job = &query->job;
+    return ERR_OK;
 }

@@ -12,6 +12,11 @@ static struct slice slice_of(const char *text)
     return (struct slice){text, strlen(text)};
 }
 
+static void begin(struct influxql_answer *answer, struct slice name, const char *const *columns)
+{
+    influxql_answer_series(answer, &(struct influxql_series){.name = name, .columns = columns});
+}
+
 /* A policy is listed by its whole name where its database is not: nothing is out of sight. */
 static bool is_listed(const struct influxql_site *site, const struct job_database *database)
 {
@@ -26,11 +31,12 @@ static void show_databases(const struct influxql_site *site, struct influxql_ans
 {
     static const char *const columns[] = {"name", NULL};
 
-    influxql_answer_series(answer, slice_of("databases"), columns);
+    begin(answer, slice_of("databases"), columns);
     for (uint32_t i = 0; i < site->count; i++) {
         if (is_listed(site, &site->databases[i]))
             influxql_answer_row(answer,
-                                &(struct influxql_cell){site->databases[i].info.name, false});
+                                &(struct influxql_cell){.type = FIELD_STRING,
+                                                        .text = site->databases[i].info.name});
     }
 }
 
@@ -40,7 +46,7 @@ static void show_continuous(const struct influxql_site *site, struct influxql_an
 
     for (uint32_t i = 0; i < site->count; i++) {
         if (is_listed(site, &site->databases[i]))
-            influxql_answer_series(answer, site->databases[i].info.name, columns);
+            begin(answer, site->databases[i].info.name, columns);
     }
 }
 
@@ -61,15 +67,15 @@ static struct slice duration_text(uint64_t ns, char text[DURATION_ROOM])
 }
 
 static void show_policy(struct slice name, const struct message_database_info *info,
-                        const char *replicas, bool is_default, struct influxql_answer *answer)
+                        uint32_t replicas, bool is_default, struct influxql_answer *answer)
 {
     char retention[DURATION_ROOM], window[DURATION_ROOM];
     struct influxql_cell cells[] = {
-        {name, false},
-        {duration_text(info->retention_ns, retention), false},
-        {duration_text(info->window_ns, window), false},
-        {slice_of(replicas), true},
-        {slice_of(is_default ? "true" : "false"), true},
+        influxql_answer_text(name),
+        influxql_answer_text(duration_text(info->retention_ns, retention)),
+        influxql_answer_text(duration_text(info->window_ns, window)),
+        {.type = FIELD_INT, .bits = replicas},
+        {.type = FIELD_BOOL, .bits = is_default},
     };
 
     influxql_answer_row(answer, cells);
@@ -81,22 +87,20 @@ static enum err show_policies(const struct influxql_site *site, const char *name
     static const char *const columns[] = {"name",     "duration", "shardGroupDuration",
                                           "replicaN", "default",  NULL};
     const struct job_database *own = influxql_site_find(site, slice_of(name));
-    char replicas[16];
 
     if (name[0] == '\0')
         return err_set(ERR_INVALID, "database name required");
     if (own == NULL)
         return err_set(ERR_NOT_FOUND, "database not found: %s", name);
-    (void)snprintf(replicas, sizeof replicas, "%" PRIu32, site->replicas);
-    influxql_answer_series(answer, no_name, columns);
-    show_policy(slice_of(INFLUXQL_AUTOGEN), &own->info, replicas, true, answer);
+    begin(answer, no_name, columns);
+    show_policy(slice_of(INFLUXQL_AUTOGEN), &own->info, site->replicas, true, answer);
     for (uint32_t i = 0; i < site->count; i++) {
         const struct job_database *other = &site->databases[i];
         struct slice policy = influxql_site_policy(other, own->info.name);
 
         if (policy.size > 0 && !slice_equal(policy, slice_of(INFLUXQL_AUTOGEN)) &&
             (other->is_policy || is_listed(site, other)))
-            show_policy(policy, &other->info, replicas, false, answer);
+            show_policy(policy, &other->info, site->replicas, false, answer);
     }
     return ERR_OK;
 }
@@ -117,10 +121,10 @@ enum err influxql_show(const struct influxql_statement *statement, const struct 
         show_continuous(site, answer);
         break;
     case INFLUXQL_SHOW_USERS:
-        influxql_answer_series(answer, no_name, users);
+        begin(answer, no_name, users);
         break;
     case INFLUXQL_SHOW_GRANTS:
-        influxql_answer_series(answer, no_name, grants);
+        begin(answer, no_name, grants);
         break;
     default: /* No subscriptions are no series. */
         break;

@@ -8,6 +8,7 @@
 #include "node/ports/line_ports.h"
 #include "node/ports/native_server.h"
 #include "node/ports/query_task.h"
+#include "node/ports/schema_look.h"
 #include "node/ports/status_report.h"
 #include "node/routing/query.h"
 #include "node/worker/gate.h"
@@ -107,6 +108,7 @@ enum err parts_open(struct worker *worker)
 
 void parts_flush(struct worker *worker)
 {
+    schema_look_serve(worker);
     ingest_flush(worker->ingest);
     native_flush(worker->native);
 }
@@ -121,6 +123,8 @@ void parts_tick(struct worker *worker, uint64_t now_ms)
                      node->options.limits.inflight_bytes / node->worker_count / 2, now_ms);
     query_tick(worker, now_ms);
     database_list_tick(worker);
+    schema_look_tick(worker);
+    query_task_tick(worker, now_ms);
     line_ports_tick(worker, now_ms);
     status_tick(worker, now_ms);
     if (worker->native != NULL)
@@ -148,6 +152,7 @@ static void http_closed(void *ctx)
 
 void parts_close(struct worker *worker, void (*closed)(struct worker *worker))
 {
+    schema_look_serve(worker);
     line_ports_close(worker);
     worker->closing++;
     native_close(worker->native, closed);
@@ -161,6 +166,7 @@ void parts_close(struct worker *worker, void (*closed)(struct worker *worker))
 
 void parts_fini(struct worker *worker)
 {
+    schema_look_free(worker);
     database_list_free(worker);
     line_ports_fini(worker);
     if (worker->ingest != NULL)

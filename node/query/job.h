@@ -3,7 +3,7 @@
  *
  *     task --step()--> job --JOB_LOOK-->  the task fetches the schema         --.
  *      ^                   --JOB_ASK--->  asks the shards                       |
- *      |                   --JOB_ORDER->  carries orders to their groups        |
+ *      |                   --JOB_ORDER->  carries out an order                  |
  *      |                   --JOB_REST-->  lets JOB_REST_MS pass                 |
  *      |                   --JOB_MORE-->  sends what is in `out`, if it is much |
  *      '------------------------------------ until JOB_DONE or an error <-------'
@@ -23,7 +23,10 @@
 #include "storage/query/columns.h"
 #include "storage/query/query.h"
 
-enum { JOB_PIECE = 64 * 1024, JOB_REST_MS = 200 };
+enum {
+    JOB_PIECE = 60 * 1024, /* With the row that passes it, it mostly fits 64 KiB. */
+    JOB_REST_MS = 200,
+};
 
 enum job_next { JOB_MORE, JOB_LOOK, JOB_ASK, JOB_ORDER, JOB_REST, JOB_DONE };
 
@@ -38,10 +41,11 @@ struct job_ask {
     struct query_place next; /* After a page. */
 };
 
-/** A frame for a group's leader. It is sent once: the job decides what follows an error. */
+/** A change to a database, which is sent once, or a delete (node/routing/erase.h). What it points
+ * to stays until the next step. */
 struct job_order {
-    uint16_t frame;        /* FRAME_DATABASE, FRAME_DELETE */
-    struct slice message;  /* Its payload. This and `database` stay until the next step. */
+    const struct message_database *change; /* NULL: it is a delete. */
+    struct slice tombstone;
     struct slice database; /* The task judges whether the asker may change it. */
     struct err_note outcome;
 };
@@ -52,6 +56,8 @@ struct job_look {
     const char *database;
     /* With all that was acknowledged anywhere before now. It costs a round to the meta group. */
     bool fresh;
+    /* What the asker needs, any number of times: u8, one of these roles; string, for this database. */
+    struct slice rights;
 };
 
 /** What a task and its job share. It outlives the job. */
@@ -61,17 +67,21 @@ struct job_env {
     uint32_t shards, replicas, level;
     struct job_memory memory;
     struct bytes out;  /* The job appends. The task counts it, and takes bytes between steps. */
+    uint64_t taken;    /* Bytes that it has taken so far. */
+    size_t slack;      /* Bytes that a piece may have beyond JOB_PIECE. */
     uint64_t stale_ms; /* The age of the oldest replica that has answered. */
     /* From one JOB_LOOK to the next: */
     const struct job_schema *schema;
     const struct access_client *client; /* Who asks; NULL: one who may do everything. */
 
-    /* The job's, for what its step says. Arrays may have any length, and stay the job's. */
+    /* The job's, for what its step says. There may be any number of asks. */
     struct job_look look;
     struct job_ask *asks;
     uint32_t ask_count;
-    struct job_order *orders;
-    uint32_t order_count;
+    struct job_order order;
+    bool
+        changes; /* From its first step on: it is worth finishing even if nobody reads the answer. */
+    bool broken; /* What was taken must not pass for a whole answer. */
 };
 
 /** The first member of each kind of job. */
@@ -79,15 +89,15 @@ struct job {
     /* An error ends the job. Its detail is for the asker. */
     enum err (*step)(struct job *job, struct job_env *env, enum job_next *ret_next);
     void (*free)(struct job *job, struct job_env *env);
-    /* The task has met an error, whose detail is set. ERR_OK: the job has put it into its answer,
-     * and is done. NULL: it never does. */
+    /* The task has met an error, whose detail is set. ERR_OK: the job has dealt with it, and is
+     * stepped again. NULL: it never does. */
     enum err (*fail)(struct job *job, struct job_env *env, enum err err);
 };
 
 /** Whether it is time for JOB_MORE. */
 static inline bool job_is_full(const struct job_env *env)
 {
-    return env->out.size >= JOB_PIECE || env->out.failed;
+    return env->out.size >= JOB_PIECE + env->slack || env->out.failed;
 }
 
 /** Free the answer of an ask, and refund it. The task does that too before it asks again. */

@@ -53,6 +53,7 @@ struct options_limits {
     uint32_t line_bytes;
     uint64_t inflight_bytes;
     uint32_t idle_ms;
+    uint32_t queries;
     uint32_t query_time_ms;
     uint64_t query_bytes;
     uint32_t future_ms; /* 0: no limit. */

@@ -24,6 +24,7 @@
 #define NODE_SHARD_META_H
 
 #include "client/wire/access.h"
+#include "client/wire/message.h"
 #include "node/worker/router_request.h"
 #include "node/worker/schema_map.h"
 #include "storage/base/buf.h"
@@ -57,6 +58,10 @@ uint64_t meta_applied(const struct meta *meta);
 uint64_t meta_saved(const struct meta *meta);
 /** The state. Worker 0 may read it at any time, other threads before the workers run. */
 const struct meta_state *meta_state(const struct meta *meta);
+/** Whether the replica has entries that it has not applied, or has not heard its leader lately. */
+bool meta_may_lag(struct meta *meta);
+/** A database as clients are told of it. The name is borrowed. */
+struct message_database_info meta_database_info(const struct schema_database *database);
 
 /** Decide types, as the leader. Any other node answers ERR_NOT_LEADER. route.done() is called in
  * any case. */

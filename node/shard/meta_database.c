@@ -69,15 +69,20 @@ static enum err check_settled(const struct meta *meta, const struct message_data
 
 /* ---- Answers ------------------------------------------------------------------------------- */
 
-static void put_info(const struct schema_database *database, struct bytes *out)
+struct message_database_info meta_database_info(const struct schema_database *database)
 {
-    struct message_database_info info = {
+    return (struct message_database_info){
         .name = {database->name, strlen(database->name)},
         .retention_ns = database->retention_ns,
         .retention_bytes = database->retention_bytes,
         .series_max = database->series_max,
         .window_ns = (uint64_t)schema_map_window_ns(database->retention_ns),
     };
+}
+
+static void put_info(const struct schema_database *database, struct bytes *out)
+{
+    struct message_database_info info = meta_database_info(database);
 
     message_put_database_info(&info, out);
 }

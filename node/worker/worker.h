@@ -117,6 +117,9 @@ struct worker {
     uint64_t access_changes;         /* How often `access` was replaced. */
     bool access_current;             /* It has all that the site has decided (gate.h). */
     struct database_list *databases; /* Owned; NULL: no request has needed it. */
+    struct schema_looks *looks;      /* The same. Only worker 0 has them. */
+    struct query_task *tasks;        /* Those of its ports. */
+    uint64_t tasks_freed;            /* How many the ports have freed. */
     struct ingest *ingest;
     struct native_server *native;
     struct http_server *http;

@@ -80,6 +80,18 @@
       "A shard's parts of queries for last values that needed no scan")                           \
     X(METRIC_QUERY_CANCELED, counter, "millrace_query_canceled_total",                            \
       "Queries that the client abandoned or canceled")                                            \
+    X(METRIC_QUERY_OPEN, gauge, "millrace_query_open",                                            \
+      "Queries in InfluxQL or from Prometheus that are not answered")                             \
+    X(METRIC_QUERY_WAITING, gauge, "millrace_query_waiting",                                      \
+      "Queries that wait because of limits.queries")                                              \
+    X(METRIC_QUERY_REFUSED, counter, "millrace_query_refused_total",                              \
+      "Queries refused since too many waited")                                                    \
+    X(METRIC_QUERY_STALLED, counter, "millrace_query_stalled_total",                              \
+      "Queries ended since their answer was not read")                                            \
+    X(METRIC_QUERY_ROUNDS, counter, "millrace_query_schema_rounds_total",                         \
+      "Times that a query needed the leader of the meta group")                                   \
+    X(METRIC_QUERY_PAUSED, counter, "millrace_query_paused_milliseconds_total",                   \
+      "Time that threads for queries paused in favour of writers")                                \
     X(METRIC_SCAN_ENDED, counter, "millrace_scan_ended_total",                                    \
       "Scans of one shard for a query that have ended")                                           \
     X(METRIC_SCAN_CANCELED, counter, "millrace_scan_canceled_total",                              \

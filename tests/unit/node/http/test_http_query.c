@@ -43,7 +43,8 @@ Test(http_query, takes_long_requests_and_names_what_it_refuses, .init = start)
         {"GET /query?q=DROP+DATABASE+a%00b", 0, END, 400, "NUL"},
         {"GET /query?q=%4", 0, END, 400, "two digits"},
         {"PUT /query", 0, END, 405, "Allow: GET, POST"},
-        {"POST /query HTTP/1.1\r\n", 0, "Content-Type: multipart/form-data; a\r\n\r\n", 400, "q@"},
+        {"POST /query HTTP/1.1\r\n", 0, "Content-Type: multipart/form-data; a\r\n\r\n", 400,
+         "missing"},
         {"GET /query?q=SHOW+USERS", 0, BROWSER, 200, "admin"},
         {"GET /query?q=SHOW+USERS;DROP+DATABASE+a", 0, BROWSER, 403, "POST"},
     };
@@ -63,7 +64,6 @@ Test(http_query, takes_long_requests_and_names_what_it_refuses, .init = start)
     }
     held_max = 0;
     hang_up(ask(FORM(3), 503));
-    hang_up(ask("GET /query?q=SHOW+USERS" END, 503));
     stop();
     cr_assert_eq(held, 0);
 }

@@ -12,6 +12,7 @@
 #include "node/ports/native_server.h"
 #include "node/ports/parts.h"
 #include "node/ports/query_task.h"
+#include "node/ports/schema_look.h"
 #include "node/ports/status_report.h"
 #include "node/routing/query.h"
 
@@ -69,6 +70,27 @@ enum err http_server_new(uv_loop_t *loop, const struct http_options *options,
 }
 
 const struct http_site query_task_site = {0};
+
+void schema_look_serve(struct worker *of)
+{
+    cr_assert_eq(of, &worker);
+}
+
+void schema_look_tick(struct worker *of)
+{
+    cr_assert_eq(of, &worker);
+}
+
+void schema_look_free(struct worker *of)
+{
+    cr_assert_eq(of, &worker);
+}
+
+void query_task_tick(struct worker *of, uint64_t now_ms)
+{
+    (void)now_ms;
+    cr_assert_eq(of, &worker);
+}
 
 void database_list_tick(struct worker *of)
 {

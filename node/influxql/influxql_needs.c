@@ -1,0 +1,136 @@
+#include "node/influxql/influxql_needs.h"
+
+#include <stdio.h>
+
+#include "node/influxql/influxql_from.h"
+
+/* ---- Rights -------------------------------------------------------------------------------- */
+
+struct listing {
+    struct bytes *rights;
+    uint8_t roles;
+};
+
+static uint8_t roles_for(const struct influxql_statement *statement)
+{
+    if (influxql_statement_reads(statement))
+        return ACCESS_READER;
+    if (statement->kind < INFLUXQL_CREATE_DATABASE)
+        return ACCESS_READER | ACCESS_WRITER;
+    /* Telegraf sends it at each start, with the token that it writes with. */
+    if (statement->kind == INFLUXQL_CREATE_DATABASE && !statement->has_duration &&
+        statement->name[0] == '\0')
+        return ACCESS_WRITER;
+    return ACCESS_ADMIN;
+}
+
+static enum err list_right(void *ctx, const char *database, const char *policy, const char *table)
+{
+    const struct listing *listing = ctx;
+    struct reader listed = reader_on(listing->rights->data, listing->rights->size);
+    struct slice name = {database, strlen(database)}, other;
+
+    (void)policy, (void)table;
+    while (reader_left(&listed) > 0) {
+        uint8_t roles = reader_u8(&listed);
+
+        other.data = reader_string(&listed, SIZE_MAX, &other.size);
+        if (roles == listing->roles && slice_equal(name, other))
+            return ERR_OK;
+    }
+    bytes_put_u8(listing->rights, listing->roles);
+    bytes_put_string(listing->rights, name.data, name.size);
+    return listing->rights->failed ? err_set(ERR_NO_MEMORY, "no memory for a query") : ERR_OK;
+}
+
+enum err influxql_needs_rights(const struct influxql_statement *statement, struct bytes *rights)
+{
+    return influxql_from_each(statement, list_right,
+                              &(struct listing){rights, roles_for(statement)});
+}
+
+/* ---- The schema ---------------------------------------------------------------------------- */
+
+static enum err note_database(void *ctx, const char *database, const char *policy,
+                              const char *table)
+{
+    const char **only = ctx;
+
+    (void)policy, (void)table;
+    if (*only != NULL && strcmp(*only, database) != 0)
+        return ERR_END;
+    *only = database;
+    return ERR_OK;
+}
+
+const char *influxql_needs_database(const struct influxql_statement *statement)
+{
+    const char *only = NULL;
+
+    return influxql_from_each(statement, note_database, &only) == ERR_OK ? only : "";
+}
+
+static bool compares_with_text(const struct influxql_expr *expr)
+{
+    const struct influxql_expr *left = expr->first;
+
+    return expr->kind == INFLUXQL_BINARY && expr->op >= INFLUXQL_EQUAL && expr->op < INFLUXQL_AND &&
+           left->kind == INFLUXQL_NAME && left->cast == INFLUXQL_CAST_NONE &&
+           (left->next->kind == INFLUXQL_TEXT || left->next->kind == INFLUXQL_PATTERN);
+}
+
+static bool knows_names(const struct job_table *table, const struct influxql_expr *expr,
+                        bool fields)
+{
+    for (; expr != NULL; expr = expr->next) {
+        if (fields && (expr->kind == INFLUXQL_WILDCARD || expr->kind == INFLUXQL_PATTERN))
+            return false;
+        if (expr->kind == INFLUXQL_NAME && expr->cast != INFLUXQL_CAST_TAG &&
+            !influxql_tree_is_time(expr) && job_schema_field(table, expr->text) == NULL)
+            return false;
+        if (!compares_with_text(expr) && !knows_names(table, expr->first, fields))
+            return false;
+    }
+    return true;
+}
+
+static const struct job_table *table_of(const struct influxql_job *with,
+                                        const struct influxql_source *source)
+{
+    const char *database =
+        source->database[0] != '\0' ? source->database : with->statement->database;
+    const char *policy = source->policy[0] != '\0' ? source->policy : with->policy;
+    char name[2 * NAME_SIZE_MAX + 2];
+
+    if (source->table->kind != INFLUXQL_NAME)
+        return NULL;
+    if (policy[0] != '\0' && strcmp(policy, INFLUXQL_AUTOGEN) != 0) {
+        (void)snprintf(name, sizeof name, "%s/%s", database, policy);
+        /* Older panels of Grafana name a policy that hardly anybody makes. */
+        if (strcmp(policy, "default") != 0 ||
+            influxql_site_find(with->site, (struct slice){name, strlen(name)}) != NULL)
+            database = name;
+    }
+    return job_schema_table(with->env->schema, database, source->table->text);
+}
+
+static bool knows(const struct influxql_job *with, const struct influxql_clauses *select)
+{
+    enum { SOURCES_MAX = 16 }; /* With more, the round is cheaper than the search. */
+    const struct influxql_source *source = select->sources;
+
+    for (uint32_t i = 0; source != NULL && i < SOURCES_MAX; source = source->next, i++) {
+        const struct job_table *table = source->subquery == NULL ? table_of(with, source) : NULL;
+
+        if (source->subquery != NULL ? !knows(with, source->subquery)
+                                     : table == NULL || !knows_names(table, select->fields, true) ||
+                                           !knows_names(table, select->where, false))
+            return false;
+    }
+    return source == NULL;
+}
+
+bool influxql_needs_news(const struct influxql_job *with)
+{
+    return !knows(with, &with->statement->clauses);
+}

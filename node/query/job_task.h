@@ -1,0 +1,31 @@
+/*
+ * job_task.h - what passes between a port and the task that runs a job for it.
+ *
+ * Thread   The worker's.
+ */
+#ifndef NODE_QUERY_JOB_TASK_H
+#define NODE_QUERY_JOB_TASK_H
+
+#include "client/wire/access.h"
+
+struct job;
+
+struct job_task {
+    struct job *job; /* The task takes it over. It may outlive the port's request. */
+    uint64_t bytes;  /* What the job has allocated without an account. */
+    struct access_key key;
+    uint32_t consistency; /* enum query_consistency */
+    /* Called when there is a piece or an error, and every 100 ms; never from within a call of the
+     * port. It may free the task. */
+    void (*wake)(void *ctx);
+    void *ctx;
+};
+
+/** A part of an answer. Only the last may be empty. */
+struct job_piece {
+    struct slice bytes;
+    bool last;
+    bool broken, changes; /* As in struct job_env. */
+};
+
+#endif

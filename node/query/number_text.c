@@ -1,0 +1,262 @@
+#include "node/query/number_text.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define ZEROS UINT64_C(0x3030303030303030)
+#define E8    UINT64_C(100000000)
+
+__extension__ typedef unsigned __int128 wide;
+
+/* ---- Integers ------------------------------------------------------------------------------ */
+
+/* The eight digits of a value below E8, one in each byte, the first in the lowest. Each line halves
+ * all groups at once; the products are divisions by 100 and by 10. */
+static inline uint64_t spread(uint64_t value)
+{
+    uint64_t fours = value / 10000 | value % 10000 << 32;
+    uint64_t hundreds = fours * 10486 >> 20 & UINT64_C(0x7f0000007f);
+    uint64_t twos = hundreds | (fours - 100 * hundreds) << 16;
+    uint64_t tens = twos * 103 >> 10 & UINT64_C(0x000f000f000f000f);
+
+    return tens | (twos - 10 * tens) << 8;
+}
+
+static inline char *put_eight(char *at, uint64_t value)
+{
+    uint64_t text = spread(value) | ZEROS;
+
+    memcpy(at, &text, 8);
+    return at + 8;
+}
+
+static inline char *put_up_to_eight(char *at, uint64_t value)
+{
+    uint64_t digits = spread(value);
+    int zeros = __builtin_ctzll(digits | UINT64_C(1) << 56) / 8;
+    uint64_t text = (digits | ZEROS) >> 8 * zeros;
+
+    memcpy(at, &text, 8);
+    return at + 8 - zeros;
+}
+
+char *number_text_uint(char *at, uint64_t value)
+{
+    if (value < E8)
+        return put_up_to_eight(at, value);
+    if (value < E8 * E8)
+        at = put_up_to_eight(at, value / E8);
+    else
+        at = put_eight(put_up_to_eight(at, value / E8 / E8), value / E8 % E8);
+    return put_eight(at, value % E8);
+}
+
+char *number_text_int(char *at, int64_t value)
+{
+    *at = '-';
+    return number_text_uint(at + (value < 0), value < 0 ? -(uint64_t)value : (uint64_t)value);
+}
+
+/* ---- Powers of ten ------------------------------------------------------------------------- */
+
+enum { POWER_MIN = -292, POWER_MAX = 324, POWER_EXACT_MAX = 55, LIMBS = 20 };
+
+static wide powers[POWER_MAX - POWER_MIN + 1]; /* The first 128 bits of each, rounded up. */
+static atomic_bool has_powers;
+
+static wide first_bits(const uint64_t limbs[LIMBS])
+{
+    int top = LIMBS - 1, shift;
+
+    while (top > 2 && limbs[top] == 0)
+        top--;
+    shift = __builtin_clzll(limbs[top]);
+    return ((wide)limbs[top] << 64 | limbs[top - 1]) << shift | (wide)limbs[top - 2] << shift >> 64;
+}
+
+static void make_powers(void)
+{
+    uint64_t rising[LIMBS] = {[2] = 1}, falling[LIMBS] = {[LIMBS - 1] = 1};
+
+    for (int power = 0; power <= POWER_MAX; power++) {
+        wide carry = 0;
+
+        powers[power - POWER_MIN] = first_bits(rising) + (power > POWER_EXACT_MAX);
+        for (int i = 0; i < LIMBS; i++, carry >>= 64) {
+            carry += (wide)rising[i] * 10;
+            rising[i] = (uint64_t)carry;
+        }
+    }
+    for (int power = -1; power >= POWER_MIN; power--) {
+        wide rest = 0;
+
+        for (int i = LIMBS - 1; i >= 0; i--, rest %= 10) {
+            rest = rest << 64 | falling[i];
+            falling[i] = (uint64_t)(rest / 10);
+        }
+        powers[power - POWER_MIN] = first_bits(falling) + 1;
+    }
+    atomic_store_explicit(&has_powers, true, memory_order_release); /* For power_of_ten(). */
+}
+
+static inline wide power_of_ten(int power)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    if (!atomic_load_explicit(&has_powers, memory_order_acquire)) /* From make_powers(). */
+        (void)pthread_once(&once, make_powers);
+    return powers[power - POWER_MIN];
+}
+
+/* ---- Floats -------------------------------------------------------------------------------- */
+
+/* The whole part of a product, made odd if there is a fraction. So it compares with even numbers as
+ * the exact product does. */
+static inline uint64_t scaled(wide power, uint64_t value)
+{
+    wide product = (power >> 64) * value + ((wide)(uint64_t)power * value >> 64);
+
+    return (uint64_t)(product >> 64) | ((uint64_t)product > 1);
+}
+
+/* Giulietti's Schubfach method, for a positive float. The numbers that read back as it are scaled
+ * to an interval of 1 to 10 units, counted in quarters. If a multiple of ten is inside, it is the
+ * only one, and the shortest. Otherwise the nearest unit inside is taken. */
+static inline uint64_t shortest(uint64_t bits, int *ret_power)
+{
+    int biased = (int)(bits >> 52), twos = (biased > 0 ? biased : 1) - 1075;
+    uint64_t fraction = bits << 12 >> 12, odd = bits & 1;
+    uint64_t quarters = 4 * (fraction | (uint64_t)(biased > 0) << 52);
+    bool narrow = fraction == 0 && biased > 1; /* The float below is only half as far. */
+    /* The factors are log10(2), log10(4/3) and log2(10). */
+    int tens = (twos * 1262611 - (narrow ? 524031 : 0)) >> 22;
+    int shift = twos + (-tens * 1741647 >> 19) + 1;
+    wide power = power_of_ten(-tens);
+    uint64_t low = scaled(power, (quarters - 2 + narrow) << shift) + odd;
+    uint64_t high = scaled(power, (quarters + 2) << shift) - odd;
+    uint64_t exact = scaled(power, quarters << shift);
+    uint64_t nearest = (exact + 1 + (exact >> 2 & 1)) / 4, round = high / 40;
+    bool is_round = round * 40 >= low;
+
+    *ret_power = tens + is_round;
+    return is_round ? round : nearest + (nearest * 4 < low);
+}
+
+static inline uint64_t drop_zeros(uint64_t digits, uint64_t factor, int zeros, int *power)
+{
+    bool divides = digits % factor == 0;
+
+    *power += divides ? zeros : 0;
+    return divides ? digits / factor : digits;
+}
+
+/* Make a gap before up to 17 digits. */
+static inline void shift_digits(char *at, int by)
+{
+    char digits[17];
+
+    memcpy(digits, at, sizeof digits);
+    memcpy(at + by, digits, sizeof digits);
+}
+
+static inline char *put_decimal(char *at, uint64_t digits, int power, bool exponents)
+{
+    char *end = number_text_uint(at, digits);
+    int count = (int)(end - at), whole = count + power;
+
+    if (exponents && (whole < -5 || whole > 21)) {
+        shift_digits(at + 1, 1);
+        at[1] = '.';
+        end += count > 1;
+        *end++ = 'e';
+        *end = '+';
+        return number_text_int(end + (whole > 0), whole - 1);
+    }
+    if (power >= 0) {
+        for (; power > 0; power--)
+            *end++ = '0';
+        return end;
+    }
+    if (whole > 0) {
+        shift_digits(at + whole, 1);
+        at[whole] = '.';
+        return end + 1;
+    }
+    shift_digits(at, 2 - whole);
+    memset(at, '0', (size_t)(2 - whole));
+    at[1] = '.';
+    return end + 2 - whole;
+}
+
+char *number_text_float(char *at, uint64_t bits, bool exponents)
+{
+    uint64_t size = bits << 1 >> 1, digits;
+    int power;
+
+    if (!number_text_is_finite(bits))
+        return stpcpy(at, bits << 12 != 0 ? "NaN" : bits == size ? "+Inf" : "-Inf");
+    *at = '-';
+    at += bits >> 63;
+    if (size == 0)
+        return number_text_uint(at, 0);
+    digits = shortest(size, &power);
+    if (digits % 10 == 0) { /* It has at most 16 digits then. */
+        digits = drop_zeros(digits, E8, 8, &power);
+        digits = drop_zeros(digits, 10000, 4, &power);
+        digits = drop_zeros(digits, 100, 2, &power);
+        digits = drop_zeros(digits, 10, 1, &power);
+    }
+    return put_decimal(at, digits, power, exponents);
+}
+
+/* ---- Times --------------------------------------------------------------------------------- */
+
+enum { SECOND_NS = 1000000000, DAY_S = 86400, DAYS_TO_1970 = 719468 /* From 1 March of year 0. */ };
+
+static inline char *put_two(char *at, char before, uint32_t value)
+{
+    at[0] = before;
+    at[1] = (char)('0' + value / 10);
+    at[2] = (char)('0' + value % 10);
+    return at + 3;
+}
+
+/* Years begin in March here, so that a leap day is the last of its year. */
+static void put_date(char *at, uint32_t day)
+{
+    uint32_t century = (4 * day + 3) / 146097, of_century = (4 * day + 3) % 146097 | 3;
+    uint32_t of_year = of_century % 1461 / 4, month = (5 * of_year + 2) / 153;
+
+    at = number_text_uint(at, 100 * century + of_century / 1461 + (month >= 10));
+    at = put_two(at, '-', (month + 2) % 12 + 1);
+    (void)put_two(at, '-', of_year - (153 * month + 2) / 5 + 1);
+}
+
+char *number_text_time(char *at, int64_t ns, int32_t offset_s, struct number_text_date *date)
+{
+    int64_t rest = ns % SECOND_NS;
+    int64_t s = ns / SECOND_NS - (rest < 0) + offset_s + (int64_t)DAYS_TO_1970 * DAY_S;
+    uint64_t fraction = (uint64_t)(rest < 0 ? rest + SECOND_NS : rest);
+    uint32_t of_day = (uint32_t)(s % DAY_S), minutes = (uint32_t)abs(offset_s) / 60;
+
+    if (date->day != s / DAY_S) {
+        date->day = s / DAY_S;
+        put_date(date->text, (uint32_t)date->day);
+    }
+    memcpy(at, date->text, sizeof date->text);
+    at = put_two(at + strlen("1970-01-01"), 'T', of_day / 3600);
+    at = put_two(put_two(at, ':', of_day / 60 % 60), ':', of_day % 60);
+    if (fraction != 0) {
+        *at++ = '.';
+        *at++ = (char)('0' + fraction / E8);
+        at = put_eight(at, fraction % E8);
+        while (at[-1] == '0')
+            at--;
+    }
+    if (offset_s != 0)
+        return put_two(put_two(at, offset_s < 0 ? '-' : '+', minutes / 60), ':', minutes % 60);
+    *at = 'Z';
+    return at + 1;
+}
