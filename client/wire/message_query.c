@@ -59,6 +59,7 @@ void message_put_query(const struct query *query, uint32_t shard, uint32_t timeo
     if (!query->slice.on)
         return;
     bytes_put_u8(out, query->slice.descending);
+    bytes_put_u8(out, query->slice.by_labels);
     bytes_put_u32(out, query->slice.bytes);
     put_name(query->slice.after != NULL ? query->slice.after : "", out);
     bytes_put_u64(out, (uint64_t)query->slice.after_ns);
@@ -139,6 +140,7 @@ static void get_tail(struct reader *r, struct query *query, struct bytes *room)
     if (!query->slice.on)
         return;
     query->slice.descending = message_get_bool(r);
+    query->slice.by_labels = message_get_bool(r);
     query->slice.bytes = reader_u32(r);
     query->slice.after = get_text(r, 0, QUERY_AFTER_MAX, room);
     query->slice.after_ns = (int64_t)reader_u64(r);

@@ -21,11 +21,12 @@ static char *put_text(char *out, struct slice text, uint8_t flip, uint8_t end)
     return out;
 }
 
-static char *put_tag(char *out, const struct tag *tag)
+static char *put_tag(char *out, const struct tag *tag, bool by_labels)
 {
     char room[NAME_SIZE_MAX];
 
-    out = put_text(out, shown_name(tag->name, room), UINT8_MAX, NAME_END);
+    out = put_text(out, shown_name(tag->name, room), by_labels ? 0 : UINT8_MAX,
+                   by_labels ? VALUE_END : NAME_END);
     return put_text(out, tag->value, 0, VALUE_END);
 }
 
@@ -44,20 +45,30 @@ static bool is_of_group(const struct tag *tag, const struct query *query)
 struct order_key order_key_write(const struct key_parts *parts, const struct query *query,
                                  char room[ORDER_KEY_MAX])
 {
+    static const struct tag name = {{"__name__", 8}, {"", 0}};
     const struct tag *others[TAG_COUNT_MAX];
     uint32_t other_count = 0, group_size;
+    bool by_labels = query->slice.by_labels, name_is_due = by_labels;
     char *out = room;
 
+    if (by_labels)
+        *out++ = VALUE_END;
     for (size_t i = 0; i < parts->tag_count; i++) {
+        if (name_is_due && slice_compare(parts->tags[i].name, name.name) >= 0) {
+            out = put_tag(out, &name, true);
+            name_is_due = false;
+        }
         if (is_of_group(&parts->tags[i], query))
-            out = put_tag(out, &parts->tags[i]);
+            out = put_tag(out, &parts->tags[i], by_labels);
         else
             others[other_count++] = &parts->tags[i];
     }
+    if (name_is_due)
+        out = put_tag(out, &name, true);
     group_size = (uint32_t)(out - room);
     *out++ = GROUP_END;
     for (uint32_t i = 0; i < other_count; i++)
-        out = put_tag(out, others[i]);
+        out = put_tag(out, others[i], by_labels);
     return (struct order_key){room, (uint32_t)(out - room), group_size};
 }
 
@@ -94,18 +105,24 @@ static struct slice get_text(struct order_key key, uint32_t *at, uint8_t flip, u
 
 void order_key_read(struct order_key key, struct order_tags *ret_tags)
 {
+    bool by_labels = key.size > 0 && key.data[0] == VALUE_END;
+
     ret_tags->count = ret_tags->group_count = 0;
-    for (uint32_t at = 0; at < key.size && ret_tags->count < TAG_COUNT_MAX;) {
+    for (uint32_t at = by_labels; at < key.size && ret_tags->count < TAG_COUNT_MAX;) {
         struct tag *tag = &ret_tags->tags[ret_tags->count];
+        bool of_group = at < key.group_size;
 
         if (at == key.group_size) {
             at++;
             continue;
         }
-        ret_tags->count++;
-        ret_tags->group_count += at < key.group_size;
-        tag->name = get_text(key, &at, UINT8_MAX, NAME_END, ret_tags->text);
+        tag->name = get_text(key, &at, by_labels ? 0 : UINT8_MAX, by_labels ? VALUE_END : NAME_END,
+                             ret_tags->text);
         tag->value = get_text(key, &at, 0, VALUE_END, ret_tags->text);
+        if (of_group && tag->value.size == 0)
+            continue;
+        ret_tags->count++;
+        ret_tags->group_count += of_group;
     }
 }
 

@@ -7,6 +7,9 @@
  * So series sort by the values of their tags, taken in the order of the names, and a missing tag
  * sorts first. A key has no NUL. Keys travel between nodes: the format never changes.
  *
+ * LABELS   Prometheus compares name, value, name, value, ..., and has __name__ among them. Such a
+ *          key begins with 2, a tag is its name | 2 | its value | 2, and the group has an empty
+ *          __name__ in its place, which is no tag.
  * Thread   Any.
  */
 #ifndef STORAGE_QUERY_ORDER_KEY_H

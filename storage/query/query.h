@@ -103,6 +103,7 @@ struct query_place {
 struct query_slice {
     bool on; /* False: the other members are not used. */
     bool descending;
+    bool by_labels; /* Groups are in the order of Prometheus (order_key.h). */
     uint32_t bytes; /* How large the slice may be, as columns. Its last row may go beyond. */
     /* The row before the slice: the key of its series (order_key.h), NULL or "" if there is none;
      * its time; and how many rows of its group count against `limit` already. */
