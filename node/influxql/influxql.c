@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "node/influxql/influxql_change.h"
+#include "node/influxql/influxql_delete.h"
 #include "node/influxql/influxql_needs.h"
 #include "node/influxql/influxql_params.h"
 #include "node/influxql/influxql_show.h"
@@ -16,6 +17,9 @@ static const influxql_job_cb jobs[INFLUXQL_DROP_MEASUREMENT + 1] = {
     [INFLUXQL_CREATE_POLICY] = influxql_change_new,
     [INFLUXQL_ALTER_POLICY] = influxql_change_new,
     [INFLUXQL_DROP_POLICY] = influxql_change_new,
+    [INFLUXQL_DELETE] = influxql_delete_new,
+    [INFLUXQL_DROP_SERIES] = influxql_delete_new,
+    [INFLUXQL_DROP_MEASUREMENT] = influxql_delete_new,
 };
 
 /*

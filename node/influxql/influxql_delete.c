@@ -1,0 +1,268 @@
+#include "node/influxql/influxql_delete.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/influxql/influxql_choice.h"
+#include "node/influxql/influxql_from.h"
+#include "node/influxql/influxql_where.h"
+#include "storage/base/shown_name.h"
+#include "storage/block/choice.h"
+#include "storage/block/tombstone.h"
+
+enum {
+    /* Of the tables in one tombstone. */
+    TABLES_MAX = 256,
+    TABLES_SIZE = 8 * 1024,
+    /* For a tombstone and its parts, while their buffers double. */
+    ENCODING_SIZE = 4 * TOMBSTONE_SIZE_MAX,
+};
+
+enum waits { FOR_NOTHING, FOR_VALUES, FOR_ORDER };
+
+struct deletion {
+    struct job job;
+    struct influxql_where where;
+    struct influxql_from from; /* Sorted by database. */
+    struct influxql_choice choice;
+    enum waits waits;
+    uint32_t first, end; /* The current tables in `from`. */
+    uint32_t asked;      /* Pairs of such a table and a pattern whose values are known. */
+    struct job_ask ask;
+    struct bytes tombstone;
+    uint64_t charged;
+};
+
+/* ---- Checks -------------------------------------------------------------------------------- */
+
+/* Whether the condition names the time; with `under_or`, in an operand of OR. */
+static bool has_time(const struct influxql_expr *expr, bool under_or)
+{
+    if (expr == NULL)
+        return false;
+    if (influxql_tree_is_time(expr))
+        return !under_or;
+    under_or = under_or && !(expr->kind == INFLUXQL_BINARY && expr->op == INFLUXQL_OR);
+    for (expr = expr->first; expr != NULL; expr = expr->next)
+        if (has_time(expr, under_or))
+            return true;
+    return false;
+}
+
+static int by_database(const void *left, const void *right)
+{
+    const struct job_table *const *a = left, *const *b = right;
+
+    return strcmp((*a)->database, (*b)->database);
+}
+
+static enum err prepare(struct deletion *deletion, const struct influxql_job *with)
+{
+    const struct influxql_clauses *clauses = &with->statement->clauses;
+    struct influxql_from *from = &deletion->from;
+    enum err err = influxql_from_find(with, clauses->sources, from);
+
+    if (err != ERR_OK)
+        return err;
+    if (with->statement->kind == INFLUXQL_DROP_SERIES && has_time(clauses->where, false))
+        return err_set(ERR_INVALID, "DROP SERIES doesn't support time in WHERE clause");
+    err = influxql_where_split(with, clauses->where, NULL, &deletion->where);
+    for (uint32_t i = 0; i < from->count && err == ERR_OK; i++)
+        if (influxql_where_has_field(deletion->where.rest, from->tables[i]))
+            err = err_set(ERR_INVALID, INFLUXQL_CHOICE_NO_FIELDS);
+    if (err == ERR_OK)
+        err = influxql_choice_init(&deletion->choice, deletion->where.rest, &with->env->memory);
+    if (err == ERR_OK)
+        err = job_memory_charge(&with->env->memory, ENCODING_SIZE, "the delete");
+    if (err != ERR_OK)
+        return err;
+    deletion->charged = ENCODING_SIZE;
+    if (has_time(clauses->where, true))
+        influxql_answer_warn(with->answer, "all bounds of time have to hold, even under OR: send "
+                                           "one DELETE for each range");
+    if (from->count > 1)
+        qsort(from->tables, from->count, sizeof(const struct job_table *), by_database);
+    return ERR_OK;
+}
+
+/* ---- Tombstones ---------------------------------------------------------------------------- */
+
+static struct slice slice_in(const struct bytes *bytes)
+{
+    return (struct slice){(const char *)bytes->data, bytes->size};
+}
+
+static void put_tables(const struct deletion *deletion, struct bytes *out)
+{
+    struct slice names[2 * TABLES_MAX];
+    char stored[TABLES_SIZE + NAME_SIZE_MAX], *room = stored;
+    uint32_t count = 0;
+
+    for (uint32_t i = deletion->first; i < deletion->end; i++) {
+        const char *name = deletion->from.tables[i]->name;
+
+        names[count++] = (struct slice){name, strlen(name)};
+        names[count] = shown_name_stored(name, room);
+        room += names[count++].size;
+    }
+    choice_set_put(names, choice_set_sort(names, count), out);
+}
+
+static enum err encode(struct deletion *deletion, struct slice database)
+{
+    const struct influxql_where *where = &deletion->where;
+    struct bytes key = {0}, tables = {0}, choice = {0}, *out = &deletion->tombstone;
+    bool failed;
+
+    bytes_put_string(&key, database.data, database.size);
+    put_tables(deletion, &tables);
+    influxql_choice_put(&deletion->choice, &choice);
+    bytes_clear(out);
+    tombstone_put(
+        &(struct tombstone){
+            .table_key = slice_in(&key),
+            .first_ns = where->from_ns,
+            .last_ns = where->to_ns == INT64_MAX ? INT64_MAX : where->to_ns - 1,
+            .tables = slice_in(&tables),
+            .choice = slice_in(&choice),
+        },
+        out);
+    failed = key.failed || tables.failed || choice.failed || out->failed;
+    bytes_fini(&key);
+    bytes_fini(&tables);
+    bytes_fini(&choice);
+    if (failed)
+        return err_set(ERR_NO_MEMORY, "no memory for a delete");
+    if (out->size > TOMBSTONE_SIZE_MAX)
+        return err_set(ERR_LIMIT, "the conditions take over %d bytes: delete in parts",
+                       (int)TOMBSTONE_SIZE_MAX);
+    return ERR_OK;
+}
+
+/* ---- Steps --------------------------------------------------------------------------------- */
+
+static enum err order(struct deletion *deletion, struct job_env *env, enum job_next *ret_next)
+{
+    const char *name = deletion->from.tables[deletion->first]->database;
+    struct slice database = {name, strlen(name)};
+    enum err err = encode(deletion, database);
+
+    if (err != ERR_OK)
+        return err;
+    env->order =
+        (struct job_order){.tombstone = slice_in(&deletion->tombstone), .database = database};
+    deletion->waits = FOR_ORDER;
+    *ret_next = JOB_ORDER;
+    return ERR_OK;
+}
+
+static const struct job_table *asked_table(const struct deletion *deletion)
+{
+    return deletion->from
+        .tables[deletion->first + deletion->asked / deletion->choice.pattern_count];
+}
+
+static enum err ask_or_order(struct deletion *deletion, struct job_env *env,
+                             enum job_next *ret_next)
+{
+    uint32_t patterns = deletion->choice.pattern_count;
+
+    if (patterns == 0 || deletion->asked == (deletion->end - deletion->first) * patterns) {
+        enum err err = influxql_choice_cut(&deletion->choice);
+
+        return err != ERR_OK ? err : order(deletion, env, ret_next);
+    }
+    influxql_choice_ask(&deletion->choice, deletion->asked % patterns, asked_table(deletion),
+                        &deletion->ask.query);
+    env->asks = &deletion->ask;
+    env->ask_count = 1;
+    deletion->waits = FOR_VALUES;
+    *ret_next = JOB_ASK;
+    return ERR_OK;
+}
+
+static enum err take_values(struct deletion *deletion, struct job_env *env)
+{
+    enum err err;
+
+    if (deletion->ask.outcome.code != ERR_OK)
+        return err_restore(&deletion->ask.outcome);
+    err = influxql_choice_take(&deletion->choice, deletion->asked % deletion->choice.pattern_count,
+                               asked_table(deletion), &deletion->ask.columns);
+    job_ask_clear(env, &deletion->ask);
+    deletion->asked++;
+    return err;
+}
+
+/* False: there are none left. */
+static bool next_tables(struct deletion *deletion)
+{
+    const struct job_table **tables = deletion->from.tables;
+    uint32_t first = deletion->end, end = first;
+    size_t size = 0;
+
+    while (end < deletion->from.count && end - first < TABLES_MAX && size < TABLES_SIZE &&
+           by_database(&tables[first], &tables[end]) == 0)
+        size += strlen(tables[end++]->name);
+    deletion->first = first;
+    deletion->end = end;
+    deletion->asked = 0;
+    influxql_choice_clear(&deletion->choice);
+    return first < end;
+}
+
+static enum err step(struct job *job, struct job_env *env, enum job_next *ret_next)
+{
+    struct deletion *deletion = (struct deletion *)job;
+
+    if (deletion->waits == FOR_VALUES) {
+        enum err err = take_values(deletion, env);
+
+        return err != ERR_OK ? err : ask_or_order(deletion, env, ret_next);
+    }
+    if (deletion->waits == FOR_ORDER && env->order.outcome.code != ERR_OK)
+        return err_wrap(err_restore(&env->order.outcome),
+                        "the delete may be done in part, send it again");
+    if (deletion->waits == FOR_ORDER && influxql_choice_next(&deletion->choice))
+        return order(deletion, env, ret_next);
+    if (deletion->where.from_ns < deletion->where.to_ns && next_tables(deletion))
+        return ask_or_order(deletion, env, ret_next);
+    *ret_next = JOB_DONE;
+    return ERR_OK;
+}
+
+static void release(struct job *job, struct job_env *env)
+{
+    struct deletion *deletion = (struct deletion *)job;
+
+    job_ask_clear(env, &deletion->ask);
+    influxql_choice_clear(&deletion->choice);
+    influxql_from_fini(&deletion->from, env);
+    bytes_fini(&deletion->tombstone);
+    job_memory_refund(&env->memory, deletion->charged);
+    job_memory_free(&env->memory, deletion);
+}
+
+enum err influxql_delete_new(const struct influxql_job *with, struct job **ret_job)
+{
+    struct job_env *env = with->env;
+    struct deletion *deletion;
+    enum err err;
+
+    if (env->level < 4)
+        return err_set(ERR_VERSION,
+                       "%s needs level 4, and the site speaks level %u: when all nodes run 0.4.0 "
+                       "or later, run millrace cluster finalize",
+                       with->statement->title, env->level);
+    deletion = job_memory_take(&env->memory, 1, sizeof *deletion, "the delete");
+    if (deletion == NULL)
+        return env->memory.refused;
+    deletion->job = (struct job){.step = step, .free = release};
+    err = prepare(deletion, with);
+    if (err != ERR_OK) {
+        release(&deletion->job, env);
+        return err;
+    }
+    *ret_job = &deletion->job;
+    return ERR_OK;
+}
