@@ -24,6 +24,11 @@ struct influxql_where {
     const struct influxql_expr *rest;
 };
 
+static inline bool influxql_where_has_time(const struct influxql_where *where)
+{
+    return where->from_ns != INT64_MIN || where->to_ns != INT64_MAX;
+}
+
 /** `condition` may be NULL, and so may `zone`, for UTC. ERR_INVALID, ERR_LIMIT. */
 MUST_CHECK enum err influxql_where_split(const struct influxql_job *with,
                                          const struct influxql_expr *condition,
