@@ -6,6 +6,8 @@
 
 #include "node/http/http_form.h"
 #include "node/http/http_internal.h"
+#include "node/prometheus/federate.h"
+#include "node/prometheus/remote_read.h"
 
 #define PREFIX        "/prometheus/"
 #define PROTOBUF      "application/x-protobuf"
@@ -28,6 +30,8 @@ void http_prometheus_header(struct http_prometheus *said, const char *field, con
 
     if (strcasecmp(field, "Content-Encoding") == 0)
         said->is_snappy = strcasecmp(value, "snappy") == 0;
+    if (strcasecmp(field, "User-Agent") == 0)
+        said->is_old = strncmp(value, "Prometheus/2.", 13) == 0;
     if (strcasecmp(field, "Content-Type") != 0)
         return;
     said->other_type = !is_word(value, PROTOBUF);
@@ -180,6 +184,118 @@ static void write_end(struct http_conn *conn)
     written(conn, &result);
 }
 
+/* ---- Reading ------------------------------------------------------------------------------- */
+
+static void refuse_read(struct http_conn *conn, enum err err)
+{
+    struct http_answer answer = {.status = status_of(err), .type = text_type};
+    char text[ERR_DETAIL_MAX + 1];
+
+    if (answer.status == HTTP_STATUS_SERVICE_UNAVAILABLE)
+        answer.headers = "Retry-After: 1\r\n";
+    (void)snprintf(text, sizeof text, "%s\n", err_detail());
+    answer.body = (struct slice){text, strlen(text)};
+    http_answer(conn, &answer);
+}
+
+static void read_begin(struct http_conn *conn)
+{
+    char database[NAME_SIZE_MAX + 1];
+
+    if (find_database(conn, database))
+        (void)check_encoding(conn);
+}
+
+static struct metric_scope scope_of(const struct http_conn *conn)
+{
+    const char *tables = conn->server->options.plain_tables;
+    struct metric_scope scope = {.plain_tables = tables != NULL ? tables : "",
+                                 .classic = conn->request.prometheus.is_old};
+
+    (void)decode_name(&conn->request, scope.database); /* read_begin() has checked it. */
+    return scope;
+}
+
+static struct slice slice_of(const struct bytes *bytes)
+{
+    return (struct slice){(const char *)bytes->data, bytes->size};
+}
+
+/* Start the job, or answer the error of making it. */
+static void start(struct http_conn *conn, enum err err, struct job *job,
+                  struct http_job_reply reply)
+{
+    char consistency[HTTP_URL_MAX + 1];
+
+    (void)http_parameter(conn, "consistency", consistency);
+    reply.consistency = strcmp(consistency, "any") == 0            ? QUERY_ANY
+                        : strcmp(consistency, "linearizable") == 0 ? QUERY_LINEARIZABLE
+                                                                   : QUERY_LEADER;
+    reply.refuse = refuse_read;
+    if (err == ERR_OK)
+        http_job_start(conn, job, &reply);
+    else
+        refuse_read(conn, err);
+}
+
+static void read_end(struct http_conn *conn)
+{
+    struct metric_scope scope = scope_of(conn);
+    struct http_job_reply reply = {.type = PROTOBUF};
+    struct job *job = NULL;
+    bool streamed = false;
+    enum err err =
+        remote_read_new(&scope, slice_of(&conn->request.query.form), &streamed, &reply.bytes, &job);
+
+    if (streamed)
+        reply.type = "application/x-streamed-protobuf; proto=prometheus.ChunkedReadResponse";
+    else
+        reply.headers = "Content-Encoding: snappy\r\n";
+    start(conn, err, job, reply);
+}
+
+/* Append each match[] of a form, and a NUL. Its name may be encoded too. */
+static enum err find_selectors(struct slice form, struct bytes *texts)
+{
+    static const char name[] = "match[]=";
+
+    for (size_t at = 0, size; at < form.size; at += size + 1) {
+        const char *end = memchr(form.data + at, '&', form.size - at);
+        size_t kept = 0;
+        char *text;
+
+        size = end != NULL ? (size_t)(end - form.data) - at : form.size - at;
+        text = (char *)bytes_add(texts, size + 1);
+        if (text == NULL)
+            return err_set(ERR_NO_MEMORY, "no memory for a query");
+        if (!http_form_decode((struct slice){form.data + at, size}, text, size + 1))
+            return err_set(ERR_INVALID,
+                           "a parameter has a NUL, or a %% without two digits after it");
+        if (strncmp(text, name, strlen(name)) == 0) {
+            kept = strlen(text) - strlen(name) + 1;
+            memmove(text, text + strlen(name), kept);
+        }
+        texts->size -= size + 1 - kept;
+    }
+    return ERR_OK;
+}
+
+static void federate_end(struct http_conn *conn)
+{
+    struct metric_scope scope = scope_of(conn);
+    struct http_job_reply reply = {.type = "text/plain; version=0.0.4; charset=utf-8"};
+    struct bytes texts = {0};
+    struct job *job = NULL;
+    enum err err = find_selectors(http_url_form(&conn->request), &texts);
+
+    if (err == ERR_OK)
+        err = find_selectors(slice_of(&conn->request.query.form), &texts);
+    if (err == ERR_OK)
+        err = federate_new(&scope, slice_of(&texts), &reply.bytes, &job);
+    bytes_fini(&texts);
+    start(conn, err, job, reply);
+}
+
 /* ---- The table ----------------------------------------------------------------------------- */
 
 static void refuse_promql(struct http_conn *conn)
@@ -199,6 +315,8 @@ const struct http_route *http_prometheus_route(const char *url)
     enum { GET = 1 << HTTP_GET, POST = 1 << HTTP_POST };
     static const struct http_route routes[] = {
         {"/api/v1/write", POST, write_begin, http_write_body, write_end, ACCESS_WRITER},
+        {"/api/v1/read", POST, read_begin, http_query_body, read_end, ACCESS_READER},
+        {"/federate", GET | POST, read_begin, http_query_body, federate_end, ACCESS_READER},
     };
     static const struct http_route promql = {"/api/v1/", GET | POST, NULL, NULL, refuse_promql, 0};
     static const char *const promql_words[] = {

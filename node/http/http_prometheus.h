@@ -1,5 +1,5 @@
 /*
- * http_prometheus.h - the routes that Prometheus knows.
+ * http_prometheus.h - the routes of Prometheus: /api/v1/write, /api/v1/read, /federate.
  *
  *     /api/v1/write                      database `default`
  *     /api/v1/write?db=NAME              database NAME
@@ -21,6 +21,7 @@ struct http_prometheus {
     bool is_snappy;  /* By Content-Encoding. */
     bool is_second;  /* By Content-Type: remote write 2.0. */
     bool other_type; /* Content-Type names no message that is known. */
+    bool is_old;     /* By User-Agent: Prometheus 2, which takes classic names alone. */
 };
 
 /** Note what a header says, if it matters here. */

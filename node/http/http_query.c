@@ -43,7 +43,7 @@ void http_query_long_url(struct http_conn *conn, const char *text, size_t size)
 
     if (url->size == 0) {
         http_url_drop_host(request);
-        if (http_route_find(conn)->end != http_query_end) {
+        if (http_route_find(conn)->body != http_query_body) {
             http_refuse(conn, HTTP_STATUS_URI_TOO_LONG, "the URL has over %d bytes", HTTP_URL_MAX);
             return;
         }

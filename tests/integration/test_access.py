@@ -163,11 +163,12 @@ OPERATIONS = {
     "`/metrics`, `/status`, `millrace status`": lambda site, who: [
         site.get(who, "/metrics"), site.get(who, "/status", port=site.node.admin), site.run(who, "status")],
     "queries, exports": lambda site, who: [
+        site.get(who, "/api/v1/read", data=b"\0"), site.get(who, "/federate?db=plant&match[]=pump_v"),
         site.run(who, "query", "--db", "plant", "--table", "pump"),
         site.run(who, "export", "--db", "plant", "--table", "pump")],
     "writing rows, over HTTP too": lambda site, who: [
         site.run(who, "write", "-", "--db", "plant", data=ROW),
-        site.message(who, "plant"),
+        site.message(who, "plant"), site.get(who, "/api/v1/write", data=b"\0"),
         *(site.get(who, path, data=ROW) for path in ("/write?db=plant", "/api/v2/write", "/api/v3/write_lp"))],
     "databases, deletes, scrubs, levels, roles, tokens": lambda site, who: [
         site.run(who, "db", "create", f"of-{who}"),
@@ -200,6 +201,9 @@ def test_a_client_keeps_to_its_databases(site):
         assert site.run("shop", "write", "-", "--db", database, data=ROW) == allowed
         assert site.message("shop", database) == allowed
         assert site.run("shop", "query", "--db", database, "--table", "pump") == allowed
+        assert site.get("shop", f"/prometheus/{database}/api/v1/write?db=shop", data=b"\0") == allowed
+        assert site.get("shop", f"/api/v1/read?db={database}", data=b"\0") == allowed
+        assert site.get("shop", f"/prometheus/{database}/federate?match[]=pump_v") == allowed
         for node in site.cluster.nodes:  # Two of them pass the row on.
             assert site.get("shop", f"/write?db={database}", port=node.http, data=ROW) == allowed
     assert not site.run("shop", "delete", "--db", "shop", "--table", "pump", "--all")

@@ -22,8 +22,10 @@ for purpose in "$@"; do
     lint) more="ansible ansible-lint clang-tidy flake8 lintian mypy shellcheck systemd" ;;
     debian) more="mmdebstrap qemu-user" ;;
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
+    prometheus) more="prometheus" ;;
     browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;
-    *) echo "$purpose: unknown; known are build, package, arm64, test, lint, debian, clients, browser" >&2; exit 2 ;;
+    *) echo "$purpose: unknown; known are build, package, arm64, test, lint, debian, clients, prometheus, browser" >&2
+        exit 2 ;;
     esac
     packages="$packages $more"
 done

@@ -1,0 +1,175 @@
+#include "node/prometheus/federate.h"
+
+#include <stdlib.h>
+
+#include "node/prometheus/metric_reader.h"
+#include "node/query/number_text.h"
+#include "storage/base/check.h"
+#include "storage/base/clk.h"
+
+#define STALE_MARKER UINT64_C(0x7ff0000000000002)
+#define LOOKBACK_NS  (300 * (int64_t)NS_PER_S)
+
+struct federate {
+    struct job job;
+    struct metric_scope scope;
+    struct selector *selectors; /* Owned. */
+    uint32_t selector_count;
+    struct metric_reader *reader; /* Owned; NULL: before the first step. */
+    char name[METRIC_NAME_ROOM];  /* Of the last line. */
+    size_t name_size;
+    char texts[];
+};
+
+/* ---- Lines --------------------------------------------------------------------------------- */
+
+static void put(struct bytes *out, const char *text)
+{
+    bytes_put(out, text, strlen(text));
+}
+
+/* A NUL has no escape, and old scrapers stop at one. It is shown as the sign for it. */
+static void put_label(struct bytes *out, const struct tag *label)
+{
+    const char *from = label->value.data, *end = from + label->value.size;
+
+    bytes_put(out, label->name.data, label->name.size);
+    put(out, "=\"");
+    for (const char *at = from; at < end; at++) {
+        if (*at != '"' && *at != '\\' && *at != '\n' && *at != '\0')
+            continue;
+        bytes_put(out, from, (size_t)(at - from));
+        put(out, *at == '"' ? "\\\"" : *at == '\\' ? "\\\\" : *at == '\n' ? "\\n" : "\xe2\x90\x80");
+        from = at + 1;
+    }
+    bytes_put(out, from, (size_t)(end - from));
+    put(out, "\"");
+}
+
+static const struct tag *find_label(const struct metric_labels *labels, const char *name)
+{
+    for (uint32_t i = 0; i < labels->count; i++) {
+        if (slice_equal(labels->labels[i].name, (struct slice){name, strlen(name)}))
+            return &labels->labels[i];
+    }
+    return NULL;
+}
+
+static void put_line(struct federate *federate, const struct metric_sample *sample,
+                     struct bytes *out)
+{
+    static const struct tag no_instance = {{"instance", 8}, {"", 0}};
+    const struct metric_labels *labels = sample->labels;
+    const struct tag *name = find_label(labels, SELECTOR_NAME);
+    const char *before = "{";
+    char numbers[2 * NUMBER_TEXT_ROOM], *end;
+
+    CHECK(name != NULL);
+    if (!slice_equal(name->value, (struct slice){federate->name, federate->name_size})) {
+        federate->name_size = name->value.size;
+        memcpy(federate->name, name->value.data, name->value.size);
+        put(out, "# TYPE ");
+        bytes_put(out, federate->name, federate->name_size);
+        put(out, " untyped\n");
+    }
+    bytes_put(out, federate->name, federate->name_size);
+    for (uint32_t i = 0; i < labels->count; i++) {
+        if (&labels->labels[i] == name)
+            continue;
+        put(out, before);
+        put_label(out, &labels->labels[i]);
+        before = ",";
+    }
+    if (find_label(labels, no_instance.name.data) == NULL) {
+        put(out, before);
+        put_label(out, &no_instance);
+    }
+    put(out, "} ");
+    end = number_text_float(numbers, sample->value, true);
+    *end++ = ' ';
+    end = number_text_int(end, sample->time_ms);
+    *end++ = '\n';
+    bytes_put(out, numbers, (size_t)(end - numbers));
+}
+
+/* ---- The job ------------------------------------------------------------------------------- */
+
+static enum err begin(struct federate *federate, struct job_env *env)
+{
+    struct metric_wish wish = {.scope = &federate->scope,
+                               .selector_count = federate->selector_count,
+                               .from_ns = env->now_ns - LOOKBACK_NS + 1,
+                               .to_ns = env->now_ns + 1,
+                               .newest = true};
+    char *text = federate->texts;
+
+    wish.selectors = federate->selectors =
+        job_memory_take(&env->memory, wish.selector_count, sizeof *wish.selectors, "the matchers");
+    if (wish.selectors == NULL)
+        return env->memory.refused;
+    for (uint32_t i = 0; i < wish.selector_count; i++) {
+        char *next = text + strlen(text) + 1;
+        enum err err = selector_parse(&federate->selectors[i], &env->memory, text);
+
+        if (err != ERR_OK)
+            return err_wrap(err, "match[] number %u", i + 1);
+        text = next;
+    }
+    return metric_reader_new(env, &wish, &federate->reader);
+}
+
+static enum err step(struct job *job, struct job_env *env, enum job_next *ret_next)
+{
+    struct federate *federate = (struct federate *)job;
+    enum job_next next = JOB_MORE;
+    enum err err = federate->reader != NULL ? ERR_OK : begin(federate, env);
+
+    while (err == ERR_OK && !job_is_full(env)) {
+        struct metric_sample sample;
+
+        err = metric_reader_next(federate->reader, env, &sample, &next);
+        if (err == ERR_OK && sample.value != STALE_MARKER)
+            put_line(federate, &sample, &env->out);
+    }
+    if (err != ERR_OK && err != ERR_END)
+        return err;
+    *ret_next = next;
+    return ERR_OK;
+}
+
+static void free_job(struct job *job, struct job_env *env)
+{
+    struct federate *federate = (struct federate *)job;
+
+    metric_reader_free(federate->reader, env);
+    for (uint32_t i = 0; federate->selectors != NULL && i < federate->selector_count; i++)
+        selector_fini(&federate->selectors[i], &env->memory);
+    job_memory_free(&env->memory, federate->selectors);
+    free(federate);
+}
+
+enum err federate_new(const struct metric_scope *scope, struct slice selectors, uint64_t *ret_bytes,
+                      struct job **ret_job)
+{
+    struct federate *federate;
+    uint32_t count = 0;
+
+    for (size_t at = 0; at < selectors.size; at++)
+        count += selectors.data[at] == '\0';
+    if (count == 0)
+        return err_set(ERR_INVALID, "say which series: /federate?match[]=up");
+    if (count > FEDERATE_SELECTORS_MAX)
+        return err_set(ERR_LIMIT, "over %d of match[]: join names as in {__name__=~\"a|b\"}",
+                       FEDERATE_SELECTORS_MAX);
+    federate = calloc(1, sizeof *federate + selectors.size);
+    if (federate == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for a query");
+    federate->job = (struct job){.step = step, .free = free_job};
+    federate->scope = *scope;
+    federate->scope.classic = true;
+    federate->selector_count = count;
+    memcpy(federate->texts, selectors.data, selectors.size);
+    *ret_bytes = sizeof *federate + selectors.size;
+    *ret_job = &federate->job;
+    return ERR_OK;
+}

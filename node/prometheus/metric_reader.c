@@ -1,0 +1,361 @@
+#include "node/prometheus/metric_reader.h"
+
+#include "node/query/row_reader.h"
+#include "storage/base/clk.h"
+#include "storage/codec/column_string.h"
+
+enum {
+    BATCH_MAX = 64,             /* Up to so many fields are one batch, whatever their names, */
+    SOURCE_BYTES = 1024 * 1024, /* if the account has so much for each. */
+    STEP_WORK = 1 << 16,        /* Samples of one step. */
+    SERIES_WORK = 16,           /* What a series counts there, for each source. */
+};
+
+static const char what[] = "the metrics";
+
+/* A field of the batch. */
+struct source {
+    const struct metric_entry *entry;
+    struct row_reader *rows;    /* Owned. */
+    enum row_next at;           /* ROW_FIRST: a series waits to be chosen. */
+    char *tags[QUERY_TAGS_MAX]; /* Owned. By matcher, the tag that it means; NULL: its name. */
+};
+
+struct metric_reader {
+    struct metric_wish wish;
+    uint32_t looks; /* At the schema. The second is fresh. */
+    bool listed;
+    struct metric_list list;
+    uint32_t entry_at; /* The first that has no source yet. */
+
+    struct source *sources; /* Owned. */
+    uint32_t source_count, opened;
+    struct source *current; /* Has the current series; NULL: there is none. */
+    bool asking;
+    struct job_ask ask; /* For the names of tags. */
+    uint32_t work;
+    struct metric_labels labels;
+};
+
+static enum err end_step(enum job_next how, enum job_next *next)
+{
+    *next = how;
+    return ERR_END;
+}
+
+/* ---- Lifetime ------------------------------------------------------------------------------ */
+
+enum err metric_reader_new(struct job_env *env, const struct metric_wish *wish,
+                           struct metric_reader **ret_reader)
+{
+    struct metric_reader *reader = job_memory_take(&env->memory, 1, sizeof *reader, what);
+
+    if (reader == NULL)
+        return env->memory.refused;
+    reader->wish = *wish;
+    *ret_reader = reader;
+    return ERR_OK;
+}
+
+static void end_batch(struct metric_reader *reader, struct job_env *env)
+{
+    for (uint32_t i = 0; i < reader->source_count; i++) {
+        row_reader_free(reader->sources[i].rows, env);
+        for (uint32_t at = 0; at < QUERY_TAGS_MAX; at++)
+            job_memory_free(&env->memory, reader->sources[i].tags[at]);
+    }
+    job_memory_free(&env->memory, reader->sources);
+    reader->sources = NULL;
+    reader->source_count = reader->opened = 0;
+}
+
+void metric_reader_free(struct metric_reader *reader, struct job_env *env)
+{
+    if (reader == NULL)
+        return;
+    end_batch(reader, env);
+    job_ask_clear(env, &reader->ask);
+    metric_list_fini(&reader->list, env);
+    job_memory_free(&env->memory, reader);
+}
+
+/* ---- Fields -------------------------------------------------------------------------------- */
+
+static enum err look(struct metric_reader *reader, struct job_env *env, bool fresh,
+                     enum job_next *next)
+{
+    metric_list_fini(&reader->list, env);
+    reader->looks = fresh ? 2 : 1;
+    env->look = (struct job_look){.database = reader->wish.scope->database, .fresh = fresh};
+    return end_step(JOB_LOOK, next);
+}
+
+/* A site that nobody has written to yet is no error, but a name with a typo is. */
+static enum err check_database(const struct job_schema *schema, const char *name)
+{
+    bool found = strcmp(name, "default") == 0;
+
+    for (uint32_t i = 0; i < schema->database_count && !found; i++)
+        found = strcmp(schema->databases[i].info.name.data, name) == 0;
+    return found ? ERR_OK : err_set(ERR_NOT_FOUND, "database not found: %s", name);
+}
+
+static enum err find_fields(struct metric_reader *reader, struct job_env *env, enum job_next *next)
+{
+    const struct metric_wish *wish = &reader->wish;
+    enum err err;
+
+    if (reader->looks == 0)
+        return look(reader, env,
+                    wish->selector_count > 1 || selector_name(wish->selectors)[0] == '\0', next);
+    err = metric_list_fill(&reader->list, env, wish->scope, wish->selectors, wish->selector_count);
+    if (err != ERR_END)
+        return err == ERR_OK ? end_step(JOB_MORE, next) : err;
+    if (reader->list.count == 0 && reader->looks == 1)
+        return look(reader, env, true, next);
+    reader->listed = true;
+    return check_database(env->schema, wish->scope->database);
+}
+
+static enum err begin_batch(struct metric_reader *reader, struct job_env *env, enum job_next *next)
+{
+    const struct metric_list *list = &reader->list;
+    uint32_t first = reader->entry_at, end = first;
+    bool all = !reader->wish.newest && list->count <= BATCH_MAX &&
+               list->count <= env->memory.limit / SOURCE_BYTES;
+
+    end_batch(reader, env);
+    if (first == list->count || reader->wish.from_ns >= reader->wish.to_ns)
+        return end_step(JOB_DONE, next);
+    while (end < list->count &&
+           (all || strcmp(list->entries[end].name, list->entries[first].name) == 0))
+        end++;
+    reader->sources = job_memory_take(&env->memory, end - first, sizeof *reader->sources, what);
+    if (reader->sources == NULL)
+        return env->memory.refused;
+    while (reader->entry_at < end)
+        reader->sources[reader->source_count++] =
+            (struct source){.entry = &list->entries[reader->entry_at++], .at = ROW_NEXT};
+    return ERR_OK;
+}
+
+/* ---- Sources ------------------------------------------------------------------------------- */
+
+/* Whether a matcher may have the classic name of a tag that is spelled otherwise. */
+static bool needs_tags(const struct metric_entry *entry)
+{
+    for (uint32_t i = 0; entry->classic && i < entry->selector->count; i++) {
+        const struct query_match *matcher = &entry->selector->matchers[i];
+
+        if (!metric_list_decides(matcher) && strchr(matcher->name, '_') != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* The tag of that very name, or else the first that appears under it, or else the name itself. */
+static struct slice tag_of(const struct columns *tags, const char *label)
+{
+    struct slice own = {label, strlen(label)}, found = own;
+
+    for (uint32_t row = 0; tags->count > 0 && tags->columns->text.size > 0 && row < tags->rows;
+         row++) {
+        uint64_t place = tags->columns->present[row] ? tags->columns->values[row] : 0;
+        struct slice tag = {(const char *)tags->columns->text.data + column_string_offset(place),
+                            column_string_size(place)};
+
+        if (slice_equal(tag, own))
+            return own;
+        if (metric_name_is_label(tag, label) &&
+            (found.data == label || slice_compare(tag, found) < 0))
+            found = tag;
+    }
+    return found;
+}
+
+static enum err put_conditions(struct source *source, const struct columns *tags,
+                               struct job_memory *memory, struct query *query)
+{
+    for (uint32_t i = 0; i < source->entry->selector->count; i++) {
+        struct query_match matcher = source->entry->selector->matchers[i];
+        struct slice tag = tag_of(tags, matcher.name);
+
+        if (metric_list_decides(&matcher))
+            continue;
+        if (tag.data != matcher.name) {
+            job_memory_free(memory, source->tags[i]); /* Of an earlier try. */
+            source->tags[i] = job_memory_take(memory, tag.size + 1, 1, what);
+            if (source->tags[i] == NULL)
+                return memory->refused;
+            matcher.name = memcpy(source->tags[i], tag.data, tag.size);
+        }
+        query->where[query->where_count++] = matcher;
+    }
+    return ERR_OK;
+}
+
+static enum err open_source(struct metric_reader *reader, struct job_env *env, enum job_next *next)
+{
+    const struct metric_wish *wish = &reader->wish;
+    struct source *source = &reader->sources[reader->opened];
+    uint64_t bytes = env->memory.limit / 4 / reader->source_count / env->shards + 1;
+    struct query query = {.database = wish->scope->database,
+                          .table = source->entry->table,
+                          .from_ns = wish->from_ns,
+                          .to_ns = wish->to_ns};
+    enum err err;
+
+    reader->asking = !reader->asking && needs_tags(source->entry);
+    if (reader->asking) {
+        query.about = QUERY_LABELS;
+        reader->ask.query = query;
+        env->asks = &reader->ask;
+        env->ask_count = 1;
+        return end_step(JOB_ASK, next);
+    }
+    if (reader->ask.outcome.code != ERR_OK)
+        return err_restore(&reader->ask.outcome);
+    err = put_conditions(source, &reader->ask.columns, &env->memory, &query);
+    job_ask_clear(env, &reader->ask);
+    query.but = true;
+    query.limit = wish->newest ? 1 : 0;
+    query.slice = (struct query_slice){.descending = wish->newest,
+                                       .by_labels = true,
+                                       .bytes = bytes < UINT32_MAX ? (uint32_t)bytes : 0};
+    if (err == ERR_OK)
+        err = row_reader_new(env, &query, &source->entry->field, 1, &source->rows);
+    reader->opened += err == ERR_OK;
+    return err;
+}
+
+static enum err advance(struct source *source, struct job_env *env, enum job_next *next)
+{
+    enum err err = row_reader_next(source->rows, env, &source->at);
+
+    return err == ERR_OK && source->at == ROW_ASK ? end_step(JOB_ASK, next) : err;
+}
+
+/* ---- Merging ------------------------------------------------------------------------------- */
+
+/* The tags of the series that waits, with its name in its place. Returns their number. */
+static uint32_t list_tags(struct source *source, struct tag list[TAG_COUNT_MAX + 1])
+{
+    const struct order_tags *tags = row_reader_tags(source->rows);
+    struct tag name = {{SELECTOR_NAME, strlen(SELECTOR_NAME)},
+                       {source->entry->name, strlen(source->entry->name)}};
+    uint32_t at = 0, count = 0;
+
+    while (at < tags->group_count && slice_compare(tags->tags[at].name, name.name) < 0)
+        list[count++] = tags->tags[at++];
+    list[count++] = name;
+    for (; at < tags->group_count; at++) {
+        if (!slice_equal(tags->tags[at].name, name.name) ||
+            !slice_equal(tags->tags[at].value, name.value))
+            list[count++] = tags->tags[at];
+    }
+    return count;
+}
+
+static int compare(struct source *one, struct source *other)
+{
+    struct tag a[TAG_COUNT_MAX + 1], b[TAG_COUNT_MAX + 1];
+    uint32_t a_count = list_tags(one, a), b_count = list_tags(other, b);
+    int order = 0;
+
+    for (uint32_t i = 0; order == 0 && i < a_count && i < b_count; i++) {
+        order = slice_compare(a[i].name, b[i].name);
+        if (order == 0)
+            order = slice_compare(a[i].value, b[i].value);
+    }
+    return order != 0 ? order : (int)a_count - (int)b_count;
+}
+
+/* Set `current`, unless the batch has no more series. */
+static enum err choose(struct metric_reader *reader, struct job_env *env, enum job_next *next)
+{
+    struct source *best = NULL;
+
+    for (uint32_t i = 0; i < reader->source_count; i++) {
+        struct source *source = &reader->sources[i];
+        enum err err =
+            source->at == ROW_FIRST || source->at == ROW_END ? ERR_OK : advance(source, env, next);
+        int order;
+
+        if (err != ERR_OK)
+            return err;
+        if (source->at == ROW_END)
+            continue;
+        order = best == NULL          ? -1
+                : reader->wish.newest ? compare(best, source)
+                                      : compare(source, best);
+        if (order < 0) {
+            best = source;
+        } else if (order == 0) {
+            row_reader_skip_group(source->rows);
+            source->at = ROW_NEXT;
+        }
+    }
+    reader->work += SERIES_WORK * reader->source_count;
+    reader->current = best;
+    return ERR_OK;
+}
+
+static enum err next_series(struct metric_reader *reader, struct job_env *env, enum job_next *next)
+{
+    enum err err = reader->listed ? ERR_OK : find_fields(reader, env, next);
+    const struct order_tags *tags;
+
+    reader->current = NULL;
+    while (err == ERR_OK && reader->current == NULL) {
+        while (err == ERR_OK && reader->opened < reader->source_count)
+            err = open_source(reader, env, next);
+        /* An answer that has begun waits for memory. */
+        if (err == ERR_BUSY && env->taken > 0)
+            return end_step(JOB_REST, next);
+        if (err == ERR_OK)
+            err = choose(reader, env, next);
+        if (err == ERR_OK && reader->current == NULL)
+            err = begin_batch(reader, env, next);
+    }
+    if (err != ERR_OK)
+        return err;
+    tags = row_reader_tags(reader->current->rows);
+    metric_name_labels(reader->current->entry->name, tags->tags, tags->count,
+                       reader->current->entry->classic, &reader->labels);
+    return ERR_OK;
+}
+
+static uint64_t float_bits(struct row_value value)
+{
+    double number = value.type == FIELD_INT ? (double)(int64_t)value.bits : (double)value.bits;
+
+    if (value.type != FIELD_FLOAT)
+        memcpy(&value.bits, &number, sizeof number);
+    return value.bits;
+}
+
+enum err metric_reader_next(struct metric_reader *reader, struct job_env *env,
+                            struct metric_sample *ret_sample, enum job_next *next)
+{
+    const int64_t unit_ns = NS_PER_MS;
+    enum err err = ERR_OK;
+    int64_t time_ns;
+
+    if (++reader->work > STEP_WORK) {
+        reader->work = 0;
+        return end_step(JOB_MORE, next);
+    }
+    if (reader->current != NULL)
+        err = advance(reader->current, env, next);
+    if (err == ERR_OK && (reader->current == NULL || reader->current->at != ROW_NEXT))
+        err = next_series(reader, env, next);
+    if (err != ERR_OK)
+        return err;
+    time_ns = row_reader_time(reader->current->rows);
+    *ret_sample = (struct metric_sample){
+        .labels = reader->current->at == ROW_FIRST ? &reader->labels : NULL,
+        .time_ms = time_ns / unit_ns - (time_ns % unit_ns < 0),
+        .value = float_bits(row_reader_value(reader->current->rows, 0)),
+    };
+    return ERR_OK;
+}

@@ -1,0 +1,24 @@
+/*
+ * remote_read.h - the job that answers a remote read of Prometheus.
+ *
+ *     samples    one message in Snappy. It begins with its size, so all of it is kept until the end.
+ *     streamed   frames: varint size, CRC-32C, one series in chunks (xor_chunk.h). Any size works.
+ *
+ * The asker lists the forms that it takes, and the first known one counts. Both ends of a range are
+ * inside of it. Of the rows of one millisecond the last counts. Hints are ignored.
+ *
+ * Memory   The job's account, but for *ret_bytes (struct job_task).
+ * Thread   The job's.
+ */
+#ifndef NODE_PROMETHEUS_REMOTE_READ_H
+#define NODE_PROMETHEUS_REMOTE_READ_H
+
+#include "node/prometheus/metric_list.h"
+
+enum { REMOTE_READ_MAX = 256 * 1024 };
+
+/** Make the job for a packed request. Both are copied. ERR_INVALID, ERR_TOO_LARGE, ERR_NO_MEMORY. */
+MUST_CHECK enum err remote_read_new(const struct metric_scope *scope, struct slice body,
+                                    bool *ret_streamed, uint64_t *ret_bytes, struct job **ret_job);
+
+#endif

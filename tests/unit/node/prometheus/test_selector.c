@@ -1,0 +1,48 @@
+/* Selectors as match[] has them. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "node/prometheus/selector.h"
+
+Test(selector, a_text_gives_its_matchers_or_says_what_is_missing)
+{
+    static const char *const cases[][2] = {
+        {" a:b ", "__name__ 0 a:b;"},
+        {"a { b = 'c' , d!=`\\n`, }", "__name__ 0 a;b 0 c;d 1 \\n;"},
+        {"{\"a.b\",'c d'!~\"x\\\\.y|z.*\"}", "__name__ 0 a.b;c d 3 x\\.y|z.*;"},
+        {"{a=~'.'}", "a 4 ^(?s:.)$;"},
+        {"{a='\\x41\\101\\u00E4\\U0001f600\\t\\''}", "a 0 AA\xc3\xa4\xf0\x9f\x98\x80\t';"},
+        {"{}", "want a name"},
+        {"1a", "want a name"},
+        {"a[5m]", "want the end"},
+        {"a{b}", "want =,"},
+        {"a{b=c}", "want a text"},
+        {"a{b='c' d='e'}", "want a comma"},
+        {"a{b='c", "want a closing"},
+        {"a{b='\\", "want an escape"},
+        {"a{b='\\.'}", "want an escape"},
+        {"a{b='\\400'}", "want an escape"},
+        {"a{b='\\x00'}", "has a NUL"},
+        {"a{b=~'('}", "pattern"},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct job_memory memory = {.limit = 4096};
+        struct selector selector = {0};
+        char text[64], found[256] = "";
+        enum err err;
+
+        (void)snprintf(text, sizeof text, "%s", cases[i][0]);
+        err = selector_parse(&selector, &memory, text);
+        for (struct query_match *at = selector.matchers; at < selector.matchers + selector.count;
+             at++)
+            (void)snprintf(found + strlen(found), 64, "%s %u %s;", at->name, at->op, at->value);
+        if (err == ERR_OK)
+            cr_assert_str_eq(found, cases[i][1]);
+        else
+            cr_assert_not_null(strstr(err_detail(), cases[i][1]), "%s: %s", cases[i][0],
+                               err_detail());
+        selector_fini(&selector, &memory);
+        cr_assert_eq(memory.used, 0);
+    }
+}
