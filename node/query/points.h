@@ -42,6 +42,18 @@ static inline double points_number(unsigned type, uint64_t bits)
     return number;
 }
 
+static inline uint64_t points_plus(unsigned type, uint64_t x, uint64_t y)
+{
+    return type == FIELD_FLOAT ? points_bits(points_number(type, x) + points_number(type, y))
+                               : x + y;
+}
+
+static inline uint64_t points_minus(unsigned type, uint64_t x, uint64_t y)
+{
+    return type == FIELD_FLOAT ? points_bits(points_number(type, x) - points_number(type, y))
+                               : x - y;
+}
+
 /** A number in another type of number. A float is cut towards 0, and to the type's range. */
 static inline uint64_t points_cast(unsigned from, unsigned to, uint64_t bits)
 {

@@ -12,18 +12,6 @@ size_t transform_ring_size(const struct transform_rule *rule)
     return rule->kind == TRANSFORM_MOVING_AVERAGE ? (size_t)rule->argument * sizeof(uint64_t) : 0;
 }
 
-static uint64_t plus(unsigned type, uint64_t x, uint64_t y)
-{
-    return type == FIELD_FLOAT ? points_bits(points_number(type, x) + points_number(type, y))
-                               : x + y;
-}
-
-static uint64_t minus(unsigned type, uint64_t x, uint64_t y)
-{
-    return type == FIELD_FLOAT ? points_bits(points_number(type, x) - points_number(type, y))
-                               : x - y;
-}
-
 /* Each of these replaces *bits, and returns whether that is a result. */
 
 static bool take_change(struct transform *transform, unsigned type, int64_t time_ns, uint64_t *bits)
@@ -36,7 +24,7 @@ static bool take_change(struct transform *transform, unsigned type, int64_t time
     transform->bits = *bits;
     if (transform->seen == 0)
         return false;
-    *bits = minus(type, *bits, before);
+    *bits = points_minus(type, *bits, before);
     rise = type == FIELD_UINT && transform->bits < before ? -(double)(before - transform->bits)
                                                           : points_number(type, *bits);
     if (transform->rule.kind == TRANSFORM_DERIVATIVE) {
@@ -52,8 +40,8 @@ static bool take_average(struct transform *transform, unsigned type, uint64_t *b
     uint64_t *oldest = &transform->ring[transform->seen % width];
 
     if (transform->seen >= width)
-        transform->bits = minus(type, transform->bits, *oldest);
-    transform->bits = plus(type, transform->bits, *bits);
+        transform->bits = points_minus(type, transform->bits, *oldest);
+    transform->bits = points_plus(type, transform->bits, *bits);
     *oldest = *bits;
     *bits = points_bits(points_number(type, transform->bits) / (double)width);
     return transform->seen + 1 >= width;
@@ -79,7 +67,7 @@ void transform_run(struct transform *transform, const int64_t *times_ns, uint32_
         if (!points->present[i])
             continue;
         if (kind == TRANSFORM_CUMULATIVE_SUM)
-            *bits = transform->bits = plus(type, transform->bits, *bits);
+            *bits = transform->bits = points_plus(type, transform->bits, *bits);
         else if (kind == TRANSFORM_MOVING_AVERAGE)
             points->present[i] = take_average(transform, type, bits);
         else if (kind == TRANSFORM_ELAPSED)
