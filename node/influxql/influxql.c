@@ -8,6 +8,7 @@
 #include "node/influxql/influxql_needs.h"
 #include "node/influxql/influxql_params.h"
 #include "node/influxql/influxql_schema.h"
+#include "node/influxql/influxql_select.h"
 #include "node/influxql/influxql_show.h"
 
 enum { STALE_MS = 1000 }; /* A replica that is older is worth a warning. */
@@ -18,6 +19,7 @@ static const influxql_job_cb jobs[INFLUXQL_DROP_MEASUREMENT + 1] = {
     [INFLUXQL_SHOW_FIELD_KEYS] = influxql_schema_new,
     [INFLUXQL_SHOW_TAG_KEYS] = influxql_schema_new,
     [INFLUXQL_SHOW_TAG_VALUES] = influxql_schema_new,
+    [INFLUXQL_SELECT] = influxql_select_new,
     [INFLUXQL_CREATE_DATABASE] = influxql_change_new,
     [INFLUXQL_DROP_DATABASE] = influxql_change_new,
     [INFLUXQL_CREATE_POLICY] = influxql_change_new,

@@ -14,7 +14,7 @@
 #ifndef NODE_INFLUXQL_INFLUXQL_PLAN_H
 #define NODE_INFLUXQL_INFLUXQL_PLAN_H
 
-#include "node/influxql/influxql_job.h"
+#include "node/influxql/influxql_where.h"
 #include "node/query/arena.h"
 #include "node/query/formula.h"
 #include "node/query/transform.h"
@@ -65,7 +65,7 @@ struct influxql_plan {
     uint32_t table_count;
     int64_t from_ns, to_ns; /* As in struct query; from_ns < to_ns. */
     struct windows windows; /* Without GROUP BY time(), every_ns is 0. Its zone is that of tz(). */
-    const char **groups;    /* The tags of GROUP BY: ascending, each once. */
+    const char **groups;    /* The tags of GROUP BY: ascending, each once, then NULL. */
     uint32_t group_count;
     /* No input has an aggregate. Then either each has one transform, or none has any. */
     bool raw;
@@ -77,12 +77,13 @@ struct influxql_plan {
     uint32_t term_count;
 
     bool groups_all; /* GROUP BY has a *. */
-    struct influxql_where *where;
+    struct influxql_where where;
+    void **query_memory; /* What the newest query points to. */
     struct arena arena;
 };
 
 /** Begin a query of tables[table_at]: database, table, times, conditions, groups and skip_nan. What
- * it points to stays until the next call. ERR_END: no row can meet the conditions. */
+ * it points to stays until the next call. Errors: those of influxql_where_put(). */
 MUST_CHECK enum err influxql_plan_query(const struct influxql_plan *plan, uint32_t table_at,
                                         struct query *query);
 
