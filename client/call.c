@@ -60,7 +60,9 @@ static void restart(struct io *io, struct call *call, enum err code, uint32_t at
 static struct session *choose_session(struct io *io, const struct call *call)
 {
     uint64_t server = call->server ? call->server : call->hint;
-    struct session *session = server ? site_session_of(io, server) : site_session_any(io);
+    struct session *session = call->over ? call->over
+                              : server   ? site_session_of(io, server)
+                                         : site_session_any(io);
 
     if (session && !session_is_ready(session)) {
         session_open(session, io->now_ns);

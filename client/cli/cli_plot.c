@@ -361,5 +361,6 @@ void cli_plot(FILE *out, const struct millrace_result *result,
     if (drawn == 0)
         fputs("(nothing to draw)\n", out);
     if (left_out > 0)
-        fprintf(out, "\n(%u more panels: choose with --where, --group-by or --field)\n", left_out);
+        fprintf(out, "\n(%u more panels: choose with %s)\n", left_out,
+                options->of_statement ? "WHERE or SLIMIT" : "--where, --group-by or --field");
 }

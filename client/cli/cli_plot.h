@@ -23,6 +23,7 @@ struct cli_plot_options {
     unsigned height; /* Height of a panel in lines: 2 or more. */
     bool colours;
     const char *table;
+    bool of_statement; /* Hints speak of InfluxQL, not of options. */
 };
 
 /** Draw all panels. If there are too many series, a last line says how many were left out. */

@@ -106,7 +106,12 @@ void cli_print_number(const struct millrace_value *value, char out[CLI_PRINT_CEL
 
 void cli_print_time(int64_t time_ns, char out[CLI_PRINT_CELL_MAX])
 {
-    const int64_t minute_ns = INT64_C(60000000000), offset_ns = cli_window_offset_ns(time_ns);
+    cli_print_time_ahead(time_ns, cli_window_offset_ns(time_ns), out);
+}
+
+void cli_print_time_ahead(int64_t time_ns, int64_t offset_ns, char out[CLI_PRINT_CELL_MAX])
+{
+    const int64_t minute_ns = INT64_C(60000000000);
     unsigned minutes = (unsigned)(llabs(offset_ns) / minute_ns);
     int64_t wall_ns;
 
@@ -207,21 +212,31 @@ static size_t column_width(const struct millrace_result *result, size_t column)
 
 void cli_print_table(FILE *out, const struct millrace_result *result, bool colours)
 {
+    cli_print_table_part(out, result, colours, &(struct cli_print_run){0});
+}
+
+void cli_print_table_part(FILE *out, const struct millrace_result *result, bool colours,
+                          struct cli_print_run *run)
+{
     size_t rows = millrace_result_rows(result), columns = millrace_result_columns(result);
-    size_t *widths = calloc(columns + 1, sizeof *widths);
+    uint8_t *widths = run->widths;
     char room[CLI_PRINT_CELL_MAX];
     const char *text;
 
-    for (size_t column = 0; widths && column < columns; column++) {
+    for (size_t column = 0; column < columns; column++) {
         const char *name = millrace_result_name(result, column);
+        size_t width = column_width(result, column);
 
-        widths[column] = column_width(result, column);
+        if (width > widths[column])
+            widths[column] = (uint8_t)width;
+        if (run->begun)
+            continue;
         fputs(colours ? "\033[1m" : "", out);
         put_padded(out, name, strlen(name), widths[column], is_number(result, column),
                    column + 1 == columns);
         fputs(colours ? "\033[0m" : "", out);
     }
-    for (size_t row = 0; widths && row < rows; row++) {
+    for (size_t row = 0; row < rows; row++) {
         for (size_t column = 0; column < columns; column++) {
             size_t size = cell(result, row, column, room, &text);
 
@@ -229,8 +244,10 @@ void cli_print_table(FILE *out, const struct millrace_result *result, bool colou
                        column + 1 == columns);
         }
     }
-    fprintf(out, "(%zu row%s)\n", rows, rows == 1 ? "" : "s");
-    free(widths);
+    run->begun = true;
+    run->rows += rows;
+    if (!run->more)
+        fprintf(out, "(%" PRIu64 " row%s)\n", run->rows, run->rows == 1 ? "" : "s");
 }
 
 /* ---- CSV ----------------------------------------------------------------------------------- */
@@ -266,17 +283,24 @@ static void put_csv(FILE *out, const char *text, size_t size)
 
 void cli_print_csv(FILE *out, const struct millrace_result *result)
 {
+    cli_print_csv_part(out, result, &(struct cli_print_run){0});
+}
+
+void cli_print_csv_part(FILE *out, const struct millrace_result *result, struct cli_print_run *run)
+{
     size_t columns = millrace_result_columns(result);
     char room[CLI_PRINT_CELL_MAX];
     const char *text;
 
-    for (size_t column = 0; column < columns; column++) {
+    for (size_t column = 0; !run->begun && column < columns; column++) {
         const char *name = millrace_result_name(result, column);
 
         fputs(column ? "," : "", out);
         put_csv(out, name, strlen(name));
     }
-    fputs(columns ? "\n" : "time\n", out);
+    if (!run->begun)
+        fputs(columns ? "\n" : "time\n", out);
+    run->begun = true;
     for (size_t row = 0; row < millrace_result_rows(result); row++) {
         for (size_t column = 0; column < columns; column++) {
             size_t size = cell(result, row, column, room, &text);
@@ -342,13 +366,18 @@ static void put_json_row(FILE *out, const struct millrace_result *result, size_t
 
 void cli_print_json(FILE *out, const struct millrace_result *result)
 {
-    size_t rows = millrace_result_rows(result);
+    cli_print_json_part(out, result, &(struct cli_print_run){0});
+}
 
-    fputs("[", out);
-    for (size_t row = 0; row < rows; row++) {
-        fputs(row ? ",\n{" : "\n{", out);
+void cli_print_json_part(FILE *out, const struct millrace_result *result, struct cli_print_run *run)
+{
+    fputs(run->begun ? "" : "[", out);
+    run->begun = true;
+    for (size_t row = 0; row < millrace_result_rows(result); row++) {
+        fputs(run->rows++ ? ",\n{" : "\n{", out);
         put_json_row(out, result, row);
         fputc('}', out);
     }
-    fputs(rows ? "\n]\n" : "]\n", out);
+    if (!run->more)
+        fputs(run->rows ? "\n]\n" : "]\n", out);
 }

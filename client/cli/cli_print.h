@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "client/millrace.h"
+#include "storage/query/columns.h"
 
 enum { CLI_PRINT_CELL_MAX = 40 };
 
@@ -20,6 +21,8 @@ void cli_print_number(const struct millrace_value *value, char out[CLI_PRINT_CEL
 
 /** Format a time as RFC 3339, by the clock of --zone. */
 void cli_print_time(int64_t time_ns, char out[CLI_PRINT_CELL_MAX]);
+/** The same by a clock that is so far ahead of UTC. */
+void cli_print_time_ahead(int64_t time_ns, int64_t offset_ns, char out[CLI_PRINT_CELL_MAX]);
 
 /** Print text for a screen: '?' for control bytes, which could move the cursor, or do worse. */
 void cli_print_clean(FILE *out, const char *text, size_t size);
@@ -41,5 +44,19 @@ void cli_print_csv(FILE *out, const struct millrace_result *result);
 /** Print an array of objects, one row a line. Absent values are left out. NaN and infinities become
  * null. */
 void cli_print_json(FILE *out, const struct millrace_result *result);
+
+/** Results with the same columns that are printed as one. Zeroed before the first. */
+struct cli_print_run {
+    bool more;  /* The caller's: another part follows this one. */
+    bool begun; /* The header is printed. */
+    uint64_t rows;
+    uint8_t widths[COLUMNS_MAX]; /* Of a table's columns, in characters. They only grow. */
+};
+
+void cli_print_table_part(FILE *out, const struct millrace_result *result, bool colours,
+                          struct cli_print_run *run);
+void cli_print_csv_part(FILE *out, const struct millrace_result *result, struct cli_print_run *run);
+void cli_print_json_part(FILE *out, const struct millrace_result *result,
+                         struct cli_print_run *run);
 
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/cli/cli_answer.h"
+#include "client/cli/cli_influxql.h"
 #include "client/cli/cli_plot.h"
 #include "client/cli/cli_print.h"
 #include "client/cli/cli_select.h"
@@ -14,7 +15,9 @@
 
 static const char usage[] =
     "millrace query --table NAME [options]  rows, aggregates or newest values of a table\n"
-    "\n" CLI_CONNECT_HELP "  --table NAME            the table (needed)\n"
+    "millrace query STATEMENTS [options]    the same and more in InfluxQL: SELECT, SHOW, DROP, "
+    "...\n"
+    "\n" CLI_CONNECT_HELP "  --table NAME            the table (needed without STATEMENTS)\n"
     "  --field NAME[,...]      only these fields; may be repeated (default: all)\n"
     "  --where TAG=VALUE[,...] only series with these tags; TAG!=VALUE: without; TAG=~PATTERN and\n"
     "                          TAG!~PATTERN: a PCRE2 pattern for the whole value. All must hold;\n"
@@ -34,7 +37,7 @@ static const char usage[] =
     "  --limit ROWS            only the first so many: rows are in the order of tags, then time\n"
     "  --desc                  the other way round: the last series first, its newest row first\n"
     "  --consistency NAME      leader, linearizable, any (default: leader)\n"
-    "  --timeout SECONDS       default: 30\n"
+    "  --timeout SECONDS       default: 30; for statements 32, for each part of the answer\n"
     "  --format NAME           table, csv, json, plot (default: table)\n"
     "  --json                  as --format json\n"
     "  --width N, --height N   plot: columns of the screen, lines of a panel\n"
@@ -42,7 +45,13 @@ static const char usage[] =
     "TIME      now, -15m, 2026-01-31, 2026-01-31T12:00:00Z, 1700000000s, 1700000000000ms, ...\n"
     "DURATION  100ms, 1m, 1h30m, 1d\n"
     "\n"
+    "STATEMENTS are one argument. Of the options from --table to --desc they take only --zone, "
+    "for\n"
+    "the times that are printed. DROP and DELETE do not ask first.\n"
+    "\n"
     "Examples\n"
+    "  millrace query 'SHOW MEASUREMENTS'\n"
+    "  millrace query 'SELECT max(used) FROM mem WHERE time > now() - 1h GROUP BY time(1m), host'\n"
     "  millrace query --table cpu --last\n"
     "  millrace query --table cpu --field usage_user --where 'host=a,cpu!=cpu-total' --from -1h\n"
     "  millrace query --table cpu --agg mean --every 1m --group-by host --from -1d --format csv\n"
@@ -59,6 +68,8 @@ struct arguments {
     struct millrace_query query;
     struct cli_list fields, groups;
     struct cli_answer_options answer;
+    const char *statements; /* NULL: the options say what is asked. */
+    const char *asking;     /* The name of such an option; NULL: none was given. */
     const char *format;
     unsigned width, height; /* Size of a plot in characters and lines; 0: to fit the terminal. */
 };
@@ -159,6 +170,12 @@ static int parse_option(struct arguments *arguments, int option, const char *nam
     return code;
 }
 
+static bool says_what_is_asked(int option)
+{
+    return (option >= OPTION_FIELD && option <= OPTION_DESC) ||
+           (option >= CLI_SELECT_TABLE && option <= CLI_SELECT_TO);
+}
+
 static int check_aggregates(const struct cli_list *list)
 {
     for (size_t i = 0; i < list->count; i++) {
@@ -182,8 +199,11 @@ static int check(struct arguments *arguments)
     query->table = select->table;
     query->from_ns = select->has_from || !select->has_to ? select->from_ns : INT64_MIN;
     query->to_ns = select->has_to || !select->has_from ? select->to_ns : INT64_MAX;
-    if (!query->table)
-        return cli_usage("query", "--table is needed");
+    if (arguments->statements && arguments->asking)
+        return cli_usage("query", "what is \"%s\"? A statement does not go with --%s",
+                         arguments->statements, arguments->asking);
+    if (!query->table && !arguments->statements)
+        return cli_usage("query", "--table is needed, or a statement such as 'SHOW MEASUREMENTS'");
     if (strcmp(arguments->format, "table") != 0 && strcmp(arguments->format, "csv") != 0 &&
         strcmp(arguments->format, "json") != 0 && strcmp(arguments->format, "plot") != 0)
         return cli_usage("query", "--format %s: want table, csv, json or plot", arguments->format);
@@ -208,17 +228,25 @@ static int check(struct arguments *arguments)
 
 /* ---- Running ------------------------------------------------------------------------------- */
 
-static void print(const struct arguments *arguments, struct millrace_result *result)
+static struct cli_plot_options plot_options(const struct arguments *arguments)
 {
     struct cli_plot_options plot = {
         .width = arguments->width ? arguments->width : cli_width(stdout),
         .height = arguments->height ? arguments->height : 8,
         .colours = cli_colours(stdout),
         .table = arguments->query.table,
+        .of_statement = arguments->statements != NULL,
     };
 
     if (plot.width < WIDTH_MIN)
         plot.width = WIDTH_MIN;
+    return plot;
+}
+
+static void print(const struct arguments *arguments, struct millrace_result *result)
+{
+    struct cli_plot_options plot = plot_options(arguments);
+
     if (strcmp(arguments->format, "plot") == 0) /* Its time runs from left to right. */
         result_cut(result, arguments->answer.descending, 0);
     if (strcmp(arguments->format, "csv") == 0)
@@ -283,6 +311,21 @@ static int run(const struct arguments *arguments)
     return code;
 }
 
+static int run_statements(const struct arguments *arguments)
+{
+    struct cli_sheet sheet = {
+        .out = stdout, .format = arguments->format, .plot = plot_options(arguments)};
+    struct millrace *m;
+    int code = cli_open("query", &arguments->select.connect, &m);
+
+    if (code != CLI_OK)
+        return code;
+    code = cli_influxql(m, arguments->statements, &arguments->query, &sheet);
+    cli_sheet_fini(&sheet);
+    millrace_close(m);
+    return code;
+}
+
 int cli_query(int argc, char **argv)
 {
     static const struct option options[] = {
@@ -315,11 +358,17 @@ int cli_query(int argc, char **argv)
             fputs(usage, stdout);
             return CLI_OK;
         }
+        if (says_what_is_asked(option))
+            arguments.asking = options[at].name;
         code = parse_option(&arguments, option, option >= OPTION_FIELD ? options[at].name : "");
     }
+    if (optind < argc)
+        arguments.statements = argv[optind++];
     if (code == CLI_OK && optind < argc)
-        code = cli_usage("query", "what is \"%s\"?", argv[optind]);
+        code = cli_usage("query", "what is \"%s\"? Put a statement in quotes", argv[optind]);
     if (code == CLI_OK)
         code = check(&arguments);
-    return code == CLI_OK ? run(&arguments) : code;
+    if (code != CLI_OK)
+        return code;
+    return arguments.statements ? run_statements(&arguments) : run(&arguments);
 }

@@ -33,6 +33,7 @@ static struct slice get_text(struct reader *reader)
 void statement_put(const struct statement *statement, struct bytes *out)
 {
     bytes_put_u8(out, (uint8_t)statement->consistency);
+    bytes_put_u8(out, statement->may_change);
     bytes_put_string(out, statement->database.data, statement->database.size);
     bytes_put_string(out, statement->text.data, statement->text.size);
 }
@@ -40,13 +41,14 @@ void statement_put(const struct statement *statement, struct bytes *out)
 enum err statement_get(const void *bytes, size_t size, struct statement *ret_statement)
 {
     struct reader reader = reader_on(bytes, size);
-    uint32_t consistency = reader_u8(&reader);
+    uint32_t consistency = reader_u8(&reader), may_change = reader_u8(&reader);
     struct slice database = get_text(&reader), text = get_text(&reader);
 
-    if (!reader_done(&reader) || consistency > QUERY_ANY || database.size > NAME_SIZE_MAX ||
-        memchr(database.data, '\0', database.size) || memchr(text.data, '\0', text.size))
-        return err_set(ERR_INVALID, "INFLUXQL: want a consistency, a database and a text");
-    *ret_statement = (struct statement){database, text, consistency};
+    if (!reader_done(&reader) || consistency > QUERY_ANY || may_change > 1 ||
+        database.size > NAME_SIZE_MAX || memchr(database.data, '\0', database.size) ||
+        memchr(text.data, '\0', text.size))
+        return err_set(ERR_INVALID, "INFLUXQL: want a consistency, 0 or 1, a database and a text");
+    *ret_statement = (struct statement){database, text, consistency, may_change == 1};
     return ERR_OK;
 }
 

@@ -2,13 +2,12 @@
  * statement.h - InfluxQL in frames: the question, and the items that its answer is made of.
  *
  *     client   INFLUXQL        INFLUXQL_MORE         INFLUXQL_MORE
- *     node            PART (no items)        PART ...              PART (last)
+ *     node            PART                   PART ...              PART (last)
  *
  *     answer = { result }        result = { series }, { WARNING }, RESULT
  *     series = SERIES, { TAG }, { COLUMN }, { a cell for each column }
  *
- * Nothing runs before the first INFLUXQL_MORE, so INFLUXQL may be repeated at any node. A part is a
- * byte of flags and whole items. docs/protocol.md has the bytes.
+ * A part is a byte of flags and whole items. docs/protocol.md has the bytes.
  *
  * Owner    Texts are borrowed from the bytes that were decoded.
  * Thread   Any.
@@ -23,11 +22,12 @@
 struct statement {
     struct slice database, text; /* Without NUL. */
     uint32_t consistency;        /* As in struct query. */
+    bool may_change;             /* Without it, the question may be repeated at any node. */
 };
 
 enum statement_flags {
     STATEMENT_LAST = 1,    /* No part follows. */
-    STATEMENT_CHANGES = 2, /* In the first part: one of the statements changes something. */
+    STATEMENT_CHANGES = 2, /* Nothing has run, since a statement needs `may_change`. */
 };
 
 /* These numbers are sent. Between the first two are those of enum field_type. */

@@ -25,6 +25,8 @@ static const struct {
     {FRAME_USE, 0}, /* Judged with its database. */
     {FRAME_ROW, ACCESS_WRITER},
     {FRAME_QUERY, ACCESS_READER},
+    {FRAME_INFLUXQL, ACCESS_READER | ACCESS_WRITER}, /* The task judges each statement. */
+    {FRAME_INFLUXQL_MORE, ACCESS_READER | ACCESS_WRITER},
     {FRAME_STATUS, ACCESS_READER},
 };
 

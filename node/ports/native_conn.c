@@ -84,6 +84,7 @@ void native_conn_closed(struct frame_conn *frames, const char *why)
     allowance_leave(conn->seat);
     conn->gone = true;
     native_query_abandon_all(conn);
+    native_influxql_end(conn);
     free_if_unused(conn);
 }
 

@@ -5,6 +5,7 @@
  *    native_conn.c     what keeps a connection, and its end
  *    native_rows.c     messages of one row
  *    native_query.c    queries
+ *    native_influxql.c statements
  *    native_access.c   who may send which frame
  *
  * Thread   The worker's.
@@ -23,6 +24,12 @@ enum { NATIVE_STRANGER_PAYLOAD = 4096, NATIVE_STRANGER_OUT = 64 * 1024 };
 struct native_query;
 struct native_run;
 
+struct native_influxql {
+    struct query_task *task; /* Owned; NULL: the connection has no statements under way. */
+    uint64_t number;         /* Of the request that `waits` for a part. */
+    bool waits, may_change;
+};
+
 struct native_conn {
     struct frame_conn frames; /* First, so that a pointer to it is one to the connection. */
     struct native_server *server;
@@ -39,6 +46,7 @@ struct native_conn {
     uint64_t inflight; /* Bytes of writes and declarations that are not answered. */
     bool gone;         /* The socket is closed. */
     struct native_query *queries;
+    struct native_influxql influxql;
     struct native_conn *next_due, **due_at; /* In the server's list `due`; due_at NULL: not. */
     char *database;         /* Owned: where its messages go; NULL: none was named. */
     int64_t time_unit_ns;   /* Of the times in its messages. */
@@ -127,6 +135,14 @@ void native_query_start(struct native_conn *conn, const struct frame_header *hea
 void native_query_cancel(struct native_conn *conn, uint64_t number);
 /** The connection is gone: end its queries. */
 void native_query_abandon_all(struct native_conn *conn);
+
+/* ---- native_influxql.c ----------------------------------------------------------------------- */
+
+/** Serve INFLUXQL or INFLUXQL_MORE. */
+void native_influxql_take(struct native_conn *conn, const struct frame_header *header,
+                          const struct buf *payload);
+/** End the statements of the connection, if it has any, without an answer. */
+void native_influxql_end(struct native_conn *conn);
 
 /* ---- native_recover.c ---------------------------------------------------------------------- */
 

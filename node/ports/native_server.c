@@ -372,6 +372,10 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     case FRAME_QUERY:
         native_query_start(conn, header, payload);
         break;
+    case FRAME_INFLUXQL:
+    case FRAME_INFLUXQL_MORE:
+        native_influxql_take(conn, header, payload);
+        break;
     case FRAME_CANCEL:
         native_query_cancel(conn, header->request);
         break;

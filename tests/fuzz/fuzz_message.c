@@ -9,6 +9,7 @@
 #include "client/wire/charter.h"
 #include "client/wire/message.h"
 #include "client/wire/row_wire.h"
+#include "client/wire/statement.h"
 #include "storage/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -30,6 +31,8 @@ static enum err again(unsigned which, const void *bytes, size_t size, struct byt
         struct message_delete delete;
         struct charter charter;
         struct row_wire_use use;
+        struct statement statement;
+        struct statement_item item;
     } m;
     size_t at = 0;
     enum err err = ERR_END;
@@ -62,6 +65,15 @@ static enum err again(unsigned which, const void *bytes, size_t size, struct byt
     }
     if (which == 'U' && (err = row_wire_get_use(bytes, size, &m.use)) == ERR_OK)
         row_wire_put_use(&m.use, out);
+    if (which == 'S' && (err = statement_get(bytes, size, &m.statement)) == ERR_OK)
+        statement_put(&m.statement, out);
+    if (which == 'I') {
+        struct reader reader = reader_on(bytes, size);
+
+        while ((err = statement_get_item(&reader, &m.item)) == ERR_OK)
+            statement_put_item(&m.item, out);
+        err = err == ERR_END ? ERR_OK : err;
+    }
     if (which == 9) {
         while ((err = message_get_database_info(bytes, size, &at, &m.database_info)) == ERR_OK)
             message_put_database_info(&m.database_info, out);

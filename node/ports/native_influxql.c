@@ -1,0 +1,171 @@
+/*
+ * native_influxql.c - InfluxQL in frames (client/wire/statement.h): each request gets one piece of
+ * the task's answer. A connection has one such query, and a new one takes its place.
+ */
+#include <math.h>
+#include <string.h>
+
+#include "client/wire/statement.h"
+#include "node/influxql/influxql.h"
+#include "node/ports/native_internal.h"
+#include "node/ports/query_task.h"
+
+/* ---- The form of the answer, in the thread of the job -------------------------------------- */
+
+static struct slice slice_from(const char *text)
+{
+    return (struct slice){text, strlen(text)};
+}
+
+static void put(struct influxql_answer *answer, struct statement_item item)
+{
+    statement_put_item(&item, answer->out);
+}
+
+static void put_series(struct influxql_answer *answer, const struct influxql_series *series)
+{
+    put(answer, (struct statement_item){.kind = STATEMENT_SERIES, .name = series->name});
+    for (uint32_t i = 0; i < series->tag_count; i++)
+        put(answer, (struct statement_item){.kind = STATEMENT_TAG,
+                                            .name = series->tags[i].name,
+                                            .text = series->tags[i].value});
+    for (const char *const *column = series->columns; *column != NULL; column++)
+        put(answer, (struct statement_item){.kind = STATEMENT_COLUMN, .name = slice_from(*column)});
+}
+
+static bool is_finite(uint64_t bits)
+{
+    double number;
+
+    memcpy(&number, &bits, sizeof number);
+    return isfinite(number) != 0;
+}
+
+static void put_row(struct influxql_answer *answer, const struct influxql_cell *cells)
+{
+    for (const struct influxql_cell *cell = cells; cell < cells + answer->column_count; cell++) {
+        if (cell->type == INFLUXQL_CELL_NULL ||
+            (cell->type == FIELD_FLOAT && !is_finite(cell->bits)))
+            put(answer, (struct statement_item){.kind = STATEMENT_NULL});
+        else if (cell->type == INFLUXQL_CELL_TIME)
+            put(answer, (struct statement_item){.kind = STATEMENT_TIME,
+                                                .offset_s = cell->offset_s,
+                                                .bits = cell->bits});
+        else if (cell->type == FIELD_STRING)
+            put(answer, (struct statement_item){.kind = FIELD_STRING, .text = cell->text});
+        else
+            put(answer, (struct statement_item){.kind = cell->type, .bits = cell->bits});
+    }
+}
+
+static void put_result(struct influxql_answer *answer, enum err code, const char *error)
+{
+    for (uint32_t i = 0; i < answer->warning_count; i++)
+        put(answer, (struct statement_item){.kind = STATEMENT_WARNING,
+                                            .text = slice_from(answer->warnings[i])});
+    put(answer, (struct statement_item){
+                    .kind = STATEMENT_RESULT, .bits = err_public(code), .text = slice_from(error)});
+}
+
+static void put_end(struct influxql_answer *answer)
+{
+    (void)answer; /* A flag of the part says it. */
+}
+
+static const struct influxql_form form = {
+    .series = put_series,
+    .row = put_row,
+    .result = put_result,
+    .end = put_end,
+    .can_retract = true,
+};
+
+/* ---- Requests ------------------------------------------------------------------------------ */
+
+void native_influxql_end(struct native_conn *conn)
+{
+    if (conn->influxql.task != NULL)
+        query_task_free(conn->influxql.task);
+    conn->influxql = (struct native_influxql){0};
+}
+
+static void send_part(struct native_conn *conn, uint8_t flags, struct slice items)
+{
+    struct bytes bytes = {0};
+
+    bytes_put_u8(&bytes, flags);
+    bytes_put(&bytes, items.data, items.size);
+    frame_conn_send_bytes(&conn->frames, FRAME_INFLUXQL_PART, conn->influxql.number, &bytes);
+}
+
+static void pump(void *ctx)
+{
+    struct native_conn *conn = ctx;
+    struct native_influxql *own = &conn->influxql;
+    struct job_piece piece;
+    enum err err = own->waits ? query_task_peek(own->task, &piece) : ERR_END;
+
+    if (err == ERR_END)
+        return;
+    own->waits = false;
+    if (err == ERR_OK && piece.bytes.size >= FRAME_PAYLOAD_MAX)
+        err = err_set(ERR_TOO_LARGE, "a row does not fit a frame of %d bytes: select fewer fields",
+                      FRAME_PAYLOAD_MAX);
+    if (err == ERR_OK)
+        send_part(conn, piece.last ? STATEMENT_LAST : 0, piece.bytes);
+    else if (err == ERR_DENIED && piece.changes && !own->may_change)
+        send_part(conn, STATEMENT_LAST | STATEMENT_CHANGES, slice_from(""));
+    else
+        native_refuse(conn, own->number, err, 0);
+    if (err == ERR_OK && !piece.last)
+        query_task_next(own->task);
+    else
+        native_influxql_end(conn);
+}
+
+static enum err start(struct native_conn *conn, const struct statement *statement)
+{
+    struct influxql_request request = {
+        .text = statement->text,
+        .database = statement->database,
+        .style.form = &form,
+        .read_only = statement->may_change ? NULL : "the request allows no change",
+    };
+    struct job_task with = {
+        .bytes = influxql_bytes(&request),
+        .key = conn->key,
+        .consistency = statement->consistency,
+        .wake = pump,
+        .ctx = conn,
+    };
+    enum err err = influxql_new(&request, &with.job);
+
+    conn->influxql.may_change = statement->may_change;
+    return err != ERR_OK ? err : query_task_new(conn->server->worker, &with, &conn->influxql.task);
+}
+
+void native_influxql_take(struct native_conn *conn, const struct frame_header *header,
+                          const struct buf *payload)
+{
+    struct native_influxql *own = &conn->influxql;
+    struct statement statement;
+    enum err err = ERR_OK;
+
+    if (own->waits) {
+        err = err_set(ERR_INVALID, "a connection waits for one INFLUXQL_PART at a time");
+    } else if (header->type == FRAME_INFLUXQL) {
+        native_influxql_end(conn);
+        err = statement_get(payload->bytes, payload->size, &statement);
+        if (err == ERR_OK)
+            err = start(conn, &statement);
+    } else if (own->task == NULL) {
+        err = err_set(ERR_NOT_FOUND, "the query has ended, or its connection was lost");
+    }
+    if (err != ERR_OK) {
+        native_refuse(conn, header->request, err, err == ERR_BUSY ? NATIVE_RETRY_MS : 0);
+        return;
+    }
+    own->number = header->request;
+    own->waits = true;
+    pump(conn);
+}
