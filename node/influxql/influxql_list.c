@@ -9,8 +9,9 @@
 #define WHAT "the list"
 
 enum {
-    BATCH_MAX = 32,     /* Sources that are asked at once, unless one group has more. */
-    WHOLE_MAX = 1 << 17 /* Rows that one step sorts. */
+    BATCH_MAX = 32,               /* Sources that are asked at once, unless one group has more. */
+    CONDITIONS_SIZE = 128 * 1024, /* Bytes that long conditions take for each source. */
+    WHOLE_MAX = 1 << 17           /* Rows that one step sorts. */
 };
 
 enum state { TO_ASK, TO_SORT, SORTED, STREAMED };
@@ -110,10 +111,13 @@ static enum err make_query(const struct influxql_list_plan *plan,
 static enum err ask(struct influxql_list *list)
 {
     struct job_env *env = list->env;
+    uint64_t room = env->memory.limit / 4;
     uint32_t end = list->at;
     enum err err = ERR_OK;
 
     free_batch(list);
+    if (list->plan.where->rest != NULL && list->batch > room / CONDITIONS_SIZE)
+        list->batch = (uint32_t)(room / CONDITIONS_SIZE) + 1;
     while (end < list->plan.count && end - list->at < list->batch)
         end = end_of_group(&list->plan, end);
     list->asks = job_memory_take(&env->memory, end - list->at, sizeof *list->asks, WHAT);
@@ -126,7 +130,7 @@ static enum err ask(struct influxql_list *list)
                          &list->parts[i].conditions);
     env->asks = list->asks;
     env->ask_count = end - list->at;
-    list->batch = list->batch < BATCH_MAX ? 2 * list->batch : BATCH_MAX;
+    list->batch = 2 * list->batch < BATCH_MAX ? 2 * list->batch : BATCH_MAX;
     list->state = TO_SORT;
     return err;
 }
@@ -390,20 +394,32 @@ static enum err begin_group(struct influxql_list *list)
 enum err influxql_list_next(struct influxql_list *list, struct influxql_list_item *item,
                             enum job_next *next)
 {
+    enum err err;
+
     *item = (struct influxql_list_item){0};
     *next = JOB_MORE;
     switch (list->state) {
     case TO_ASK:
         *next = list->at == list->plan.count ? JOB_DONE : JOB_ASK;
-        return *next == JOB_DONE ? ERR_OK : ask(list);
+        err = *next == JOB_DONE ? ERR_OK : ask(list);
+        break;
     case TO_SORT:
-        return begin_group(list);
+        err = begin_group(list);
+        break;
     case SORTED:
         next_sorted(list, item);
         return ERR_OK;
     default:
         return next_streamed(list, item, next);
     }
+    if (err != ERR_BUSY)
+        return err;
+    /* Nothing of the group is given out yet, so it can wait without its memory. */
+    free_batch(list);
+    list->state = TO_ASK;
+    list->batch = 1;
+    *next = JOB_REST;
+    return ERR_OK;
 }
 
 void influxql_list_skip(struct influxql_list *list)

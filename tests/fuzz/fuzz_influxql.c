@@ -1,37 +1,148 @@
 /*
- * InfluxQL: the first byte chooses the form of the answer, the rest is the query. Every order is
- * one that the meta group can read, all memory is refunded, and JSON is UTF-8.
+ * InfluxQL, parsed, planned and run against one real shard in memory (world.h).
+ *
+ *     byte 0   the form of the answer, and how much memory there is
+ *     byte 1   which charge finds the node's memory busy, and which ask is over a limit
+ *     then     the query; behind a NUL, its parameters
+ *
+ * Every ask and order is one that its receiver can read, all memory is refunded, and JSON is UTF-8.
  */
 #include "client/wire/encoding.h"
+#include "client/wire/level.h"
 #include "node/influxql/influxql.h"
 #include "node/influxql/influxql_text.h"
 #include "node/query/job.h"
 #include "storage/base/check.h"
+#include "storage/block/tombstone.h"
+#include "storage/scan/scan_databases.h"
+#include "storage/scan/scan_labels.h"
+#include "storage/scan/scan_slice.h"
+#include "tests/support/world.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static enum err run(struct job *job, struct job_env *env)
+/* The client leaves after so many steps, or bytes. */
+enum { STEPS_MAX = 400, OUT_MAX = 2 * JOB_PIECE };
+
+static struct world world;
+static struct job_field fields[WORLD_FIELDS];
+static const struct job_database databases[] = {{.info.name = {"db", 2}},
+                                                {.info.name = {"db/\xff\"", 5}},
+                                                {.info.name = {"db/r", 4}, .is_policy = true}};
+static const struct job_table tables[] = {{"db", "cpu", fields, WORLD_FIELDS},
+                                          {"db", "gone", fields, 2},
+                                          {"db", "mem", fields, WORLD_FIELDS},
+                                          {"db/r", "cpu", fields, WORLD_FIELDS}};
+static struct job_schema schema = {.databases = databases, .tables = tables, .table_count = 4};
+static int until_busy, until_limit;
+
+static void make_site(void)
 {
-    static const struct job_database databases[] = {{.info.name = {"d", 1}},
-                                                    {.info.name = {"d/\xff\"", 4}},
-                                                    {.info.name = {"d/r", 3}, .is_policy = true}};
-    static struct job_schema schema = {.databases = databases};
-    enum job_next next;
+    uint64_t chance = 14;
+
+    world_make(&world, &chance, 2);
+    for (uint32_t i = 0; i < WORLD_FIELDS; i++)
+        fields[i] = (struct job_field){world_field_names[i], world_field_types[i]};
+}
+
+static enum err hold(struct job_memory *memory, uint64_t bytes)
+{
+    if (--until_busy == 0)
+        return err_set(ERR_BUSY, "others have the memory");
+    memory->held = bytes;
+    return ERR_OK;
+}
+
+static enum err take_batch(void *into, const struct columns *batch)
+{
+    return columns_append(into, batch);
+}
+
+static enum err scan(const struct query *query, struct job_ask *ask)
+{
+    static const struct scan_limits limits = {
+        .memory_bytes = 1 << 22, .result_bytes = 1 << 22, .page_bytes = 1 << 12};
+    const struct snapshot *shard = &world.snapshot;
+    struct aggregate *aggregate = NULL;
     enum err err;
 
-    schema.database_count = 3;
-    env->schema = &schema;
-    while ((err = job->step(job, env, &next)) == ERR_OK && next != JOB_DONE) {
-        struct message_database back;
-        struct bytes sent = {0};
+    if (--until_limit == 0)
+        return err_set(ERR_LIMIT, "the answer is too large");
+    if (query->about == QUERY_DATABASES)
+        return scan_databases(shard, &limits, take_batch, &ask->columns);
+    if (query->about != QUERY_ROWS)
+        return scan_labels(shard, query, &limits, take_batch, &ask->columns);
+    if (query->slice.on)
+        return scan_slice(shard, query, &limits, take_batch, &ask->columns, &ask->next);
+    if (query->agg == QUERY_RAW)
+        return scan_page(shard, query, &limits, take_batch, &ask->columns, &ask->next);
+    err = aggregate_new(query, limits.memory_bytes, &aggregate);
+    if (err == ERR_OK)
+        err = scan_aggregate(shard, query, &limits, aggregate);
+    if (err == ERR_OK)
+        err = aggregate_finish(aggregate, &ask->columns);
+    aggregate_free(aggregate);
+    return err;
+}
 
-        if (next != JOB_ORDER || env->order.change == NULL)
-            continue;
-        message_put_database(env->order.change, &sent);
-        CHECK(message_get_database(sent.data, sent.size, &back) == ERR_OK);
-        bytes_fini(&sent);
-        if (back.op == DATABASE_DROP)
-            schema.database_count = 2; /* The policy is dropped. */
+static enum err answer(struct job_env *env, struct job_ask *ask)
+{
+    struct message_query back;
+    struct bytes sent = {0};
+    enum err err;
+
+    job_ask_clear(env, ask);
+    message_put_query(&ask->query, 0, 0, &sent);
+    CHECK(message_get_query(sent.data, sent.size, &back) == ERR_OK);
+    back.query.database = "db"; /* The policy has the same rows. */
+    err = scan(&back.query, ask);
+    message_query_fini(&back);
+    bytes_fini(&sent);
+    if (err == ERR_OK)
+        err = job_memory_charge(&env->memory, columns_bytes(&ask->columns), "the answer");
+    if (err == ERR_OK)
+        ask->charged = columns_bytes(&ask->columns);
+    else
+        job_ask_clear(env, ask);
+    err_save(&ask->outcome, err);
+    return err == ERR_LIMIT ? ERR_OK : err;
+}
+
+static void carry_out(const struct job_order *order)
+{
+    struct message_database back;
+    struct tombstone tombstone;
+    struct bytes sent = {0};
+
+    if (order->change == NULL) {
+        CHECK(tombstone_get(order->tombstone.data, order->tombstone.size, &tombstone) == ERR_OK);
+        return;
+    }
+    message_put_database(order->change, &sent);
+    CHECK(message_get_database(sent.data, sent.size, &back) == ERR_OK);
+    bytes_fini(&sent);
+    if (back.op == DATABASE_DROP)
+        schema.database_count = 2; /* The policy is dropped. */
+}
+
+static enum err run(struct job *job, struct job_env *env)
+{
+    enum job_next next = JOB_MORE;
+    enum err err = ERR_OK;
+
+    for (int steps = 0;
+         err == ERR_OK && next != JOB_DONE && steps < STEPS_MAX && env->out.size < OUT_MAX;
+         steps++) {
+        env->slack = env->out.size; /* Nothing is taken, so that all can be checked at the end. */
+        err = job->step(job, env, &next);
+        if (err != ERR_OK)
+            break;
+        if (next == JOB_ORDER)
+            carry_out(&env->order);
+        for (uint32_t i = 0; next == JOB_ASK && i < env->ask_count && err == ERR_OK; i++, steps++)
+            err = answer(env, &env->asks[i]);
+        if (err != ERR_OK)
+            err = job->fail(job, env, err);
     }
     job->free(job, env);
     return err;
@@ -39,16 +150,27 @@ static enum err run(struct job *job, struct job_env *env)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct job_env env = {.shards = 1, .memory.limit = 1 << 24};
-    struct influxql_request request = {0};
+    struct job_env env = {
+        .now_ns = world_time(WORLD_TIMES - 9), .shards = 1, .level = LEVEL, .schema = &schema};
+    struct influxql_request request = {.database = {"db", 2}};
+    struct slice *text = &request.text;
     struct job *job;
 
-    if (size == 0)
+    if (size < 2)
         return 0;
-    request.text = (struct slice){(const char *)data + 1, size - 1};
+    if (world.catalog == NULL)
+        make_site();
+    schema.database_count = 3;
     request.style.form = (data[0] & 1) != 0 ? &influxql_text_csv : &influxql_text_json;
     request.style.pretty = (data[0] & 2) != 0;
     request.style.chunk_rows = data[0] >> 2 & 3;
+    request.style.epoch_ns = (data[0] & 16) != 0 ? 1000 : 0;
+    env.memory = (struct job_memory){.limit = 1u << 22 >> (data[0] >> 5), .hold = hold};
+    until_busy = data[1] & 31;
+    until_limit = data[1] >> 5;
+    *text = (struct slice){(const char *)data + 2, strnlen((const char *)data + 2, size - 2)};
+    if (text->size < size - 2)
+        request.params = (struct slice){text->data + text->size + 1, size - 3 - text->size};
     if (influxql_new(&request, &job) != ERR_OK || run(job, &env) != ERR_OK)
         influxql_text_refuse(&request.style, err_detail(), &env.out);
     CHECK(env.memory.used == 0);
