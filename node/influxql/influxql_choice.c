@@ -33,7 +33,9 @@ static const struct influxql_expr *value_in(const struct influxql_expr *comparis
 
 static bool is_about_table(const struct influxql_expr *comparison)
 {
-    return strcmp(name_in(comparison)->text, "_name") == 0;
+    const struct influxql_expr *name = name_in(comparison);
+
+    return name->cast != INFLUXQL_CAST_TAG && strcmp(name->text, "_name") == 0;
 }
 
 /* ---- Checks -------------------------------------------------------------------------------- */
@@ -282,7 +284,8 @@ static const struct influxql_expr *put_texts(const struct influxql_expr *first, 
         texts[count++] = text_of(value_in(expr)->text);
         expr = expr->next;
     } while (join && count < JOINED_MAX && expr != NULL && expr->kind == INFLUXQL_BINARY &&
-             expr->op == first->op && strcmp(name_in(expr)->text, name_in(first)->text) == 0);
+             expr->op == first->op && name_in(expr)->cast == name_in(first)->cast &&
+             strcmp(name_in(expr)->text, name_in(first)->text) == 0);
     put_set(first, texts, choice_set_sort(texts, count), out);
     return expr;
 }

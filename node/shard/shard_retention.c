@@ -184,7 +184,7 @@ static void ask_types_again(struct shard *shard, struct slice bytes)
 
     if (bytes.size > 0 && tombstone_get(bytes.data, bytes.size, &tombstone) == ERR_OK &&
         tombstone_is_whole(&tombstone))
-        schema_map_doubt(&shard->worker->schema, &tombstone);
+        schema_map_forget_deleted(&shard->worker->schema, &tombstone);
 }
 
 static enum err check_delete(const struct shard *shard, struct slice bytes)
@@ -286,18 +286,6 @@ static void teach(struct shard *shard, struct slice name)
         worker_teach_cutoff(worker, &worker->node->workers[i], name, shard->number - 1, cutoff_ns);
 }
 
-static void doubt_database(struct shard *shard, struct slice name)
-{
-    struct bytes key = {0};
-    struct tombstone all = {.table_key = {"", 0}}; /* Without memory, of all databases. */
-
-    bytes_put_string(&key, name.data, name.size);
-    if (!key.failed)
-        all.table_key = (struct slice){(const char *)key.data, key.size};
-    schema_map_doubt(&shard->worker->schema, &all);
-    bytes_fini(&key);
-}
-
 void shard_teach_cutoffs(struct shard *shard, const struct buf *seal)
 {
     struct seal_database database;
@@ -326,7 +314,7 @@ void shard_teach_cutoffs(struct shard *shard, const struct buf *seal)
         if (database.drop == 0 && database.cutoff_ns == INT64_MIN)
             continue;
         if (database.drop != 0)
-            doubt_database(shard, database.name);
+            schema_map_forget(&shard->worker->schema, database.name, (struct slice){"", 0});
         log_info("shard=%u database=\"%.*s\" drops %s", shard->number - 1, (int)database.name.size,
                  database.name.data, database.drop != 0 ? "all rows" : "the oldest rows");
         teach(shard, database.name);

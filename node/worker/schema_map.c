@@ -51,12 +51,10 @@ void schema_map_fini(struct schema_map *map)
 
 unsigned schema_map_find(const struct schema_map *map, struct slice table_key, struct slice field)
 {
-    const struct schema_field *slot;
-
     if (map->capacity == 0)
         return 0;
-    slot = find_slot(map->slots, map->capacity, field_hash(table_key, field), table_key, field);
-    return slot->doubted ? 0 : slot->type;
+    return find_slot(map->slots, map->capacity, field_hash(table_key, field), table_key, field)
+        ->type;
 }
 
 static enum err grow(struct schema_map *map)
@@ -98,12 +96,8 @@ enum err schema_map_add(struct schema_map *map, struct slice table_key, struct s
             return err;
     }
     slot = find_slot(map->slots, map->capacity, hash, table_key, field);
-    if (slot->type != 0) {
-        if (slot->doubted)
-            slot->type = (uint8_t)type;
-        slot->doubted = false;
+    if (slot->type != 0)
         return ERR_OK;
-    }
     names = malloc(table_key.size + field.size + 1);
     if (names == NULL)
         return err_set(ERR_NO_MEMORY, "schema: a field's name");
@@ -121,18 +115,26 @@ enum err schema_map_add(struct schema_map *map, struct slice table_key, struct s
     return ERR_OK;
 }
 
-static bool is_of(const struct schema_field *field, struct slice database, struct slice table_key)
+/* One of the members is set. */
+struct tables {
+    struct slice database, table_key;
+    const struct tombstone *deleted;
+};
+
+static bool is_of(const struct schema_field *field, const struct tables *tables)
 {
     struct reader reader = reader_on(field->table_key, field->table_key_size);
-    struct slice name;
+    struct slice key = {field->table_key, field->table_key_size}, name;
 
-    if (database.size == 0)
-        return slice_equal((struct slice){field->table_key, field->table_key_size}, table_key);
+    if (tables->deleted != NULL)
+        return tombstone_has_table(tables->deleted, key);
+    if (tables->database.size == 0)
+        return slice_equal(key, tables->table_key);
     name.data = reader_string(&reader, NAME_SIZE_MAX, &name.size);
-    return slice_equal(name, database);
+    return slice_equal(name, tables->database);
 }
 
-void schema_map_forget(struct schema_map *map, struct slice database, struct slice table_key)
+static void forget(struct schema_map *map, const struct tables *tables)
 {
     uint32_t empty = 0;
 
@@ -148,7 +150,7 @@ void schema_map_forget(struct schema_map *map, struct slice database, struct sli
         if (field.type == 0)
             continue;
         slot->type = 0;
-        if (is_of(&field, database, table_key)) {
+        if (is_of(&field, tables)) {
             free((void *)(uintptr_t)field.table_key);
             map->count--;
         } else {
@@ -159,16 +161,14 @@ void schema_map_forget(struct schema_map *map, struct slice database, struct sli
     }
 }
 
-void schema_map_doubt(struct schema_map *map, const struct tombstone *tombstone)
+void schema_map_forget(struct schema_map *map, struct slice database, struct slice table_key)
 {
-    map->forgets++;
-    for (uint32_t i = 0; i < map->capacity; i++) {
-        struct schema_field *slot = &map->slots[i];
+    forget(map, &(struct tables){database, table_key, NULL});
+}
 
-        if (slot->type != 0 &&
-            tombstone_has_table(tombstone, (struct slice){slot->table_key, slot->table_key_size}))
-            slot->doubted = true;
-    }
+void schema_map_forget_deleted(struct schema_map *map, const struct tombstone *tombstone)
+{
+    forget(map, &(struct tables){.deleted = tombstone});
 }
 
 /* ---- Databases ----------------------------------------------------------------------------- */

@@ -3,7 +3,7 @@
  *
  * The meta group's replica owns the map that counts (meta.h); every worker has a copy to look into
  * on the way of a row. A field's type holds until its table has no rows and is forgotten. A copy
- * may doubt it at any time: it asks again. A database that was dropped stays, marked so: its name is
+ * may forget at any time: it asks again. A database that was dropped stays, marked so: its name is
  * refused until it is made again.
  *
  * Thread    One.
@@ -32,7 +32,6 @@ struct schema_field {
     uint32_t table_key_size;
     uint16_t name_size;
     uint8_t type; /* enum field_type; 0: an empty slot. */
-    bool doubted; /* Queries may go by the type. Rows have to ask for it again. */
 };
 
 struct schema_database {
@@ -60,24 +59,24 @@ struct schema_map {
     uint32_t dropped_count;
     uint64_t drop_max;    /* The highest `drop` of all databases. */
     uint64_t altered_max; /* The same of `altered`. */
-    uint64_t forgets;     /* How often types were forgotten or doubted. */
+    uint64_t forgets;     /* How often types were forgotten. */
 };
 
 /** A zeroed struct is empty and valid. */
 void schema_map_fini(struct schema_map *map);
 
-/** Find the type of a field; 0: it has none yet, or it is doubted. */
+/** Find the type of a field; 0: it has none yet. */
 unsigned schema_map_find(const struct schema_map *map, struct slice table_key, struct slice field);
 
-/** Add a field that is not there yet, or doubted. ERR_LIMIT, ERR_NO_MEMORY. */
+/** Add a field that is not there yet. ERR_LIMIT, ERR_NO_MEMORY. */
 MUST_CHECK enum err schema_map_add(struct schema_map *map, struct slice table_key,
                                    struct slice field, enum field_type type);
 
 /** Forget the types of a database, or those of a table. The other of the two is empty. */
 void schema_map_forget(struct schema_map *map, struct slice database, struct slice table_key);
 struct tombstone;
-/** Doubt the types of the tables that a delete is about. */
-void schema_map_doubt(struct schema_map *map, const struct tombstone *tombstone);
+/** Forget the types of the tables that a delete is about. */
+void schema_map_forget_deleted(struct schema_map *map, const struct tombstone *tombstone);
 
 /* ---- Databases ----------------------------------------------------------------------------- */
 

@@ -5,7 +5,8 @@
 
 A topic is a file influxql_cases_TOPIC.py with a list CASES. Both servers get the rows of influxql_data.py in the
 database "d"; the site has three nodes, and half of the rows are sealed. A topic that changes rows, or wants more,
-names a DATABASE of its own, and may have LINES for it. test_influxql_topics.py replays the golden files.
+names a DATABASE of its own, and may have LINES for it. With FINALIZED the site gets its highest level first.
+test_influxql_topics.py replays the golden files.
 """
 import contextlib
 import importlib
@@ -54,6 +55,11 @@ def seal(site: Cluster, database: str) -> None:
     wait_until(lambda: all(total(site, "segments")), "nothing was sealed")
 
 
+def finalize(site: Cluster) -> None:
+    wait_until(lambda: site.run("cluster", "finalize").returncode == 0, "not finalized")
+    wait_until(lambda: all(node.status()["level"] == node.status()["speaks"] for node in site.nodes), "a level lags")
+
+
 @contextlib.contextmanager
 def loaded_site(folder: pathlib.Path) -> Iterator[Cluster]:
     site = Cluster(folder, shards=3, settings="storage: {erase_after: 1s}\n")
@@ -80,6 +86,8 @@ def answers(topic: str, server: int | Cluster) -> list[tuple[Case, str]]:
     module = importlib.import_module(f"influxql_cases_{topic}")
     ports, site = ([server], None) if isinstance(server, int) else ([node.http for node in server.nodes], server)
     database = getattr(module, "DATABASE", "d")
+    if site and getattr(module, "FINALIZED", False):
+        finalize(site)
     if database != "d":
         load(ports[0], database, influxql_data.lines() + getattr(module, "LINES", []), site)
     cases = [case if "db=" in case.url else case._replace(url=f"db={database}&{case.url}") for case in module.CASES]

@@ -410,6 +410,10 @@ def test_query_shows_and_changes_what_a_client_may_and_policies_have_the_rights_
         assert site.get("miller", f"/write?db=mill&rp={policy}", data=f"{policy} v=4711i")
         assert "4711" in site.admin("query", "--db", database, "--table", policy, "--format", "csv")
         assert site.run("miller", "write", "-", "--db", f"mill/{policy}", data=ROW) == (policy == "r")
+    for who, q in ("miller", "DELETE FROM r"), ("miller", "DROP SERIES FROM r"), ("reader", "DROP MEASUREMENT r"):
+        assert query(who, f"{q}&db=mill").status == 403
+    assert "error" not in query("admin", "DELETE WHERE time > 0&db=mill").text
+    assert "4711" not in site.admin("query", "--db", "mill/r", "--table", "r", "--format", "csv")
     assert "error" not in query("admin", "DROP DATABASE mill").text
     wait_until(lambda: query("miller", "CREATE DATABASE mill").status == 403, "a writer undoes a drop")
     site.admin("role", "drop", "miller")

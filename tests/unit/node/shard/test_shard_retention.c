@@ -335,7 +335,7 @@ Test(shard_retention, a_delete_that_cannot_be_done_says_so)
     buf_unref(proposed);
 }
 
-Test(shard_retention, a_deleted_table_has_its_types_asked_for_again_but_listed)
+Test(shard_retention, a_deleted_table_has_its_types_asked_for_again)
 {
     const struct slice cpu = {"\2db\3cpu", 7}, mem = {"\2db\3mem", 7}, v = {"v", 1};
 
@@ -345,7 +345,6 @@ Test(shard_retention, a_deleted_table_has_its_types_asked_for_again_but_listed)
     ask_delete(ALL, sizeof ALL - 1);
     cr_assert_eq(schema_map_find(&worker.schema, cpu, v), 0);
     cr_assert_eq(schema_map_find(&worker.schema, mem, v), FIELD_INT);
-    cr_assert_eq(worker.schema.count, 2);
     cr_assert_eq(schema_map_add(&worker.schema, cpu, v, FIELD_STRING), ERR_OK);
     cr_assert_eq(schema_map_find(&worker.schema, cpu, v), FIELD_STRING);
 }
