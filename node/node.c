@@ -22,6 +22,7 @@
 #include "node/shard/shard.h"
 #include "node/shard/shard_disk.h"
 #include "node/worker/peers.h"
+#include "node/worker/query_pool.h"
 #include "node/worker_turn.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
@@ -342,6 +343,8 @@ enum err node_start(const struct options *options, bool rejoin, struct node **re
         err = rejoin_thread_start(node, &node->rejoin_thread);
     if (err == ERR_OK)
         err = compactor_start(node, &node->compactor);
+    if (err == ERR_OK)
+        err = query_pool_start(node);
     /* First open all workers, since each copies the schema of the first one's group. Then start
      * them. */
     for (uint32_t i = 0; i < node->worker_count && err == ERR_OK; i++)
@@ -410,6 +413,7 @@ void node_stop(struct node *node)
         thread_hand_over(&node->workers[i].owner);
     for (uint32_t i = 0; i < node->worker_count; i++)
         worker_empty_mail(&node->workers[i]);
+    query_pool_stop(node);
     compactor_stop(node->compactor);
     scrub_free(node->scrub);
     rejoin_thread_free(node->rejoin_thread);

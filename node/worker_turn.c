@@ -17,6 +17,7 @@
 #include "node/shard/meta.h"
 #include "node/shard/rejoin.h"
 #include "node/shard/shard.h"
+#include "node/worker/query_pool.h"
 #include "node/worker/testify.h"
 #include "replication/raft/raft_wire.h"
 #include "storage/base/check.h"
@@ -127,6 +128,7 @@ static void bell_cb(uv_async_t *bell)
     start_held(worker);
     if (worker->number == 0 && worker->phase != WORKER_CLOSING)
         serve_threads(worker);
+    query_pool_collect(worker);
     compactor_collect(worker->node->compactor, worker);
 }
 
@@ -173,6 +175,7 @@ static void slow_timer_cb(uv_timer_t *timer)
     shard_tick_all(worker, now_ms);
     testify_tick(worker, now_ms);
     shard_tell_damage(worker, now_ms);
+    query_pool_tick(worker);
     parts_tick(worker, now_ms);
 }
 

@@ -12,7 +12,7 @@
 #include "node/routing/router.h"
 #include "node/shard/meta.h"
 #include "node/worker/memory.h"
-#include "node/worker/worker.h"
+#include "node/worker/query_pool.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
 #include "storage/base/sm.h"
@@ -190,7 +190,8 @@ static void run_step(struct pool_job *step)
 
 static void use_turn(struct query_task *task)
 {
-    if (task->sm.now != QUEUED || task->turn.state != QUERY_TURN_HAS)
+    if (task->sm.now != QUEUED || task->turn.state != QUERY_TURN_HAS ||
+        query_pool_pauses(task->worker))
         return;
     /* The wait is not its own fault. */
     task->asks.deadline_ms += worker_now_ms() - task->since_ms;
@@ -267,7 +268,7 @@ static void go_on(struct query_task *task, enum err err)
         query_asks_end(&task->asks);
     task->env.level = node_level(task->worker->node);
     move(task, STEPPING);
-    worker_pool(task->worker, &task->step);
+    query_pool_run(task->worker, QUERY_LANE_STEPS, &task->step);
 }
 
 static void looked(struct schema_look *look)
@@ -454,6 +455,7 @@ static void tick(struct query_task *task, bool clogged, uint64_t now_ms)
     } else if (task->sm.now == ASKING && now_ms > task->asks.deadline_ms + LATE_MS) {
         go_on(task, ERR_TIMEOUT);
     }
+    use_turn(task);
     task->with.wake(task->with.ctx);
 }
 

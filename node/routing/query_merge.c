@@ -1,4 +1,5 @@
 #include "node/routing/query_merge.h"
+#include "node/worker/query_pool.h"
 
 #include <string.h>
 
@@ -78,7 +79,7 @@ enum err query_merge_run(struct query_merge *merge, bool all)
         merge->job = (struct pool_job){.run = work, .done = worked};
         merge->in_pool = merge->bytes > AT_ONCE_BYTES;
         if (merge->in_pool)
-            worker_pool(merge->worker, &merge->job);
+            query_pool_run(merge->worker, QUERY_LANE_STEPS, &merge->job);
         else
             work(&merge->job);
     }

@@ -94,7 +94,7 @@ const struct setting settings[] = {
     {"workers", SETTING_COUNT, AT(workers), 1, 64, "", "the number of cores",
      "Threads that own connections and shards."},
     {"pool_threads", SETTING_COUNT, AT(pool_threads), 1, 64, "1", NULL,
-     "Threads for sealing, scans and other long jobs."},
+     "Threads for sealing and other long jobs; as many scan, and as many make answers."},
 
     {"databases.auto_create", SETTING_SWITCH, AT(databases.auto_create), 0, 0, "true", NULL,
      "Make a database at the first write to it. false: such a write is refused."},

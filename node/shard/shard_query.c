@@ -12,6 +12,7 @@
 
 #include "node/shard/shard_internal.h"
 #include "node/worker/memory.h"
+#include "node/worker/query_pool.h"
 #include "storage/aggregate/aggregate.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
@@ -256,12 +257,13 @@ static void scan_finished(struct pool_job *job)
     run_scans(worker);
 }
 
-/* Give scans to the pool, which has one queue for scans and seals. Each worker has at most as many
- * scans in it as there are threads. So a seal never waits for all queries of a site. */
+/* Each worker has at most as many scans in the pool as there are threads. The others wait here,
+ * where they hold no snapshot. */
 static void run_scans(struct worker *worker)
 {
     drop_canceled(worker);
-    while (worker->scans_running < worker->node->options.pool_threads) {
+    while (worker->scans_running < worker->node->options.pool_threads &&
+           !query_pool_pauses(worker)) {
         struct scan_task *task = next_scan(worker);
 
         if (task == NULL)
@@ -279,7 +281,7 @@ static void run_scans(struct worker *worker)
             continue;
         }
         worker->scans_running++;
-        worker_pool(worker, &task->job);
+        query_pool_run(worker, QUERY_LANE_SCANS, &task->job);
     }
 }
 

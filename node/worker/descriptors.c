@@ -10,10 +10,10 @@
 #include "storage/segment/segment_cache.h"
 
 enum {
-    FOR_PROCESS = 64, /* Standard streams, admin port and socket, compactor, scrub, resolver. */
-    FOR_WORKER = 12,  /* Its loop, its ports, and a connection that it refuses. */
-    FOR_PEER = 4,     /* For each worker: a link each way, and one that replaces it. */
-    FOR_POOL_THREAD = 2,
+    FOR_PROCESS = 64,    /* Standard streams, admin port and socket, compactor, scrub, resolver. */
+    FOR_WORKER = 12,     /* Its loop, its ports, and a connection that it refuses. */
+    FOR_PEER = 4,        /* For each worker: a link each way, and one that replaces it. */
+    FOR_POOL_THREAD = 3, /* With the thread that scans beside it. */
     SHARED_MIN = 16,
     SEGMENTS_MAX = 4096, /* Each open file takes memory of the kernel. */
 

@@ -91,6 +91,7 @@ struct node {
     struct log *log;
     struct log_writer *writer;
     struct compactor *compactor;
+    struct query_pool *query_pool;
     struct link_book *book; /* What the links of all workers share. */
     struct clock_watch *clock;
     struct meta *meta;                   /* The state of the meta group. For worker 0. */

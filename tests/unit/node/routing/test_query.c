@@ -12,6 +12,7 @@
 #include "node/routing/router.h"
 #include "node/shard/shard.h"
 #include "node/worker/memory.h"
+#include "node/worker/query_pool.h"
 #include "storage/aggregate/aggregate.h"
 #include "storage/base/buf.h"
 #include "storage/query/columns.h"
@@ -41,8 +42,9 @@ bool shard_is_damaged_everywhere(const struct node *node, uint32_t group)
 
 static struct pool_job *pooled; /* Given to the pool, and not run. */
 
-void worker_pool(struct worker *worker, struct pool_job *job)
+void query_pool_run(struct worker *worker, enum query_lane lane, struct pool_job *job)
 {
+    cr_assert_eq(lane, QUERY_LANE_STEPS);
     (void)worker;
     cr_assert_null(pooled);
     pooled = job;

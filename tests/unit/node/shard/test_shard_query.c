@@ -10,6 +10,7 @@
 
 #include "node/shard/shard_internal.h"
 #include "node/worker/memory.h"
+#include "node/worker/query_pool.h"
 #include "storage/base/metric.h"
 #include "storage/query/columns.h"
 #include "tests/support/replica.h"
@@ -31,8 +32,15 @@ uint64_t worker_now_ms(void)
     return now_ms;
 }
 
-void worker_pool(struct worker *worker, struct pool_job *job)
+bool query_pool_pauses(const struct worker *of)
 {
+    (void)of;
+    return false;
+}
+
+void query_pool_run(struct worker *worker, enum query_lane lane, struct pool_job *job)
+{
+    cr_assert_eq(lane, QUERY_LANE_SCANS);
     job->worker = worker;
     cr_assert_lt(job_count, JOBS_MAX);
     jobs[job_count++] = job;

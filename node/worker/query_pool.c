@@ -1,0 +1,253 @@
+#include "node/worker/query_pool.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "node/worker/memory.h"
+#include "node/worker/query_pace.h"
+#include "storage/base/clk.h"
+#include "storage/base/metric.h"
+#include "storage/base/turnstile.h"
+
+/* Jobs are linked through `work.data`, which libuv leaves to its user. */
+struct list {
+    struct pool_job *first, *last;
+};
+
+struct lane {
+    struct query_pool *pool;
+    pthread_cond_t wake;
+    struct list jobs;
+};
+
+struct clocks {
+    int64_t wall_ns, others_ns; /* As in struct query_pace_span. */
+    double idle_s;              /* 0: the machine does not say. */
+};
+
+/* What the pool has for one worker. */
+struct desk {
+    struct list finished; /* Under the lock. */
+    int64_t spent_ns;     /* Under the lock: what those have taken. */
+    /* The worker's: */
+    uint32_t jobs; /* Not collected yet. */
+    struct query_pace pace;
+    struct clocks seen; /* At the last tick; zeroed: they were not read. */
+};
+
+struct query_pool {
+    pthread_mutex_t lock;
+    bool stopping;
+    struct lane lanes[QUERY_LANES];
+    struct desk desks[NODE_WORKERS_MAX];
+    uint32_t thread_count;
+    struct thread threads[];
+};
+
+static void list_put(struct list *list, struct pool_job *job)
+{
+    job->work.data = NULL;
+    if (list->first == NULL)
+        list->first = job;
+    else
+        list->last->work.data = job;
+    list->last = job;
+}
+
+static struct pool_job *list_take(struct list *list)
+{
+    struct pool_job *job = list->first;
+
+    if (job != NULL)
+        list->first = job->work.data;
+    return job;
+}
+
+static int64_t time_of(clockid_t clock)
+{
+    struct timespec time = {0};
+
+    (void)clock_gettime(clock, &time);
+    return time.tv_sec * (int64_t)NS_PER_S + time.tv_nsec;
+}
+
+static struct desk *desk_of(const struct worker *worker)
+{
+    return &worker->node->query_pool->desks[worker->number];
+}
+
+/* ---- The threads --------------------------------------------------------------------------- */
+
+/* NULL: the thread has to end. */
+static struct pool_job *wait_for_job(struct lane *lane)
+{
+    struct query_pool *pool = lane->pool;
+    struct pool_job *job;
+
+    (void)pthread_mutex_lock(&pool->lock);
+    while ((job = list_take(&lane->jobs)) == NULL && !pool->stopping)
+        (void)pthread_cond_wait(&lane->wake, &pool->lock);
+    (void)pthread_mutex_unlock(&pool->lock);
+    return job;
+}
+
+static void serve(void *arg)
+{
+    struct lane *lane = arg;
+    struct query_pool *pool = lane->pool;
+    struct pool_job *job;
+
+    for (int64_t before_ns = 0, after_ns; (job = wait_for_job(lane)) != NULL;
+         before_ns = after_ns) {
+        struct worker *worker = job->worker;
+
+        if (lane == &pool->lanes[QUERY_LANE_SCANS] && memory_pressure() != MEMORY_AMPLE)
+            turnstile_enter();
+        job->run(job);
+        turnstile_leave();
+        after_ns = time_of(CLOCK_THREAD_CPUTIME_ID);
+        (void)pthread_mutex_lock(&pool->lock);
+        list_put(&desk_of(worker)->finished, job);
+        desk_of(worker)->spent_ns += after_ns - before_ns;
+        (void)pthread_mutex_unlock(&pool->lock);
+        (void)uv_async_send(&worker->bell); /* It is open until the pool has stopped. */
+    }
+}
+
+enum err query_pool_start(struct node *node)
+{
+    static const char *const names[QUERY_LANES] = {"scans", "queries"};
+    uint32_t count = QUERY_LANES * node->options.pool_threads;
+    struct query_pool *pool = calloc(1, sizeof *pool + count * sizeof *pool->threads);
+    enum err err = ERR_OK;
+
+    if (pool == NULL)
+        return err_set(ERR_NO_MEMORY, "the threads for queries");
+    node->query_pool = pool;
+    (void)pthread_mutex_init(&pool->lock, NULL);
+    for (uint32_t i = 0; i < QUERY_LANES; i++) {
+        pool->lanes[i].pool = pool;
+        (void)pthread_cond_init(&pool->lanes[i].wake, NULL);
+    }
+    for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
+        err = thread_start(&pool->threads[i], names[i % QUERY_LANES], 0, serve,
+                           &pool->lanes[i % QUERY_LANES]);
+        pool->thread_count += err == ERR_OK;
+    }
+    if (err != ERR_OK)
+        query_pool_stop(node);
+    return err;
+}
+
+void query_pool_stop(struct node *node)
+{
+    struct query_pool *pool = node->query_pool;
+
+    (void)pthread_mutex_lock(&pool->lock);
+    pool->stopping = true;
+    (void)pthread_mutex_unlock(&pool->lock);
+    for (uint32_t i = 0; i < QUERY_LANES; i++)
+        (void)pthread_cond_broadcast(&pool->lanes[i].wake);
+    for (uint32_t i = 0; i < pool->thread_count; i++)
+        thread_join(&pool->threads[i]);
+    for (uint32_t i = 0; i < QUERY_LANES; i++)
+        (void)pthread_cond_destroy(&pool->lanes[i].wake);
+    (void)pthread_mutex_destroy(&pool->lock);
+    free(pool);
+    node->query_pool = NULL;
+}
+
+/* ---- Workers ------------------------------------------------------------------------------- */
+
+void query_pool_run(struct worker *worker, enum query_lane lane, struct pool_job *job)
+{
+    struct query_pool *pool = worker->node->query_pool;
+
+    THREAD_OWNED(&worker->owner);
+    job->worker = worker;
+    worker->pool_jobs++;
+    desk_of(worker)->jobs++;
+    (void)pthread_mutex_lock(&pool->lock);
+    list_put(&pool->lanes[lane].jobs, job);
+    (void)pthread_mutex_unlock(&pool->lock);
+    (void)pthread_cond_signal(&pool->lanes[lane].wake);
+}
+
+void query_pool_collect(struct worker *worker)
+{
+    struct query_pool *pool = worker->node->query_pool;
+    struct desk *desk = desk_of(worker);
+    struct pool_job *job;
+    struct list finished;
+
+    if (desk->jobs == 0)
+        return;
+    (void)pthread_mutex_lock(&pool->lock);
+    finished = desk->finished;
+    desk->finished.first = NULL;
+    desk->pace.credit_ns -= desk->spent_ns;
+    desk->spent_ns = 0;
+    (void)pthread_mutex_unlock(&pool->lock);
+    while ((job = list_take(&finished)) != NULL) {
+        desk->jobs--;
+        worker->pool_jobs--;
+        job->done(job);
+    }
+}
+
+/* ---- Pace ---------------------------------------------------------------------------------- */
+
+bool query_pool_pauses(const struct worker *worker)
+{
+    return query_pace_pauses(&desk_of(worker)->pace) && worker->phase == WORKER_RUNNING;
+}
+
+static double idle_s(void)
+{
+    FILE *file = fopen("/proc/uptime", "re");
+    char line[64] = "", *second;
+
+    if (file == NULL)
+        return 0;
+    second = fgets(line, sizeof line, file) != NULL ? strchr(line, ' ') : NULL;
+    (void)fclose(file);
+    return second == NULL ? 0 : strtod(second, NULL);
+}
+
+static struct clocks read_clocks(const struct query_pool *pool)
+{
+    struct clocks now = {.wall_ns = (int64_t)clk_now_ns(), .idle_s = idle_s()};
+    clockid_t clock;
+
+    for (uint32_t i = 0; i < pool->thread_count; i++) {
+        if (pthread_getcpuclockid(pool->threads[i].id, &clock) == 0)
+            now.others_ns -= time_of(clock);
+    }
+    now.others_ns += time_of(CLOCK_PROCESS_CPUTIME_ID);
+    return now;
+}
+
+void query_pool_tick(struct worker *worker)
+{
+    const struct node *node = worker->node;
+    struct desk *desk = desk_of(worker);
+    struct clocks then = desk->seen;
+    struct query_pace_span span = {.points_per_s = node->points_per_s};
+
+    if (span.points_per_s == 0 || desk->pace.credit_ns == QUERY_PACE_FULL_NS) {
+        desk->pace = (struct query_pace){.credit_ns = QUERY_PACE_FULL_NS};
+        desk->seen = (struct clocks){0};
+        return;
+    }
+    desk->seen = read_clocks(node->query_pool);
+    if (then.wall_ns == 0)
+        return;
+    span.wall_ns = desk->seen.wall_ns - then.wall_ns;
+    span.others_ns = desk->seen.others_ns - then.others_ns;
+    if (then.idle_s > 0 && desk->seen.idle_s > then.idle_s)
+        span.idle_ns = (int64_t)((desk->seen.idle_s - then.idle_s) * 1e9);
+    if (query_pool_pauses(worker))
+        metric_add(METRIC_QUERY_PAUSED, (uint64_t)span.wall_ns / 1000000);
+    query_pace_pass(&desk->pace, &span, node->worker_count);
+}
