@@ -10,6 +10,7 @@ struct survey {
     const struct influxql_plan *plan;
     uint32_t fields, names, calls;  /* `names`: those outside of calls. */
     uint32_t aggregates, selectors; /* Among the calls. */
+    int windows_before;
     bool has_distinct;
     const char *top; /* "top", "bottom" or NULL. */
 };
@@ -70,6 +71,7 @@ static enum err check_call(struct survey *survey, const struct influxql_expr *ca
     struct influxql_input input = {0};
     enum err err = influxql_call_read(call, survey->plan->windows.every_ns, &input, &inner);
     bool wild = err == ERR_OK && influxql_check_is_wild(inner->first);
+    int before = 0;
 
     if (wild && !may_be_wild)
         return err_set(ERR_INVALID, "unsupported expression with %s: %s()",
@@ -87,6 +89,9 @@ static enum err check_call(struct survey *survey, const struct influxql_expr *ca
         survey->top = survey->top ? survey->top : inner->text;
         survey->calls += input.transform_count;
     }
+    for (uint32_t i = 0; i < input.transform_count; i++)
+        before += input.transforms[i].kind != TRANSFORM_CUMULATIVE_SUM;
+    survey->windows_before = before > survey->windows_before ? before : survey->windows_before;
     survey->calls++;
     survey->aggregates += input.aggregate != INFLUXQL_AGG_NONE;
     survey->selectors += !wild && influxql_call_selects(&input);
@@ -156,23 +161,48 @@ static enum err check_together(const struct survey *survey)
     return ERR_OK;
 }
 
-enum err influxql_check(struct influxql_plan *plan)
+static enum err check_fields(struct influxql_plan *plan)
 {
-    const struct influxql_clauses *clauses = plan->clauses;
     struct survey survey = {.plan = plan};
     enum err err = ERR_OK;
 
+    for (const struct influxql_expr *at = plan->clauses->fields; at != NULL && err == ERR_OK;
+         at = at->next)
+        err = influxql_check_is_time(at) ? ERR_OK : check_field(&survey, at);
+    plan->raw = survey.aggregates == 0;
+    plan->windows_before = survey.windows_before;
+    return err == ERR_OK ? check_together(&survey) : err;
+}
+
+/* A subquery without windows takes the nearest outer ones, if its fields can have windows. */
+static void inherit_windows(struct influxql_plan *plan)
+{
+    const struct influxql_plan *outer = plan->outer;
+
+    while (outer != NULL && outer->windows.every_ns == 0)
+        outer = outer->outer;
+    if (outer == NULL || plan->windows.every_ns > 0)
+        return;
+    plan->windows.every_ns = outer->windows.every_ns;
+    plan->windows.offset_ns = outer->windows.offset_ns;
+    if (check_fields(plan) != ERR_OK)
+        plan->windows.every_ns = plan->windows.offset_ns = 0;
+}
+
+enum err influxql_check(struct influxql_plan *plan)
+{
+    const struct influxql_clauses *clauses = plan->clauses;
+    enum err err = ERR_OK;
+
     for (const struct influxql_source *at = clauses->sources; at != NULL; at = at->next) {
-        if (at->subquery != NULL)
-            return invalid("subqueries are not supported: send the inner SELECT, and combine its "
-                           "series in the client");
+        if ((at->subquery == NULL) != (clauses->sources->subquery == NULL))
+            return invalid("a table beside a subquery is not supported: make it a subquery, too");
     }
     for (const struct influxql_expr *at = clauses->groups; at != NULL && err == ERR_OK;
          at = at->next)
         err = check_group(plan, at);
-    for (const struct influxql_expr *at = clauses->fields; at != NULL && err == ERR_OK;
-         at = at->next)
-        err = influxql_check_is_time(at) ? ERR_OK : check_field(&survey, at);
-    plan->raw = survey.aggregates == 0;
-    return err == ERR_OK ? check_together(&survey) : err;
+    if (err != ERR_OK)
+        return err;
+    inherit_windows(plan);
+    return check_fields(plan);
 }

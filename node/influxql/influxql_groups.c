@@ -284,7 +284,7 @@ static enum err prepare(struct groups *groups)
     groups->load.windows = &plan->windows;
     groups->parts.query = &groups->load.ask.query;
     groups->parts.tags = plan->groups;
-    groups->parts.descending = groups->load.descending = plan->clauses->descending;
+    groups->parts.descending = plan->clauses->descending;
     groups->formula_memory =
         arena_take(arena, 1, formula_size(&plan->formula, groups->lanes.join.room));
     groups->cells = arena_take(arena, plan->term_count + 1, sizeof *groups->cells);

@@ -115,20 +115,24 @@ bool influxql_keys_want_tags(const struct influxql_keys *keys)
     return wanted;
 }
 
-enum err influxql_keys_add_tags(struct influxql_keys *keys, const struct columns *answer)
+enum err influxql_keys_add_tag(struct influxql_keys *keys, struct slice name)
 {
     struct arena *arena = &keys->plan->arena;
+    struct influxql_key key = {.type = INFLUXQL_CAST_TAG};
+    uint32_t at;
+
+    if (find(keys, name, true, &at))
+        return ERR_OK;
+    key.name = arena_copy(arena, name);
+    return key.name == NULL ? arena->memory->refused : insert(keys, at, key);
+}
+
+enum err influxql_keys_add_tags(struct influxql_keys *keys, const struct columns *answer)
+{
     enum err err = ERR_OK;
 
-    for (uint32_t row = 0, at; answer->count > 0 && row < answer->rows && err == ERR_OK; row++) {
-        struct slice name = series_set_text(answer->columns, row);
-        struct influxql_key key = {.type = INFLUXQL_CAST_TAG};
-
-        if (find(keys, name, true, &at))
-            continue;
-        key.name = arena_copy(arena, name);
-        err = key.name == NULL ? arena->memory->refused : insert(keys, at, key);
-    }
+    for (uint32_t row = 0; answer->count > 0 && row < answer->rows && err == ERR_OK; row++)
+        err = influxql_keys_add_tag(keys, series_set_text(answer->columns, row));
     return err;
 }
 

@@ -28,6 +28,8 @@ void influxql_keys_fini(struct influxql_keys *keys);
 MUST_CHECK enum err influxql_keys_add_fields(struct influxql_keys *keys);
 /** Whether the statement means more than those fields tell. Only shards know the tags. */
 bool influxql_keys_want_tags(const struct influxql_keys *keys);
+/** Add a copy of a tag, unless it is there. */
+MUST_CHECK enum err influxql_keys_add_tag(struct influxql_keys *keys, struct slice name);
 /** Add the tags in an answer to QUERY_LABELS. */
 MUST_CHECK enum err influxql_keys_add_tags(struct influxql_keys *keys,
                                            const struct columns *answer);

@@ -76,7 +76,9 @@ struct influxql_plan {
     uint32_t *terms;      /* The term of each column behind the time. */
     uint32_t term_count;
 
-    bool groups_all; /* GROUP BY has a *. */
+    const struct influxql_plan *outer; /* Of a subquery: the SELECT that reads it. Else NULL. */
+    int windows_before;                /* The most that transforms read before the first window. */
+    bool groups_all;                   /* GROUP BY has a *. */
     struct influxql_where where;
     void **query_memory; /* What the newest query points to. */
     struct arena arena;

@@ -93,7 +93,7 @@ static enum err begin_table(struct rows_job *job, struct job_env *env)
         return ERR_OK;
     err = influxql_plan_query(plan, at, &query);
     if (err != ERR_OK)
-        return err == ERR_END ? ERR_OK : err;
+        return err;
     job->seeks = clauses->series_offset > 0 || (clauses->descending && clauses->series_limit > 0);
     job->groups_passed = 0;
     job->groups_left = clauses->series_limit > 0 ? clauses->series_limit : INT64_MAX;
@@ -305,6 +305,12 @@ static enum err step(struct job *base, struct job_env *env, enum job_next *ret_n
     *ret_next = JOB_MORE;
     if (job->reader == NULL && job->tables_begun < job->plan->table_count)
         err = begin_table(job, env);
+    /* Once a part of the answer is sent, the statement cannot begin anew. */
+    if (err == ERR_BUSY && env->taken > 0) {
+        job->tables_begun--;
+        *ret_next = JOB_REST;
+        return ERR_OK;
+    }
     for (uint32_t cells = 0; err == ERR_OK && job->reader != NULL && *ret_next == JOB_MORE &&
                              cells < STEP_CELLS && !job_is_full(env);
          cells += job->plan->formula.count)

@@ -5,6 +5,7 @@
 #include "node/influxql/influxql_from.h"
 #include "node/influxql/influxql_groups.h"
 #include "node/influxql/influxql_rows.h"
+#include "node/influxql/influxql_subquery.h"
 
 struct select {
     struct job job;
@@ -14,14 +15,20 @@ struct select {
     struct influxql_keys keys;
     uint32_t tables_left; /* Whose tags are still to be asked for. */
     struct job_ask ask;
+    struct influxql_subquery *subquery; /* Owned. NULL: the sources are tables. */
     struct job *work; /* Owned: it carries out the plan. NULL: that is not complete yet. */
 };
+
+static enum err new_select(const struct influxql_job *with, const struct influxql_clauses *clauses,
+                           const struct influxql_plan *outer, struct job **ret_job);
 
 static enum err load_zone(struct influxql_plan *plan, const char *name)
 {
     struct time_zone *zone;
     enum err err;
 
+    if (name == NULL && plan->outer != NULL)
+        plan->windows.zone = plan->outer->windows.zone;
     if (name == NULL || *name == '\0' || strcmp(name, "UTC") == 0)
         return ERR_OK;
     zone = arena_take(&plan->arena, 1, sizeof *zone);
@@ -33,6 +40,27 @@ static enum err load_zone(struct influxql_plan *plan, const char *name)
                         "unable to find time zone %.100s", name);
     plan->windows.zone = zone;
     return ERR_OK;
+}
+
+/* A subquery keeps within what the outer SELECT reads. */
+static void set_times(struct influxql_plan *plan)
+{
+    const struct influxql_plan *outer = plan->outer;
+
+    plan->from_ns = plan->where.from_ns;
+    plan->to_ns = plan->where.to_ns;
+    if (outer != NULL) {
+        int64_t from_ns = outer->from_ns, to_ns = outer->to_ns;
+
+        if (outer->clauses->descending)
+            to_ns = windows_shift(to_ns, outer->windows_before, outer->windows.every_ns);
+        else
+            from_ns = windows_shift(from_ns, -outer->windows_before, outer->windows.every_ns);
+        plan->from_ns = from_ns > plan->from_ns ? from_ns : plan->from_ns;
+        plan->to_ns = to_ns < plan->to_ns ? to_ns : plan->to_ns;
+    }
+    if (plan->to_ns == INT64_MAX && plan->windows.every_ns > 0)
+        plan->to_ns = plan->with->env->now_ns + 1;
 }
 
 static enum err begin_plan(struct select *select)
@@ -49,10 +77,9 @@ static enum err begin_plan(struct select *select)
         err = influxql_from_find(plan->with, plan->clauses->sources, &select->from);
     if (err != ERR_OK)
         return err;
-    plan->from_ns = plan->where.from_ns;
-    plan->to_ns = plan->where.to_ns;
-    if (plan->to_ns == INT64_MAX && plan->windows.every_ns > 0)
-        plan->to_ns = plan->with->env->now_ns + 1;
+    set_times(plan);
+    if (plan->clauses->sources->subquery != NULL)
+        return influxql_subquery_new(&select->keys, new_select, &select->subquery);
     plan->tables = select->from.tables;
     plan->table_count = plan->from_ns < plan->to_ns ? select->from.count : 0;
     err = influxql_keys_add_fields(&select->keys);
@@ -74,11 +101,27 @@ static enum err end_plan(struct select *select)
                      : influxql_groups_new(plan, &select->work);
 }
 
+static enum err step_subquery(struct select *select, enum job_next *ret_next)
+{
+    enum err err;
+
+    if (select->work != NULL)
+        return influxql_subquery_serve(select->subquery, select->work, ret_next);
+    err = influxql_subquery_step(select->subquery, ret_next);
+    if (err == ERR_OK && *ret_next == JOB_DONE)
+        err = end_plan(select);
+    if (select->work != NULL)
+        *ret_next = JOB_MORE;
+    return err;
+}
+
 static enum err step(struct job *job, struct job_env *env, enum job_next *ret_next)
 {
     struct select *select = (struct select *)job;
     enum err err;
 
+    if (select->subquery != NULL)
+        return step_subquery(select, ret_next);
     if (select->work != NULL)
         return select->work->step(select->work, env, ret_next);
     err = err_restore(&select->ask.outcome);
@@ -111,6 +154,7 @@ static void free_job(struct job *job, struct job_env *env)
 
     if (select->work != NULL)
         select->work->free(select->work, env);
+    influxql_subquery_free(select->subquery);
     job_ask_clear(env, &select->ask);
     influxql_keys_fini(&select->keys);
     influxql_from_fini(&select->from, env);
@@ -119,7 +163,8 @@ static void free_job(struct job *job, struct job_env *env)
     job_memory_free(&env->memory, select);
 }
 
-enum err influxql_select_new(const struct influxql_job *with, struct job **ret_job)
+static enum err new_select(const struct influxql_job *with, const struct influxql_clauses *clauses,
+                           const struct influxql_plan *outer, struct job **ret_job)
 {
     struct job_memory *memory = &with->env->memory;
     struct select *select = job_memory_take(memory, 1, sizeof *select, "the plan");
@@ -129,7 +174,8 @@ enum err influxql_select_new(const struct influxql_job *with, struct job **ret_j
         return memory->refused;
     select->job = (struct job){.step = step, .free = free_job};
     select->plan = (struct influxql_plan){.with = with,
-                                          .clauses = &with->statement->clauses,
+                                          .clauses = clauses,
+                                          .outer = outer,
                                           .query_memory = &select->query_memory,
                                           .arena = {.memory = memory, .what = "the plan"}};
     select->keys.plan = &select->plan;
@@ -140,4 +186,9 @@ enum err influxql_select_new(const struct influxql_job *with, struct job **ret_j
     }
     *ret_job = &select->job;
     return ERR_OK;
+}
+
+enum err influxql_select_new(const struct influxql_job *with, struct job **ret_job)
+{
+    return new_select(with, &with->statement->clauses, NULL, ret_job);
 }

@@ -5,7 +5,6 @@
 
 #include "node/query/collect_window.h"
 #include "node/query/points.h"
-#include "node/query/windows.h"
 #include "storage/codec/column_string.h"
 
 enum {
@@ -369,8 +368,8 @@ static enum err list_fields(struct collect *collect)
     return ERR_OK;
 }
 
-enum err collect_new(struct job_env *env, const struct collect_rule *rule, struct job_ask *ask,
-                     struct job **ret_job)
+enum err collect_new(struct job_env *env, const struct collect_rule *rule,
+                     const struct windows *windows, struct job_ask *ask, struct job **ret_job)
 {
     struct collect *collect = job_memory_take(&env->memory, 1, sizeof *collect, WHAT);
     const struct query *query = &ask->query;
@@ -383,9 +382,9 @@ enum err collect_new(struct job_env *env, const struct collect_rule *rule, struc
         .job = {.step = step, .free = free_job},
         .rule = *rule,
         .ask = ask,
-        .windows = {.every_ns = query->every_ns, .offset_ns = query->origin_ns},
+        .windows = *windows,
         .arena = {.memory = &env->memory, .what = WHAT},
-        .edge_rows = function >= COLLECT_FIRST && query->every_ns == 0 ? EDGE_ROWS_FIRST : 0,
+        .edge_rows = function >= COLLECT_FIRST && windows->every_ns == 0 ? EDGE_ROWS_FIRST : 0,
     };
     collect->window = (struct collect_window){
         .rule = &collect->rule,

@@ -17,6 +17,7 @@
 #define NODE_QUERY_COLLECT_H
 
 #include "node/query/job.h"
+#include "node/query/windows.h"
 
 enum collect_function {
     COLLECT_DISTINCT,
@@ -57,10 +58,11 @@ struct collect_rule {
 /**
  * Make a job that answers `ask` as the task would. Its errors are those of row_reader.h.
  *
- * rule   Is copied; what it points to is borrowed.
- * ask    Borrowed, without columns. `agg` and `fields` of its query are not looked at.
+ * rule, windows   Are copied; what they point to is borrowed. With every_ns 0 there is one window.
+ * ask             Borrowed. The aggregate, windows and fields of its query are not looked at.
  */
 MUST_CHECK enum err collect_new(struct job_env *env, const struct collect_rule *rule,
-                                struct job_ask *ask, struct job **ret_job);
+                                const struct windows *windows, struct job_ask *ask,
+                                struct job **ret_job);
 
 #endif

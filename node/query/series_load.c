@@ -62,7 +62,6 @@ static struct series_want *choose(struct series_load *load)
     query->agg = first->agg;
     /* Times also settle which of several rows of one moment is the first or the last. */
     query->times = first->own_times || first->agg == QUERY_FIRST || first->agg == QUERY_LAST;
-    query->slice.descending = first->agg == QUERY_RAW && load->descending;
     load->at_ns = first->from_ns;
     load->width = 0;
     return first;
@@ -84,7 +83,9 @@ static enum err ask(struct series_load *load, struct job_env *env, enum job_next
 
         query->every_ns = stretch.every_ns;
         query->origin_ns = stretch.origin_ns;
-        query->to_ns = stretch.to_ns < query->to_ns ? stretch.to_ns : query->to_ns;
+        /* An integral would lose the area between two asks. */
+        if (stretch.to_ns < query->to_ns && load->want->rule.function != COLLECT_INTEGRAL)
+            query->to_ns = stretch.to_ns;
         if (load->width > 0 && load->width < windows_in(query))
             query->to_ns = windows_start(
                 load->windows, windows_shift(load->at_ns, (int64_t)load->width, stretch.every_ns));
@@ -93,8 +94,9 @@ static enum err ask(struct series_load *load, struct job_env *env, enum job_next
     env->asks = &load->ask;
     env->ask_count = 1;
     *ret_next = query->agg == QUERY_RAW ? JOB_MORE : JOB_ASK;
-    return query->agg == QUERY_RAW ? collect_new(env, &load->want->rule, &load->ask, &load->collect)
-                                   : ERR_OK;
+    return query->agg == QUERY_RAW
+               ? collect_new(env, &load->want->rule, load->windows, &load->ask, &load->collect)
+               : ERR_OK;
 }
 
 /* ---- Taking answers ---- */

@@ -37,7 +37,6 @@ struct series_load {
     const struct windows *windows;
     struct job_ask ask; /* Its query has table, conditions and groups. */
     bool may_shorten;
-    bool descending; /* How the set will be read. */
 
     struct series_source *sources; /* Owned: of the current ask. */
     uint32_t source_count;
