@@ -97,10 +97,9 @@ set(CPACK_DEBIAN_DAEMON_PACKAGE_CONTROL_EXTRA
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/postinst
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/prerm
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/postrm)
-set(CPACK_DEBIAN_DAEMON_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, openssl, \
+set(CPACK_DEBIAN_DAEMON_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, openssl, tzdata, \
 systemd | systemd-standalone-sysusers | systemd-sysusers, \
 systemd | systemd-standalone-tmpfiles | systemd-tmpfiles")
-set(CPACK_DEBIAN_DAEMON_PACKAGE_RECOMMENDS tzdata) # For --zone.
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY >=)
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/triggers)
