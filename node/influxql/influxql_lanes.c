@@ -37,29 +37,39 @@ static bool is_cut(const struct influxql_input *input, const struct job_field *f
     return field != NULL && field->type == FIELD_FLOAT && input->type != FIELD_FLOAT;
 }
 
-/* A transform that compares neighbours reads one more window before the first. */
-static void set_times(const struct influxql_plan *plan, const struct influxql_input *input,
-                      struct series_want *want)
+/* Each transform that compares neighbours begins one window earlier, but at most `reach` do. */
+static void widen(const struct influxql_plan *plan, const struct influxql_input *input,
+                  int64_t reach, int64_t *ret_from_ns, int64_t *ret_to_ns)
 {
-    const struct windows *windows = &plan->windows;
     bool descending = plan->clauses->descending;
+    int64_t count = 0;
 
-    want->from_ns = plan->from_ns;
-    want->to_ns = plan->to_ns;
-    for (uint32_t i = 0; i < input->transform_count; i++) {
-        if (input->transforms[i].kind == TRANSFORM_CUMULATIVE_SUM)
-            continue;
-        if (descending)
-            want->to_ns = windows_shift(want->to_ns, 1, windows->every_ns);
-        else
-            want->from_ns = windows_shift(want->from_ns, -1, windows->every_ns);
+    for (uint32_t i = 0; i < input->transform_count && count < reach; i++)
+        count += input->transforms[i].kind != TRANSFORM_CUMULATIVE_SUM;
+    *ret_from_ns = windows_shift(plan->from_ns, descending ? 0 : -count, plan->windows.every_ns);
+    *ret_to_ns = windows_shift(plan->to_ns, descending ? count : 0, plan->windows.every_ns);
+}
+
+/* InfluxDB fills all those windows, but reads rows in just one, or in as many as the longest moving
+ * average of the statement has. */
+static int64_t reach_of(const struct influxql_plan *plan)
+{
+    int64_t reach = 1;
+
+    for (uint32_t i = 0; i < plan->input_count; i++) {
+        for (uint32_t at = 0; at < plan->inputs[i].transform_count; at++) {
+            const struct transform_rule *rule = &plan->inputs[i].transforms[at];
+
+            if (rule->kind == TRANSFORM_MOVING_AVERAGE && rule->argument > reach)
+                reach = rule->argument;
+        }
     }
+    return reach;
 }
 
 static void want_input(const struct influxql_plan *plan, const struct influxql_input *input,
                        bool alone, struct series_want *want)
 {
-    set_times(plan, input, want);
     want->own_times = input->aggregate >= INFLUXQL_AGG_TOP ||
                       (alone && plan->windows.every_ns == 0 && influxql_call_selects(input));
     want->rule = (struct collect_rule){.function = collected[input->aggregate],
@@ -214,6 +224,7 @@ enum err influxql_lanes_init(struct influxql_lanes *lanes, const struct influxql
 {
     const struct influxql_clauses *clauses = plan->clauses;
     uint32_t calls = 0, call_at = 0, room = RUN_CELLS / plan->formula.count + 1;
+    int64_t reach = reach_of(plan);
     enum err err = ERR_OK;
 
     *lanes = (struct influxql_lanes){.plan = plan, .want_count = plan->input_count};
@@ -239,16 +250,15 @@ enum err influxql_lanes_init(struct influxql_lanes *lanes, const struct influxql
     for (uint32_t i = 0; i < plan->input_count; i++) {
         const struct influxql_input *input = &plan->inputs[i];
         struct series_want *want = &lanes->wants[i];
+        struct series_lane *lane = &lanes->join.lanes[i];
 
         want_input(plan, input, calls == 1, want);
-        lanes->join.lanes[i] = (struct series_lane){
-            .fill = {.rule = fill_of(plan, input, calls == 1 ? &plan->inputs[call_at] : input),
-                     .windows = &plan->windows,
-                     .from_ns = want->from_ns,
-                     .to_ns = want->to_ns},
-            .rules = input->transforms,
-            .rule_count = input->transform_count,
-        };
+        widen(plan, input, reach, &want->from_ns, &want->to_ns);
+        widen(plan, input, INT64_MAX, &lane->fill.from_ns, &lane->fill.to_ns);
+        lane->fill.rule = fill_of(plan, input, calls == 1 ? &plan->inputs[call_at] : input);
+        lane->fill.windows = &plan->windows;
+        lane->rules = input->transforms;
+        lane->rule_count = input->transform_count;
     }
     if (calls == 1)
         err = want_beside(plan, &plan->inputs[call_at], arena, &lanes->wants[call_at]);
