@@ -8,6 +8,8 @@
 
 void http_page_header(struct http_page *page, const char *field, const char *value)
 {
+    if ((field[0] | ' ') != 'a' && (field[0] | ' ') != 'x')
+        return; /* Each header of each write comes by here. */
     if (strcasecmp(field, "Accept") == 0)
         page->wanted = strstr(value, "text/html") != NULL;
     else if (strcasecmp(field, "Accept-Encoding") == 0) /* A weight may be 0; plain always does. */

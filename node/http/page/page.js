@@ -2,7 +2,7 @@
 // embed.cmake drops indentation and whole lines of comments, so no string spans lines.
 const CELLS_READ = 200000, ROWS_SHOWN = 500, LINES_DRAWN = 12, POLL_MS = 2000;
 // Round widths of windows and of steps on the axis, in seconds.
-const WIDTHS = [.001, .01, .1, 1, 2, 5, 10, 30, 60, 120, 300, 600, 1800, 3600, 10800, 21600, 43200, 86400];
+const WIDTHS = [1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1200, 1800, 3600, 7200, 14400, 28800, 43200, 86400];
 const $ = id => document.getElementById(id);
 const put = (id, ...children) => $(id).replaceChildren(...children);
 const short = (number, digits = 3) =>
@@ -13,7 +13,8 @@ const quote = name => `"${name.replace(/["\\]/g, '\\$&').replace(/\n/g, '\\n')}"
 const iso = ms => new Date(ms).toISOString();
 const isNumber = cell => typeof cell == 'number' || typeof cell == 'bigint';
 const roundUp = least => [1, 2, 5, 10].map(n => n * 10 ** Math.floor(Math.log10(least))).find(n => n >= least);
-const roundTime = ms => 1000 * (WIDTHS.find(s => s * 1000 >= ms) ?? 86400 * roundUp(ms / 864e5));
+const roundTime = ms =>
+  ms < 1000 ? roundUp(Math.max(ms, 1)) : 1000 * (WIDTHS.find(s => s * 1000 >= ms) ?? 86400 * roundUp(ms / 864e5));
 let before, running;
 
 function make(name, attributes, ...children) {
@@ -97,14 +98,14 @@ function draw(svg, lines) {
   const y = at => bottom - at / steps * (bottom - top);
   const text = (x, y, anchor, words) => make('text', {x, y, 'text-anchor': anchor}, words);
   const every = roundTime((to - from) * 75 / Math.max(right - left, 75));
-  const shown = every >= 864e5 ? [0, 10] : every >= 6e4 ? [11, 16] : every >= 1000 ? [11, 19] : [14, 23];
+  const shown = every >= 6e4 ? [11, 16] : every >= 1000 ? [11, 19] : [14, 23];
 
   svg.replaceChildren(text(left, 256, 'start', `from ${iso(from).slice(0, 19).replace('T', ' ')} UTC`));
   labels.forEach((label, at) =>
     svg.append(make('line', {x1: left, x2: right, y1: y(at), y2: y(at)}), text(left - 8, y(at) + 4, 'end', label)));
   for (let time = Math.ceil(from / every) * every; time <= to && x(time) < right - 26; time += every)
     svg.append(make('line', {x1: x(time), x2: x(time), y1: top, y2: bottom + 5}),
-      text(Math.max(x(time), 36), 238, 'middle', iso(time).slice(...shown)));
+      text(Math.max(x(time), 36), 238, 'middle', iso(time).slice(...time % 864e5 ? shown : [0, 10])));
   for (const {points, color} of lines) {
     // A null is a gap, and a value between two gaps a ring.
     const has = at => points[at]?.[1] != null;
@@ -158,16 +159,18 @@ async function suggest() {
   const field = pick((await rowsOf('SHOW FIELD KEYS ' + from)).filter(row => !/string|boolean/.test(row[1])),
     /^(value|usage_user|used_percent)$/);
   const tag = pick(await rowsOf('SHOW TAG KEYS ' + from), /^host$/);
+  const few = tag && !(await rowsOf(`SHOW TAG VALUES ${from} WITH KEY = ${quote(tag)} LIMIT 13`))[LINES_DRAWN];
   const newest = field ? await rowsOf(`SELECT ${quote(field)} ${from} ORDER BY time DESC LIMIT 1000`) : [];
   let q = `SELECT * ${from} ORDER BY time DESC LIMIT 100`;
   if (newest.length > 9) {
-    const end = Date.parse(newest[0][0]);
-    const span = roundTime(Math.max(end - Date.parse(newest.at(-1)[0]), newest.length < 1000 ? 6e4 : 36e5));
+    const end = Date.parse(newest[0][0]), [[oldest]] = await rowsOf(`SELECT ${quote(field)} ${from} LIMIT 1`);
+    const span = roundTime(Math.max(end - Date.parse(newest.at(-1)[0]), Math.min(end - Date.parse(oldest), 36e5), 6e4));
     const duration = ms => ms % 6e4 ? ms / 1000 + 's' : ms % 36e5 ? ms / 6e4 + 'm' : ms / 36e5 + 'h';
     const range = Math.abs(Date.now() - end) < span / 4
       ? 'now() - ' + duration(span) : `'${iso(end - span)}' AND time < '${iso(end + 1000)}'`;
-    q = `SELECT mean(${quote(field)}) ${from} WHERE time >= ${range}\n` +
-      `GROUP BY time(${duration(roundTime(span / 360))})${tag ? ', ' + quote(tag) : ''} fill(none) SLIMIT 8`;
+    const calls = (few || !tag ? ['mean'] : ['min', 'mean', 'max']).map(name => `${name}(${quote(field)})`);
+    q = `SELECT ${calls.join(', ')} ${from} WHERE time >= ${range}\n` +
+      `GROUP BY time(${duration(roundTime(Math.max(span / 360, 1000)))})${few ? ', ' + quote(tag) : ''} fill(none)`;
   }
   if ($('q').value != typed) return put('took');
   $('q').value = q;
