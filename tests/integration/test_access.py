@@ -161,10 +161,12 @@ OPERATIONS = {
     "`/ping`, `/health`, `/ready`, `/settings`": lambda site, who: [
         site.get(who, path) for path in ("/ping", "/health", "/ready", "/settings")],
     "`/metrics`, `/status`, `millrace status`": lambda site, who: [
+        site.get(who, "/page/status"),
         site.get(who, "/metrics"), site.get(who, "/status", port=site.node.admin), site.run(who, "status")],
     "queries, exports": lambda site, who: [
         site.get(who, "/api/v1/read", data=b"\0"), site.get(who, "/federate?db=plant&match[]=pump_v"),
         site.run(who, "query", "--db", "plant", "--table", "pump"),
+        site.run(who, "query", "--db", "plant", "SELECT v FROM pump"),
         site.run(who, "export", "--db", "plant", "--table", "pump")],
     "writing rows, over HTTP too": lambda site, who: [
         site.run(who, "write", "-", "--db", "plant", data=ROW),
@@ -173,6 +175,7 @@ OPERATIONS = {
     "databases, deletes, scrubs, levels, roles, tokens": lambda site, who: [
         site.run(who, "db", "create", f"of-{who}"),
         site.run(who, "db", "alter", f"of-{who}", "--retention", "1d"),
+        site.run(who, "query", 'DROP DATABASE "none"'),
         site.run(who, "db", "drop", f"of-{who}"),
         site.run(who, "db", "list"),
         site.run(who, "delete", "--db", "plant", "--table", "nothing", "--all"),

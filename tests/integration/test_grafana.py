@@ -1,0 +1,192 @@
+"""What people look at: Grafana's requests, the dashboard of the manual, the page at /, and the command's statements."""
+import base64
+import concurrent.futures
+import gzip
+import hashlib
+import json
+import pathlib
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import threading
+import time
+import urllib.request
+
+import pytest
+
+import grafana
+from cluster import BIN, ENVIRONMENT, Cluster, wait_until
+from tls_site import frame, hello, read_frame
+
+DASHBOARD = pathlib.Path(__file__).parents[2] / "docs/grafana-dashboard.json"
+METHODS = ("GET", "POST")
+LONG_ROWS = 30000  # More than the command prints at a time.
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    cluster = Cluster(tmp_path_factory.mktemp("grafana"), shards=3)
+    odd = ('a,table=x v=1.5,big=18446744073709551615u 1\nb v="x,\x1b" 2\nselect v=true 3\n'
+           + "".join(f"long v={n}i {n}\n" for n in range(LONG_ROWS))).encode()
+    try:
+        cluster.start()
+        wait_until(lambda: grafana.write(cluster.nodes[0].http), "rows are refused")
+        wait_until(lambda: cluster.nodes[0].post("/write?precision=s", odd)[0] == 204, "rows are refused")
+        yield cluster
+    finally:
+        codes = cluster.close()
+    assert set(codes) <= {0, -signal.SIGKILL}, [node.tail() for node in cluster.nodes]
+    shutil.rmtree(cluster.dir)
+
+
+# ---- The page; tests/clients/page.py shows it in a browser ---------------------------------------
+
+
+def test_the_page_is_small_allows_only_itself_and_is_not_for_programs(site):
+    node = site.nodes[0]
+
+    def load(coding):
+        headers = {"Accept": "text/html,*/*;q=0.8", "Accept-Encoding": coding}
+        with urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{node.http}/", None, headers)) as answer:
+            return answer.read(), answer.headers["Content-Security-Policy"]
+
+    (packed, policy), (page, _) = load("gzip, deflate"), load("gzip;q=0")
+    assert gzip.decompress(packed) == page and len(packed) < 8000
+    assert policy.startswith("default-src 'none';") and "unsafe" not in policy
+    for kind in ("style", "script"):
+        text = re.search(f"<{kind}.*?>(.*)</{kind}>".encode(), page, re.DOTALL)[1]
+        assert f"{kind}-src 'sha256-{base64.b64encode(hashlib.sha256(text).digest()).decode()}';" in policy
+    assert node.get("/", node.http)[0] == 404
+    assert len(json.loads(node.get("/page/status", node.http)[1])["nodes"]) == 3
+    # So does a foreign page whose name was made to point at the node.
+    own_name = {"Origin": "http://page.example", "Host": "page.example"}
+    assert node.post("/query", b"q=SHOW+DATABASES", own_name)[0] == 403
+
+
+# ---- The command ---------------------------------------------------------------------------------
+
+
+def printed(site, q, form, *more):
+    done = site.run("query", q, "--format", form, *more)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def test_the_command_prints_statements_in_every_format(site):
+    assert printed(site, "SELECT * FROM a; SHOW MEASUREMENTS LIMIT 1; SELECT v FROM b", "csv") == (
+        "time,table::tag,big,table,v\n1970-01-01T00:00:01Z,a,18446744073709551615,x,1.5\n\nname\na\n\n"
+        'time,table,v\n1970-01-01T00:00:02Z,b,"x,\x1b"\n')
+    assert printed(site, "SELECT v FROM b", "table", "--zone", "+02:00").splitlines() == [
+        "time                       table  v", "1970-01-01T02:00:02+02:00  b      x,?", "(1 row)"]
+    assert json.loads(printed(site, "SELECT v FROM \"select\" tz('Asia/Tokyo')", "json")) == [
+        {"time": "1970-01-01T09:00:03+09:00", "table": "select", "v": True}]
+    assert printed(site, "SELECT v FROM a WHERE time < 0", "json") == "[]\n"
+    assert printed(site, "CREATE DATABASE made", "table") == ""
+    assert "made" in printed(site, "SHOW DATABASES", "csv").split()
+    assert printed(site, "--table=select", "csv") == "time,v\n1970-01-01T00:00:03Z,true\n"
+    assert (printed(site, "SELECT rx FROM net GROUP BY * ORDER BY time DESC", "plot", "--db", "plant")
+            == printed(site, "--table=net", "plot", "--db", "plant"))
+
+
+def test_the_command_says_what_is_wrong(site):
+    for arguments, code, said in [
+            (["SELECT FROM"], 1, "error parsing query"), (["SELECT v FROM a", "--db", "none"], 1, "not found"),
+            (["SELECT v FROM a", "--limit", "1"], 2, "--limit"), (["SHOW", "DATABASES"], 2, "in quotes"),
+            ([" "], 1, "no statement"), (["SELECT v FROM a", "--consistency", "some"], 1, "want leader"),
+            (['SELECT rx FROM plant..net WHERE host = "a"'], 0, "warning: ")]:
+        done = site.run("query", *arguments)
+        assert done.returncode == code and said in done.stderr, done
+
+
+def test_a_long_answer_is_whole_and_a_reader_may_leave(site):
+    command = [BIN / "millrace", "query", "SELECT v FROM long", "--node", site.natives()]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, env=ENVIRONMENT) as leaver:
+        assert leaver.stdout.readline().split() == [b"time", b"table", b"v"]
+        leaver.kill()
+    assert [row["v"] for row in json.loads(printed(site, "SELECT v FROM long", "json"))] == list(range(LONG_ROWS))
+
+
+def test_statements_change_nothing_unless_the_frame_allows_it(site):
+    error, influxql, part, more = 3, 64, 65, 66
+    with socket.create_connection(("127.0.0.1", site.nodes[0].native), timeout=60) as connection:
+        read_frame(connection, hello())
+        assert read_frame(connection, frame(more))[0] == error
+        assert read_frame(connection, frame(influxql, b"\x09"))[0] == error
+        assert read_frame(connection, frame(influxql, b"\0\0\0\x13DROP DATABASE plant")) == (part, b"\3")
+        kind, items = read_frame(connection, frame(influxql, b"\0\0\0\x0eSHOW DATABASES"))
+        assert kind == part and items.startswith(b"\1\x10\x09databases\x12\4name") and b"\5\5plant" in items
+
+
+# ---- Grafana -------------------------------------------------------------------------------------
+
+
+def go_through(node, method):
+    for q, line in zip(grafana.STATEMENTS, grafana.GOLDEN.read_text().splitlines(), strict=True):
+        assert grafana.ask(node.http, method, q) == json.loads(line), q[:300]
+
+
+def test_grafana_reads_at_each_node_what_influxdb_answers(site):
+    for node in site.nodes:
+        for method in METHODS:
+            go_through(node, method)
+        assert (grafana.ask(node.http, "GET", 'SELECT count("rx") FROM "default"."net"')
+                == grafana.ask(node.http, "GET", 'SELECT count("rx") FROM "net"') != [])
+
+
+def test_the_source_for_prometheus_is_told_what_to_do_instead(site):
+    for node in site.nodes:
+        for base in ("", "/prometheus/plant"):
+            for method, path, form in grafana.PROMETHEUS:
+                status, body = grafana.send(node.http, method, f"{base}/api/v1/{path}", form)
+                assert (status, body["status"]) == (404, "error") and "remote_read" in body["error"], path
+
+
+def test_each_panel_of_the_dashboard_shows_what_collect_writes(site):
+    dashboard, start_ms = json.loads(DASHBOARD.read_text()), int(time.time() * 1000)
+    for _ in range(2):  # A rate needs two samples, however slow the machine is.
+        done = site.run("collect", "--db", "machines", "--host", "press.7", "--every", "100ms", "--duration", "200ms")
+        assert done.returncode == 0, done
+
+    def ask(q):
+        return grafana.ask(site.nodes[1].http, "POST", q, "machines")
+
+    # A container may show no disk, no network or no pressure.
+    tables = {name for name, in ask("SHOW MEASUREMENTS")[0]["values"]}
+    (_, host), = ask(dashboard["templating"]["list"][1]["query"])[0]["values"]
+    variables = {"host": re.escape(host), "__interval": "100ms",
+                 "timeFilter": f"time >= {start_ms}ms and time <= {int(time.time() * 1000)}ms"}
+    assert tables >= {"cpu", "mem", "system"}
+    for target in (target for panel in dashboard["panels"] for target in panel["targets"]):
+        found = ask(re.sub(r"\$(\w+)", lambda name: variables[name[1]], target["query"]))
+        assert bool(found) == (re.search(r'FROM "(\w+)"', target["query"])[1] in tables), target
+        for series in found:
+            assert set(re.findall(r"\$tag_(\w+)", target["alias"])) == set(series["tags"]), target
+            assert any(None not in row for row in series["values"]), target
+
+
+def test_no_request_fails_while_a_leader_is_killed(site):
+    victim, dead = site.wait_leader(), threading.Event()
+    askers = [(node, method) for node in site.nodes if node is not victim for method in METHODS]
+    begun = threading.Barrier(len(askers) + 1)
+
+    def keep_asking(node, method):
+        begun.wait()
+        while not dead.is_set():
+            go_through(node, method)
+        go_through(node, method)
+
+    with concurrent.futures.ThreadPoolExecutor(len(askers)) as pool:
+        work = [pool.submit(keep_asking, *asker) for asker in askers]
+        begun.wait()
+        try:
+            go_through(victim, "GET")
+            victim.kill()
+        finally:
+            dead.set()
+        for one in work:
+            one.result()
+    victim.start()
+    site.wait_ready()
+    go_through(victim, "POST")
