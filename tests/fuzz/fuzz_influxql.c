@@ -6,12 +6,14 @@
  *     then     the query; behind a NUL, its parameters
  *
  * Every ask and order is one that its receiver can read, all memory is refunded, and JSON is UTF-8.
+ * Input that begins with TZif is also read as the file of a zone.
  */
 #include "client/wire/encoding.h"
 #include "client/wire/level.h"
 #include "node/influxql/influxql.h"
 #include "node/influxql/influxql_text.h"
 #include "node/query/job.h"
+#include "node/query/windows.h"
 #include "storage/base/check.h"
 #include "storage/block/tombstone.h"
 #include "storage/scan/scan_databases.h"
@@ -148,6 +150,23 @@ static enum err run(struct job *job, struct job_env *env)
     return err;
 }
 
+static void try_zone(const uint8_t *data, size_t size)
+{
+    static struct time_zone zone;
+    struct windows days = {.every_ns = INT64_C(86400000000000), .zone = &zone};
+
+    if (time_zone_decode(data, size, &zone) != ERR_OK)
+        return;
+    CHECK(zone.begin_s[0] == INT64_MIN);
+    for (uint32_t i = 1; i < zone.count; i += 1 + i / 4) {
+        int64_t time_ns = windows_shift(windows_shift(0, zone.begin_s[i], 1000000000), -1, 1);
+
+        CHECK(time_zone_era(&zone, zone.begin_s[i]) == i);
+        CHECK(windows_start(&days, time_ns) <= time_ns);
+        CHECK(windows_stretch(&days, time_ns).to_ns > time_ns);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct job_env env = {
@@ -158,6 +177,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (size < 2)
         return 0;
+    try_zone(data, size);
     if (world.catalog == NULL)
         make_site();
     schema.database_count = 3;
