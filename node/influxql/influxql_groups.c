@@ -98,7 +98,7 @@ static enum err too_large(const struct groups *groups, const struct job_env *env
                    " windows would pass limits.query_bytes, %" PRIu64 ": about %" PRIu64
                    " windows with values would fit; ask for less time or wider windows",
                    set->count, (span_ns - 1) / (uint64_t)plan->windows.every_ns + 1,
-                   env->memory.limit, set->points / set->count / set->column_count);
+                   env->memory.limit, set->points / set->count / set->column_count * 3 / 4);
 }
 
 /* ---- Loading ---- */
