@@ -7,6 +7,7 @@
 #include "node/prometheus/remote_write.h"
 #include "storage/base/clk.h"
 #include "storage/catalog/pattern.h"
+#include "storage/codec/column_string.h"
 
 #define TABLE_LABEL "__table__"
 #define FIELD_LABEL "__field__"
@@ -152,4 +153,71 @@ enum err metric_list_fill(struct metric_list *list, struct job_env *env,
     if (list->count > 1)
         qsort(list->entries, list->count, sizeof *list->entries, compare);
     return ERR_END;
+}
+
+/* ---- Tables with series -------------------------------------------------------------------- */
+
+bool metric_list_question(const struct metric_scope *scope, const struct selector *selector,
+                          struct query *ret_query)
+{
+    for (uint32_t i = 0; i < selector->count && selector_name(selector)[0] == '\0'; i++) {
+        const struct query_match *matcher = &selector->matchers[i];
+
+        /* A name with _ may be that of another tag in each table. */
+        if (matcher->op != QUERY_EQUAL || matcher->value[0] == '\0' ||
+            strchr(matcher->name, '_') != NULL)
+            continue;
+        *ret_query = (struct query){.database = scope->database,
+                                    .table = "",
+                                    .about = QUERY_VALUES,
+                                    .fields = {matcher->name},
+                                    .field_count = 1,
+                                    .where = {*matcher},
+                                    .where_count = 1,
+                                    .from_ns = INT64_MIN,
+                                    .to_ns = INT64_MAX};
+        return true;
+    }
+    return false;
+}
+
+static int compare_names(const void *one, const void *other)
+{
+    return slice_compare(*(const struct slice *)one, *(const struct slice *)other);
+}
+
+enum err metric_list_narrow(struct metric_list *list, struct job_env *env,
+                            const struct selector *selector, const struct job_ask *answer)
+{
+    uint32_t rows = answer->columns.rows, kept = 0;
+    struct slice *names = job_memory_take(&env->memory, rows, sizeof *names, "the metrics");
+
+    if (names == NULL)
+        return env->memory.refused;
+    for (uint32_t at = 0; at < answer->columns.count; at++) {
+        const struct column *column = &answer->columns.columns[at];
+
+        for (uint32_t row = 0; column->kind == COLUMN_FIELD && column->text.size > 0 && row < rows;
+             row++) {
+            uint64_t place = column->present[row] ? column->values[row] : 0;
+
+            names[row] =
+                (struct slice){(const char *)column->text.data + column_string_offset(place),
+                               column_string_size(place)};
+        }
+    }
+    qsort(names, rows, sizeof *names, compare_names);
+    for (uint32_t i = 0; i < list->count; i++) {
+        struct metric_entry entry = list->entries[i];
+        struct slice table = {entry.table, strlen(entry.table)};
+
+        if (entry.selector != selector ||
+            bsearch(&table, names, rows, sizeof *names, compare_names) != NULL)
+            list->entries[kept++] = entry;
+        else
+            job_memory_free(&env->memory, entry.name);
+    }
+    list->count = kept;
+    job_memory_free(&env->memory, names);
+    return ERR_OK;
 }

@@ -44,6 +44,15 @@ MUST_CHECK enum err metric_list_fill(struct metric_list *list, struct job_env *e
                                      const struct metric_scope *scope,
                                      const struct selector *selectors, uint32_t selector_count);
 
+/** Make a query for the tables that may have series of a selector without a name. False: there is
+ * none that is cheap. */
+bool metric_list_question(const struct metric_scope *scope, const struct selector *selector,
+                          struct query *ret_query);
+/** Drop the selector's entries of other tables than those of the answer. Errors of the account. */
+MUST_CHECK enum err metric_list_narrow(struct metric_list *list, struct job_env *env,
+                                       const struct selector *selector,
+                                       const struct job_ask *answer);
+
 /** Whether a matcher is decided here, and not by the shards. */
 bool metric_list_decides(const struct query_match *matcher);
 

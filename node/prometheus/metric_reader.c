@@ -5,7 +5,7 @@
 #include "storage/codec/column_string.h"
 
 enum {
-    BATCH_MAX = 64,             /* Up to so many fields are one batch, whatever their names, */
+    BATCH_MAX = 64,             /* So many fields are asked for at once, */
     SOURCE_BYTES = 1024 * 1024, /* if the account has so much for each. */
     STEP_WORK = 1 << 16,        /* Samples of one step. */
     SERIES_WORK = 16,           /* What a series counts there, for each source. */
@@ -16,8 +16,10 @@ static const char what[] = "the metrics";
 /* A field of the batch. */
 struct source {
     const struct metric_entry *entry;
-    struct row_reader *rows;    /* Owned. */
-    enum row_next at;           /* ROW_FIRST: a series waits to be chosen. */
+    struct row_reader *rows; /* Owned. */
+    enum row_next at;        /* ROW_FIRST: a series waits to be chosen. */
+    struct job_ask *asks;    /* Borrowed from `rows`: its first ones. */
+    uint32_t ask_count;
     char *tags[QUERY_TAGS_MAX]; /* Owned. By matcher, the tag that it means; NULL: its name. */
 };
 
@@ -25,14 +27,17 @@ struct metric_reader {
     struct metric_wish wish;
     uint32_t looks; /* At the schema. The second is fresh. */
     bool listed;
+    uint32_t narrowed; /* Selectors whose fields are final. */
     struct metric_list list;
     uint32_t entry_at; /* The first that has no source yet. */
 
     struct source *sources; /* Owned. */
     uint32_t source_count, opened;
-    struct source *current; /* Has the current series; NULL: there is none. */
+    struct job_ask *asks; /* Owned: copies of the first ones of all sources, while under way. */
+    uint32_t merged_from, merged_to; /* The sources that are merged now. */
+    struct source *current;          /* Has the current series; NULL: there is none. */
     bool asking;
-    struct job_ask ask; /* For the names of tags. */
+    struct job_ask ask; /* For a list of tables or tags. */
     uint32_t work;
     struct metric_labels labels;
 };
@@ -57,8 +62,20 @@ enum err metric_reader_new(struct job_env *env, const struct metric_wish *wish,
     return ERR_OK;
 }
 
+/* Give each source the answers to its first asks, if there are any. */
+static void hand_out(struct metric_reader *reader, struct job_env *env)
+{
+    for (uint32_t i = 0, at = 0; reader->asks != NULL && i < reader->source_count; i++) {
+        for (uint32_t own = 0; own < reader->sources[i].ask_count; own++)
+            reader->sources[i].asks[own] = reader->asks[at++];
+    }
+    job_memory_free(&env->memory, reader->asks);
+    reader->asks = NULL;
+}
+
 static void end_batch(struct metric_reader *reader, struct job_env *env)
 {
+    hand_out(reader, env);
     for (uint32_t i = 0; i < reader->source_count; i++) {
         row_reader_free(reader->sources[i].rows, env);
         for (uint32_t at = 0; at < QUERY_TAGS_MAX; at++)
@@ -66,7 +83,7 @@ static void end_batch(struct metric_reader *reader, struct job_env *env)
     }
     job_memory_free(&env->memory, reader->sources);
     reader->sources = NULL;
-    reader->source_count = reader->opened = 0;
+    reader->source_count = reader->opened = reader->merged_from = reader->merged_to = 0;
 }
 
 void metric_reader_free(struct metric_reader *reader, struct job_env *env)
@@ -117,18 +134,43 @@ static enum err find_fields(struct metric_reader *reader, struct job_env *env, e
     return check_database(env->schema, wish->scope->database);
 }
 
+static enum err ask(struct metric_reader *reader, struct job_env *env, enum job_next *next)
+{
+    env->asks = &reader->ask;
+    env->ask_count = 1;
+    return end_step(JOB_ASK, next);
+}
+
+static enum err narrow(struct metric_reader *reader, struct job_env *env, enum job_next *next)
+{
+    const struct selector *selector = &reader->wish.selectors[reader->narrowed];
+    enum err err = ERR_OK;
+
+    if (!reader->asking && reader->list.count > BATCH_MAX &&
+        metric_list_question(reader->wish.scope, selector, &reader->ask.query)) {
+        reader->asking = true;
+        return ask(reader, env, next);
+    }
+    if (reader->asking && reader->ask.outcome.code == ERR_OK)
+        err = metric_list_narrow(&reader->list, env, selector, &reader->ask);
+    job_ask_clear(env, &reader->ask);
+    reader->ask.outcome.code = ERR_OK;
+    reader->asking = false;
+    reader->narrowed++;
+    return err;
+}
+
 static enum err begin_batch(struct metric_reader *reader, struct job_env *env, enum job_next *next)
 {
     const struct metric_list *list = &reader->list;
-    uint32_t first = reader->entry_at, end = first;
-    bool all = !reader->wish.newest && list->count <= BATCH_MAX &&
-               list->count <= env->memory.limit / SOURCE_BYTES;
+    uint32_t first = reader->entry_at, end = first + 1;
+    uint64_t most = env->memory.limit / SOURCE_BYTES;
 
     end_batch(reader, env);
     if (first == list->count || reader->wish.from_ns >= reader->wish.to_ns)
         return end_step(JOB_DONE, next);
-    while (end < list->count &&
-           (all || strcmp(list->entries[end].name, list->entries[first].name) == 0))
+    while (end < list->count && ((end - first < BATCH_MAX && end - first < most) ||
+                                 strcmp(list->entries[end].name, list->entries[end - 1].name) == 0))
         end++;
     reader->sources = job_memory_take(&env->memory, end - first, sizeof *reader->sources, what);
     if (reader->sources == NULL)
@@ -209,9 +251,7 @@ static enum err open_source(struct metric_reader *reader, struct job_env *env, e
     if (reader->asking) {
         query.about = QUERY_LABELS;
         reader->ask.query = query;
-        env->asks = &reader->ask;
-        env->ask_count = 1;
-        return end_step(JOB_ASK, next);
+        return ask(reader, env, next);
     }
     if (reader->ask.outcome.code != ERR_OK)
         return err_restore(&reader->ask.outcome);
@@ -233,6 +273,35 @@ static enum err advance(struct source *source, struct job_env *env, enum job_nex
     enum err err = row_reader_next(source->rows, env, &source->at);
 
     return err == ERR_OK && source->at == ROW_ASK ? end_step(JOB_ASK, next) : err;
+}
+
+/* One after the other, thousands of metrics would take as many rounds. */
+static enum err ask_together(struct metric_reader *reader, struct job_env *env, enum job_next *next)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < reader->source_count; i++) {
+        struct source *source = &reader->sources[i];
+
+        if (source->at == ROW_NEXT) {
+            enum err err = row_reader_next(source->rows, env, &source->at);
+
+            if (err != ERR_OK)
+                return err;
+            source->asks = env->asks;
+            source->ask_count = source->at == ROW_ASK ? env->ask_count : 0;
+        }
+        count += source->ask_count;
+    }
+    env->asks = reader->asks = job_memory_take(&env->memory, count, sizeof *reader->asks, what);
+    env->ask_count = 0;
+    if (reader->asks == NULL)
+        return env->memory.refused;
+    for (uint32_t i = 0; i < reader->source_count; i++) {
+        for (uint32_t own = 0; own < reader->sources[i].ask_count; own++)
+            reader->asks[env->ask_count++] = reader->sources[i].asks[own];
+    }
+    return end_step(JOB_ASK, next);
 }
 
 /* ---- Merging ------------------------------------------------------------------------------- */
@@ -270,12 +339,12 @@ static int compare(struct source *one, struct source *other)
     return order != 0 ? order : (int)a_count - (int)b_count;
 }
 
-/* Set `current`, unless the batch has no more series. */
+/* Set `current`, unless the merged sources have no more series. */
 static enum err choose(struct metric_reader *reader, struct job_env *env, enum job_next *next)
 {
     struct source *best = NULL;
 
-    for (uint32_t i = 0; i < reader->source_count; i++) {
+    for (uint32_t i = reader->merged_from; i < reader->merged_to; i++) {
         struct source *source = &reader->sources[i];
         enum err err =
             source->at == ROW_FIRST || source->at == ROW_END ? ERR_OK : advance(source, env, next);
@@ -295,28 +364,59 @@ static enum err choose(struct metric_reader *reader, struct job_env *env, enum j
             source->at = ROW_NEXT;
         }
     }
-    reader->work += SERIES_WORK * reader->source_count;
+    reader->work += SERIES_WORK * (reader->merged_to - reader->merged_from);
     reader->current = best;
+    return ERR_OK;
+}
+
+/* Go on with the sources of the next name, or with all if there is no other batch. */
+static void merge_next(struct metric_reader *reader)
+{
+    const struct source *sources = reader->sources;
+    bool all = !reader->wish.newest && reader->source_count == reader->list.count;
+    uint32_t from = reader->merged_to, to = from + 1;
+
+    while (to < reader->source_count &&
+           (all || strcmp(sources[to].entry->name, sources[from].entry->name) == 0))
+        to++;
+    reader->merged_from = from;
+    reader->merged_to = to;
+}
+
+/* Do the next thing on the way to a series. */
+static enum err go_on(struct metric_reader *reader, struct job_env *env, enum job_next *next)
+{
+    enum err err;
+
+    if (!reader->listed)
+        return find_fields(reader, env, next);
+    if (reader->narrowed < reader->wish.selector_count)
+        return narrow(reader, env, next);
+    if (reader->opened < reader->source_count)
+        return open_source(reader, env, next);
+    if (reader->source_count > 0 && reader->merged_to == 0 && reader->asks == NULL)
+        return ask_together(reader, env, next);
+    hand_out(reader, env);
+    err = choose(reader, env, next);
+    if (err != ERR_OK || reader->current != NULL)
+        return err;
+    if (reader->merged_to == reader->source_count)
+        return begin_batch(reader, env, next);
+    merge_next(reader);
     return ERR_OK;
 }
 
 static enum err next_series(struct metric_reader *reader, struct job_env *env, enum job_next *next)
 {
-    enum err err = reader->listed ? ERR_OK : find_fields(reader, env, next);
     const struct order_tags *tags;
+    enum err err = ERR_OK;
 
     reader->current = NULL;
-    while (err == ERR_OK && reader->current == NULL) {
-        while (err == ERR_OK && reader->opened < reader->source_count)
-            err = open_source(reader, env, next);
-        /* An answer that has begun waits for memory. */
-        if (err == ERR_BUSY && env->taken > 0)
-            return end_step(JOB_REST, next);
-        if (err == ERR_OK)
-            err = choose(reader, env, next);
-        if (err == ERR_OK && reader->current == NULL)
-            err = begin_batch(reader, env, next);
-    }
+    while (err == ERR_OK && reader->current == NULL)
+        err = go_on(reader, env, next);
+    /* An answer that has begun waits for the memory of its next batch. */
+    if (err == ERR_BUSY && env->taken > 0 && reader->merged_to == 0 && reader->entry_at > 0)
+        return end_step(JOB_REST, next);
     if (err != ERR_OK)
         return err;
     tags = row_reader_tags(reader->current->rows);

@@ -5,9 +5,9 @@
  *
  * ONCE     Fields of one name are in one batch. A series that several have, or that several
  *          selectors mean, comes from the first alone: that of the longest table.
- * ORDER    Inside of a batch that of Prometheus, by the tags as they are stored. Batches follow by
- *          name, which is that order too unless a label sorts before __name__.
- * Memory   The job's account: about a quarter of it at most.
+ * ORDER    That of Prometheus, by the tags as they are stored. With more than one batch it is name
+ *          by name, which is that order too unless a label sorts before __name__.
+ * Memory   The job's account: about half of it at most.
  * Thread   The job's.
  */
 #ifndef NODE_PROMETHEUS_METRIC_READER_H

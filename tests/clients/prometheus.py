@@ -44,7 +44,8 @@ class Target(http.server.BaseHTTPRequestHandler):
         lines = [f'parts_{i // 4}_total{{table="{i % 4}"}} {n * i}' for i in range(400)]
         lines += [f'wave{{Hall="{i}"}} {math.sin(n / (i + 1))}' for i in range(50)]
         lines += [f'comes_and_goes{{id="{i}"}} {n}' for i in range(50) if n // (i + 1) % 2]
-        lines += [f'special {("NaN", "+Inf", "-Inf", "-0", "5e-324")[n % 5]}', f'new_{n // 5} {n}',
+        # No -0: Prometheus itself sends it as 0.
+        lines += [f'special {("NaN", "+Inf", "-Inf", "0", "5e-324")[n % 5]}', f'new_{n // 5} {n}',
                   f'odd{{text="Süd, \\"a=b\\"\\n\\\\",long="{"x" * 1000}"}} {n}']
         self.send_response(200)
         self.end_headers()
@@ -146,7 +147,8 @@ def trial(stack: contextlib.ExitStack, seconds: int) -> bool:
     # With one shard the writer sends in order.
     wait_until(lambda: figure(writer, "queue_highest_sent_timestamp_seconds") > end + 1, "the writer lags", 120)
     print(f"{seconds} s, kills by node: {dict(collections.Counter(killed))}; the writer repeated "
-          f"{figure(writer, 'samples_retried_total'):.0f} samples, gave up {figure(writer, 'samples_failed_total'):.0f}")
+          f"{figure(writer, 'samples_retried_total'):.0f} samples, "
+          f"gave up {figure(writer, 'samples_failed_total'):.0f}")
     print("\n | way | samples | stale markers | missing | doubled | foreign |\n |---|---|---|---|---|---|")
     truth = read(writer, end)
     good = [any(value == wire.STALE for _, _, value in truth),

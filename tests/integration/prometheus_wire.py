@@ -1,4 +1,5 @@
 """The messages of remote write and remote read, for tests. A value is the bits of a float."""
+import functools
 import http.client
 import struct
 from typing import Iterator, NamedTuple, Optional, Sequence, Union
@@ -154,12 +155,17 @@ def chunk_samples(chunk: Message) -> Samples:
     return samples
 
 
+@functools.cache
+def crc_of(byte: int) -> int:
+    for _ in range(8):
+        byte = byte >> 1 ^ 0x82f63b78 * (byte & 1)
+    return byte
+
+
 def crc32c(data: bytes) -> int:
     crc = 0xffffffff
     for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ 0x82f63b78 * (crc & 1)
+        crc = crc >> 8 ^ crc_of(crc & 255 ^ byte)
     return crc ^ 0xffffffff
 
 

@@ -1,5 +1,6 @@
 """Remote write, remote read and /federate on one small site. tests/clients/prometheus.py has the real Prometheus."""
 import itertools
+import json
 import random
 import shutil
 import time
@@ -19,7 +20,7 @@ ALL = ("__name__", "=~", ".+")
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
     cluster = Cluster(tmp_path_factory.mktemp("prometheus"), shards=2, settings=(
-        "storage: {seal_bytes: 64KiB}\nlimits: {query_bytes: 2MiB, body_bytes: 4MiB}\n"
+        "storage: {seal_bytes: 64KiB}\nlimits: {query_bytes: 4MiB, body_bytes: 4MiB}\n"
         "prometheus: {plain_tables: [prometheus, scraped]}\n"))
     try:
         cluster.start()
@@ -50,7 +51,8 @@ def written(answer):
 
 
 def ask(site, db, queries, streamed, headers=None, **times):
-    return send(site.nodes[1], f"/api/v1/read?db={db}", wire.pack(wire.read_message(queries, streamed, **times)), headers)
+    body = wire.pack(wire.read_message(queries, streamed, **times))
+    return send(site.nodes[1], f"/api/v1/read?db={db}", body, headers)
 
 
 def read(site, db, *matchers, **options):
@@ -118,6 +120,7 @@ def test_hundreds_of_new_metrics_in_one_request(site):
     series = [(labels(f"m{i:04}", job=str(i % 100)), ONE) for i in range(600)]
     assert written(write(site, "a+b%2Fc", series, 2)) == [204, 600, 0, 0]
     assert read(site, "a%2Bb/c", ("job", "=", "7")) == series[7::100]
+    assert read(site, "a%2Bb/c", ("job", "!=", "7"), ("__name__", "=~", "m00.*")) == series[:7] + series[8:100]
 
 
 def test_series_come_in_the_order_of_prometheus(site):
@@ -161,25 +164,33 @@ def test_federate_gives_each_live_series_once(site):
     assert [federate(site, "live", *texts).status for texts in ([], ["rate(up[1m])"], ["none"])] == [400, 400, 200]
 
 
+def test_influxql_passes_over_stale_markers(site):
+    assert write(site, "both", [(labels("m"), [(1, bits(1)), (2, STALE), (3, bits(3)), (4, STALE)])]).status == 204
+    text = "SELECT count(value), mean(value), last(value) FROM m; SELECT value FROM m; SELECT difference(value) FROM m"
+    answer = json.loads(send(site.nodes[1], "/query?db=both&epoch=ms&q=" + urllib.parse.quote(text)).body)
+    assert [one["series"][0]["values"] for one in answer["results"]] == [[[0, 2, 2, 3]], [[1, 1], [3, 3]], [[3, 2]]]
+
+
 def test_bits_outlast_compaction_and_export_and_any_size_streams(site):
     def compacted():
         return [next(line for line in node.get("/metrics")[1].splitlines()
                      if line.startswith("millrace_segment_compacted_total")) for node in site.nodes]
 
     def write_part():
-        assert write(site, "bits", [(labels("m"), next(parts))]).status == 204
+        assert send(site.nodes[0], "/api/v1/write?db=bits", part).status == 204
         return all(now != then for now, then in zip(compacted(), before))
 
     rand, before = random.Random(1), compacted()
-    times = itertools.accumulate(rand.choice((1, 1, 1, 2)) for _ in range(60_000))
-    # Stretches of decimals and of noise, which have different codecs.
+    times = itertools.accumulate(rand.choice((1, 1, 1, 2)) for _ in range(75_000))
+    # Decimals and noise have different codecs. The noise takes more than one frame.
     samples = [(1_700_000_000_000 + ms, rand.choice(SPECIAL) if ms % 50 == 0 else
-                rand.getrandbits(64) if ms // 9000 % 3 else bits(ms // 100 / 10)) for ms in times]
+                rand.getrandbits(64) if ms > 7000 else bits(ms // 100 / 10)) for ms in times]
     assert written(write(site, "bits", [(labels("m"), samples)])) == [204, len(samples), 0, 0]
-    parts = itertools.repeat(samples[:30_000])
+    part = wire.pack(wire.write_message([(labels("m"), samples[:20_000])]))
     wait_until(write_part, "nothing was compacted", 120)
     exported = site.run("export", "--db", "bits", "--format", "jsonl")
-    assert site.run("import", "--into", "copy", "--format", "jsonl", "-", data=exported.stdout).returncode == 0
+    assert exported.returncode == 0, exported.stderr
+    assert site.run("import", "--db", "copy", "--format", "jsonl", "-", data=exported.stdout).returncode == 0
     assert wire.results(ask(site, "copy", [[ALL]], True)) == [[(labels("m"), samples)]]
-    answer = ask(site, "copy", [[ALL], [ALL]], False)
+    answer = ask(site, "copy", [[ALL]] * 4, False)
     assert answer.status == 400 and b"limits.query_bytes" in answer.body and b"STREAMED" in answer.body
