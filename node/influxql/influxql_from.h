@@ -13,7 +13,7 @@
 
 #include "node/influxql/influxql_job.h"
 
-/** `table` is NULL for a pattern, for all tables, and for none. An empty name is not given. */
+/** `table` is NULL for a pattern, for all tables, and for none. What is not named is "". */
 typedef enum err (*influxql_from_cb)(void *ctx, const char *database, const char *policy,
                                      const char *table);
 /** Tell each source, also of subqueries, or else the statement's database: for these the asker

@@ -9,12 +9,18 @@
 #define WHAT "the list"
 
 enum {
+    ALL_TABLES_LEVEL = 4,
+    FEW = 8,                      /* More tables are asked for with all others of their database. */
     BATCH_MAX = 32,               /* Sources that are asked at once, unless one group has more. */
     CONDITIONS_SIZE = 128 * 1024, /* Bytes that long conditions take for each source. */
     WHOLE_MAX = 1 << 17           /* Rows that one step sorts. */
 };
 
-enum state { TO_ASK, TO_SORT, SORTED, STREAMED };
+enum state { TO_ASK_ALL, TO_SORT_ALL, ALL_SORTED, TO_ASK, TO_SORT, SORTED, STREAMED };
+
+struct pair {
+    struct slice table, text;
+};
 
 /* What a source of the batch has besides its ask. */
 struct part {
@@ -34,6 +40,7 @@ struct influxql_list {
     struct part *parts;     /* Likewise. */
     struct arena arena;     /* What the current group needs. */
     struct slice *texts;    /* SORTED: those of the group, with doubles. */
+    struct pair *pairs;     /* ALL_SORTED: in place of `texts`, those of the database. */
     uint32_t text_count, text_at;
     struct bytes key; /* The series that was written last. */
 };
@@ -371,6 +378,86 @@ static enum err next_streamed(struct influxql_list *list, struct influxql_list_i
     return ERR_OK;
 }
 
+/* ---- All tables in one ask ----------------------------------------------------------------- */
+
+static bool is_for_all(const struct influxql_list_plan *plan)
+{
+    const struct influxql_list_source *first = plan->sources;
+
+    for (uint32_t i = 1; i < plan->count; i++) {
+        if (strcmp(first[i].table->database, first->table->database) != 0 ||
+            strcmp(first[i].tag, first->tag) != 0)
+            return false;
+    }
+    return plan->count > FEW && plan->with->env->level >= ALL_TABLES_LEVEL &&
+           (plan->kind == INFLUXQL_LIST_TAGS ||
+            (plan->kind == INFLUXQL_LIST_VALUES && !influxql_where_has_time(plan->where)));
+}
+
+static enum err ask_all(struct influxql_list *list)
+{
+    enum err err = ask(list); /* The first batch is one source. */
+
+    if (err == ERR_OK && list->asks->query.filter.size == 0) { /* A filter may have its `_name`. */
+        list->asks->query.table = "";
+        list->asks->query.limit = WHOLE_MAX;
+        list->state = TO_SORT_ALL;
+    }
+    return err;
+}
+
+static int by_pair(const void *a, const void *b)
+{
+    const struct pair *one = a, *other = b;
+    int order = slice_compare(one->table, other->table);
+
+    return order != 0 ? order : slice_compare(one->text, other->text);
+}
+
+/* False: it is too large, and the tables are to be asked one by one. */
+static bool sort_all(struct influxql_list *list)
+{
+    const struct columns *columns = &list->asks->columns;
+
+    if (list->asks->outcome.code != ERR_OK || columns->rows >= WHOLE_MAX)
+        return false;
+    list->pairs = arena_take(&list->arena, columns->rows + 1, sizeof *list->pairs);
+    if (list->pairs == NULL)
+        return false;
+    for (uint32_t i = 0; i < columns->count; i++) {
+        const struct column *column = &columns->columns[i];
+
+        for (uint32_t row = 0; row < columns->rows && column->type == FIELD_STRING; row++) {
+            struct pair *pair = &list->pairs[row];
+
+            if (column->present[row])
+                *(column->kind == COLUMN_TAG ? &pair->text : &pair->table) =
+                    influxql_list_text(column, row);
+        }
+    }
+    list->text_count = columns->rows;
+    qsort(list->pairs, columns->rows, sizeof *list->pairs, by_pair);
+    return true;
+}
+
+static void next_of_all(struct influxql_list *list, struct influxql_list_item *item)
+{
+    while (list->text_at < list->text_count && list->at < list->plan.count) {
+        const struct pair *pair = &list->pairs[list->text_at];
+        int order = slice_compare(pair->table, slice_of(list->plan.sources[list->at].table->name));
+
+        list->at += order > 0;
+        list->text_at += order <= 0;
+        if (order == 0 && (pair == list->pairs || by_pair(pair - 1, pair) != 0)) {
+            list->group_end = list->at + 1;
+            give(list, pair->text, item);
+            return;
+        }
+    }
+    list->at = list->plan.count;
+    list->state = TO_ASK;
+}
+
 /* ---- The list ------------------------------------------------------------------------------ */
 
 static enum err begin_group(struct influxql_list *list)
@@ -399,6 +486,16 @@ enum err influxql_list_next(struct influxql_list *list, struct influxql_list_ite
     *item = (struct influxql_list_item){0};
     *next = JOB_MORE;
     switch (list->state) {
+    case TO_ASK_ALL:
+        *next = JOB_ASK;
+        err = ask_all(list);
+        break;
+    case TO_SORT_ALL:
+        list->state = sort_all(list) ? ALL_SORTED : TO_ASK;
+        return ERR_OK;
+    case ALL_SORTED:
+        next_of_all(list, item);
+        return ERR_OK;
     case TO_ASK:
         *next = list->at == list->plan.count ? JOB_DONE : JOB_ASK;
         err = *next == JOB_DONE ? ERR_OK : ask(list);
@@ -425,7 +522,8 @@ enum err influxql_list_next(struct influxql_list *list, struct influxql_list_ite
 void influxql_list_skip(struct influxql_list *list)
 {
     list->at = list->group_end;
-    list->state = list->at == list->end ? TO_ASK : TO_SORT;
+    if (list->state != ALL_SORTED)
+        list->state = list->at == list->end ? TO_ASK : TO_SORT;
 }
 
 enum err influxql_list_new(const struct influxql_list_plan *plan, struct influxql_list **ret_list)
@@ -437,6 +535,7 @@ enum err influxql_list_new(const struct influxql_list_plan *plan, struct influxq
         return env->memory.refused;
     *list = (struct influxql_list){
         .plan = *plan, .env = env, .batch = 1, .arena = {.memory = &env->memory, .what = WHAT}};
+    list->state = is_for_all(plan) ? TO_ASK_ALL : TO_ASK;
     *ret_list = list;
     return ERR_OK;
 }

@@ -4,7 +4,7 @@
  *     sources --some at a time--> whole lists, from the index or from counts --> sorted here
  *                                    '--too large--> the first row of each, by row_reader.h
  *
- * Neighbouring sources with the same name of table and tag are a *group*: a table in its policies.
+ * Sources are sorted by the names of table and tag. Equal ones are a *group*: a table's policies.
  * Each group gives one list. With bounds of time it has only what has rows in them.
  *
  * Memory   Values and series may be any number. Lists of tables and of tags have to fit.

@@ -328,7 +328,8 @@ static struct influxql_expr *read_signed(struct influxql_parser *parser, int sig
     struct token place = *parser->token;
     struct influxql_expr *node, *factor, *product;
 
-    if (place.kind == TOKEN_END || (place.kind == TOKEN_SIGN && !token_is(&place, "(")))
+    if (place.kind == TOKEN_END || reserved(&place) != NULL ||
+        (place.kind == TOKEN_SIGN && !token_is(&place, "(")))
         influxql_parse_expected(parser, what);
     node = read_operand(parser);
     if (node->kind == INFLUXQL_NUMBER) {

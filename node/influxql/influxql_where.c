@@ -4,6 +4,7 @@
 
 #include "client/wire/quote.h"
 #include "node/influxql/influxql_time.h"
+#include "node/query/arith.h"
 #include "storage/query/row_filter.h"
 
 #define PATTERN_SIGNS "\\.[](){}*+?^$|"
@@ -59,6 +60,10 @@ static enum err check_operand(const struct influxql_expr *expr)
     if (expr->kind == INFLUXQL_WILDCARD || expr->kind == INFLUXQL_PATTERN)
         return err_set(ERR_INVALID, "invalid condition expression: %s",
                        influxql_tree_show(expr).text);
+    if (expr->kind == INFLUXQL_CALL && arith_find(expr->text) != ARITH_OP_END &&
+        strcmp(expr->text, "abs") != 0)
+        return err_set(ERR_INVALID, "%s() is not supported in WHERE: compute it in a subquery",
+                       expr->text);
     if (expr->kind == INFLUXQL_CALL &&
         (expr->count > 1 || strcmp(expr->text, expr->count == 0 ? "now" : "abs") != 0))
         return err_set(ERR_INVALID, "invalid function call in condition: %s",

@@ -31,11 +31,14 @@ static struct job_field fields[WORLD_FIELDS];
 static const struct job_database databases[] = {{.info.name = {"db", 2}},
                                                 {.info.name = {"db/\xff\"", 5}},
                                                 {.info.name = {"db/r", 4}, .is_policy = true}};
-static const struct job_table tables[] = {{"db", "cpu", fields, WORLD_FIELDS},
-                                          {"db", "gone", fields, 2},
-                                          {"db", "mem", fields, WORLD_FIELDS},
-                                          {"db/r", "cpu", fields, WORLD_FIELDS}};
-static struct job_schema schema = {.databases = databases, .tables = tables, .table_count = 4};
+static const struct job_table tables[] = {
+    {"db", "cpu", fields, WORLD_FIELDS}, {"db", "gone0", fields, 1},
+    {"db", "gone1", fields, 2},          {"db", "gone2", fields, 3},
+    {"db", "gone3", fields, 4},          {"db", "gone4", fields, 5},
+    {"db", "gone5", fields, 6},          {"db", "gone6", fields, 1},
+    {"db", "mem", fields, WORLD_FIELDS}, {"db/r", "cpu", fields, WORLD_FIELDS}};
+static struct job_schema schema = {
+    .databases = databases, .tables = tables, .table_count = sizeof tables / sizeof *tables};
 static int until_busy, until_limit;
 
 static void make_site(void)

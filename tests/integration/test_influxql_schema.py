@@ -20,7 +20,8 @@ def port(tmp_path_factory):
         lines = [f"big,id={name} v=1 {i}" for i, name in enumerate(IDS)]
         write(http, "d", ["a,id=first v=1 0", "big v=1 0", *lines[:3000], "z,id=last v=1 0"])
         write(http, "d&rp=r", [*lines[1::2], *lines[3000:], "z,id=last v=1i 0", "z,id=kept v=2i 0"])
-        write(http, "many", [f"t{i:03},id=h{i} v=1 0" for i in range(100)])
+        write(http, "many", [f"t{i:03},id=h{i},n={n} v={n // 3} 0" for i in range(100) for n in range(4)])
+        write(http, "wide", [f"t{i // 400},id={name} v=1 0" for i, name in enumerate(IDS)])
         yield http
 
 
@@ -36,6 +37,14 @@ def test_lists_beyond_the_memory_of_a_query_come_whole_sorted_and_once(port):
     assert rows(port, "SHOW TAG VALUES WITH KEY = id LIMIT 2 OFFSET 1") == [*IDS[1:3], "last"]
     assert rows(port, "SHOW SERIES FROM big") == ["big"] + [f"big,id={name}" for name in IDS]
     assert rows(port, "SHOW SERIES EXACT CARDINALITY") == [1, 4001, 2]
+
+
+def test_many_tables_are_asked_at_once_or_else_one_by_one(port):
+    assert rows(port, "SHOW TAG KEYS", "db=many") == ["id", "n"] * 100
+    assert rows(port, "SHOW TAG VALUES FROM /5$/ WITH KEY = id", "db=many") == [f"h{i}" for i in range(5, 100, 10)]
+    assert rows(port, "SHOW TAG VALUES WITH KEY = n WHERE id =~ /7$/ LIMIT 2 OFFSET 1", "db=many") == ["1", "2"] * 10
+    assert rows(port, "SHOW TAG VALUES WITH KEY = id WHERE _name = 't042'", "db=many") == ["h42"]
+    assert rows(port, "SHOW TAG VALUES WITH KEY = id", "db=wide") == IDS
 
 
 def test_show_has_all_policies_and_select_has_one(port):
