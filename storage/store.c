@@ -342,13 +342,19 @@ static void add_segments(struct snapshot *snapshot, const struct store *store,
     }
 }
 
-static void add_head(struct snapshot *snapshot, const struct head *head)
+static void add_head(struct snapshot *snapshot, const struct head *head, const struct query *query)
 {
+    bool all = query == NULL || query->about == QUERY_DATABASES;
+
+    if (!all && query->about != QUERY_ROWS)
+        return;
     for (uint32_t i = head->first; i < head->first + head->count; i++) {
         const struct head_block *block = &head->blocks[i];
 
         if (block->rows == 0)
             continue; /* The block only registers series. */
+        if (!all && (block->time_max_ns < query->from_ns || block->time_min_ns > query->to_ns))
+            continue;
         snapshot->sources[snapshot->source_count++] =
             (struct snapshot_source){.entry = buf_ref(block->entry),
                                      .index = block->index,
@@ -382,7 +388,7 @@ struct snapshot *store_snapshot(struct store *store, const struct query *query)
         return NULL;
     }
     add_segments(snapshot, store, query);
-    add_head(snapshot, &store->head);
+    add_head(snapshot, &store->head, query);
     snapshot->retired = retired_share(store->retired.ids);
     *snapshot->series = catalog_view(store->catalog);
     return snapshot;

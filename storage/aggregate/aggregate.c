@@ -40,17 +40,37 @@ enum err aggregate_new(const struct query *query, uint64_t memory_max,
     return ERR_OK;
 }
 
+bool aggregate_is_empty(const struct aggregate *aggregate)
+{
+    return aggregate->row_count == 0;
+}
+
+void aggregate_clear(struct aggregate *aggregate)
+{
+    for (uint32_t i = 0; i < aggregate->field_count; i++) {
+        struct aggregate_field *field = &aggregate->fields[i];
+        bool may_own = field->type == FIELD_STRING || aggregate->memory != aggregate->charged;
+
+        for (uint32_t row = 0; row < field->count && may_own; row++)
+            aggregate_cell_fini(aggregate->agg, field->type, &field->cells[row]);
+        field->count = 0;
+    }
+    for (uint32_t group = 0; group < aggregate->groups.count; group++)
+        aggregate->latest[group].row = 0;
+    if (aggregate->hashed > 0)
+        memset(aggregate->row_slots, 0, aggregate->slot_count * sizeof *aggregate->row_slots);
+    aggregate->row_count = aggregate->hashed = aggregate->row_last = 0;
+    aggregate->memory = aggregate->charged;
+}
+
 void aggregate_free(struct aggregate *aggregate)
 {
     if (aggregate == NULL)
         return;
+    aggregate_clear(aggregate);
     for (uint32_t i = 0; i < aggregate->field_count; i++) {
-        struct aggregate_field *field = &aggregate->fields[i];
-
-        for (uint32_t row = 0; row < field->count; row++)
-            aggregate_cell_fini(aggregate->agg, field->type, &field->cells[row]);
-        free(field->cells);
-        free(field->name);
+        free(aggregate->fields[i].cells);
+        free(aggregate->fields[i].name);
     }
     free(aggregate->fields);
     free(aggregate->latest);
@@ -167,12 +187,17 @@ static uint32_t window_end(const int64_t *times_ns, uint32_t at, uint32_t end, i
 
 /* Adjacent runs of the same row become one, so that all series of a group are added at once. Not
  * for first, last and `times`, which need runs whose times ascend. */
+static bool joins_runs(const struct aggregate *aggregate)
+{
+    return aggregate->agg != QUERY_FIRST && aggregate->agg != QUERY_LAST &&
+           !aggregate->query->times;
+}
+
 static enum err add_run(struct aggregate *aggregate, uint32_t row, uint32_t start, uint32_t rows)
 {
     enum err err;
 
-    if (aggregate->run_count > 0 && aggregate->agg != QUERY_FIRST && aggregate->agg != QUERY_LAST &&
-        !aggregate->query->times) {
+    if (aggregate->run_count > 0 && joins_runs(aggregate)) {
         struct aggregate_run *before = &aggregate->runs[aggregate->run_count - 1];
 
         if (before->cell == row && before->start + before->rows == start) {
@@ -181,7 +206,7 @@ static enum err add_run(struct aggregate *aggregate, uint32_t row, uint32_t star
         }
     }
     err = aggregate->run_count < aggregate->run_capacity ? ERR_OK
-                                                         : aggregate_table_make_run(aggregate);
+                                                         : aggregate_table_make_runs(aggregate, 1);
     if (err == ERR_OK)
         aggregate->runs[aggregate->run_count++] = (struct aggregate_run){start, rows, row};
     return err;
@@ -224,6 +249,35 @@ enum err aggregate_rows(struct aggregate *aggregate, uint32_t group, uint32_t st
             return err;
     }
     return ERR_OK;
+}
+
+enum err aggregate_singles(struct aggregate *aggregate, const uint32_t *groups, uint32_t rows)
+{
+    const int64_t *times_ns = aggregate->times_ns;
+    int64_t first_ns = INT64_MAX, last_ns = INT64_MIN;
+    bool joins = joins_runs(aggregate);
+    uint32_t count = 0, before = UINT32_MAX;
+    enum err err = ERR_OK;
+
+    CHECK(aggregate->run_count == 0);
+    for (uint32_t at = 0; at < rows; at++) {
+        uint32_t row = 0;
+
+        if (times_ns[at] < first_ns || times_ns[at] > last_ns)
+            first_ns = aggregate_table_window(aggregate, times_ns[at], &last_ns);
+        err = aggregate_table_find(aggregate, first_ns, groups[at], &row);
+        if (err == ERR_OK && count == aggregate->run_capacity)
+            err = aggregate_table_make_runs(aggregate, count + 1);
+        if (err != ERR_OK)
+            break;
+        if (row == before && joins)
+            aggregate->runs[count - 1].rows++;
+        else
+            aggregate->runs[count++] = (struct aggregate_run){at, 1, row};
+        before = row;
+    }
+    aggregate->run_count = count;
+    return err;
 }
 
 static enum err add_to_cells(struct aggregate *aggregate, const struct aggregate_field *field,

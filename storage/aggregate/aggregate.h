@@ -44,6 +44,11 @@ MUST_CHECK enum err aggregate_new(const struct query *query, uint64_t memory_max
                                   struct aggregate **ret_aggregate);
 void aggregate_free(struct aggregate *aggregate); /* NULL is allowed. */
 
+/** Whether it has no rows. */
+bool aggregate_is_empty(const struct aggregate *aggregate);
+/** Forget all rows. Groups and fields keep their numbers. */
+void aggregate_clear(struct aggregate *aggregate);
+
 /** Find or add the group of a series. `tag_values` are its values of the group_by tags, in their
  * order; a missing tag is an empty value. ERR_LIMIT, ERR_NO_MEMORY. */
 MUST_CHECK enum err aggregate_group(struct aggregate *aggregate, const struct slice *tag_values,
@@ -74,6 +79,9 @@ void aggregate_begin(struct aggregate *aggregate, const int64_t *times_ns);
  * same time all count. ERR_LIMIT, ERR_NO_MEMORY. */
 MUST_CHECK enum err aggregate_rows(struct aggregate *aggregate, uint32_t group, uint32_t start,
                                    uint32_t rows);
+/** In place of aggregate_rows(), if each row is of another series: row i is of groups[i]. */
+MUST_CHECK enum err aggregate_singles(struct aggregate *aggregate, const uint32_t *groups,
+                                      uint32_t rows);
 /**
  * Add one field of the rows, as block_read_field() gives it.
  *

@@ -13,11 +13,79 @@
 #include <string.h>
 
 #include "storage/aggregate/aggregate_table.h"
+#include "storage/base/varint.h"
+
+enum {
+    ROW_SIZE_MAX = 5 + 8,
+    SHORT_SIZE_MAX = 2 + 16 + 1, /* Of a short cell. */
+    ONE_BYTE = 0x80,             /* A varint below this is one byte. */
+};
 
 /* The aggregate whose bytes the cells have. */
 static enum query_agg form_of(const struct aggregate *aggregate)
 {
     return aggregate->query->times ? QUERY_FIRST : aggregate->agg;
+}
+
+/* Most cells of a large aggregate are *short*: they follow the one before, have few values, and own
+ * nothing. Their bytes are 0, the count, and then as many as this returns: the start of `as`, and
+ * for a sum of floats a 0. SIZE_MAX: the field has none. They take a fraction of the others' time. */
+static size_t short_size(const struct aggregate *aggregate, enum field_type type)
+{
+    enum query_agg form = form_of(aggregate);
+
+    if (form == QUERY_SUM || form == QUERY_MEAN)
+        return sizeof(int128) + (type == FIELD_FLOAT);
+    if ((form == QUERY_MIN || form == QUERY_MAX) && type != FIELD_BOOL)
+        return sizeof(uint64_t);
+    return form == QUERY_COUNT ? 0 : SIZE_MAX;
+}
+
+/* ---- Writing ------------------------------------------------------------------------------- */
+
+/* Room behind the bytes that are there. NULL: no memory. */
+static uint8_t *reserve(struct bytes *out, size_t size)
+{
+    uint8_t *at = bytes_add(out, size);
+
+    out->size -= at != NULL ? size : 0;
+    return at;
+}
+
+/* Append the short cells from `row` on. Returns the row behind them. */
+static uint32_t put_short(const struct aggregate_field *field, uint32_t row, size_t size,
+                          struct bytes *out)
+{
+    const struct aggregate_cell *cell = field->cells + row, *end = field->cells + field->count;
+    uint8_t *at = size == SIZE_MAX ? NULL : reserve(out, SHORT_SIZE_MAX), *last;
+
+    if (at == NULL)
+        return row;
+    last = out->data + out->capacity - SHORT_SIZE_MAX;
+    for (; cell < end && at <= last && cell->count - 1 < ONE_BYTE - 1 && cell->bins == NULL;
+         cell++) {
+        at[0] = at[SHORT_SIZE_MAX - 1] = 0;
+        at[1] = (uint8_t)cell->count;
+        memcpy(at + 2, &cell->as, sizeof(int128));
+        at += 2 + size;
+    }
+    out->size = (size_t)(at - out->data);
+    return (uint32_t)(cell - field->cells);
+}
+
+static void encode_rows(const struct aggregate *aggregate, struct bytes *out)
+{
+    const struct aggregate_row *rows = aggregate->rows;
+    size_t count = aggregate->row_count;
+    /* With the first field, so that the bytes are not moved for it. */
+    uint8_t *at = reserve(out, VARINT_SIZE_MAX + count * (ROW_SIZE_MAX + SHORT_SIZE_MAX));
+
+    if (at == NULL)
+        return;
+    at = varint_put(at, count);
+    for (size_t i = 0; i < count; i++)
+        at = mempcpy(varint_put(at, rows[i].group), &rows[i].window, sizeof rows[i].window);
+    out->size = (size_t)(at - out->data);
 }
 
 static void encode_field(const struct aggregate *aggregate, const struct aggregate_field *field,
@@ -35,7 +103,8 @@ static void encode_field(const struct aggregate *aggregate, const struct aggrega
             continue;
         bytes_put_varint(out, row - next);
         aggregate_cell_put(form_of(aggregate), field->type, &field->cells[row], out);
-        next = row + 1;
+        next = put_short(field, row + 1, short_size(aggregate, field->type), out);
+        row = next - 1;
     }
 }
 
@@ -47,15 +116,13 @@ void aggregate_encode(const struct aggregate *aggregate, struct bytes *out)
     bytes_put_varint(out, aggregate->groups.count);
     for (uint32_t i = 0; i < aggregate->groups.count; i++)
         bytes_put(out, aggregate->groups.keys[i].data, aggregate->groups.keys[i].size);
-    bytes_put_varint(out, aggregate->row_count);
-    for (uint32_t i = 0; i < aggregate->row_count; i++) {
-        bytes_put_varint(out, aggregate->rows[i].group);
-        bytes_put_u64(out, (uint64_t)aggregate->rows[i].window);
-    }
+    encode_rows(aggregate, out);
     bytes_put_varint(out, aggregate->field_count);
     for (uint32_t i = 0; i < aggregate->field_count; i++)
         encode_field(aggregate, &aggregate->fields[i], out);
 }
+
+/* ---- Reading ------------------------------------------------------------------------------- */
 
 static enum err malformed(const char *part)
 {
@@ -107,23 +174,62 @@ static enum err merge_groups(struct aggregate *aggregate, struct reader *r, uint
     return err;
 }
 
+/* Whether a time starts the window `before` or the next one. It saves a division. */
+static bool follows(const struct aggregate *aggregate, int64_t before, int64_t time_ns)
+{
+    return time_ns == before ||
+           (time_ns > before && before != INT64_MIN &&
+            (uint64_t)time_ns - (uint64_t)before == (uint64_t)aggregate->query->every_ns);
+}
+
 /* Read the rows. `map` gets the number that each of them has here. */
 static enum err merge_rows(struct aggregate *aggregate, struct reader *r, const uint32_t *groups,
                            uint32_t group_count, uint32_t *map, uint32_t rows)
 {
-    for (uint32_t i = 0; i < rows; i++) {
-        uint64_t group = reader_varint(r);
-        int64_t window = (int64_t)reader_u64(r), last_ns;
-        enum err err;
+    const uint8_t *at = r->at;
+    int64_t last_ns, before = aggregate_table_window(aggregate, 0, &last_ns);
+    enum err err = ERR_OK;
 
-        if (r->bad || group >= group_count ||
+    for (uint32_t i = 0; i < rows && err == ERR_OK; i++) {
+        uint64_t group = 0;
+        int64_t window;
+
+        at = varint_get(at, r->end, &group);
+        if (at == NULL || (size_t)(r->end - at) < sizeof window || group >= group_count)
+            return malformed("rows");
+        memcpy(&window, at, sizeof window);
+        at += sizeof window;
+        if (!follows(aggregate, before, window) &&
             aggregate_table_window(aggregate, window, &last_ns) != window)
-            return malformed("windows");
+            return malformed("rows");
+        before = window;
         err = aggregate_table_find(aggregate, window, groups[group], &map[i]);
-        if (err != ERR_OK)
-            return err;
     }
-    return ERR_OK;
+    r->at = at;
+    return err;
+}
+
+/* Read up to `most` short cells, as long as their `rows` have none yet. Returns how many. */
+static uint32_t get_short(struct aggregate_field *field, const uint32_t *rows, uint32_t most,
+                          size_t size, struct reader *r)
+{
+    const uint8_t *at = r->at;
+    uint32_t i = 0;
+
+    for (; i < most && size != SIZE_MAX && r->end - at >= SHORT_SIZE_MAX; i++, at += 2 + size) {
+        struct aggregate_cell *cell = &field->cells[rows[i]];
+
+        if (at[0] != 0 || at[1] == 0 || at[1] >= ONE_BYTE || cell->count > 0 ||
+            (size > sizeof(int128) && at[SHORT_SIZE_MAX - 1] != 0))
+            break;
+        cell->count = at[1];
+        if (size >= sizeof(int128))
+            memcpy(&cell->as.sum, at + 2, sizeof(int128));
+        else if (size > 0)
+            memcpy(&cell->as.bits, at + 2, sizeof(uint64_t));
+    }
+    r->at = at;
+    return i;
 }
 
 static enum err merge_field(struct aggregate *aggregate, struct reader *r, const uint32_t *rows,
@@ -146,12 +252,20 @@ static enum err merge_field(struct aggregate *aggregate, struct reader *r, const
         struct aggregate_cell cell;
         union aggregate_room room;
         uint64_t gap = reader_varint(r);
+        uint32_t more;
 
         aggregate_cell_get(form_of(aggregate), (enum field_type)type, r, &room, &cell);
         if (r->bad || gap >= row_count || row + gap >= row_count)
             return malformed("cells");
         row += gap;
         err = aggregate_table_combine(aggregate, field, rows[row], &cell);
+        if (err != ERR_OK)
+            return err;
+        more = row_count - row < cells - i ? row_count - (uint32_t)row : cells - i;
+        more = get_short(&aggregate->fields[field], rows + row + 1, more - 1,
+                         short_size(aggregate, (enum field_type)type), r);
+        i += more;
+        row += more;
     }
     return err;
 }

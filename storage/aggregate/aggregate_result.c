@@ -9,6 +9,8 @@
 #include "storage/aggregate/aggregate_table.h"
 #include "storage/codec/column_string.h"
 
+enum { AHEAD = 16 }; /* Rows by which cells are fetched early: sorted, they lie far apart. */
+
 /* All arrays are owned. */
 struct result {
     struct slice *names; /* The tags that get a column. */
@@ -295,6 +297,8 @@ static enum err put_field(enum query_agg agg, const struct aggregate_field *fiel
     for (uint32_t i = 0; i < columns->rows && err == ERR_OK; i++) {
         uint32_t row = result->rows[i];
 
+        if (i + AHEAD < columns->rows && result->rows[i + AHEAD] < field->count)
+            __builtin_prefetch(&field->cells[result->rows[i + AHEAD]]);
         if (!has_cell(field, row))
             continue;
         column->present[i] = 1;

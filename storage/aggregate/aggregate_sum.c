@@ -237,7 +237,7 @@ enum err aggregate_sum_add(struct aggregate_sum *into, const uint64_t *bits, uin
         int64_t sum;
 
         some = count - at < AGGREGATE_SUM_AT_ONCE ? count - at : AGGREGATE_SUM_AT_ONCE;
-        if (aggregate_sum_decimals(bits + at, some, &form, &sum)) {
+        if (some >= LANES && aggregate_sum_decimals(bits + at, some, &form, &sum)) {
             aggregate_sum_add_decimals(into, form, sum);
         } else {
             enum err err = add_mixed(into, bits + at, some, memory);

@@ -18,6 +18,7 @@ static enum err charge(struct aggregate *aggregate, uint64_t size)
                        aggregate->groups.count, aggregate->row_count, aggregate->field_count,
                        aggregate->memory_max);
     aggregate->memory += size;
+    aggregate->charged += size;
     return ERR_OK;
 }
 
@@ -25,14 +26,14 @@ static enum err charge(struct aggregate *aggregate, uint64_t size)
 static enum err grow(struct aggregate *aggregate, void *array, uint32_t *capacity, size_t size,
                      uint32_t count)
 {
-    uint32_t more = *capacity < 8 ? 8 : *capacity;
+    uint32_t more = *capacity < 8 ? 8 : 2 * *capacity;
     uint8_t *old, *moved;
     enum err err;
 
     if (count <= *capacity)
         return ERR_OK;
-    while (more < count)
-        more *= 2;
+    if (more < count) /* A shard's part. The others are about as large. */
+        more = count + count / 8;
     err = charge(aggregate, (uint64_t)(more - *capacity) * size);
     if (err != ERR_OK)
         return err;
@@ -222,10 +223,10 @@ enum err aggregate_table_make_cells(struct aggregate *aggregate, uint32_t field_
     return ERR_OK;
 }
 
-enum err aggregate_table_make_run(struct aggregate *aggregate)
+enum err aggregate_table_make_runs(struct aggregate *aggregate, uint32_t more)
 {
     return grow(aggregate, &aggregate->runs, &aggregate->run_capacity, sizeof *aggregate->runs,
-                aggregate->run_count + 1);
+                aggregate->run_count + more);
 }
 
 enum err aggregate_table_check(struct aggregate *aggregate)

@@ -41,7 +41,8 @@ struct aggregate {
     enum query_agg agg;
     int64_t shift_ns; /* The query's origin, from 0 to every_ns - 1. */
     uint64_t memory_max;
-    uint64_t memory; /* Bytes that all members below take. */
+    uint64_t memory;  /* Bytes that all members below take. */
+    uint64_t charged; /* Those of them that no cell owns. */
 
     struct block_arena arena; /* The memory of `groups`. */
     /* A key has a string (bytes.h) for each group_by tag. With `but` it has the name and the value
@@ -107,8 +108,8 @@ MUST_CHECK enum err aggregate_table_add_field(struct aggregate *aggregate, struc
                                               enum field_type type);
 /** Make a cell of the field for every row. */
 MUST_CHECK enum err aggregate_table_make_cells(struct aggregate *aggregate, uint32_t field);
-/** Make room for one more run. */
-MUST_CHECK enum err aggregate_table_make_run(struct aggregate *aggregate);
+/** Make room for more runs. */
+MUST_CHECK enum err aggregate_table_make_runs(struct aggregate *aggregate, uint32_t more);
 /** ERR_LIMIT if the strings in cells have made the aggregate larger than memory_max. */
 MUST_CHECK enum err aggregate_table_check(struct aggregate *aggregate);
 /** Whether the cells of a field are those of aggregate_timed.h. */

@@ -293,6 +293,8 @@ enum err block_read_some_times(struct block *block, uint32_t section, uint32_t f
                          times_ns);
     if (reader.bad || (first == 0 && end == runs && !reader_done(&reader)))
         return err_set(ERR_CORRUPT, "block: bad column of %u times", loaded->section.rows);
+    if (runs == loaded->section.rows)
+        return check_times(block, first, end, times_ns);
     for (uint32_t run = 0; run < end; run++) {
         start += run < first ? (uint32_t)counts[run] : 0;
         after += (uint32_t)counts[run];

@@ -198,11 +198,20 @@ static void get_differences(struct reader *reader, const uint64_t *counts, uint3
     }
 }
 
+/* Runs of one row have no differences. */
+static void get_singles(struct reader *reader, uint32_t rows, unsigned unit, int64_t *ret_times_ns)
+{
+    column_int_get(reader, rows, (uint64_t *)ret_times_ns);
+    for (uint32_t at = 0; at < rows && unit > 0 && !reader->bad; at += COLUMN_CHUNK)
+        reader->bad = !simd_kernels()->multiply_times(ret_times_ns + at, chunk_at(at, rows), unit);
+}
+
 void column_time_get_some(struct reader *reader, const uint64_t *counts, uint32_t runs,
                           uint32_t rows, uint32_t first, uint32_t end, uint64_t *scratch,
                           int64_t *ret_times_ns)
 {
-    struct some some = find_rows(counts, first, end);
+    struct some some =
+        runs == rows ? (struct some){first, end, first, end} : find_rows(counts, first, end);
     uint8_t codec = reader_u8(reader);
     uint8_t unit = reader_u8(reader);
 
@@ -212,6 +221,8 @@ void column_time_get_some(struct reader *reader, const uint64_t *counts, uint32_
     }
     if ((unit & WHOLE) != 0)
         get_whole(reader, counts, &some, rows, unit & UNIT, ret_times_ns);
+    else if (runs == rows)
+        get_singles(reader, rows, unit, ret_times_ns);
     else
         get_differences(reader, counts, runs, &some, rows, units_ns[unit], scratch, ret_times_ns);
 }

@@ -34,6 +34,7 @@ struct aggregate_to {
     uint32_t merged_group;                  /* The group of `merged_id`. */
     uint32_t overlapping;                   /* How many series of the region overlap. */
     const struct snapshot_source *split_up; /* Its index lacks sums: add its sections one by one. */
+    struct scan_overlap *unproven; /* Has not seen the head yet. NULL: overlaps are known. */
     struct scan_packed packed;
     bool has_packed;          /* `packed` has the runs of the current section. */
     struct last_found *found; /* Borrowed: gets the last values. NULL: not wanted. */
@@ -113,6 +114,8 @@ static enum err add_merged(void *arg, uint32_t id, const struct scan_chunk *chun
 static enum err add_runs(struct aggregate_to *to)
 {
     const struct scan_decode *decode = &to->regions->decode;
+    bool singles = decode->run_count == decode->section_rows;
+    uint32_t *of_rows = decode->ids; /* Not needed once there are runs. */
     enum err err = ERR_OK;
 
     aggregate_begin(to->into, decode->times_ns);
@@ -123,10 +126,12 @@ static enum err add_runs(struct aggregate_to *to)
 
         if (*group == (uint32_t)GROUP_NONE)
             err = find_group(to, decode->match->ids[decode->region.lo + run->slot], group);
-        if (err == ERR_OK)
+        if (singles)
+            of_rows[i] = *group;
+        else if (err == ERR_OK)
             err = aggregate_rows(to->into, *group, run->start, run->rows);
     }
-    return err;
+    return err == ERR_OK && singles ? aggregate_singles(to->into, of_rows, decode->run_count) : err;
 }
 
 static enum err add_field(struct aggregate_to *to, const struct scan_field *asked, uint32_t field)
@@ -319,6 +324,11 @@ static enum err add_section(void *arg, struct scan_decode *decode)
     err = scan_decode_runs(decode);
     if (err != ERR_OK || decode->kept == 0)
         return err;
+    if (to->unproven != NULL && decode->source->segment == NULL) {
+        scan_overlap_note(to->unproven, decode);
+        if (to->unproven->count > 0)
+            return ERR_END;
+    }
     if (!one)
         err = scan_decode_fields(decode, 1);
     if (err == ERR_OK)
@@ -418,11 +428,31 @@ static enum err add_all(struct aggregate_to *to, const struct scan_region *whole
     if (err == ERR_OK && overlap->count > 0)
         err = keep_if_rows_twice(to, whole, overlap);
     to->overlapping = overlap->count;
-    others.only = overlap->overlaps;
+    others.only = overlap->count > 0 ? overlap->overlaps : NULL;
     others.want = false;
     if (err == ERR_OK)
         err = scan_decode_region(&to->regions->decode, &others, add_section, to);
     return err == ERR_OK && overlap->count > 0 ? add_overlapping(to, whole, overlap) : err;
+}
+
+/* Read the head once, not twice, as rows mostly come in order. ERR_END: nothing was added. */
+static enum err add_in_order(struct aggregate_to *to, const struct scan_region *region,
+                             uint64_t budget)
+{
+    struct scan_overlap overlap;
+    enum err err;
+
+    if (!aggregate_is_empty(to->into) || !scan_overlap_is_costly(&to->regions->decode, region))
+        return ERR_END;
+    err = scan_overlap_begin(&overlap, &to->regions->decode, region, budget);
+    to->unproven = &overlap;
+    if (err == ERR_OK)
+        err = overlap.full || overlap.count > 0 ? ERR_END : add_all(to, region, &overlap);
+    to->unproven = NULL;
+    if (err == ERR_END)
+        aggregate_clear(to->into);
+    scan_overlap_fini(&overlap);
+    return err;
 }
 
 static enum err add_region(void *arg, const struct scan_region *region, enum scan_fit *ret_fit)
@@ -433,9 +463,12 @@ static enum err add_region(void *arg, const struct scan_region *region, enum sca
     /* Half of the memory is for what is known of each series, half for collected rows. */
     uint64_t budget = regions->limits->memory_bytes / 2;
     uint64_t group_bytes = (uint64_t)(region->hi - region->lo) * sizeof *to->groups;
-    enum err err = scan_overlap_find(&overlap, &regions->decode, region,
-                                     budget < group_bytes ? 0 : budget - group_bytes);
+    uint64_t left = budget < group_bytes ? 0 : budget - group_bytes;
+    enum err err = add_in_order(to, region, left);
 
+    if (err != ERR_END)
+        return err;
+    err = scan_overlap_find(&overlap, &regions->decode, region, left);
     regions->collect.budget = budget;
     if (err == ERR_OK && overlap.full)
         *ret_fit = SCAN_TOO_MANY_SERIES;

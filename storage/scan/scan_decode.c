@@ -328,30 +328,41 @@ uint32_t scan_decode_slot(const struct scan_decode *decode, uint32_t id)
     return wanted_slot(decode, id, &cursor);
 }
 
-/* Replace the ids of the section's runs by slots. False: none of them is in the region. */
-static bool find_slots(struct scan_decode *decode)
+/* Replace the ids of the section's runs by slots. Returns how many are in the region. */
+static uint32_t find_slots(struct scan_decode *decode)
 {
-    const uint32_t *ids = decode->match->ids;
-    uint32_t count = decode->region.hi - decode->region.lo, cursor = 0;
-    uint32_t first = ids[decode->region.lo], range = ids[decode->region.hi - 1] - first;
-    bool found = false;
+    const uint32_t *ids = decode->match->ids + decode->region.lo;
+    uint32_t count = decode->region.hi - decode->region.lo, cursor = 0, found = 0;
+    uint32_t first = ids[0], range = ids[count - 1] - first, *slots = decode->ids;
+    bool all = decode->region.only == NULL;
 
-    for (uint32_t i = 0; i < decode->reader.section.runs; i++) {
-        uint32_t id = decode->ids[i];
+    for (uint32_t i = 0, next = 0, runs = decode->reader.section.runs; i < runs; i++) {
+        uint32_t id = slots[i], slot;
 
-        /* Most series of a large block are not in a small region. */
-        decode->ids[i] = id - first > range ? count : wanted_slot(decode, id, &cursor);
-        found |= decode->ids[i] < count;
+        if (id - first > range) /* Most series of a large block are not in a small region. */
+            slot = count;
+        else if (all && range == count - 1)
+            slot = id - first;
+        else if (all && next < count && ids[next] == id)
+            slot = cursor = next;
+        else
+            slot = wanted_slot(decode, id, &cursor);
+        slots[i] = slot;
+        next = slot + 1;
+        found += slot < count;
     }
     return found;
 }
 
+static bool is_in_time(const struct scan_decode *decode)
+{
+    return decode->reader.section.time_min_ns >= decode->region.from_ns &&
+           decode->reader.section.time_max_ns <= decode->region.last_ns;
+}
+
 bool scan_decode_is_whole(const struct scan_decode *decode)
 {
-    const struct section *section = &decode->reader.section;
-
-    return section->is_sorted && section->time_min_ns >= decode->region.from_ns &&
-           section->time_max_ns <= decode->region.last_ns;
+    return decode->reader.section.is_sorted && is_in_time(decode);
 }
 
 static void take_one_run(struct scan_decode *decode)
@@ -401,10 +412,30 @@ static enum err read_wanted_times(struct scan_decode *decode)
     return err;
 }
 
+/* Each run is in the region, and its times ascend. */
+static enum err take_all_runs(struct scan_decode *decode)
+{
+    uint32_t runs = decode->reader.section.runs;
+    enum err err = scan_decode_times(decode);
+
+    if (err != ERR_OK)
+        return err;
+    for (uint32_t i = 0, start = 0; i < runs; i++) {
+        uint32_t rows = decode->counts[i];
+
+        decode->runs[i] = (struct scan_run){decode->ids[i], start, rows, decode->times_ns[start],
+                                            decode->times_ns[start + rows - 1]};
+        start += rows;
+    }
+    decode->run_count = runs;
+    decode->kept = decode->section_rows;
+    return scan_hidden_cut(decode);
+}
+
 enum err scan_decode_runs(struct scan_decode *decode)
 {
     const struct section *section = &decode->reader.section;
-    uint32_t count = decode->region.hi - decode->region.lo;
+    uint32_t count = decode->region.hi - decode->region.lo, found;
     enum err err;
 
     if (section->runs == 1 && scan_decode_is_whole(decode)) {
@@ -412,8 +443,12 @@ enum err scan_decode_runs(struct scan_decode *decode)
         return ERR_OK;
     }
     err = section_read_runs(&decode->reader, decode->ids, decode->counts);
-    if (err != ERR_OK || !find_slots(decode))
+    found = err == ERR_OK ? find_slots(decode) : 0;
+    if (found == 0)
         return err;
+    if (found == section->runs && is_in_time(decode) &&
+        (section->is_sorted || found == section->rows))
+        return take_all_runs(decode);
     err = read_wanted_times(decode);
     for (uint32_t i = 0, start = 0; i < section->runs && err == ERR_OK; i++) {
         if (decode->ids[i] < count)

@@ -5,6 +5,7 @@
 #include "storage/base/check.h"
 
 enum { RUNS_FIRST = 1024 };
+enum { HEAD_COST = 8 }; /* A row of the head takes about as long to read as so many sealed ones. */
 
 /* ---- Sources that are alone ---------------------------------------------------------------- */
 
@@ -82,14 +83,8 @@ static enum err find_alone(struct scan_overlap *overlap, const struct scan_decod
 
 /* ---- Series out of order ------------------------------------------------------------------- */
 
-/* Note the series whose runs do not come in order of time. Called by scan_decode_region(). */
-static enum err look_at_order(void *arg, struct scan_decode *decode)
+void scan_overlap_note(struct scan_overlap *overlap, const struct scan_decode *decode)
 {
-    struct scan_overlap *overlap = arg;
-    enum err err = scan_decode_runs(decode);
-
-    if (err != ERR_OK)
-        return err;
     for (uint32_t i = 0; i < decode->run_count; i++) {
         const struct scan_run *run = &decode->runs[i];
 
@@ -101,7 +96,16 @@ static enum err look_at_order(void *arg, struct scan_decode *decode)
         overlap->seen[run->slot] = true;
         overlap->latest_ns[run->slot] = run->last_ns;
     }
-    return ERR_OK;
+}
+
+/* Called by scan_decode_region(). */
+static enum err look_at_order(void *arg, struct scan_decode *decode)
+{
+    enum err err = scan_decode_runs(decode);
+
+    if (err == ERR_OK)
+        scan_overlap_note(arg, decode);
+    return err;
 }
 
 /* ---- Runs that share time ------------------------------------------------------------------- */
@@ -251,8 +255,8 @@ static enum err find_shared(struct scan_overlap *overlap, struct scan_decode *de
 
 /* -------------------------------------------------------------------------------------------- */
 
-enum err scan_overlap_find(struct scan_overlap *overlap, struct scan_decode *decode,
-                           const struct scan_region *whole, uint64_t budget)
+static enum err find(struct scan_overlap *overlap, struct scan_decode *decode,
+                     const struct scan_region *whole, uint64_t budget, bool with_head)
 {
     size_t slots = whole->hi - whole->lo;
     uint64_t slot_bytes = slots * (sizeof *overlap->latest_ns + 3 * sizeof(bool));
@@ -270,12 +274,41 @@ enum err scan_overlap_find(struct scan_overlap *overlap, struct scan_decode *dec
     if (overlap->latest_ns == NULL || overlap->seen == NULL || overlap->overlaps == NULL)
         return err_set(ERR_NO_MEMORY, "scan: no memory for the times of %zu series", slots);
     err = find_alone(overlap, decode, whole);
+    for (uint32_t i = 0; i < decode->snapshot->source_count && !with_head && err == ERR_OK; i++)
+        overlap->alone[i] |= decode->snapshot->sources[i].segment == NULL;
     region.pass = overlap->alone;
     if (err == ERR_OK)
         err = scan_decode_region(decode, &region, look_at_order, overlap);
-    return err == ERR_OK && overlap->count > 0
+    return err == ERR_OK && overlap->count > 0 && with_head
                ? find_shared(overlap, decode, &region, budget - slot_bytes)
                : err;
+}
+
+enum err scan_overlap_find(struct scan_overlap *overlap, struct scan_decode *decode,
+                           const struct scan_region *region, uint64_t budget)
+{
+    return find(overlap, decode, region, budget, true);
+}
+
+bool scan_overlap_is_costly(const struct scan_decode *decode, const struct scan_region *region)
+{
+    uint64_t rows = 0, in_head = 0;
+
+    for (uint32_t i = 0; i < decode->snapshot->source_count; i++) {
+        const struct snapshot_source *source = &decode->snapshot->sources[i];
+
+        if (scan_decode_overlaps(decode, region, source)) {
+            rows += source->rows;
+            in_head += source->segment == NULL ? source->rows : 0;
+        }
+    }
+    return in_head > rows / HEAD_COST;
+}
+
+enum err scan_overlap_begin(struct scan_overlap *overlap, struct scan_decode *decode,
+                            const struct scan_region *region, uint64_t budget)
+{
+    return find(overlap, decode, region, budget, false);
 }
 
 void scan_overlap_fini(struct scan_overlap *overlap)

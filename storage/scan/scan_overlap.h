@@ -56,4 +56,14 @@ MUST_CHECK enum err scan_overlap_find(struct scan_overlap *overlap, struct scan_
                                       const struct scan_region *region, uint64_t budget);
 void scan_overlap_fini(struct scan_overlap *overlap);
 
+/* For a caller who reads the head anyway, and can start again if a series is out of order. */
+
+/** Whether so many of the region's rows are in the head that this is worth a try. */
+bool scan_overlap_is_costly(const struct scan_decode *decode, const struct scan_region *region);
+/** As scan_overlap_find(), for segments alone. `count` is that of series out of order. */
+MUST_CHECK enum err scan_overlap_begin(struct scan_overlap *overlap, struct scan_decode *decode,
+                                       const struct scan_region *region, uint64_t budget);
+/** Go on with the runs of the current section. While `count` is 0, no series overlaps. */
+void scan_overlap_note(struct scan_overlap *overlap, const struct scan_decode *decode);
+
 #endif

@@ -54,6 +54,28 @@ static struct simd_run cut(const struct aggregate_run *run, uint32_t start, uint
     };
 }
 
+/* As cut() for a chunk in which each row is a run, as when many devices report once a block. */
+static void cut_singles(const struct aggregate_run *runs, uint32_t count, struct simd_run *ret_runs)
+{
+    uint32_t inverse = column_int_inverse(count), lane_rows = simd_rows(count);
+    uint16_t before = 0;
+
+    for (uint32_t row = 0; row < count;) {
+        uint16_t place = column_int_place(count, inverse, row + 1);
+
+        for (uint32_t end = lesser(row + lane_rows, count); row < end; row++) {
+            ret_runs[row] = (struct simd_run){.into = runs[row].cell,
+                                              .first = (uint16_t)row,
+                                              .end = (uint16_t)(row + 1),
+                                              .before = before,
+                                              .last = place,
+                                              .window = simd_window(1)};
+            before = place;
+            place += SIMD_LANES;
+        }
+    }
+}
+
 enum err scan_packed_begin(struct scan_packed *packed, const struct aggregate *into, uint32_t rows)
 {
     uint32_t run_count, next = 0, made = 0;
@@ -69,6 +91,10 @@ enum err scan_packed_begin(struct scan_packed *packed, const struct aggregate *i
         uint32_t inverse = column_int_inverse(count);
         const struct simd_run none = {0}, *before = &none;
 
+        if (run_count == rows) {
+            cut_singles(runs + start, count, packed->runs + start);
+            next = made = start + count;
+        }
         while (next < run_count && runs[next].start < start + count) {
             CHECK(made < RUNS_MAX);
             packed->runs[made] = cut(&runs[next], start, count, inverse, before);

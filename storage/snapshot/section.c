@@ -137,16 +137,17 @@ enum err section_stats(struct section_reader *reader, uint32_t field,
 
 enum err section_read_runs(struct section_reader *reader, uint32_t *ids, uint32_t *counts)
 {
-    uint32_t places = reader->view.header.known + reader->view.header.fresh;
+    const struct block_view view = reader->view; /* A copy, which no store to `ids` can change. */
+    uint32_t places = view.header.known + view.header.fresh, runs = reader->section.runs;
     enum err err;
 
     if (reader->block == NULL)
         return segment_cursor_runs(&reader->cursor, reader->at, ids, counts);
     err = block_read_runs(reader->block, reader->at, ids, counts);
-    for (uint32_t run = 0; err == ERR_OK && run < reader->section.runs; run++) {
+    for (uint32_t run = 0; err == ERR_OK && run < runs; run++) {
         if (ids[run] >= places)
             return err_set(ERR_CORRUPT, "run %" PRIu32 " has place %" PRIu32, run, ids[run]);
-        ids[run] = block_view_id(&reader->view, ids[run]);
+        ids[run] = block_view_id(&view, ids[run]);
     }
     return err;
 }
