@@ -122,6 +122,14 @@ static enum err begin_table(struct groups *groups)
     return influxql_plan_query(plan, at, &groups->load.ask.query);
 }
 
+static bool next_part(struct groups *groups)
+{
+    uint64_t bytes = groups->set.arena.size + groups->set.text_room;
+
+    series_set_clear(&groups->set);
+    return group_parts_next(&groups->parts, bytes);
+}
+
 /* Returns whether the set has all groups, and is to be written. */
 static bool count_part(struct groups *groups)
 {
@@ -129,9 +137,7 @@ static bool count_part(struct groups *groups)
     bool is_whole = groups->parts.depth == 0;
 
     groups->seen = total;
-    if (!is_whole)
-        series_set_clear(&groups->set);
-    if (group_parts_next(&groups->parts))
+    if (!is_whole && next_part(groups))
         return false;
     groups->first = total > groups->end ? total - groups->end : 0;
     groups->end = total > first ? total - first : 0;
@@ -146,10 +152,12 @@ static enum err load(struct groups *groups, struct job_env *env, enum job_next *
     enum err err;
 
     groups->load.may_shorten = !can_cut;
+    groups->load.ask.yields = group_parts_can_narrow(&groups->parts);
     err = series_load_step(&groups->load, env, next);
     if (err == ERR_OK && *next != JOB_DONE)
         return ERR_OK;
     series_load_reset(&groups->load, env);
+    err = err == ERR_BUSY && groups->load.ask.yields ? ERR_LIMIT : err;
     if (err == ERR_BUSY && env->taken > 0) { /* It is too late to begin the statement again. */
         series_set_clear(&groups->set);
         *next = JOB_REST;
@@ -227,10 +235,9 @@ static void write_part(struct groups *groups, struct job_env *env)
         if (groups->joining)
             cells += (uint64_t)(join->rows > 0 ? join->rows : join->room) * plan->formula.count;
     }
-    series_set_clear(&groups->set);
     if (groups->seen >= groups->end)
         group_parts_reset(&groups->parts, env);
-    groups->phase = group_parts_next(&groups->parts) ? LOADING : NEXT_TABLE;
+    groups->phase = next_part(groups) ? LOADING : NEXT_TABLE;
 }
 
 /* ---- The job ---- */

@@ -36,6 +36,7 @@ static void fail(struct query_ask *own, enum err err)
 {
     if (own->ask->outcome.code != ERR_OK)
         return;
+    err = err == ERR_BUSY && own->ask->yields ? ERR_LIMIT : err;
     err_save(&own->ask->outcome, err);
     if (err != ERR_LIMIT && own->all->failure.code == ERR_OK)
         err_save(&own->all->failure, err);

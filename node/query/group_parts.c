@@ -5,7 +5,12 @@
 
 #include "node/query/series_set.h"
 
-enum { PIECES = 4 }; /* That a part is cut into. */
+enum {
+    PIECES = 4, /* That a part is cut into. */
+    /* The points of a part should take this share of the limit. Its answers take four times as much,
+     * and other queries need room too. */
+    SHARE = 24,
+};
 
 static void drop_cut(struct group_parts *parts)
 {
@@ -52,14 +57,14 @@ static void put_part(struct group_parts *parts)
         *match = (struct query_match){match->name, cut->values[cut->at].data, QUERY_EQUAL};
 }
 
-static bool has_several(const struct group_parts *parts)
+bool group_parts_can_narrow(const struct group_parts *parts)
 {
     return parts->depth > 0 && parts->cuts[parts->depth - 1].taken > 1;
 }
 
 bool group_parts_can_cut(const struct group_parts *parts)
 {
-    return has_several(parts) ||
+    return group_parts_can_narrow(parts) ||
            (parts->tags[parts->depth] != NULL && parts->query->where_count < QUERY_TAGS_MAX);
 }
 
@@ -67,7 +72,7 @@ enum job_next group_parts_cut(struct group_parts *parts, struct job_env *env)
 {
     const struct query *query = parts->query;
 
-    if (has_several(parts)) {
+    if (group_parts_can_narrow(parts)) {
         struct group_parts_cut *cut = &parts->cuts[parts->depth - 1];
 
         cut->width = (cut->taken + PIECES - 1) / PIECES;
@@ -144,15 +149,19 @@ enum err group_parts_take(struct group_parts *parts, struct job_env *env)
     return ERR_OK;
 }
 
-bool group_parts_next(struct group_parts *parts)
+bool group_parts_next(struct group_parts *parts, uint64_t bytes)
 {
+    if (parts->depth > 0) {
+        struct group_parts_cut *cut = &parts->cuts[parts->depth - 1];
+        uint64_t fitting = cut->arena.memory->limit / SHARE * cut->taken / (bytes + 1);
+        uint32_t most = cut->taken + cut->taken / 4 + 1;
+
+        cut->width = fitting > most ? most : fitting > 0 ? (uint32_t)fitting : 1;
+    }
     for (; parts->depth > 0; drop_cut(parts)) {
         struct group_parts_cut *cut = &parts->cuts[parts->depth - 1];
 
         cut->at += cut->taken;
-        /* One large group should not make all later parts small. */
-        if (cut->taken == cut->width)
-            cut->width += cut->width / 16 + 1;
         if (cut->at < cut->count) {
             put_part(parts);
             return true;

@@ -39,6 +39,8 @@ struct job_ask {
     struct columns columns;  /* All batches in one. Without rows it may have no columns. */
     uint64_t charged;        /* Bytes that the account has for `columns`. */
     struct query_place next; /* After a page. */
+    bool
+        yields; /* The job would rather ask for less than wait for memory: ERR_BUSY is ERR_LIMIT. */
 };
 
 /** A change to a database, which is sent once, or a delete (node/routing/erase.h). What it points
