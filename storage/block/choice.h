@@ -7,7 +7,7 @@
  * A series without the tag has the value "". The tag "" stands for the name of the table. There are
  * no patterns: replicas have to agree for ever, whichever library they run with (ADR 51).
  *
- * Bytes from outside pass the *_is_valid() functions before any other.
+ * Bytes from outside are checked for being valid before any other use.
  *
  * Thread   Any.
  */
