@@ -136,8 +136,11 @@ int cli_influxql(struct millrace *m, const char *text, const struct millrace_que
 
     sheet->quiet = statement.may_change;
     while (err == ERR_OK && (err = print_part(&cursor.items, sheet)) == ERR_OK &&
-           (cursor.flags & STATEMENT_LAST) == 0)
+           (cursor.flags & STATEMENT_LAST) == 0) {
         err = go_on(&cursor, FRAME_INFLUXQL_MORE, NULL);
+        if (err != ERR_OK)
+            err = err_wrap(err, "the answer is not whole");
+    }
     bytes_fini(&cursor.items);
     if (err == ERR_OK)
         return CLI_OK;

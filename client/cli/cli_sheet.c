@@ -88,24 +88,6 @@ static enum err add_column(struct columns *rows, struct slice name, enum column_
     return ERR_OK;
 }
 
-static enum err add_columns(struct cli_sheet *sheet)
-{
-    struct reader reader = reader_on(sheet->shape.data, sheet->shape.size);
-    struct statement_item item;
-    uint32_t seen = 0;
-    enum err err = ERR_OK;
-
-    if (sheet->times > 0)
-        err = add_column(&sheet->rows, (struct slice){"time", 4}, COLUMN_TIME);
-    while (err == ERR_OK && statement_get_item(&reader, &item) == ERR_OK) {
-        if (item.kind == STATEMENT_TAG)
-            err = add_column(&sheet->rows, item.name, COLUMN_TAG);
-        else if (item.kind == STATEMENT_COLUMN && seen++ >= sheet->times)
-            err = add_column(&sheet->rows, item.name, COLUMN_FIELD);
-    }
-    return err;
-}
-
 static struct slice first_name(const struct bytes *head, uint32_t kind)
 {
     struct reader reader = reader_on(head->data, head->size);
@@ -118,6 +100,24 @@ static struct slice first_name(const struct bytes *head, uint32_t kind)
     return (struct slice){"", 0};
 }
 
+static enum err add_columns(struct cli_sheet *sheet)
+{
+    struct reader reader = reader_on(sheet->shape.data, sheet->shape.size);
+    struct statement_item item;
+    uint32_t seen = 0;
+    enum err err = ERR_OK;
+
+    if (sheet->times > 0)
+        err = add_column(&sheet->rows, first_name(&sheet->shape, STATEMENT_COLUMN), COLUMN_TIME);
+    while (err == ERR_OK && statement_get_item(&reader, &item) == ERR_OK) {
+        if (item.kind == STATEMENT_TAG)
+            err = add_column(&sheet->rows, item.name, COLUMN_TAG);
+        else if (item.kind == STATEMENT_COLUMN && seen++ >= sheet->times)
+            err = add_column(&sheet->rows, item.name, COLUMN_FIELD);
+    }
+    return err;
+}
+
 /* Part the head into the values of its tags, and what series of one table have in common. */
 static enum err read_head(struct cli_sheet *sheet, struct bytes *shape)
 {
@@ -126,12 +126,11 @@ static enum err read_head(struct cli_sheet *sheet, struct bytes *shape)
     struct statement_item item;
     bool in_columns = false;
 
-    sheet->times = is_word(first, "time");
     sheet->tags = 0;
     while (statement_get_item(&reader, &item) == ERR_OK) {
         if (item.kind == STATEMENT_SERIES && !is_format(sheet, "plot")) {
             /* The lists of databases and of tables have a name, but it is no table's. */
-            if (item.name.size == 0 || is_word(first, "name"))
+            if (item.name.size == 0 || (sheet->times == 0 && is_word(first, "name")))
                 continue;
             item = (struct statement_item){
                 .kind = STATEMENT_TAG, .name = {"table", 5}, .text = item.name};
@@ -149,14 +148,18 @@ static enum err read_head(struct cli_sheet *sheet, struct bytes *shape)
     return shape->failed ? no_memory() : ERR_OK;
 }
 
-static enum err settle(struct cli_sheet *sheet)
+/* `timed`: its first cell is a time, whatever AS has called that. */
+static enum err settle(struct cli_sheet *sheet, bool timed)
 {
     struct slice name = first_name(&sheet->head, STATEMENT_SERIES);
     struct bytes shape = {0};
-    enum err err = read_head(sheet, &shape);
+    bool was_timed = sheet->times > 0;
+    enum err err;
 
+    sheet->times = timed;
+    err = read_head(sheet, &shape);
     sheet->settled = true;
-    if (err != ERR_OK || (shape.size == sheet->shape.size &&
+    if (err != ERR_OK || (timed == was_timed && shape.size == sheet->shape.size &&
                           memcmp(shape.data, sheet->shape.data, shape.size) == 0)) {
         bytes_fini(&shape);
         return err;
@@ -236,7 +239,7 @@ static enum err add_row(struct cli_sheet *sheet)
 
 static enum err take_cell(struct cli_sheet *sheet, const struct statement_item *cell)
 {
-    enum err err = sheet->settled ? ERR_OK : settle(sheet);
+    enum err err = sheet->settled ? ERR_OK : settle(sheet, cell->kind == STATEMENT_TIME);
     uint32_t at = column_of(sheet, sheet->cells);
 
     /* Fields of one name may have another type in each table. */
@@ -262,7 +265,7 @@ enum err cli_sheet_take(struct cli_sheet *sheet, const struct statement_item *it
         return err_set(ERR_INVALID, "the answer has an item of kind %u among cells", item->kind);
     if (ends_series) {
         if (sheet->head.size > 0 && !sheet->settled)
-            err = settle(sheet);
+            err = settle(sheet, false);
         bytes_clear(&sheet->head);
         sheet->settled = false;
     }

@@ -153,10 +153,15 @@ def failures(browser: Browser, site: Cluster) -> None:
     browser.see("li", "press")
     site.nodes[2].kill()
     browser.see("#nodes", "down")
+    site.nodes[1].kill()
+    wait_until(lambda: not any(shard["leader"] for shard in site.nodes[0].status()["shards"]), "a leader is left")
+    browser.open(site.nodes[0])
+    browser.see("#state", "waiting")
+    browser.see("li", "press")
     site.nodes[0].kill()
     browser.see("#trouble", "does not answer")
     browser.shoot("down", "dark")
-    site.nodes[0].start()
+    site.start()
     browser.see("#state", "serving")
 
 

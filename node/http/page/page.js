@@ -49,8 +49,8 @@ const exact = (_, value, text) => /^-?\d{16,}$/.test(text?.source) ? BigInt(text
 
 // The results of all statements, with their chunks joined. Hanging up ends the query at the node.
 async function query(q) {
-  const answer = await get('query?' + new URLSearchParams({q, db: $('db').value, chunked: true, chunk_size: 1000}),
-    running.signal);
+  const answer = await get('query?' + new URLSearchParams({q, db: $('db').value, chunked: true, chunk_size: 1000,
+    consistency: before.ready ? 'leader' : 'any'}), running.signal);
   const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader(), results = [];
   let rest = '', cells = 0;
   for (let piece; !(piece = await reader.read()).done;) {
@@ -239,8 +239,8 @@ function showState(state, trouble) {
 async function poll() {
   try {
     const site = await (await get('page/status', AbortSignal.timeout(5000))).json();
-    if (!before) start(() => offer('db', 'SHOW DATABASES', listTables));
     showSite({...site, at: performance.now()});
+    if (!running) start(() => offer('db', 'SHOW DATABASES', listTables));
     showState(site.state, site.ready_detail);
     $('main').hidden = false;
     $('main').className = '';

@@ -39,6 +39,7 @@ Test(cli_sheet, series_with_the_same_columns_make_one_table_whatever_their_types
         {"table", "S Cv i100 sx i2 R", "  v\n100\nx\n  2\n(3 rows)\n"},
         {"csv", "Sa Th Cv i1 Sb Cv i2 R", "table,h,v\na,h,1\n\ntable,v\nb,2\n"},
         {"csv", "S C0 C0 Cv i1 i2 i3 R", "0::field,0,v\n1,2,3\n"},
+        {"csv", "Sa Cname Cv t0 i1 R", "name,table,v\n1970-01-01T00:00:00Z,a,1\n"},
         {"table", "S Cuser R", "user\n(0 rows)\n"},
         {"csv", "S Cv i1 -", ""},
     };
@@ -54,7 +55,7 @@ Test(cli_sheet, series_with_the_same_columns_make_one_table_whatever_their_types
 
 Test(cli_sheet, any_order_of_items_is_printed_or_refused)
 {
-    static const char *const words[] = {"Sa", "Th", "Ctime", "i7", "sx", "R"};
+    static const char *const words[] = {"Sa", "Th", "Ctime", "t7", "sx", "R"};
     enum { KINDS = 6, ORDERS = KINDS * KINDS * KINDS * KINDS * KINDS };
     unsigned refused = 0;
 
