@@ -5,19 +5,17 @@
 
 enum { HIGH_MAX = 31 }; /* It has five bits. */
 
-/* Append the lowest `count` bits. */
+/* Append the lowest `count` bits, 1 to 64. Nine bytes are written. */
 static void put_bits(struct xor_chunk *chunk, uint64_t bits, unsigned count)
 {
-    while (count > 0) {
-        uint8_t *byte = &chunk->data[chunk->bit_count / 8];
-        unsigned room = 8 - chunk->bit_count % 8, taken = count < room ? count : room;
+    uint8_t *at = &chunk->data[chunk->bit_count / 8];
+    unsigned used = chunk->bit_count & 7;
+    uint64_t high = bits << (64 - count), before = used > 0 ? (uint64_t)*at << 56 : 0;
+    uint64_t word = __builtin_bswap64(before | high >> used);
 
-        count -= taken;
-        if (room == 8)
-            *byte = 0;
-        *byte |= (uint8_t)((bits >> count & ((1u << taken) - 1)) << (room - taken));
-        chunk->bit_count += taken;
-    }
+    memcpy(at, &word, sizeof word);
+    at[sizeof word] = (uint8_t)(high << (8 - used));
+    chunk->bit_count += count;
 }
 
 /* Only while the chunk ends with a whole byte. */

@@ -15,7 +15,7 @@
 #include "storage/base/slice.h"
 
 /* A sample takes at most 10 bytes for its time, and as many for its value. */
-enum { XOR_CHUNK_SAMPLES = 120, XOR_CHUNK_BYTES = 2 + 20 * XOR_CHUNK_SAMPLES };
+enum { XOR_CHUNK_SAMPLES = 120, XOR_CHUNK_BYTES = 16 + 20 * XOR_CHUNK_SAMPLES };
 
 /** It is empty when `count` is 0. */
 struct xor_chunk {

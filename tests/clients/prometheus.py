@@ -48,8 +48,9 @@ class Target(http.server.BaseHTTPRequestHandler):
         lines += [f'special {("NaN", "+Inf", "-Inf", "0", "5e-324")[n % 5]}', f'new_{n // 5} {n}',
                   f'odd{{text="Süd, \\"a=b\\"\\n\\\\",long="{"x" * 1000}"}} {n}']
         self.send_response(200)
-        self.end_headers()
-        self.wfile.write("\n".join(lines).encode() + b"\n")
+        with contextlib.suppress(ConnectionError):  # On a busy machine a scrape is given up.
+            self.end_headers()
+            self.wfile.write("\n".join(lines).encode() + b"\n")
 
     def log_message(self, *_: Any) -> None:
         pass
@@ -168,7 +169,8 @@ def main() -> int:
     seconds = parser.parse_args().seconds
     subprocess.run([TESTS / "support/install_deps.sh", "prometheus"], check=True, stdout=sys.stderr)
     with contextlib.ExitStack() as stack:
-        return 0 if trial(stack, seconds) else 1
+        good = trial(stack, seconds)
+    return 0 if good else 1
 
 
 if __name__ == "__main__":
