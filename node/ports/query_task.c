@@ -5,6 +5,7 @@
 
 #include "node/ports/database_list.h"
 #include "node/ports/query_asks.h"
+#include "node/ports/query_memory.h"
 #include "node/ports/query_rights.h"
 #include "node/ports/query_turn.h"
 #include "node/ports/schema_look.h"
@@ -20,9 +21,9 @@
 enum {
     WAITING_MAX = 64, /* For each worker of the node. */
     TURN_MS = 100,
-    STALLED_MS = 1000,
+    STALLED_MS = 3000,
     LATE_MS = 500, /* Shards keep to the time limit themselves, and can say more of the cause. */
-    SLICE_NS = 2000000,
+    STEP_NS = 2000000,
     /* With an account of this size, pieces are four times as large: each costs two wake-ups. */
     AMPLE_BYTES = 32 << 20,
 };
@@ -89,28 +90,6 @@ static void move(struct query_task *task, unsigned state)
 
 /* ---- Memory and time ----------------------------------------------------------------------- */
 
-static bool fits(uint64_t counted, uint64_t bytes)
-{
-    return bytes <= counted || bytes <= MEMORY_SMALL ||
-           memory_fits(BUDGET_ANSWERS, bytes - counted);
-}
-
-static enum err hold(uint64_t *counted, uint64_t bytes)
-{
-    bool fitted = fits(*counted, bytes);
-
-    memory_hold(BUDGET_ANSWERS, counted, bytes);
-    return fitted ? ERR_OK : memory_refuse(BUDGET_ANSWERS);
-}
-
-static enum err hold_account(struct job_memory *memory, uint64_t bytes)
-{
-    if (!fits(memory->held, bytes))
-        return memory_refuse(BUDGET_ANSWERS);
-    memory_hold(BUDGET_ANSWERS, &memory->held, bytes);
-    return ERR_OK;
-}
-
 static void count_memory(struct query_task *task)
 {
     memory_hold(BUDGET_ANSWERS, &task->env.memory.held, task->env.memory.used);
@@ -146,7 +125,7 @@ static void free_job(struct query_task *task)
 
 static enum err step_a_while(struct query_task *task)
 {
-    uint64_t until_ns = clk_now_ns() + SLICE_NS;
+    uint64_t until_ns = clk_now_ns() + STEP_NS;
     enum err err;
 
     task->schema = (struct job_schema){.databases = task->look.databases,
@@ -198,6 +177,7 @@ static void use_turn(struct query_task *task)
     move(task, ASKING);
     if (task->turn_ms == 0)
         task->turn_ms = task->since_ms;
+    query_memory_share(&task->env);
     query_asks_send(&task->asks);
 }
 
@@ -251,6 +231,8 @@ static void destroy(struct query_task *task)
     bytes_fini(&task->client.databases);
     memory_hold(BUDGET_ANSWERS, &task->env.memory.held, 0);
     memory_hold(BUDGET_ANSWERS, &task->counted, 0);
+    if (task->admitted)
+        query_memory_leave();
     metric_sub(METRIC_QUERY_OPEN, 1);
     task->worker->requests--;
     free(task);
@@ -303,6 +285,8 @@ static enum err start_asks(struct query_task *task)
 
     if (!task->admitted && query_turn_waiting() >= WAITING_MAX * task->worker->node->worker_count)
         return refuse_turn(task);
+    if (!task->admitted)
+        query_memory_enter();
     task->admitted = true;
     err = query_rights_asks(task->worker, &task->with.key, &task->env);
     if (err == ERR_OK)
@@ -481,24 +465,21 @@ void query_task_tick(struct worker *worker, uint64_t now_ms)
 static struct job_env env_of(const struct node *node)
 {
     int64_t now_ns = site_time_now(&node->time);
-    /* The rest of the budget is for pieces, and for the parts of shards on their way. */
-    uint64_t most = memory_budget(BUDGET_ANSWERS) / 8 * 7;
-    uint64_t limit =
-        node->options.limits.query_bytes < most ? node->options.limits.query_bytes : most;
+    struct job_memory memory = query_memory_account(node->options.limits.query_bytes);
 
     return (struct job_env){
         .now_ns = now_ns > SITE_TIME_UNKNOWN ? now_ns : clk_wall_ns(),
         .shards = node->shards,
         .replicas = node->options.cluster.node_count,
-        .memory = {.limit = limit, .hold = hold_account},
-        .slack = limit >= AMPLE_BYTES ? 3 * JOB_PIECE : 0,
+        .memory = memory,
+        .slack = memory.limit >= AMPLE_BYTES ? 3 * JOB_PIECE : 0,
     };
 }
 
 enum err query_task_new(void *ctx, const struct job_task *with, struct query_task **ret_task)
 {
     struct worker *worker = ctx;
-    bool has_room = fits(0, with->bytes);
+    bool has_room = query_memory_fits(0, with->bytes);
     struct query_task *task = has_room ? malloc(sizeof *task) : NULL;
 
     if (task == NULL) {
@@ -569,7 +550,7 @@ void query_task_free(struct query_task *task)
 
 const struct http_site query_task_site = {
     .find_policy = database_list_find,
-    .hold = hold,
+    .hold = query_memory_hold,
     .task_new = query_task_new,
     .task_peek = query_task_peek,
     .task_next = query_task_next,

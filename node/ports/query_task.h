@@ -8,8 +8,8 @@
  * TURNS    A task asks shards only in its turn (query_turn.h). One that has had its turn for 100 ms
  *          queues again before its next ask, and has none while it waits for its reader.
  * TIME     limits.query_time counts from the last look, order or piece: a stream may last for ever.
- * READERS  A piece waits for limits.idle, or for a second if others lack the memory of such tasks.
- * Memory   All of it counts in BUDGET_ANSWERS.
+ * READERS  A piece waits for limits.idle, or for 3 s if others lack the memory of such tasks.
+ * Memory   All of it counts in BUDGET_ANSWERS (query_memory.h).
  * Owner    The port. What is under way when it frees the task is canceled, but for orders.
  * Thread   The worker's.
  */

@@ -48,7 +48,7 @@ struct scan_task {
     struct scan_limits limits;
     /* The last values that were found, so that the next query for them needs no scan. */
     struct last_found found;
-    bool large; /* Its answer found no memory. It runs again when there is room for any answer. */
+    uint64_t needs; /* Its answer found no memory, and it runs again with so much room; or 0. */
     enum err err;
     struct err_note note;
 };
@@ -64,14 +64,14 @@ static enum err add_part(struct query_request *request, struct bytes *bytes, boo
     if (parts == NULL)
         return err_set(ERR_NO_MEMORY, "a part of a query's result");
     request->parts = parts; /* Even if the next step fails: the old array is gone. */
-    if (request->bytes + bytes->size > MEMORY_SMALL && !memory_fits(BUDGET_ANSWERS, bytes->size))
+    request->bytes += bytes->size;
+    if (request->bytes > MEMORY_SMALL && !memory_fits(BUDGET_ANSWERS, bytes->size))
         return memory_refuse(BUDGET_ANSWERS);
     buf = buf_from(bytes);
     if (buf == NULL)
         return err_set(ERR_NO_MEMORY, "%zu bytes of a query's result", bytes->size);
     memory_charge(BUDGET_ANSWERS, buf);
     request->parts[request->part_count++] = (struct query_part){buf, aggregate};
-    request->bytes += bytes->size;
     return ERR_OK;
 }
 
@@ -140,6 +140,9 @@ static void scan_in_pool(struct pool_job *job)
                                task->found.wanted ? &task->found : NULL);
     if (task->err != ERR_OK) {
         err_save(&task->note, task->err);
+        /* These come in one part. Of other answers only the beginning is known. */
+        if (task->request->query->agg != QUERY_RAW || task->request->query->slice.on)
+            task->needs = task->request->bytes;
         drop_parts(task->request);
     }
 }
@@ -221,7 +224,7 @@ static struct scan_task *next_scan(struct worker *worker)
     for (struct scan_task **at = &worker->scans; *at != NULL; at = &(*at)->next) {
         struct scan_task *task = *at;
 
-        if (task->large && !memory_fits(BUDGET_ANSWERS, task->limits.result_bytes) &&
+        if (task->needs > 0 && !memory_fits(BUDGET_ANSWERS, task->needs) &&
             scan_check(&task->limits) == ERR_OK)
             continue;
         *at = task->next;
@@ -249,7 +252,8 @@ static void scan_finished(struct pool_job *job)
         store_last_learn(task->shard->store, task->request->query, &task->found);
     if (task->err == ERR_BUSY && scan_check(&task->limits) == ERR_OK) {
         last_found_fini(&task->found);
-        task->large = true;
+        if (task->needs == 0 || task->needs > task->limits.result_bytes)
+            task->needs = task->limits.result_bytes;
         queue_scan(task);
     } else {
         end_scan(task);
