@@ -97,6 +97,22 @@ static void read_where(struct influxql_parser *parser, struct influxql_clauses *
         clauses->where = influxql_parse_expr(parser);
 }
 
+/* An empty variable of a dashboard gives "". No series has that tag, so it parts nothing. */
+static void read_groups(struct influxql_parser *parser, struct influxql_clauses *clauses)
+{
+    const struct influxql_expr **link = &clauses->groups;
+
+    influxql_parse_need(parser, "BY");
+    do {
+        struct influxql_expr *group = influxql_parse_expr(parser);
+
+        if (group->kind != INFLUXQL_NAME || group->text[0] != '\0') {
+            *link = group;
+            link = &group->next;
+        }
+    } while (token_take(parser->token, ","));
+}
+
 static void read_order(struct influxql_parser *parser, struct influxql_clauses *clauses)
 {
     struct token *token = parser->token;
@@ -227,10 +243,8 @@ static void read_select(struct influxql_parser *parser, struct influxql_clauses 
     influxql_parse_need(parser, "FROM");
     clauses->sources = read_sources(parser, true);
     read_where(parser, clauses);
-    if (token_take(token, "GROUP")) {
-        influxql_parse_need(parser, "BY");
-        clauses->groups = read_list(parser, influxql_parse_expr);
-    }
+    if (token_take(token, "GROUP"))
+        read_groups(parser, clauses);
     if (token_is(token, "fill"))
         read_fill(parser, clauses);
     read_tail(parser, true, clauses);
@@ -297,10 +311,8 @@ static void read_show(struct influxql_parser *parser, struct influxql_statement 
         read_keys(parser, clauses);
     if (kind != INFLUXQL_SHOW_FIELD_KEYS || statement->cardinality)
         read_where(parser, clauses);
-    if (statement->cardinality && token_take(token, "GROUP")) {
-        influxql_parse_need(parser, "BY");
-        clauses->groups = read_list(parser, influxql_parse_expr);
-    }
+    if (statement->cardinality && token_take(token, "GROUP"))
+        read_groups(parser, clauses);
     read_tail(parser, kind == INFLUXQL_SHOW_TAG_KEYS, clauses);
 }
 

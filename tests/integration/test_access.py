@@ -413,6 +413,18 @@ def test_query_shows_and_changes_what_a_client_may_and_policies_have_the_rights_
         assert site.get("miller", f"/write?db=mill&rp={policy}", data=f"{policy} v=4711i")
         assert "4711" in site.admin("query", "--db", database, "--table", policy, "--format", "csv")
         assert site.run("miller", "write", "-", "--db", f"mill/{policy}", data=ROW) == (policy == "r")
+    site.add("guest", "reader", "--db", "mill")
+    site.admin("write", "-", "--db", "mill/own", data="secret v=1i\n")
+    wait_until(lambda: "4711" in query("guest", "SELECT v FROM mill.r.r").text, "a reader cannot read a policy")
+    assert '[["own"],["pump"],["r"]]' in query("guest", "SHOW MEASUREMENTS ON mill").text
+    assert "[[3]]" in query("guest", "SHOW SERIES CARDINALITY ON mill").text
+    for q in "SHOW FIELD KEYS FROM mill.own././", "SELECT v FROM mill.own.secret":
+        assert "secret" in query("admin", q).text and "secret" not in query("guest", q).text
+    for q in ("SHOW MEASUREMENTS ON plant", "SHOW FIELD KEYS FROM own, plant..pump", 'SHOW SERIES ON "mill/own"',
+              "SELECT v FROM own; SELECT v FROM (SELECT v FROM plant..none)"):
+        assert query("guest", f"{q}&db=mill").status == 403
+    assert query("miller", "SHOW FIELD KEYS ON mill").status == 403
+    site.admin("role", "drop", "guest")
     for who, q in ("miller", "DELETE FROM r"), ("miller", "DROP SERIES FROM r"), ("reader", "DROP MEASUREMENT r"):
         assert query(who, f"{q}&db=mill").status == 403
     assert "error" not in query("admin", "DELETE WHERE time > 0&db=mill").text
