@@ -66,16 +66,6 @@ uint64_t meta_saved(const struct meta *meta)
     return meta->saved;
 }
 
-bool meta_may_lag(struct meta *meta)
-{
-    uint64_t election_ms = meta->shard->worker->node->options.raft.election_ms;
-    struct group_state state;
-
-    group_state(meta->shard->group, &state);
-    return state.applied != state.last || state.behind > 0 ||
-           replica_age_look(&meta->shard->age, &state, election_ms, worker_now_ms()) > election_ms;
-}
-
 /* ---- Deciding ------------------------------------------------------------------------------ */
 
 static struct slice database_of(struct slice table_key)
