@@ -41,7 +41,7 @@ void metric_reader_free(struct metric_reader *reader, struct job_env *env); /* N
 /**
  * Get the next sample.
  *
- * Errors   ERR_END: there is none now, and *next says what the step has to end with; JOB_DONE: there
+ * Errors   ERR_END: there is none now, and *next says how the step has to end; JOB_DONE: there
  *          are no more. ERR_NOT_FOUND: the database. Those of row_reader.h and metric_list.h.
  */
 MUST_CHECK enum err metric_reader_next(struct metric_reader *reader, struct job_env *env,

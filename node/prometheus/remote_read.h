@@ -1,7 +1,7 @@
 /*
  * remote_read.h - the job that answers a remote read of Prometheus.
  *
- *     samples    one message in Snappy. It begins with its size, so all of it is kept until the end.
+ *     samples    one message in Snappy. It begins with its size, so it is kept until the end.
  *     streamed   frames: varint size, CRC-32C, one series in chunks (xor_chunk.h). Any size works.
  *
  * The asker lists the forms that it takes, and the first known one counts. Both ends of a range are
@@ -17,7 +17,7 @@
 
 enum { REMOTE_READ_MAX = 256 * 1024 };
 
-/** Make the job for a packed request. Both are copied. ERR_INVALID, ERR_TOO_LARGE, ERR_NO_MEMORY. */
+/** Make the job for a packed request. All is copied. ERR_INVALID, ERR_TOO_LARGE, ERR_NO_MEMORY. */
 MUST_CHECK enum err remote_read_new(const struct metric_scope *scope, struct slice body,
                                     bool *ret_streamed, uint64_t *ret_bytes, struct job **ret_job);
 

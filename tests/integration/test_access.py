@@ -10,6 +10,7 @@ import subprocess
 
 import pytest
 
+import prometheus_wire as wire
 from cluster import BIN, ENVIRONMENT, Cluster, wait_until
 from messages import STORED, Device
 from tls_site import Pki, ask, configure, connect, frame, hello, read_frame, settings, uri
@@ -314,6 +315,21 @@ def test_a_rate_puts_messages_off_and_rights_end_on_an_open_connection(site, lim
         assert count_of(site, name) == 200 + (known == STORED)
         site.admin("role", "set", name, "reader")
         wait_until(lambda: device.write(ROW)[0].code == DENIED, "it still writes")
+
+
+@pytest.mark.parametrize("limit", RATES)
+def test_a_rate_puts_remote_write_off(site, limit):
+    def write(count):
+        message = wire.write_message([(wire.labels("m", id=str(i)), [(1, 0)]) for i in range(count)])
+        return site.request(name, f"/api/v1/write?db={name}", data=wire.pack(message), over=over)
+
+    name = f"remote-{limit}"
+    site.add(name, "writer", f"--{limit}", "1")
+    with site.https(name) as over:
+        assert write(500).status == 204
+        expect_limit(write(501), limit)
+        known = write(7).headers["X-Prometheus-Remote-Write-Samples-Written"]
+        assert known == ("7" if limit == "series-per-minute" else "0")
 
 
 def test_a_load_above_its_limit_loses_and_doubles_nothing(site):

@@ -53,6 +53,28 @@ void http_query_long_url(struct http_conn *of, const char *text, size_t size)
     http_refuse(of, HTTP_STATUS_URI_TOO_LONG, "the URL has over %d bytes", HTTP_URL_MAX);
 }
 
+const struct http_route *http_prometheus_route(const char *url)
+{
+    (void)url;
+    return NULL;
+}
+
+void http_prometheus_header(struct http_prometheus *said, const char *field, const char *value)
+{
+    (void)said, (void)field, (void)value;
+}
+
+bool http_query_awaits_token(struct http_conn *of)
+{
+    (void)of;
+    return false;
+}
+
+void http_page_header(struct http_page *page, const char *field, const char *value)
+{
+    (void)page, (void)field, (void)value;
+}
+
 void http_query_header(struct http_query *query, const char *field, const char *value)
 {
     (void)query, (void)field, (void)value;

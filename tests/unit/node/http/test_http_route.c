@@ -34,6 +34,12 @@ void http_query_body(struct http_conn *of, const char *text, size_t size)
     (void)of, (void)text, (void)size;
 }
 
+const struct http_route *http_prometheus_route(const char *url)
+{
+    (void)url;
+    return NULL;
+}
+
 void http_query_end(struct http_conn *of)
 {
     (void)of;
