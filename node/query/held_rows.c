@@ -8,6 +8,7 @@
 
 enum {
     BLOCK_BYTES = 256 * 1024,
+    BLOCKS_MIN = 32,           /* So many fit a small account before they are packed. */
     BUILDER_GROWS = 3,         /* Encoding takes so many times the rows. */
     CATALOG_BYTES = 64 * 1024, /* What a small catalog touches of its arrays. */
     SERIES_BYTES = 40,         /* In the catalog and in a scan, beside the key. */
@@ -157,7 +158,9 @@ enum err held_rows_row(struct held_rows *rows, int64_t time_ns)
 {
     struct snapshot_source *open = &rows->open;
     uint32_t count = catalog_count(rows->catalog), series, id;
-    enum err err = block_builder_bytes(rows->builder) >= BLOCK_BYTES ? end_block(rows) : ERR_OK;
+    size_t bytes = block_builder_bytes(rows->builder);
+    bool full = bytes >= BLOCK_BYTES || bytes >= rows->memory->limit / BLOCKS_MIN;
+    enum err err = full && open->rows > 0 ? end_block(rows) : ERR_OK;
 
     id = count > rows->first_id && time_ns == rows->time_ns ? rows->id + 1 : rows->first_id;
     rows->id = id;
