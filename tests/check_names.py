@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from check_tidy import COMMENT_OR_STRING, SKIPPED, code_only
 from support import checks
 
-LIBRARIES: set[str] = set()
+LIBRARIES = {"now", "tz"}  # Of InfluxQL.
 
 URL = re.compile(r"\w+://\S+")
 FILE = re.compile(r"(?<![\w*./])(?<!\w-)((?:[\w*][\w*-]*/)*[\w*][\w*-]*\.(?:c|h|py|sh|md))\b(?![(]|[.-]\w)")

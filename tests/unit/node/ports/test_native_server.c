@@ -17,6 +17,7 @@
 
 #include "client/net/token.h"
 #include "client/wire/message.h"
+#include "node/ports/native_internal.h"
 #include "node/ports/status_report.h"
 #include "node/repair/recovery.h"
 #include "node/repair/scrub.h"
@@ -136,6 +137,19 @@ void query_abandon(struct query_run *run)
     cr_assert_not(run->abandoned);
     run->abandoned = true;
     abandoned_count++;
+}
+
+/* Statements need a whole node: tests/integration/test_grafana.py has them. */
+void native_influxql_take(struct native_conn *conn, const struct frame_header *header,
+                          const struct buf *payload)
+{
+    (void)payload;
+    native_refuse(conn, header->request, err_set(ERR_INVALID, "no statements"), 0);
+}
+
+void native_influxql_end(struct native_conn *conn)
+{
+    cr_assert(conn->gone);
 }
 
 void status_json(struct worker *worker, struct bytes *out)
