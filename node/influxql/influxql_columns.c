@@ -35,7 +35,7 @@ static void *grown(struct planner *planner, void *array, uint32_t count, size_t 
     if ((count & (count - 1)) != 0)
         return array;
     larger = arena_take(&planner->plan->arena, count == 0 ? 1 : 2 * count, size);
-    if (larger != NULL && count > 0)
+    if (larger != NULL && array != NULL)
         memcpy(larger, array, count * size);
     return larger;
 }
@@ -136,7 +136,11 @@ static enum err plan_input(struct planner *planner, const struct influxql_expr *
     if (plan->inputs == NULL)
         return refused(planner);
     plan->inputs[plan->input_count++] = input;
-    return ERR_OK;
+    /* Top and bottom need these names even inside arithmetic, where they are no columns. */
+    for (; input.apart_count > 0 && err == ERR_OK;
+         input.apart_count--, input.apart = input.apart->next)
+        err = plan_input(planner, input.apart, &(struct formula_term){0});
+    return err;
 }
 
 /* ---- Terms ---- */

@@ -1,11 +1,13 @@
 #include "node/influxql/influxql_keys.h"
 
+#include <time.h>
+
 #include "node/influxql/influxql_call.h"
 #include "node/influxql/influxql_check.h"
 #include "node/query/series_set.h"
 #include "storage/catalog/pattern.h"
 
-enum { KEYS_MAX = 32768, GROUPS_MAX = 1024 };
+enum { KEYS_MAX = 32768, GROUPS_MAX = 1024, MATCHING_MS_MAX = 250 };
 
 void influxql_keys_fini(struct influxql_keys *keys)
 {
@@ -147,6 +149,15 @@ unsigned influxql_keys_type(const struct influxql_keys *keys, const char *name)
                : 0;
 }
 
+/* By the thread's own clock, so that a busy machine does not pass the limit. */
+static int64_t worked_ms(void)
+{
+    struct timespec now = {0};
+
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
 enum err influxql_keys_each(const struct influxql_keys *keys, const struct influxql_expr *wild,
                             influxql_keys_cb tell, void *ctx)
 {
@@ -160,7 +171,12 @@ enum err influxql_keys_each(const struct influxql_keys *keys, const struct influ
         bool fits = wild->cast !=
                     (key->type == INFLUXQL_CAST_TAG ? INFLUXQL_CAST_FIELD : INFLUXQL_CAST_TAG);
 
-        if (pattern != NULL)
+        if (i % 16 == 15 && worked_ms() > keys->until_ms)
+            err = err_set(ERR_LIMIT,
+                          "matching fields and tags takes longer than the limit of %d ms: use "
+                          "simpler patterns, or fewer",
+                          MATCHING_MS_MAX);
+        else if (pattern != NULL)
             err = pattern_test(pattern, slice_of(key->name), &fits);
         if (err == ERR_OK && fits)
             err = tell(ctx, key);
@@ -191,13 +207,14 @@ static enum err add_group(void *ctx, const struct influxql_key *key)
     return ERR_OK;
 }
 
-enum err influxql_keys_group(const struct influxql_keys *keys)
+enum err influxql_keys_group(struct influxql_keys *keys)
 {
     static const struct influxql_expr all = {.kind = INFLUXQL_WILDCARD};
     struct influxql_plan *plan = keys->plan;
     const struct influxql_expr *at;
     enum err err;
 
+    keys->until_ms = worked_ms() + MATCHING_MS_MAX;
     for (at = plan->clauses->groups; at != NULL; at = at->next)
         plan->groups_all |= at->kind == INFLUXQL_WILDCARD;
     plan->groups = arena_take(&plan->arena, (plan->groups_all ? GROUPS_MAX : QUERY_TAGS_MAX) + 1,

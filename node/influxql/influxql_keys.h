@@ -18,6 +18,7 @@ struct influxql_keys {
     struct influxql_plan *plan; /* Borrowed. */
     struct influxql_key *keys;  /* Owned. By name, and a field before the tag of its name. */
     uint32_t count, room;
+    int64_t until_ms; /* Matching ends then, since it is all one step of the job. */
 };
 
 void influxql_keys_fini(struct influxql_keys *keys);
@@ -43,7 +44,7 @@ MUST_CHECK enum err influxql_keys_each(const struct influxql_keys *keys,
                                        const struct influxql_expr *wild, influxql_keys_cb tell,
                                        void *ctx);
 
-/** Set the groups of the plan. */
-MUST_CHECK enum err influxql_keys_group(const struct influxql_keys *keys);
+/** Set the groups of the plan. It comes before any other matching, and starts the clock. */
+MUST_CHECK enum err influxql_keys_group(struct influxql_keys *keys);
 
 #endif

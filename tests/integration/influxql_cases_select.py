@@ -91,6 +91,7 @@ GROUPS = [
     *[f"SELECT difference(difference(max(rx))){more} FROM net WHERE time >= 1704845040s AND time < 1704845220s "
       "GROUP BY time(1m) fill(0)" for more in ["", ", moving_average(max(tx), 2)"]],
     "SELECT count(*) FROM /./", "SELECT count(usage) FROM /m|c/ GROUP BY * ORDER BY time DESC",
+    "SELECT top(rx, host, 2) * 2 FROM net",
     "SELECT count(x) FROM nothing", "SELECT max(usage), max(idle) FROM cpu GROUP BY host fill(5)",
     "SELECT first(tx), last(tx), first(title) FROM net, events", "SELECT min(rx) FROM net",
     "SELECT min(*), max(*), last(*) FROM edge", "SELECT max(i) + 1, min(i) % -1, abs(min(i)), spread(i) FROM edge",
@@ -141,6 +142,7 @@ CASES = [
     Case("SELECT max(procs) FROM cpu WHERE host != '' GROUP BY host SLIMIT 3",
          "InfluxDB counts groups that have no rows, too"),
     Case(f"SELECT max(usage) FROM cpu WHERE {T} GROUP BY time(2m), host fill(previous)"),
+    Case("SELECT max(usage), last(state) FROM cpu GROUP BY host fill(7)", "InfluxDB puts the number among strings"),
     Case("SELECT abs(min(procs)) FROM cpu", "InfluxDB 1.6 leaves integers negative"),
     Case("SELECT sqrt(last(state)) FROM cpu", "an error names the type; InfluxDB 1.6 gives null"),
     Case(f"SELECT count(kwh) FROM meter WHERE {NIGHTS[1]} GROUP BY time(3h) {BERLIN}",

@@ -41,10 +41,13 @@ def statement(dice: random.Random) -> str:
     start = maybe(1 if "," in "".join(windows) else 0.8, f"time > {first}s", f"time >= {first}s")
     where = start + [f"time {dice.choice(['<', '<='])} {first + dice.randint(0, 400)}s"]
     where += maybe(0.5, "host = 'b'", "host =~ /a|c/", "region != 'eu'", f"{FIELDS[table][0]} > 8")
+    fields = [expression(dice, table, bool(windows and start)) for _ in range(dice.randint(1, 3))]
+    others = maybe(0.3, "last(state)", "min(up) | first(up)", "count(*)", "max(/p/) AS m", "count(distinct(state))")
+    fills = [fill for fill in FILLS if fill.isalpha() or not others]
     return " ".join([
-        "SELECT", ", ".join(expression(dice, table, bool(windows and start)) for _ in range(dice.randint(1, 3))),
+        "SELECT", ", ".join(fields + others),
         "FROM", table, "WHERE", " AND ".join(where), *["GROUP BY"] * bool(windows + tags), ", ".join(windows + tags),
-        *maybe(0.7, *(f"fill({fill})" for fill in FILLS)), *maybe(0.3, "ORDER BY time DESC"),
+        *maybe(0.7, *(f"fill({fill})" for fill in fills)), *maybe(0.3, "ORDER BY time DESC"),
         *maybe(0.3, "LIMIT 1", "LIMIT 4", "LIMIT 3 OFFSET 2"), *maybe(0.2 * len(start), "tz('Asia/Kathmandu')")])
 
 
