@@ -1,5 +1,7 @@
 #include "node/ports/query_asks.h"
 
+#include <stdlib.h>
+
 #include "node/routing/query.h"
 #include "storage/base/buf.h"
 
@@ -156,9 +158,10 @@ enum err query_asks_begin(struct query_asks *asks)
 
     for (uint32_t i = 0; i < env->ask_count; i++)
         job_ask_clear(env, &env->asks[i]);
-    asks->each = job_memory_take(&env->memory, env->ask_count, sizeof *asks->each, "the asks");
+    /* Not charged: it is small beside the asks, which are, and a refusal would cut a stream. */
+    asks->each = calloc(env->ask_count + (size_t)1, sizeof *asks->each);
     if (asks->each == NULL)
-        return env->memory.refused;
+        return err_set(ERR_NO_MEMORY, "no memory to ask the shards");
     asks->count = env->ask_count;
     for (uint32_t i = 0; i < asks->count; i++)
         asks->each[i] = (struct query_ask){.all = asks, .ask = &env->asks[i]};
@@ -180,7 +183,7 @@ void query_asks_end(struct query_asks *asks)
             query_abandon(asks->each[i].run);
         drop_batches(&asks->each[i]);
     }
-    job_memory_free(&asks->env->memory, asks->each);
+    free(asks->each);
     asks->each = NULL;
     asks->count = asks->under_way = 0;
     asks->sending = false;

@@ -28,7 +28,7 @@ struct query_asks {
     struct err_note failure; /* The first error but ERR_LIMIT. */
 };
 
-/** Take the asks of the job. ERR_LIMIT, ERR_BUSY, ERR_NO_MEMORY. */
+/** Take the asks of the job. ERR_NO_MEMORY. */
 MUST_CHECK enum err query_asks_begin(struct query_asks *asks);
 /** Send those that have no answer, a few at a time. done() may be called before this returns. */
 void query_asks_send(struct query_asks *asks);

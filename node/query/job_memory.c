@@ -51,6 +51,7 @@ void *job_memory_resize(struct job_memory *memory, void *array, uint64_t count, 
     if (__builtin_mul_overflow(count, size, &bytes) ||
         __builtin_add_overflow(bytes, sizeof *head, &bytes))
         bytes = UINT64_MAX;
+    CHECK(bytes >= sizeof *head);
     more = bytes > had ? bytes - had : 0;
     err = job_memory_charge(memory, more, what);
     if (err != ERR_OK) {
