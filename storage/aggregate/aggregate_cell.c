@@ -427,6 +427,7 @@ static enum err add_float_runs(enum query_agg agg, struct aggregate_cell *cells,
     struct numbers numbers;
 
     numbers.start = numbers.end = 0;
+    numbers.found = false;
     for (uint32_t i = 0; i < run_count; i++) {
         const struct aggregate_run *run = &runs[i];
         struct aggregate_cell *cell = &cells[run->cell];

@@ -118,9 +118,16 @@ def fill(server: Database, hosts: int) -> None:
     time.sleep(1)
 
 
-def time_answer(port: int, path: str) -> tuple[str, Any]:
+def cpu_seconds(server: Database) -> float:
+    """Other work on the machine changes this less than it changes the time of an answer."""
+    stats = [pathlib.Path(f"/proc/{process.pid}/stat").read_text().rsplit(")")[-1] for process in server.processes]
+    return sum(int(ticks) for stat in stats for ticks in stat.split()[11:13]) / os.sysconf("SC_CLK_TCK")
+
+
+def time_answer(server: Database, path: str) -> tuple[str, Any]:
     times: list[float] = []
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+    before = cpu_seconds(server)
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.port, timeout=60)) as connection:
         connection.connect()
         while len(times) < 3 or sum(times) < SECONDS_A_QUESTION:
             started = time.perf_counter()
@@ -130,7 +137,8 @@ def time_answer(port: int, path: str) -> tuple[str, Any]:
             times.append(time.perf_counter() - started)
             if response.status != 200:
                 raise RuntimeError(f"{path}: {response.status} {body[:300]!r}")
-    return f"{statistics.median(times) * 1e3:.1f} ms (first {times[0] * 1e3:.0f})", json.loads(body)
+    cpu_ms = (cpu_seconds(server) - before) / len(times) * 1e3
+    return f"{statistics.median(times) * 1e3:.1f} ms (first {times[0] * 1e3:.0f}, CPU {cpu_ms:.1f})", json.loads(body)
 
 
 def memory(server: Database, kind: str) -> str:
@@ -148,11 +156,11 @@ def measure(server: Database, expected: dict[str, Rows]) -> Iterator[str]:
         cell, what = "no such query", f"{server.name}, {title}"
         if not isinstance(server, VictoriaMetrics):
             path = "/query?" + urllib.parse.urlencode({"db": "default", "epoch": "ms", "q": question.influxql})
-            cell, answer = time_answer(server.port, path)
+            cell, answer = time_answer(server, path)
             rows = influxql_rows(answer)
             check_equal(what, rows, expected.setdefault(title, rows))
         elif question.metricsql:
-            cell, answer = time_answer(server.port, question.metricsql)
+            cell, answer = time_answer(server, question.metricsql)
             check_equal(what, sorted(question.rows_of(answer["data"])),
                         [row if question.timed else row[::2] for row in expected[title]])
         yield cell
