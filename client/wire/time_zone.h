@@ -27,7 +27,7 @@ struct time_zone {
 };
 
 /**
- * Read the zone `name` from the folder $TZDIR, or else /usr/share/zoneinfo. No name leads out of it.
+ * Read the zone `name` from the folder $TZDIR, or else /usr/share/zoneinfo. No name leaves it.
  *
  * Errors  ERR_NOT_FOUND, ERR_INVALID: it is no zone; ERR_NO_FILES. No detail repeats the name.
  */

@@ -1,5 +1,5 @@
 /*
- * influxql_check.h - whether the fields and groups of a SELECT make sense, whatever the tables hold.
+ * influxql_check.h - whether the fields and groups of a SELECT make sense, for any tables.
  *
  * Thread   The job's.
  */

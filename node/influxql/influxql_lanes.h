@@ -1,7 +1,7 @@
 /*
  * influxql_lanes.h - the inputs of a SELECT with aggregates, in the terms of node/query.
  *
- * Input n is column n of a series set, and lane n of a join. A spread is a maximum there, from which
+ * Input n is column n of a series set, and lane n of a join. A spread is a maximum, from which
  * the minimum in one more column is taken.
  *
  * Thread   The job's.

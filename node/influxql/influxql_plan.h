@@ -22,7 +22,7 @@
 
 enum { INFLUXQL_COLUMNS_MAX = 2048, INFLUXQL_TRANSFORMS_MAX = 4 };
 
-/** What is made of the values in a window. Up to `last`, the numbers are those of enum query_agg. */
+/** What is made of a window. Up to `last`, the numbers are those of enum query_agg. */
 enum influxql_aggregate {
     INFLUXQL_AGG_NONE,
     INFLUXQL_AGG_COUNT,
@@ -47,7 +47,7 @@ enum influxql_aggregate {
 struct influxql_input {
     const char *name;
     bool is_tag;
-    /* The type in which it is read: influxql_plan_field(). 0: no table has it. A tag is a string. */
+    /* The type in which it is read: influxql_plan_field(). 0: no table has it. Tags: string. */
     unsigned type;
     enum influxql_aggregate aggregate;
     double percent;   /* Of percentile. */

@@ -20,7 +20,7 @@ struct arena {
 
 /** Free all pieces. It may be used again. */
 void arena_fini(struct arena *arena);
-/** A zeroed array, aligned to 8 bytes. NULL: the error is memory->refused, and its detail is set. */
+/** A zeroed array, aligned to 8 bytes. NULL: the error is memory->refused, with its detail. */
 MUST_CHECK void *arena_take(struct arena *arena, uint32_t count, size_t size);
 /** A copy with a NUL behind it. NULL: as above. */
 MUST_CHECK char *arena_copy(struct arena *arena, struct slice text);

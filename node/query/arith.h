@@ -50,7 +50,7 @@ enum arith_op arith_find(const char *name);
 /** The type of the result; 0: it is not defined for these. One operand is given twice. */
 unsigned arith_type(enum arith_op op, unsigned left, unsigned right);
 
-/** Compute `count` values into the arrays of `out`, and set its type. One operand is given twice. */
+/** Compute `count` values into `out`, and set its type. One operand is given twice. */
 void arith_run(enum arith_op op, const struct points *left, const struct points *right,
                uint32_t count, struct points *out);
 

@@ -1,7 +1,7 @@
 /*
  * formula.h - arithmetic over several inputs whose rows have the same times, a run at a time.
  *
- *     (a + b) * 8       0: input 0    1: input 1    2: add 0, 1    3: constant 8    4: multiply 2, 3
+ *     (a + b) * 8     0: input 0    1: input 1    2: add 0, 1    3: constant 8    4: multiply 2, 3
  *
  * A term uses only terms before it. Any term may be a column of the answer.
  *

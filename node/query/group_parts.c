@@ -7,7 +7,7 @@
 
 enum {
     PIECES = 4, /* That a part is cut into. */
-    /* The points of a part should take this share of the limit. Its answers take four times as much,
+    /* The points of a part aim at this share of the limit. Its answers take four times as much,
      * and other queries need room too. */
     SHARE = 24,
 };

@@ -44,12 +44,12 @@ void group_parts_reset(struct group_parts *parts, struct job_env *env);
 bool group_parts_can_cut(const struct group_parts *parts);
 /** Whether it would need no further list of values. */
 bool group_parts_can_narrow(const struct group_parts *parts);
-/** Keep only the start of the current part. JOB_MORE: done; JOB_ASK: call group_parts_take() next. */
+/** Keep only the start of the part. JOB_MORE: done; JOB_ASK: call group_parts_take() next. */
 enum job_next group_parts_cut(struct group_parts *parts, struct job_env *env);
 /** ERR_LIMIT: the values do not fit; ERR_BUSY, ERR_NO_MEMORY. */
 MUST_CHECK enum err group_parts_take(struct group_parts *parts, struct job_env *env);
 
-/** Go to the next part, after one whose points took `bytes`. False: there is none, and it is reset. */
+/** Go to the next part, after one whose points took `bytes`. False: none; it is reset. */
 bool group_parts_next(struct group_parts *parts, uint64_t bytes);
 
 #endif

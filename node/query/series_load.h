@@ -1,7 +1,7 @@
 /*
  * series_load.h - fills a series set with aggregates of one table, in as few asks as will do.
  *
- * Columns with the same aggregate and times share an ask. It is cut where the width or the origin of
+ * Columns with the same aggregate and times share an ask. It is cut where the width or origin of
  * the windows changes (windows.h). An answer takes several times the memory of its points, so one
  * that is too large may be asked for again, in shorter times. Asks follow each other: a row that
  * arrives meanwhile may count in one column, and not in another.

@@ -2,7 +2,7 @@
  * windows.h - where the windows of an aggregate begin, also where clocks are changed.
  *
  * A window begins when the zone's clocks reach a multiple of the width, plus the offset. So a day
- * has 23 or 25 hours if the clocks are changed in it. A multiple that the clocks jump over counts at
+ * has 23 or 25 hours if the clocks change in it. A multiple that the clocks jump over counts at
  * the jump, and one that they show twice counts the first time. Windows that are no wider than the
  * change just go on: no hour has 120 minutes.
  *
