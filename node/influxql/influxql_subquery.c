@@ -213,10 +213,12 @@ static enum err show_tables(struct influxql_subquery *sub)
 
 enum err influxql_subquery_step(struct influxql_subquery *sub, enum job_next *ret_next)
 {
-    enum err err = sub->inner == NULL ? begin_inner(sub) : ERR_OK;
+    enum err err;
 
-    if (err == ERR_OK)
-        err = sub->inner->step(sub->inner, sub->with.env, ret_next);
+    *ret_next = JOB_MORE;
+    if (sub->inner == NULL)
+        return begin_inner(sub);
+    err = sub->inner->step(sub->inner, sub->with.env, ret_next);
     if (sub->error.code != ERR_OK)
         return err_restore(&sub->error);
     if (err != ERR_OK || *ret_next != JOB_DONE)

@@ -107,9 +107,9 @@ void row_reader_free(struct row_reader *reader, struct job_env *env)
 {
     if (reader == NULL)
         return;
-    for (uint32_t i = 0; i < reader->ask_count; i++)
+    for (uint32_t i = 0; reader->asks != NULL && i < reader->ask_count; i++)
         job_ask_clear(env, &reader->asks[i]);
-    for (uint32_t i = 0; i < reader->begun; i++)
+    for (uint32_t i = 0; reader->streams != NULL && i < reader->begun; i++)
         drop_slice(&reader->streams[i], env);
     job_memory_free(&env->memory, reader->asks);
     job_memory_free(&env->memory, reader->heap);

@@ -13,8 +13,8 @@ COLUMNS = [
         "-usage * (procs + 1), host", "usage / 0", "procs & 5, up | false", "round(usage), abs(usage), sqrt(idle)",
         "usage + nothing"]],
     "SELECT both::tag, both::field, both FROM edge", 'SELECT "with space" FROM edge', "SELECT i + 1, f * f FROM edge",
-    "SELECT * FROM cpu, mem LIMIT 2", "SELECT usage FROM /^(cpu|mem|net)$/ LIMIT 2", "SELECT used FROM cpu, mem LIMIT 1",
-    'SELECT used FROM d."autogen".mem LIMIT 1',
+    "SELECT * FROM cpu, mem LIMIT 2", "SELECT usage FROM /^(cpu|mem|net)$/ LIMIT 2",
+    "SELECT used FROM cpu, mem LIMIT 1", 'SELECT used FROM d."autogen".mem LIMIT 1',
     *[f"SELECT idle, procs, state, region, idle + usage FROM cpu {fill} LIMIT 6"
       for fill in ["fill(7)", "fill(1.5)", "fill(previous)", "fill(null)", "fill(none)", "fill(linear)"]],
 ]
