@@ -1,5 +1,5 @@
 /*
- * Filters, origins, `but`, `times` and skip_nan against a plain model: an array of what was written.
+ * Filters, origins, `but`, `times` and skip_nan against a model: an array of what was written.
  * The store has whole chunks, rows in memory that overwrite sealed ones, and deleted rows.
  */
 #include "storage/scan/scan_filter.h"
