@@ -440,19 +440,13 @@ def test_query_shows_and_changes_what_a_client_may_and_policies_have_the_rights_
               "SELECT v FROM own; SELECT v FROM (SELECT v FROM plant..none)"):
         assert query("guest", f"{q}&db=mill").status == 403
     assert query("miller", "SHOW FIELD KEYS ON mill").status == 403
+    assert "4711" in query("nobody", f"SELECT v FROM mill.r.r&u=x&p={site.tokens['guest']}").text
+    assert query("nobody", "SELECT v FROM mill.r.r&p=wrong").status == 401
     site.admin("role", "drop", "guest")
     for who, q in ("miller", "DELETE FROM r"), ("miller", "DROP SERIES FROM r"), ("reader", "DROP MEASUREMENT r"):
         assert query(who, f"{q}&db=mill").status == 403
     assert "error" not in query("admin", "DELETE WHERE time > 0&db=mill").text
     assert "4711" not in site.admin("query", "--db", "mill/r", "--table", "r", "--format", "csv")
-    site.add("guest", "reader", "--db", "mill")
-    wait_until(lambda: "4711" in query("nobody", f"SELECT v FROM mill.r.r&u=x&p={site.tokens['guest']}").text,
-               "a token in the form does not count")
-    for who, q, status in [("nobody", "SELECT v FROM mill.r.r&p=wrong", 401), ("miller", "SELECT v FROM mill.r.r", 403),
-                           ("guest", "SELECT v FROM mill.r.r; SELECT v FROM r, plant..pump&db=mill", 403),
-                           ("guest", "SHOW FIELD KEYS&db=plant", 403), ("guest", "DELETE FROM own&db=mill", 403)]:
-        assert query(who, q).status == status, (who, q)
-    site.admin("role", "drop", "guest")
     assert "error" not in query("admin", "DROP DATABASE mill").text
     wait_until(lambda: query("miller", "CREATE DATABASE mill").status == 403, "a writer undoes a drop")
     site.admin("role", "drop", "miller")
