@@ -89,7 +89,7 @@ static void pump(void *ctx)
     enum err err = conn->server->handlers.site->task_peek(own->task, &piece);
     bool failed = err != ERR_OK && err != ERR_END;
 
-    /* The task stays until the last piece is written: it counts its memory, and the reader's time. */
+    /* The task stays until the last piece is written: it counts memory, and the reader's time. */
     if (own->writes || conn->sm.now != HTTP_WAITING) {
         if (failed && !own->probed)
             http_conn_close(conn);

@@ -58,7 +58,7 @@ struct job_look {
     const char *database;
     /* With all that was acknowledged anywhere before now. It costs a round to the meta group. */
     bool fresh;
-    /* What the asker needs, any number of times: u8, one of these roles; string, for this database. */
+    /* A list of what the asker needs: u8, one of these roles; string, for this database. */
     struct slice rights;
 };
 
@@ -81,9 +81,8 @@ struct job_env {
     struct job_ask *asks;
     uint32_t ask_count;
     struct job_order order;
-    bool
-        changes; /* From its first step on: it is worth finishing even if nobody reads the answer. */
-    bool broken; /* What was taken must not pass for a whole answer. */
+    bool changes; /* From its first step on: it goes on even if nobody reads the answer. */
+    bool broken;  /* What was taken must not pass for a whole answer. */
 };
 
 /** The first member of each kind of job. */

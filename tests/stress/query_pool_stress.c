@@ -1,6 +1,6 @@
 /*
- * Workers wait for turns, and run a job in the pool of queries in each. Every job runs once, no more
- * than the allowed number have a turn, none waits for ever, and ThreadSanitizer must report nothing.
+ * Workers wait for turns, and run a job in the pool of queries in each. Every job runs once, at
+ * most TURNS at a time, none waits for ever, and ThreadSanitizer must report nothing.
  */
 #include "node/ports/query_turn.h"
 #include "node/worker/query_pool.h"
