@@ -29,7 +29,7 @@ static enum query_agg form_of(const struct aggregate *aggregate)
 
 /* Most cells of a large aggregate are *short*: they follow the one before, have few values, and own
  * nothing. Their bytes are 0, the count, and then as many as this returns: the start of `as`, and
- * for a sum of floats a 0. SIZE_MAX: the field has none. They take a fraction of the others' time. */
+ * for a sum of floats a 0. SIZE_MAX: the field has none. They have quick loops. */
 static size_t short_size(const struct aggregate *aggregate, enum field_type type)
 {
     enum query_agg form = form_of(aggregate);

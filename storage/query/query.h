@@ -99,7 +99,7 @@ struct query_place {
 };
 #define QUERY_PLACE_END UINT32_MAX
 
-/* A page whose raw rows come by group, time and series (scan_slice.h). `limit` is for each group. */
+/* A page whose raw rows come by group, time and series (scan_slice.h). `limit` is by group. */
 struct query_slice {
     bool on; /* False: the other members are not used. */
     bool descending;
