@@ -37,7 +37,8 @@ if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
     endforeach()
     set_source_files_properties(
         codec/column_int.c codec/column_int_read.c codec/column_float.c codec/column_time.c
-        codec/pack.c aggregate/aggregate_sum.c PROPERTIES COMPILE_OPTIONS -O3)
+        codec/pack.c block/block_reader.c block/block_view.c aggregate/aggregate_sum.c
+        PROPERTIES COMPILE_OPTIONS -O3)
 endif()
 
 if(LIBRARY_ONLY)

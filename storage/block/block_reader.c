@@ -21,7 +21,7 @@ struct loaded_section {
 };
 
 struct block {
-    struct block_header header;
+    struct block_view view;
     const uint8_t *body; /* Decompressed. */
     uint8_t *raw;        /* Owned: the memory of `body`; NULL if it was stored uncompressed. */
     struct loaded_section *sections; /* Owned. */
@@ -82,7 +82,7 @@ static enum err find_section(struct block *block, struct reader *reader, uint32_
 {
     struct loaded_section *loaded = &block->sections[at];
     struct block_section *section = &loaded->section;
-    enum err err = block_section_next(reader, block->header.rows - (uint32_t)*rows, section,
+    enum err err = block_section_next(reader, block->view.header.rows - (uint32_t)*rows, section,
                                       &loaded->runs, &loaded->times);
 
     if (err != ERR_OK)
@@ -104,19 +104,20 @@ static enum err find_section(struct block *block, struct reader *reader, uint32_
 
 static enum err find_sections(struct block *block)
 {
-    struct reader reader = reader_on(block->body, block->header.body_raw_size);
+    struct reader reader = reader_on(block->body, block->view.header.body_raw_size);
     uint64_t rows = 0, points = 0;
 
-    for (uint32_t at = 0; at < block->header.tables; at++) {
+    for (uint32_t at = 0; at < block->view.header.tables; at++) {
         enum err err = find_section(block, &reader, at, &rows, &points);
 
         if (err != ERR_OK)
-            return err_wrap(err, "table %u of %u", at, block->header.tables);
+            return err_wrap(err, "table %u of %u", at, block->view.header.tables);
     }
-    if (!reader_done(&reader) || rows != block->header.rows || points != block->header.points)
+    if (!reader_done(&reader) || rows != block->view.header.rows ||
+        points != block->view.header.points)
         return err_set(ERR_CORRUPT,
                        "block: header says %u rows and %u points, tables have %llu and %llu",
-                       block->header.rows, block->header.points, (unsigned long long)rows,
+                       block->view.header.rows, block->view.header.points, (unsigned long long)rows,
                        (unsigned long long)points);
     return ERR_OK;
 }
@@ -148,7 +149,7 @@ enum err block_load(const struct block_view *view, struct block **ret_block)
 
     if (block == NULL)
         return err_set(ERR_NO_MEMORY, "block");
-    block->header = view->header;
+    block->view = *view;
     block->sections = calloc(view->header.tables + 1u, sizeof *block->sections);
     if (block->sections == NULL)
         err = err_set(ERR_NO_MEMORY, "block: %u tables", view->header.tables);
@@ -179,12 +180,12 @@ void block_free(struct block *block)
 
 uint32_t block_sections(const struct block *block)
 {
-    return block->header.tables;
+    return block->view.header.tables;
 }
 
 static const struct loaded_section *section_at(const struct block *block, uint32_t at)
 {
-    CHECK(at < block->header.tables);
+    CHECK(at < block->view.header.tables);
     return &block->sections[at];
 }
 
@@ -207,14 +208,33 @@ const struct block_field *block_field(const struct block *block, uint32_t sectio
     return &field_at(block, section, field)->field;
 }
 
+static uint64_t sum_of(const uint64_t *counts, uint32_t first, uint32_t end)
+{
+    uint64_t sum = 0;
+
+    for (size_t run = first; run < end; run++)
+        sum += counts[run];
+    return sum;
+}
+
+/* Whether places ascend and no run is empty, all by less than 2^32. It has no branch and no
+ * comparison, so that every processor takes several runs at a time. */
+static bool are_runs(const uint64_t *places, const uint64_t *counts, uint32_t runs)
+{
+    uint64_t any = places[0] | (counts[0] - 1);
+
+    for (size_t run = 1; run < runs; run++)
+        any |= (places[run] - places[run - 1] - 1) | (counts[run] - 1);
+    return any >> 32 == 0;
+}
+
 /* Decode the places of runs, then their counts, into block->scratch. */
 static enum err read_runs(struct block *block, const struct loaded_section *loaded)
 {
     const struct block_section *section = &loaded->section;
-    uint32_t series = block->header.known + block->header.fresh;
+    uint32_t series = block->view.header.known + block->view.header.fresh;
     struct reader reader = loaded->runs;
-    uint64_t rows = 0;
-    uint64_t *places, *counts;
+    uint64_t *places, *counts, rows;
 
     if (block->scratch == NULL)
         block->scratch = malloc((size_t)block->runs_max * 2 * sizeof *block->scratch);
@@ -227,15 +247,10 @@ static enum err read_runs(struct block *block, const struct loaded_section *load
     column_int_get(&reader, section->runs, counts);
     if (!reader_done(&reader))
         return err_set(ERR_CORRUPT, "block: bad column of %u runs", section->runs);
-    for (uint32_t run = 0; run < section->runs; run++) {
-        if (places[run] >= series || (run > 0 && places[run] <= places[run - 1]))
-            return err_set(ERR_CORRUPT, "block: run %u has place %llu of %u", run,
-                           (unsigned long long)places[run], series);
-        if (counts[run] < 1 || counts[run] > section->rows - rows)
-            return err_set(ERR_CORRUPT, "block: run %u has %llu rows of %u", run,
-                           (unsigned long long)counts[run], section->rows);
-        rows += counts[run];
-    }
+    if (!are_runs(places, counts, section->runs) || places[section->runs - 1] >= series)
+        return err_set(ERR_CORRUPT, "block: bad places or counts of %u runs in %u series",
+                       section->runs, series);
+    rows = sum_of(counts, 0, section->runs);
     if (rows != section->rows)
         return err_set(ERR_CORRUPT, "block: runs have %llu rows, not %u", (unsigned long long)rows,
                        section->rows);
@@ -253,8 +268,55 @@ enum err block_read_runs(struct block *block, uint32_t section, uint32_t *places
         return err;
     for (uint32_t run = 0; run < runs; run++) {
         places[run] = (uint32_t)block->scratch[run];
-        counts[run] = (uint32_t)block->scratch[runs + run];
+        counts[run] = (uint32_t)block->scratch[(size_t)runs + run];
     }
+    return ERR_OK;
+}
+
+/* The first run whose place is `place` or above. */
+static uint32_t find_run(const uint64_t *places, uint32_t runs, uint32_t place)
+{
+    uint32_t low = 0, high = runs;
+
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if (places[middle] < place)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+enum err block_read_series(struct block *block, uint32_t section, uint32_t id_min, uint32_t id_max,
+                           uint32_t *ids, uint32_t *counts, struct block_part *ret_part)
+{
+    const struct loaded_section *loaded = section_at(block, section);
+    const struct block_view *view = &block->view;
+    uint32_t runs = loaded->section.runs, first = 0, end = runs, first_row;
+    enum err err = read_runs(block, loaded);
+    const uint64_t *places = block->scratch;
+
+    CHECK(id_min <= id_max);
+    if (err != ERR_OK)
+        return err;
+    /* Fresh series come last, with any ids. */
+    if (id_min > 0)
+        first = find_run(places, runs, block_view_from(view, id_min));
+    if (id_max < UINT32_MAX && view->header.fresh == 0)
+        end = find_run(places, runs, block_view_from(view, id_max + 1));
+    if (places[runs - 1] == runs - 1) { /* Each run is at the place of its number. */
+        block_view_ids(view, first, end, ids + first);
+    } else {
+        for (uint32_t run = first; run < end; run++)
+            ids[run] = block_view_id(view, (uint32_t)places[run]);
+    }
+    for (size_t run = first; run < end; run++)
+        counts[run] = (uint32_t)places[runs + run];
+    first_row = (uint32_t)sum_of(places + runs, 0, first);
+    *ret_part = (struct block_part){first, end, first_row,
+                                    first_row + (uint32_t)sum_of(places + runs, first, end)};
     return ERR_OK;
 }
 
@@ -268,7 +330,8 @@ static enum err check_times(const struct block *block, uint32_t first, uint32_t 
         min_ns = times_ns[row] < min_ns ? times_ns[row] : min_ns;
         max_ns = times_ns[row] > max_ns ? times_ns[row] : max_ns;
     }
-    if (first < end && (min_ns < block->header.time_min_ns || max_ns > block->header.time_max_ns))
+    if (first < end &&
+        (min_ns < block->view.header.time_min_ns || max_ns > block->view.header.time_max_ns))
         return err_set(ERR_CORRUPT, "block: rows %u to %u have times outside of the header's",
                        first, end);
     return ERR_OK;
@@ -278,7 +341,7 @@ enum err block_read_some_times(struct block *block, uint32_t section, uint32_t f
                                int64_t *times_ns)
 {
     const struct loaded_section *loaded = section_at(block, section);
-    uint32_t runs = loaded->section.runs, start = 0, after = 0;
+    uint32_t runs = loaded->section.runs, start;
     struct reader reader = loaded->times;
     const uint64_t *counts;
     enum err err = block->counted == loaded ? ERR_OK : read_runs(block, loaded);
@@ -295,11 +358,8 @@ enum err block_read_some_times(struct block *block, uint32_t section, uint32_t f
         return err_set(ERR_CORRUPT, "block: bad column of %u times", loaded->section.rows);
     if (runs == loaded->section.rows)
         return check_times(block, first, end, times_ns);
-    for (uint32_t run = 0; run < end; run++) {
-        start += run < first ? (uint32_t)counts[run] : 0;
-        after += (uint32_t)counts[run];
-    }
-    return check_times(block, start, after, times_ns);
+    start = (uint32_t)sum_of(counts, 0, first);
+    return check_times(block, start, start + (uint32_t)sum_of(counts, first, end), times_ns);
 }
 
 enum err block_read_times(struct block *block, uint32_t section, int64_t *times_ns)

@@ -53,6 +53,11 @@ static inline uint32_t block_view_id(const struct block_view *view, uint32_t pla
     return id + (uint32_t)(word >> bit % 64 & ((1ull << view->id_width) - 1));
 }
 
+/** The ids at places `first` to `end` - 1. */
+void block_view_ids(const struct block_view *view, uint32_t first, uint32_t end, uint32_t *ret_ids);
+/** The first known place whose id is `id` or above; `known` if there is none. */
+uint32_t block_view_from(const struct block_view *view, uint32_t id);
+
 /** The smallest id in the directory. The block has at least one series. */
 uint32_t block_view_id_min(const struct block_view *view);
 /** The largest id in the directory. The block has at least one series. */
@@ -116,6 +121,18 @@ const struct block_field *block_field(const struct block *block, uint32_t sectio
 /** Decode the place and the row count of each run. Both arrays take section->runs numbers. */
 MUST_CHECK enum err block_read_runs(struct block *block, uint32_t section, uint32_t *places,
                                     uint32_t *counts);
+
+/** Runs of a section that follow each other, and their rows. The ends are excluded. */
+struct block_part {
+    uint32_t first_run, end_run, first_row, end_row;
+};
+
+/** As block_read_runs(), with ids for places, and only for a part that has all runs of the series
+ * `id_min` to `id_max`. The numbers of other runs are undefined. */
+MUST_CHECK enum err block_read_series(struct block *block, uint32_t section, uint32_t id_min,
+                                      uint32_t id_max, uint32_t *ids, uint32_t *counts,
+                                      struct block_part *ret_part);
+
 /** Decode the times of a section: section->rows of them. */
 MUST_CHECK enum err block_read_times(struct block *block, uint32_t section, int64_t *times_ns);
 

@@ -8,6 +8,7 @@
 #include "storage/codec/pack.h"
 
 enum { LZ4_RATIO_MAX = 255 }; /* LZ4 never makes more than 255 bytes of one. */
+enum { IDS_AT_ONCE = 512 };
 
 /* What is wrong with a header whose checksum is right. NULL: nothing. */
 static const char *header_fault(const struct block_header *header, size_t size)
@@ -54,27 +55,42 @@ static bool find_directory(struct block_view *view, const uint8_t *directory)
     return !reader.bad;
 }
 
-static_assert(BLOCK_ID_GROUP % 8 == 0, "a group is whole bytes, and can be unpacked alone");
-static bool ids_ascend(const struct block_view *view)
+void block_view_ids(const struct block_view *view, uint32_t first, uint32_t end, uint32_t *ret_ids)
 {
-    uint32_t known = view->header.known, last = 0;
+    const uint8_t *offsets = view->offsets, *bases = view->bases;
+    uint64_t width = view->id_width, mask = (UINT64_C(1) << width) - 1;
+    uint32_t known = view->header.known, place = first;
+    /* Up to here, eight bytes from an id's first one on are all offsets. */
+    uint32_t last = width == 0 ? known : (uint32_t)((63 + width) / width);
+    uint32_t fast = known > last ? known - last : 0;
 
-    for (uint32_t first = 0; first < known; first += BLOCK_ID_GROUP) {
-        uint32_t count = known - first < BLOCK_ID_GROUP ? known - first : BLOCK_ID_GROUP;
-        uint64_t offsets[BLOCK_ID_GROUP];
+    for (fast = fast < end ? fast : end; place < fast; place++) {
+        uint64_t word;
         uint32_t base;
 
-        memcpy(&base, view->bases + first / BLOCK_ID_GROUP * sizeof base, sizeof base);
-        pack_get(view->offsets + first / 8 * view->id_width, count, view->id_width, offsets);
-        for (uint32_t i = 0; i < count; i++) {
-            uint32_t id = base + (uint32_t)offsets[i];
-
-            if (id < last || id == BLOCK_ID_NONE)
-                return false;
-            last = id;
-        }
+        memcpy(&word, offsets + place * width / 8, sizeof word);
+        memcpy(&base, bases + place / BLOCK_ID_GROUP * sizeof base, sizeof base);
+        ret_ids[place - first] = base + (uint32_t)(word >> place * width % 8 & mask);
     }
-    return true;
+    for (; place < end; place++)
+        ret_ids[place - first] = block_view_id(view, place);
+}
+
+static bool ids_ascend(const struct block_view *view)
+{
+    uint32_t known = view->header.known, ids[1 + IDS_AT_ONCE];
+    unsigned falls = 0;
+
+    ids[0] = 0;
+    for (uint32_t first = 0; first < known; first += IDS_AT_ONCE) {
+        uint32_t count = known - first < IDS_AT_ONCE ? known - first : IDS_AT_ONCE;
+
+        block_view_ids(view, first, first + count, ids + 1);
+        for (size_t i = 0; i < count; i++)
+            falls |= ids[i + 1] < ids[i];
+        ids[0] = ids[count];
+    }
+    return falls == 0 && ids[0] != BLOCK_ID_NONE;
 }
 
 /* Check that known ids ascend, that fresh keys are valid, and that nothing follows them. */
@@ -184,8 +200,7 @@ uint32_t block_view_id_max(const struct block_view *view)
     return most;
 }
 
-/* The first known place whose id is `id` or above. */
-static uint32_t find_known(const struct block_view *view, uint32_t id)
+uint32_t block_view_from(const struct block_view *view, uint32_t id)
 {
     uint32_t low = 0, high = view->header.known;
 
@@ -202,7 +217,7 @@ static uint32_t find_known(const struct block_view *view, uint32_t id)
 
 static bool has_known(const struct block_view *view, uint32_t id)
 {
-    uint32_t place = find_known(view, id);
+    uint32_t place = block_view_from(view, id);
 
     return place < view->header.known && block_view_id(view, place) == id;
 }
@@ -212,7 +227,7 @@ uint32_t block_view_find(const struct block_view *view, uint32_t id, uint32_t fr
     uint32_t known = view->header.known, places = known + view->header.fresh, place;
 
     if (from < known) {
-        place = find_known(view, id);
+        place = block_view_from(view, id);
         place = place < from ? from : place;
         if (place < known && block_view_id(view, place) == id)
             return place;

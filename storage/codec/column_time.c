@@ -134,10 +134,11 @@ static struct some find_rows(const uint64_t *counts, uint32_t first, uint32_t en
 {
     struct some some = {first, end, 0, 0};
 
-    for (uint32_t run = 0; run < end; run++) {
-        some.start += run < first ? (uint32_t)counts[run] : 0;
+    for (uint32_t run = 0; run < first; run++)
+        some.start += (uint32_t)counts[run];
+    some.after = some.start;
+    for (uint32_t run = first; run < end; run++)
         some.after += (uint32_t)counts[run];
-    }
     return some;
 }
 
@@ -158,7 +159,8 @@ static void get_whole(struct reader *reader, const uint64_t *counts, const struc
     }
     ret_times_ns += some->start;
     for (uint32_t run = some->first; run < some->end && !reader->bad; run++) {
-        reader->bad = !simd_kernels()->times_ascend(ret_times_ns, (uint32_t)counts[run]);
+        reader->bad =
+            counts[run] > 1 && !simd_kernels()->times_ascend(ret_times_ns, (uint32_t)counts[run]);
         ret_times_ns += counts[run];
     }
 }
@@ -170,8 +172,10 @@ static void get_differences(struct reader *reader, const uint64_t *counts, uint3
     uint64_t *deltas = (uint64_t *)ret_times_ns + runs;
     uint64_t *delta = deltas + some->start - some->first;
     uint32_t at = some->start;
+    uint32_t chunk_end = (some->end + COLUMN_CHUNK - 1) / COLUMN_CHUNK * COLUMN_CHUNK;
 
-    column_int_get(reader, runs, scratch);
+    column_int_get_some(reader, runs, some->first, some->end, scratch);
+    column_int_skip(reader, chunk_end < runs ? runs - chunk_end : 0);
     /* The differences are at the end of the result. Each is read before its place is
      * overwritten. */
     column_int_get_some(reader, rows - runs, some->start - some->first, some->after - some->end,

@@ -498,19 +498,16 @@ static void reduce_floats(const uint64_t *bits, uint32_t count,
     int64_t min = INT64_MAX, max = INT64_MIN;
     uint32_t i = 0;
 
-    for (; i + SIMD_LANES <= count; i += SIMD_LANES)
-        for (unsigned k = 0; k < SIMD_LANES; k++) {
-            int64_t order = simd_float_order(bits[i + k]);
-
-            sums[k] += column_decimal_float(bits[i + k]);
-            min = lesser_one(min, order);
-            max = greater_one(max, order);
-        }
-    for (unsigned k = 0; i < count; i++, k++) {
-        sums[k] += column_decimal_float(bits[i]);
-        min = lesser_one(min, simd_float_order(bits[i]));
-        max = greater_one(max, simd_float_order(bits[i]));
+    /* Compilers do not make vectors of a loop that has both extremes and sums. */
+    for (size_t at = 0; at < count; at++) {
+        min = lesser_one(min, simd_float_order(bits[at]));
+        max = greater_one(max, simd_float_order(bits[at]));
     }
+    for (; i + SIMD_LANES <= count; i += SIMD_LANES)
+        for (size_t k = 0; k < SIMD_LANES; k++)
+            sums[k] += column_decimal_float(bits[i + k]);
+    for (unsigned k = 0; i < count; i++, k++)
+        sums[k] += column_decimal_float(bits[i]);
     for (unsigned half = SIMD_LANES / 2; half > 0; half /= 2)
         for (unsigned k = 0; k < half; k++)
             sums[k] += sums[k + half];

@@ -31,9 +31,9 @@ static enum err mark(const struct merge_plan *plan, struct merge_source *source,
                      const struct tombstone *tombstone)
 {
     char room[CATALOG_KEY_ROOM];
-    uint32_t row = 0;
+    uint32_t row = source->part.first_row;
 
-    for (uint32_t run = 0; run < source->reader.section.runs; run++) {
+    for (uint32_t run = source->part.first_run; run < source->part.end_run; run++) {
         uint32_t id = source->ids[run], end = row + source->counts[run];
         struct slice key = catalog_view_key(plan->series, id, room);
 

@@ -71,17 +71,19 @@ static enum err grow_runs(struct merge_source *source, uint32_t runs)
     return ERR_OK;
 }
 
-enum err merge_plan_runs(const struct merge_plan *plan, struct merge_source *source)
+enum err merge_plan_runs(const struct merge_plan *plan, struct merge_source *source,
+                         uint32_t id_min, uint32_t id_max)
 {
-    uint32_t runs = source->reader.section.runs;
-    enum err err = grow_runs(source, runs);
+    struct block_part *part = &source->part;
+    enum err err = grow_runs(source, source->reader.section.runs);
 
     if (err == ERR_OK)
-        err = section_read_runs(&source->reader, source->ids, source->counts);
-    for (uint32_t run = 0; run < runs && err == ERR_OK; run++)
+        err = section_read_some_runs(&source->reader, id_min, id_max, source->ids, source->counts,
+                                     part);
+    for (uint32_t run = part->first_run; run < part->end_run && err == ERR_OK; run++)
         if (source->ids[run] >= plan->series->count)
-            err = err_set(ERR_CORRUPT, "section %u, run %u: series %u of %u", source->reader.at,
-                          run, source->ids[run], plan->series->count);
+            return err_set(ERR_CORRUPT, "section %u, run %u: series %u of %u", source->reader.at,
+                           run, source->ids[run], plan->series->count);
     return err;
 }
 
@@ -189,6 +191,7 @@ static enum err count_runs(struct merge_plan *plan, struct merge_source *source,
 {
     const struct section *section = &source->reader.section;
     bool whole = is_whole(plan, section) && !merge_hidden_some(plan, source);
+    bool mixed = plan->series->tables > 1;
     uint32_t row = 0, rows = 0;
     enum err err = whole ? ERR_OK : merge_hidden_times(plan, source);
 
@@ -197,11 +200,12 @@ static enum err count_runs(struct merge_plan *plan, struct merge_source *source,
         uint32_t before = plan->rows[id];
 
         /* Admission has checked it. Rows in a wrong table would be worse than a failed merge. */
-        if ((table->mark == 0 || plan->marks[id] != table->mark) &&
+        if (mixed && (table->mark == 0 || plan->marks[id] != table->mark) &&
             catalog_view_table(plan->series, id) != table->number)
             err = err_set(ERR_CORRUPT, "section %u: series %u is of another table",
                           source->reader.at, id);
-        plan->marks[id] = table->mark;
+        if (mixed)
+            plan->marks[id] = table->mark;
         if (whole)
             plan->rows[id] += end - row;
         for (uint32_t at = row; at < end && !whole; at++)
@@ -266,7 +270,7 @@ static enum err count_section(struct merge_plan *plan, struct merge_source *sour
 {
     struct merge_table *table = NULL;
     uint32_t number, rows = 0;
-    enum err err = merge_plan_runs(plan, source);
+    enum err err = merge_plan_runs(plan, source, 0, UINT32_MAX);
 
     if (err != ERR_OK || source->reader.section.runs == 0)
         return err;
@@ -432,7 +436,7 @@ static enum err count_section_times(const struct merge_plan *plan, uint32_t id,
                                     struct merge_source *source, struct histogram *histogram)
 {
     uint32_t row = 0;
-    enum err err = merge_plan_runs(plan, source);
+    enum err err = merge_plan_runs(plan, source, 0, UINT32_MAX);
 
     if (err == ERR_OK)
         err = merge_hidden_times(plan, source);

@@ -24,6 +24,9 @@ struct merge_source {
     struct section_reader reader;
     uint32_t *ids, *counts; /* Owned: series and rows of each run, for up to `runs_max` runs. */
     uint32_t runs_max;
+    /* What is read of the section. Rows in random order put a part of every block into every slice,
+     * and only that part is decoded. */
+    struct block_part part;
     int64_t *times_ns; /* Owned: for each row of the section its time: merge_hidden.h. */
     uint8_t *deleted;  /* Owned: for each row of the section 1 if it is hidden: merge_hidden.h. */
     uint32_t rows_max; /* For how many rows there is room in both. */
@@ -84,9 +87,10 @@ uint32_t merge_plan_field(const struct merge_table *table, const struct segment_
 MUST_CHECK enum err merge_plan_open(const struct merge_plan *plan,
                                     const struct snapshot_source *from,
                                     struct merge_source *source);
-/** Read the current section's runs into source->ids and source->counts. ERR_CORRUPT: the catalog
- * does not know an id. */
-MUST_CHECK enum err merge_plan_runs(const struct merge_plan *plan, struct merge_source *source);
+/** Read at least the current section's runs of the series `id_min` to `id_max` into source->ids,
+ * source->counts and source->part. ERR_CORRUPT: the catalog does not know an id. */
+MUST_CHECK enum err merge_plan_runs(const struct merge_plan *plan, struct merge_source *source,
+                                    uint32_t id_min, uint32_t id_max);
 /** Whether the source may have rows of the slice, whose ids are from id_min to id_max. */
 bool merge_plan_has(const struct snapshot_source *source, const struct merge_slice *slice,
                     uint32_t id_min, uint32_t id_max);

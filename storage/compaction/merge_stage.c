@@ -38,9 +38,6 @@ struct loaded {
     struct scratch room;  /* Of the pieces: up to one for each row, as a run may be cut by time. */
     struct piece *pieces; /* Borrowed from `room`. */
     uint32_t piece_count;
-    /* The runs, and their rows, outside of which the section has nothing of the slice. Rows in
-     * random order put a part of every block into every slice: only that part is decoded. */
-    uint32_t first_run, end_run, first_row, end_row;
 };
 
 /* ---- Making stages ------------------------------------------------------------------------- */
@@ -191,10 +188,10 @@ static void find_pieces(const struct merge_slice *slice, const struct merge_stag
     const struct section *section = &source->reader.section;
     bool whole = section->time_min_ns >= slice->from_ns && section->time_max_ns <= slice->to_ns &&
                  !source->has_deleted;
-    uint32_t row = loaded->first_row;
+    uint32_t row = loaded->source.part.first_row;
 
     loaded->piece_count = 0;
-    for (uint32_t run = loaded->first_run; run < loaded->end_run; run++) {
+    for (uint32_t run = loaded->source.part.first_run; run < loaded->source.part.end_run; run++) {
         uint32_t *cursor = &stages->cursor[source->ids[run]];
         uint32_t end = row + source->counts[run];
 
@@ -237,8 +234,9 @@ static enum err read_column(struct merge_stage *stage, struct loaded *loaded, ui
     uint64_t *values = (uint64_t *)loaded->values.bytes + (size_t)loaded->column_count * rows;
     uint8_t *present = (uint8_t *)loaded->present.bytes + (size_t)loaded->column_count * rows;
     const char *text = NULL;
-    enum err err = section_read_some_values(&loaded->source.reader, field, loaded->first_row,
-                                            loaded->end_row, present, values, &text);
+    enum err err =
+        section_read_some_values(&loaded->source.reader, field, loaded->source.part.first_row,
+                                 loaded->source.part.end_row, present, values, &text);
 
     if (err == ERR_OK && text != NULL)
         err = copy_text(&stage->texts[at], loaded, present, values, text);
@@ -297,6 +295,7 @@ static void put_new_rows(const struct merge_stage *stage, const struct loaded *l
                          const uint32_t *at, uint64_t bits)
 {
     const int64_t *times_ns = loaded->source.times_ns;
+    const uint64_t *values = loaded->columns[0].values;
     uint32_t columns = loaded->column_count, words = stage->words;
 
     for (uint32_t i = 0; i < loaded->piece_count; i++) {
@@ -307,7 +306,8 @@ static void put_new_rows(const struct merge_stage *stage, const struct loaded *l
         for (uint32_t from = piece.from; from < piece.from + piece.count; from++, row += words) {
             row[0] = (uint64_t)times_ns[from];
             row[1] = bits;
-            for (uint32_t c = 0; c < columns; c++)
+            row[at[0]] = values[from];
+            for (uint32_t c = 1; c < columns; c++)
                 row[at[c]] = loaded->columns[c].values[from];
         }
     }
@@ -322,7 +322,7 @@ static void put_values(const struct merge_stage *stage, const struct loaded *loa
 
     for (uint32_t c = 0; c < loaded->column_count; c++)
         at[c] = segment_row_at(stage->table->field_count, loaded->columns[c].field);
-    if (first && row_bits == 1) {
+    if (first && row_bits == 1 && loaded->column_count > 0) {
         put_new_rows(stage, loaded, at, bits_count > 0 ? bits[0].bits : 0);
         return;
     }
@@ -392,7 +392,8 @@ static enum err copy_fields(struct merge_stage *stage, struct loaded *loaded)
         }
         hint = at + 1;
     }
-    put_columns(stage, loaded, first);
+    if (first || loaded->column_count > 0)
+        put_columns(stage, loaded, first);
     return ERR_OK;
 }
 
@@ -404,18 +405,15 @@ static bool is_wanted(const struct merge_stages *stages, const uint32_t ids[2], 
 /* Leave out the runs at both ends that are not of the slice. False: none is left. */
 static bool narrow(const struct merge_stages *stages, const uint32_t ids[2], struct loaded *loaded)
 {
-    const struct merge_source *source = &loaded->source;
-    uint32_t first = 0, end = source->reader.section.runs;
-    uint32_t first_row = 0, end_row = source->reader.section.rows;
+    struct merge_source *source = &loaded->source;
+    uint32_t first = source->part.first_run, end = source->part.end_run;
+    uint32_t first_row = source->part.first_row, end_row = source->part.end_row;
 
     while (first < end && !is_wanted(stages, ids, source->ids[first]))
         first_row += source->counts[first++];
     while (first < end && !is_wanted(stages, ids, source->ids[end - 1]))
         end_row -= source->counts[--end];
-    loaded->first_run = first;
-    loaded->end_run = end;
-    loaded->first_row = first_row;
-    loaded->end_row = end_row;
+    source->part = (struct block_part){first, end, first_row, end_row};
     return first < end;
 }
 
@@ -424,16 +422,17 @@ static enum err copy_section(const struct merge_plan *plan, const struct merge_s
                              const uint32_t ids[2])
 {
     struct merge_stage *stage;
-    enum err err = merge_plan_runs(plan, &loaded->source);
+    enum err err = merge_plan_runs(plan, &loaded->source, ids[0], ids[1]);
 
     if (err != ERR_OK || !narrow(stages, ids, loaded))
         return err;
-    err = merge_hidden_times_of(plan, &loaded->source, loaded->first_run, loaded->end_run);
+    err = merge_hidden_times_of(plan, &loaded->source, loaded->source.part.first_run,
+                                loaded->source.part.end_run);
     if (err == ERR_OK)
         err = loaded_reserve(loaded);
     if (err != ERR_OK)
         return err;
-    stage = merge_stage_of(stages, plan, loaded->source.ids[0]);
+    stage = merge_stage_of(stages, plan, loaded->source.ids[loaded->source.part.first_run]);
     find_pieces(slice, stages, loaded);
     return copy_fields(stage, loaded);
 }

@@ -1,5 +1,6 @@
 #include "storage/segment/segment_pack.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +11,7 @@
 #include "storage/codec/column_int.h"
 #include "storage/codec/column_string.h"
 #include "storage/codec/column_time.h"
+#include "storage/codec/simd.h"
 #include "storage/segment/segment_format.h"
 #include "storage/segment/segment_row.h"
 
@@ -255,6 +257,22 @@ enum err segment_pack_rows(struct segment_pack *pack, uint32_t id, const uint64_
 
 /* ---- Packing a chunk ----------------------------------------------------------------------- */
 
+static void find_extremes(enum field_type type, const uint64_t *values, uint32_t count,
+                          struct segment_stats *stats)
+{
+    if (type == FIELD_FLOAT) {
+        struct simd_float_totals totals;
+
+        simd_kernels()->reduce_floats(values, count, &totals);
+        stats->min = (uint64_t)simd_float_order((uint64_t)totals.min);
+        stats->max = (uint64_t)simd_float_order((uint64_t)totals.max);
+        if (!isnan(totals.sum)) /* The kernel takes a NaN for an extreme. */
+            return;
+    }
+    stats->min = aggregate_cell_extreme(QUERY_MIN, type, values, count);
+    stats->max = aggregate_cell_extreme(QUERY_MAX, type, values, count);
+}
+
 struct segment_stats segment_pack_stats(enum field_type type, const uint64_t *values,
                                         uint32_t count)
 {
@@ -263,8 +281,7 @@ struct segment_stats segment_pack_stats(enum field_type type, const uint64_t *va
 
     if (type == FIELD_STRING || count == 0)
         return stats;
-    stats.min = aggregate_cell_extreme(QUERY_MIN, type, values, count);
-    stats.max = aggregate_cell_extreme(QUERY_MAX, type, values, count);
+    find_extremes(type, values, count, &stats);
     stats.first = values[0];
     stats.last = values[count - 1];
     if (type == FIELD_FLOAT) {

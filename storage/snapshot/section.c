@@ -1,6 +1,5 @@
 #include "storage/snapshot/section.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 #include "storage/base/check.h"
@@ -137,19 +136,9 @@ enum err section_stats(struct section_reader *reader, uint32_t field,
 
 enum err section_read_runs(struct section_reader *reader, uint32_t *ids, uint32_t *counts)
 {
-    const struct block_view view = reader->view; /* A copy, which no store to `ids` can change. */
-    uint32_t places = view.header.known + view.header.fresh, runs = reader->section.runs;
-    enum err err;
+    struct block_part all;
 
-    if (reader->block == NULL)
-        return segment_cursor_runs(&reader->cursor, reader->at, ids, counts);
-    err = block_read_runs(reader->block, reader->at, ids, counts);
-    for (uint32_t run = 0; err == ERR_OK && run < runs; run++) {
-        if (ids[run] >= places)
-            return err_set(ERR_CORRUPT, "run %" PRIu32 " has place %" PRIu32, run, ids[run]);
-        ids[run] = block_view_id(&view, ids[run]);
-    }
-    return err;
+    return section_read_some_runs(reader, 0, UINT32_MAX, ids, counts, &all);
 }
 
 enum err section_read_times(struct section_reader *reader, int64_t *times_ns)
@@ -177,6 +166,15 @@ enum err section_read_field(struct section_reader *reader, uint32_t field, uint8
 }
 
 /* ---- A part of a block --------------------------------------------------------------------- */
+
+enum err section_read_some_runs(struct section_reader *reader, uint32_t id_min, uint32_t id_max,
+                                uint32_t *ids, uint32_t *counts, struct block_part *ret_part)
+{
+    if (reader->block != NULL)
+        return block_read_series(reader->block, reader->at, id_min, id_max, ids, counts, ret_part);
+    *ret_part = (struct block_part){0, reader->section.runs, 0, reader->section.rows};
+    return segment_cursor_runs(&reader->cursor, reader->at, ids, counts);
+}
 
 enum err section_read_some_times(struct section_reader *reader, uint32_t first, uint32_t end,
                                  int64_t *times_ns)

@@ -90,4 +90,9 @@ MUST_CHECK enum err section_read_field(struct section_reader *reader, uint32_t f
                                        uint8_t *present, uint64_t *values,
                                        const char **ret_strings);
 
+/** At least the runs of the series `id_min` to `id_max`: block_read_series(). */
+MUST_CHECK enum err section_read_some_runs(struct section_reader *reader, uint32_t id_min,
+                                           uint32_t id_max, uint32_t *ids, uint32_t *counts,
+                                           struct block_part *ret_part);
+
 #endif

@@ -56,6 +56,7 @@ static void read_section(struct block *block, uint32_t at)
     int64_t *times = take(section->rows * sizeof *times);
     uint8_t *present = take(section->rows);
     uint64_t *values = take(section->rows * sizeof *values);
+    struct block_part part;
     uint64_t rows = 0;
 
     if (block_read_runs(block, at, runs, runs + section->runs) == ERR_OK) {
@@ -63,6 +64,9 @@ static void read_section(struct block *block, uint32_t at)
             rows += runs[section->runs + run];
         CHECK(rows == section->rows);
     }
+    if (block_read_series(block, at, section->runs / 2, section->rows, runs, runs + section->runs,
+                          &part) == ERR_OK)
+        CHECK(part.first_row <= part.end_row && part.end_row <= rows);
     if (block_read_times(block, at, times) == ERR_OK)
         CHECK(rows == section->rows);
     if (block_read_some_times(block, at, section->runs / 2, section->runs, times) == ERR_OK)

@@ -304,7 +304,42 @@ static void check_some_runs(struct block *block, uint32_t at, const struct model
     free(values);
 }
 
-static void check_runs(struct block *block, uint32_t at, const struct model_row *rows)
+/* For ranges between the ids of two runs, the part has all runs in the range. */
+static void check_series(const struct block_view *view, struct block *block, uint32_t at,
+                         const uint32_t *places, const uint32_t *counts)
+{
+    uint32_t runs = block_section(block, at)->runs, wrong = 0;
+    uint32_t *ids = malloc(2 * (size_t)runs * sizeof *ids);
+
+    cr_assert_not_null(ids);
+    for (uint32_t pair = 0; pair < 16; pair++) {
+        uint32_t min = block_view_id(view, places[(runs - 1) * (pair / 4) / 3]) + pair % 2;
+        uint32_t max = block_view_id(view, places[(runs - 1) * (pair % 4) / 3]);
+        struct block_part part;
+
+        if (min > max)
+            continue;
+        memset(ids, 0xee, 2 * (size_t)runs * sizeof *ids);
+        cr_assert_eq(block_read_series(block, at, min, max, ids, ids + runs, &part), ERR_OK);
+        for (uint32_t run = 0, row = 0; run < runs; row += counts[run++]) {
+            uint32_t id = block_view_id(view, places[run]);
+            bool wanted = id >= min && id <= max;
+
+            wrong += run == part.first_run && row != part.first_row;
+            wrong += run + 1 == part.end_run && row + counts[run] != part.end_row;
+            if (run < part.first_run || run >= part.end_run)
+                wrong += wanted;
+            else
+                wrong += ids[run] != id || ids[runs + run] != counts[run] ||
+                         (!wanted && view->header.fresh == 0);
+        }
+    }
+    cr_assert_eq(wrong, 0);
+    free(ids);
+}
+
+static void check_runs(const struct block_view *view, struct block *block, uint32_t at,
+                       const struct model_row *rows)
 {
     const struct block_section *section = block_section(block, at);
     uint32_t *places = malloc(section->runs * sizeof *places);
@@ -321,6 +356,7 @@ static void check_runs(struct block *block, uint32_t at, const struct model_row 
             cr_assert_eq(times[row], rows[row].time_ns);
         }
     cr_assert_eq(row, section->rows);
+    check_series(view, block, at, places, counts);
     check_some_runs(block, at, rows, counts, times);
     free(places);
     free(counts);
@@ -387,7 +423,7 @@ static void check_block(const struct buf *buf, size_t headroom)
         const struct block_section *section = block_section(block, at);
         uint32_t fields = 0;
 
-        check_runs(block, at, &model.rows[row]);
+        check_runs(&view, block, at, &model.rows[row]);
         for (uint32_t i = 0; i < section->rows; i++)
             fields |= model.rows[row + i].has;
         cr_assert_eq(section->fields, (uint32_t)__builtin_popcount(fields),
