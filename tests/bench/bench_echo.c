@@ -2,11 +2,19 @@
  * The floor for messages: takes the same frames as a node on a port of 127.0.0.1, and answers at
  * once by ranges, without looking at a row. One thread; it runs until it is ended.
  *
- *     bench.echo PORT
+ *     bench.echo PORT [DIRECTORY]
  *     millrace-loadgen --protocol messages --target 127.0.0.1:PORT
+ *
+ * With a directory it keeps a site's promise in the cheapest way. For all that came in one turn it
+ * tells two followers over TCP, all three write and sync one page, and the answers leave when this
+ * thread and one follower are done. There are no shards, so nothing is forwarded.
  */
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdalign.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,11 +25,18 @@
 #include "client/wire/frame.h"
 #include "storage/base/bytes.h"
 
-enum { IN_MAX = 1 << 17, EVENTS_MAX = 256 };
+enum { IN_MAX = 1 << 17, EVENTS_MAX = 256, FOLLOWERS = 2, PAGE = 4096, PAGES = 4096 };
 
 struct client {
     int fd;
     struct bytes rest; /* The beginning of a frame. */
+    uint64_t first;    /* The rows that are not answered yet. */
+    uint32_t count;
+};
+
+struct copy {
+    int file, link;
+    uint64_t writes;
 };
 
 static void answer(int fd, uint16_t type, uint64_t first, uint32_t count)
@@ -36,6 +51,13 @@ static void answer(int fd, uint16_t type, uint64_t first, uint32_t count)
     (void)send(fd, out, sizeof header + size, MSG_NOSIGNAL); /* The next read finds an error. */
 }
 
+static void answer_rows(struct client *client)
+{
+    if (client->count > 0)
+        answer(client->fd, FRAME_ROW_OK, client->first, client->count);
+    client->count = 0;
+}
+
 /* False: the connection has ended, or a frame does not fit. Rows have consecutive numbers. */
 static bool take(struct client *client)
 {
@@ -43,8 +65,6 @@ static bool take(struct client *client)
     size_t size = client->rest.size, at = 0;
     ssize_t got = read(client->fd, in + size, IN_MAX - size);
     struct frame_header header;
-    uint32_t count = 0;
-    uint64_t first = 0;
 
     if (got <= 0)
         return false;
@@ -57,11 +77,9 @@ static bool take(struct client *client)
         if (header.type != FRAME_ROW)
             answer(client->fd, header.type == FRAME_HELLO ? FRAME_HELLO_OK : FRAME_USE_OK,
                    header.request, 0);
-        else if (count++ == 0)
-            first = header.request;
+        else if (client->count++ == 0)
+            client->first = header.request;
     }
-    if (count > 0)
-        answer(client->fd, FRAME_ROW_OK, first, count);
     bytes_clear(&client->rest);
     if (at < size)
         bytes_put(&client->rest, in + at, size - at);
@@ -76,6 +94,91 @@ static void must(bool good, const char *what)
     }
 }
 
+static int listen_on(uint16_t port, struct sockaddr_in *ret_address)
+{
+    int listener = socket(AF_INET, SOCK_STREAM, 0), on = 1;
+    socklen_t size = sizeof *ret_address;
+
+    must(listener >= 0, "socket");
+    *ret_address = (struct sockaddr_in){
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    (void)setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    (void)setsockopt(listener, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* Clients inherit it. */
+    must(bind(listener, (struct sockaddr *)ret_address, size) == 0, "bind");
+    must(listen(listener, SOMAXCONN) == 0, "listen");
+    must(getsockname(listener, (struct sockaddr *)ret_address, &size) == 0, "getsockname");
+    return listener;
+}
+
+/* ---- Copies -------------------------------------------------------------------------------- */
+
+static struct copy copies[FOLLOWERS + 1]; /* The last one is the leader's. */
+static struct pollfd links[FOLLOWERS];    /* The leader's ends. A byte stands for a turn. */
+
+static void write_page(struct copy *copy, bool sync)
+{
+    static alignas(PAGE) const char page[PAGE] = {1};
+
+    must(pwrite(copy->file, page, PAGE, (off_t)(copy->writes++ % PAGES * PAGE)) == PAGE, "write");
+    must(!sync || fdatasync(copy->file) == 0, "sync");
+}
+
+static void *follow(void *arg)
+{
+    struct copy *copy = arg;
+    char turns[PAGE];
+    ssize_t count;
+
+    while ((count = read(copy->link, turns, sizeof turns)) > 0) {
+        write_page(copy, true);
+        must(write(copy->link, turns, (size_t)count) == count, "answer");
+    }
+    return NULL;
+}
+
+static void open_copies(const char *directory)
+{
+    struct sockaddr_in address;
+    int listener = listen_on(0, &address), on = 1;
+    pthread_t thread;
+
+    for (int i = 0; i <= FOLLOWERS; i++) {
+        copies[i].file = open(directory, O_TMPFILE | O_WRONLY | O_DIRECT, 0600);
+        must(copies[i].file >= 0, directory);
+        for (int page = 1; page <= PAGES; page++)
+            write_page(&copies[i], page == PAGES);
+    }
+    for (int i = 0; i < FOLLOWERS; i++) {
+        int link = socket(AF_INET, SOCK_STREAM, 0);
+
+        must(link >= 0 && connect(link, (struct sockaddr *)&address, sizeof address) == 0, "link");
+        (void)setsockopt(link, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+        links[i] = (struct pollfd){.fd = link, .events = POLLIN};
+        copies[i].link = accept(listener, NULL, NULL);
+        must(pthread_create(&thread, NULL, follow, &copies[i]) == 0, "thread");
+    }
+    (void)close(listener);
+}
+
+static void commit(void)
+{
+    static ssize_t behind[FOLLOWERS];
+    char turns[PAGE];
+
+    for (int i = 0; i < FOLLOWERS; i++) {
+        must(write(links[i].fd, "", 1) == 1, "send");
+        behind[i]++;
+    }
+    write_page(&copies[FOLLOWERS], true);
+    while (behind[0] > 0 && behind[1] > 0) {
+        must(poll(links, FOLLOWERS, -1) > 0, "poll");
+        for (int i = 0; i < FOLLOWERS; i++)
+            behind[i] -= links[i].revents != 0 ? read(links[i].fd, turns, sizeof turns) : 0;
+    }
+}
+
+/* ---- The loop ------------------------------------------------------------------------------ */
+
 static void admit(int epoll, int listener)
 {
     struct client *client = calloc(1, sizeof *client);
@@ -88,23 +191,23 @@ static void admit(int epoll, int listener)
 
 int main(int argc, char **argv)
 {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct sockaddr_in address;
     struct epoll_event events[EVENTS_MAX] = {{.events = EPOLLIN}};
-    int epoll = epoll_create1(0), listener = socket(AF_INET, SOCK_STREAM, 0), on = 1;
-    unsigned long port = argc == 2 ? strtoul(argv[1], NULL, 10) : 0;
+    struct client *waiting[EVENTS_MAX];
+    int epoll = epoll_create1(0), listener;
+    bool synced = argc == 3;
+    unsigned long port = argc == 2 || synced ? strtoul(argv[1], NULL, 10) : 0;
 
     if (port == 0 || port > UINT16_MAX) {
-        fputs("usage: bench.echo PORT\n", stderr);
+        fputs("usage: bench.echo PORT [DIRECTORY]\n", stderr);
         return 2;
     }
-    address.sin_port = htons((uint16_t)port);
-    (void)setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    (void)setsockopt(listener, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* Clients inherit it. */
-    must(bind(listener, (struct sockaddr *)&address, sizeof address) == 0, "bind");
-    must(listen(listener, SOMAXCONN) == 0, "listen");
+    if (synced)
+        open_copies(argv[2]);
+    listener = listen_on((uint16_t)port, &address);
     must(epoll_ctl(epoll, EPOLL_CTL_ADD, listener, events) == 0, "epoll");
     for (;;) {
-        int count = epoll_wait(epoll, events, EVENTS_MAX, -1);
+        int count = epoll_wait(epoll, events, EVENTS_MAX, -1), waiting_count = 0;
 
         for (int i = 0; i < count; i++) {
             struct client *client = events[i].data.ptr;
@@ -115,7 +218,15 @@ int main(int argc, char **argv)
                 (void)close(client->fd);
                 bytes_fini(&client->rest);
                 free(client);
+            } else if (synced) {
+                waiting[waiting_count++] = client;
+            } else {
+                answer_rows(client);
             }
         }
+        if (waiting_count > 0)
+            commit();
+        for (int i = 0; i < waiting_count; i++)
+            answer_rows(waiting[i]);
     }
 }

@@ -12,6 +12,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import urllib.parse
 import urllib.request
@@ -88,7 +89,7 @@ class Server:
 
     def load(self, flags: str) -> Summary:
         """The generator's summary, and as "memory_mib" the sum of the most that each process has held."""
-        file = self.directory / "summary.json"
+        file = self.directory / f"summary{threading.get_ident()}.json"
         done = subprocess.run([str(self.programs / "millrace-loadgen"), *self.address(), *flags.split(), "--quiet",
                                "--json", str(file)], capture_output=True, text=True, check=False)
         if done.returncode != 0:
@@ -123,6 +124,14 @@ class Echo(Server):
 
     def start(self) -> None:
         self.spawn(self.programs / "bench.echo", self.port)
+        self.wait_for(lambda: socket.create_connection(("127.0.0.1", self.port)).close())
+
+
+class SyncedEcho(Server):
+    name = "synced echo"
+
+    def start(self) -> None:
+        self.spawn(self.programs / "bench.echo", self.port, self.directory)
         self.wait_for(lambda: socket.create_connection(("127.0.0.1", self.port)).close())
 
 
