@@ -68,6 +68,7 @@ struct native_server {
     struct native_conn *due;   /* Those with answers to send. A turn does not look at the others. */
     struct native_run *runs;   /* Messages that are not answered. */
     uint64_t access_changes;   /* The worker's, when the seats were last looked at. */
+    uint64_t walk_ms;          /* When native_tick() looks at all connections again. */
     uint32_t handles;          /* Number of listeners and connections that are not freed yet. */
     void (*closed)(struct worker *worker);
 };

@@ -489,15 +489,29 @@ enum err native_new(struct worker *worker, struct native_server **ret_server)
     return ERR_OK;
 }
 
+/* A look at a connection misses the cache, and the limits that it keeps are seconds. So many
+ * connections are looked at less often, unless rights have changed. */
+static void walk_conns(struct native_server *server, uint64_t now_ms)
+{
+    enum { CONNS_A_MS = 16 };
+    uint32_t count = 0;
+
+    if (now_ms < server->walk_ms && server->access_changes == server->worker->access_changes)
+        return;
+    native_access_tick(server, now_ms);
+    for (struct native_conn *conn = server->conns; conn != NULL; conn = conn->next, count++)
+        frame_conn_tick(&conn->frames, now_ms);
+    count /= CONNS_A_MS;
+    server->walk_ms = now_ms + (count < ACCESS_CROWDED_MS ? count : ACCESS_CROWDED_MS);
+}
+
 void native_tick(struct native_server *server, uint64_t now_ms)
 {
     if (server->clients.accept_later && server->clients.listener.open)
         accept_one(&server->clients);
     if (server->admin.accept_later && server->admin.listener.open)
         accept_one(&server->admin);
-    native_access_tick(server, now_ms);
-    for (struct native_conn *conn = server->conns; conn != NULL; conn = conn->next)
-        frame_conn_tick(&conn->frames, now_ms);
+    walk_conns(server, now_ms);
 }
 
 void native_stop_listening(struct native_server *server)
