@@ -16,7 +16,7 @@
 #   fleet        all playbooks, on two sites
 #   debian       the packages in fresh trees of Debian 12 and 13; those for arm64, emulated
 #   cross        the codec on arm64, armhf and riscv64, emulated
-#   clients      agents and libraries of InfluxDB from Debian write to a site
+#   clients      Debian's clients of InfluxDB, its Prometheus and Chromium use a site
 #
 #   ./check.sh              the first list; logs are in build/check/
 #   ./check.sh unit style   only these
@@ -176,7 +176,11 @@ if wanted cross --cross; then
 fi
 
 if wanted clients && build release programs; then
-    run clients env MILLRACE_BIN="$PWD/build/release/bin" tests/clients/run.py
+    export MILLRACE_BIN="$PWD/build/release/bin"
+    run clients tests/clients/run.py
+    run clients-sessions tests/clients/sessions.py
+    run clients-page tests/clients/page.py
+    run clients-prometheus tests/clients/prometheus.py --seconds 60
 fi
 
 python3 tests/support/summary.py "$logs"

@@ -86,8 +86,8 @@ fi
 cat "$dir/load.txt"
 
 step "CPU use while the telemetry was collected"
-"$bin/millrace" query --table cpu --field usage_user,usage_system --where cpu=cpu-total \
-    --from -5m --agg mean --every 200ms --format plot
+"$bin/millrace" query --format plot "SELECT mean(usage_user) AS \"user\", mean(usage_system) AS system
+    FROM cpu WHERE cpu = 'cpu-total' AND time > now() - 5m GROUP BY time(200ms) fill(none)"
 
 step "The cluster"
 "$bin/millrace" status
@@ -105,12 +105,12 @@ SUMMARY
 if [ "$keep" = yes ]; then
     cat <<NEXT
 
-The cluster runs on. Try
+The cluster runs on. Open http://127.0.0.1:$((port + 1))/ in a browser, or try
 
     export MILLRACE_NODE=$MILLRACE_NODE MILLRACE_CONFIG=
     $bin/millrace query --table mem --last
     curl -i 'http://127.0.0.1:$((port + 1))/write?precision=s' --data-binary 'room,place=hall temp=21.5'
-    $bin/millrace query --table room --format csv
+    $bin/millrace query 'SELECT * FROM room' --format csv
     $bin/millrace local down --dir $dir        stops it; its data stays in $dir
 NEXT
 else
