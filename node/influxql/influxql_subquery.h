@@ -3,7 +3,7 @@
  *
  *     inner SELECT --writes its answer--> held_rows <--asks-- outer SELECT
  *
- * The name of a series is its table, its tags stay tags, and all columns are fields. An inner SELECT
+ * The name of a series is its table, its tags stay tags, and columns are fields. An inner SELECT
  * keeps within the times of the outer one, and has its order and the tags that it groups by; also
  * its zone and windows, unless it has its own.
  *

@@ -1,7 +1,7 @@
 /*
  * held_rows.h - rows in a job's memory that answer asks as a site would: the result of a subquery.
  *
- * They are packed into blocks, and read by the scans of a shard. So conditions, aggregates and order
+ * They are packed into blocks, and read by a shard's scans. So conditions, aggregates and order
  * are the same as for stored rows. But no row replaces another one: rows with equal tags and times
  * differ in one more tag, HELD_ROWS_TAG, which the asker passes over.
  *
