@@ -31,7 +31,7 @@ static bool is_blank(char c)
 
 static bool is_in_line(char c)
 {
-    return c != '\n';
+    return c != '\n' && c != '\r';
 }
 
 static bool continues_character(char c)
