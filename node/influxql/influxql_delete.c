@@ -24,6 +24,7 @@ struct deletion {
     struct job job;
     struct influxql_where where;
     struct influxql_from from; /* Sorted by database. */
+    struct job_table *named;   /* Owned: the tables of `from` for DROP MEASUREMENT. */
     struct influxql_choice choice;
     enum waits waits;
     uint32_t first, end; /* The current tables in `from`. */
@@ -56,12 +57,48 @@ static int by_database(const void *left, const void *right)
     return strcmp((*a)->database, (*b)->database);
 }
 
+static bool belongs_to(const struct job_database *database, const char *name)
+{
+    struct slice own = {name, strlen(name)}, policy = influxql_site_policy(database, own);
+    struct slice autogen = {INFLUXQL_AUTOGEN, strlen(INFLUXQL_AUTOGEN)};
+
+    return slice_equal(database->info.name, own) ||
+           (database->is_policy && policy.size > 0 && !slice_equal(policy, autogen));
+}
+
+/* Take the table whether the schema lists it or not. A drop that failed after it had freed the
+ * types may have left rows, which would clash with those of the next type. */
+static enum err name_everywhere(struct deletion *deletion, const struct influxql_job *with)
+{
+    const char *name = with->statement->clauses.sources->table->text;
+    const struct influxql_site *site = with->site;
+    struct job_memory *memory = &with->env->memory;
+    struct influxql_from *from = &deletion->from;
+
+    if (name[0] == '\0' || strlen(name) > NAME_SIZE_MAX)
+        return ERR_OK;
+    influxql_from_fini(from, with->env);
+    from->tables = job_memory_take(memory, site->count, sizeof(void *), "the tables");
+    deletion->named = job_memory_take(memory, site->count, sizeof *deletion->named, "the tables");
+    if (from->tables == NULL || deletion->named == NULL)
+        return memory->refused;
+    for (uint32_t i = 0; i < site->count; i++) {
+        deletion->named[i] =
+            (struct job_table){.database = site->databases[i].info.name.data, .name = name};
+        if (belongs_to(&site->databases[i], with->statement->database))
+            from->tables[from->count++] = &deletion->named[i];
+    }
+    return ERR_OK;
+}
+
 static enum err prepare(struct deletion *deletion, const struct influxql_job *with)
 {
     const struct influxql_clauses *clauses = &with->statement->clauses;
     struct influxql_from *from = &deletion->from;
     enum err err = influxql_from_find(with, clauses->sources, from);
 
+    if (err == ERR_OK && with->statement->kind == INFLUXQL_DROP_MEASUREMENT)
+        err = name_everywhere(deletion, with);
     if (err != ERR_OK)
         return err;
     if (with->statement->kind == INFLUXQL_DROP_SERIES && has_time(clauses->where, false))
@@ -238,6 +275,7 @@ static void release(struct job *job, struct job_env *env)
     job_ask_clear(env, &deletion->ask);
     influxql_choice_clear(&deletion->choice);
     influxql_from_fini(&deletion->from, env);
+    job_memory_free(&env->memory, deletion->named);
     bytes_fini(&deletion->tombstone);
     job_memory_refund(&env->memory, deletion->charged);
     job_memory_free(&env->memory, deletion);
