@@ -249,6 +249,7 @@ void store_close(struct store *store)
     database_map_fini(&store->databases);
     bytes_fini(&store->cutoffs);
     store_retired_fini(store);
+    free(store->retiring.ids);
     bytes_fini(&store->tombstones);
     head_fini(&store->head);
     last_cache_fini(&store->last);

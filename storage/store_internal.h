@@ -33,6 +33,13 @@ struct store_retired {
     uint32_t databases, total;
 };
 
+/** The search for the series that a delete retires: store_retired.h. */
+struct store_retiring {
+    uint64_t index; /* Of the delete in the log. */
+    uint8_t *ids;   /* Owned: a bit for each series that it has chosen. */
+    uint32_t next;  /* The first id that was not looked at. */
+};
+
 struct store {
     struct store_options options; /* Its `dir` is the next member. */
     char *dir;                    /* Owned. */
@@ -55,6 +62,7 @@ struct store {
     uint64_t refused_database;      /* What store_refused_database() returns. */
     struct bytes tombstones;        /* Deletes that hide rows in segments: tombstone.h. */
     struct store_retired retired;
+    struct store_retiring retiring;
 
     uint64_t applied_index; /* The last log index that was applied. */
     uint64_t sealed_index;  /* Everything up to this log index is in `segments`. */
@@ -106,7 +114,7 @@ MUST_CHECK enum err store_retired_load(struct store *store, struct buf *ids);
 void store_retired_fini(struct store *store);
 /** Retire all series of a database. Takes a look at each series of the shard. ERR_NO_MEMORY. */
 MUST_CHECK enum err store_retire(struct store *store, struct slice database);
-/** The same for the series that a checked tombstone retires, if it does. */
+/** The same for the series that a checked tombstone retires, if it does. Also ERR_CORRUPT. */
 MUST_CHECK enum err store_retire_deleted(struct store *store, struct slice bytes);
 /** The series of this block count again. ERR_NO_MEMORY. */
 MUST_CHECK enum err store_revive(struct store *store, const struct block_view *view);

@@ -1,11 +1,15 @@
 /*
  * store_retired.c - series that were dropped (snapshot/retired.h), as the log decides them.
  */
+#include "storage/store_retired.h"
+
 #include <stdlib.h>
 #include <string.h>
 
-#include "storage/base/check.h"
-#include "storage/block/tombstone.h"
+#include "storage/base/clk.h"
+#include "storage/block/entry.h"
+#include "storage/block/seal_order.h"
+#include "storage/catalog/catalog_choose.h"
 #include "storage/store_internal.h"
 
 static uint32_t database_of(const struct store *store, uint32_t id)
@@ -82,48 +86,105 @@ enum err store_retire(struct store *store, struct slice database)
     return count(store);
 }
 
-static enum err retire_chosen(struct store *store, const struct catalog_view *view,
-                              const struct tombstone *tombstone, const bool *tables)
+static bool retires(struct slice bytes, struct tombstone *tombstone)
 {
-    char room[CATALOG_KEY_ROOM];
-    bool some = false;
+    return bytes.size > 0 && tombstone_get(bytes.data, bytes.size, tombstone) == ERR_OK &&
+           tombstone_is_wide(tombstone) && tombstone_has_all_times(tombstone);
+}
 
-    for (uint32_t id = 0; id < view->count; id++) {
-        enum err err;
+static void note(void *ctx, uint32_t first, uint64_t mask)
+{
+    uint8_t *ids = ctx;
 
-        if (!tables[catalog_table(store->catalog, id)] || retired_has(store->retired.ids, id))
-            continue;
-        if (!tombstone_is_whole(tombstone) &&
-            !tombstone_matches(tombstone, catalog_view_key(view, id, room)))
-            continue;
-        err = own(&store->retired, view->count / 8 + 1);
-        if (err != ERR_OK)
-            return err;
-        store->retired.ids->bytes[id / 8] |= (uint8_t)(1u << id % 8);
-        some = true;
+    for (; mask != 0; mask &= mask - 1) {
+        uint32_t id = first + (uint32_t)__builtin_ctzll(mask);
+
+        ids[id / 8] |= (uint8_t)(1u << id % 8);
     }
-    return some ? count(store) : ERR_OK;
+}
+
+/* No entry is applied between two calls for one delete, so the series stay the same. */
+static enum err search(struct store *store, const struct tombstone *tombstone, uint64_t *left_ns)
+{
+    struct store_retiring *retiring = &store->retiring;
+    uint32_t series = catalog_count(store->catalog);
+    enum err err = ERR_OK;
+
+    if (retiring->ids == NULL || retiring->index != store->applied_index + 1) {
+        free(retiring->ids);
+        *retiring = (struct store_retiring){store->applied_index + 1, calloc(series / 8 + 1, 1), 0};
+    }
+    if (retiring->ids == NULL)
+        return err_set(ERR_NO_MEMORY, "a delete among %u series", series);
+    while (err == ERR_OK && retiring->next<series && * left_ns> 0) {
+        struct catalog_view view = catalog_view(store->catalog);
+        uint64_t start_ns = clk_now_ns(), took_ns;
+
+        err = catalog_choose(&view, tombstone, *left_ns, note, retiring->ids, &retiring->next);
+        catalog_view_fini(&view);
+        took_ns = clk_now_ns() - start_ns;
+        *left_ns -= took_ns < *left_ns ? took_ns : *left_ns;
+    }
+    return err == ERR_OK && retiring->next < series ? ERR_TIMEOUT : err;
+}
+
+enum err store_retired_prepare(struct store *store, const struct buf *entry, uint64_t *left_ns)
+{
+    struct tombstone tombstone;
+    struct seal_order order;
+
+    if (entry == NULL || entry->size < sizeof(struct entry_header) ||
+        entry->bytes[offsetof(struct entry_header, kind)] != ENTRY_SEAL)
+        return ERR_OK;
+    if (*left_ns == 0)
+        return ERR_TIMEOUT; /* Even reading the order takes time. */
+    if (seal_order_read(entry, &order) != ERR_OK || !retires(order.tombstone, &tombstone))
+        return ERR_OK;
+    return search(store, &tombstone, left_ns);
+}
+
+/* Retire the series that have a bit in `ids`. They are all of that database. */
+static enum err retire_chosen(struct store *store, const uint8_t *ids, struct slice database)
+{
+    struct store_retired *retired = &store->retired;
+    uint32_t size = catalog_count(store->catalog) / 8 + 1, more = 0, *counts;
+    uint32_t old_size = retired->ids == NULL ? 0 : retired->ids->size;
+    enum err err;
+
+    for (uint32_t i = 0; i < size; i++)
+        if (ids[i] != 0)
+            more += (uint32_t)__builtin_popcount(ids[i] &
+                                                 ~(i < old_size ? retired->ids->bytes[i] : 0u));
+    if (more == 0)
+        return ERR_OK;
+    counts = realloc(retired->counts, store->databases.count * sizeof *counts);
+    if (counts == NULL)
+        return err_set(ERR_NO_MEMORY, "retired series of %u databases", store->databases.count);
+    retired->counts = counts;
+    while (retired->databases < store->databases.count)
+        counts[retired->databases++] = 0;
+    err = own(retired, size);
+    if (err != ERR_OK)
+        return err;
+    for (uint32_t i = 0; i < size; i++)
+        retired->ids->bytes[i] |= ids[i];
+    counts[database_map_find(&store->databases, database)] += more;
+    retired->total += more;
+    return ERR_OK;
 }
 
 enum err store_retire_deleted(struct store *store, struct slice bytes)
 {
     struct tombstone tombstone;
-    struct catalog_view view;
-    bool *tables;
-    enum err err = tombstone_get(bytes.data, bytes.size, &tombstone);
+    enum err err;
 
-    CHECK(err == ERR_OK);
-    if (!tombstone_is_wide(&tombstone) || !tombstone_has_all_times(&tombstone))
+    if (!retires(bytes, &tombstone))
         return ERR_OK;
-    tables = calloc((size_t)catalog_tables(store->catalog) + 1, sizeof *tables);
-    if (tables == NULL)
-        return err_set(ERR_NO_MEMORY, "the tables of a delete");
-    view = catalog_view(store->catalog);
-    for (uint32_t i = 0; i < view.tables; i++)
-        tables[i] = tombstone_has_table(&tombstone, catalog_view_table_key(&view, i));
-    err = retire_chosen(store, &view, &tombstone, tables);
-    catalog_view_fini(&view);
-    free(tables);
+    err = search(store, &tombstone, &(uint64_t){UINT64_MAX});
+    if (err == ERR_OK)
+        err = retire_chosen(store, store->retiring.ids, database_map_name(tombstone.table_key));
+    free(store->retiring.ids);
+    store->retiring.ids = NULL;
     return err;
 }
 

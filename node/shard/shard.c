@@ -518,7 +518,9 @@ enum err shard_apply(struct shard *shard, uint64_t index, struct buf *payload)
         return ERR_BUSY; /* seal_finished() tries again. */
     if (!shard_memory_take_turn(shard))
         return ERR_BUSY; /* The tick tries again. */
-    err = store_apply(shard->store, index, payload, &outcome, &job);
+    err = shard_prepare_delete(shard, payload);
+    if (err == ERR_OK)
+        err = store_apply(shard->store, index, payload, &outcome, &job);
     if (err != ERR_OK)
         return err;
     atomic_store_explicit(&shard->worker->node->series[shard->number - 1],

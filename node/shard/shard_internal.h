@@ -36,7 +36,8 @@ uint64_t shard_seal_bytes(const struct node *node);
 
 /** The group's callbacks, with the shard as their context. */
 struct group_io shard_group_io(struct shard *shard);
-/** Apply a committed entry. ERR_BUSY: not now; group_poke() follows when it can go on. */
+/** Apply a committed entry. ERR_BUSY: not now; group_poke() follows when it can go on.
+ * ERR_TIMEOUT: in the next turn. */
 MUST_CHECK enum err shard_apply(struct shard *shard, uint64_t index, struct buf *payload);
 void shard_leader_changed(struct shard *shard, bool leading);
 
@@ -90,6 +91,8 @@ bool shard_looks_for_drops(struct shard *shard, uint64_t now_ms);
 /** The leader may take rows of this table. ERR_NOT_FOUND: its database was dropped; ERR_BUSY: rows
  * that it had before a drop are still to be erased here. */
 MUST_CHECK enum err shard_check_database(const struct shard *shard, struct slice table_key);
+/** store_retired_prepare(), in the time that the worker has left for it in this turn. */
+MUST_CHECK enum err shard_prepare_delete(struct shard *shard, const struct buf *entry);
 /** Answer the deletes up to that log index: ERR_OK says that they are applied. */
 void shard_end_deletes(struct shard *shard, uint64_t index, enum err err);
 /** Tell all workers from which time on rows are taken: what an applied seal says of that, or (NULL)

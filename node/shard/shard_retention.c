@@ -14,8 +14,10 @@
 #include "storage/block/tombstone.h"
 #include "storage/catalog/database_map.h"
 #include "storage/store_proof.h"
+#include "storage/store_retired.h"
 
 enum { LOOK_MS = 1000, RETRY_BUSY_MS = 50 };
+enum { PREPARE_NS = 4 * 1000 * 1000 }; /* For the deletes of all shards in one turn of a worker. */
 
 static struct slice name_of(const struct schema_database *database)
 {
@@ -276,6 +278,17 @@ void shard_end_deletes(struct shard *shard, uint64_t index, enum err err)
 }
 
 /* ---- Every replica ------------------------------------------------------------------------- */
+
+enum err shard_prepare_delete(struct shard *shard, const struct buf *entry)
+{
+    static _Thread_local uint64_t turn, left_ns = PREPARE_NS;
+
+    if (turn != shard->worker->turns) {
+        turn = shard->worker->turns;
+        left_ns = PREPARE_NS;
+    }
+    return store_retired_prepare(shard->store, entry, &left_ns);
+}
 
 static void teach(struct shard *shard, struct slice name)
 {

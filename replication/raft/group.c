@@ -454,7 +454,8 @@ static void apply_committed(struct group *group)
         payload = slot->type == GROUP_COMMAND ? slot->payload : NULL;
         size = slot->size; /* A proposal from inside of the call may move the slot. */
         err = group->io.apply(group->io.ctx, group, index, slot->term, payload);
-        if (err == ERR_BUSY)
+        group->apply_more = err == ERR_TIMEOUT;
+        if (err == ERR_BUSY || err == ERR_TIMEOUT)
             break;
         if (err != ERR_OK) {
             group_fail(group, err_detail());

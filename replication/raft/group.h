@@ -65,7 +65,7 @@ struct group_io {
     /* Whether messages of this group to that peer, urgent ones aside, wait in the link. */
     bool (*send_queued)(void *ctx, struct group *group, uint64_t to);
     /* The next entry, committed and durable here. payload NULL: a barrier or a configuration.
-     * ERR_BUSY: the group tries again after group_poke(). Any other error stops the group. */
+     * ERR_BUSY: again after group_poke(); ERR_TIMEOUT: in the next turn. Others stop the group. */
     enum err (*apply)(void *ctx, struct group *group, uint64_t index, uint64_t term,
                       struct buf *payload);
     /* Leadership is lost, or gained: then the new term's first entry is proposed already. */

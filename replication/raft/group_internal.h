@@ -83,7 +83,7 @@ struct group {
     bool dead;       /* io.fatal was called. Nothing happens any more. */
     bool stepping;   /* Inside raft_step() and the handling of its update. */
     bool applying;   /* Inside io.apply or between two calls of it. */
-    bool apply_more; /* Too many entries for one turn: group_tick() is due at once. */
+    bool apply_more; /* Too much work for one turn: group_tick() is due at once. */
 
     /* The group's time in ms. It never goes back. */
     uint64_t clock_ms;

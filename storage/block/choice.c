@@ -8,10 +8,8 @@
 static int compare(const void *left, const void *right)
 {
     const struct slice *a = left, *b = right;
-    size_t common = a->size < b->size ? a->size : b->size;
-    int order = common == 0 ? 0 : memcmp(a->data, b->data, common);
 
-    return order != 0 ? order : (a->size > b->size) - (a->size < b->size);
+    return slice_compare(*a, *b);
 }
 
 uint32_t choice_set_sort(struct slice *texts, uint32_t count)
@@ -119,19 +117,13 @@ void choice_end(size_t begun, struct bytes *out)
         memcpy(out->data + begun - sizeof size, &size, sizeof size);
 }
 
-struct part {
-    uint8_t kind;
-    struct slice tag, set;  /* Of CHOICE_IN and CHOICE_NOT_IN. */
-    struct reader operands; /* Of the others. */
-};
-
-static struct part next_part(struct reader *reader)
+struct choice_part choice_next(struct reader *reader)
 {
-    struct part part = {.kind = reader_u8(reader)};
+    struct choice_part part = {.kind = reader_u8(reader)};
     uint32_t size = reader_u32(reader);
     const uint8_t *rest = reader_take(reader, size);
 
-    part.operands = reader_on(rest, reader->bad ? 0 : size);
+    part.operands = reader->bad ? *reader : reader_on(rest, size);
     if (part.kind <= CHOICE_NOT_IN) {
         part.tag.data = reader_string(&part.operands, NAME_SIZE_MAX, &part.tag.size);
         part.set = (struct slice){(const char *)part.operands.at, reader_left(&part.operands)};
@@ -141,7 +133,7 @@ static struct part next_part(struct reader *reader)
 
 static bool next_is_valid(struct reader *reader, unsigned depth)
 {
-    struct part part = next_part(reader);
+    struct choice_part part = choice_next(reader);
 
     if (reader->bad || part.kind < CHOICE_IN || part.kind > CHOICE_ANY || depth > CHOICE_DEPTH_MAX)
         return false;
@@ -171,7 +163,7 @@ struct slice choice_tag(const struct key_parts *series, struct slice name)
 
 static bool next_has(struct reader *reader, const struct key_parts *series)
 {
-    struct part part = next_part(reader);
+    struct choice_part part = choice_next(reader);
     bool all = part.kind == CHOICE_ALL;
 
     if (part.kind <= CHOICE_NOT_IN) {

@@ -37,6 +37,15 @@ void choice_end(size_t begun, struct bytes *out);
 bool choice_is_valid(struct slice choice);
 bool choice_has(struct slice choice, const struct key_parts *series);
 
+struct choice_part {
+    uint8_t kind;
+    struct slice tag, set;  /* Of CHOICE_IN and CHOICE_NOT_IN. */
+    struct reader operands; /* Of the others. */
+};
+
+/** Read a choice, or the next of its operands. The result borrows from the bytes. */
+struct choice_part choice_next(struct reader *reader);
+
 /** The value of a series' tag, borrowed; "" if it has none. */
 struct slice choice_tag(const struct key_parts *series, struct slice name);
 

@@ -30,16 +30,19 @@ bool merge_hidden_some(const struct merge_plan *plan, const struct merge_source 
 static enum err mark(const struct merge_plan *plan, struct merge_source *source,
                      const struct tombstone *tombstone)
 {
-    char room[CATALOG_KEY_ROOM];
+    const struct section *section = &source->reader.section;
     uint32_t row = source->part.first_row;
 
+    if (catalog_deleted_spares(plan->deleted, tombstone, section->series_min, section->series_max))
+        return ERR_OK;
     for (uint32_t run = source->part.first_run; run < source->part.end_run; run++) {
-        uint32_t id = source->ids[run], end = row + source->counts[run];
-        struct slice key = catalog_view_key(plan->series, id, room);
+        uint32_t end = row + source->counts[run];
+        bool has = false;
+        enum err err = catalog_deleted_has(plan->deleted, tombstone, source->ids[run], &has);
 
-        if (key.size == 0)
-            return err_set(ERR_CORRUPT, "series %u has no key", id);
-        if (!tombstone_matches(tombstone, key))
+        if (err != ERR_OK)
+            return err;
+        if (!has)
             row = end;
         for (; row < end; row++)
             source->deleted[row] |= source->times_ns[row] >= tombstone->first_ns &&

@@ -372,8 +372,11 @@ enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *
         err = err_set(ERR_NO_MEMORY, "counting the rows of %u series", series->count);
     } else {
         memset(plan->table_at, 0xff, series->tables * sizeof *plan->table_at);
-        err = count_sources(plan);
+        err = catalog_deleted_new(series, filter->tombstones, filter->tombstone_count,
+                                  &plan->deleted);
     }
+    if (err == ERR_OK)
+        err = count_sources(plan);
     free(plan->marks);
     plan->marks = NULL;
     if (err == ERR_OK)
@@ -393,6 +396,7 @@ void merge_plan_fini(struct merge_plan *plan)
         free(table->fields);
         free(table);
     }
+    catalog_deleted_free(plan->deleted);
     free(plan->tables);
     free(plan->rows);
     free(plan->order);

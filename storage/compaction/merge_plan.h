@@ -6,7 +6,7 @@
 #ifndef STORAGE_COMPACTION_MERGE_PLAN_H
 #define STORAGE_COMPACTION_MERGE_PLAN_H
 
-#include "storage/catalog/catalog.h"
+#include "storage/catalog/catalog_deleted.h"
 #include "storage/compaction/merge.h"
 #include "storage/snapshot/section.h"
 
@@ -38,10 +38,11 @@ struct merge_plan {
     uint32_t source_count;
     const struct catalog_view *series; /* Borrowed. */
     struct merge_filter filter;
-    size_t memory;             /* Bytes for copied rows: merge.h. */
-    const atomic_bool *cancel; /* Borrowed: `cancel` in merge.h. */
-    uint32_t *rows;            /* Owned: by series id, how many rows it has. */
-    uint32_t *order;           /* Owned: ids with rows, in the order of (table number, id). */
+    struct catalog_deleted *deleted; /* Owned: of the filter's tombstones. */
+    size_t memory;                   /* Bytes for copied rows: merge.h. */
+    const atomic_bool *cancel;       /* Borrowed: `cancel` in merge.h. */
+    uint32_t *rows;                  /* Owned: by series id, how many rows it has. */
+    uint32_t *order;                 /* Owned: ids with rows, in the order of (table number, id). */
     uint32_t order_count;
     /* Owned, only while rows are counted: by series id, the `mark` of the table that the catalog
      * has confirmed; 0: none. In random order it would else be asked for every row. */

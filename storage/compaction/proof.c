@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "storage/catalog/catalog_deleted.h"
 #include "storage/segment/segment_cursor.h"
 #include "storage/segment/segment_damage.h"
 #include "storage/segment/segment_hold.h"
@@ -12,7 +13,8 @@ struct prover {
     const struct proof_job *job;
     struct tombstone *tombstones; /* Owned: all deletes of the job. */
     uint32_t tombstone_count;
-    const struct tombstone **some; /* Owned: deletes that may hide rows of the current group. */
+    struct catalog_deleted *deleted; /* Owned: their series. */
+    const struct tombstone **some;   /* Owned: deletes that may hide rows of the current group. */
     uint32_t some_count;
     struct segment_cursor cursor;
     uint32_t groups; /* How many groups were opened. */
@@ -44,14 +46,15 @@ static bool has_times(const struct tombstone *tombstone, int64_t first_ns, int64
 
 /* ---- One chunk ----------------------------------------------------------------------------- */
 
-static bool hides(const struct prover *prover, const struct segment_chunk *chunk,
-                  struct slice series_key)
+static enum err ask_series(const struct prover *prover, const struct segment_chunk *chunk,
+                           uint32_t id, bool *ret_hit)
 {
-    for (uint32_t i = 0; i < prover->some_count; i++)
-        if (has_times(prover->some[i], chunk->time_min_ns, chunk->time_max_ns) &&
-            tombstone_matches(prover->some[i], series_key))
-            return true;
-    return false;
+    enum err err = id < prover->job->series.count ? ERR_OK : ERR_CORRUPT;
+
+    for (uint32_t i = 0; i < prover->some_count && err == ERR_OK && !*ret_hit; i++)
+        if (has_times(prover->some[i], chunk->time_min_ns, chunk->time_max_ns))
+            err = catalog_deleted_has(prover->deleted, prover->some[i], id, ret_hit);
+    return err == ERR_CORRUPT ? corrupt(prover->cursor.segment, "series", id) : err;
 }
 
 static bool has_some_times(const struct prover *prover, const struct segment_chunk *chunk)
@@ -65,23 +68,13 @@ static bool has_some_times(const struct prover *prover, const struct segment_chu
 static enum err ask_chunk(struct prover *prover, uint32_t at, bool *ret_hit)
 {
     const struct segment_chunk *chunk = &prover->cursor.chunks[at];
-    const struct catalog_view *series = &prover->job->series;
-    char room[CATALOG_KEY_ROOM];
     enum err err;
 
     if (!has_some_times(prover, chunk))
         return ERR_OK;
     err = segment_cursor_runs(&prover->cursor, at, prover->ids, prover->counts);
-    for (uint32_t run = 0; run < chunk->runs && err == ERR_OK && !*ret_hit; run++) {
-        uint32_t id = prover->ids[run];
-        struct slice key = {NULL, 0};
-
-        if (id < series->count)
-            key = catalog_view_key(series, id, room);
-        if (key.size == 0)
-            return corrupt(prover->cursor.segment, "series", id);
-        *ret_hit = hides(prover, chunk, key);
-    }
+    for (uint32_t run = 0; run < chunk->runs && err == ERR_OK && !*ret_hit; run++)
+        err = ask_series(prover, chunk, prover->ids[run], ret_hit);
     return err;
 }
 
@@ -154,6 +147,9 @@ enum err proof_run(struct proof_job *job)
         err = tombstones_parse(&job->tombstones, job->upto, &prover->tombstones,
                                &prover->tombstone_count);
     }
+    if (err == ERR_OK)
+        err = catalog_deleted_new(&job->series, prover->tombstones, prover->tombstone_count,
+                                  &prover->deleted);
     if (err == ERR_OK) {
         prover->some = malloc(((size_t)prover->tombstone_count + 1) * sizeof *prover->some);
         if (prover->some == NULL)
@@ -163,6 +159,7 @@ enum err proof_run(struct proof_job *job)
         err = ask(prover, &job->items[i]);
     if (prover != NULL) {
         segment_cursor_fini(&prover->cursor);
+        catalog_deleted_free(prover->deleted);
         free(prover->tombstones);
         free(prover->some);
         free(prover);

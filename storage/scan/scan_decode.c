@@ -88,6 +88,7 @@ static enum err grow_rows(struct scan_decode *decode, uint32_t rows)
 
 void scan_decode_fini(struct scan_decode *decode)
 {
+    catalog_deleted_free(decode->deleted);
     free(decode->columns);
     free_rows(decode);
     block_arena_fini(&decode->arena);

@@ -26,6 +26,7 @@
 #include "storage/base/bytes.h"
 #include "storage/block/block_arena.h"
 #include "storage/block/key_map.h"
+#include "storage/catalog/catalog_deleted.h"
 #include "storage/scan/scan.h"
 #include "storage/scan/scan_match.h"
 #include "storage/snapshot/section.h"
@@ -76,6 +77,8 @@ struct scan_decode {
     struct block_arena arena; /* The memory of `names`. */
     struct key_map names;     /* Numbers of columns, by name. Not used if the query lists fields. */
     struct bytes name;        /* For building a key of `names`. */
+
+    struct catalog_deleted *deleted; /* Owned. NULL until a tombstone is met. */
 
     struct scan_region region;
 

@@ -26,12 +26,12 @@ static enum err cut(struct scan_decode *decode, const struct tombstone *tombston
         const int64_t *times_ns = decode->times_ns + run.start;
         uint32_t id = decode->match->ids[decode->region.lo + run.slot];
         uint32_t first = run.rows, after = run.rows;
-        char room[CATALOG_KEY_ROOM];
-        struct slice key = catalog_view_key(decode->snapshot->series, id, room);
+        bool has = false;
+        enum err err = catalog_deleted_has(decode->deleted, tombstone, id, &has);
 
-        if (key.size == 0)
-            return err_set(ERR_CORRUPT, "series %u has no key", id);
-        if (tombstone_matches(tombstone, key)) {
+        if (err != ERR_OK)
+            return err;
+        if (has) {
             first = scan_decode_find_time(times_ns, run.rows, tombstone->first_ns);
             if (tombstone->last_ns < INT64_MAX)
                 after = scan_decode_find_time(times_ns, run.rows, tombstone->last_ns + 1);
@@ -49,9 +49,15 @@ static enum err cut(struct scan_decode *decode, const struct tombstone *tombston
 static const struct tombstone *next(const struct scan_decode *decode, uint32_t *at)
 {
     const struct section *section = &decode->reader.section;
+    const struct tombstone *tombstone;
 
-    return snapshot_hides(decode->snapshot, decode->source, section->table_key,
-                          section->time_min_ns, section->time_max_ns, at);
+    do {
+        tombstone = snapshot_hides(decode->snapshot, decode->source, section->table_key,
+                                   section->time_min_ns, section->time_max_ns, at);
+    } while (tombstone != NULL && decode->deleted != NULL &&
+             catalog_deleted_spares(decode->deleted, tombstone, section->series_min,
+                                    section->series_max));
+    return tombstone;
 }
 
 bool scan_hidden_some(const struct scan_decode *decode)
@@ -63,6 +69,7 @@ bool scan_hidden_some(const struct scan_decode *decode)
 
 enum err scan_hidden_cut(struct scan_decode *decode)
 {
+    const struct snapshot *snapshot = decode->snapshot;
     const struct tombstone *tombstone;
     uint32_t at = 0;
 
@@ -71,6 +78,11 @@ enum err scan_hidden_cut(struct scan_decode *decode)
         enum err err = runs == NULL ? err_set(ERR_NO_MEMORY, "scan: no memory to leave rows out")
                                     : scan_decode_times(decode);
 
+        if (err == ERR_OK && decode->deleted == NULL)
+            err = catalog_deleted_new(snapshot->series, snapshot->tombstones,
+                                      snapshot->tombstone_count, &decode->deleted);
+        if (err == ERR_OK)
+            err = scan_check(decode->limits);
         if (err == ERR_OK)
             err = cut(decode, tombstone, runs);
         free(runs);

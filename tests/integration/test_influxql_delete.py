@@ -1,21 +1,24 @@
 """/query: deletes are done on all nodes when they are answered, and a dropped table takes other types.
 
-CYCLES makes the tests longer. influxql_cases_delete.py compares the conditions with InfluxDB.
+CYCLES makes the tests longer, SEED repeats one. influxql_cases_delete.py compares the conditions with InfluxDB.
 """
 import concurrent.futures
 import json
 import os
+import random
+import re
 import shutil
 import threading
 
 import pytest
 
-from cluster import Cluster, total, wait_until
+from cluster import Cluster, replica_files, total, wait_until
 from influxql_oracle import Case, send
 from influxql_topics import finalize, write
 from messages import STORED, ROW, Device
 
 CYCLES = int(os.environ.get("CYCLES", "1"))
+FORGET = 56  # The frame.
 
 
 @pytest.fixture(scope="module")
@@ -83,6 +86,81 @@ def test_each_delete_of_a_script_is_done_on_all_nodes(site):
         ask(site.nodes[i % 3], "c", f"DROP SERIES WHERE h = '{i}'")
         for node in site.nodes:
             assert len(ask(node, "c&consistency=any", "SHOW SERIES")) == count - i
+
+
+def condition(dice, depth):
+    """Its text, and whether it holds for a dictionary of tags."""
+    if depth > 0:
+        word, join = dice.choice([(" AND ", all), (" AND ", all), (" OR ", any)])
+        parts = [condition(dice, dice.randrange(depth)) for _ in range(dice.randint(2, 3))]
+        return f"({word.join(text for text, _ in parts)})", lambda tags: join(holds(tags) for _, holds in parts)
+    tag, negated = dice.choice([*"aabbc", "_name"]), dice.random() < 0.3
+    value, pattern = dice.choice(["", "m", "x", "xy", "ü"]), dice.choice(["x", "^x$", "^.$", "^$", "y|m", "^(ü|)$"])
+    if dice.random() < 0.5:
+        return f"{tag} {'!=' if negated else '='} '{value}'", lambda tags: (tags.get(tag, "") == value) != negated
+    return (f"{tag} {'!~' if negated else '=~'} /{pattern}/",
+            lambda tags: bool(re.search(pattern, tags.get(tag, ""))) != negated)
+
+
+def test_random_deletes_take_what_a_model_takes(site):
+    seed = int(os.environ.get("SEED", random.getrandbits(32)))
+    print(f"SEED={seed}")
+    dice = random.Random(seed)
+    rows: dict[tuple[str, int], int] = {}
+    listed: set[str] = set()
+    for turn in range(6 * CYCLES):
+        new = {}
+        for value in range(turn * 200, turn * 200 + 200):
+            tags = [f",{tag}={dice.choice(['x', 'y', 'xy', 'ü', f'x{turn}'])}" for tag in "abc" if dice.random() < 0.7]
+            new[dice.choice(["m", "mm", "x"]) + "".join(tags), dice.randrange(-2, 3)] = value
+        write(dice.choice(site.nodes).http, "f", [f"{key} v={value}i {at}" for (key, at), value in new.items()])
+        listed |= {key for key, _ in new}
+        source, tables = dice.choice([("", ["m", "mm", "x"]), ("FROM m", ["m"]), ("FROM /m/", ["m", "mm"])])
+        bound, times = dice.choice([("", range(-2, 3))] * 2 + [(" AND time < 0", [-2, -1]), (" AND 1 <= time", [1, 2])])
+        text, holds = condition(dice, dice.randrange(3))
+        q = f"{'DELETE' if bound else 'DROP SERIES'} {source} WHERE {text}{bound}"
+        if dice.random() < 0.1:
+            q, tables, bound, times, holds = "DROP MEASUREMENT m", ["m"], "", range(-2, 3), bool
+        ask(dice.choice(site.nodes), "f", q)
+        chosen = {key for key in listed
+                  if key.split(",")[0] in tables and holds(dict(tag.split("=") for tag in f"_name={key}".split(",")))}
+        rows = {(key, at): value for (key, at), value in (rows | new).items() if key not in chosen or at not in times}
+        if not bound:
+            listed -= chosen
+        node = dice.choice(site.nodes)
+        assert sorted(ask(node, "f", "SELECT v FROM /./")) == sorted(rows.values()), q
+        assert sum(ask(node, "f", "SELECT sum(v) FROM /./")) == sum(rows.values()), q
+        assert set(ask(node, "f", "SHOW SERIES")) == listed, q
+        if turn % 40 == 39:
+            node.kill()
+            node.start()
+            site.wait_ready()
+    if CYCLES > 1:
+        replica_files(site)
+
+
+def test_a_delete_that_takes_many_turns_of_a_worker_ends(site):
+    write(site.nodes[0].http, "g", [f"m,h={i} v={i}i 1" for i in range(2000)])
+    ask(site.nodes[1], "g", "DROP SERIES WHERE " + " OR ".join(f"(h = '{i * 20}' AND r = '')" for i in range(100)))
+    assert set(ask(site.nodes[2], "g", "SHOW SERIES")) == {f"m,h={i}" for i in range(2000) if i % 20}
+
+
+def test_a_comment_hides_no_condition_of_the_next_line(site):
+    node = site.nodes[0]
+    write(node.http, "h", ["m,h=x v=1i 1", "m,h=y v=2i 1"])
+    assert ask(node, "h", "DELETE FROM m -- one host\rWHERE h = 'x'; SELECT v FROM m") == [2]
+
+
+def test_a_drop_that_is_sent_again_ends_one_that_died_after_freeing_the_types(site):
+    node = site.nodes[0]
+    ask(node, "", "CREATE DATABASE i; CREATE RETENTION POLICY r ON i DURATION INF")
+    for database in ["i", "i/r", "i/own"]:
+        write(node.http, database, ["m v=0.5 1"])
+    with Device(node) as device:
+        for key in [b"\1i\1m", b"\3i/r\1m"]:
+            wait_until(lambda: device.ask(FORGET, key) == STORED, "the types are not freed")
+    ask(node, "i", "DROP MEASUREMENT m")
+    assert [own(site, node, name) for name in ["i", "i/r", "i/own"]] == [[], [], ["0.5"]]
 
 
 def test_a_drop_among_writers_of_two_types_leaves_one(site):

@@ -5,8 +5,10 @@
 
 #include <string.h>
 
+#include "storage/block/choice.h"
 #include "storage/compaction/seal.h"
 #include "storage/scan/scan.h"
+#include "storage/store_retired.h"
 #include "tests/support/replica.h"
 
 #define DAY_NS SEAL_WINDOW_DEFAULT_NS
@@ -446,4 +448,45 @@ Test(drops, a_forecast_does_not_have_the_present_dropped_for_its_bytes)
     cr_assert_eq(replica_seal(&replica), ERR_OK, "%s", err_detail());
     cr_assert_eq(store_cutoff_for(replica.store, 0, 1, DAY_NS + 5, &cutoff_ns), ERR_OK);
     cr_assert_eq(cutoff_ns, 1);
+}
+
+/* ---- Level 4 ------------------------------------------------------------------------------- */
+
+static struct buf *drop_of_cpu(void)
+{
+    struct tombstone tombstone = {
+        .table_key = {"\2db", 3}, .first_ns = INT64_MIN, .last_ns = INT64_MAX};
+    struct bytes tables = {0}, bytes = {0};
+    struct buf *entry;
+
+    choice_set_put(&(struct slice){"cpu", 3}, 1, &tables);
+    tombstone.tables = (struct slice){(char *)tables.data, tables.size};
+    tombstone_put(&tombstone, &bytes);
+    entry = seal_order_entry(0, 0,
+                             &(struct seal_content){.tombstone = {(char *)bytes.data, bytes.size}});
+    bytes_fini(&tables);
+    bytes_fini(&bytes);
+    return entry;
+}
+
+Test(drops, series_are_found_in_steps_and_retired_at_once)
+{
+    enum { SERIES = 200 };
+    struct buf *entry = drop_of_cpu();
+    enum store_outcome outcome;
+
+    replica.options.series_max = SERIES;
+    reopen();
+    write("mem", 1);
+    for (int i = 1; i < SERIES; i++)
+        put_of((char[]){(char)('a' + i / 16), (char)('a' + i % 16), '\0'}, 1);
+    cr_assert_eq(store_retired_prepare(replica.store, entry, &(uint64_t){1}), ERR_TIMEOUT);
+    cr_assert_eq(admit("new", 1), ERR_LIMIT);
+    expect(SERIES, SERIES - 1);
+    cr_assert_eq(replica_apply(&replica, entry, &outcome), ERR_OK);
+    cr_assert_eq(replica_apply(&replica, drop_of_cpu(), &outcome), ERR_OK); /* Counts none twice. */
+    expect(1, 0);
+    for (int i = 1; i < SERIES; i++)
+        put_of((char[]){(char)('A' + i / 16), (char)('a' + i % 16), '\0'}, 1);
+    cr_assert_eq(admit("new", 1), ERR_LIMIT);
 }

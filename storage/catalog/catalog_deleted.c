@@ -1,0 +1,182 @@
+#include "storage/catalog/catalog_deleted.h"
+
+#include <stdlib.h>
+
+#include "storage/catalog/catalog_choose.h"
+
+enum {
+    /* A search of so many series of a run, or for so many bytes of values, costs one key. */
+    SERIES_A_KEY = 128,
+    BYTES_A_KEY = 16,
+    STEP_NS = 20 * 1000 * 1000,
+    /* Keys that are read between two steps. So a caller comes to look at its limits. */
+    KEYS_A_STEP = 64,
+};
+
+/* Link 0 ends all lists. */
+struct link {
+    uint32_t tombstone;
+    uint32_t asked;  /* The tombstone that this list was last searched for. */
+    bool has;        /* The list has that one. */
+    uint16_t rest;   /* The list goes on there. */
+    uint16_t longer; /* The newest link whose rest this is; 0: none. */
+};
+
+struct progress {
+    uint64_t keys_left;      /* Keys to be read before the next step of the search. */
+    uint32_t known;          /* The lists are complete for the ids below this. */
+    uint32_t id_min, id_max; /* Of the series that were found. */
+};
+
+struct catalog_deleted {
+    const struct catalog_view *view;
+    const struct tombstone *tombstones;
+    uint16_t *lists;    /* Owned: by id, its first link. */
+    struct bytes links; /* Of struct link. */
+    uint32_t sought;    /* The tombstone of the current step. */
+    bool full;          /* A link could not be made. */
+    struct progress progress[];
+};
+
+enum err catalog_deleted_new(const struct catalog_view *view, const struct tombstone *tombstones,
+                             uint32_t count, struct catalog_deleted **ret_deleted)
+{
+    struct catalog_deleted *deleted = calloc(1, sizeof *deleted + count * sizeof(struct progress));
+    uint32_t part_count, keys = view->count;
+    const struct catalog_part *parts = catalog_view_parts(view, &part_count);
+
+    if (deleted == NULL)
+        return err_set(ERR_NO_MEMORY, "the series of %u deletes", count);
+    deleted->view = view;
+    deleted->tombstones = tombstones;
+    for (uint32_t i = 0; i + 1 < part_count; i++) {
+        uint32_t series = parts[i + 1].first - parts[i].first;
+
+        if (parts[i].run != NULL)
+            keys -= series - series / SERIES_A_KEY;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        deleted->progress[i] = (struct progress){
+            .keys_left = keys + tombstones[i].choice.size / BYTES_A_KEY, .id_min = UINT32_MAX};
+    *ret_deleted = deleted;
+    return ERR_OK;
+}
+
+void catalog_deleted_free(struct catalog_deleted *deleted)
+{
+    if (deleted == NULL)
+        return;
+    free(deleted->lists);
+    bytes_fini(&deleted->links);
+    free(deleted);
+}
+
+/* ---- Learning ------------------------------------------------------------------------------ */
+
+static struct link *link_at(const struct catalog_deleted *deleted, uint16_t at)
+{
+    return (struct link *)(void *)deleted->links.data + at;
+}
+
+/* The list with the sought tombstone in front; without room, the list itself. */
+static uint16_t lengthen(struct catalog_deleted *deleted, uint16_t list)
+{
+    struct link link = {deleted->sought, deleted->sought, true, list, 0};
+    uint16_t longer = link_at(deleted, list)->longer;
+    size_t count = deleted->links.size / sizeof link;
+
+    if (longer != 0 && link_at(deleted, longer)->tombstone == deleted->sought)
+        return longer;
+    if (count <= UINT16_MAX)
+        bytes_put(&deleted->links, &link, sizeof link);
+    deleted->full = count > UINT16_MAX || deleted->links.failed;
+    if (deleted->full)
+        return list;
+    link_at(deleted, list)->longer = (uint16_t)count;
+    return (uint16_t)count;
+}
+
+static void note(void *ctx, uint32_t first, uint64_t mask)
+{
+    struct catalog_deleted *deleted = ctx;
+    struct progress *progress = &deleted->progress[deleted->sought];
+
+    for (; mask != 0; mask &= mask - 1) {
+        uint32_t id = first + (uint32_t)__builtin_ctzll(mask);
+
+        deleted->lists[id] = lengthen(deleted, deleted->lists[id]);
+        progress->id_min = id < progress->id_min ? id : progress->id_min;
+        progress->id_max = id;
+    }
+}
+
+static enum err search(struct catalog_deleted *deleted, uint32_t at)
+{
+    uint32_t next = deleted->progress[at].known;
+    enum err err;
+
+    if (deleted->links.size == 0)
+        bytes_put(&deleted->links, &(struct link){0}, sizeof(struct link));
+    if (deleted->lists == NULL)
+        deleted->lists = calloc(deleted->view->count, sizeof *deleted->lists);
+    if (deleted->lists == NULL || deleted->links.failed)
+        return err_set(ERR_NO_MEMORY, "the deletes of %u series", deleted->view->count);
+    deleted->sought = at;
+    err = catalog_choose(deleted->view, &deleted->tombstones[at], STEP_NS, note, deleted, &next);
+    if (!deleted->full)
+        deleted->progress[at].known = next;
+    deleted->progress[at].keys_left = KEYS_A_STEP;
+    return err;
+}
+
+/* ---- Answers ------------------------------------------------------------------------------- */
+
+static enum err ask_key(struct catalog_deleted *deleted, uint32_t at, uint32_t id, bool *ret_has)
+{
+    char room[CATALOG_KEY_ROOM];
+    struct slice key = catalog_view_key(deleted->view, id, room);
+    enum err err = ERR_OK;
+
+    if (key.size == 0)
+        return err_set(ERR_CORRUPT, "series %u has no key", id);
+    if (!deleted->full && deleted->progress[at].keys_left-- == 0)
+        err = search(deleted, at);
+    if (err == ERR_OK)
+        *ret_has = tombstone_matches(&deleted->tombstones[at], key);
+    return err;
+}
+
+static bool is_listed(const struct catalog_deleted *deleted, uint32_t at, uint16_t list)
+{
+    struct link *first = link_at(deleted, list);
+
+    if (first->asked != at) {
+        while (list != 0 && link_at(deleted, list)->tombstone != at)
+            list = link_at(deleted, list)->rest;
+        first->asked = at;
+        first->has = list != 0;
+    }
+    return first->has;
+}
+
+enum err catalog_deleted_has(struct catalog_deleted *deleted, const struct tombstone *tombstone,
+                             uint32_t id, bool *ret_has)
+{
+    uint32_t at = (uint32_t)(tombstone - deleted->tombstones);
+
+    if (id < deleted->progress[at].known)
+        *ret_has = is_listed(deleted, at, deleted->lists[id]);
+    else if (tombstone->condition_count == 0 && tombstone->choice.size == 0)
+        *ret_has = true;
+    else
+        return ask_key(deleted, at, id, ret_has);
+    return ERR_OK;
+}
+
+bool catalog_deleted_spares(const struct catalog_deleted *deleted,
+                            const struct tombstone *tombstone, uint32_t id_min, uint32_t id_max)
+{
+    const struct progress *progress = &deleted->progress[tombstone - deleted->tombstones];
+
+    return id_max < progress->known && (id_max < progress->id_min || id_min > progress->id_max);
+}
