@@ -9,7 +9,6 @@
 #define WHAT "the list"
 
 enum {
-    ALL_TABLES_LEVEL = 4,
     FEW = 8,                      /* More tables are asked for with all others of their database. */
     BATCH_MAX = 32,               /* Sources that are asked at once, unless one group has more. */
     CONDITIONS_SIZE = 128 * 1024, /* Bytes that long conditions take for each source. */
@@ -389,7 +388,7 @@ static bool is_for_all(const struct influxql_list_plan *plan)
             strcmp(first[i].tag, first->tag) != 0)
             return false;
     }
-    return plan->count > FEW && plan->with->env->level >= ALL_TABLES_LEVEL &&
+    return plan->count > FEW &&
            (plan->kind == INFLUXQL_LIST_TAGS ||
             (plan->kind == INFLUXQL_LIST_VALUES && !influxql_where_has_time(plan->where)));
 }

@@ -23,6 +23,7 @@ struct labels {
     scan_batch_cb take;
     void *arg;
     struct scan_match match;
+    uint32_t *chains;         /* Owned: for the lists of all tables. NULL: none. */
     struct block_arena arena; /* The memory of `texts`. */
     struct key_map texts;     /* Labels or values, once each. */
     struct columns columns;   /* The batch that is being filled. */
@@ -285,7 +286,8 @@ static enum err put_all_series(struct labels *labels)
 
 static enum err put_matching(struct labels *labels)
 {
-    enum err err = scan_match_find(labels->view, labels->query, labels->limits, &labels->match);
+    enum err err = scan_match_find_chained(labels->view, labels->chains, labels->query,
+                                           labels->limits, &labels->match);
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < labels->match.count; i++)
@@ -396,6 +398,8 @@ enum err scan_labels(const struct snapshot *snapshot, const struct query *query,
 
     if (query->about == QUERY_VALUES && query->field_count != 1)
         return err_set(ERR_INVALID, "values of %u labels: name one", query->field_count);
+    if (labels.tells_table)
+        labels.chains = scan_match_chain(labels.view);
     if (query->about == QUERY_TABLES || labels.tells_table)
         err = put_tables(&labels);
     else
@@ -405,5 +409,6 @@ enum err scan_labels(const struct snapshot *snapshot, const struct query *query,
     columns_fini(&labels.columns);
     block_arena_fini(&labels.arena);
     scan_match_fini(&labels.match);
+    free(labels.chains);
     return err;
 }

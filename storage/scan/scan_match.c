@@ -17,6 +17,7 @@ enum { KEYS_A_CHECK = 16 };    /* Between looks at the clock: a pattern may be s
 struct finder {
     const struct catalog_view *view;
     const struct scan_limits *limits;
+    const uint32_t *chains; /* NULL: it has none. */
     struct label_match *conditions;
     struct scan_match match;
     uint32_t capacity;
@@ -163,15 +164,41 @@ static enum err satisfies(struct finder *finder, uint32_t id, bool *ret_holds)
     return err;
 }
 
+uint32_t *scan_match_chain(const struct catalog_view *view)
+{
+    uint32_t count = 0, end = view->count;
+    const struct catalog_part *parts = catalog_view_parts(view, &count);
+    uint32_t *chains = malloc(((size_t)view->count + view->tables + 1) * sizeof *chains), *firsts;
+
+    if (chains == NULL)
+        return NULL;
+    firsts = chains + view->count;
+    for (uint32_t table = 0; table < view->tables; table++)
+        firsts[table] = CATALOG_NONE;
+    for (; count-- > 0; end = parts[count].first) {
+        for (uint32_t id = end; parts[count].run == NULL && id-- > parts[count].first;) {
+            uint32_t table = catalog_view_table(view, id);
+
+            if (table < view->tables) {
+                chains[id] = firsts[table];
+                firsts[table] = id;
+            }
+        }
+    }
+    return chains;
+}
+
 static enum err find_in_keys(struct finder *finder, uint32_t first, uint32_t end)
 {
+    const uint32_t *chains = finder->chains;
+    uint32_t id = chains != NULL ? chains[finder->view->count + finder->match.table] : first;
     uint32_t tried = 0;
     enum err err = ERR_OK;
 
-    for (uint32_t id = first; id < end && err == ERR_OK; id++) {
+    for (; id < end && err == ERR_OK; id = chains != NULL ? chains[id] : id + 1) {
         bool holds = false;
 
-        if (catalog_view_table(finder->view, id) != finder->match.table)
+        if (id < first || catalog_view_table(finder->view, id) != finder->match.table)
             continue;
         if (++tried % KEYS_A_CHECK == 0)
             err = scan_check(finder->limits);
@@ -292,13 +319,22 @@ static enum err keep_passing(struct finder *finder, struct slice program)
 enum err scan_match_find(const struct catalog_view *view, const struct query *query,
                          const struct scan_limits *limits, struct scan_match *ret_match)
 {
-    struct finder finder = {.view = view, .limits = limits, .match = {.table = CATALOG_NONE}};
+    return scan_match_find_chained(view, NULL, query, limits, ret_match);
+}
+
+enum err scan_match_find_chained(const struct catalog_view *view, const uint32_t *chains,
+                                 const struct query *query, const struct scan_limits *limits,
+                                 struct scan_match *ret_match)
+{
+    struct finder finder = {
+        .view = view, .chains = chains, .limits = limits, .match = {.table = CATALOG_NONE}};
     enum err err = scan_check(limits);
 
     if (err == ERR_OK && query == NULL)
         err = take_all(&finder);
     else if (err == ERR_OK && scan_match_table(view, query, &finder.match.table))
-        err = is_narrow(query) ? find_page(&finder, &query->page) : find(&finder, query);
+        err = chains == NULL && is_narrow(query) ? find_page(&finder, &query->page)
+                                                 : find(&finder, query);
     if (err == ERR_OK && query != NULL && query->page.on)
         keep_page(&finder.match, &query->page);
     if (err == ERR_OK && query != NULL && query->filter.size > 0)

@@ -31,6 +31,20 @@ MUST_CHECK enum err scan_match_find(const struct catalog_view *view, const struc
                                     const struct scan_limits *limits, struct scan_match *ret_match);
 void scan_match_fini(struct scan_match *match);
 
+/**
+ * Chain the series that are in no run by their tables, so that a search in each of many tables
+ * does not look at all of them again.
+ *
+ * Returns  For the caller to free: for each id the next of its table, then for each table the
+ *          first; CATALOG_NONE ends a chain. NULL: there is no memory.
+ */
+uint32_t *scan_match_chain(const struct catalog_view *view);
+/** As scan_match_find(), with such chains or NULL. */
+MUST_CHECK enum err scan_match_find_chained(const struct catalog_view *view, const uint32_t *chains,
+                                            const struct query *query,
+                                            const struct scan_limits *limits,
+                                            struct scan_match *ret_match);
+
 /** Find the number of the query's table. False: it is not in this shard. */
 bool scan_match_table(const struct catalog_view *view, const struct query *query,
                       uint32_t *ret_table);
