@@ -97,9 +97,11 @@ set(CPACK_DEBIAN_DAEMON_PACKAGE_CONTROL_EXTRA
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/postinst
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/prerm
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/postrm)
-set(CPACK_DEBIAN_DAEMON_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, openssl, tzdata, \
+set(CPACK_DEBIAN_DAEMON_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, openssl, \
 systemd | systemd-standalone-sysusers | systemd-sysusers, \
 systemd | systemd-standalone-tmpfiles | systemd-tmpfiles")
+# Not a dependency: a machine without a link has to be able to upgrade.
+set(CPACK_DEBIAN_DAEMON_PACKAGE_RECOMMENDS tzdata)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY >=)
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/triggers)
