@@ -329,15 +329,15 @@ uint32_t scan_decode_slot(const struct scan_decode *decode, uint32_t id)
     return wanted_slot(decode, id, &cursor);
 }
 
-/* Replace the ids of the section's runs by slots. Returns how many are in the region. */
-static uint32_t find_slots(struct scan_decode *decode)
+/* Replace the ids of the part's runs by slots. Returns how many are in the region. */
+static uint32_t find_slots(struct scan_decode *decode, struct block_part part)
 {
     const uint32_t *ids = decode->match->ids + decode->region.lo;
     uint32_t count = decode->region.hi - decode->region.lo, cursor = 0, found = 0;
     uint32_t first = ids[0], range = ids[count - 1] - first, *slots = decode->ids;
     bool all = decode->region.only == NULL;
 
-    for (uint32_t i = 0, next = 0, runs = decode->reader.section.runs; i < runs; i++) {
+    for (uint32_t i = part.first_run, next = 0; i < part.end_run; i++) {
         uint32_t id = slots[i], slot;
 
         if (id - first > range) /* Most series of a large block are not in a small region. */
@@ -389,13 +389,13 @@ enum err scan_decode_times(struct scan_decode *decode)
 }
 
 /* Read the times from the first run in the region to the last one. There is at least one. */
-static enum err read_wanted_times(struct scan_decode *decode)
+static enum err read_wanted_times(struct scan_decode *decode, struct block_part part)
 {
     uint32_t count = decode->region.hi - decode->region.lo;
-    uint32_t first = UINT32_MAX, end = 0, row = 0;
+    uint32_t first = UINT32_MAX, end = 0, row = part.first_row;
     enum err err;
 
-    for (uint32_t i = 0; i < decode->reader.section.runs; i++) {
+    for (uint32_t i = part.first_run; i < part.end_run; i++) {
         bool wanted = decode->ids[i] < count;
 
         if (wanted && first == UINT32_MAX) {
@@ -437,21 +437,25 @@ enum err scan_decode_runs(struct scan_decode *decode)
 {
     const struct section *section = &decode->reader.section;
     uint32_t count = decode->region.hi - decode->region.lo, found;
+    const uint32_t *ids = decode->match->ids + decode->region.lo;
+    struct block_part part;
     enum err err;
 
     if (section->runs == 1 && scan_decode_is_whole(decode)) {
         take_one_run(decode);
         return ERR_OK;
     }
-    err = section_read_runs(&decode->reader, decode->ids, decode->counts);
-    found = err == ERR_OK ? find_slots(decode) : 0;
+    err = section_read_some_runs(&decode->reader, ids[0], ids[count - 1], decode->ids,
+                                 decode->counts, &part);
+    found = err == ERR_OK ? find_slots(decode, part) : 0;
     if (found == 0)
         return err;
     if (found == section->runs && is_in_time(decode) &&
         (section->is_sorted || found == section->rows))
         return take_all_runs(decode);
-    err = read_wanted_times(decode);
-    for (uint32_t i = 0, start = 0; i < section->runs && err == ERR_OK; i++) {
+    err = read_wanted_times(decode, part);
+    for (uint32_t i = part.first_run, start = part.first_row; i < part.end_run && err == ERR_OK;
+         i++) {
         if (decode->ids[i] < count)
             add_runs(decode, decode->ids[i], start, decode->counts[i]);
         start += decode->counts[i];
