@@ -1,0 +1,86 @@
+/* Reading the sources of a merge, for its plan and for its slices. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "storage/compaction/merge_plan.h"
+
+enum err merge_plan_open(const struct merge_plan *plan, const struct snapshot_source *from,
+                         struct merge_source *source)
+{
+    struct block_view view;
+    enum err err = ERR_OK;
+
+    /* The head may have lain in memory for long: check a block once more before it is written for
+     * good. Readers of segments check every frame. */
+    if (from->segment == NULL)
+        err = block_view_intact(from->entry->bytes + from->offset, from->size, true, &view);
+    source->reader.source = from;
+    if (err == ERR_OK)
+        err = section_open(&source->reader, from, plan->series);
+    return merge_plan_wrap(err, source);
+}
+
+enum err merge_plan_wrap(enum err err, const struct merge_source *source)
+{
+    if (err == ERR_OK || source->reader.source->segment != NULL)
+        return err; /* The detail names file and offset already. */
+    return err_wrap(err, "block of log index %" PRIu64, source->reader.source->index);
+}
+
+enum err merge_plan_go_on(const struct merge_plan *plan)
+{
+    if (plan->cancel != NULL && atomic_load_explicit(plan->cancel, memory_order_relaxed))
+        return err_set(ERR_CANCELED, "the node stops");
+    return ERR_OK;
+}
+
+static enum err grow_runs(struct merge_source *source, uint32_t runs)
+{
+    uint32_t *ids, *counts;
+
+    if (runs <= source->runs_max)
+        return ERR_OK;
+    ids = realloc(source->ids, runs * sizeof *ids);
+    if (ids != NULL)
+        source->ids = ids;
+    counts = realloc(source->counts, runs * sizeof *counts);
+    if (counts != NULL)
+        source->counts = counts;
+    if (ids == NULL || counts == NULL)
+        return err_set(ERR_NO_MEMORY, "%u runs", runs);
+    source->runs_max = runs;
+    return ERR_OK;
+}
+
+enum err merge_plan_runs(const struct merge_plan *plan, struct merge_source *source,
+                         uint32_t id_min, uint32_t id_max)
+{
+    struct block_part *part = &source->part;
+    enum err err = grow_runs(source, source->reader.section.runs);
+
+    if (err == ERR_OK)
+        err = section_read_some_runs(&source->reader, id_min, id_max, source->ids, source->counts,
+                                     part);
+    for (uint32_t run = part->first_run; run < part->end_run && err == ERR_OK; run++)
+        if (source->ids[run] >= plan->series->count)
+            return err_set(ERR_CORRUPT, "section %u, run %u: series %u of %u", source->reader.at,
+                           run, source->ids[run], plan->series->count);
+    return err;
+}
+
+void merge_plan_close(struct merge_source *source)
+{
+    section_fini(&source->reader);
+    free(source->ids);
+    free(source->counts);
+    free(source->times_ns);
+    free(source->deleted);
+    *source = (struct merge_source){0};
+}
+
+bool merge_plan_has(const struct snapshot_source *source, const struct merge_slice *slice,
+                    uint32_t id_min, uint32_t id_max)
+{
+    return source->rows > 0 && source->series_min <= id_max && source->series_max >= id_min &&
+           source->time_min_ns <= slice->to_ns && source->time_max_ns >= slice->from_ns;
+}
