@@ -3,7 +3,8 @@
 enum {
     /* Writes keep a node busy from so many points, and this part of a processor. */
     BUSY_POINTS_PER_S = 1000,
-    BUSY_PARTS = 8,
+    BUSY_PARTS = 12,
+    BUSY_TICKS = 10, /* A slow sync is not the end of it. */
     /* Workers and clients take about as much again for a query, and both stay below a tenth. */
     SHARE_PARTS = 20,
     SPARE_PARTS = 2, /* Writers that wait for the disk leave this part of a processor idle. */
@@ -15,8 +16,12 @@ void query_pace_pass(struct query_pace *pace, const struct query_pace_span *span
     int64_t spare_ns = span->idle_ns - span->wall_ns / SPARE_PARTS;
     int64_t gain_ns = (span->others_ns / SHARE_PARTS + (spare_ns > 0 ? spare_ns : 0)) / workers;
 
-    pace->busy = span->points_per_s >= BUSY_POINTS_PER_S &&
-                 span->others_ns >= span->wall_ns / BUSY_PARTS && span->idle_ns < span->wall_ns;
+    if (span->points_per_s < BUSY_POINTS_PER_S)
+        pace->busy_ticks = 0;
+    else if (span->others_ns >= span->wall_ns / BUSY_PARTS && span->idle_ns < span->wall_ns)
+        pace->busy_ticks = BUSY_TICKS;
+    else if (pace->busy_ticks > 0)
+        pace->busy_ticks--;
     if (pace->credit_ns < -DEBT_TICKS * gain_ns)
         pace->credit_ns = -DEBT_TICKS * gain_ns;
     pace->credit_ns += gain_ns;

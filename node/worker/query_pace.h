@@ -27,7 +27,7 @@ struct query_pace_span {
 /** Zeroed, it is valid. */
 struct query_pace {
     int64_t credit_ns;
-    bool busy; /* Writes kept the node busy, and no processor was free. */
+    uint32_t busy_ticks; /* How much longer the node counts as busy. */
 };
 
 /** A span has passed for one of so many workers. */
@@ -35,7 +35,7 @@ void query_pace_pass(struct query_pace *pace, const struct query_pace_span *span
 
 static inline bool query_pace_pauses(const struct query_pace *pace)
 {
-    return pace->busy && pace->credit_ns <= 0;
+    return pace->busy_ticks > 0 && pace->credit_ns <= 0;
 }
 
 #endif

@@ -30,6 +30,7 @@ PANELS = [panel for i in range(4) for panel in (
     f"SELECT max(load) {HOUR} GROUP BY time(1m), rack",
     f"SELECT last(load) {HOUR} GROUP BY host" if i % 2 else f"SELECT * {HOUR} ORDER BY time DESC LIMIT 100",
     f"SELECT mean(usage_user) FROM cpu WHERE hostname = 'host_{i}' AND time > now() - 5s GROUP BY time(1s)")]
+WARMUP_S = 2
 REFRESH_S = {"none": None, "each second": 1.0, "without pause": 0.0}
 
 
@@ -41,37 +42,50 @@ def fill(node: Any) -> None:
 
 
 def panel(port: int, q: str, refresh_s: float, stop: threading.Event) -> list[float]:
-    """The seconds that each answer took."""
-    times = []
+    """The seconds that each answer took, after the warm-up."""
+    times, warm = [], time.monotonic() + WARMUP_S
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
         while True:
             start = time.monotonic()
             connection.request("GET", "/query?db=default&epoch=ms&q=" + urllib.parse.quote(q))
             body = connection.getresponse().read()
             assert b'"error"' not in body and (b'"values"' in body or HOUR not in q), (q, body[-300:])
-            times.append(time.monotonic() - start)
-            if stop.wait(max(0.0, refresh_s - times[-1])):
+            end = time.monotonic()
+            if end > warm:
+                times.append(end - start)
+            if stop.wait(max(0.0, start + refresh_s - end)):
                 return times
+
+
+def cpu_ns(site: Any) -> tuple[int, int]:
+    """Of the threads for queries, and of all threads of the nodes."""
+    threads = [((task / "comm").read_text().strip(), int((task / "schedstat").read_text().split()[0]))
+               for node in site.nodes for task in pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()]
+    return sum(ns for name, ns in threads if name in ("scans", "queries")), sum(ns for _, ns in threads)
 
 
 def run(site: Any, seconds: int, rate: int, refresh_s: float | None) -> dict[str, float]:
     stop = threading.Event()
-    load = site.load("--workload", "tsbs", "--series", "4000", "--warmup", "1", "--duration", str(seconds),
+    load = site.load("--workload", "tsbs", "--series", "4000", "--warmup", str(WARMUP_S), "--duration", str(seconds),
                      "--rate", str(rate), "--batch", "1000" if rate else "10000", "--json", "-")
     with concurrent.futures.ThreadPoolExecutor(len(PANELS)) as pool:
         panels = [pool.submit(panel, site.nodes[i % 3].http, q, refresh_s, stop)
                   for i, q in enumerate(PANELS) if refresh_s is not None]
         try:
+            time.sleep(WARMUP_S)
+            before = cpu_ns(site)
             output, _ = load.communicate(timeout=seconds + 60)
+            queries, whole = (now - then for now, then in zip(cpu_ns(site), before))
         finally:
             stop.set()
             load.kill()
     assert load.returncode == 0, output
     result = json.loads(output[output.index("\n{"):])
     times = [taken for one in panels for taken in one.result()]
-    return {"mpoints_per_s": result["acknowledged_points_per_s"] / 1e6, "p50_ms": result["latency_us"]["p50"] / 1e3,
-            "p99_ms": result["latency_us"]["p99"] / 1e3, "panels_per_s": len(times) / (seconds + 1),
-            "panel_ms": statistics.mean(times or [0]) * 1000}
+    return {"mpoints_per_s": result["acknowledged_points_per_s"] / 1e6,
+            "p50_ms": result["latency_us"]["p50"] / 1e3,
+            "p99_ms": result["latency_us"]["p99"] / 1e3, "panels_per_s": len(times) / seconds,
+            "panel_ms": statistics.mean(times or [0]) * 1000, "cpu_percent": 100 * queries / whole}
 
 
 def measure(site: Any, rounds: int, seconds: int, rate: int) -> dict[str, dict[str, float]]:
@@ -93,7 +107,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("bin", help="directory with the programs")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=int, default=4)
+    parser.add_argument("--seconds", type=int, default=3)
     parser.add_argument("--rates", type=int, nargs="+", default=[0, 200000], help="rows/s; 0: full speed")
     parser.add_argument("--json", help="file for the figures")
     arguments = parser.parse_args()
@@ -101,8 +115,8 @@ def main() -> None:
     from cluster import Cluster  # pylint: disable=import-outside-toplevel  # Reads MILLRACE_BIN.
 
     result: dict[str, Any] = {"bench": "panels"}
-    print("| writers | panels | of the rate | M points/s | P50 ms | P99 ms | answers/s | ms an answer |")
-    print("|---" * 8 + "|")
+    print("| writers | panels | of the rate | M points/s | P50 ms | P99 ms | answers/s | ms an answer | % of CPU |")
+    print("|---" * 9 + "|")
     for rate in arguments.rates:
         with tempfile.TemporaryDirectory(prefix="millrace-panels.") as directory:
             with contextlib.closing(Cluster(directory, workers=1)) as site:

@@ -26,6 +26,8 @@ Test(query_pace, queries_give_way_only_to_writers_that_need_the_machine)
                 pace.credit_ns -= MS;
         }
         cr_assert_eq(got_ms / 100, cases[i].percent, "case %zu", i);
+        query_pace_pass(&pace, &(struct query_pace_span){100 * MS, 0, 0, 1000000}, 1);
+        cr_assert_eq(query_pace_pauses(&pace), cases[i].percent < 100, "a slow sync");
         pace.credit_ns = -30000 * MS; /* After a long scan. */
         for (int tick = 0; tick < 5; tick++)
             query_pace_pass(&pace, &cases[i].span, 1);
