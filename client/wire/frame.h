@@ -90,6 +90,8 @@ enum frame_type {
     FRAME_INFLUXQL_MORE = 66, /* for the next part; empty */
     FRAME_APPLIED = 70,       /* Peers: how far a replica is; u32: the group */
     FRAME_APPLIED_OK = 71,    /* u64: the applied index; u8, 1: seals wait there */
+    FRAME_ORDER = 72,         /* Peers: a ticket, u16: the type of an order, its payload */
+    FRAME_TICKET = 73,        /* u64 term, u64 number: send the order again with this */
 };
 
 struct frame_header {

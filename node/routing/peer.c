@@ -179,18 +179,44 @@ static void order_done(struct route *route)
         struct bytes bytes = order->request.answer;
 
         order->request.answer = (struct bytes){0};
-        send_bytes(route->origin, order->from, order->answer, order->number, &bytes, true);
+        send_bytes(route->origin, order->from,
+                   order->request.ticket.renewed ? FRAME_TICKET : order->answer, order->number,
+                   &bytes, true);
     }
     router_free_order(&order->request);
+}
+
+static enum err read_order(uint16_t type, const struct buf *payload, struct peer_order *order)
+{
+    struct reader reader = reader_on(payload->bytes, payload->size);
+    struct order_ticket *ticket = &order->request.ticket;
+    struct buf *inner;
+    enum err err;
+
+    if (type != FRAME_ORDER)
+        return router_read_order(type, payload, &order->request, &order->answer);
+    ticket->shown = true;
+    ticket->term = reader_u64(&reader);
+    ticket->number = reader_u64(&reader);
+    type = reader_u16(&reader);
+    if (reader.bad || (type != FRAME_DATABASE && type != FRAME_DELETE && type != FRAME_FORGET))
+        return err_set(ERR_INVALID, "ORDER holds no DATABASE, DELETE or FORGET");
+    inner = buf_new((uint32_t)reader_left(&reader));
+    if (inner == NULL)
+        return err_set(ERR_NO_MEMORY, "an order of another node");
+    inner->size = (uint32_t)reader_left(&reader);
+    memcpy(inner->bytes, reader.at, inner->size);
+    err = router_read_order(type, inner, &order->request, &order->answer);
+    buf_unref(inner);
+    return err;
 }
 
 static void serve_order(struct worker *worker, uint64_t from, const struct frame_header *header,
                         struct buf *payload)
 {
     struct peer_order *order = calloc(1, sizeof *order);
-    enum err err = order == NULL
-                       ? err_set(ERR_NO_MEMORY, "an order of another node")
-                       : router_read_order(header->type, payload, &order->request, &order->answer);
+    enum err err = order == NULL ? err_set(ERR_NO_MEMORY, "an order of another node")
+                                 : read_order(header->type, payload, order);
 
     if (err != ERR_OK) {
         refuse(worker, from, header->request, err);
@@ -374,6 +400,7 @@ bool peer_serve(struct worker *worker, uint64_t from, const struct frame_header 
     case FRAME_ACCESS:
     case FRAME_FORGET:
     case FRAME_APPLIED:
+    case FRAME_ORDER:
         serve_order(worker, from, header, payload);
         return true;
     case FRAME_STATUS:

@@ -10,6 +10,7 @@
 #include "node/shard/meta.h"
 #include "node/shard/shard.h"
 #include "node/shard/shard_applied.h"
+#include "node/shard/shard_ticket.h"
 #include "storage/base/buf.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
@@ -247,6 +248,9 @@ static void run_order(struct worker *worker, void *arg)
 {
     struct order_request *request = arg;
 
+    if (shard_ticket_is_needed(request) &&
+        !shard_ticket_admit(worker->groups[request->group], request))
+        return;
     if (request->frame == FRAME_APPLIED)
         shard_applied(worker->groups[request->group], request);
     else if (request->group == 0)
@@ -337,6 +341,21 @@ static enum err check_level(const struct worker *worker, uint64_t server, uint32
                    server, level, needed);
 }
 
+/* The payload of a FRAME_ORDER. NULL: no memory. */
+static struct buf *with_ticket(const struct order_request *request, uint64_t term, uint64_t number)
+{
+    struct bytes bytes = {0};
+    struct buf *payload;
+
+    bytes_put_u64(&bytes, term);
+    bytes_put_u64(&bytes, number);
+    bytes_put_u16(&bytes, request->frame);
+    bytes_put(&bytes, request->message.data, request->message.size);
+    payload = buf_from(&bytes);
+    bytes_fini(&bytes);
+    return payload;
+}
+
 void router_order(struct worker *worker, struct order_request *request)
 {
     bool exists = request->group < worker->node->groups;
@@ -357,6 +376,10 @@ void router_order(struct worker *worker, struct order_request *request)
         worker_call(worker, owner(worker, request->group), run_order, request);
     else if (check_level(worker, server, level_of_order(request->frame)) != ERR_OK)
         router_fail(worker, &request->route, ERR_VERSION, 0);
+    else if (shard_ticket_is_needed(request) &&
+             links_level(worker->links, server) >= level_of_frame(FRAME_ORDER))
+        ask_peer(worker, &request->route, server, FRAME_ORDER, with_ticket(request, 0, 0),
+                 EXPIRES_MS, true);
     else
         ask_peer(worker, &request->route, server, request->frame, buf_from(&request->message),
                  request->frame == FRAME_APPLIED ? AT_ONCE_MS : EXPIRES_MS, true);
@@ -424,6 +447,27 @@ void router_piece(struct worker *worker, struct piece_request *request)
 
 /* ---- Answers of other nodes ---------------------------------------------------------------- */
 
+/* Send the order again. It keeps its number and its time. ERR_END: it is on its way. */
+static enum err take_ticket(struct worker *worker, const struct route *route,
+                            const struct buf *ticket)
+{
+    struct reader reader = reader_on(ticket->bytes, ticket->size);
+    uint64_t term = reader_u64(&reader);
+    uint64_t number = reader_u64(&reader);
+    struct buf *payload;
+    enum err err;
+
+    if (route->kind != ROUTE_ORDER || !reader_done(&reader))
+        return err_set(ERR_INVALID, "node %" PRIu64 " sent a ticket that makes no sense",
+                       route->peer);
+    payload = with_ticket((const struct order_request *)route, term, number);
+    if (payload == NULL)
+        return err_set(ERR_NO_MEMORY, "an order");
+    err = links_frame(worker->links, route->peer, FRAME_ORDER, route->number, payload, true);
+    buf_unref(payload);
+    return err == ERR_OK ? ERR_END : err;
+}
+
 static void take_answer(struct worker *worker, uint64_t from, const struct frame_header *header,
                         struct buf *payload)
 {
@@ -434,7 +478,8 @@ static void take_answer(struct worker *worker, uint64_t from, const struct frame
     if (route == NULL || route->peer != from)
         return; /* The answer came after the time-out. */
     route->answer.code = ERR_OK;
-    err = router_take(worker, route, header->type, payload);
+    err = header->type == FRAME_TICKET ? take_ticket(worker, route, payload)
+                                       : router_take(worker, route, header->type, payload);
     if (err == ERR_END)
         return;
     free_slot(&worker->router, slot);
@@ -494,6 +539,7 @@ void router_frame(struct worker *worker, uint64_t from, const struct frame_heade
     case FRAME_ACCESS_OK:
     case FRAME_FORGET_OK:
     case FRAME_APPLIED_OK:
+    case FRAME_TICKET:
     case FRAME_STATUS_OK:
     case FRAME_SHARD_ROWS:
     case FRAME_SHARD_PART:

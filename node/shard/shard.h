@@ -94,6 +94,7 @@ struct shard {
     uint64_t looked_ms;   /* When it was last looked for rows that have to be dropped. */
     uint64_t alters_done; /* The same as `drops_done`, of orders that set a retention. */
     uint64_t drops_done;  /* Drops of databases up to this number are carried out in this shard. */
+    uint64_t ticket_given, ticket_taken; /* Those between them are valid (shard_ticket.h). */
 
     /* ---- Compaction (shard_compact.c) ---- */
 
@@ -118,8 +119,7 @@ struct shard {
      * node is new (rejoin.h). */
     bool starts_later;
     bool installed;    /* The group started with fetched state, and may not vote yet. */
-    uint64_t lacks_ms; /* Since when the leader's log seems to begin after this one's; 0: it does
-                          not. */
+    uint64_t lacks_ms; /* Since when the leader's log seems to begin after ours; 0: it does not. */
     struct shard_offer offer;
 };
 

@@ -87,6 +87,13 @@ struct declare_request {
     struct declare_request *next;
 };
 
+/** What FRAME_ORDER has before an order (node/shard/shard_ticket.h). */
+struct order_ticket {
+    uint64_t term, number;
+    bool shown;   /* The order came in such a frame. */
+    bool renewed; /* The result: it was not taken, and its answer is a FRAME_TICKET. */
+};
+
 /** What an operator wants in a group's log: in that of the meta group a change to databases
  * (FRAME_DATABASE), to clients (FRAME_ACCESS) or to the level (FRAME_FINALIZE), in that of a shard
  * a delete (FRAME_DELETE). With `at`, the status of another node (FRAME_STATUS). */
@@ -98,6 +105,7 @@ struct order_request {
     struct bytes message; /* Owned: an encoded struct message_database or message_delete. */
     bool local_only;      /* Answer ERR_NOT_LEADER instead of asking the node that leads. */
     struct bytes answer;  /* Owned. The result: the payload of the answer's frame. */
+    struct order_ticket ticket;
     /* The group's, while the request waits in it. */
     uint64_t wait_index; /* The request ends when this log entry is applied. */
     uint64_t due_ms;     /* When an order of the meta group that is applied is answered. */

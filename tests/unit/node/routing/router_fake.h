@@ -16,13 +16,16 @@
 #include "node/shard/meta.h"
 #include "node/shard/shard.h"
 #include "node/shard/shard_applied.h"
+#include "node/shard/shard_internal.h"
 #include "storage/base/buf.h"
 
 enum { SHARDS = 2, HERE = 1, THERE = 2, ELSEWHERE = 3 };
 
 static _Atomic uint64_t leaders[SHARDS + 1];
-static struct shard *groups[SHARDS + 1];
 static struct worker worker;
+static struct shard replicas[SHARDS + 1] = {
+    {.worker = &worker}, {.worker = &worker}, {.worker = &worker}};
+static struct shard *groups[SHARDS + 1] = {&replicas[0], &replicas[1], &replicas[2]};
 static struct node node = {.server = HERE,
                            .shards = SHARDS,
                            .groups = SHARDS + 1,
@@ -58,6 +61,22 @@ uint32_t links_level(const struct links *links, uint64_t server)
     (void)links;
     (void)server;
     return level;
+}
+
+static uint64_t led_term = 1; /* In which the replicas lead; 0: they do not. */
+
+bool shard_can_propose(const struct shard *shard, struct answer *ret_answer)
+{
+    (void)shard;
+    if (led_term == 0)
+        ret_answer->code = ERR_NOT_LEADER;
+    return led_term != 0;
+}
+
+void group_state(const struct group *group, struct group_state *ret_state)
+{
+    (void)group;
+    *ret_state = (struct group_state){.term = led_term};
 }
 
 void shard_write(struct shard *shard, struct write_request *request)

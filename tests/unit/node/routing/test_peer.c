@@ -2,6 +2,7 @@
  * What other nodes ask: carried out by this one's shards, answered on the link, and let go of when
  * they take it back or are gone. Links and shards are played.
  */
+#include "storage/block/tombstone.h"
 #include "tests/unit/node/routing/router_fake.h"
 
 enum { HELD_MAX = 8 };
@@ -15,6 +16,20 @@ static uint16_t frame_types[16];
 static unsigned frame_count;
 static struct message_query_end end;
 
+/* In tests of orders the node is both ends of a link, and the test carries the frames. */
+static bool carries;
+static struct sent {
+    struct frame_header header;
+    struct buf *payload; /* NULL: none is on its way. */
+} sent;
+
+static enum err keep(uint16_t type, uint64_t request, struct buf *payload)
+{
+    cr_assert_null(sent.payload);
+    sent = (struct sent){{.type = type, .request = request}, buf_ref(payload)};
+    return ERR_OK;
+}
+
 enum err links_answer(struct links *links, uint64_t to, uint16_t type, uint64_t request,
                       struct buf *payload, bool urgent)
 {
@@ -25,7 +40,7 @@ enum err links_answer(struct links *links, uint64_t to, uint16_t type, uint64_t 
     frame_types[frame_count++ % 16] = type;
     if (type == FRAME_SHARD_END)
         cr_assert_eq(message_get_query_end(payload->bytes, payload->size, &end), ERR_OK);
-    return ERR_OK;
+    return carries ? keep(type, request, payload) : ERR_OK;
 }
 
 enum err links_frame(struct links *links, uint64_t to, uint16_t type, uint64_t request,
@@ -33,11 +48,8 @@ enum err links_frame(struct links *links, uint64_t to, uint16_t type, uint64_t r
 {
     (void)links;
     (void)to;
-    (void)type;
-    (void)request;
-    (void)payload;
     (void)urgent;
-    return ERR_UNAVAILABLE; /* Nothing is passed on to other nodes. */
+    return carries ? keep(type, request, payload) : ERR_UNAVAILABLE;
 }
 
 void shard_query(struct shard *shard, struct query_request *request)
@@ -163,4 +175,129 @@ Test(peer, leaves_answers_to_the_router)
     }
     cr_assert_eq(local_count, 0);
     buf_unref(nothing);
+}
+
+/* ---- Orders -------------------------------------------------------------------------------- */
+
+static const uint16_t orders[] = {FRAME_DELETE, FRAME_FORGET, FRAME_DATABASE};
+static enum err outcome;
+
+static void ordered(struct route *route)
+{
+    outcome = route->answer.code;
+    router_free_order((struct order_request *)route);
+}
+
+static void put_delete(struct bytes *out)
+{
+    bytes_put_u32(out, 0);
+    tombstone_put(&(struct tombstone){.table_key = {"\1d\1m", 4}}, out);
+}
+
+static void order(uint16_t type, uint64_t leader)
+{
+    struct order_request *request = calloc(1, sizeof *request);
+
+    request->route = (struct route){.kind = ROUTE_ORDER, .origin = &worker, .done = ordered};
+    request->frame = type;
+    request->group = type == FRAME_DELETE;
+    if (type == FRAME_DELETE)
+        put_delete(&request->message);
+    else if (type == FRAME_DATABASE)
+        message_put_database(&(struct message_database){.op = DATABASE_DROP, .name = {"d", 1}},
+                             &request->message);
+    else
+        bytes_put(&request->message, "\1d\1m", 4);
+    carries = true;
+    outcome = ERR_END;
+    atomic_store(&leaders[request->group], leader);
+    router_order(&worker, request);
+}
+
+static struct sent hold_back(void)
+{
+    struct sent frame = sent;
+
+    sent.payload = NULL;
+    return frame;
+}
+
+static void carry(unsigned frames)
+{
+    for (unsigned i = 0; i < frames && sent.payload != NULL; i++) {
+        struct sent frame = hold_back();
+
+        if (!peer_serve(&worker, THERE, &frame.header, frame.payload))
+            router_frame(&worker, THERE, &frame.header, frame.payload);
+        buf_unref(frame.payload);
+    }
+}
+
+enum meanwhile { LEADS_AGAIN, NEW_LINK, ASKED_ITSELF, MEANWHILES };
+
+static void come_late(uint16_t type, unsigned frames_before, enum meanwhile meanwhile)
+{
+    struct sent late;
+
+    order(type, THERE);
+    carry(frames_before);
+    late = hold_back();
+    router_peer_down(&worker, THERE);
+    if (meanwhile == LEADS_AGAIN) {
+        led_term += 2; /* The leader between has taken the second copy. */
+    } else {
+        order(type, meanwhile == NEW_LINK ? THERE : HERE);
+        carry(9);
+        cr_assert_eq(outcome, ERR_OK);
+    }
+    local_count = 0;
+    sent = late;
+    carry(9);
+    cr_assert_eq(local_count, 0, "type %u after %u frames, case %d", type, frames_before,
+                 (int)meanwhile);
+}
+
+Test(peer, a_late_copy_of_an_order_is_not_carried_out)
+{
+    level = 4;
+    for (size_t i = 0; i < sizeof orders / sizeof *orders; i++)
+        for (unsigned frames = 0; frames < 4; frames++)
+            for (enum meanwhile meanwhile = 0; meanwhile < MEANWHILES; meanwhile++)
+                come_late(orders[i], frames, meanwhile);
+    cr_assert_eq(worker.requests, 0);
+    router_fini(&worker.router);
+}
+
+Test(peer, an_order_that_is_overtaken_is_carried_out_once_at_any_level)
+{
+    for (level = 3; level <= 4; level++) {
+        local_count = 0;
+        order(FRAME_DELETE, THERE);
+        cr_assert_eq(sent.header.type, level == 3 ? FRAME_DELETE : FRAME_ORDER);
+        carry(2);
+        order(FRAME_DELETE, HERE);
+        carry(9);
+        cr_assert_eq(outcome, ERR_OK);
+        cr_assert_eq(local_count, 2);
+    }
+    led_term = 0;
+    order(FRAME_DELETE, THERE);
+    carry(2); /* A node that does not lead gives no ticket. */
+    cr_assert_eq(outcome, ERR_NOT_LEADER);
+    cr_assert_eq(worker.requests, 0);
+    router_fini(&worker.router);
+}
+
+Test(peer, an_order_that_is_cut_or_of_another_type_is_refused)
+{
+    static const uint8_t payload[20] = {[16] = FRAME_ORDER};
+
+    for (unsigned size = 0; size <= sizeof payload; size++) {
+        struct bytes bytes = {0};
+
+        bytes_put(&bytes, payload, size);
+        come(THERE, FRAME_ORDER, 5, &bytes);
+        cr_assert_eq(frame_types[size % 16], FRAME_ERROR);
+    }
+    cr_assert_eq(local_count, 0);
 }
