@@ -308,6 +308,9 @@ static struct scan_limits limits_of(const struct shard *shard, struct query_requ
                                 .deadline_ns = clk_now_ns() + (uint64_t)timeout_ms * 1000000,
                                 .cancel = &request->canceled,
                                 .stop = &shard->worker->node->closing};
+    /* A page ends after the row that fills it, so that needs room too. */
+    if (scan.page_bytes > scan.result_bytes / 2)
+        scan.page_bytes = scan.result_bytes / 2;
     if (request->query->page.on && scan.memory_bytes > PAGE_MEMORY)
         scan.memory_bytes = PAGE_MEMORY;
     return scan;

@@ -348,21 +348,22 @@ static uint32_t rows_that_fit(const struct scan_batch *batch, const struct scan_
 {
     size_t most_bytes = batch_bytes(batch);
     size_t room = most_bytes > batch->size ? most_bytes - batch->size : 0;
-    size_t row_size = batch->columns.count * (size_t)CELL_SIZE;
+    /* The fields of the chunk may all be new columns. */
+    size_t row_size = (batch->columns.count + chunk->field_count) * (size_t)CELL_SIZE, size = 0;
+    bool has_text = false;
     uint32_t most = (uint32_t)(room / row_size) + 1;
 
     most = most < rows ? most : rows;
     if (most > batch->rows_left)
         most = (uint32_t)batch->rows_left;
-    for (uint32_t f = 0; f < chunk->field_count; f++) {
-        const struct scan_values *values = &chunk->fields[f];
-        size_t text = 0;
-
-        for (uint32_t i = 0; i < most && values->text != NULL; i++) {
-            text += values->bits[start + i] >> 32;
-            if (text >= room)
-                most = i + 1;
-        }
+    for (uint32_t f = 0; f < chunk->field_count; f++)
+        has_text |= chunk->fields[f].text != NULL;
+    for (uint32_t i = 0; i < most && has_text; i++) {
+        size += row_size;
+        for (uint32_t f = 0; f < chunk->field_count; f++)
+            size += chunk->fields[f].text != NULL ? chunk->fields[f].bits[start + i] >> 32 : 0;
+        if (size >= room)
+            return i + 1;
     }
     return most;
 }
