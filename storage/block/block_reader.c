@@ -26,6 +26,7 @@ struct block {
     uint8_t *raw;        /* Owned: the memory of `body`; NULL if it was stored uncompressed. */
     struct loaded_section *sections; /* Owned. */
     struct block_column *fields;     /* Owned: of all sections. */
+    uint32_t section_count;
     uint32_t field_count;
     uint32_t field_capacity;
     uint32_t runs_max; /* The most runs that a section has. */
@@ -96,6 +97,7 @@ static enum err find_section(struct block *block, struct reader *reader, uint32_
                           (struct slice){section->table_key, section->table_key_size}) >= 0)
             return err_set(ERR_CORRUPT, "block: order of tables");
     }
+    block->section_count++;
     *rows += section->rows;
     if (section->runs > block->runs_max)
         block->runs_max = section->runs;
@@ -122,6 +124,30 @@ static enum err find_sections(struct block *block)
     return ERR_OK;
 }
 
+static enum err find_table(struct block *block, struct slice table_key)
+{
+    struct reader reader = reader_on(block->body, block->view.header.body_raw_size);
+    uint64_t rows = 0, points = 0;
+
+    for (uint32_t at = 0; at < block->view.header.tables; at++) {
+        struct reader start = reader, runs, times;
+        struct block_section section = {0};
+        struct block_column column;
+        enum err err =
+            block_section_next(&reader, block->view.header.rows, &section, &runs, &times);
+
+        if (err != ERR_OK)
+            return err;
+        if (slice_equal((struct slice){section.table_key, section.table_key_size}, table_key))
+            return find_section(block, &start, 0, &rows, &points);
+        for (uint32_t field = 0; field < section.fields; field++) {
+            if (!block_section_next_column(&reader, section.rows, &column))
+                return err_set(ERR_CORRUPT, "block: bad field %u of table %u", field, at);
+        }
+    }
+    return ERR_OK;
+}
+
 static enum err decompress(struct block *block, const struct block_view *view)
 {
     const struct block_header *header = &view->header;
@@ -142,7 +168,9 @@ static enum err decompress(struct block *block, const struct block_view *view)
     return ERR_OK;
 }
 
-enum err block_load(const struct block_view *view, struct block **ret_block)
+/* `only` is the key of a table; NULL: all. */
+static enum err load(const struct block_view *view, const struct slice *only,
+                     struct block **ret_block)
 {
     struct block *block = calloc(1, sizeof *block);
     enum err err;
@@ -150,19 +178,30 @@ enum err block_load(const struct block_view *view, struct block **ret_block)
     if (block == NULL)
         return err_set(ERR_NO_MEMORY, "block");
     block->view = *view;
-    block->sections = calloc(view->header.tables + 1u, sizeof *block->sections);
+    block->sections = calloc(only != NULL ? 1 : view->header.tables + 1u, sizeof *block->sections);
     if (block->sections == NULL)
         err = err_set(ERR_NO_MEMORY, "block: %u tables", view->header.tables);
     else
         err = decompress(block, view);
     if (err == ERR_OK)
-        err = find_sections(block);
+        err = only != NULL ? find_table(block, *only) : find_sections(block);
     if (err != ERR_OK) {
         block_free(block);
         return err;
     }
     *ret_block = block;
     return ERR_OK;
+}
+
+enum err block_load(const struct block_view *view, struct block **ret_block)
+{
+    return load(view, NULL, ret_block);
+}
+
+enum err block_load_table(const struct block_view *view, struct slice table_key,
+                          struct block **ret_block)
+{
+    return load(view, &table_key, ret_block);
 }
 
 void block_free(struct block *block)
@@ -180,12 +219,12 @@ void block_free(struct block *block)
 
 uint32_t block_sections(const struct block *block)
 {
-    return block->view.header.tables;
+    return block->section_count;
 }
 
 static const struct loaded_section *section_at(const struct block *block, uint32_t at)
 {
-    CHECK(at < block->view.header.tables);
+    CHECK(at < block->section_count);
     return &block->sections[at];
 }
 

@@ -112,6 +112,9 @@ struct block_section {
 struct block;
 
 MUST_CHECK enum err block_load(const struct block_view *view, struct block **ret_block);
+/** As block_load(), with the section of this table alone, or none. The others are not checked. */
+MUST_CHECK enum err block_load_table(const struct block_view *view, struct slice table_key,
+                                     struct block **ret_block);
 void block_free(struct block *block); /* NULL is allowed. */
 
 uint32_t block_sections(const struct block *block);

@@ -27,6 +27,7 @@ struct table {
     uint32_t key_size;
     char *key; /* Owned. */
     uint32_t database;
+    uint32_t hash; /* Of the key, for views: they may not read `table_index`. */
 };
 
 /* Databases are numbered in the order of their first tables. */
@@ -305,7 +306,8 @@ static enum err add_table(struct catalog *catalog, struct slice key, uint32_t fi
         return err_set(ERR_NO_MEMORY, "catalog of %u tables", catalog->tables);
     }
     memcpy(copy, key.data, key.size);
-    *table_at(catalog, catalog->tables) = (struct table){first, (uint32_t)key.size, copy, 0};
+    *table_at(catalog, catalog->tables) =
+        (struct table){first, (uint32_t)key.size, copy, 0, (uint32_t)key_hash(key.data, key.size)};
     table_at(catalog, catalog->tables)->database = place_database(catalog, catalog->tables);
     key_index_add(&catalog->table_index, key_hash(key.data, key.size), catalog->tables);
     catalog->tables++;
@@ -436,8 +438,11 @@ uint32_t catalog_view_database(const struct catalog_view *view, uint32_t table)
 
 uint32_t catalog_view_find_table(const struct catalog_view *view, struct slice key)
 {
+    uint32_t hash = (uint32_t)key_hash(key.data, key.size);
+
     for (uint32_t table = 0; table < view->tables; table++)
-        if (slice_equal(table_key(view->catalog, table), key))
+        if (table_at(view->catalog, table)->hash == hash &&
+            slice_equal(table_key(view->catalog, table), key))
             return table;
     return CATALOG_NONE;
 }

@@ -110,6 +110,15 @@ uint32_t catalog_young_table(const struct catalog_young *young, uint32_t number)
     return (uint32_t)(slot_of(young, number) >> POSITION_BITS);
 }
 
+uint32_t catalog_young_next_of(const struct catalog_young *young, uint32_t table, uint32_t number,
+                               uint32_t end)
+{
+    while (number < end &&
+           young->slots[number / SLOTS_CHUNK][number % SLOTS_CHUNK] >> POSITION_BITS != table)
+        number++;
+    return number;
+}
+
 static struct slice key_of(const void *owner, uint32_t number)
 {
     return catalog_young_key(owner, number);

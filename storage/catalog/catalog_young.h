@@ -53,5 +53,8 @@ void catalog_young_remove(struct catalog_young *young);
 /** Borrowed until the part is freed, or the key taken back. */
 struct slice catalog_young_key(const struct catalog_young *young, uint32_t number);
 uint32_t catalog_young_table(const struct catalog_young *young, uint32_t number);
+/** The first series of a table from `number` to before `end`; `end` if there is none. */
+uint32_t catalog_young_next_of(const struct catalog_young *young, uint32_t table, uint32_t number,
+                               uint32_t end);
 
 #endif

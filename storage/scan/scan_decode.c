@@ -533,10 +533,14 @@ static enum err decode_source(struct scan_decode *decode, scan_decode_cb callbac
 {
     enum err err;
 
+    if (!section_may_have(decode->source, decode->match->ids + decode->region.lo,
+                          decode->region.hi - decode->region.lo))
+        return ERR_OK;
     /* The directory of the segment before may be freed, and another table may get its address. */
     if (decode->source->segment != decode->reader.cursor.segment)
         decode->asked_of = NULL;
-    err = section_open(&decode->reader, decode->source, decode->snapshot->series);
+    err = section_open_table(&decode->reader, decode->source, decode->snapshot->series,
+                             decode->match->table);
     if (err == ERR_OK)
         err = decode_sections(decode, callback, arg);
     if (err != ERR_CORRUPT || decode->source->segment != NULL)

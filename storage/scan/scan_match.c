@@ -7,6 +7,7 @@
 #include "storage/base/shown_name.h"
 #include "storage/catalog/catalog_match.h"
 #include "storage/catalog/catalog_run.h"
+#include "storage/catalog/catalog_young.h"
 #include "storage/catalog/label_index.h"
 #include "storage/scan/scan_filter.h"
 
@@ -188,7 +189,9 @@ uint32_t *scan_match_chain(const struct catalog_view *view)
     return chains;
 }
 
-static enum err find_in_keys(struct finder *finder, uint32_t first, uint32_t end)
+/* `young` is the part that begins at `first` and has all these ids; NULL: any parts have them. */
+static enum err find_in_keys(struct finder *finder, const struct catalog_young *young,
+                             uint32_t first, uint32_t end)
 {
     const uint32_t *chains = finder->chains;
     uint32_t id = chains != NULL ? chains[finder->view->count + finder->match.table] : first;
@@ -198,7 +201,9 @@ static enum err find_in_keys(struct finder *finder, uint32_t first, uint32_t end
     for (; id < end && err == ERR_OK; id = chains != NULL ? chains[id] : id + 1) {
         bool holds = false;
 
-        if (id < first || catalog_view_table(finder->view, id) != finder->match.table)
+        if (chains == NULL && young != NULL && finder->view->tables > 1)
+            id = first + catalog_young_next_of(young, finder->match.table, id - first, end - first);
+        if (id < first || id == end || catalog_view_table(finder->view, id) != finder->match.table)
             continue;
         if (++tried % KEYS_A_CHECK == 0)
             err = scan_check(finder->limits);
@@ -226,7 +231,7 @@ static enum err find(struct finder *finder, const struct query *query)
         if (parts[i].run != NULL)
             err = find_in_run(finder, parts[i].run);
         else
-            err = find_in_keys(finder, parts[i].first, end);
+            err = find_in_keys(finder, parts[i].young, parts[i].first, end);
     }
     label_match_free(finder->conditions);
     return err;
@@ -240,7 +245,7 @@ static enum err find_page(struct finder *finder, const struct query_page *page)
     enum err err = label_match_new(NULL, 0, &finder->conditions);
 
     if (err == ERR_OK)
-        err = find_in_keys(finder, page->series_first, end);
+        err = find_in_keys(finder, NULL, page->series_first, end);
     label_match_free(finder->conditions);
     return err;
 }

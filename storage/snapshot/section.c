@@ -4,6 +4,9 @@
 
 #include "storage/base/check.h"
 
+/* To look for a series costs about as much as to pass over a table. So many are always worth it. */
+enum { SOUGHT_MAX = 16 };
+
 void section_fini(struct section_reader *reader)
 {
     block_free(reader->block);
@@ -12,14 +15,28 @@ void section_fini(struct section_reader *reader)
     reader->source = NULL;
 }
 
-static enum err open_block(struct section_reader *reader)
+bool section_may_have(const struct snapshot_source *source, const uint32_t *ids, uint32_t count)
+{
+    struct block_view view;
+
+    if (source->segment != NULL)
+        return true;
+    view = block_view_again(source->entry->bytes + source->offset, source->size);
+    return (count > SOUGHT_MAX && count > view.header.tables) ||
+           block_view_may_have(&view, ids, count);
+}
+
+static enum err open_block(struct section_reader *reader, uint32_t table)
 {
     const struct snapshot_source *source = reader->source;
     /* The body was checked when the entry was applied, and has not left memory since. */
     enum err err = block_view_intact(source->entry->bytes + source->offset, source->size, false,
                                      &reader->view);
 
-    if (err == ERR_OK)
+    if (err == ERR_OK && table != CATALOG_NONE && reader->view.header.tables > 1)
+        err = block_load_table(&reader->view, catalog_view_table_key(reader->series, table),
+                               &reader->block);
+    else if (err == ERR_OK)
         err = block_load(&reader->view, &reader->block);
     if (err == ERR_OK)
         reader->count = block_sections(reader->block);
@@ -44,13 +61,19 @@ static enum err open_group(struct section_reader *reader)
 enum err section_open(struct section_reader *reader, const struct snapshot_source *source,
                       const struct catalog_view *series)
 {
+    return section_open_table(reader, source, series, CATALOG_NONE);
+}
+
+enum err section_open_table(struct section_reader *reader, const struct snapshot_source *source,
+                            const struct catalog_view *series, uint32_t table)
+{
     block_free(reader->block);
     reader->block = NULL;
     reader->table = NULL;
     reader->count = 0;
     reader->source = source;
     reader->series = series;
-    return source->segment != NULL ? open_group(reader) : open_block(reader);
+    return source->segment != NULL ? open_group(reader) : open_block(reader, table);
 }
 
 static void go_in_block(struct section_reader *reader)

@@ -48,10 +48,17 @@ struct section_reader {
 /** A zeroed struct is valid. */
 void section_fini(struct section_reader *reader);
 
+/** False: none of these series, whose ids ascend, is in the source. Nothing is unpacked for it. */
+bool section_may_have(const struct snapshot_source *source, const uint32_t *ids, uint32_t count);
+
 /** Open a source and close the one before. ERR_CORRUPT, ERR_IO, ERR_NO_MEMORY. */
 MUST_CHECK enum err section_open(struct section_reader *reader,
                                  const struct snapshot_source *source,
                                  const struct catalog_view *series);
+/** As section_open(), but sections of other tables may be left out. CATALOG_NONE: none are. */
+MUST_CHECK enum err section_open_table(struct section_reader *reader,
+                                       const struct snapshot_source *source,
+                                       const struct catalog_view *series, uint32_t table);
 
 /** Make section `at` the current one. reader->section describes it; all functions below read it. */
 void section_go(struct section_reader *reader, uint32_t at);
