@@ -27,6 +27,7 @@ struct ingest_remote {
     const uint8_t *asked_to;           /* Types were asked for in advance up to here. */
     uint64_t work;                     /* Of this turn. */
     size_t size;                       /* Of the message. */
+    bool names_left_out; /* The error is that of leave_out(), which any other replaces. */
     char head[REMOTE_WRITE_HEAD_MAX];
     char message[];
 };
@@ -195,8 +196,11 @@ static void reject(struct ingest_request *request, enum err code, uint32_t sampl
         return; /* They come again when the others are stored. */
     metric_add(METRIC_INGEST_REJECTED, samples);
     request->result.rejected += samples;
-    if (request->errors != NULL)
+    if (request->errors != NULL && !request->remote->names_left_out)
         return;
+    request->remote->names_left_out = false;
+    request->result.error_count = 0;
+    free(request->errors);
     error = request->errors = calloc(1, sizeof *error);
     if (error == NULL) {
         ingest_fail(request, ERR_NO_MEMORY, "no memory to name the bad series");
@@ -215,6 +219,22 @@ static void reject_series(struct ingest_request *request, enum err code)
 {
     reject(request, code, request->remote->series.samples);
     request->remote->series.samples = 0;
+}
+
+/* In 2.0 success says that all was stored. A sender of 1.0 would take an error for a total loss. */
+static void leave_out(struct ingest_request *request)
+{
+    const struct remote_write_series *series = &request->remote->series;
+    const char *why = series->histograms > 0
+                          ? "native histograms are not stored: scrape classic ones"
+                          : "exemplars are not stored: set send_exemplars to false";
+
+    metric_add(METRIC_INGEST_REJECTED, series->histograms);
+    request->result.rejected += series->histograms;
+    if (request->remote_write == 1 || request->errors != NULL)
+        return;
+    reject(request, err_set(ERR_INVALID, "%s", why), 0);
+    request->remote->names_left_out = true;
 }
 
 static void take_sample(struct ingest_request *request)
@@ -269,8 +289,8 @@ static bool next_series(struct ingest_request *request)
     remote->number++;
     remote->work +=
         ITEM_BYTES + (err == ERR_LIMIT ? sizeof remote->head : remote->series.head.size);
-    if (remote->series.histograms > 0 && !request->checking)
-        metric_add(METRIC_INGEST_REJECTED, remote->series.histograms);
+    if ((remote->series.histograms > 0 || remote->series.exemplars > 0) && !request->checking)
+        leave_out(request);
     if (err != ERR_OK)
         reject_series(request, err);
     return true;

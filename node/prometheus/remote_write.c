@@ -16,6 +16,7 @@ enum {
     SERIES_SAMPLE = PROTOBUF_BYTES(2),
     SERIES_HISTOGRAM_2 = PROTOBUF_BYTES(3),
     SERIES_HISTOGRAM_1 = PROTOBUF_BYTES(4),
+    SERIES_EXEMPLAR_2 = PROTOBUF_BYTES(4),
     LABEL_NAME = PROTOBUF_BYTES(1),
     LABEL_VALUE = PROTOBUF_BYTES(2),
     SAMPLE_VALUE = PROTOBUF_FIXED64(1),
@@ -164,6 +165,7 @@ enum err remote_write_next(struct remote_write *write, char room[REMOTE_WRITE_HE
             others = true;
             series->samples += field.key == SERIES_SAMPLE;
             series->histograms += field.key == (first ? SERIES_HISTOGRAM_1 : SERIES_HISTOGRAM_2);
+            series->exemplars += !first && field.key == SERIES_EXEMPLAR_2;
         } else if (others) {
             in_place = false;
         } else {

@@ -33,6 +33,7 @@ struct remote_write_series {
     struct reader rest; /* Has the samples that were not read yet. */
     uint32_t samples;   /* How many those are. */
     uint32_t histograms;
+    uint32_t exemplars; /* Only those of 2.0. */
 };
 
 /** Check the outer fields of a message that is unpacked, and count its symbols. ERR_INVALID. */

@@ -88,7 +88,11 @@ def test_odd_series_come_back_and_bad_ones_harm_nobody(site, version):
         assert answer.body.startswith(b"series 2 ") and word in answer.body.decode()
     # The same series: in another order, with an empty label, an exemplar and a histogram.
     again = [(pairs[::-1] + (("none", ""),), samples) for pairs, samples in good]
-    assert written(write(site, db, again, version, field(3, b"") + field(4, b""))) == [204, 50, 0, 0]
+    for number, word in (3, b"native histograms"), (4, b"send_exemplars"):
+        answer = write(site, db, again, version, field(number, b""))
+        assert written(answer) == [204 if version == 1 else 400, 50, 0, 0] and (word in answer.body) == (version == 2)
+        assert b"missing" in write(site, db, [*again, ((), ONE)], version, field(number, b"")).body
+    assert written(write(site, db, again, version, field(5, field(1, 1)) + field(6, 1))) == [204, 50, 0, 0]  # Metadata.
     assert read(site, db, ALL) == good
     assert read(site, db, ("table", "=", "t"), ("value", "=~", r"x.*\x00.")) == [good[3]]
     classic = [(labels("http_gr__e", service_name="s"), good[4][1])]
@@ -169,6 +173,15 @@ def test_influxql_passes_over_stale_markers(site):
     text = "SELECT count(value), mean(value), last(value) FROM m; SELECT value FROM m; SELECT difference(value) FROM m"
     answer = json.loads(send(site.nodes[1], "/query?db=both&epoch=ms&q=" + urllib.parse.quote(text)).body)
     assert [one["series"][0]["values"] for one in answer["results"]] == [[[0, 2, 2, 3]], [[1, 1], [3, 3]], [[3, 2]]]
+
+
+@pytest.mark.parametrize("db, fields, rows, value", [("wide", 100, 3000, "{}i"), ("texts", 8, 1000, '"{:0400}"')])
+def test_pages_of_an_export_fit_a_small_query_limit(site, db, fields, rows, value):
+    lines = ["m " + ",".join(f"f{i:02}={value.format(row)}" for i in range(fields)) + f" {row}" for row in range(rows)]
+    assert site.nodes[0].post(f"/write?db={db}", "\n".join(lines).encode())[0] == 204
+    exported = site.run("export", "--db", db, "--format", "jsonl")
+    assert exported.returncode == 0, exported.stderr
+    assert len(exported.stdout.splitlines()) == rows
 
 
 def test_bits_outlast_compaction_and_export_and_any_size_streams(site):
