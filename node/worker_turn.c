@@ -378,6 +378,8 @@ static enum err copy_state(struct worker *worker)
                 &worker->schema, (struct slice){field->table_key, field->table_key_size},
                 (struct slice){field->name, field->name_size}, (enum field_type)field->type);
     }
+    worker->counted_unsure = schema->dropped_count > 0;
+    atomic_fetch_add(&worker->node->workers_unsure, worker->counted_unsure);
     worker_teach_access(worker, worker, &meta_state(worker->node->meta)->access);
     return err;
 }

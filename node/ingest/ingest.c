@@ -355,6 +355,8 @@ static enum err find_database(struct ingest_request *request)
     request->database_at = UINT32_MAX;
     if (database == NULL)
         return ERR_OK; /* The first line creates the database, or is refused. */
+    if (database->dropped && !request->ingest->worker->access_current) /* It may be made again. */
+        return err_set(ERR_UNAVAILABLE, "this node does not know all databases of the site yet");
     if (database->dropped)
         return err_set(ERR_NOT_FOUND,
                        "database \"%s\" was dropped; make it again: millrace db create",

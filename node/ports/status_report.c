@@ -284,6 +284,8 @@ enum err status_ready(const struct node *node)
             !atomic_load_explicit(&node->takes_writes[g], memory_order_relaxed))
             return err_set(ERR_UNAVAILABLE, "group %u: this node leads, and applies its log", g);
     }
+    if (atomic_load(&node->workers_unsure) > 0)
+        return err_set(ERR_UNAVAILABLE, "this node does not know all databases of the site yet");
     return ERR_OK;
 }
 

@@ -167,6 +167,8 @@ enum err shard_check_database(const struct shard *shard, struct slice table_key)
     database = schema_map_database(schema, name);
     if (database == NULL)
         return ERR_OK;
+    if (database->dropped && !shard->worker->access_current) /* It may be made again. */
+        return err_set(ERR_BUSY, "this node does not know all databases of the site yet");
     if (database->dropped)
         return err_set(ERR_NOT_FOUND,
                        "database \"%s\" was dropped; make it again: millrace db create",

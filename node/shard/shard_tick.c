@@ -99,6 +99,10 @@ static void tick_before_start(struct shard *shard, struct board_group *board)
 static void set_current(struct worker *worker, void *yes)
 {
     worker->access_current = yes != NULL;
+    if (worker->access_current && worker->counted_unsure) {
+        worker->counted_unsure = false;
+        atomic_fetch_sub(&worker->node->workers_unsure, 1);
+    }
 }
 
 /* For the meta group: tell the workers whether they know all clients (node/worker/gate.h). */

@@ -77,8 +77,10 @@ struct node {
     uint64_t log_read_ns; /* When the log was replayed. */
     struct {
         uint64_t records, bytes;
-    } replayed;                  /* How much of the log was replayed at the start. */
-    atomic_bool draining;        /* An administrator wants the node to lead nothing. */
+    } replayed;           /* How much of the log was replayed at the start. */
+    atomic_bool draining; /* An administrator wants the node to lead nothing. */
+    /* Workers that started with a dropped database, and do not know yet whether it is made again. */
+    atomic_uint workers_unsure;
     atomic_bool stopping;        /* No new work is taken. */
     atomic_bool closing;         /* Queries that still run are canceled. */
     atomic_bool again;           /* When the node has stopped, it starts in the same process. */

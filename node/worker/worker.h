@@ -116,6 +116,7 @@ struct worker {
     struct access access;            /* The same: who may do what. */
     uint64_t access_changes;         /* How often `access` was replaced. */
     bool access_current;             /* It has all that the site has decided (gate.h). */
+    bool counted_unsure;             /* In node->workers_unsure. */
     struct database_list *databases; /* Owned; NULL: no request has needed it. */
     struct schema_looks *looks;      /* The same. Only worker 0 has them. */
     struct query_task *tasks;        /* Those of its ports. */

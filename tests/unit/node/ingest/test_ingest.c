@@ -169,6 +169,9 @@ Test(ingest, refuses_a_database_that_was_dropped_until_it_is_made_again)
 
     open_ingest();
     know(&dropped);
+    /* Not for good while the node may not have heard all: writers drop their rows after 404. */
+    cr_assert_eq(ingest_begin(ingest, &options, done_cb, NULL, &request), ERR_UNAVAILABLE);
+    worker.access_current = true;
     cr_assert_eq(ingest_begin(ingest, &options, done_cb, NULL, &request), ERR_NOT_FOUND);
     know(&again);
     give(begin(false), "t,k=a v=0i 1\n", true);
