@@ -21,6 +21,7 @@
 enum {
     WAITING_MAX = 64, /* For each worker of the node. */
     TURN_MS = 100,
+    RESTS_MAX = 10, /* That one rest grows to. */
     STALLED_MS = 3000,
     LATE_MS = 500, /* Shards keep to the time limit themselves, and can say more of the cause. */
     STEP_NS = 2000000,
@@ -60,6 +61,7 @@ struct query_task {
     uint64_t since_ms; /* When the state began. */
     uint64_t turn_ms;  /* When it first asked in this turn; 0: it has not. */
     uint64_t tick_ms;  /* Of the last tick that it had. */
+    uint64_t rest_ms;  /* How long it is RESTING. */
     uint64_t counted;  /* Bytes of the budget beside the account. */
     bool admitted;     /* It has had a place in the queue. */
     bool changes;      /* As far as the worker knows. */
@@ -259,7 +261,8 @@ static void looked(struct schema_look *look)
     enum err err = err_restore(&look->outcome);
 
     if (err == ERR_OK) {
-        start_clock(task);
+        if (task->env.restarts == 0)
+            start_clock(task);
         err = query_rights_look(task->worker, &task->with.key, &task->env, &task->client);
     }
     go_on(task, err);
@@ -340,6 +343,17 @@ static enum err start_order(struct query_task *task)
     return ERR_OK;
 }
 
+/* Jobs that began anew together would take each other's memory again. So chance parts them. */
+static void start_rest(struct query_task *task)
+{
+    uint64_t rests = task->env.restarts < RESTS_MAX ? task->env.restarts : RESTS_MAX;
+
+    task->rest_ms = JOB_REST_MS;
+    if (task->env.taken == 0)
+        task->rest_ms += clk_now_ns() % (rests * JOB_REST_MS + 1);
+    move(task, RESTING);
+}
+
 static enum err obey(struct query_task *task)
 {
     if (task->said == JOB_ORDER)
@@ -347,7 +361,7 @@ static enum err obey(struct query_task *task)
     if (task->said == JOB_LOOK)
         start_look(task);
     else if (task->said == JOB_REST)
-        move(task, RESTING);
+        start_rest(task);
     else if (worker_now_ms() >= task->asks.deadline_ms)
         return ERR_TIMEOUT;
     else if (task->said == JOB_ASK)
@@ -430,7 +444,7 @@ static void tick(struct query_task *task, bool clogged, uint64_t now_ms)
         leave_turn(task);
         if (waited_ms > (clogged ? STALLED_MS : limits->idle_ms))
             end_stalled(task, clogged);
-    } else if (task->sm.now == RESTING && waited_ms >= JOB_REST_MS) {
+    } else if (task->sm.now == RESTING && waited_ms >= task->rest_ms) {
         end_rest(task, now_ms);
     } else if (task->sm.now == QUEUED && task->env.taken == 0 &&
                waited_ms > limits->query_time_ms) {

@@ -15,9 +15,11 @@ struct federate {
     struct metric_scope scope;
     struct selector *selectors; /* Owned. */
     uint32_t selector_count;
-    struct metric_reader *reader; /* Owned; NULL: before the first step. */
+    struct metric_reader *reader; /* Owned; NULL: it has not begun. */
     char name[METRIC_NAME_ROOM];  /* Of the last line. */
     size_t name_size;
+    bool parsed;
+    bool rests; /* It is about to begin anew. */
     char texts[];
 };
 
@@ -97,12 +99,15 @@ static void put_line(struct federate *federate, const struct metric_sample *samp
 static enum err begin(struct federate *federate, struct job_env *env)
 {
     struct metric_wish wish = {.scope = &federate->scope,
+                               .selectors = federate->selectors,
                                .selector_count = federate->selector_count,
                                .from_ns = env->now_ns - LOOKBACK_NS + 1,
                                .to_ns = env->now_ns + 1,
                                .newest = true};
     char *text = federate->texts;
 
+    if (federate->parsed)
+        return metric_reader_new(env, &wish, &federate->reader);
     wish.selectors = federate->selectors =
         job_memory_take(&env->memory, wish.selector_count, sizeof *wish.selectors, "the matchers");
     if (wish.selectors == NULL)
@@ -115,15 +120,35 @@ static enum err begin(struct federate *federate, struct job_env *env)
             return err_wrap(err, "match[] number %u", i + 1);
         text = next;
     }
+    federate->parsed = true;
     return metric_reader_new(env, &wish, &federate->reader);
+}
+
+static enum err fail(struct job *job, struct job_env *env, enum err err)
+{
+    struct federate *federate = (struct federate *)job;
+
+    if (!federate->parsed || !job_restarts(env, err))
+        return err;
+    metric_reader_free(federate->reader, env);
+    federate->reader = NULL;
+    federate->name_size = 0;
+    federate->rests = true;
+    return ERR_OK;
 }
 
 static enum err step(struct job *job, struct job_env *env, enum job_next *ret_next)
 {
     struct federate *federate = (struct federate *)job;
     enum job_next next = JOB_MORE;
-    enum err err = federate->reader != NULL ? ERR_OK : begin(federate, env);
+    enum err err;
 
+    if (federate->rests) {
+        federate->rests = false;
+        *ret_next = JOB_REST;
+        return ERR_OK;
+    }
+    err = federate->reader != NULL ? ERR_OK : begin(federate, env);
     while (err == ERR_OK && !job_is_full(env)) {
         struct metric_sample sample;
 
@@ -131,10 +156,8 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
         if (err == ERR_OK && sample.value != STALE_MARKER)
             put_line(federate, &sample, &env->out);
     }
-    if (err != ERR_OK && err != ERR_END)
-        return err;
     *ret_next = next;
-    return ERR_OK;
+    return err == ERR_OK || err == ERR_END ? ERR_OK : fail(job, env, err);
 }
 
 static void free_job(struct job *job, struct job_env *env)
@@ -164,7 +187,7 @@ enum err federate_new(const struct metric_scope *scope, struct slice selectors, 
     federate = calloc(1, sizeof *federate + selectors.size);
     if (federate == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a query");
-    federate->job = (struct job){.step = step, .free = free_job};
+    federate->job = (struct job){.step = step, .free = free_job, .fail = fail};
     federate->scope = *scope;
     federate->scope.classic = true;
     federate->selector_count = count;

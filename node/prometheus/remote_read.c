@@ -46,6 +46,7 @@ struct remote_read {
     struct job job;
     struct metric_scope scope;
     bool streamed;
+    bool rests;            /* It is about to begin anew. */
     bool ended;            /* All queries are read. */
     struct reader queries; /* The rest of the request. */
     uint32_t query_at;
@@ -63,6 +64,7 @@ struct remote_read {
     size_t labels_end;
     size_t unsent; /* It is whole, and so many bytes at its end are still to go out. */
 
+    size_t request_size;
     char request[];
 };
 
@@ -347,12 +349,37 @@ static enum err go_on(struct remote_read *read, struct job_env *env, enum job_ne
     return err;
 }
 
+static void let_go(struct remote_read *read, struct job_env *env)
+{
+    metric_reader_free(read->reader, env);
+    selector_fini(&read->selector, &env->memory);
+    job_memory_refund(&env->memory, read->made.capacity);
+    bytes_fini(&read->made);
+}
+
+static enum err fail(struct job *job, struct job_env *env, enum err err)
+{
+    struct remote_read *read = (struct remote_read *)job;
+
+    if (!job_restarts(env, err))
+        return err;
+    let_go(read, env);
+    *read = (struct remote_read){.job = read->job,
+                                 .scope = read->scope,
+                                 .streamed = read->streamed,
+                                 .rests = true,
+                                 .queries = reader_on(read->request, read->request_size),
+                                 .request_size = read->request_size};
+    return ERR_OK;
+}
+
 static enum err step(struct job *job, struct job_env *env, enum job_next *ret_next)
 {
     struct remote_read *read = (struct remote_read *)job;
-    enum job_next next = JOB_MORE;
+    enum job_next next = read->rests ? JOB_REST : JOB_MORE;
     enum err err = ERR_OK;
 
+    read->rests = false;
     while (err == ERR_OK && next == JOB_MORE && !job_is_full(env)) {
         if (read->unsent > 0)
             send_piece(read, env);
@@ -363,20 +390,15 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     }
     if (err == ERR_LIMIT && !read->streamed && read->made.size > env->memory.limit / 4)
         return err_wrap(err, "too much for one message, but not for STREAMED_XOR_CHUNKS");
-    if (err != ERR_OK && err != ERR_END)
-        return err;
     *ret_next = next;
-    return ERR_OK;
+    return err == ERR_OK || err == ERR_END ? ERR_OK : fail(job, env, err);
 }
 
 static void free_job(struct job *job, struct job_env *env)
 {
     struct remote_read *read = (struct remote_read *)job;
 
-    metric_reader_free(read->reader, env);
-    selector_fini(&read->selector, &env->memory);
-    job_memory_refund(&env->memory, read->made.capacity);
-    bytes_fini(&read->made);
+    let_go(read, env);
     free(read);
 }
 
@@ -395,7 +417,8 @@ enum err remote_read_new(const struct metric_scope *scope, struct slice body, bo
     read = calloc(1, sizeof *read + size);
     if (read == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a query");
-    read->job = (struct job){.step = step, .free = free_job};
+    read->job = (struct job){.step = step, .free = free_job, .fail = fail};
+    read->request_size = size;
     read->scope = *scope;
     read->queries = reader_on(read->request, size);
     err = snappy_unpack(body, read->request);

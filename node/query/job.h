@@ -39,8 +39,8 @@ struct job_ask {
     struct columns columns;  /* All batches in one. Without rows it may have no columns. */
     uint64_t charged;        /* Bytes that the account has for `columns`. */
     struct query_place next; /* After a page. */
-    bool
-        yields; /* The job would rather ask for less than wait for memory: ERR_BUSY is ERR_LIMIT. */
+    /* The job would rather ask for less than wait for memory: ERR_BUSY is ERR_LIMIT. */
+    bool yields;
 };
 
 /** A change to a database, which is sent once, or a delete (node/routing/erase.h). What it points
@@ -81,8 +81,9 @@ struct job_env {
     struct job_ask *asks;
     uint32_t ask_count;
     struct job_order order;
-    bool changes; /* From its first step on: it goes on even if nobody reads the answer. */
-    bool broken;  /* What was taken must not pass for a whole answer. */
+    bool changes;      /* From its first step on: it goes on even if nobody reads the answer. */
+    bool broken;       /* What was taken must not pass for a whole answer. */
+    uint32_t restarts; /* Counted by job_restarts(). */
 };
 
 /** The first member of each kind of job. */
@@ -99,6 +100,17 @@ struct job {
 static inline bool job_is_full(const struct job_env *env)
 {
     return env->out.size >= JOB_PIECE + env->slack || env->out.failed;
+}
+
+/** Whether a job is to free what it has, say JOB_REST and begin anew: jobs that kept their memory
+ * would wait for each other. If so, what it has written is dropped. Its time runs on. */
+static inline bool job_restarts(struct job_env *env, enum err err)
+{
+    if (err != ERR_BUSY || env->taken > 0)
+        return false;
+    bytes_fini(&env->out);
+    env->restarts++;
+    return true;
 }
 
 /** Free the answer of an ask, and refund it. The task does that too before it asks again. */
