@@ -158,6 +158,7 @@ static void end_statement(struct influxql *query, struct job_env *env, enum err 
     drop_statement(query, env);
     bytes_clear(&query->rights);
     env->stale_ms = 0;
+    env->restarts = 0;
     query->start = query->end;
     query->result_at = env->taken + env->out.size;
     query->has_looked = false;
@@ -217,6 +218,7 @@ static enum err fail(struct job *job, struct job_env *env, enum err err)
     env->broken = !retract(query, env);
     if (err == ERR_BUSY && !env->broken && !changes(&query->statement)) {
         drop_statement(query, env);
+        env->restarts++;
         query->phase = YIELDING;
     } else if (of_request && query->answer.results == 0 && env->taken == 0) {
         return err;

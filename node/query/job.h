@@ -83,7 +83,7 @@ struct job_env {
     struct job_order order;
     bool changes;      /* From its first step on: it goes on even if nobody reads the answer. */
     bool broken;       /* What was taken must not pass for a whole answer. */
-    uint32_t restarts; /* Counted by job_restarts(). */
+    uint32_t restarts; /* For lack of memory. Rests grow with them, and time runs on. */
 };
 
 /** The first member of each kind of job. */
