@@ -72,8 +72,11 @@ def answer_to(node, request):
 
 
 def test_twenty_panels_that_do_not_fit_together_are_all_answered(site):
-    with concurrent.futures.ThreadPoolExecutor(20) as pool:
+    with concurrent.futures.ThreadPoolExecutor(26) as pool:
+        # These hold all of their inner result, so that some have to begin anew.
+        outer = pool.map(answer_to, site.nodes[:1] * 6, [query(f"SELECT count(mean) FROM ({PANEL})")] * 6)
         answers = set(pool.map(answer_to, site.nodes[:1] * 20, [query(PANEL)] * 20))
+    assert not [body for _, body in outer if b"[[0,%d]]" % (HOSTS * MINUTES) not in body]
     assert len(answers) == 1, [body[-200:] for _, body in answers]
     found = {each["tags"]["host"]: each["values"] for each in json.loads(answers.pop()[1])["results"][0]["series"]}
     assert found == {f"h{host}": [[minute, host + minute] for minute in range(MINUTES)] for host in range(HOSTS)}
