@@ -79,7 +79,7 @@ struct node {
         uint64_t records, bytes;
     } replayed;           /* How much of the log was replayed at the start. */
     atomic_bool draining; /* An administrator wants the node to lead nothing. */
-    /* Workers that started with a dropped database, and do not know yet whether it is made again. */
+    /* Workers that started with a dropped database, and do not know yet if it is made again. */
     atomic_uint workers_unsure;
     atomic_bool stopping;        /* No new work is taken. */
     atomic_bool closing;         /* Queries that still run are canceled. */
