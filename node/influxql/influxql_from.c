@@ -1,8 +1,8 @@
 #include "node/influxql/influxql_from.h"
 
 #include <stdlib.h>
-#include <time.h>
 
+#include "storage/base/clk.h"
 #include "storage/catalog/pattern.h"
 
 enum { MATCH_MS_MAX = 250, NAMES_A_CHECK = 64 };
@@ -55,13 +55,11 @@ struct search {
 /* It counts the time of this thread alone, so a busy machine refuses nothing. */
 static enum err check_time(struct search *search)
 {
-    struct timespec now = {0};
     int64_t now_ms;
 
     if (search->tested++ % NAMES_A_CHECK != 0)
         return ERR_OK;
-    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-    now_ms = now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    now_ms = clk_thread_ms();
     if (search->tested == 1)
         search->start_ms = now_ms;
     if (now_ms - search->start_ms > MATCH_MS_MAX)

@@ -1,10 +1,9 @@
 #include "node/influxql/influxql_keys.h"
 
-#include <time.h>
-
 #include "node/influxql/influxql_call.h"
 #include "node/influxql/influxql_check.h"
 #include "node/query/series_set.h"
+#include "storage/base/clk.h"
 #include "storage/catalog/pattern.h"
 
 enum { KEYS_MAX = 32768, GROUPS_MAX = 1024, MATCHING_MS_MAX = 250 };
@@ -149,15 +148,6 @@ unsigned influxql_keys_type(const struct influxql_keys *keys, const char *name)
                : 0;
 }
 
-/* By the thread's own clock, so that a busy machine does not pass the limit. */
-static int64_t worked_ms(void)
-{
-    struct timespec now = {0};
-
-    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 enum err influxql_keys_each(const struct influxql_keys *keys, const struct influxql_expr *wild,
                             influxql_keys_cb tell, void *ctx)
 {
@@ -171,7 +161,7 @@ enum err influxql_keys_each(const struct influxql_keys *keys, const struct influ
         bool fits = wild->cast !=
                     (key->type == INFLUXQL_CAST_TAG ? INFLUXQL_CAST_FIELD : INFLUXQL_CAST_TAG);
 
-        if (i % 16 == 15 && worked_ms() > keys->until_ms)
+        if (i % 16 == 15 && clk_thread_ms() > keys->until_ms)
             err = err_set(ERR_LIMIT,
                           "matching fields and tags takes longer than the limit of %d ms: use "
                           "simpler patterns, or fewer",
@@ -214,7 +204,7 @@ enum err influxql_keys_group(struct influxql_keys *keys)
     const struct influxql_expr *at;
     enum err err;
 
-    keys->until_ms = worked_ms() + MATCHING_MS_MAX;
+    keys->until_ms = clk_thread_ms() + MATCHING_MS_MAX;
     for (at = plan->clauses->groups; at != NULL; at = at->next)
         plan->groups_all |= at->kind == INFLUXQL_WILDCARD;
     plan->groups = arena_take(&plan->arena, (plan->groups_all ? GROUPS_MAX : QUERY_TAGS_MAX) + 1,

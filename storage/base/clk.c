@@ -34,6 +34,13 @@ uint64_t clk_boot_ns(void)
     return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
 }
 
+int64_t clk_thread_ms(void)
+{
+    struct timespec now = read_clock(CLOCK_THREAD_CPUTIME_ID);
+
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / NS_PER_MS;
+}
+
 int64_t clk_wall_ns(void)
 {
     struct timespec now = read_clock(CLOCK_REALTIME);

@@ -27,6 +27,9 @@ uint64_t clk_coarse_ms(void);
 /** Nanoseconds since the machine's start, suspensions included. Never goes back. */
 uint64_t clk_boot_ns(void);
 
+/** Milliseconds that this thread has run, for limits that other load must not use up. */
+int64_t clk_thread_ms(void);
+
 /** Nanoseconds since 1970 UTC. */
 int64_t clk_wall_ns(void);
 

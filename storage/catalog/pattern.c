@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
@@ -178,15 +177,6 @@ static enum err too_hard(const struct pattern *pattern, struct slice value, int 
                    value.data);
 }
 
-/* How long this thread has run. Other load on the machine does not count. */
-static int64_t thread_ms(void)
-{
-    struct timespec now = {0};
-
-    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 /* Try the next places from *at on, and move it to the character behind them. */
 static int try_places(struct pattern *pattern, struct slice value, size_t *at)
 {
@@ -218,8 +208,8 @@ enum err pattern_test(struct pattern *pattern, struct slice value, bool *ret_fit
         if (before_ms == 0 || tick_ms == before_ms)
             continue; /* The thread's clock costs a system call. */
         if (began_ms < 0)
-            began_ms = thread_ms();
-        else if (thread_ms() - began_ms > SEARCH_MS_MAX)
+            began_ms = clk_thread_ms();
+        else if (clk_thread_ms() - began_ms > SEARCH_MS_MAX)
             return too_hard(pattern, value, SEARCH_MS_MAX, "ms");
     }
     if (code < 0 && code != PCRE2_ERROR_NOMATCH)
