@@ -238,6 +238,8 @@ Test(shard_retention, a_dropped_database_is_erased_once_and_takes_no_rows)
     seal();
     know("db", &dropped);
     cr_assert(shard_looks_for_drops(&shard, shard.looked_ms), "at once");
+    cr_assert_eq(shard_check_database(&shard, table), ERR_BUSY, "it may be made again by now");
+    shard.worker->access_current = true;
     cr_assert_eq(shard_check_database(&shard, table), ERR_NOT_FOUND);
     know("db", &again);
     cr_assert_eq(shard_check_database(&shard, table), ERR_BUSY, "it is to be erased first");
