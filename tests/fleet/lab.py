@@ -198,11 +198,12 @@ class Lab:
         groups = groups_of(f"{self.folder.name}/{host}")
         for group in groups:
             group.mkdir(parents=True, exist_ok=True)
+        machine = f"{self.folder.name}-{host}".replace("_", "-")  # mkdtemp() may use what no host name has.
         # There is no systemd and no machined outside. 'network' makes /proc/sys/net of the host writable.
         with open(self.folder / f"{host}.console", "ab") as console:
             subprocess.Popen(
                 ["sh", "-c", POWER, "power", "systemd-nspawn", "--quiet", "--boot", "--directory", tree,
-                 f"--machine={self.folder.name}-{host}", f"--hostname={host}", "--register=no", "--keep-unit",
+                 f"--machine={machine}", f"--hostname={host}", "--register=no", "--keep-unit",
                  "--link-journal=no", "--console=read-only", "--timezone=off", "--resolv-conf=off",
                  "--capability=CAP_NET_ADMIN,CAP_SYS_RESOURCE,CAP_IPC_LOCK",
                  f"--network-namespace-path=/run/netns/{host}"],
