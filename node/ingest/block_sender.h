@@ -4,7 +4,7 @@
  *
  *    rows -> builder --cut--> block --exactly-once sender--> router_write() -> leader of the shard
  *               ^                       (client/wire/sender.h)
- *               '-- natural batching: what is there when nothing is under way; 512 rows when
+ *               '-- natural batching: what is there when nothing is under way; 128 rows when
  *                   something is; at most 64 Ki rows or BLOCK_SENDER_CUT_BYTES
  *
  * SHARES         Rows of several requests share a block. Each request is told once what became of
@@ -29,7 +29,7 @@ struct block_sender;
 
 enum {
     /* While other blocks are under way, a block is cut only when it has this many rows. */
-    BLOCK_SENDER_ROWS_SMALL = 512,
+    BLOCK_SENDER_ROWS_SMALL = 128,
     BLOCK_SENDER_WINDOW = 4, /* Limit for the blocks under way. */
     BLOCK_SENDER_CUT_BYTES = 4 * 1024 * 1024,
     BLOCK_SENDER_GIVE_UP_MS = 10000,
