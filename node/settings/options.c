@@ -16,6 +16,8 @@
 #include "storage/disk/file.h"
 
 #define MIB UINT64_C(1048576)
+/* With less, a commit could wait for seconds. */
+#define WRITES_PER_DAY_MIN UINT64_C(1000000000)
 
 static const char nodes_path[] = "cluster.nodes";
 
@@ -309,6 +311,11 @@ static enum err check_sizes(const struct options *options)
                        "log.bytes_max (%" PRIu64 ") is less than 4 files of log.file_bytes "
                        "(%" PRIu64 ")",
                        options->log.bytes_max, options->log.file_bytes);
+    if (options->log.writes_per_day > 0 && options->log.writes_per_day < WRITES_PER_DAY_MIN)
+        return err_set(ERR_INVALID,
+                       "log.writes_per_day (%" PRIu64
+                       ") must be at least 1GB, or 0 for no budget: commits would wait too long",
+                       options->log.writes_per_day);
     if (options->storage.seal_bytes > part / 2)
         return err_set(ERR_INVALID,
                        "storage.seal_bytes (%" PRIu64

@@ -116,6 +116,8 @@ struct options {
     struct {
         uint64_t file_bytes;
         uint64_t bytes_max;
+        uint64_t writes_per_day; /* The write budget in bytes; 0: there is none. */
+        uint64_t writes_burst;   /* The depth of its bucket in bytes. */
     } log;
     struct {
         uint64_t seal_bytes;

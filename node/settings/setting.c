@@ -130,6 +130,13 @@ const struct setting settings[] = {
     {"log.bytes_max", SETTING_SIZE, AT(log.bytes_max), 128 * MIB, 16 * TIB, "4GiB", NULL,
      "Maximum size of the log that is kept for lagging followers. A follower that falls further "
      "behind fetches segments instead."},
+    {"log.writes_per_day", SETTING_SIZE, AT(log.writes_per_day), 0, TIB, "0", NULL,
+     "Write budget for flash storage: bytes per day that small commits may write, at least 1GB. "
+     "When it is used up, commits are delayed so that they share writes. Bulk loads are not "
+     "throttled. 0 disables it."},
+    {"log.writes_burst", SETTING_SIZE, AT(log.writes_burst), 0, TIB, "1GiB", NULL,
+     "Amount of unused write budget that a node saves up for bursts of commits, which are not "
+     "delayed until it is spent."},
 
     {"storage.seal_bytes", SETTING_SIZE, AT(storage.seal_bytes), 64 * KIB, GIB, "",
      "half of a shard's share of storage.head_bytes_max, at most 64MiB",

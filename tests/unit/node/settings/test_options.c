@@ -195,6 +195,7 @@ static const struct {
     {"raft: {election: 100ms}\n", "raft.heartbeat (40ms) is more than a third of raft.election"},
     {"log: {file_bytes: 67108865}\n", "log.file_bytes (67108865) is not a multiple of 4KiB"},
     {"log: {file_bytes: 64MiB, bytes_max: 128MiB}\n", "log.bytes_max (134217728) is less than 4"},
+    {"log: {writes_per_day: 5MB}\n", "log.writes_per_day (5000000) must be at least 1GB, or 0"},
     {"storage: {seal_bytes: 64MiB}\n", "storage.seal_bytes (67108864) is more than half"},
     {"limits: {body_bytes: 128MiB}\n", "limits.body_bytes (134217728) is more than limits.infl"},
     {"listen: {native_port: 7402}\n", "listen.native_port and listen.peer_port are both 7402"},
