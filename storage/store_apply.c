@@ -457,7 +457,8 @@ bool store_wants_seal(const struct store *store, bool early)
         return false;
     if (store->seals != NULL)
         return clk_now_ns() >= store->seal_retry_ns;
-    return store->head.bytes >= enough || store->head.rows >= STORE_SEAL_ROWS;
+    return store->head.bytes >= enough || store->head.rows >= STORE_SEAL_ROWS ||
+           store->head.weight / HEAD_SMALL_WEIGHT >= STORE_SEAL_BLOCKS;
 }
 
 /* ---- Apply --------------------------------------------------------------------------------- */

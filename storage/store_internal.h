@@ -24,6 +24,8 @@ enum {
      * first number store_wants_seal() asks for a seal, at the second one admission refuses. */
     STORE_SEAL_ROWS = 32 * 1024 * 1024,
     STORE_HEAD_ROWS_MAX = 2 * STORE_SEAL_ROWS,
+    /* A head is also sealed when it weighs as much as this many small blocks (head.h). */
+    STORE_SEAL_BLOCKS = 2048,
 };
 
 struct store_retired {

@@ -48,6 +48,13 @@ static int64_t newest_ns(const struct head *head)
                                                                     : last->older_max_ns;
 }
 
+static uint32_t weight_of(const struct head_block *block)
+{
+    if (block->rows <= HEAD_SMALL_ROWS && block->size <= HEAD_SMALL_BYTES)
+        return HEAD_SMALL_WEIGHT;
+    return block->size <= HEAD_DENSE_BYTES;
+}
+
 enum err head_add(struct head *head, const struct head_block *block)
 {
     enum err err = make_room(head);
@@ -61,6 +68,7 @@ enum err head_add(struct head *head, const struct head_block *block)
     (void)buf_ref(block->entry);
     head->bytes += block->entry->size;
     head->rows += block->rows;
+    head->weight += weight_of(block);
     return ERR_OK;
 }
 
@@ -73,6 +81,7 @@ void head_drop(struct head *head, uint64_t upto)
         CHECK(head->rows >= block->rows);
         head->bytes -= block->entry->size;
         head->rows -= block->rows;
+        head->weight -= weight_of(block);
         buf_unref(block->entry);
         head->first++;
         head->count--;

@@ -23,11 +23,21 @@ struct head_block {
     uint32_t series_min, series_max; /* The smallest and largest id of its series. */
 };
 
+/* Every block has a fixed cost in memory and in scans, which a limit on the head's bytes does not
+ * bound if the blocks are small. The weight of a block measures that cost. */
+enum {
+    HEAD_SMALL_ROWS = 64,    /* A small block has at most this many rows, */
+    HEAD_SMALL_BYTES = 4096, /* and at most this many bytes. */
+    HEAD_SMALL_WEIGHT = 8,   /* The weight of a small block. */
+    HEAD_DENSE_BYTES = 1024, /* Any other block weighs 1 up to this size, and nothing above it. */
+};
+
 struct head {
     struct head_block *blocks; /* Owned: blocks[first] to blocks[first + count - 1]. */
     uint32_t first, count, capacity;
-    uint64_t bytes; /* Bytes of all entries in `blocks`. */
-    uint64_t rows;  /* Rows of all blocks in `blocks`. */
+    uint64_t bytes;  /* Bytes of all entries in `blocks`. */
+    uint64_t rows;   /* Rows of all blocks in `blocks`. */
+    uint64_t weight; /* Sum of their weights. */
 };
 
 void head_fini(struct head *head); /* A zeroed struct is empty and valid. */

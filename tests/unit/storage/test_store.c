@@ -543,6 +543,41 @@ Test(store, asks_for_a_seal_when_the_head_is_big_enough)
     cr_assert_not(store_wants_seal(replica.store, false));
 }
 
+/* Write `blocks` blocks of `rows` rows each, whose values compress to almost nothing or not at all. */
+static void write_blocks(uint32_t blocks, uint32_t rows, bool constant)
+{
+    static struct entries_value values[1000];
+    static int64_t time_ns;
+
+    cr_assert_leq(rows, COUNT(values));
+    while (blocks-- > 0) {
+        for (uint32_t i = 0; i < rows; i++, time_ns++)
+            values[i] = cpu("a", time_ns, constant ? 1 : key_hash(&time_ns, sizeof time_ns));
+        store_rig_write(&replica, &(struct entries_from){0}, values, rows);
+    }
+}
+
+Test(store, wants_a_seal_after_many_small_blocks_even_among_large_ones)
+{
+    write_blocks(300, 1000, false); /* They raise the average above 64 rows a block. */
+    write_blocks(2047, 1, false);
+    cr_assert_not(store_wants_seal(replica.store, false));
+    write_blocks(1, 64, false);
+    cr_assert(store_wants_seal(replica.store, false));
+    cr_assert_eq(store_rig_seal(&replica), ERR_OK, "%s", err_detail());
+    cr_assert_not(store_wants_seal(replica.store, false));
+}
+
+Test(store, counts_dense_blocks_as_an_eighth_and_bulk_blocks_not_at_all)
+{
+    write_blocks(2047, 1, false);
+    write_blocks(100, 250, false);
+    write_blocks(7, 250, true);
+    cr_assert_not(store_wants_seal(replica.store, false));
+    write_blocks(1, 250, true);
+    cr_assert(store_wants_seal(replica.store, false));
+}
+
 Test(store, goes_on_taking_entries_while_a_seal_runs)
 {
     struct entries_value a = cpu("a", 1, 1);
