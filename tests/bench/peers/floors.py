@@ -28,6 +28,7 @@ IDLE = min(100_000, 9 * HELD)  # The table says how many they were.
 GENERATORS = math.ceil(IDLE / HELD)
 EACH = math.ceil(IDLE / GENERATORS)
 MESSAGES = "--protocol messages --workload sensors --series 10000 --connections 64"
+WIDE = "--protocol http --workload rows --series 1000 --connections 4"
 FIGURES: dict[str, Callable[[Summary], float]] = {
     "rows/s": lambda run: run["acknowledged_rows_per_s"],
     "points/s": lambda run: run["acknowledged_points_per_s"],
@@ -65,6 +66,10 @@ LOADS = {
     "lines64": Load("the same from 64 connections",
                     "--protocol http --workload sensors --series 10000 --batch 1000 --connections 64", "rows/s",
                     [VictoriaMetrics], "4 M; ratio 3"),
+    "wide": Load("HTTP, ten fields, 1000 lines a post, 4 connections", f"{WIDE} --batch 1000", "points/s",
+                 [VictoriaMetrics], "ratio 10"),
+    "wide10k": Load("the same, 10,000 lines a post", f"{WIDE} --batch 10000", "points/s", [VictoriaMetrics],
+                    "ratio 10"),
     "random": Load("libmillrace, one field, a million known series in random order",
                    "--workload random --series 1000000 --fields 1", "rows/s", [], "6 M"),
     "new": Load("the first rows of a million new series", "--workload new-series --series 1000000 --fields 1", "s",

@@ -18,7 +18,8 @@ import time
 import urllib.parse
 from typing import Any, Callable, Iterator, NamedTuple, Optional
 
-from servers import Database, InfluxDB, Node, Site, VictoriaMetrics, ask, fresh, print_table
+from servers import Database, InfluxDB, Node, Site, VictoriaMetrics, ask, fresh, print_table, timed_get
+from usage import memory_mib, peak_memory_mib, reset_peak_memory, usage_of
 
 START = 1_700_000_040  # Seconds; a whole minute.
 END = START + 42 * 60
@@ -120,8 +121,7 @@ def fill(server: Database, hosts: int) -> None:
 
 def cpu_seconds(server: Database) -> float:
     """Other work on the machine changes this less than it changes the time of an answer."""
-    stats = [pathlib.Path(f"/proc/{process.pid}/stat").read_text().rsplit(")")[-1] for process in server.processes]
-    return sum(int(ticks) for stat in stats for ticks in stat.split()[11:13]) / os.sysconf("SC_CLK_TCK")
+    return sum(usage_of(process.pid).cpu_seconds for process in server.processes)
 
 
 def time_answer(server: Database, path: str) -> tuple[str, Any]:
@@ -130,28 +130,21 @@ def time_answer(server: Database, path: str) -> tuple[str, Any]:
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.port, timeout=60)) as connection:
         connection.connect()
         while len(times) < 3 or sum(times) < SECONDS_A_QUESTION:
-            started = time.perf_counter()
-            connection.request("GET", path)
-            response = connection.getresponse()
-            body = response.read()
-            times.append(time.perf_counter() - started)
-            if response.status != 200:
-                raise RuntimeError(f"{path}: {response.status} {body[:300]!r}")
+            seconds, body = timed_get(connection, path)
+            times.append(seconds)
     cpu_ms = (cpu_seconds(server) - before) / len(times) * 1e3
     return f"{statistics.median(times) * 1e3:.1f} ms (first {times[0] * 1e3:.0f}, CPU {cpu_ms:.1f})", json.loads(body)
 
 
-def memory(server: Database, kind: str) -> str:
-    return " + ".join(
-        str(int(pathlib.Path(f"/proc/{process.pid}/status").read_text().split(f"{kind}:")[1].split()[0]) // 1024)
-        for process in server.processes) + " MiB"
+def memory(server: Database, mib_of: Callable[[int], float]) -> str:
+    return " + ".join(f"{mib_of(process.pid):.0f}" for process in server.processes) + " MiB"
 
 
 def measure(server: Database, expected: dict[str, Rows]) -> Iterator[str]:
     """The cells of a server's column. The first answer in InfluxQL goes into `expected`."""
-    before = memory(server, "VmRSS")
+    before = memory(server, memory_mib)
     for process in server.processes:
-        pathlib.Path(f"/proc/{process.pid}/clear_refs").write_text("5")  # Forgets the peak of the writes.
+        reset_peak_memory(process.pid)
     for title, question in QUESTIONS.items():
         cell, what = "no such query", f"{server.name}, {title}"
         if not isinstance(server, VictoriaMetrics):
@@ -164,7 +157,7 @@ def measure(server: Database, expected: dict[str, Rows]) -> Iterator[str]:
             check_equal(what, sorted(question.rows_of(answer["data"])),
                         [row if question.timed else row[::2] for row in expected[title]])
         yield cell
-    yield from (before, memory(server, "VmHWM"), f"{os.getloadavg()[0]:.1f}")
+    yield from (before, memory(server, peak_memory_mib), f"{os.getloadavg()[0]:.1f}")
 
 
 def main() -> None:

@@ -4,6 +4,7 @@ Peers come from the distribution. One that is not installed is unpacked into bui
 Only processes that were started here are ended. Directories are below $TMPDIR: put that on the disk to be measured.
 """
 import contextlib
+import http.client
 import json
 import pathlib
 import shutil
@@ -19,6 +20,7 @@ import urllib.request
 from typing import Any, Callable, Iterator, NamedTuple, Optional, Sequence, TypeVar
 
 from harness import TIMEOUT, Cluster, must, release_ports, reserve_ports, run, wait_until
+from usage import peak_memory_mib
 
 Summary = dict[str, Any]  # What millrace-loadgen --json writes.
 
@@ -36,8 +38,24 @@ def ask(port: int, path: str, data: Optional[bytes] = None) -> bytes:
         return answer.read()
 
 
+def timed_get(connection: http.client.HTTPConnection, path: str) -> tuple[float, bytes]:
+    """The seconds from sending the request to the last byte of the response, and its body."""
+    started = time.perf_counter()
+    connection.request("GET", path)
+    response = connection.getresponse()
+    body = response.read()
+    seconds = time.perf_counter() - started
+    if response.status != 200:
+        raise RuntimeError(f"{path}: {response.status} {body[:300]!r}")
+    return seconds, body
+
+
 def bytes_below(directory: pathlib.Path, pattern: str = "*") -> int:
-    return sum(path.stat().st_size for path in directory.rglob(pattern) if path.is_file())
+    total = 0
+    for path in directory.rglob(pattern):
+        with contextlib.suppress(FileNotFoundError):  # The server may just have removed it.
+            total += path.stat().st_size if path.is_file() else 0
+    return total
 
 
 def program_of(package: str, path: str) -> str:
@@ -96,9 +114,8 @@ class Server:
                                "--json", str(file)], capture_output=True, text=True, check=False)
         if done.returncode != 0:
             raise RuntimeError(f"{self.name}, {flags}:\n{done.stdout}{done.stderr}")
-        peaks = [pathlib.Path(f"/proc/{process.pid}/status").read_text().split("VmHWM:")[1].split()[0]
-                 for process in self.processes]
-        return dict(json.loads(file.read_text()), memory_mib=sum(map(int, peaks)) / 1024)
+        return dict(json.loads(file.read_text()),
+                    memory_mib=sum(peak_memory_mib(process.pid) for process in self.processes))
 
 
 Kind = TypeVar("Kind", bound=Server)
@@ -155,6 +172,14 @@ class Nginx(Server):
 
 
 class Database(Server):
+    def data_directories(self) -> list[pathlib.Path]:
+        """One for each process."""
+        return [self.directory]
+
+    def mib_without_segments(self) -> float:
+        """Of the largest data directory. Only Millrace has segments."""
+        return max(bytes_below(data) - bytes_below(data, "*.mrs") for data in self.data_directories()) / 2**20
+
     def bytes_a_value(self, points: int) -> float:
         """Once what was written is in its files, where all queries see it."""
         raise NotImplementedError
@@ -174,6 +199,9 @@ class Node(Database):
         cluster.start().finalize()
         self.processes = [node.process for node in cluster.nodes]
         self.native, self.port, self.admin = cluster.nodes[0].native, cluster.nodes[0].http, cluster.nodes[0].admin
+
+    def data_directories(self) -> list[pathlib.Path]:
+        return [self.directory / f"node{number + 1}" for number in range(self.nodes)]
 
     def address(self) -> list[str]:
         return ["--node", f"127.0.0.1:{self.native}"]
@@ -203,11 +231,22 @@ class Site(Node):
     nodes, shards, workers = 3, 4, 1
 
 
+class BudgetSite(Site):
+    """Its bucket is so shallow that small writes empty it within seconds."""
+    name = "Millrace, 5 GB a day"
+    budget = 5_000_000_000
+
+    def start(self) -> None:
+        self.settings = f"log: {{writes_per_day: {self.budget}, writes_burst: 1MiB}}"
+        super().start()
+
+
 class VictoriaMetrics(Database):
     name = "victoria-metrics"
 
     def start(self) -> None:
         self.spawn(program_of("victoria-metrics", "usr/bin/victoria-metrics"), "-retentionPeriod=100y",
+                   "-search.latencyOffset=1s",  # By default, queries ignore the last 30 s.
                    f"-storageDataPath={self.directory / 'data'}", f"-httpListenAddr=127.0.0.1:{self.port}")
         self.wait_for(lambda: ask(self.port, "/health"))
 
