@@ -15,8 +15,9 @@ case $release in
 0.2.0) commit=26ce5cbc79e4e71830173e3e2a8c93f807f6664e old=build/old-$release ;;
 0.3.0) commit=bc2a430fe56edce83e1bf9bf41bd4a33a829f975 old=build/old-$release ;;
 0.4.0) commit=436097eeb3255a999b622ab537fe89e3c08cd9a8 old=build/old-$release ;;
+0.5.0) commit=28766af254b7d8637594d7cbd42877b049a9d800 old=build/old-$release ;;
 *)
-    echo "$release is no earlier release: name 0.1.0, 0.2.0, 0.3.0 or 0.4.0" >&2
+    echo "$release is no earlier release: name 0.1.0, 0.2.0, 0.3.0, 0.4.0 or 0.5.0" >&2
     exit 2
     ;;
 esac
