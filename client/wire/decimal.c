@@ -52,11 +52,12 @@ static inline const char *read_digits(const char *at, const char *end, uint64_t 
     uint64_t value = *mantissa;
 
     while (end - at >= 8) {
-        uint64_t word;
+        uint64_t word, others;
         unsigned count;
 
         memcpy(&word, at, sizeof word);
-        count = decimal_leading_digits(word);
+        others = decimal_non_digits(word ^ DECIMAL_ZEROS);
+        count = others == 0 ? 8 : (unsigned)__builtin_ctzll(others) / 8;
         if (count > 0)
             value = value * powers[count] + decimal_eight_value(word << (64 - 8 * count));
         at += count;

@@ -12,6 +12,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 /* Limit for the text of a number, in bytes. The longest exact float64 has 767 digits. */
 enum { DECIMAL_SIZE_MAX = 800 };
@@ -41,24 +42,87 @@ bool decimal_to_int(const struct decimal *decimal, int64_t *ret_value);
 /** False: there was a fraction or a minus sign, or it is out of range. */
 bool decimal_to_uint(const struct decimal *decimal, uint64_t *ret_value);
 
-/* Count the digits at the start of eight bytes. After the exclusive or, a digit is a byte below 10.
- * The addition sets bit 7 of all other bytes, and carries nothing into a neighbour. */
-static inline unsigned decimal_leading_digits(uint64_t word)
-{
-    uint64_t off = word ^ 0x3030303030303030u;
-    uint64_t others = ((off & 0x7f7f7f7f7f7f7f7fu) + 0x7676767676767676u) | off;
+/* ---- Eight digits at a time ---------------------------------------------------------------- */
 
-    others &= 0x8080808080808080u;
-    return others == 0 ? 8 : (unsigned)__builtin_ctzll(others) / 8;
+/* An exclusive or with this turns each digit of a word into its value. */
+#define DECIMAL_ZEROS UINT64_C(0x3030303030303030)
+
+/* Set bit 7 of each byte that is above 9. The addition carries nothing into a neighbor. */
+static inline uint64_t decimal_non_digits(uint64_t values)
+{
+    return (((values & 0x7f7f7f7f7f7f7f7fu) + 0x7676767676767676u) | values) & 0x8080808080808080u;
 }
 
-/* Convert eight ASCII digits (or zero bytes) to a number. Each step joins neighbours: digits to
+/* Convert eight digits, or their values, to a number. Each step joins neighbors: digits to
  * pairs, pairs to groups of four, and these to one number. */
 static inline uint32_t decimal_eight_value(uint64_t word)
 {
     word = (word & 0x0f0f0f0f0f0f0f0fu) * 2561 >> 8;
     word = (word & 0x00ff00ff00ff00ffu) * 6553601 >> 16;
     return (uint32_t)((word & 0x0000ffff0000ffffu) * 42949672960001u >> 32);
+}
+
+/* Load the 1 to 8 bytes before `end` as the values of eight digits, with leading zeros. */
+static inline uint64_t decimal_last_digits(const char *end, size_t size)
+{
+    uint64_t word;
+
+    memcpy(&word, end - sizeof word, sizeof word);
+    return (word ^ DECIMAL_ZEROS) & UINT64_MAX << (64 - 8 * size);
+}
+
+/*
+ * The next two functions convert a number without a sign that fills [at, end) exactly. They may
+ * read the seven bytes before `at`. False: the text has another form, which decimal_read() may
+ * still accept.
+ */
+
+/** Convert 1 to 19 digits to a value of at most INT64_MAX. */
+static inline bool decimal_short_integer(const char *at, const char *end, uint64_t *ret_value)
+{
+    size_t size = (size_t)(end - at), first = (size - 1) % 8 + 1;
+    uint64_t digits, others, value;
+
+    if (size < 1 || size > 19)
+        return false;
+    digits = decimal_last_digits(at + first, first);
+    others = decimal_non_digits(digits);
+    value = decimal_eight_value(digits);
+    for (at += first; at < end; at += 8) {
+        digits = decimal_last_digits(at + 8, 8);
+        others |= decimal_non_digits(digits);
+        value = value * 100000000 + decimal_eight_value(digits);
+    }
+    if (others != 0 || value > INT64_MAX)
+        return false;
+    *ret_value = value;
+    return true;
+}
+
+/** Convert up to eight bytes, which are digits and at most one point, to the nearest float64. */
+static inline bool decimal_short_float(const char *at, const char *end, double *ret_value)
+{
+    static const double divisors[8] = {1e7, 1e6, 1e5, 1e4, 1e3, 1e2, 1e1, 1e0};
+    size_t size = (size_t)(end - at);
+    uint64_t digits, point, before;
+
+    if (size < 1 || size > 8)
+        return false;
+    digits = decimal_last_digits(end, size);
+    point = decimal_non_digits(digits) >> 7; /* 1 in the byte of the point. */
+    if (point == 0) {
+        *ret_value = decimal_eight_value(digits);
+        return true;
+    }
+    before = point - 1;
+    digits ^= point * ('.' ^ '0');
+    if ((point & before) != 0 || (digits & point * 0xff) != 0 || size == 1)
+        return false;
+    /* The digits before the point move into its place. Both operands of the division are exact, so
+     * the result is rounded only once. */
+    digits = (digits & before) << 8 | (digits & ~before);
+    *ret_value = decimal_eight_value(digits) / divisors[__builtin_ctzll(point) / 8];
+    return true;
 }
 
 #endif

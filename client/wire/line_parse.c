@@ -66,19 +66,26 @@ static inline uint64_t find_stops(const char *block)
     return stops;
 }
 
+static uint64_t find_last_stops(const char *at, size_t size)
+{
+    char last[BLOCK] = {0};
+
+    memcpy(last, at, size);
+    return find_stops(last);
+}
+
+/* As find_stops(), for a block that `end` may cut short. */
+static inline uint64_t find_stops_before(const char *block, const char *end)
+{
+    return end - block >= BLOCK ? find_stops(block) : find_last_stops(block, (size_t)(end - block));
+}
+
 /* Load the next block from `at` on that has a stop. */
 static const char *next_stop_beyond(struct text *text, const char *at)
 {
     for (; at < text->end; at += BLOCK) {
-        size_t left = (size_t)(text->end - at);
-        char last[BLOCK];
-
-        if (left < BLOCK) {
-            memset(last, 0, sizeof last);
-            memcpy(last, at, left);
-        }
         text->block = at;
-        text->stops = find_stops(left < BLOCK ? last : at);
+        text->stops = find_stops_before(at, text->end);
         if (text->stops != 0)
             return at + __builtin_ctzll(text->stops);
     }
@@ -399,34 +406,45 @@ static const char *refuse_range(struct text *text, const char *at, const struct 
                              field_type_name(field->type)));
 }
 
+/* Read a number and its suffix. Returns the byte after them, or NULL if there is no number.
+ * *ret_fits: it is within the range of its type. */
+static inline const char *read_number(const char *at, const char *end, struct line_field *field,
+                                      bool *ret_fits)
+{
+    struct decimal decimal;
+    const char *after = decimal_read(at, end, &decimal);
+    double number = 0;
+    int64_t integer = 0;
+
+    if (after == NULL)
+        return NULL;
+    field->text = (struct slice){NULL, 0};
+    if (after == end || (*after != 'i' && *after != 'u')) {
+        field->type = FIELD_FLOAT;
+        *ret_fits = decimal_to_float(&decimal, &number);
+        memcpy(&field->bits, &number, sizeof number);
+        return after;
+    }
+    if (decimal.fraction)
+        return NULL;
+    if (*after == 'i') {
+        field->type = FIELD_INT;
+        *ret_fits = decimal_to_int(&decimal, &integer);
+        field->bits = (uint64_t)integer;
+    } else {
+        field->type = FIELD_UINT;
+        *ret_fits = decimal_to_uint(&decimal, &field->bits);
+    }
+    return after + 1;
+}
+
 static inline const char *take_number(struct text *text, const char *at, struct line_field *field)
 {
     const char *stop = next_stop(text, at);
-    struct decimal decimal;
-    const char *after = decimal_read(at, text->end, &decimal);
-    double number = 0;
-    int64_t integer = 0;
-    bool fits;
+    bool fits = false;
+    const char *after = read_number(at, text->end, field, &fits);
 
     if (after == NULL)
-        return refuse_value(text, at, field);
-    if (after < text->end && *after == 'i') {
-        field->type = FIELD_INT;
-        fits = decimal_to_int(&decimal, &integer);
-        field->bits = (uint64_t)integer;
-        after++;
-    } else if (after < text->end && *after == 'u') {
-        field->type = FIELD_UINT;
-        fits = decimal_to_uint(&decimal, &field->bits);
-        after++;
-    } else {
-        field->type = FIELD_FLOAT;
-        fits = decimal_to_float(&decimal, &number);
-        memcpy(&field->bits, &number, sizeof number);
-    }
-    field->text.data = NULL;
-    field->text.size = 0;
-    if (field->type != FIELD_FLOAT && decimal.fraction)
         return refuse_value(text, at, field);
     if (after != stop || (stop < text->end && (*stop == '=' || *stop == '\\'))) {
         if (!value_ends_at(after, text->end)) /* A \r may end a line, but is not a stop. */
@@ -436,24 +454,36 @@ static inline const char *take_number(struct text *text, const char *at, struct 
     return fits ? stop : refuse_range(text, at, field);
 }
 
-static const char *take_boolean(struct text *text, const char *at, struct line_field *field)
+static inline bool starts_boolean(char c)
+{
+    return c == 't' || c == 'T' || c == 'f' || c == 'F';
+}
+
+static bool read_boolean(struct slice word, struct line_field *field)
 {
     static const char *const names[] = {"f", "F", "false", "False", "FALSE",
                                         "t", "T", "true",  "True",  "TRUE"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (slice_equal((struct slice){names[i], strlen(names[i])}, word)) {
+            field->type = FIELD_BOOL;
+            field->bits = *word.data == 't' || *word.data == 'T';
+            field->text = (struct slice){NULL, 0};
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *take_boolean(struct text *text, const char *at, struct line_field *field)
+{
     const char *end = at;
 
     while (!value_ends_at(end, text->end))
         end++;
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if (strlen(names[i]) == (size_t)(end - at) &&
-            memcmp(names[i], at, (size_t)(end - at)) == 0) {
-            field->type = FIELD_BOOL;
-            field->bits = *at == 't' || *at == 'T';
-            field->text = (struct slice){NULL, 0};
-            return end;
-        }
-    }
-    return refuse_value(text, at, field);
+    if (!read_boolean((struct slice){at, (size_t)(end - at)}, field))
+        return refuse_value(text, at, field);
+    return end;
 }
 
 static inline const char *take_field(struct text *text, const char *at, struct line_field *field)
@@ -473,7 +503,7 @@ static inline const char *take_field(struct text *text, const char *at, struct l
     first = at < text->end ? *at : '\0';
     if (first == '"')
         return take_string(text, at, field);
-    if (first == 't' || first == 'T' || first == 'f' || first == 'F')
+    if (starts_boolean(first))
         return take_boolean(text, at, field);
     return take_number(text, at, field);
 }
@@ -582,92 +612,129 @@ enum err line_parse(struct line_parser *parser, const char *at, const char *end,
     return at != NULL ? ERR_OK : text.err;
 }
 
-/* ---- The fast path -------------------------------------------------------------------------- */
+/* ---- The fast path ------------------------------------------------------------------------- */
 
-enum {
-    VALUE_DIGITS_MAX = 15, /* So many are exact in a double, and a division rounds only once. */
-    TIME_DIGITS_MAX = 19,  /* So many fit into 64 bits. */
+/*
+ * The stops of a line are taken from their mask one by one, so the bounds of each name and value
+ * are known before any of its bytes is read. A number is then loaded in words that end where it
+ * ends. Such a word begins up to seven bytes before the number, which is still inside the line if
+ * its head has HEAD_SIZE_MIN bytes: a space, a name and = follow the head.
+ */
+enum { HEAD_SIZE_MIN = 4 };
+
+struct stops {
+    const char *block; /* Bit i of `left` stands for block[i]. */
+    uint64_t left;     /* The stops in that block that have not been taken. */
 };
 
-/* Each of these functions returns the byte after what it has parsed. */
-static inline const char *short_digits(const char *at, const char *end, uint64_t *value)
+/* Take the next stop. Returns `end` if there is none. */
+static inline const char *take_stop(struct stops *stops, const char *end)
 {
-    for (; at < end && (unsigned char)(*at - '0') < 10; at++)
-        *value = *value * 10 + (uint64_t)(*at - '0');
-    return at;
+    const char *stop;
+
+    while (stops->left == 0) {
+        if (end - stops->block <= BLOCK)
+            return end;
+        stops->block += BLOCK;
+        stops->left = find_stops_before(stops->block, end);
+    }
+    stop = stops->block + __builtin_ctzll(stops->left);
+    stops->left &= stops->left - 1;
+    return stop;
 }
 
-static const char *short_value(const char *at, const char *end, struct line_field *field)
+/* A number that is long, unsigned or has an exponent, or a boolean. */
+static bool other_value(const char *at, const char *stop, const char *end, struct line_field *field)
 {
-    static const double powers[VALUE_DIGITS_MAX] = {1e0, 1e1, 1e2,  1e3,  1e4,  1e5,  1e6, 1e7,
-                                                    1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14};
-    bool negative = at < end && *at == '-';
-    uint64_t digits = 0;
-    const char *first = at + negative, *point = short_digits(first, end, &digits);
-    ptrdiff_t decimals = 0;
+    bool fits = false;
+
+    if (starts_boolean(*at))
+        return read_boolean((struct slice){at, (size_t)(stop - at)}, field);
+    return read_number(at, end, field, &fits) == stop && fits;
+}
+
+/* Parse the value in [at, stop). False: it is invalid, or a string. */
+static inline bool short_value(const char *at, const char *stop, const char *end,
+                               struct line_field *field)
+{
+    bool negative = *at == '-';
+    uint64_t amount;
     double number;
 
-    at = point;
-    if (at < end && *at == '.') {
-        at = short_digits(at + 1, end, &digits);
-        decimals = at - point - 1;
-    }
-    if (point == first || point - first + decimals > VALUE_DIGITS_MAX)
-        return NULL;
     field->text = (struct slice){NULL, 0};
-    if (point < end && *point == 'i') {
+    if (stop[-1] == 'i') {
+        if (!decimal_short_integer(at + negative, stop - 1, &amount))
+            return other_value(at, stop, end, field);
         field->type = FIELD_INT;
-        field->bits = negative ? 0 - digits : digits;
-        return point + 1;
+        field->bits = negative ? 0 - amount : amount;
+        return true;
     }
-    number = (double)(int64_t)digits / powers[decimals];
-    number = negative ? -number : number;
+    if (!decimal_short_float(at + negative, stop, &number))
+        return other_value(at, stop, end, field);
+    memcpy(&amount, &number, sizeof amount);
     field->type = FIELD_FLOAT;
-    memcpy(&field->bits, &number, sizeof number);
-    return at;
+    field->bits = amount | (uint64_t)negative << 63;
+    return true;
 }
 
-static const char *short_time(const char *at, const char *end, int64_t unit_ns, struct line *line)
+/* Parse the fields from `at` on. Returns the stop after the last one, or NULL. */
+static inline const char *short_fields(struct stops *stops, const char *at, const char *end,
+                                       struct line *line)
 {
-    const char *first = at;
-    uint64_t time = 0, word;
+    for (uint32_t count = 0; count < LINE_FIELDS_MAX; count++) {
+        const char *equals = take_stop(stops, end), *stop = take_stop(stops, end);
+        struct line_field *field = &line->fields[count];
 
-    for (; end - at >= 8 && at - first <= TIME_DIGITS_MAX - 8; at += 8) {
-        memcpy(&word, at, sizeof word);
-        if (decimal_leading_digits(word) < 8)
-            break;
-        time = time * 100000000 + decimal_eight_value(word);
+        if (equals == at || equals - at > NAME_SIZE_MAX || stop - equals < 2 || *equals != '=' ||
+            !short_value(equals + 1, stop, end, field))
+            return NULL;
+        field->name = (struct slice){at, (size_t)(equals - at)};
+        if (stop == end || *stop != ',') {
+            line->field_count = count + 1;
+            return stop;
+        }
+        at = stop + 1;
     }
-    at = short_digits(at, end, &time);
-    if (at == first || at - first > TIME_DIGITS_MAX || unit_ns == LINE_TIME_GUESSED ||
-        __builtin_mul_overflow(time, unit_ns, &line->time_ns) || line->time_ns == INT64_MAX)
-        return NULL;
-    return at;
+    return NULL;
+}
+
+static inline bool short_time(const char *at, const char *stop, int64_t unit_ns, struct line *line)
+{
+    uint64_t time;
+
+    if (!decimal_short_integer(at, stop, &time))
+        return false;
+    if (unit_ns == LINE_TIME_GUESSED)
+        unit_ns = guess_unit((int64_t)time);
+    return !__builtin_mul_overflow((int64_t)time, unit_ns, &line->time_ns) &&
+           line->time_ns != INT64_MAX;
 }
 
 const char *line_short_parse(const struct line_parser *parser, struct line *line)
 {
-    const char *name = parser->known.data + parser->known.size + 1, *at = name, *end = parser->end;
+    const char *at = parser->known.data + parser->known.size + 1, *end = parser->end;
+    struct stops stops;
 
-    /* Blanks, line ends and quotes come before the comma in ASCII. */
-    while (at < end && (unsigned char)*at > ',' && *at != '=' && *at != '\\')
-        at++;
-    if (at == name || at == end || *at != '=' || at - name > NAME_SIZE_MAX)
+    if (parser->known.size < HEAD_SIZE_MIN || at == end || *at == '\t')
         return NULL;
-    line->fields[0].name = (struct slice){name, (size_t)(at - name)};
-    at = short_value(at + 1, end, &line->fields[0]);
+    stops = (struct stops){at, find_stops_before(at, end)};
+    at = short_fields(&stops, at, end, line);
     if (at == NULL)
         return NULL;
     line->has_time = at < end && *at == ' ';
     line->time_ns = 0;
-    if (line->has_time)
-        at = short_time(at + 1, end, parser->time_unit_ns, line);
-    if (at == NULL || (at < end ? *at != '\n' : parser->more) ||
+    if (line->has_time) {
+        const char *time = at + 1;
+
+        at = take_stop(&stops, end);
+        if (!short_time(time, at, parser->time_unit_ns, line))
+            return NULL;
+    }
+    if ((at < end ? *at != '\n' : parser->more) ||
         (size_t)(at - parser->known.data) > parser->size_max)
         return NULL;
     line->head = parser->known;
-    line->table = (struct slice){name, 0};
+    line->table = (struct slice){parser->known.data, 0};
     line->tag_count = 0;
-    line->field_count = 1;
     return at;
 }

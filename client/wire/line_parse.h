@@ -32,9 +32,9 @@ static inline bool line_ends_at(const char *at, const char *end)
 const char *line_skip_blanks(const char *at, const char *end);
 
 /**
- * The fast path for what most sensors send: parser->known, then
- * name=[-]digits[.digits|i][ digits]. It accepts only valid lines, and finds in them exactly what
- * line_parse() would.
+ * The fast path for what most sensors and agents send: parser->known, then numbers and booleans
+ * whose names have no escapes, then an optional timestamp, with single spaces in between. It
+ * accepts only valid lines, and finds in them exactly what line_parse() would.
  *
  * Returns  The line's newline, or the end of the last text. NULL: the line has another form and is
  *          left to line_parse(); *line is then undefined.

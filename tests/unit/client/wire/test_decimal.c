@@ -185,3 +185,35 @@ Test(decimal, knows_the_bounds_of_integers)
             cr_assert_eq(natural, strtoull(cases[i].text, NULL, 10), "%s", cases[i].text);
     }
 }
+
+/* The bytes next to digits and to the point, also with bit 7 set, must not pass for them. */
+Test(decimal, short_numbers_are_taken_exactly_when_they_have_the_form)
+{
+    static const char others[] = ".../:-e \xb0\xae\xff";
+    uint64_t seed = seed_of_run("decimal");
+
+    for (int i = 0; i < 200000; i++) {
+        char room[32] = "9.9.9.9", *text = room + 7;
+        size_t size = (size_t)seed_below(&seed, i % 2 == 0 ? 10 : 22), digits = 0, points = 0;
+        uint64_t integer = 0;
+        double value = 0;
+        bool is_integer, is_float;
+
+        for (size_t at = 0; at < size; at++) {
+            bool digit = seed_below(&seed, size + 1) > 0;
+
+            text[at] = digit ? (char)('0' + seed_below(&seed, 10))
+                             : others[seed_below(&seed, sizeof others - 1)];
+            digits += digit;
+            points += text[at] == '.';
+        }
+        is_integer =
+            size >= 1 && size <= 19 && digits == size && strtoull(text, NULL, 10) <= INT64_MAX;
+        is_float = digits >= 1 && size <= 8 && points <= 1 && digits + points == size;
+        if (decimal_short_integer(text, text + size, &integer) != is_integer ||
+            decimal_short_float(text, text + size, &value) != is_float ||
+            (is_integer && integer != strtoull(text, NULL, 10)) ||
+            (is_float && value != strtod(text, NULL)))
+            cr_assert_fail("\"%s\": %" PRIu64 ", %a", text, integer, value);
+    }
+}
