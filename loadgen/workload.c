@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/wire/decimal.h"
+
 enum {
     LATE_BANDS = 6,
     LATE_ONE_IN = 10,
@@ -233,7 +235,7 @@ bool workload_locate(const struct workload *workload, int64_t time_ns, uint32_t 
 
 /* Bytes that the parts of a line may take, with room for whole pieces. */
 enum { HEAD_MAX = WORKLOAD_TAGS_MAX * 64, FIELD_MAX = 64, TIME_MAX = 64 };
-enum { TIME_LOW = 100000000 };
+enum { EIGHT_DIGITS = 100000000 };
 
 #define SET_PIECE(piece, ...) \
     ((piece)->size = (uint8_t)snprintf((piece)->text, sizeof(piece)->text, __VA_ARGS__))
@@ -271,21 +273,35 @@ static char *put_piece(char *out, const struct scribe_piece *piece)
     return out + piece->size;
 }
 
-/* Exactly so many digits. */
-static char *put_digits(char *out, uint32_t value, int count)
+/* The eight digits of a value below EIGHT_DIGITS, as bytes from 0 to 9 in the order of the text.
+ * Each step splits all parts of the word at once: into fours, into pairs, into digits. The products
+ * divide by 100 and by 10, exactly for parts of that size. */
+static inline uint64_t eight_digits(uint32_t value)
 {
-    for (int i = count - 1; i >= 0; i--, value /= 10)
-        out[i] = (char)('0' + value % 10);
-    return out + count;
+    uint64_t word = value / 10000 | (uint64_t)(value % 10000) << 32;
+    uint64_t high = word * 5243 >> 19 & 0x0000007f0000007fu;
+
+    word = high | (word - high * 100) << 16;
+    high = word * 103 >> 10 & 0x000f000f000f000fu;
+    return high | (word - high * 10) << 8;
+}
+
+/* Append the digits without leading zeros, but at least `count_min` of them. Writes eight bytes. */
+static inline char *put_digits(char *out, uint64_t digits, unsigned count_min)
+{
+    unsigned zeros = (unsigned)__builtin_ctzll(digits | UINT64_C(1) << (64 - 8 * count_min)) / 8;
+    uint64_t text = (digits | DECIMAL_ZEROS) >> 8 * zeros;
+
+    memcpy(out, &text, sizeof text);
+    return out + sizeof text - zeros;
 }
 
 static char *put_number(char *out, uint32_t value)
 {
-    int count = 1;
-
-    for (uint64_t limit = 10; value >= limit; limit *= 10)
-        count++;
-    return put_digits(out, value, count);
+    if (value < EIGHT_DIGITS)
+        return put_digits(out, eight_digits(value), 1);
+    out = put_digits(out, eight_digits(value / EIGHT_DIGITS), 1);
+    return put_digits(out, eight_digits(value % EIGHT_DIGITS), 8);
 }
 
 static char *put_head(struct scribe *scribe, uint32_t series, char *out)
@@ -312,24 +328,31 @@ static char *put_head(struct scribe *scribe, uint32_t series, char *out)
     return out;
 }
 
+/* No value of workload_value() has more than eight digits. */
 static char *put_value(char *out, int64_t value, bool integer)
 {
-    uint32_t amount = (uint32_t)llabs(value);
+    uint64_t digits = eight_digits((uint32_t)llabs(value));
 
-    if (value < 0)
-        *out++ = '-';
-    out = put_number(out, integer ? amount : amount / 100);
-    *out++ = integer ? 'i' : '.';
-    return integer ? out : put_digits(out, amount % 100, 2);
+    *out = '-';
+    out += value < 0;
+    if (integer) {
+        out = put_digits(out, digits, 1);
+        *out = 'i';
+        return out + 1;
+    }
+    out = put_digits(out, digits << 16, 1);
+    *out = '.';
+    return put_digits(out + 1, digits & UINT64_MAX << 48, 2);
 }
 
 static char *put_time(struct scribe *scribe, uint64_t time_ns, char *out)
 {
-    if (time_ns / TIME_LOW != scribe->time_high) {
-        scribe->time_high = time_ns / TIME_LOW;
+    if (time_ns / EIGHT_DIGITS != scribe->time_high) {
+        scribe->time_high = time_ns / EIGHT_DIGITS;
         SET_PIECE(&scribe->time, " %llu", (unsigned long long)scribe->time_high);
     }
-    return put_digits(put_piece(out, &scribe->time), (uint32_t)(time_ns % TIME_LOW), 8);
+    out = put_piece(out, &scribe->time);
+    return put_digits(out, eight_digits((uint32_t)(time_ns % EIGHT_DIGITS)), 8);
 }
 
 void workload_scribe_put(struct scribe *scribe, uint64_t row, struct bytes *out)

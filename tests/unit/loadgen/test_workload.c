@@ -5,6 +5,7 @@
 #include "loadgen/workload.h"
 
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -164,5 +165,55 @@ Test(workload, fields_have_names_of_their_own)
         for (uint32_t i = 0; i < 10; i++)
             for (uint32_t j = 0; j < i; j++)
                 cr_assert_str_neq(names[i], names[j]);
+    }
+}
+
+/* The line of a row, by way of printf. */
+static void print_row(const struct workload *workload, uint32_t writer, uint64_t row, FILE *out)
+{
+    struct workload_tag tags[WORKLOAD_TAGS_MAX];
+    uint32_t series = workload_row_series(workload, writer, row);
+    uint32_t count = workload_tags(workload, series, tags);
+    char room[16];
+
+    (void)fputs(workload_table(workload), out);
+    for (uint32_t i = 0; i < count; i++)
+        (void)fprintf(out, ",%s=%s", tags[i].name, tags[i].value);
+    for (uint32_t f = 0; f < workload->fields; f++) {
+        double value = (double)workload_value(workload, series, row, f);
+
+        (void)fprintf(out, "%c%s=", f == 0 ? ' ' : ',', workload_field(workload, f, room));
+        if (workload_is_integer(workload))
+            (void)fprintf(out, "%.0fi", value);
+        else
+            (void)fprintf(out, "%.2f", value / 100);
+    }
+    (void)fprintf(out, " %lld\n", (long long)workload_time(workload, writer, row));
+}
+
+Test(workload, the_scribe_writes_what_printf_would)
+{
+    for (size_t k = 0; k < sizeof kinds / sizeof *kinds; k++) {
+        struct workload workload = make(kinds[k]);
+        struct scribe scribe;
+        struct bytes text = {0};
+        char *expected;
+        size_t size;
+        FILE *out = open_memstream(&expected, &size);
+
+        workload.start_ns = INT64_C(1799999999999999000); /* Nearly all digits soon change. */
+        if (kinds[k] == WORKLOAD_RANDOM)
+            workload.series = 1000000000;
+        cr_assert(workload_scribe_init(&scribe, &workload, 1));
+        for (uint64_t row = 0; row < 3000; row++) {
+            workload_scribe_put(&scribe, row, &text);
+            print_row(&workload, 1, row, out);
+        }
+        cr_assert_eq(fclose(out), 0);
+        cr_assert_eq(text.size, size);
+        cr_assert_arr_eq(text.data, expected, size);
+        workload_scribe_fini(&scribe);
+        bytes_fini(&text);
+        free(expected);
     }
 }
