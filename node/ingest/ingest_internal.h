@@ -22,6 +22,13 @@ struct ingest {
     uint64_t counted;               /* Its share of the ingest's budget (memory_hold()). */
     int64_t stamped_ns;             /* The last timestamp of ingest_stamp(). */
     struct line row;                /* Too large for the stack. */
+
+    /* The first fields of the row that was checked last, as far as they are numbers or booleans
+     * that the cache knows. The names are those in the cache, so that a builder can recognize them
+     * by their addresses. */
+    struct block_number numbers[LINE_FIELDS_MAX];
+    uint32_t number_count;
+    uint32_t names_generation; /* The cache's generation whose names the builders have seen. */
 };
 
 /** Resume a waiting request at the end of this iteration, but not before `resume_ms`. */
@@ -29,8 +36,8 @@ void ingest_resume_at(struct ingest_request *request, uint64_t resume_ms);
 /** Whether the client is within a rate limit. Otherwise the request has failed. */
 bool ingest_allows(struct ingest_request *request, enum access_limit rate);
 
-/** ERR_END: the row waits for a declaration; ERR_LIMIT: its names were rejected;
- * ERR_TYPE_CONFLICT, ERR_NO_MEMORY. */
+/** Check the types of a row's fields, and fill the ingest's `numbers`. ERR_END: the row waits for a
+ * declaration; ERR_LIMIT: its names were rejected; ERR_TYPE_CONFLICT, ERR_NO_MEMORY. */
 MUST_CHECK enum err ingest_types_check(struct ingest_request *request, struct cached_table *table,
                                        const struct line *row);
 /** Declare the fields of a later row if some are unknown. False: no more are wanted. */

@@ -162,8 +162,22 @@ static enum err check_age(const struct ingest_request *request, uint32_t shard, 
 
 /* ---- Blocks -------------------------------------------------------------------------------- */
 
-static enum err add_row(struct block_sender *sender, struct cached_series *series,
-                        const struct line *row, int64_t time_ns)
+/* Once the cache has been emptied, a new field name may get the address of an old one. So the
+ * builders, which recognize names by their addresses, must start over. */
+static void follow_cache(struct ingest *ingest)
+{
+    if (ingest->names_generation == ingest->cache.generation)
+        return;
+    ingest->names_generation = ingest->cache.generation;
+    for (uint32_t i = 0; i < ingest->sender_count; i++) {
+        if (block_sender_cut(&ingest->senders[i]) != ERR_OK)
+            continue; /* The requests with rows in that block have been told. */
+    }
+}
+
+/* Add the row that ingest_types_check() has just accepted. */
+static enum err add_row(const struct ingest *ingest, struct block_sender *sender,
+                        struct cached_series *series, const struct line *row, int64_t time_ns)
 {
     enum err err = ERR_OK;
 
@@ -178,7 +192,8 @@ static enum err add_row(struct block_sender *sender, struct cached_series *serie
         err = block_builder_row(sender->builder, series->handle, time_ns);
     if (err != ERR_OK)
         return err;
-    for (uint32_t i = 0; i < row->field_count && err == ERR_OK; i++) {
+    err = block_builder_numbers(sender->builder, ingest->numbers, ingest->number_count);
+    for (uint32_t i = ingest->number_count; i < row->field_count && err == ERR_OK; i++) {
         const struct line_field *field = &row->fields[i];
 
         err = field->type == FIELD_STRING
@@ -195,17 +210,20 @@ static enum err add_row(struct block_sender *sender, struct cached_series *serie
 static enum err put_in_block(struct ingest_request *request, struct cached_series *series,
                              const struct line *row, int64_t time_ns, uint32_t number)
 {
-    struct block_sender *sender = &request->ingest->senders[series->shard];
+    struct ingest *ingest = request->ingest;
+    struct block_sender *sender = &ingest->senders[series->shard];
     uint32_t shares;
-    enum err err = block_sender_make_space(sender);
+    enum err err;
 
+    follow_cache(ingest);
+    err = block_sender_make_space(sender);
     if (err != ERR_OK)
         return err;
-    err = add_row(sender, series, row, time_ns);
+    err = add_row(ingest, sender, series, row, time_ns);
     if (err == ERR_LIMIT) { /* Only a new block has room for another table, series or field. */
         err = block_sender_cut(sender);
         if (err == ERR_OK)
-            err = add_row(sender, series, row, time_ns);
+            err = add_row(ingest, sender, series, row, time_ns);
     }
     if (err != ERR_OK)
         return err;

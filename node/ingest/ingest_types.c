@@ -123,34 +123,57 @@ static enum err wait_for_types(struct ingest_request *request, struct slice tabl
     return ERR_END;
 }
 
+/* ---- Checking ------------------------------------------------------------------------------ */
+
+static enum err check_field(struct ingest_request *request, struct cached_table *table,
+                            const struct line *row, uint32_t at)
+{
+    struct ingest *ingest = request->ingest;
+    const struct line_field *field = &row->fields[at];
+    const struct cached_field *cached = series_cache_find_field(table, at, field->name);
+    struct slice table_key = {table->key, table->key_size};
+    unsigned type = cached != NULL
+                        ? cached->type
+                        : schema_map_find(&ingest->worker->schema, table_key, field->name);
+
+    if (type == 0)
+        return wait_for_types(request, table_key, row);
+    if (cached == NULL) {
+        enum err err =
+            series_cache_add_field(&ingest->cache, table, at, field->name, (enum field_type)type);
+
+        if (err != ERR_OK)
+            return err;
+    }
+    if (type != field->type)
+        return err_set(ERR_TYPE_CONFLICT,
+                       "field type conflict: input field \"%.*s\" on measurement \"%.*s\" is "
+                       "type %s, already exists as type %s",
+                       (int)field->name.size, field->name.data, (int)table->name.size,
+                       table->name.data, field_type_name(field->type), field_type_name(type));
+    return ERR_OK;
+}
+
 enum err ingest_types_check(struct ingest_request *request, struct cached_table *table,
                             const struct line *row)
 {
     struct ingest *ingest = request->ingest;
+    uint32_t at = 0;
+    enum err err = ERR_OK;
 
-    for (uint32_t i = 0; i < row->field_count; i++) {
-        const struct line_field *field = &row->fields[i];
-        unsigned type = series_cache_find_field(table, i, field->name);
-        enum err err;
+    for (; at < row->field_count && row->fields[at].type != FIELD_STRING; at++) {
+        const struct line_field *field = &row->fields[at];
+        const struct cached_field *cached = series_cache_find_field(table, at, field->name);
 
-        if (type == 0) {
-            type = schema_map_find(&ingest->worker->schema,
-                                   (struct slice){table->key, table->key_size}, field->name);
-            if (type == 0)
-                return wait_for_types(request, (struct slice){table->key, table->key_size}, row);
-            err = series_cache_add_field(&ingest->cache, table, i, field->name,
-                                         (enum field_type)type);
-            if (err != ERR_OK)
-                return err;
-        }
-        if (type != field->type)
-            return err_set(ERR_TYPE_CONFLICT,
-                           "field type conflict: input field \"%.*s\" on measurement \"%.*s\" is "
-                           "type %s, already exists as type %s",
-                           (int)field->name.size, field->name.data, (int)table->name.size,
-                           table->name.data, field_type_name(field->type), field_type_name(type));
+        if (cached == NULL || cached->type != field->type)
+            break;
+        ingest->numbers[at] =
+            (struct block_number){{cached->name, cached->name_size}, field->type, field->bits};
     }
-    return ERR_OK;
+    ingest->number_count = at;
+    for (; at < row->field_count && err == ERR_OK; at++)
+        err = check_field(request, table, row, at);
+    return err;
 }
 
 /* ---- Declaring ahead ----------------------------------------------------------------------- */

@@ -273,21 +273,14 @@ enum err series_cache_add(struct series_cache *cache, struct slice database, str
 
 /* ---- Fields -------------------------------------------------------------------------------- */
 
-static bool is_field(const struct cached_field *field, struct slice name)
+const struct cached_field *series_cache_search_field(const struct cached_table *table,
+                                                     struct slice name)
 {
-    return slice_equal_short((struct slice){field->name, field->name_size}, name);
-}
-
-unsigned series_cache_find_field(const struct cached_table *table, uint32_t guess,
-                                 struct slice field)
-{
-    if (guess < table->field_count && is_field(&table->fields[guess], field))
-        return table->fields[guess].type;
     for (uint32_t i = 0; i < table->field_count; i++) {
-        if (is_field(&table->fields[i], field))
-            return table->fields[i].type;
+        if (cached_field_is(&table->fields[i], name))
+            return &table->fields[i];
     }
-    return 0;
+    return NULL;
 }
 
 enum err series_cache_add_field(struct series_cache *cache, struct cached_table *table,

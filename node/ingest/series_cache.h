@@ -21,7 +21,7 @@
 #include "storage/base/types.h"
 
 struct cached_field {
-    char *name; /* Owned. */
+    char *name; /* Owned. It keeps its address until the cache is emptied. */
     uint32_t name_size;
     uint8_t type; /* enum field_type */
 };
@@ -109,9 +109,24 @@ MUST_CHECK enum err series_cache_add(struct series_cache *cache, struct slice da
                                      size_t tag_count, uint32_t shards,
                                      struct cached_series **ret_series);
 
-/** Find the type of a field. `guess` is its place in the line. 0: it is not in the cache. */
-unsigned series_cache_find_field(const struct cached_table *table, uint32_t guess,
-                                 struct slice field);
+static inline bool cached_field_is(const struct cached_field *field, struct slice name)
+{
+    return slice_equal_short((struct slice){field->name, field->name_size}, name);
+}
+
+/** Find a field by its name. NULL: it is not in the cache. */
+const struct cached_field *series_cache_search_field(const struct cached_table *table,
+                                                     struct slice name);
+
+/** The same, but try `guess` first, which is the field's place in its line. */
+static inline const struct cached_field *series_cache_find_field(const struct cached_table *table,
+                                                                 uint32_t guess, struct slice name)
+{
+    if (guess < table->field_count && cached_field_is(&table->fields[guess], name))
+        return &table->fields[guess];
+    return series_cache_search_field(table, name);
+}
+
 /** Add a field and its type, at the place `guess` if possible. */
 MUST_CHECK enum err series_cache_add_field(struct series_cache *cache, struct cached_table *table,
                                            uint32_t guess, struct slice field,

@@ -116,3 +116,45 @@ Test(ingest_row, an_abandoned_request_releases_its_input_and_what_it_holds)
     expect_stored(0, 0);
     close_ingest();
 }
+
+Test(ingest_row, a_block_ends_when_the_cache_that_has_its_field_names_is_emptied)
+{
+    struct ingest_request *request;
+    uint32_t rows = 0;
+
+    open_ingest();
+    answer_at_once = true;
+    request = begin(false);
+    give(request, "t v=0i,w=0i 0\n", false);
+    turn();
+    give(request, "t v=1i 1\nt v=2i 2\n", false);
+    worker.schema.forgets++;
+    give(request, "t w=3i 3\nt w=4i 4\n", true); /* The name may now be where "v" was. */
+    for (uint32_t i = 0; i < SHARDS; i++)
+        rows += block_builder_rows(ingest->senders[i].builder);
+    cr_assert_eq(rows, 2);
+    settle();
+    cr_assert_eq(result.accepted, 5);
+    for (unsigned value = 0; value < 5; value++)
+        cr_assert_eq(stored[value], value < 3);
+    close_ingest();
+}
+
+Test(ingest_row, the_last_value_of_a_field_counts_in_any_order_of_fields)
+{
+    open_ingest();
+    give(begin(false),
+         "t a=1,v=0i,s=\"x\" 0\n"
+         "t a=1,v=1i,s=\"x\" 1\n"
+         "t a=1,v=99i,v=2i 2\n"
+         "t v=3i,a=1 3\n"
+         "t a=1,v=99i,s=\"x\",v=4i 4\n"
+         "t s=\"x\",v=5i 5\n"
+         "t a=1,v=99.5 6\n",
+         true);
+    settle();
+    cr_assert_eq(result.rejected, 1);
+    cr_assert_eq(errors[0].code, ERR_TYPE_CONFLICT);
+    expect_stored(0, 6);
+    close_ingest();
+}

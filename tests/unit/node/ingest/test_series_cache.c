@@ -92,10 +92,10 @@ Test(series_cache, fields_are_found_at_their_place_and_elsewhere)
     cr_assert_eq(series_cache_add_field(&cache, table, 0, text("a"), FIELD_FLOAT), ERR_OK);
     cr_assert_eq(series_cache_add_field(&cache, table, 1, text("b"), FIELD_INT), ERR_OK);
     cr_assert_eq(series_cache_add_field(&cache, table, 0, text("c"), FIELD_BOOL), ERR_OK);
-    cr_assert_eq(series_cache_find_field(table, 0, text("c")), FIELD_BOOL);
-    cr_assert_eq(series_cache_find_field(table, 9, text("a")), FIELD_FLOAT);
-    cr_assert_eq(series_cache_find_field(table, 0, text("b")), FIELD_INT);
-    cr_assert_eq(series_cache_find_field(table, 0, text("d")), 0);
+    cr_assert_eq(series_cache_find_field(table, 0, text("c"))->type, FIELD_BOOL);
+    cr_assert_eq(series_cache_find_field(table, 9, text("a"))->type, FIELD_FLOAT);
+    cr_assert_eq(series_cache_find_field(table, 0, text("b"))->type, FIELD_INT);
+    cr_assert_null(series_cache_find_field(table, 0, text("d")));
     series_cache_fini(&cache);
 }
 
