@@ -347,52 +347,42 @@ struct store_memory store_memory(const struct store *store)
                                  .frozen = store->seals != NULL};
 }
 
+static bool needs_all(const struct query *query)
+{
+    return query == NULL || query->about == QUERY_DATABASES;
+}
+
 static void add_segments(struct snapshot *snapshot, const struct store *store,
                          const struct query *query)
 {
-    bool all = query == NULL || query->about == QUERY_DATABASES;
-
     for (uint32_t i = 0; i < store->segment_count; i++) {
         const struct segment_info *info = segment_info(store->segments[i]);
 
-        if (all ? !store_is_gone(store, info) : store_needs(store, query, info))
+        if (needs_all(query) ? !store_is_gone(store, info) : store_needs(store, query, info))
             snapshot->segments[snapshot->segment_count++] = segment_ref(store->segments[i]);
     }
 }
 
 static void add_head(struct snapshot *snapshot, const struct head *head, const struct query *query)
 {
-    bool all = query == NULL || query->about == QUERY_DATABASES;
-
-    if (!all && query->about != QUERY_ROWS)
+    if (!needs_all(query)) {
+        if (query->about == QUERY_ROWS && head->rows > 0 && head->time_max_ns >= query->from_ns &&
+            head->time_min_ns <= query->to_ns)
+            snapshot->head = head_view(head);
         return;
-    for (uint32_t i = head->first; i < head->first + head->count; i++) {
-        const struct head_block *block = &head->blocks[i];
-
-        if (block->rows == 0)
+    }
+    for (uint32_t i = 0; i < head->count; i++) {
+        if (head->blocks[i].rows == 0)
             continue; /* The block only registers series. */
-        if (!all && (block->time_max_ns < query->from_ns || block->time_min_ns > query->to_ns))
-            continue;
-        snapshot->sources[snapshot->source_count++] =
-            (struct snapshot_source){.entry = buf_ref(block->entry),
-                                     .index = block->index,
-                                     .clean_index = block->index,
-                                     .offset = sizeof(struct entry_header),
-                                     .size = block->size,
-                                     .rows = block->rows,
-                                     .time_min_ns = block->time_min_ns,
-                                     .time_max_ns = block->time_max_ns,
-                                     .series_min = block->series_min,
-                                     .series_max = block->series_max,
-                                     .table_min = 0,
-                                     .table_max = CATALOG_NONE};
+        (void)buf_ref(head->blocks[i].entry);
+        snapshot->sources[snapshot->source_count++] = snapshot_block(&head->blocks[i]);
     }
 }
 
 struct snapshot *store_snapshot(struct store *store, const struct query *query)
 {
     struct snapshot *snapshot = calloc(1, sizeof *snapshot);
-    size_t sources = store->head.count + 1;
+    size_t sources = needs_all(query) ? store->head.count + 1 : 1;
 
     if (snapshot == NULL)
         return NULL;

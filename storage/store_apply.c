@@ -126,15 +126,7 @@ static void chain(struct store *store, uint64_t index, const struct buf *entry)
 static enum err take_in(struct store *store, uint64_t index, struct buf *entry,
                         const struct entry_header *header, const struct block_view *view)
 {
-    struct head_block block = {.entry = entry,
-                               .index = index,
-                               .size = (uint32_t)view->size,
-                               .rows = view->header.rows,
-                               .points = view->header.points,
-                               .time_min_ns = view->header.time_min_ns,
-                               .time_max_ns = view->header.time_max_ns,
-                               .series_min = block_view_id_min(view),
-                               .series_max = block_view_id_max(view)};
+    struct head_block block = head_summarize(entry, index, view, store->catalog);
     enum err err = store_revive(store, view);
 
     if (err == ERR_OK)

@@ -62,13 +62,7 @@ struct cutoff store_database_cutoff(const struct store *store, struct slice name
 
 int64_t store_head_time_min(const struct store *store)
 {
-    const struct head *head = &store->head;
-    int64_t time_min_ns = INT64_MAX;
-
-    for (uint32_t i = head->first; i < head->first + head->count; i++)
-        if (head->blocks[i].rows > 0 && head->blocks[i].time_min_ns < time_min_ns)
-            time_min_ns = head->blocks[i].time_min_ns;
-    return time_min_ns;
+    return store->head.rows > 0 ? store->head.time_min_ns : INT64_MAX;
 }
 
 /* ---- Bytes --------------------------------------------------------------------------------- */

@@ -131,13 +131,13 @@ static void look_in_head(struct look *look)
     uint32_t i = head->count;
 
     while (i-- > 0 && look->found != COLUMN_NEWEST_ELSE) {
-        const struct head_block *block = &head->blocks[head->first + i];
+        const struct head_block *block = &head->blocks[i];
         struct block_view view;
 
         if (block->index < look->cutoff.erased_index)
             return; /* The rows of this block and of all before it are gone. */
-        if (look->id >= block->series_min && look->id <= block->series_max && block->rows > 0 &&
-            !is_known(look, block->time_max_ns)) {
+        if ((block->series_bits & head_bit(look->id)) != 0 && look->id >= block->series_min &&
+            look->id <= block->series_max && !is_known(look, block->time_max_ns)) {
             view = block_view_again(block->entry->bytes + sizeof(struct entry_header), block->size);
             if (++directories > DIRECTORIES_MAX)
                 look->found = COLUMN_NEWEST_ELSE;

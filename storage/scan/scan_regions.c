@@ -1,10 +1,12 @@
 #include "storage/scan/scan_regions.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "storage/base/check.h"
 #include "storage/scan/scan_filter.h"
+#include "storage/scan/scan_head.h"
 
 /* A split takes one region off the stack and puts two on. Series can be halved 32 times, times 64
  * times. */
@@ -23,6 +25,24 @@ static bool are_in_log_order(const struct snapshot *snapshot)
     return true;
 }
 
+static enum err select_head(struct scan_regions *regions, const struct snapshot *snapshot)
+{
+    struct bytes sources = {0};
+
+    CHECK(regions->query != NULL);
+    bytes_put(&sources, snapshot->sources, snapshot->source_count * sizeof *snapshot->sources);
+    scan_head_select(&snapshot->head, regions->query, &regions->match, &sources);
+    if (sources.failed) {
+        bytes_fini(&sources);
+        return err_set(ERR_NO_MEMORY, "scan: a list of head blocks");
+    }
+    regions->selected = *snapshot;
+    regions->selected.head = (struct head_view){0};
+    regions->selected.sources = (void *)sources.data;
+    regions->selected.source_count = (uint32_t)(sources.size / sizeof *snapshot->sources);
+    return ERR_OK;
+}
+
 enum err scan_regions_init(struct scan_regions *regions, const struct snapshot *snapshot,
                            const struct query *query, const struct scan_limits *limits)
 {
@@ -39,8 +59,14 @@ enum err scan_regions_init(struct scan_regions *regions, const struct snapshot *
     err = scan_match_find(snapshot->series, query, limits, &regions->match);
     if (err != ERR_OK)
         return err;
-    err = scan_decode_init(&regions->decode, snapshot, query, limits, &regions->match);
+    if (snapshot->head.count > 0) {
+        err = select_head(regions, snapshot);
+        snapshot = &regions->selected;
+    }
+    if (err == ERR_OK)
+        err = scan_decode_init(&regions->decode, snapshot, query, limits, &regions->match);
     if (err != ERR_OK) {
+        free(regions->selected.sources);
         scan_match_fini(&regions->match);
         return err;
     }
@@ -52,6 +78,7 @@ void scan_regions_fini(struct scan_regions *regions)
 {
     scan_collect_fini(&regions->collect);
     scan_decode_fini(&regions->decode);
+    free(regions->selected.sources);
     scan_match_fini(&regions->match);
 }
 

@@ -17,6 +17,9 @@ struct scan_regions {
     const struct query *query; /* NULL: a digest. */
     const struct scan_limits *limits;
     struct scan_match match;
+    /* What `decode` reads if the snapshot has a view of the head: a shallow copy of the snapshot,
+     * with the selected head blocks among its sources. It owns only the array of sources. */
+    struct snapshot selected;
     struct scan_decode decode;
     struct scan_collect collect;
     /* Bytes of a collected row: a guess at first, then measured. 0: do not estimate, only try. */

@@ -498,9 +498,9 @@ static enum err read_all(struct slicer *slicer)
 
 /* ---- The slice ----------------------------------------------------------------------------- */
 
-static enum err fill(struct slicer *slicer, const struct snapshot *snapshot,
-                     const struct query *query)
+static enum err fill(struct slicer *slicer, const struct query *query)
 {
+    const struct snapshot *snapshot = slicer->regions.decode.snapshot;
     const struct scan_match *match = &slicer->regions.match;
     int64_t cutoff_ns = snapshot_cutoff(snapshot, slice_from_text(query->database));
     int64_t from_ns = query->from_ns > cutoff_ns ? query->from_ns : cutoff_ns;
@@ -546,7 +546,7 @@ enum err scan_slice(const struct snapshot *snapshot, const struct query *query,
     if (err != ERR_OK)
         return err;
     scan_kept_init(&slicer.kept, &slicer.regions.decode, bytes > 0 ? bytes : 1);
-    err = fill(&slicer, snapshot, query);
+    err = fill(&slicer, query);
     scan_pick_fini(&slicer.pick);
     if (err == ERR_OK && slicer.kept.settled > 0)
         err = hand_out(&slicer.kept, take, arg);

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "storage/block/entry.h"
 #include "storage/catalog/database_map.h"
 #include "storage/segment/segment.h"
 
@@ -14,6 +15,7 @@ void snapshot_free(struct snapshot *snapshot)
         segment_unref(snapshot->sources[i].segment);
     }
     free(snapshot->sources);
+    head_view_fini(&snapshot->head);
     for (uint32_t i = 0; i < snapshot->segment_count; i++)
         segment_unref(snapshot->segments[i]);
     free(snapshot->segments);
@@ -44,6 +46,22 @@ struct snapshot_source snapshot_group(struct segment *segment, uint32_t group)
                                     .series_max = of->series_max,
                                     .table_min = table,
                                     .table_max = table};
+}
+
+struct snapshot_source snapshot_block(const struct head_block *block)
+{
+    return (struct snapshot_source){.entry = block->entry,
+                                    .index = block->index,
+                                    .clean_index = block->index,
+                                    .offset = sizeof(struct entry_header),
+                                    .size = block->size,
+                                    .rows = block->rows,
+                                    .time_min_ns = block->time_min_ns,
+                                    .time_max_ns = block->time_max_ns,
+                                    .series_min = block->series_min,
+                                    .series_max = block->series_max,
+                                    .table_min = 0,
+                                    .table_max = CATALOG_NONE};
 }
 
 bool snapshot_hide(struct snapshot *snapshot, const struct bytes *tombstones)

@@ -7,6 +7,9 @@
  *
  * LOADING   The worker must not wait for the disk, so it only lists the segments. The reader makes
  *           sources of their groups before it scans rows: scan_load().
+ * HEAD      A snapshot for a query for rows has only a view of the head. The scan makes sources of
+ *           the blocks that it needs, once it knows the query's series: scan_head.h. In any other
+ *           snapshot that needs them, all head blocks are sources from the start.
  * ORDER     Sources are in log order: segments oldest first, then head blocks by index. If two
  *           sources have the same series, time and field, the later one wins.
  * GONE      Sources may still have rows that were dropped: cutoffs and tombstones tell which.
@@ -19,6 +22,7 @@
 #include "storage/block/tombstone.h"
 #include "storage/catalog/catalog.h"
 #include "storage/snapshot/cutoffs.h"
+#include "storage/snapshot/head.h"
 #include "storage/snapshot/retired.h"
 
 /** One block of the head, or one group of a segment: section.h reads it. */
@@ -41,6 +45,7 @@ struct snapshot_source {
 struct snapshot {
     struct snapshot_source *sources; /* Owned, in log order. */
     uint32_t source_count;
+    struct head_view head;     /* Owned: blocks that follow the sources. See HEAD, above. */
     struct segment **segments; /* Owned, each counted, in log order. */
     uint32_t segment_count;
     bool loaded;                  /* The groups of `segments` are among the sources. */
@@ -56,6 +61,9 @@ void snapshot_free(struct snapshot *snapshot); /* NULL is allowed. */
 
 /** A group of a held segment as a source, which takes over the caller's reference to it. */
 struct snapshot_source snapshot_group(struct segment *segment, uint32_t group);
+
+/** A head block as a source. The reference to its entry is up to the caller. */
+struct snapshot_source snapshot_block(const struct head_block *block);
 
 /** Copy a list of tombstones into the snapshot. False: no memory. */
 bool snapshot_hide(struct snapshot *snapshot, const struct bytes *tombstones);

@@ -543,7 +543,7 @@ Test(store, asks_for_a_seal_when_the_head_is_big_enough)
     cr_assert_not(store_wants_seal(replica.store, false));
 }
 
-/* Write `blocks` blocks of `rows` rows each, whose values compress to almost nothing or not at all. */
+/* Write blocks of `rows` rows each. Constant values compress to almost nothing. */
 static void write_blocks(uint32_t blocks, uint32_t rows, bool constant)
 {
     static struct entries_value values[1000];

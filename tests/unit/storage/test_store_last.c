@@ -409,16 +409,33 @@ Test(store_last, what_the_head_has_is_found_at_once_and_what_segments_have_takes
     cr_assert_eq(value.bits, 14);
 }
 
-/* Blocks with rows of "a" and "c", so that "b" might be in them by its id. */
-static void write_around(int64_t from, uint32_t blocks)
+/* Blocks with rows of "a" and of `others` more hosts. With 64 of them, "b" might be in the blocks
+ * according to their summaries. */
+static void write_around(int64_t from, uint32_t blocks, uint32_t others)
 {
-    for (uint32_t i = 0; i < blocks; i++) {
-        int64_t time_ns = from + i;
-        struct entries_value values[] = {{"cpu", "a", time_ns, "i", FIELD_INT, 1, NULL, 0},
-                                         {"cpu", "c", time_ns, "i", FIELD_INT, 1, NULL, 0}};
+    static char names[65][4] = {"a"};
+    struct entries_value values[65];
 
-        store_rig_write(&replica, &(struct entries_from){0}, values, 2);
+    for (uint32_t i = 0; i < blocks; i++) {
+        for (uint32_t at = 0; at <= others; at++) {
+            if (at > 0)
+                (void)snprintf(names[at], sizeof names[at], "c%u", at % 100);
+            values[at] =
+                (struct entries_value){"cpu", names[at], from + i, "i", FIELD_INT, 1, NULL, 0};
+        }
+        store_rig_write(&replica, &(struct entries_from){0}, values, others + 1);
     }
+}
+
+Test(store_last, the_search_skips_blocks_by_their_summaries, .timeout = 100)
+{
+    struct last_value value;
+
+    write("cpu", "a", 1, 1);
+    write("cpu", "b", 2, 2);
+    write_around(10, 300, 1);
+    cr_assert_eq(look("cpu", "b", "i", &value), LAST_VALUE);
+    cr_assert_eq(value.time_ns, 2);
 }
 
 Test(store_last, the_search_of_a_long_head_is_bounded, .timeout = 100)
@@ -428,10 +445,10 @@ Test(store_last, the_search_of_a_long_head_is_bounded, .timeout = 100)
 
     write("cpu", "a", 1, 1);
     write("cpu", "b", 2, 2);
-    write_around(10, MANY);
+    write_around(10, MANY, 64);
     cr_assert_eq(look("cpu", "b", "i", &value), LAST_UNKNOWN); /* Too many directories. */
     write("cpu", "b", 5000, 3);
-    write_around(6000, FEW);
+    write_around(6000, FEW, 64);
     cr_assert_eq(look("cpu", "b", "i", &value), LAST_VALUE);
     cr_assert_eq(value.time_ns, 5000);
 }
