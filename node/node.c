@@ -28,7 +28,10 @@
 #include "storage/base/log_line.h"
 #include "storage/segment/segment_remover.h"
 
-enum { EPOCH_FILE_MAX = 64 };
+enum {
+    EPOCH_FILE_MAX = 64,
+    LOG_SMALL_FILE_BYTES = 4 * 1024 * 1024, /* A thousand commits of single rows. */
+};
 
 /* ---- The data directory -------------------------------------------------------------------- */
 
@@ -169,6 +172,7 @@ static struct log_options log_options_of(struct node *node, char *dir, size_t si
         .cluster = node->cluster,
         .groups = node->groups,
         .file_bytes = node->options.log.file_bytes,
+        .file_bytes_min = LOG_SMALL_FILE_BYTES,
         .bytes_max = node->options.log.bytes_max,
         .read_ahead = true,
     };

@@ -15,6 +15,9 @@ enum {
     RESERVE_PART = 8,      /* Of the disk, if that is less. */
     BALLAST_LOG_PART = 16, /* Of the reserve. */
     BALLAST_DROPS_PART = 4,
+    /* A small file of the log counts as so many times its size, up to the full size. Half of it
+     * then stays free for orders and votes, which is 500 writes. */
+    SMALL_FILE_WEIGHT = 4,
 };
 
 void disk_watch_reserve(const struct node *node, struct log_options *options)
@@ -143,13 +146,17 @@ void disk_watch_receive(struct worker *worker, uint64_t from, const struct frame
 void disk_watch_fit(const struct worker *worker, struct group_message *message)
 {
     const struct node *node = worker->node;
-    uint64_t room, queued;
+    uint64_t room, queued, file_bytes;
+    struct log_stats log;
 
     if (!log_writer_is_short(node->writer))
         return;
+    log_stats(node->log, &log);
+    file_bytes = SMALL_FILE_WEIGHT * log.newest_bytes;
+    if (file_bytes > node->options.log.file_bytes)
+        file_bytes = node->options.log.file_bytes;
     room = log_room_bytes(node->log);
     queued = log_port_pending(worker->log) * node->worker_count; /* The others may have as much. */
     group_message_fit(message, fitness_row_bytes(atomic_load(&node->disk_state.site_full),
-                                                 room > queued ? room - queued : 0,
-                                                 node->options.log.file_bytes));
+                                                 room > queued ? room - queued : 0, file_bytes));
 }

@@ -46,19 +46,14 @@ void shard_seal_now(struct shard *shard)
 }
 
 /* A shard that writes little keeps old files of the shared log from being released. So it seals the
- * little that it has when half of the log's space was written after its oldest rows. */
+ * little that it has when its oldest rows are overdue. */
 static bool holds_the_log(struct shard *shard, const struct store_stats *stats, uint64_t now_ms)
 {
     const struct node *node = shard->worker->node;
     uint64_t oldest = group_position(shard->replica->group, stats->sealed_index + 1);
-    struct log_stats log;
 
     if (stats->applied_index == stats->sealed_index || stats->sealing || oldest == 0 ||
-        now_ms - shard->pressed_ms < PRESS_AGAIN_MS)
-        return false;
-    log_stats(node->log, &log);
-    if (log_files_between(oldest, log.position) * node->options.log.file_bytes <
-        node->options.log.bytes_max / 2)
+        now_ms - shard->pressed_ms < PRESS_AGAIN_MS || !log_is_overdue(node->log, oldest))
         return false;
     shard->pressed_ms = now_ms;
     return true;

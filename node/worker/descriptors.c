@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "replication/log/log.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
@@ -87,7 +88,7 @@ static uint64_t raise_limit(void)
 static uint64_t reserve_of(const struct options *options, uint64_t limit)
 {
     uint64_t workers = smaller(options->workers, options->cluster.shards + 1);
-    uint64_t log_files = options->log.bytes_max / options->log.file_bytes + 2;
+    uint64_t log_files = options->log.bytes_max / options->log.file_bytes + 2 + LOG_SMALL_FILES_MAX;
 
     /* A log is that long only while a node is away. It must not shut out clients at all times. */
     if (log_files > limit / 2)

@@ -244,23 +244,44 @@ free_lists:
     return err;
 }
 
-/* Go on in the next file. The old one is synced first: only the last file can have a torn tail. */
-static enum err next_file(struct log *log)
+/* Make sure that files created from now on hold the states and a record of `record_bytes`. */
+static void demand_room(struct log *log, uint64_t record_bytes)
 {
+    uint64_t bytes = LOG_ALIGN + log_align(states_bytes(log)) + record_bytes;
+
+    (void)pthread_mutex_lock(&log->lock);
+    if (bytes > log->sizing.bytes)
+        log_sizing_demand(&log->sizing, bytes);
+    (void)pthread_mutex_unlock(&log->lock);
+}
+
+/* Go on in the next file, for a record of `record_bytes`. If that file exists already, it may be
+ * too small. The old one is synced first: only the last file can have a torn tail. */
+static enum err next_file(struct log *log, uint64_t record_bytes)
+{
+    uint64_t states_room = log->options.file_bytes / 4 < log->sizing.bytes_min
+                               ? log->options.file_bytes / 4
+                               : log->sizing.bytes_min;
     enum err err = log_sync(log);
 
     if (err != ERR_OK)
         return err;
+    demand_room(log, record_bytes);
     do {
         err = log_files_ensure_next(log);
     } while (log_room_try_again(log, err));
-    if (err == ERR_OK && states_bytes(log) > log->options.file_bytes / 4 - LOG_ALIGN)
+    if (err == ERR_OK && states_bytes(log) > states_room - LOG_ALIGN)
         err = err_set(ERR_LIMIT, "log %s: files of %" PRIu64 " bytes are too small for %u groups",
-                      log->dir, log->options.file_bytes, log->options.groups);
+                      log->dir, log->sizing.bytes_min, log->options.groups);
     if (err != ERR_OK)
         return err;
     log_files_advance(log);
     return write_states(log);
+}
+
+static uint64_t bytes_of(const struct log_record *record)
+{
+    return log_record_bytes(record->payload == NULL ? 0 : record->payload->size);
 }
 
 /* How many of the records fit into the rest of the current file. */
@@ -269,8 +290,7 @@ static size_t count_fitting(const struct log *log, struct log_record *const *rec
     uint64_t room = log->current->part.bytes - log->at;
 
     for (size_t i = 0; i < count; i++) {
-        const struct buf *payload = records[i]->payload;
-        uint64_t bytes = log_record_bytes(payload == NULL ? 0 : payload->size);
+        uint64_t bytes = bytes_of(records[i]);
 
         if (bytes > room)
             return i;
@@ -322,7 +342,8 @@ enum err log_write(struct log *log, struct log_record *const *records, size_t co
     while (count > 0 && err == ERR_OK) {
         size_t fitting = leaves_early(log) ? 0 : count_fitting(log, records, count);
 
-        err = fitting > 0 ? write_group(log, records, fitting) : next_file(log);
+        err =
+            fitting > 0 ? write_group(log, records, fitting) : next_file(log, bytes_of(records[0]));
         records += fitting;
         count -= fitting;
     }
@@ -369,23 +390,37 @@ void log_stats(struct log *log, struct log_stats *ret_stats)
     (void)pthread_mutex_lock(&log->lock);
     *ret_stats = log->stats;
     ret_stats->files = log->file_count + log->spare_count;
-    ret_stats->bytes = log->spare_count * log->options.file_bytes;
-    for (uint32_t i = 0; i < log->file_count; i++)
-        ret_stats->bytes += log->files[i]->part.bytes;
+    ret_stats->bytes = log_files_bytes(log);
+    ret_stats->newest_bytes = log->files[log->file_count - 1]->part.bytes;
     ret_stats->direct = log->options.disk->is_direct(log->files[0]->part.file);
     (void)pthread_mutex_unlock(&log->lock);
 }
 
 /* ---- Opening and closing ------------------------------------------------------------------- */
 
-static enum err check_options(const struct log_options *options)
+static uint64_t file_bytes_min(const struct log_options *options)
 {
-    if (options->file_bytes < LOG_FILE_BYTES_MIN || options->file_bytes > LOG_FILE_BYTES_MAX ||
-        options->file_bytes % LOG_ALIGN != 0)
+    return options->file_bytes_min != 0 ? options->file_bytes_min : options->file_bytes;
+}
+
+static enum err check_file_bytes(uint64_t bytes, uint64_t bytes_max)
+{
+    if (bytes < LOG_FILE_BYTES_MIN || bytes > bytes_max || bytes % LOG_ALIGN != 0)
         return err_set(ERR_INVALID,
                        "log: the file size of %" PRIu64
-                       " bytes must be a multiple of %d between %d and %d",
-                       options->file_bytes, LOG_ALIGN, LOG_FILE_BYTES_MIN, LOG_FILE_BYTES_MAX);
+                       " bytes must be a multiple of %d between %d and %" PRIu64,
+                       bytes, LOG_ALIGN, LOG_FILE_BYTES_MIN, bytes_max);
+    return ERR_OK;
+}
+
+static enum err check_options(const struct log_options *options)
+{
+    enum err err = check_file_bytes(options->file_bytes, LOG_FILE_BYTES_MAX);
+
+    if (err == ERR_OK)
+        err = check_file_bytes(file_bytes_min(options), options->file_bytes);
+    if (err != ERR_OK)
+        return err;
     if (strlen(options->dir) + LOG_PATH_ROOM > PATH_MAX)
         return err_set(ERR_INVALID, "log: the path %.64s... is too long", options->dir);
     return ERR_OK;
@@ -400,6 +435,7 @@ static enum err log_new(const struct log_options *options, struct log **ret_log)
     (void)pthread_mutex_init(&log->lock, NULL);
     (void)pthread_cond_init(&log->prepared, NULL);
     log->options = *options;
+    log_sizing_init(&log->sizing, file_bytes_min(options), options->file_bytes);
     log->dir = strdup(options->dir);
     log->groups = calloc(options->groups, sizeof *log->groups);
     log->stage = aligned_alloc(LOG_ALIGN, LOG_STAGE_BYTES);
@@ -426,7 +462,7 @@ static enum err settle(struct log *log)
     if (states_bytes(log) <= log->current->part.bytes - log->at)
         err = write_states(log);
     else
-        err = next_file(log);
+        err = next_file(log, 0);
     return err == ERR_OK ? log_sync(log) : fail(log, err);
 }
 

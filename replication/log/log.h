@@ -20,6 +20,9 @@
  * FILES      A new file begins with one LOG_STATE record for each group: term, vote, snapshot. So
  *            an older file may go as soon as no group needs an entry in it. The next file is made
  *            before it is needed: a full disk still has space for terms and votes.
+ * SIZES      Files start at file_bytes_min and follow the load up to file_bytes (log_sizing.h). A
+ *            log that keeps LOG_SMALL_FILES_MAX files, as it does for a follower that is down,
+ *            adds only files of the full size, since each one takes a descriptor.
  * ERRORS     After a failed write or sync the log takes no more: the kernel may have dropped what
  *            it could not write, so a second try proves nothing. Every later call returns the
  *            error. Only a write that found no space may be repeated, whole: log_wait_for_room().
@@ -30,6 +33,8 @@
 #include "storage/base/buf.h"
 #include "storage/base/err.h"
 #include "storage/disk/file.h"
+
+enum { LOG_SMALL_FILES_MAX = 32 };
 
 enum log_kind {
     LOG_ENTRY = 1, /* index, term, type; payload: the entry. Replaces the group's entries from index
@@ -68,9 +73,10 @@ struct log_options {
     uint64_t node; /* Server id: a file of another node is refused. */
     uint64_t cluster;
     uint32_t groups;     /* Group numbers are below it. */
-    uint64_t file_bytes; /* Size of new files: a multiple of 4096 from 64 KiB to 1 GiB. A record has
-                            at most 3/4 of it, so the product needs 2 * ENTRY_SIZE_MAX. */
-    uint64_t bytes_max;  /* Of all files. Above it the oldest ones go once this node's store holds
+    uint64_t file_bytes; /* Full size of files: a multiple of 4096 from 64 KiB to 1 GiB. A record
+                            has at most 3/4 of it, so the product needs 2 * ENTRY_SIZE_MAX. */
+    uint64_t file_bytes_min; /* Size of files under a low load, likewise; 0: file_bytes. */
+    uint64_t bytes_max; /* Of all files. Above it the oldest ones go once this node's store holds
                             their entries, even if a follower still lacks them. */
     uint64_t reserve_bytes; /* log_prepare() returns ERR_DISK_FULL while less space is free. */
     uint64_t ballast_bytes[LOG_BALLASTS]; /* Parts of the reserve that files hold; 0: none. */
@@ -127,6 +133,14 @@ void log_keep_after(struct log *log, uint32_t group, uint64_t index);
  */
 MUST_CHECK enum err log_prepare(struct log *log);
 
+/** Adapt the size of new files to the load. Call it before each log_prepare(), with the time of a
+ * steady clock. Any thread. */
+void log_adapt(struct log *log, uint64_t now_ms);
+
+/** Whether so much was written after `position` that the entries there should be saved, so that
+ * their file can be reused. Any thread. */
+bool log_is_overdue(struct log *log, uint64_t position);
+
 /** There is no next file yet: call log_prepare() before log_write() needs it. Any thread. */
 bool log_lacks_next(struct log *log);
 
@@ -140,7 +154,7 @@ MUST_CHECK enum err log_read(struct log *log, uint64_t position, uint32_t group,
 /** When a write finds no space, call `wait` on the writing thread, and try again if it returns
  * true. NULL, as at first: the log fails. Not while another thread writes. */
 void log_wait_for_room(struct log *log, bool (*wait)(void *arg), void *arg);
-/** Bytes that the files which are there could still take at the last sync. Any thread. */
+/** Bytes that the log can still take without waiting for space, as of the last sync. Any thread. */
 uint64_t log_room_bytes(struct log *log);
 /** Remove a ballast; log_prepare() makes it again when the reserve is whole. False: it is gone
  * already. Any thread that may wait for the disk. */
@@ -166,14 +180,9 @@ void log_condemn(struct log *log, uint32_t number);
  * being written, so it is not known yet. */
 bool log_last_index(struct log *log, uint32_t group, uint32_t number, uint64_t *ret_index);
 
-/** How many files a position is ahead of an earlier one. */
-static inline uint64_t log_files_between(uint64_t from, uint64_t to)
-{
-    return (to >> 32) - (from >> 32);
-}
-
 struct log_stats {
     uint64_t files, bytes;                  /* On the disk, spare files included. */
+    uint64_t newest_bytes;                  /* Size of the newest file. */
     uint64_t written_bytes, records, syncs; /* From the start to the last sync. */
     uint64_t position;                      /* Everything before it is on the disk. */
     uint64_t opened_at;                     /* The position where it ended when it was opened. */

@@ -23,6 +23,16 @@
  * has its header.
  */
 
+enum {
+    /* Small files that may fill before the entries in the oldest one are overdue. Each shard seals
+     * once in that time, so the number grows with the groups. */
+    CYCLE_FILES_PER_GROUP = 2,
+    CYCLE_FILES_MIN = 8,
+    /* Further files in rotation: the current and the next one, and those filled during seals. */
+    CYCLE_FILES_EXTRA = 6,
+    CYCLE_FILES_MAX = LOG_SMALL_FILES_MAX - CYCLE_FILES_EXTRA,
+};
+
 void log_files_path(const struct log *log, uint32_t number, const char *ending, char *path)
 {
     (void)snprintf(path, strlen(log->dir) + LOG_PATH_ROOM, "%s/%08" PRIu32 ".%s", log->dir, number,
@@ -71,16 +81,27 @@ enum err log_files_open(struct log *log, const struct log_file_header *header, s
     return ERR_OK;
 }
 
-enum err log_files_add_spare(struct log *log, uint32_t number)
+enum err log_files_add_spare(struct log *log, struct log_spare spare)
 {
     bool added;
 
     (void)pthread_mutex_lock(&log->lock);
     added = ARRAY_GROW(log->spares, log->spare_capacity, log->spare_count, 16);
     if (added)
-        log->spares[log->spare_count++] = number;
+        log->spares[log->spare_count++] = spare;
     (void)pthread_mutex_unlock(&log->lock);
     return added ? ERR_OK : err_set(ERR_NO_MEMORY, "log: table of spare files");
+}
+
+uint64_t log_files_bytes(const struct log *log)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < log->spare_count; i++)
+        bytes += log->spares[i].bytes;
+    for (uint32_t i = 0; i < log->file_count; i++)
+        bytes += log->files[i]->part.bytes;
+    return bytes;
 }
 
 bool log_lacks_next(struct log *log)
@@ -140,6 +161,62 @@ void log_files_fini(struct log *log)
     free(log->spares);
 }
 
+/* ---- Sizes --------------------------------------------------------------------------------- */
+
+void log_adapt(struct log *log, uint64_t now_ms)
+{
+    (void)pthread_mutex_lock(&log->lock);
+    log_sizing_observe(&log->sizing, log->stats.written_bytes, now_ms);
+    (void)pthread_mutex_unlock(&log->lock);
+}
+
+/* Lock held. The size of a file that is created now. */
+static uint64_t new_file_bytes(const struct log *log)
+{
+    return log->file_count < LOG_SMALL_FILES_MAX ? log->sizing.bytes : log->options.file_bytes;
+}
+
+/* Lock held. A file of twice the size will do, so that a load between two sizes does not replace
+ * all files again and again. */
+static bool is_reusable(const struct log *log, uint64_t bytes)
+{
+    uint64_t wanted = new_file_bytes(log);
+
+    return bytes >= wanted && bytes <= 2 * wanted && bytes <= log->options.file_bytes;
+}
+
+/* Lock held. The size of the files in one cycle and `extra` more, or `limit` if that is less. Files
+ * of the full size have no other limit. */
+static uint64_t cycle_bytes(const struct log *log, uint32_t extra, uint64_t limit)
+{
+    uint64_t files = (uint64_t)CYCLE_FILES_PER_GROUP * log->options.groups;
+    uint64_t bytes;
+
+    if (log->sizing.bytes == log->options.file_bytes)
+        return limit;
+    if (files < CYCLE_FILES_MIN)
+        files = CYCLE_FILES_MIN;
+    if (files > CYCLE_FILES_MAX)
+        files = CYCLE_FILES_MAX;
+    bytes = (files + extra) * log->sizing.bytes;
+    return bytes < limit ? bytes : limit;
+}
+
+bool log_is_overdue(struct log *log, uint64_t position)
+{
+    uint64_t bytes = 0;
+    bool overdue;
+
+    (void)pthread_mutex_lock(&log->lock);
+    for (uint32_t i = 0; i < log->current_at; i++) {
+        if (log->files[i]->part.number >= log_position_file(position))
+            bytes += log->files[i]->part.bytes;
+    }
+    overdue = bytes >= cycle_bytes(log, 0, log->options.bytes_max / 2);
+    (void)pthread_mutex_unlock(&log->lock);
+    return overdue;
+}
+
 /* ---- Making files -------------------------------------------------------------------------- */
 
 /* Write the header of an open file, rename it to NNNNNNNN.log, and add it to the table. Takes the
@@ -180,8 +257,7 @@ static enum err check_space(const struct log *log, uint64_t bytes)
     uint64_t free_bytes, total_bytes;
     enum err err = disk->free_bytes(disk->ctx, log->dir, &free_bytes, &total_bytes);
 
-    if (!atomic_load(&log->has_ballast[LOG_BALLAST_DROPS])) /* It was given to the seals. */
-        bytes += log->options.ballast_bytes[LOG_BALLAST_DROPS];
+    bytes = log_room_needed(log, bytes);
     if (err != ERR_OK || free_bytes >= bytes)
         return err;
     return err_set(ERR_DISK_FULL,
@@ -225,7 +301,7 @@ enum err log_files_create(struct log *log, uint32_t number, uint64_t bytes)
 }
 
 /* Use a spare again. Its old records cannot be taken for new ones: PLACE in log_format.h. */
-static enum err recycle(struct log *log, uint32_t spare, uint32_t number)
+static enum err recycle(struct log *log, struct log_spare spare, uint32_t number)
 {
     const struct disk *disk = log->options.disk;
     struct file *file;
@@ -233,24 +309,41 @@ static enum err recycle(struct log *log, uint32_t spare, uint32_t number)
     uint64_t size;
     enum err err;
 
-    log_files_path(log, spare, "spare", path);
+    log_files_path(log, spare.number, "spare", path);
     err = disk->open(disk->ctx, path, FILE_WRITE | FILE_DIRECT, &file);
     if (err != ERR_OK)
         return err;
     err = disk->size(file, &size);
-    if (err == ERR_OK && size == log->options.file_bytes)
+    if (err == ERR_OK && size == spare.bytes)
         return put_in_place(log, file, path, number, size);
     disk->close(file);
-    if (err == ERR_OK) /* The size of files was changed in the configuration. */
+    if (err == ERR_OK) /* Another program has changed the file. */
         err = disk->remove(disk->ctx, path);
     if (err == ERR_OK)
         err = disk->sync_dir(disk->ctx, log->dir);
-    return err != ERR_OK ? err : log_files_create(log, number, log->options.file_bytes);
+    return err != ERR_OK ? err : log_files_create(log, number, spare.bytes);
+}
+
+/* Lock held. Take a spare that is reusable, or one that is not, out of the
+ * list. Its number is 0 if there is none. */
+static struct log_spare take_spare(struct log *log, bool reusable)
+{
+    for (uint32_t i = log->spare_count; i-- > 0;) {
+        struct log_spare spare = log->spares[i];
+
+        if (is_reusable(log, spare.bytes) == reusable) {
+            log->spares[i] = log->spares[--log->spare_count];
+            return spare;
+        }
+    }
+    return (struct log_spare){0};
 }
 
 enum err log_files_ensure_next(struct log *log)
 {
-    uint32_t number, spare = 0;
+    struct log_spare spare;
+    uint64_t bytes;
+    uint32_t number;
     enum err err = ERR_OK;
 
     (void)pthread_mutex_lock(&log->lock);
@@ -262,12 +355,11 @@ enum err log_files_ensure_next(struct log *log)
     }
     log->preparing = true;
     number = log->files[log->file_count - 1]->part.number + 1;
-    if (log->spare_count > 0)
-        spare = log->spares[--log->spare_count];
+    bytes = new_file_bytes(log);
+    spare = take_spare(log, true);
     (void)pthread_mutex_unlock(&log->lock);
 
-    err = spare != 0 ? recycle(log, spare, number)
-                     : log_files_create(log, number, log->options.file_bytes);
+    err = spare.number != 0 ? recycle(log, spare, number) : log_files_create(log, number, bytes);
 
     (void)pthread_mutex_lock(&log->lock);
     CHECK(log->preparing);
@@ -309,15 +401,6 @@ void log_files_cut(struct log *log, const struct log_file *file)
     log->cuts_dirty = false;
 }
 
-static uint64_t bytes_on_disk(const struct log *log)
-{
-    uint64_t bytes = log->spare_count * log->options.file_bytes;
-
-    for (uint32_t i = 0; i < log->file_count; i++)
-        bytes += log->files[i]->part.bytes;
-    return bytes;
-}
-
 /* Lock held. Whether the oldest file is no longer needed: neither its entries, nor its terms, votes
  * and snapshots. The latter are at the start of the next file too. They have to be on the disk, and
  * so has a later record which says that they are: if they get damaged, recovery must not take them
@@ -325,7 +408,7 @@ static uint64_t bytes_on_disk(const struct log *log)
 static bool can_release_oldest(const struct log *log)
 {
     const struct log_file *oldest = log->files[0];
-    bool over = bytes_on_disk(log) > log->options.bytes_max;
+    bool over = log_files_bytes(log) > log->options.bytes_max;
 
     if (log->current_at == 0 || oldest->readers > 0)
         return false;
@@ -359,22 +442,21 @@ static struct log_file *take_oldest(struct log *log)
 static enum err release(struct log *log, struct log_file *oldest, bool keep)
 {
     const struct disk *disk = log->options.disk;
-    uint32_t number = oldest->part.number;
+    struct log_spare spare = {oldest->part.number, oldest->part.bytes};
     char path[PATH_MAX];
     char target[PATH_MAX];
     enum err err;
 
-    keep =
-        keep && oldest->part.bytes == log->options.file_bytes && !atomic_load(&oldest->condemned);
+    keep = keep && !atomic_load(&oldest->condemned);
     disk->close(oldest->part.file);
     free(oldest);
 
-    log_files_path(log, number, "log", path);
-    log_files_path(log, number, "spare", target);
+    log_files_path(log, spare.number, "log", path);
+    log_files_path(log, spare.number, "spare", target);
     err = keep ? disk->rename(disk->ctx, path, target) : disk->remove(disk->ctx, path);
     if (err == ERR_OK)
         err = disk->sync_dir(disk->ctx, log->dir);
-    return err == ERR_OK && keep ? log_files_add_spare(log, number) : err;
+    return err == ERR_OK && keep ? log_files_add_spare(log, spare) : err;
 }
 
 static enum err release_all(struct log *log)
@@ -386,7 +468,8 @@ static enum err release_all(struct log *log)
         bool keep;
 
         (void)pthread_mutex_lock(&log->lock);
-        keep = bytes_on_disk(log) <= log->options.bytes_max;
+        keep = is_reusable(log, log->files[0]->part.bytes) &&
+               log_files_bytes(log) <= cycle_bytes(log, CYCLE_FILES_EXTRA, log->options.bytes_max);
         if (can_release_oldest(log))
             oldest = take_oldest(log);
         (void)pthread_mutex_unlock(&log->lock);
@@ -397,22 +480,22 @@ static enum err release_all(struct log *log)
     return err;
 }
 
-static enum err remove_spares(struct log *log)
+/* Remove the spares that are reusable, or those that are not. */
+static enum err remove_spares(struct log *log, bool reusable)
 {
     const struct disk *disk = log->options.disk;
     enum err err = ERR_OK;
 
     while (err == ERR_OK) {
-        uint32_t spare = 0;
+        struct log_spare spare;
         char path[PATH_MAX];
 
         (void)pthread_mutex_lock(&log->lock);
-        if (log->spare_count > 0)
-            spare = log->spares[--log->spare_count];
+        spare = take_spare(log, reusable);
         (void)pthread_mutex_unlock(&log->lock);
-        if (spare == 0)
+        if (spare.number == 0)
             break;
-        log_files_path(log, spare, "spare", path);
+        log_files_path(log, spare.number, "spare", path);
         err = disk->remove(disk->ctx, path);
     }
     return err;
@@ -425,6 +508,8 @@ enum err log_prepare(struct log *log)
     enum err err = release_all(log);
 
     if (err == ERR_OK)
+        err = remove_spares(log, false);
+    if (err == ERR_OK)
         err = log_files_ensure_next(log);
     if (err != ERR_OK && err != ERR_DISK_FULL)
         return err;
@@ -434,7 +519,7 @@ enum err log_prepare(struct log *log)
         return err;
     if (free_bytes >= log->options.reserve_bytes)
         return ERR_OK;
-    err = remove_spares(log);
+    err = remove_spares(log, true);
     return err != ERR_OK
                ? err
                : err_set(ERR_DISK_FULL,

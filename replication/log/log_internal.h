@@ -4,6 +4,7 @@
  *     log.c            open, write, sync
  *     log_read.c       entries that followers lack
  *     log_files.c      the files: make, recycle, release; the table that all threads look at
+ *     log_sizing.c     the size of new files
  *     log_room.c       ballast, and writes that wait for space
  *     log_recovery.c   what a start finds in them
  *     log_end.c        where the log ended, written down by an orderly stop
@@ -24,6 +25,7 @@
 
 #include "replication/log/log.h"
 #include "replication/log/log_reader.h"
+#include "replication/log/log_sizing.h"
 #include "storage/base/thread.h"
 
 enum {
@@ -51,6 +53,12 @@ struct log_file {
                               writing thread's while this file is current; then under the lock. */
 };
 
+/** A file NNNNNNNN.spare, which waits to be used again. */
+struct log_spare {
+    uint32_t number;
+    uint64_t bytes;
+};
+
 struct log_group {
     /* Writing thread: what the next LOG_STATE will say. */
     bool known; /* There was a record other than LOG_ENTRY. */
@@ -74,6 +82,8 @@ struct log {
     char *dir;                             /* Owned. options.dir is the same. */
     struct log_group *groups;              /* Owned, options.groups of them. */
     atomic_bool has_ballast[LOG_BALLASTS]; /* Any thread: that file is there, and whole. */
+    atomic_bool
+        full_file_fits; /* Any thread: log_prepare() saw space for a file of the full size. */
 
     /* Writing thread. */
     struct thread_owner owner;
@@ -106,10 +116,11 @@ struct log {
                                 those that are ready to be next. */
     uint32_t file_count;
     uint32_t file_capacity;
-    uint32_t current_at; /* Place of the current file in `files`. */
-    uint32_t *spares;    /* Owned. Numbers of NNNNNNNN.spare files, which wait to be used again. */
+    uint32_t current_at;      /* Place of the current file in `files`. */
+    struct log_spare *spares; /* Owned. */
     uint32_t spare_count;
     uint32_t spare_capacity;
+    struct log_sizing sizing;
     bool preparing;        /* A thread makes a file. Others wait for it. */
     uint64_t claimed_seen; /* `claimed` at the last sync, for other threads. */
     struct log_stats stats;
@@ -145,7 +156,10 @@ void log_files_note(struct log *log, struct log_file *file, const struct log_rec
 void log_files_cut(struct log *log, const struct log_file *file);
 
 /** Add NNNNNNNN.spare to the spares. */
-MUST_CHECK enum err log_files_add_spare(struct log *log, uint32_t number);
+MUST_CHECK enum err log_files_add_spare(struct log *log, struct log_spare spare);
+
+/** The size of all files, including spares. Lock held. */
+uint64_t log_files_bytes(const struct log *log);
 
 /** Find a file by its number, and keep it from being released until log_files_unpin(). NULL: it is
  * gone. Any thread. */
@@ -161,6 +175,9 @@ void log_room_find_ballast(struct log *log);
 
 /** Make or give back ballast, as the free space demands. *ret_bytes: free space and ballast. */
 MUST_CHECK enum err log_room_keep_ballast(struct log *log, uint64_t *ret_bytes);
+
+/** The free space that is needed to create a file of `bytes`. Any thread. */
+uint64_t log_room_needed(const struct log *log, uint64_t bytes);
 
 /** Whether to repeat what ended with `err`. May wait for that. Writing thread. */
 bool log_room_try_again(struct log *log, enum err err);

@@ -160,6 +160,23 @@ static enum err open_file(struct recovery *recovery, uint32_t number)
     return err;
 }
 
+/* A spare whose size cannot be read counts as empty, so log_prepare() removes it. */
+static enum err add_spare(struct log *log, uint32_t number)
+{
+    const struct disk *disk = log->options.disk;
+    struct log_spare spare = {.number = number};
+    struct file *file;
+    char path[PATH_MAX];
+
+    log_files_path(log, number, "spare", path);
+    if (disk->open(disk->ctx, path, FILE_READ, &file) == ERR_OK) {
+        if (disk->size(file, &spare.bytes) != ERR_OK)
+            spare.bytes = 0;
+        disk->close(file);
+    }
+    return log_files_add_spare(log, spare);
+}
+
 static enum err open_listed(struct recovery *recovery, struct listing *listing)
 {
     struct log *log = recovery->log;
@@ -173,7 +190,7 @@ static enum err open_listed(struct recovery *recovery, struct listing *listing)
         err = disk->remove(disk->ctx, path);
     }
     for (uint32_t i = 0; i < listing->spare_count && err == ERR_OK; i++)
-        err = log_files_add_spare(log, listing->spares[i]);
+        err = add_spare(log, listing->spares[i]);
     if (err == ERR_OK && listing->count > 0)
         qsort(listing->numbers, listing->count, sizeof *listing->numbers, array_compare_u32);
     for (uint32_t i = 0; i < listing->count && err == ERR_OK; i++) {
@@ -218,7 +235,7 @@ static enum err open_files(struct recovery *recovery)
         err = open_listed(recovery, &listing);
     if (err == ERR_OK && listing.count == 0) {
         /* A small one, so that the first start is quick. log_prepare() makes the next one. */
-        uint64_t bytes = log->options.file_bytes;
+        uint64_t bytes = log->sizing.bytes;
 
         recovery->is_new = true;
         err = log_files_create(log, 1, bytes < LOG_STAGE_BYTES ? bytes : LOG_STAGE_BYTES);
@@ -471,6 +488,7 @@ enum err log_recovery_run(struct log *log, log_replay_cb replay_cb, void *arg)
     log->end = recovery.end;
     log->at = log_align(recovery.end);
     log->synced = log_position(log->current->part.number, log->end);
+    log_sizing_demand(&log->sizing, log->files[log->file_count - 1]->part.bytes);
     log->stats.opened_at = log->synced;
     log->life = recovery.is_new ? 0 : (uint16_t)(recovery.reader.life + 1);
     CHECK(log->end >= LOG_ALIGN);

@@ -70,6 +70,14 @@ void log_room_find_ballast(struct log *log)
     }
 }
 
+uint64_t log_room_needed(const struct log *log, uint64_t bytes)
+{
+    /* The ballast for drops may have been given to the seals, whose space the log must not take. */
+    if (!atomic_load(&log->has_ballast[LOG_BALLAST_DROPS]))
+        bytes += log->options.ballast_bytes[LOG_BALLAST_DROPS];
+    return bytes;
+}
+
 enum err log_room_keep_ballast(struct log *log, uint64_t *ret_bytes)
 {
     const struct disk *disk = log->options.disk;
@@ -78,6 +86,7 @@ enum err log_room_keep_ballast(struct log *log, uint64_t *ret_bytes)
 
     if (err != ERR_OK)
         return err;
+    atomic_store(&log->full_file_fits, free_bytes >= log_room_needed(log, log->options.file_bytes));
     bytes = free_bytes;
     for (int i = 0; i < LOG_BALLASTS; i++)
         bytes += atomic_load(&log->has_ballast[i]) ? log->options.ballast_bytes[i] : 0;
@@ -94,15 +103,21 @@ enum err log_room_keep_ballast(struct log *log, uint64_t *ret_bytes)
 
 uint64_t log_room_bytes(struct log *log)
 {
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, newest_bytes;
 
     (void)pthread_mutex_lock(&log->lock);
+    newest_bytes = log->files[log->file_count - 1]->part.bytes;
     for (uint32_t i = log->current_at; i < log->file_count; i++)
         bytes += log->files[i]->part.bytes;
     if (log_position_file(log->stats.position) == log->files[log->current_at]->part.number)
         bytes -= log_position_offset(log->stats.position);
     (void)pthread_mutex_unlock(&log->lock);
-    return bytes;
+    if (newest_bytes >= log->options.file_bytes)
+        return bytes;
+    /* Small files leave the space free that a file of the full size would have taken. */
+    if (atomic_load(&log->full_file_fits))
+        return log->options.file_bytes;
+    return bytes < newest_bytes ? bytes : newest_bytes; /* A record cannot span two files. */
 }
 
 void log_wait_for_room(struct log *log, bool (*wait)(void *arg), void *arg)

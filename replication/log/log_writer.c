@@ -253,8 +253,10 @@ static void run_preparer(void *arg)
     struct log_writer *writer = arg;
 
     while (!atomic_load_explicit(&writer->stopping, memory_order_acquire)) {
-        enum err err = log_prepare(writer->log);
+        enum err err;
 
+        log_adapt(writer->log, clk_coarse_ms());
+        err = log_prepare(writer->log);
         if (err != ERR_OK && err != ERR_DISK_FULL)
             end_process(err);
         set_short(writer, err == ERR_DISK_FULL);

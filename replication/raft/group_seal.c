@@ -154,7 +154,13 @@ uint64_t group_keep_after(const struct group *group)
         return guard_keep(group);
     /* The entry at the snapshot's index is kept in memory for its term only. After a restart the
      * snapshot itself tells that: the log need not keep the entry. */
-    return first == group->snapshot.index ? first : first - 1;
+    if (first == group->snapshot.index)
+        return first;
+    /* Entries that a server lacked at the last seal stay in the mirror until the next one. An idle
+     * group has no next seal, so it must not keep them in the log after that server has them. */
+    if (first < group->snapshot.index && group->all_have >= group->snapshot.index)
+        return group->snapshot.index;
+    return first - 1;
 }
 
 uint64_t group_position(const struct group *group, uint64_t index)
