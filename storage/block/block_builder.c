@@ -15,7 +15,7 @@
 enum {
     FIELDS_MIN = 8,
     ROWS_MIN = 8,
-    VALUES_MIN = 8,
+    ROWS_ALIKE = 32, /* Rows after which a block is compared with the previous one. */
     TEXT_MIN = 64,
     SERIES_MIN = 8,
     TABLES_MIN = 4,
@@ -77,6 +77,10 @@ void block_builder_reset(struct block_builder *builder)
         .piece = builder->piece,
     };
 
+    if (builder->table_keys.count == 1) {
+        empty.rows_before = builder->rows;
+        empty.fields_before = builder->tables[0]->names.count;
+    }
     block_arena_reset(&empty.arena);
     reset_bytes(&empty.body);
     reset_bytes(&empty.piece);
@@ -104,27 +108,45 @@ static enum err no_memory(const struct block_builder *builder)
                    builder->arena.used);
 }
 
-/* Double an array in the arena, which has `count` elements. False: no memory. */
+/* Replace an array in the arena, which has `count` elements, by a larger one. False: no memory. */
 static bool grow(struct block_builder *builder, void *array, size_t element, uint32_t count,
-                 uint32_t *capacity, uint32_t first)
+                 uint32_t capacity)
 {
-    uint32_t larger = *capacity == 0 ? first : 2 * *capacity;
     void *grown;
     void *old;
 
     memcpy(&old, array, sizeof old);
-    grown = block_arena_grow(&builder->arena, old, count * element, larger * element);
-    if (grown == NULL)
+    grown = block_arena_grow(&builder->arena, old, count * element, capacity * element);
+    if (grown != NULL)
+        memcpy(array, &grown, sizeof grown);
+    return grown != NULL;
+}
+
+/* Make room for element `count` of an array, by doubling it if it is full. False: no memory. */
+static inline bool reserve(struct block_builder *builder, void *array, size_t element,
+                           uint32_t count, uint32_t *capacity, uint32_t first)
+{
+    uint32_t larger = *capacity == 0 ? first : 2 * *capacity;
+
+    if (count < *capacity)
+        return true;
+    if (!grow(builder, array, element, count, larger))
         return false;
-    memcpy(array, &grown, sizeof grown);
     *capacity = larger;
     return true;
 }
 
-static inline bool reserve(struct block_builder *builder, void *array, size_t element,
-                           uint32_t count, uint32_t *capacity, uint32_t first)
+/* The next capacity for a full column of rows or values. A block that begins like the previous one
+ * probably ends like it too, so its columns skip the sizes in between. */
+static uint32_t next_capacity(const struct block_builder *builder, uint32_t capacity)
 {
-    return count < *capacity || grow(builder, array, element, count, capacity, first);
+    bool alike = capacity >= ROWS_ALIKE && builder->table_keys.count == 1 &&
+                 builder->tables[0]->names.count <= builder->fields_before;
+
+    capacity = capacity == 0 ? ROWS_MIN : 2 * capacity;
+    while (alike && capacity < builder->rows_before)
+        capacity *= 2;
+    return capacity;
 }
 
 /* The builders of all shards append to more arrays than the processor follows by itself. */
@@ -156,6 +178,7 @@ static enum err search_table(struct block_builder *builder, const void *key, siz
         return no_memory(builder);
     *table = (struct builder_table){
         .key = builder->table_keys.keys[at],
+        .number = at,
         .first = KEY_MAP_NONE,
     };
     builder->tables[at] = table;
@@ -176,14 +199,16 @@ INLINE enum err find_table(struct block_builder *builder, const void *key, size_
 }
 
 /* Series that were added with an id are compared by hash and id, the others by their keys. */
-static inline bool is_series(const struct builder_series *series, uint64_t hash, const void *key,
-                             size_t size, uint32_t id)
+static inline bool is_series(const struct block_builder *builder, uint32_t number, uint64_t hash,
+                             struct slice key, uint32_t id)
 {
-    if (series->hash != hash)
+    const struct builder_key *own = &builder->keys[number];
+
+    if (own->hash != hash)
         return false;
-    if (series->key.data == NULL)
-        return series->id == id;
-    return slice_equal_short(series->key, (struct slice){key, size});
+    if (own->key.data == NULL)
+        return builder->series[number].id == id;
+    return slice_equal_short(own->key, key);
 }
 
 static uint32_t find_series(const struct block_builder *builder, uint64_t hash, const void *key,
@@ -197,7 +222,7 @@ static uint32_t find_series(const struct block_builder *builder, uint64_t hash, 
         if (builder->slots[at] >> 32 == hash >> 32) {
             uint32_t number = (uint32_t)builder->slots[at] - 1;
 
-            if (is_series(&builder->series[number], hash, key, size, id))
+            if (is_series(builder, number, hash, (struct slice){key, size}, id))
                 return number;
         }
     return KEY_MAP_NONE;
@@ -205,7 +230,7 @@ static uint32_t find_series(const struct block_builder *builder, uint64_t hash, 
 
 static void put_slot(struct block_builder *builder, uint32_t number)
 {
-    uint64_t hash = builder->series[number].hash;
+    uint64_t hash = builder->keys[number].hash;
     uint32_t mask = 2 * builder->series_capacity - 1;
     uint32_t at = (uint32_t)(hash >> 32) & mask;
 
@@ -220,18 +245,16 @@ static bool grow_series(struct block_builder *builder, bool searched)
     struct block_arena *arena = &builder->arena;
     uint32_t count = builder->series_count;
     uint32_t capacity = 2 * builder->series_capacity;
-    struct builder_series *series;
     uint64_t *slots = NULL;
 
     while (capacity < SERIES_MIN || capacity < builder->series_before)
         capacity = capacity == 0 ? SERIES_MIN : 2 * capacity;
-    series =
-        block_arena_grow(arena, builder->series, count * sizeof *series, capacity * sizeof *series);
     if (searched)
         slots = block_arena_take(arena, 2 * (size_t)capacity * sizeof *slots);
-    if (series == NULL || (searched && slots == NULL))
+    if ((searched && slots == NULL) ||
+        !grow(builder, &builder->series, sizeof *builder->series, count, capacity) ||
+        !grow(builder, &builder->keys, sizeof *builder->keys, count, capacity))
         return false;
-    builder->series = series;
     builder->series_capacity = capacity;
     builder->slots = slots;
     if (!searched)
@@ -240,6 +263,15 @@ static bool grow_series(struct block_builder *builder, bool searched)
     for (uint32_t number = 0; number < count; number++)
         put_slot(builder, number);
     return true;
+}
+
+INLINE void put_series(struct block_builder *builder, uint32_t id, uint32_t table)
+{
+    struct builder_series *series = &builder->series[builder->series_count++];
+
+    fetch_after(series);
+    *series = (struct builder_series){id, table};
+    builder->encoded_max += SERIES_COST;
 }
 
 INLINE enum err add_series(struct block_builder *builder, struct slice key, size_t table_key_size,
@@ -266,11 +298,9 @@ INLINE enum err add_series(struct block_builder *builder, struct slice key, size
         memcpy(copy, key.data, key.size);
         builder->encoded_max += key.size;
     }
-    builder->series[at] =
-        (struct builder_series){.key = {copy, key.size}, .id = id, .table = table};
-    fetch_after(&builder->series[at]);
-    builder->series_count++;
-    builder->encoded_max += SERIES_COST;
+    if (searched || id == BLOCK_ID_NONE)
+        builder->keys[at] = (struct builder_key){.key = {copy, key.size}};
+    put_series(builder, id, table);
     *ret_series = at;
     return ERR_OK;
 }
@@ -287,7 +317,7 @@ enum err block_builder_series(struct block_builder *builder, const void *key, si
 
         if (err != ERR_OK)
             return err;
-        builder->series[at].hash = hash;
+        builder->keys[at].hash = hash;
         put_slot(builder, at);
     } else if (id != BLOCK_ID_NONE) {
         builder->series[at].id = id; /* The sender may have learned it since. */
@@ -305,10 +335,36 @@ enum err block_builder_add_series(struct block_builder *builder, const void *key
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
 
+static bool grow_rows(struct block_builder *builder, struct builder_table *table)
+{
+    uint32_t capacity = next_capacity(builder, table->row_capacity);
+
+    if (!grow(builder, &table->series, sizeof *table->series, table->rows, capacity) ||
+        !grow(builder, &table->times_ns, sizeof *table->times_ns, table->rows, capacity))
+        return false;
+    table->row_capacity = capacity;
+    return true;
+}
+
+INLINE void put_row(struct block_builder *builder, struct builder_table *table, uint32_t series,
+                    int64_t time_ns)
+{
+    uint32_t *row_series = &table->series[table->rows];
+    int64_t *row_time_ns = &table->times_ns[table->rows];
+
+    DCHECK(table->rows < table->row_capacity);
+    table->rows++;
+    fetch_after(row_series);
+    fetch_after(row_time_ns);
+    *row_series = series;
+    *row_time_ns = time_ns;
+    builder->rows++;
+    builder->encoded_max += ROW_COST;
+}
+
 enum err block_builder_row(struct block_builder *builder, uint32_t series, int64_t time_ns)
 {
     struct builder_table *table;
-    uint32_t series_capacity;
 
     CHECK(series < builder->series_count);
     builder->table = NULL;
@@ -316,19 +372,9 @@ enum err block_builder_row(struct block_builder *builder, uint32_t series, int64
         return err_set(ERR_LIMIT, "block: %u rows with %u points fill it", builder->rows,
                        builder->points);
     table = builder->tables[builder->series[series].table];
-    series_capacity = table->row_capacity;
-    if (!reserve(builder, &table->series, sizeof *table->series, table->rows, &series_capacity,
-                 ROWS_MIN) ||
-        !reserve(builder, &table->times_ns, sizeof *table->times_ns, table->rows,
-                 &table->row_capacity, ROWS_MIN))
+    if (table->rows == table->row_capacity && !grow_rows(builder, table))
         return no_memory(builder);
-    DCHECK(table->rows < table->row_capacity);
-    fetch_after(&table->series[table->rows]);
-    fetch_after(&table->times_ns[table->rows]);
-    table->series[table->rows] = series;
-    table->times_ns[table->rows++] = time_ns;
-    builder->rows++;
-    builder->encoded_max += ROW_COST;
+    put_row(builder, table, series, time_ns);
     builder->table = table;
     builder->last = KEY_MAP_NONE;
     builder->row_points = 0;
@@ -413,19 +459,29 @@ static enum err take_other_type(struct builder_field *field, enum field_type typ
     return ERR_OK;
 }
 
+static bool grow_values(struct block_builder *builder, struct builder_field *field)
+{
+    /* The number of rows says nothing about a field that some of them lack. */
+    uint32_t capacity = field->count > 0 && field->count + 1 < builder->table->rows
+                            ? 2 * field->capacity
+                            : next_capacity(builder, field->capacity);
+
+    if (!grow(builder, &field->rows, sizeof *field->rows, field->count, capacity) ||
+        !grow(builder, &field->values, sizeof *field->values, field->count, capacity))
+        return false;
+    field->capacity = capacity;
+    return true;
+}
+
 INLINE enum err add_value(struct block_builder *builder, struct builder_field *field, uint64_t bits)
 {
     uint32_t row = builder->table->rows - 1;
-    uint32_t rows_capacity = field->capacity;
 
     if (field->count > 0 && field->rows[field->count - 1] == row) {
         field->values[field->count - 1] = bits; /* The row has the name twice. */
         return ERR_OK;
     }
-    if (field->count == field->capacity && (!reserve(builder, &field->rows, sizeof *field->rows,
-                                                     field->count, &rows_capacity, VALUES_MIN) ||
-                                            !reserve(builder, &field->values, sizeof *field->values,
-                                                     field->count, &field->capacity, VALUES_MIN)))
+    if (field->count == field->capacity && !grow_values(builder, field))
         return no_memory(builder);
     if (builder->encoded_max > ENCODED_MAX - VALUE_COST)
         return err_set(ERR_TOO_LARGE, "row: more than %d bytes", ENTRY_SIZE_MAX - ENCODED_ROW_MAX);
@@ -470,36 +526,50 @@ enum err block_builder_value(struct block_builder *builder, const char *name, si
     return err != ERR_OK ? err : add_value(builder, &builder->table->fields[at], bits);
 }
 
+/* Whether the number is known to be of this field, and the field has room for it. */
+INLINE bool takes_number(const struct builder_field *field, const struct block_number *number)
+{
+    return field->given == number->name.data && field->name.size == number->name.size &&
+           field->type == number->type && field->count < field->capacity;
+}
+
+INLINE void put_number(struct builder_field *field, uint32_t row, uint64_t bits)
+{
+    uint32_t at = field->count;
+    uint64_t *value = &field->values[at];
+    uint16_t *value_row = &field->rows[at];
+
+    fetch_after(value);
+    fetch_after(value_row);
+    *value = bits;
+    *value_row = (uint16_t)row;
+    field->count = at + 1;
+}
+
+/* The current row has got the first `count` fields of its table from put_number(). */
+INLINE void count_numbers(struct block_builder *builder, uint32_t count)
+{
+    static_assert(ENCODED_ROW_MAX + ROW_COST + FIELD_COUNT_MAX * VALUE_COST < ENCODED_MAX,
+                  "a row that was begun has room for a number in each field");
+    builder->last = count == 0 ? KEY_MAP_NONE : count - 1;
+    builder->points += count;
+    builder->row_points = count;
+    builder->encoded_max += (size_t)count * VALUE_COST;
+}
+
 enum err block_builder_numbers(struct block_builder *builder, const struct block_number *numbers,
                                uint32_t count)
 {
     struct builder_table *table = builder->table;
     uint32_t at = 0, usual;
-    uint16_t row;
     enum err err = ERR_OK;
 
-    static_assert(ENCODED_ROW_MAX + ROW_COST + FIELD_COUNT_MAX * VALUE_COST < ENCODED_MAX,
-                  "a row that was begun has room for a number in each field");
     CHECK(table != NULL);
     DCHECK(builder->row_points == 0);
-    row = (uint16_t)(table->rows - 1);
     usual = count < table->names.count ? count : table->names.count;
-    for (struct builder_field *field = table->fields; at < usual; at++, field++) {
-        uint32_t place = field->count;
-
-        if (field->given != numbers[at].name.data || field->name.size != numbers[at].name.size ||
-            field->type != numbers[at].type || place == field->capacity)
-            break;
-        fetch_after(&field->values[place]);
-        fetch_after(&field->rows[place]);
-        field->values[place] = numbers[at].bits;
-        field->rows[place] = row;
-        field->count = place + 1;
-    }
-    builder->last = at == 0 ? KEY_MAP_NONE : at - 1;
-    builder->points += at;
-    builder->row_points = at;
-    builder->encoded_max += (size_t)at * VALUE_COST;
+    for (; at < usual && takes_number(&table->fields[at], &numbers[at]); at++)
+        put_number(&table->fields[at], table->rows - 1, numbers[at].bits);
+    count_numbers(builder, at);
     for (; at < count && err == ERR_OK; at++) {
         struct slice name = numbers[at].name;
 
@@ -509,6 +579,30 @@ enum err block_builder_numbers(struct block_builder *builder, const struct block
             table->fields[builder->last].given = name.data;
     }
     return err;
+}
+
+bool block_builder_similar_row(struct block_builder *builder, uint32_t series, uint32_t id,
+                               int64_t time_ns, const struct block_number *numbers, uint32_t count)
+{
+    struct builder_table *table = builder->table;
+    bool is_new = series == builder->series_count;
+
+    CHECK(series <= builder->series_count);
+    if (table == NULL || table->rows == table->row_capacity || count != table->names.count ||
+        builder->rows == BLOCK_ROWS_MAX || builder->encoded_max > ENCODED_ROW_MAX - SERIES_COST ||
+        (is_new && (id == BLOCK_ID_NONE || series == builder->series_capacity)))
+        return false;
+    for (uint32_t at = 0; at < count; at++)
+        if (!takes_number(&table->fields[at], &numbers[at]))
+            return false;
+    DCHECK(is_new ? builder->slots == NULL : builder->series[series].table == table->number);
+    if (is_new)
+        put_series(builder, id, table->number);
+    for (uint32_t at = 0, row = table->rows; at < count; at++)
+        put_number(&table->fields[at], row, numbers[at].bits);
+    put_row(builder, table, series, time_ns);
+    count_numbers(builder, count);
+    return true;
 }
 
 enum err block_builder_string(struct block_builder *builder, const char *name, size_t name_size,

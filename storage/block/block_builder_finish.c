@@ -33,16 +33,18 @@ struct work {
     uint32_t known;      /* Series with an id. */
     uint32_t fresh;      /* Series without one. */
     uint32_t *directory; /* The series of each place. */
+    uint32_t *ids;       /* The id of each known place. */
     uint32_t *places;    /* The place of each series. */
-    uint64_t *keys;      /* Sort keys, then places of runs, then values of a field. */
+    uint64_t *keys;      /* Sort keys, then values of a field. */
     uint64_t *counts;    /* Rows of each run. */
-    uint64_t *scratch;   /* For column_time_put(). */
+    uint64_t *scratch;   /* Places of runs, then for column_time_put(). */
     int64_t *times_ns;   /* The rows' times, in their new order. */
     uint32_t *order;     /* The rows in their new order. */
     uint32_t *spare;     /* For radix_sort(). */
-    uint32_t *ranks;     /* The new position of each row. */
+    uint32_t *ranks;     /* The new position of each row, if `ranked`. */
     uint64_t *bitmap;    /* The rows, in their new order, that have the field. */
     uint32_t *before;    /* For each word of `bitmap`, the bits set in the words before. */
+    bool ranked;         /* Only fields that some rows lack need `ranks`. */
     bool moved;          /* The new order differs from the old one. */
     struct builder_table **tables; /* The tables with rows, by key. */
     uint32_t table_count;          /* How many `tables` there are. */
@@ -66,6 +68,7 @@ static bool take_work(struct block_builder *builder, struct work *ret_work)
         fields = table->names.count > fields ? table->names.count : fields;
     }
     work.directory = block_arena_take(arena, series * sizeof *work.directory);
+    work.ids = block_arena_take(arena, series * sizeof *work.ids);
     work.places = block_arena_take(arena, series * sizeof *work.places);
     work.keys = block_arena_take(arena, rows * sizeof *work.keys);
     work.counts = block_arena_take(arena, rows * sizeof *work.counts);
@@ -79,7 +82,7 @@ static bool take_work(struct block_builder *builder, struct work *ret_work)
     work.tables = block_arena_take(arena, builder->table_keys.count * sizeof(void *));
     work.fields = block_arena_take(arena, fields * sizeof(void *));
     *ret_work = work;
-    return work.directory != NULL && work.places != NULL && work.keys != NULL &&
+    return work.directory != NULL && work.ids != NULL && work.places != NULL && work.keys != NULL &&
            work.counts != NULL && work.scratch != NULL && work.times_ns != NULL &&
            work.order != NULL && work.spare != NULL && work.ranks != NULL && work.bitmap != NULL &&
            work.before != NULL && work.tables != NULL && work.fields != NULL;
@@ -90,38 +93,39 @@ static bool take_work(struct block_builder *builder, struct work *ret_work)
 /* Known series are ordered by id. The fresh ones follow in the order in which they were added. */
 static void give_places(struct work *work)
 {
-    const struct block_builder *builder = work->builder;
-    uint32_t count = builder->series_count;
-    uint32_t *known = work->ranks;
+    const struct builder_series *series = work->builder->series;
+    uint32_t count = work->builder->series_count, known = 0;
+    uint32_t *directory = work->directory, *ids = work->ids, *places = work->places;
+    uint64_t *pairs = work->keys;
 
     for (uint32_t at = 0; at < count; at++)
-        if (builder->series[at].id != BLOCK_ID_NONE) {
-            work->keys[work->known] = builder->series[at].id;
-            work->order[work->known] = work->known;
-            known[work->known++] = at;
+        if (series[at].id != BLOCK_ID_NONE)
+            pairs[known++] = radix_pair(series[at].id, at);
+    pairs = radix_sort_pairs(pairs, known, work->counts);
+    for (uint32_t place = 0; place < known; place++) {
+        uint32_t at = (uint32_t)pairs[place];
+
+        ids[place] = (uint32_t)(pairs[place] >> 32);
+        directory[place] = at;
+        places[at] = place;
+    }
+    for (uint32_t at = 0, place = known; place < count; at++)
+        if (series[at].id == BLOCK_ID_NONE) {
+            directory[place] = at;
+            places[at] = place++;
         }
-    work->fresh = count - work->known;
-    radix_sort(work->keys, work->known, work->order, work->spare);
-    for (uint32_t place = 0; place < work->known; place++)
-        work->directory[place] = known[work->order[place]];
-    for (uint32_t at = 0, place = work->known; at < count; at++)
-        if (builder->series[at].id == BLOCK_ID_NONE)
-            work->directory[place++] = at;
-    for (uint32_t place = 0; place < count; place++)
-        work->places[work->directory[place]] = place;
+    work->known = known;
+    work->fresh = count - known;
 }
 
 /* Put the distance of each known id from the first of its group into work->keys. Returns the bits
  * that the largest one needs. */
 static unsigned find_id_offsets(struct work *work)
 {
-    const struct builder_series *series = work->builder->series;
     uint64_t any = 0;
 
     for (uint32_t place = 0; place < work->known; place++) {
-        uint32_t first = place / BLOCK_ID_GROUP * BLOCK_ID_GROUP;
-
-        work->keys[place] = series[work->directory[place]].id - series[work->directory[first]].id;
+        work->keys[place] = work->ids[place] - work->ids[place / BLOCK_ID_GROUP * BLOCK_ID_GROUP];
         any |= work->keys[place];
     }
     return pack_width(any);
@@ -135,7 +139,7 @@ static size_t directory_size(const struct work *work, unsigned id_width)
 
     for (uint32_t at = work->known; at < work->known + work->fresh; at++) {
         uint8_t varint[VARINT_SIZE_MAX];
-        size_t key_size = work->builder->series[work->directory[at]].key.size;
+        size_t key_size = work->builder->keys[work->directory[at]].key.size;
 
         size += (size_t)(varint_put(varint, key_size) - varint) + key_size;
     }
@@ -151,13 +155,13 @@ static uint8_t *put_directory(const struct work *work, unsigned id_width, uint8_
     if (work->known > 0)
         *out++ = (uint8_t)id_width;
     for (uint32_t at = 0; at < work->known; at += BLOCK_ID_GROUP, out += sizeof(uint32_t))
-        memcpy(out, &series[work->directory[at]].id, sizeof(uint32_t));
+        memcpy(out, &work->ids[at], sizeof(uint32_t));
     pack_put(work->keys, work->known, id_width, out);
     out += pack_size(work->known, id_width);
     for (uint32_t at = work->known; at < count; at++, out += sizeof(uint32_t))
         memcpy(out, &series[work->directory[at]].id, sizeof(uint32_t));
     for (uint32_t at = work->known; at < count; at++) {
-        struct slice key = series[work->directory[at]].key;
+        struct slice key = work->builder->keys[work->directory[at]].key;
 
         out = varint_put(out, key.size);
         memcpy(out, key.data, key.size);
@@ -168,21 +172,39 @@ static uint8_t *put_directory(const struct work *work, unsigned id_width, uint8_
 
 /* ---- Order of rows ------------------------------------------------------------------------- */
 
+/* Put the place of each row into work->keys. Returns whether the rows are sorted by (place, time).
+ * It has no branch, because those of rows in random order cannot be predicted. */
+static bool find_places(struct work *work, const struct builder_table *table)
+{
+    const uint32_t *places = work->places, *series = table->series;
+    const int64_t *times_ns = table->times_ns;
+    uint64_t *keys = work->keys, last = keys[0] = places[series[0]];
+    bool descends = false;
+
+    for (uint32_t row = 1; row < table->rows; row++) {
+        uint64_t place = places[series[row]];
+
+        descends |= place < last + (times_ns[row] < times_ns[row - 1]);
+        keys[row] = last = place;
+    }
+    return !descends;
+}
+
+/* Sort work->order by the places in work->keys. */
 static void sort_by_places(struct work *work, const struct builder_table *table)
 {
     uint32_t places = work->builder->series_count, rows = table->rows;
-    uint32_t *starts = work->ranks;
+    uint32_t *starts = work->ranks, *from = work->order, *to = work->spare;
+    const uint64_t *keys = work->keys;
 
-    for (uint32_t row = 0; row < rows; row++)
-        work->keys[row] = work->places[table->series[row]];
     if (rows < places / 2) {
-        radix_sort(work->keys, rows, work->order, work->spare);
+        radix_sort(keys, rows, from, to);
         return;
     }
     /* With so many rows a counter for each place pays: one pass does it, and is stable too. */
     memset(starts, 0, places * sizeof *starts);
     for (uint32_t row = 0; row < rows; row++)
-        starts[work->keys[row]]++;
+        starts[keys[row]]++;
     for (uint32_t place = 0, start = 0; place < places; place++) {
         uint32_t count = starts[place];
 
@@ -190,8 +212,9 @@ static void sort_by_places(struct work *work, const struct builder_table *table)
         start += count;
     }
     for (uint32_t at = 0; at < rows; at++)
-        work->spare[starts[work->keys[work->order[at]]]++] = work->order[at];
-    memcpy(work->order, work->spare, rows * sizeof *work->order);
+        to[starts[keys[from[at]]]++] = from[at];
+    work->order = to;
+    work->spare = from;
 }
 
 static void sort_by_times(struct work *work, const struct builder_table *table, int64_t min)
@@ -226,27 +249,23 @@ static bool sort_inside_places(const struct work *work, const struct builder_tab
 /* Sort a table's rows by (place, time). Rows that are equal in both keep their order. */
 static void order_rows(struct work *work, const struct builder_table *table)
 {
-    bool times_ascend = true, ordered = true;
-    int64_t min = table->times_ns[0], max = min;
-    uint32_t last = work->places[table->series[0]];
+    const int64_t *times_ns = table->times_ns;
+    int64_t min = times_ns[0], max = min;
+    uint32_t rows = table->rows, *order = work->order;
+    bool times_ascend = true;
 
-    work->order[0] = 0;
-    for (uint32_t row = 1; row < table->rows; row++) {
-        int64_t time = table->times_ns[row];
-        uint32_t place = work->places[table->series[row]];
-        bool time_descends = time < table->times_ns[row - 1];
-
-        times_ascend &= !time_descends;
-        ordered &= place > last || (place == last && !time_descends);
-        min = time < min ? time : min;
-        max = time > max ? time : max;
-        last = place;
-        work->order[row] = row;
+    order[0] = 0;
+    for (uint32_t row = 1; row < rows; row++) {
+        times_ascend &= times_ns[row] >= times_ns[row - 1];
+        min = times_ns[row] < min ? times_ns[row] : min;
+        max = times_ns[row] > max ? times_ns[row] : max;
+        order[row] = row;
     }
     work->time_min_ns = min < work->time_min_ns ? min : work->time_min_ns;
     work->time_max_ns = max > work->time_max_ns ? max : work->time_max_ns;
-    work->moved = !ordered;
-    if (ordered)
+    work->moved = !find_places(work, table);
+    work->ranked = false;
+    if (!work->moved)
         return;
     sort_by_places(work, table);
     if (!times_ascend && !sort_inside_places(work, table)) {
@@ -254,10 +273,9 @@ static void order_rows(struct work *work, const struct builder_table *table)
         for (uint32_t row = 0; row < table->rows; row++)
             work->order[row] = row;
         sort_by_times(work, table, min);
+        (void)find_places(work, table);
         sort_by_places(work, table);
     }
-    for (uint32_t at = 0; at < table->rows; at++)
-        work->ranks[work->order[at]] = at;
 }
 
 /* ---- Sections ------------------------------------------------------------------------------ */
@@ -270,21 +288,22 @@ static void put_piece(struct block_builder *builder)
     bytes_clear(&builder->piece);
 }
 
-/* A run is all rows of one place: put its place into work->keys, its rows into work->counts. */
+/* A run is all rows of one place: put its place into work->scratch, its rows into work->counts. */
 static uint32_t find_runs(struct work *work, const struct builder_table *table)
 {
-    uint32_t runs = 0;
+    const uint64_t *keys = work->keys;
+    const uint32_t *order = work->order;
+    uint64_t *places = work->scratch, *counts = work->counts, last = UINT64_MAX, count = 0;
+    uint32_t runs = 0, rows = table->rows;
 
-    for (uint32_t at = 0; at < table->rows; at++) {
-        uint32_t row = work->order[at];
-        uint64_t place = work->places[table->series[row]];
+    for (uint32_t at = 0; at < rows; at++) {
+        uint64_t place = keys[order[at]];
 
-        work->times_ns[at] = table->times_ns[row];
-        if (runs == 0 || work->keys[runs - 1] != place) {
-            work->keys[runs] = place;
-            work->counts[runs++] = 0;
-        }
-        work->counts[runs - 1]++;
+        work->times_ns[at] = table->times_ns[order[at]];
+        runs += place != last;
+        count = place != last ? 1 : count + 1;
+        places[runs - 1] = last = place;
+        counts[runs - 1] = count;
     }
     CHECK(runs >= 1);
     CHECK(runs <= work->known + work->fresh); /* Rows of one place are next to each other. */
@@ -305,6 +324,9 @@ static void gather(struct work *work, const struct builder_table *table,
             work->keys[at] = field->values[work->order[at]];
         return;
     }
+    for (uint32_t at = 0; at < table->rows && work->moved && !work->ranked; at++)
+        work->ranks[work->order[at]] = at;
+    work->ranked = true;
     memset(work->bitmap, 0, words * sizeof *work->bitmap);
     for (uint32_t i = 0; i < field->count; i++) {
         uint32_t rank = work->moved ? work->ranks[field->rows[i]] : field->rows[i];
@@ -365,7 +387,7 @@ static void put_section(struct work *work, const struct builder_table *table)
     bytes_put_varint(&builder->body, runs);
     bytes_put_varint(&builder->body, table->rows);
     bytes_put_varint(&builder->body, fields);
-    column_int_put(work->keys, runs, &builder->piece);
+    column_int_put(work->scratch, runs, &builder->piece);
     column_int_put(work->counts, runs, &builder->piece);
     put_piece(builder);
     column_time_put(work->times_ns, work->counts, runs, work->scratch, &builder->piece);

@@ -38,7 +38,8 @@ struct builder_field {
 };
 
 struct builder_table {
-    struct slice key;             /* Borrowed from the builder's map. */
+    struct slice key; /* Borrowed from the builder's map. */
+    uint32_t number;
     struct key_map names;         /* Field name -> number. */
     struct builder_field *fields; /* By number. */
     uint32_t field_capacity;      /* Fields that `fields` can take. */
@@ -50,15 +51,20 @@ struct builder_table {
 };
 
 struct builder_series {
+    uint32_t id;    /* BLOCK_ID_NONE: none yet. */
+    uint32_t table; /* Number of its table. */
+};
+
+/* The part of a series that is set only if it has no id, or was added by block_builder_series(). */
+struct builder_key {
     uint64_t hash;
     struct slice key; /* In the arena. `data` is NULL if the series had an id when it was added. */
-    uint32_t id;      /* BLOCK_ID_NONE: none yet. */
-    uint32_t table;   /* Number of its table. */
 };
 
 struct block_builder {
     struct block_arena arena;
     struct builder_series *series; /* By number. */
+    struct builder_key *keys;      /* By number, with the capacity of `series`. */
     uint32_t series_count;
     uint32_t series_capacity; /* Series that `series` can take. */
     uint32_t series_before;   /* Series of the previous block: the first capacity of this one. */
@@ -68,6 +74,9 @@ struct block_builder {
     struct key_map table_keys;     /* Table key -> number. */
     struct builder_table **tables; /* By number. */
     uint32_t table_capacity;       /* Tables that `tables` can take. */
+
+    /* Rows and fields of the previous block if it had a single table; otherwise 0. */
+    uint32_t rows_before, fields_before;
 
     uint32_t rows;      /* Rows of all tables. */
     uint32_t points;    /* Values of all rows. */

@@ -347,3 +347,80 @@ Test(block_builder, keeps_its_rows_when_there_is_no_memory)
 }
 
 #endif
+
+/* ---- Similar rows ---------------------------------------------------------------------------- */
+
+/* Add a row, by the shortcut if `similar` allows it. Returns whether the shortcut was taken. */
+static bool add_numbers(struct block_builder *builder, bool similar, uint32_t series, bool is_new,
+                        uint32_t id, const struct block_number *numbers, uint32_t count)
+{
+    int64_t time_ns = (int64_t)numbers[0].bits;
+    char key[KEY_SIZE_MAX];
+    size_t table_key_size, size;
+
+    if (similar && block_builder_similar_row(builder, series, id, time_ns, numbers, count))
+        return true;
+    size = write_key(series, key, &table_key_size);
+    if (is_new)
+        cr_assert_eq(block_builder_add_series(builder, key, size, table_key_size, id, &series),
+                     ERR_OK);
+    cr_assert_eq(block_builder_row(builder, series, time_ns), ERR_OK);
+    cr_assert_eq(block_builder_numbers(builder, numbers, count), ERR_OK);
+    return false;
+}
+
+static void finish_alike(struct block_builder *builders[2])
+{
+    struct buf *blocks[2];
+
+    for (int b = 0; b < 2; b++)
+        cr_assert_eq(block_builder_finish(builders[b], 0, &blocks[b], NULL), ERR_OK);
+    cr_assert_eq(blocks[0]->size, blocks[1]->size);
+    cr_assert_arr_eq(blocks[0]->bytes, blocks[1]->bytes, blocks[0]->size);
+    buf_unref(blocks[0]);
+    buf_unref(blocks[1]);
+}
+
+Test(block_builder, similar_rows_give_the_same_block)
+{
+    struct block_number numbers[] = {
+        {{"c", 1}, FIELD_INT, 0}, {{"a", 1}, FIELD_UINT, 0}, {{"b", 1}, FIELD_INT, 0}};
+    uint64_t state = seed_of_run("similar rows");
+    struct block_builder *builders[2];
+    uint32_t all = 0, shortcuts = 0;
+
+    cr_assert_eq(block_builder_new(&builders[0]), ERR_OK);
+    cr_assert_eq(block_builder_new(&builders[1]), ERR_OK);
+    for (uint32_t turn = 0; turn < 24; turn++) {
+        uint32_t rows = (uint32_t)seed_below(&state, turn % 4 == 0 ? 50 : 2000), series_count = 0;
+
+        for (uint32_t row = 0; row < rows; row++, all++) {
+            bool is_new = row == 0 || seed_below(&state, 3) > 0;
+            uint32_t series = is_new ? series_count++ : (uint32_t)seed_below(&state, series_count);
+            uint32_t id = row % 50 == 7 ? BLOCK_ID_NONE : (uint32_t)seed_below(&state, 1000000);
+            uint32_t count = 1 + (seed_below(&state, 100) == 0 ? 0 : turn % 3);
+
+            for (int f = 0; f < 3; f++)
+                numbers[f].bits = seed_below(&state, 1000);
+            (void)add_numbers(builders[0], false, series, is_new, id, numbers, count);
+            shortcuts += add_numbers(builders[1], true, series, is_new, id, numbers, count);
+        }
+        finish_alike(builders);
+    }
+    cr_assert_gt(shortcuts, all / 2);
+    block_builder_free(builders[0]);
+    block_builder_free(builders[1]);
+}
+
+Test(block_builder, similar_rows_end_with_the_block)
+{
+    struct block_number number = {{"a", 1}, FIELD_INT, 0};
+    struct block_builder *builder;
+
+    cr_assert_eq(block_builder_new(&builder), ERR_OK);
+    for (uint32_t row = 0; row < BLOCK_ROWS_MAX; row++)
+        (void)add_numbers(builder, true, 0, row == 0, 5, &number, 1);
+    cr_assert_not(block_builder_similar_row(builder, 0, 5, 0, &number, 1));
+    cr_assert_eq(block_builder_rows(builder), BLOCK_ROWS_MAX);
+    block_builder_free(builder);
+}
