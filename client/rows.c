@@ -16,6 +16,7 @@ enum { BATCH_BYTES_MAX = 4 * 1024 * 1024 };
 /* Enough rows to overlap their cache misses; the queue itself stays in the first cache. */
 enum { QUEUE_ROWS = 64, QUEUE_FIELDS = 256 };
 
+enum { TAGS_MIN = 64 };
 enum { AHEAD = 16 }; /* How many rows ahead the places of tags are prefetched. */
 
 struct row {
@@ -50,6 +51,8 @@ struct shard_rows {
     void **tags;
     struct batch_row *tagged;
     uint32_t tag_capacity;
+    uint32_t rows_before;  /* Rows of the previous batch. */
+    const char *table_key; /* Of the last row in the builder; only its address is used. */
     uint64_t first_ns;
     size_t bytes;
 };
@@ -185,6 +188,7 @@ static enum err cut(struct rows *rows, uint32_t at)
     shard->tags = NULL;
     shard->tagged = NULL;
     shard->tag_capacity = 0;
+    shard->rows_before = batch->rows;
     begin_batch(rows, shard);
     rows->filled--;
     /* A figure that is too high does no harm until it shortens the queue. */
@@ -295,29 +299,47 @@ static enum err put_fields(struct block_builder *builder, const struct line_fiel
     return err;
 }
 
-static enum err keep_tag(struct shard_rows *shard, uint32_t row, struct batch_row what, void *tag)
+/* A batch that outgrows TAGS_MIN rows will probably be as large as the previous one. */
+static enum err grow_tags(struct shard_rows *shard)
 {
-    if (row >= shard->tag_capacity) {
-        uint32_t capacity = shard->tag_capacity ? shard->tag_capacity * 2 : 64;
-        void **tags = realloc(shard->tags, capacity * sizeof *tags);
-        struct batch_row *tagged;
+    uint32_t capacity = shard->tag_capacity ? shard->tag_capacity * 2 : TAGS_MIN;
+    struct batch_row *tagged;
+    void **tags;
 
-        if (!tags)
-            return err_set(ERR_NO_MEMORY, "tags of %u rows", (unsigned)capacity);
-        shard->tags = tags;
-        tagged = realloc(shard->tagged, capacity * sizeof *tagged);
-        if (!tagged)
-            return err_set(ERR_NO_MEMORY, "times of %u rows", (unsigned)capacity);
-        shard->tagged = tagged;
-        shard->tag_capacity = capacity;
-    }
-    if (row + AHEAD < shard->tag_capacity) {
-        __builtin_prefetch(&shard->tags[row + AHEAD], 1);
-        __builtin_prefetch(&shard->tagged[row + AHEAD], 1);
-    }
-    shard->tags[row] = tag;
-    shard->tagged[row] = what;
+    while (capacity > TAGS_MIN && capacity < shard->rows_before)
+        capacity *= 2;
+    tags = realloc(shard->tags, capacity * sizeof *tags);
+    if (!tags)
+        return err_set(ERR_NO_MEMORY, "tags of %u rows", (unsigned)capacity);
+    shard->tags = tags;
+    tagged = realloc(shard->tagged, capacity * sizeof *tagged);
+    if (!tagged)
+        return err_set(ERR_NO_MEMORY, "times of %u rows", (unsigned)capacity);
+    shard->tagged = tagged;
+    shard->tag_capacity = capacity;
     return ERR_OK;
+}
+
+static inline void keep_tag(struct shard_rows *shard, uint32_t at, const struct row *row)
+{
+    void **tag = &shard->tags[at];
+    struct batch_row *tagged = &shard->tagged[at];
+
+    if (at + AHEAD < shard->tag_capacity) {
+        __builtin_prefetch(tag + AHEAD, 1);
+        __builtin_prefetch(tagged + AHEAD, 1);
+    }
+    *tag = row->tag;
+    *tagged = (struct batch_row){row->time_ns, row->series};
+}
+
+/* The row has become number `at` of its builder. */
+static inline void note_row(struct rows *rows, struct shard_rows *shard, uint32_t at,
+                            const struct row *row)
+{
+    if (rows->options.keep_tags)
+        keep_tag(shard, at, row);
+    rows->fullest = at < rows->fullest ? rows->fullest : at + 1;
 }
 
 static enum err put_row(struct rows *rows, struct shard_rows *shard, const struct row *row)
@@ -332,8 +354,8 @@ static enum err put_row(struct rows *rows, struct shard_rows *shard, const struc
     if (err != ERR_OK)
         return err;
     at = block_builder_rows(shard->builder);
-    if (rows->options.keep_tags)
-        err = keep_tag(shard, at, (struct batch_row){row->time_ns, row->series}, row->tag);
+    if (rows->options.keep_tags && at == shard->tag_capacity)
+        err = grow_tags(shard);
     if (err == ERR_OK)
         err = block_builder_row(shard->builder, row->series->place, row->time_ns);
     if (err != ERR_OK)
@@ -344,8 +366,8 @@ static enum err put_row(struct rows *rows, struct shard_rows *shard, const struc
         block_builder_undo_row(shard->builder);
         return err;
     }
-    if (at >= rows->fullest)
-        rows->fullest = at + 1;
+    note_row(rows, shard, at, row);
+    shard->table_key = row->table_key.data;
     if (at == 0) {
         shard->first_ns = rows->queue.end > 0 ? rows->queue.first_ns : uv_hrtime();
         if (rows->filled++ == 0)
@@ -355,9 +377,8 @@ static enum err put_row(struct rows *rows, struct shard_rows *shard, const struc
 }
 
 /* A row without strings fits an empty block, so it only fails for lack of memory. */
-static enum err add_row(struct rows *rows, const struct row *row)
+static enum err add_row(struct rows *rows, uint32_t at, const struct row *row)
 {
-    uint32_t at = row->series->shard;
     struct shard_rows *shard = &rows->shards[at];
     size_t bytes;
     enum err err = put_row(rows, shard, row);
@@ -396,22 +417,51 @@ enum err rows_add(struct rows *rows, struct series *series, const struct table *
     pthread_mutex_lock(&rows->mutex);
     err = drain(rows);
     if (err == ERR_OK)
-        err = add_row(rows, &(struct row){series, key, time_ns, fields, NULL, count, tag});
+        err = add_row(rows, series->shard,
+                      &(struct row){series, key, time_ns, fields, NULL, count, tag});
     pthread_mutex_unlock(&rows->mutex);
     return err;
 }
 
 /* ---- The queue ----------------------------------------------------------------------------- */
 
+/* add_row() for a row like the previous one of its shard, which needs no memory and does not fill
+ * the batch. False: it is not such a row, and nothing has changed. */
+static inline bool add_similar_row(struct rows *rows, struct shard_rows *shard,
+                                   const struct row *row)
+{
+    struct series *series = row->series;
+    bool is_new = series->batch != shard->batch;
+    uint32_t place = is_new ? shard->member_count : series->place, at = count_rows(shard);
+
+    if (row->table_key.data != shard->table_key || at + 1 >= rows->options.batch_rows ||
+        (rows->options.keep_tags && at == shard->tag_capacity) ||
+        !block_builder_similar_row(shard->builder, place,
+                                   atomic_load_explicit(&series->id, memory_order_relaxed),
+                                   row->time_ns, row->numbers, (uint32_t)row->count))
+        return false;
+    shard->member_count += is_new;
+    series->place = place;
+    series->batch = shard->batch;
+    note_row(rows, shard, at, row);
+    return true;
+}
+
 /* Move its rows into their builders. ERR_NO_MEMORY: the rest stays until the next time. */
 static enum err drain(struct rows *rows)
 {
     struct queue *queue = &rows->queue;
+    uint32_t shards[QUEUE_ROWS];
 
+    /* These loads miss the cache, and a tight loop lets them overlap. Prefetching is not enough:
+     * processors drop some prefetches whose pages are not in the TLB. */
     for (uint32_t i = queue->first; i < queue->end; i++)
-        __builtin_prefetch(queue->rows[i].series, 1);
+        shards[i] = queue->rows[i].series->shard;
     for (; queue->first < queue->end; queue->first++) {
-        enum err err = add_row(rows, &queue->rows[queue->first]);
+        const struct row *row = &queue->rows[queue->first];
+        uint32_t at = shards[queue->first];
+        enum err err =
+            add_similar_row(rows, &rows->shards[at], row) ? ERR_OK : add_row(rows, at, row);
 
         if (err != ERR_OK)
             return err;

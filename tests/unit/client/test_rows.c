@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "client/rows.h"
+#include "tests/support/seed.h"
 
 enum { SHARDS = 3, SERIES = 900, TABLES = 300, FIELDS = 300, LINGER_NS = 1000 };
 
@@ -57,12 +58,13 @@ static void writer_fini(struct writer *writer)
     names_free(writer->names);
 }
 
+/* The time of the row is in its first field. */
 static enum err put(struct writer *writer, bool queued, uint32_t series,
                     const struct line_field *fields, size_t count)
 {
-    return (queued ? rows_queue : rows_add)(writer->rows, names_series_at(writer->names, series),
-                                            names_table_of(writer->names, series), 1, fields, count,
-                                            (void *)(uintptr_t)fields[0].bits);
+    return (queued ? rows_queue : rows_add)(
+        writer->rows, names_series_at(writer->names, series), names_table_of(writer->names, series),
+        (int64_t)fields[0].bits, fields, count, (void *)(uintptr_t)fields[0].bits);
 }
 
 /* Returns the rows of the batches. */
@@ -77,6 +79,11 @@ static uint32_t take_same(struct writer *one, struct writer *other)
         cr_assert_eq(a->entry->size, b->entry->size);
         cr_assert_eq(memcmp(a->entry->bytes, b->entry->bytes, a->entry->size), 0);
         cr_assert_eq(memcmp(a->tags, b->tags, a->rows * sizeof *a->tags), 0);
+        cr_assert_eq(a->fresh_count, b->fresh_count);
+        for (uint32_t i = 0; i < a->fresh_count; i++)
+            cr_assert_eq(memcmp(a->fresh[i]->key, b->fresh[i]->key, a->fresh[i]->key_size), 0);
+        for (uint32_t i = 0; i < a->rows; i++)
+            cr_assert_eq(a->tagged[i].time_ns, b->tagged[i].time_ns);
         rows += a->rows;
         batch_free(a);
         batch_free(b);
@@ -119,6 +126,39 @@ Test(rows, makes_the_same_batches_as_early_with_the_queue)
             rows += take_same(&both[0], &both[1]);
         }
         cr_assert_eq(rows, 3000);
+        writer_fini(&both[0]);
+        writer_fini(&both[1]);
+    }
+}
+
+/* Queued rows that resemble the previous one take a shortcut, which the others must not take. */
+Test(rows, makes_the_same_batches_of_rows_that_are_mostly_alike)
+{
+    uint64_t state = seed_of_run("rows");
+    struct line_field fields[] = {{.name = {"a", 1}, .type = FIELD_INT},
+                                  {.name = {"b", 1}, .type = FIELD_INT}};
+
+    for (int turn = 0; turn < 12; turn++) {
+        uint32_t batch_rows = 1 + (uint32_t)seed_below(&state, 700), table = 0;
+        struct writer both[2];
+
+        writer_init(&both[0], batch_rows);
+        writer_init(&both[1], batch_rows);
+        for (uint32_t row = 0; row < 4000; row++) {
+            size_t count = seed_below(&state, 200) == 0 ? 1 : 2;
+            uint32_t series;
+
+            if (seed_below(&state, 30u << turn % 6) == 0)
+                table = (uint32_t)seed_below(&state, 4);
+            series = table + TABLES * (uint32_t)seed_below(&state, SERIES / TABLES);
+            fields[0].bits = seed_below(&state, 1000);
+            fields[1].type = seed_below(&state, 1500) == 0 ? FIELD_UINT : FIELD_INT;
+            for (int w = 0; w < 2; w++)
+                cr_assert_eq(put(&both[w], w == 1, series, fields, count), ERR_OK);
+        }
+        for (int w = 0; w < 2; w++)
+            cr_assert_eq(rows_cut_all(both[w].rows), ERR_OK);
+        cr_assert_eq(take_same(&both[0], &both[1]), 4000);
         writer_fini(&both[0]);
         writer_fini(&both[1]);
     }
