@@ -11,7 +11,8 @@ struct native {
     struct millrace *client;
     /* Owned. For each series of this writer the client's number plus 1; 0: not asked for yet. */
     uint32_t *series;
-    uint32_t coming[CLOCK_ROWS]; /* The series of the next rows, by row % CLOCK_ROWS. */
+    /* The series of the next rows, and their entries of `series`, by row % CLOCK_ROWS. */
+    uint32_t coming[CLOCK_ROWS], known[CLOCK_ROWS];
     char names[PLAN_FIELDS_MAX][16];
     struct millrace_value values[PLAN_FIELDS_MAX];
 };
@@ -59,15 +60,15 @@ static enum millrace_code find_series(struct native *native, uint32_t series, ui
     return MILLRACE_OK;
 }
 
-/* In random order each handle misses the cache. Fetched together, they wait once. */
+/* In random order each handle misses the cache. Loaded together, they wait once. */
 static void look_ahead(struct native *native, uint64_t row)
 {
     const struct workload *workload = &native->writer->run->workload;
 
-    for (uint32_t i = 0; i < CLOCK_ROWS; i++) {
+    for (uint32_t i = 0; i < CLOCK_ROWS; i++)
         native->coming[i] = workload_row_series(workload, native->writer->number, row + i);
-        __builtin_prefetch(&native->series[native->coming[i] / workload->writers]);
-    }
+    for (uint32_t i = 0; i < CLOCK_ROWS; i++)
+        native->known[i] = native->series[native->coming[i] / workload->writers];
 }
 
 static enum millrace_code write_row(struct native *native, uint64_t row)
@@ -75,8 +76,8 @@ static enum millrace_code write_row(struct native *native, uint64_t row)
     struct run_writer *writer = native->writer;
     const struct workload *workload = &writer->run->workload;
     uint32_t series = native->coming[row % CLOCK_ROWS];
-    uint32_t handle = 0;
-    enum millrace_code code = find_series(native, series, &handle);
+    uint32_t known = native->known[row % CLOCK_ROWS], handle = known - 1;
+    enum millrace_code code = known > 0 ? MILLRACE_OK : find_series(native, series, &handle);
 
     if (code != MILLRACE_OK)
         return code;
