@@ -18,7 +18,8 @@
 enum {
     NICE = 19,
     FIRST_PASS_MS = 60000, /* Pause after the start, when the node has more urgent work. */
-    LOOK_MS = 100,         /* How often to look for a suspect, a retry or the next pass. */
+    LOOK_MS = 100,         /* How often to look for a retry, while any file is corrupt. */
+    IDLE_MS = 5000,        /* How often to look whether a pass is due. */
     SLEEP_MS = 50,         /* How soon the thread notices that the node stops. */
 };
 
@@ -268,6 +269,23 @@ static void look_at_suspects(struct scrub *scrub)
     scrub->hurry = false;
 }
 
+/* Under the lock. Other threads signal this one when they make it false. */
+static bool is_idle(const struct scrub *scrub)
+{
+    for (uint32_t i = 0; i < scrub->node->shards; i++)
+        if (atomic_load(&scrub->list.shards[i].suspect) || scrub->sources[i].waits)
+            return false;
+    return !scrub->asked && scrub->list.items == NULL && scrub->list.log_files == NULL;
+}
+
+static void wait_for_work(struct scrub *scrub)
+{
+    (void)pthread_mutex_lock(&scrub->list.lock);
+    if (!atomic_load(&scrub->stopping))
+        thread_wait(&scrub->list.wake, &scrub->list.lock, is_idle(scrub) ? IDLE_MS : LOOK_MS);
+    (void)pthread_mutex_unlock(&scrub->list.lock);
+}
+
 static void run(void *arg)
 {
     struct scrub *scrub = arg;
@@ -285,7 +303,7 @@ static void run(void *arg)
         } else if (begin_pass(scrub)) {
             run_pass(scrub);
         } else {
-            sleep_a_while(scrub, LOOK_MS);
+            wait_for_work(scrub);
         }
     }
 }

@@ -196,7 +196,14 @@ static void tick_cb(uv_timer_t *timer)
 
     if (links->accept_again)
         link_in_accept(links);
-    link_in_check_deadlines(links);
+    if (!link_in_check_deadlines(links) && !links->accept_again)
+        (void)uv_timer_stop(timer);
+}
+
+void links_start_tick(struct links *links)
+{
+    if (!uv_is_active((uv_handle_t *)&links->tick))
+        (void)uv_timer_start(&links->tick, tick_cb, TICK_MS, TICK_MS);
 }
 
 void links_handle_closed(struct links *links)
@@ -248,7 +255,6 @@ enum err links_new(const struct link_options *options, const struct link_events 
     rand_init(&links->rand, options->server * 1000003 + options->worker);
     (void)uv_timer_init(options->loop, &links->tick);
     links->tick.data = links;
-    (void)uv_timer_start(&links->tick, tick_cb, TICK_MS, TICK_MS);
     links->open = 1;
 
     err = start_listening(links);

@@ -55,16 +55,20 @@ static void refuse(struct link_in *in, const char *why)
     link_in_close(in);
 }
 
-void link_in_check_deadlines(struct links *links)
+bool link_in_check_deadlines(struct links *links)
 {
     uint64_t now_ms = clk_coarse_ms();
     struct link_in *next;
+    bool waiting = false;
 
     for (struct link_in *in = links->incoming; in != NULL; in = next) {
         next = in->next;
         if (in->server == 0 && now_ms > in->deadline_ms)
             refuse(in, "the handshake timed out");
+        else if (in->server == 0)
+            waiting = true;
     }
+    return waiting;
 }
 
 /* ---- Greeting ------------------------------------------------------------------------------ */
@@ -345,6 +349,7 @@ void link_in_accept(struct links *links)
     struct link_in *in = calloc(1, sizeof *in);
     enum err err;
 
+    links_start_tick(links);
     links->accept_again = in == NULL;
     if (in == NULL)
         return; /* The connection waits, and so do all after it, until tick_cb() tries again. */

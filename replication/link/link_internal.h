@@ -110,6 +110,9 @@ bool links_differ(const struct links *links, uint64_t server, struct slice agent
 /** A handle was closed. After the last one everything is freed, and the links are gone. */
 void links_handle_closed(struct links *links);
 
+/** Run `tick` until every incoming connection is accepted, and has greeted or is closed. */
+void links_start_tick(struct links *links);
+
 struct link_out *links_find(const struct links *links, uint64_t server);
 
 /** Check that the certificate at the other end, if there is any, is that of the server. */
@@ -132,6 +135,7 @@ void link_in_accept(struct links *links);
 void link_in_close(struct link_in *in);
 /** The link came up or went down, or its probe was answered: judge who has greeted with its id. */
 void link_in_judge(struct link_out *out);
-void link_in_check_deadlines(struct links *links);
+/** Close the connections that have not greeted in time. Returns whether others still have to. */
+bool link_in_check_deadlines(struct links *links);
 
 #endif

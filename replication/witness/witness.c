@@ -424,8 +424,17 @@ enum err witness_save(struct witness *witness, bool now)
 
 void witness_wait(struct witness *witness)
 {
+    bool settled;
+
+    (void)pthread_mutex_lock(&witness->file_lock);
     (void)pthread_mutex_lock(&witness->lock);
-    if (!witness->woken)
+    settled = witness->own.serial == witness->saved_serial &&
+              witness_shape(witness) == witness->saved_shape && is_sound(&witness->own);
+    (void)pthread_mutex_unlock(&witness->file_lock);
+    /* Any change wakes this thread, at the latest with the next witness_tick(). */
+    if (!witness->woken && settled)
+        (void)pthread_cond_wait(&witness->wake, &witness->lock);
+    else if (!witness->woken)
         thread_wait(&witness->wake, &witness->lock, WITNESS_SAVE_MS / 4);
     witness->woken = false;
     (void)pthread_mutex_unlock(&witness->lock);

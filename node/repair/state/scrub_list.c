@@ -86,6 +86,9 @@ void scrub_suspect(struct scrub_list *list, uint32_t shard)
 {
     CHECK(shard < list->shard_count);
     atomic_store(&list->shards[shard].suspect, true);
+    /* Without the lock, which the caller may hold. If the thread is just falling asleep and misses
+     * the signal, it finds the suspect a few seconds later. */
+    (void)pthread_cond_signal(&list->wake);
 }
 
 void scrub_remove(struct scrub_list *list, struct scrub_item *item)

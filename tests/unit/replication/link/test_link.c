@@ -49,6 +49,7 @@ struct node {
 struct site {
     uv_loop_t loop;
     uv_timer_t watchdog;
+    uint64_t opened_ms;
     struct node nodes[NODES_MAX];
     uint32_t count;
     uint32_t closed;
@@ -160,10 +161,12 @@ static void start_node(struct node *node, uint64_t queue_bytes_max)
     cr_assert_eq(links_new(&options, &events, &node->links), ERR_OK, "%s", err_detail());
 }
 
-static void too_long(uv_timer_t *timer)
+/* Also bounds each turn(), since links that are up have no timer of their own. */
+static void watch(uv_timer_t *timer)
 {
-    (void)timer;
-    cr_assert_fail("it takes too long");
+    struct site *site = CONTAINER_OF(timer, struct site, watchdog);
+
+    cr_assert_lt(uv_now(&site->loop) - site->opened_ms, WAIT_MS_MAX, "it takes too long");
 }
 
 static void site_open(struct site *site, uint32_t count)
@@ -171,7 +174,8 @@ static void site_open(struct site *site, uint32_t count)
     *site = (struct site){.count = count};
     cr_assert_eq(uv_loop_init(&site->loop), 0);
     (void)uv_timer_init(&site->loop, &site->watchdog);
-    (void)uv_timer_start(&site->watchdog, too_long, WAIT_MS_MAX, 0);
+    site->opened_ms = uv_now(&site->loop);
+    (void)uv_timer_start(&site->watchdog, watch, 100, 100);
     for (uint32_t i = 0; i < count; i++)
         site->nodes[i] =
             (struct node){.site = site, .server = i + 1, .cluster = CLUSTER, .port = port_hold()};
