@@ -19,12 +19,13 @@
 #include "node/worker/compactor.h"
 #include "node/worker/memory.h"
 #include "node/worker/query_pool.h"
+#include "replication/raft/group_idle.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
 #include "storage/base/probe.h"
 
 enum {
-    SLOW_TICK_MS = 100,
+    TICK_MS = 100,
     /* Longer than an election, so another node leads by then in any case. */
     HAND_OVER_MS_MAX = 1000,
     /* Time for writes over HTTP that are under way. Their clients may not send them again. */
@@ -57,37 +58,6 @@ static void collect_log(struct worker *worker)
     worker->durable = durable;
     REPLICA_EACH (replica, worker)
         group_durable(replica->group, durable);
-}
-
-static void arm_group_timer(struct worker *worker);
-
-static void group_timer_cb(uv_timer_t *timer)
-{
-    struct worker *worker = timer->data;
-    uint64_t now_ms = worker_now_ms();
-
-    REPLICA_EACH (replica, worker) {
-        if (group_deadline(replica->group) <= now_ms)
-            group_tick(replica->group);
-    }
-}
-
-static void arm_group_timer(struct worker *worker)
-{
-    uint64_t nearest = UINT64_MAX;
-    uint64_t now_ms = worker_now_ms();
-
-    REPLICA_EACH (replica, worker) {
-        uint64_t deadline = group_deadline(replica->group);
-
-        nearest = deadline < nearest ? deadline : nearest;
-    }
-    if (nearest == worker->armed_ms && uv_is_active((uv_handle_t *)&worker->group_timer))
-        return;
-    worker->armed_ms = nearest;
-    uv_update_time(&worker->loop);
-    (void)uv_timer_start(&worker->group_timer, group_timer_cb,
-                         nearest <= now_ms ? 0 : nearest - now_ms, 0);
 }
 
 /* ---- A turn of the loop -------------------------------------------------------------------- */
@@ -127,26 +97,6 @@ static void bell_cb(uv_async_t *bell)
     compactor_collect(worker->node->compactor, worker);
 }
 
-/* Runs at the end of each turn: sends everything that the turn has produced. */
-static void worker_turn(uv_prepare_t *prepare)
-{
-    struct worker *worker = prepare->data;
-
-    PROBE(turn_ends, worker->number);
-    worker->turns++;
-    if (worker->phase == WORKER_CLOSING) {
-        worker_send_mail(worker); /* Other workers may still wait for answers. */
-        return;
-    }
-    REPLICA_EACH (replica, worker)
-        replica_end_turn(replica);
-    parts_flush(&worker->parts);
-    log_port_flush(worker->log);
-    links_flush(worker->links);
-    worker_send_mail(worker);
-    arm_group_timer(worker);
-}
-
 /* A disk that takes nothing for long counts as one that has failed. A full one does not. */
 static void show_life(struct worker *worker, uint64_t now_ms)
 {
@@ -164,11 +114,16 @@ static void measure_outflow(struct node *node, uint64_t now_ms)
                  node->options.limits.inflight_bytes / node->worker_count / 2, now_ms);
 }
 
-static void slow_timer_cb(uv_timer_t *timer)
+/* Ticks fall on the beats of idle groups, so both share a wake-up and a write to each peer.
+ * After a late tick a beat is skipped, rather than have two ticks in quick succession. */
+static void schedule_tick(struct worker *worker, uint64_t now_ms)
 {
-    struct worker *worker = timer->data;
-    uint64_t now_ms = worker_now_ms();
+    worker->tick_ms = group_idle_next_beat(worker->node->server, TICK_MS, now_ms + TICK_MS / 2);
+}
 
+static void tick(struct worker *worker, uint64_t now_ms)
+{
+    schedule_tick(worker, now_ms);
     show_life(worker, now_ms);
     clock_watch_tick(worker, false);
     router_tick(worker, now_ms);
@@ -183,6 +138,56 @@ static void slow_timer_cb(uv_timer_t *timer)
         measure_outflow(worker->node, now_ms);
     status_tick(worker, now_ms);
     parts_tick(&worker->parts, now_ms);
+}
+
+static void timer_cb(uv_timer_t *timer)
+{
+    struct worker *worker = timer->data;
+    uint64_t now_ms = worker_now_ms();
+
+    REPLICA_EACH (replica, worker) {
+        if (group_deadline(replica->group) <= now_ms)
+            group_tick(replica->group);
+    }
+    if (worker->tick_ms <= now_ms)
+        tick(worker, worker_now_ms());
+}
+
+static void arm_timer(struct worker *worker)
+{
+    uint64_t nearest = worker->tick_ms, now_ms;
+
+    REPLICA_EACH (replica, worker) {
+        uint64_t deadline = group_deadline(replica->group);
+
+        nearest = deadline < nearest ? deadline : nearest;
+    }
+    if (nearest == worker->armed_ms && uv_is_active((uv_handle_t *)&worker->timer))
+        return;
+    worker->armed_ms = nearest;
+    now_ms = worker_now_ms();
+    uv_update_time(&worker->loop);
+    (void)uv_timer_start(&worker->timer, timer_cb, nearest <= now_ms ? 0 : nearest - now_ms, 0);
+}
+
+/* Runs at the end of each turn: sends everything that the turn has produced. */
+static void worker_turn(uv_prepare_t *prepare)
+{
+    struct worker *worker = prepare->data;
+
+    PROBE(turn_ends, worker->number);
+    worker->turns++;
+    if (worker->phase == WORKER_CLOSING) {
+        worker_send_mail(worker); /* Other workers may still wait for answers. */
+        return;
+    }
+    REPLICA_EACH (replica, worker)
+        replica_end_turn(replica);
+    parts_flush(&worker->parts);
+    log_port_flush(worker->log);
+    links_flush(worker->links);
+    worker_send_mail(worker);
+    arm_timer(worker);
 }
 
 /* ---- Stopping ------------------------------------------------------------------------------ */
@@ -213,8 +218,7 @@ static void close_all(struct worker *worker)
     parts_close(&worker->parts);
     worker->closing++;
     links_close(worker->links, links_closed);
-    uv_close((uv_handle_t *)&worker->group_timer, NULL);
-    uv_close((uv_handle_t *)&worker->slow_timer, NULL);
+    uv_close((uv_handle_t *)&worker->timer, NULL);
 }
 
 /* Whether everything that the worker was asked before the stop is answered. */
@@ -344,14 +348,12 @@ enum err worker_init(struct worker *worker, struct node *node, uint32_t number)
     if (uv_sem_init(&worker->begun, 0) != 0)
         return err_set(ERR_NO_MEMORY, "worker %u: a semaphore", number);
     (void)uv_prepare_init(&worker->loop, &worker->prepare);
-    (void)uv_timer_init(&worker->loop, &worker->group_timer);
-    (void)uv_timer_init(&worker->loop, &worker->slow_timer);
+    (void)uv_timer_init(&worker->loop, &worker->timer);
     (void)uv_timer_init(&worker->loop, &worker->stop_timer);
     worker->bell.data = worker;
     worker->stop_bell.data = worker;
     worker->prepare.data = worker;
-    worker->group_timer.data = worker;
-    worker->slow_timer.data = worker;
+    worker->timer.data = worker;
     worker->stop_timer.data = worker;
     return ERR_OK;
 }
@@ -414,7 +416,7 @@ static void worker_main(void *arg)
     if (err != ERR_OK)
         return; /* After an error the process ends. */
     (void)uv_prepare_start(&worker->prepare, worker_turn);
-    (void)uv_timer_start(&worker->slow_timer, slow_timer_cb, SLOW_TICK_MS, SLOW_TICK_MS);
+    schedule_tick(worker, worker_now_ms());
     /* The first turn also flushes what the start of the groups has written. */
     (void)uv_run(&worker->loop, UV_RUN_DEFAULT);
 }

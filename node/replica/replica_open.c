@@ -183,6 +183,7 @@ enum err replica_new(struct worker *worker, uint32_t number, const struct replic
         .seed = clk_now_ns() ^ (node->server << 32) ^ number,
         .election_ms = node->options.raft.election_ms,
         .heartbeat_ms = node->options.raft.heartbeat_ms,
+        .idle_ms = node->options.raft.idle_heartbeat_ms,
         .voter_count = placement.count,
         .inflight_bytes_max = node->options.limits.inflight_bytes,
         .backlog_bytes_max = budget_part(memory_limit(), BUDGET_UNAPPLIED, node->shards,

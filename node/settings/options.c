@@ -183,6 +183,8 @@ static void derive(const struct options_source *source, const struct options_nod
     struct options *options = source->options;
     uint64_t part = options->storage.head_bytes_max / options->cluster.shards;
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
+    /* At 100 ms, idle heartbeats share their wake-ups with the workers' periodic work. */
+    uint32_t idle_ms = options->raft.election_ms / 3 < 100 ? options->raft.election_ms / 3 : 100;
 
     if (!is_given(source, &options->node.name))
         (void)snprintf(options->node.name, sizeof options->node.name, "node%" PRIu64,
@@ -198,6 +200,9 @@ static void derive(const struct options_source *source, const struct options_nod
                        "%s/admin.sock", options->node.data_dir);
     if (!is_given(source, &options->workers))
         options->workers = cores < 1 ? 1 : cores > 64 ? 64 : (uint32_t)cores;
+    if (!is_given(source, &options->raft.idle_heartbeat_ms))
+        options->raft.idle_heartbeat_ms =
+            is_given(source, &options->raft.heartbeat_ms) ? options->raft.heartbeat_ms : idle_ms;
     if (!is_given(source, &options->limits.line_bytes))
         options->limits.line_bytes =
             (uint32_t)(options->limits.body_bytes < MIB ? options->limits.body_bytes : MIB);
@@ -288,6 +293,16 @@ static enum err check_tls(const struct options *options)
     return ERR_OK;
 }
 
+static enum err check_heartbeat(const char *path, uint32_t heartbeat_ms, uint32_t election_ms)
+{
+    if (heartbeat_ms <= election_ms / 3)
+        return ERR_OK;
+    return err_set(ERR_INVALID,
+                   "%s (%" PRIu32 "ms) is more than a third of raft.election (%" PRIu32
+                   "ms): one lost message could trigger an election",
+                   path, heartbeat_ms, election_ms);
+}
+
 static enum err check_sizes(const struct options *options)
 {
     uint64_t part = options->storage.head_bytes_max / options->cluster.shards;
@@ -297,12 +312,11 @@ static enum err check_sizes(const struct options *options)
                        "databases.retention (%" PRIu64
                        "ms) must be at least a minute, or 0 to keep rows forever",
                        options->databases.retention_ms);
-    if (options->raft.heartbeat_ms > options->raft.election_ms / 3)
-        return err_set(ERR_INVALID,
-                       "raft.heartbeat (%" PRIu32
-                       "ms) is more than a third of raft.election (%" PRIu32
-                       "ms): one lost message could trigger an election",
-                       options->raft.heartbeat_ms, options->raft.election_ms);
+    if (check_heartbeat("raft.heartbeat", options->raft.heartbeat_ms, options->raft.election_ms) !=
+            ERR_OK ||
+        check_heartbeat("raft.idle_heartbeat", options->raft.idle_heartbeat_ms,
+                        options->raft.election_ms) != ERR_OK)
+        return ERR_INVALID;
     if (options->log.file_bytes % 4096 != 0)
         return err_set(ERR_INVALID, "log.file_bytes (%" PRIu64 ") is not a multiple of 4KiB",
                        options->log.file_bytes);

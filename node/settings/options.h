@@ -112,6 +112,7 @@ struct options {
     struct {
         uint32_t election_ms;
         uint32_t heartbeat_ms;
+        uint32_t idle_heartbeat_ms;
     } raft;
     struct {
         uint64_t file_bytes;

@@ -122,8 +122,12 @@ const struct setting settings[] = {
      "Election timeout: how long followers wait without a leader before they elect a new one. Use "
      "at least 10 times the latency between nodes."},
     {"raft.heartbeat", SETTING_TIME, AT(raft.heartbeat_ms), 5, 20 * SECOND, "40ms", NULL,
-     "Maximum interval between messages from a leader to its followers. It must be at most a third "
-     "of raft.election."},
+     "Maximum interval between messages from a leader to its followers, unless raft.idle_heartbeat "
+     "applies. It must be at most a third of raft.election."},
+    {"raft.idle_heartbeat", SETTING_TIME, AT(raft.idle_heartbeat_ms), 5, 20 * SECOND, "",
+     "raft.heartbeat if that is set, or else a third of raft.election, at most 100ms",
+     "Interval between heartbeats while all followers have everything, if it is longer than "
+     "raft.heartbeat. It must be at most a third of raft.election."},
 
     {"log.file_bytes", SETTING_SIZE, AT(log.file_bytes), 32 * MIB, GIB, "64MiB", NULL,
      "Size of each file of the shared log. It must be a multiple of 4KiB."},

@@ -50,12 +50,12 @@ struct worker {
     /* ---- The loop (node/worker_turn.c) ---- */
 
     uv_loop_t loop;
-    uv_async_t bell;        /* Rung by other workers, the log writer and the pool. */
-    uv_prepare_t prepare;   /* Runs at the end of each turn. */
-    uv_timer_t group_timer; /* Fires at the nearest deadline of the worker's groups. */
-    uint64_t armed_ms;      /* The deadline for which group_timer is set. */
-    uv_timer_t slow_timer;  /* Runs every 100 ms: seals, balance, time-outs. */
-    uint64_t turns;         /* Turns of the loop so far. */
+    uv_async_t bell;      /* Rung by other workers, the log writer and the pool. */
+    uv_prepare_t prepare; /* Runs at the end of each turn. */
+    uv_timer_t timer;     /* Fires at `tick_ms`, or at an earlier deadline of a group. */
+    uint64_t armed_ms;    /* The deadline for which `timer` is set. */
+    uint64_t tick_ms;     /* When the work that runs every 100 ms is due next. */
+    uint64_t turns;       /* Turns of the loop so far. */
     /* When the loop last turned while the log took what it was given (worker_now_ms()). Read by any
      * thread. */
     _Atomic uint64_t alive_ms;

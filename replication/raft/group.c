@@ -474,6 +474,7 @@ void group_settle(struct group *group)
     group_push_transfer(group);
     outbox_flush(group);
     group_read_settle(group);
+    group_idle_settle(group);
     if (!group->dead)
         check_invariants(group);
 }

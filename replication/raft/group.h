@@ -43,6 +43,7 @@ struct group_options {
     uint64_t seed;   /* For election timeouts: different for each server and group. */
     uint32_t election_ms;
     uint32_t heartbeat_ms;
+    uint32_t idle_ms; /* Replaces heartbeat_ms while the group is idle, if longer: group_idle.h. */
     uint64_t voters[GROUP_SERVERS_MAX]; /* The first configuration, for an empty log: the same on
                                            all servers. */
     uint32_t voter_count;

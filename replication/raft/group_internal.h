@@ -7,6 +7,7 @@
  *     group_install.c  rejoining with another server's state
  *     group_receive.c  messages from peers, through the guards into the core
  *     group_time.c     deadlines, early elections, leadership handed over
+ *     group_idle.c     heartbeats and responses while there is nothing to replicate
  *     group_seal.c     snapshots, trimming, eviction
  *     group_state.c    what others may see of it
  *     group_read.c     linearizable reads
@@ -112,6 +113,7 @@ struct group {
     uint64_t gate; /* Stream number of the newest term and vote: messages wait for it. */
     struct group_message *outbox, **outbox_tail;
     uint32_t outbox_count;
+    uint64_t held_until_ms; /* The outbox holds one response until this beat; 0: it does not. */
     struct group_peer peers[GROUP_SERVERS_MAX];
     uint32_t peer_count;
     struct group_load loads[GROUP_LOADS_MAX];
@@ -129,6 +131,7 @@ struct group {
     uint64_t transfer_to; /* The server that leadership is being handed to; 0: none. */
     bool transfer_sent;   /* The core was asked to hand it over. */
     uint64_t transfer_until_ms;
+    uint64_t beat_ms; /* When the idle group sends its next heartbeats; 0: it is not idle. */
 
     /* Used while this server follows: */
     uint64_t lost_at_ms;      /* When to ask for votes, as the leader is gone; 0: not planned. */
@@ -190,6 +193,17 @@ void group_end_transfer(struct group *group);
 void group_hand_over(struct group *group, uint64_t except);
 /** Another server got our vote or pre-vote: do not ask for votes at the same time. */
 void group_yield(struct group *group);
+
+/* ---- group_idle.c -------------------------------------------------------------------------- */
+
+/** After any event: notice that the leader has become idle, or no longer is. */
+void group_idle_settle(struct group *group);
+/** Send the heartbeats of an idle leader if they are due, or find that a follower is silent. */
+void group_idle_tick(struct group *group);
+/** Before an AppendEntries is processed: whether it is the heartbeat of an idle leader. */
+bool group_idle_is_beat(struct group *group, uint64_t from, const struct group_message *message);
+/** After such a heartbeat: hold the response, unless it is a refusal or other messages wait. */
+void group_idle_hold(struct group *group);
 
 /* ---- group_seal.c -------------------------------------------------------------------------- */
 

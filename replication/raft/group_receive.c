@@ -147,9 +147,12 @@ static void receive_append(struct group *group, struct raft_message *core,
                            struct group_message *message)
 {
     const struct group_append *append = &message->append;
+    bool is_beat = group_idle_is_beat(group, core->server_id, message);
 
     limit_backlog(group, &message->append);
     step_appends(group, core, message);
+    if (is_beat)
+        group_idle_hold(group);
     /* It fits our log, and brings entries or shows that none are missing: we are not behind. */
     if (append->prev_index > 0 && (append->count > 0 || append->prev_index >= append->commit) &&
         group_term_at(group, append->prev_index) == append->prev_term)
@@ -309,6 +312,7 @@ void group_receive(struct group *group, uint64_t from, struct group_message *mes
         peer = group_peer(group, from);
         if (peer != NULL)
             peer->heard_ms = group_clock(group);
+        group->held_until_ms = 0;
         receive(group, from, message);
         if (peer != NULL)
             hand_over_to_forget(group, peer);

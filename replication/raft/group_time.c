@@ -134,6 +134,10 @@ static uint64_t next_ms(const struct group *group)
 {
     uint64_t next = group->non_voting ? UINT64_MAX : group->timeout_ms;
 
+    if (group->beat_ms != 0)
+        return group->beat_ms;
+    if (group->held_until_ms != 0 && group->held_until_ms < next)
+        next = group->held_until_ms;
     if (group->lost_at_ms != 0 && group->lost_at_ms < next)
         next = group->lost_at_ms;
     if (group->transfer_to != 0 && group->transfer_until_ms < next)
@@ -166,8 +170,11 @@ void group_tick(struct group *group)
         ask_for_votes(group);
     if (group->shy)
         let_others_try(group);
+    if (group_clock(group) >= group->held_until_ms)
+        group->held_until_ms = 0;
+    group_idle_tick(group);
     /* All that a follower does on a timeout is to campaign: not while it is non-voting. */
-    if (!group->non_voting && group_clock(group) >= group->timeout_ms) {
+    if (!group->non_voting && group->beat_ms == 0 && group_clock(group) >= group->timeout_ms) {
         guard_candidate(group);
         (void)group_step(group, &event);
         group_read_repeat(group);

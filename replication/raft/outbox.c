@@ -32,6 +32,7 @@ void outbox_add(struct group *group, uint64_t to, struct group_message *message)
     *group->outbox_tail = message;
     group->outbox_tail = &message->next;
     group->outbox_count++;
+    group->held_until_ms = 0;
 }
 
 /* How many of `count` entries from `index` on go into one message. */
@@ -439,6 +440,8 @@ static void send_append(struct group *group, struct group_message *message)
 
 void outbox_flush(struct group *group)
 {
+    if (group->held_until_ms != 0)
+        return;
     while (!group->dead && group->outbox != NULL && guard_gate(group, group->outbox->gate)) {
         struct group_message *message = group->outbox;
 

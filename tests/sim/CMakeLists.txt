@@ -18,6 +18,8 @@ endfunction()
 
 sim_test(default 2000)
 sim_test(hot 2000 --hot)
+sim_test(idle 300 --idle)
+sim_test(idle_rejoin 200 --idle --rejoin)
 sim_test(store 500 --store)
 sim_test(rejoin 2000 --rejoin)
 sim_test(rejoin_store 500 --rejoin --store)

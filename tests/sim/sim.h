@@ -44,6 +44,7 @@ enum {
     SIM_FINDING_MAX = 160,
     SIM_ELECTION_MS = 300,
     SIM_HEARTBEAT_MS = 60,
+    SIM_IDLE_MS = 100,
     SIM_LOG_FILE_BYTES = 64 * 1024,
 };
 
@@ -56,6 +57,7 @@ enum {
 struct sim_options {
     uint64_t guards_off;
     bool hot;          /* More crashes, more load, more repeated messages. */
+    bool idle;         /* Work comes in bursts, and groups are idle in between: group_idle.h. */
     bool store;        /* Use the product's store and clients, instead of a running hash. */
     bool rejoin;       /* Nodes lose their logs, and leaders keep short ones. */
     bool leader_alone; /* A fault: a node that lost its log asks only the leader, not all voters. */

@@ -85,6 +85,7 @@ static void usage(FILE *out)
              "  --store         the product's store and clients that send again, instead of\n"
              "                  a running hash\n"
              "  --hot           more crashes, more load\n"
+             "  --idle          work comes in bursts, and groups are idle in between\n"
              "  --rejoin        nodes lose their logs, or fall behind, and begin again\n"
              "  --leader-alone  and ask only who leads, not all voters: a fault\n"
              "  --copies        as --rejoin, with old copies and sites that go on from one node\n"
@@ -136,6 +137,7 @@ static const struct option longs[] = {{"seeds", required_argument, NULL, 's'},
                                       {"jobs", required_argument, NULL, 'j'},
                                       {"store", no_argument, NULL, 'S'},
                                       {"hot", no_argument, NULL, 'h'},
+                                      {"idle", no_argument, NULL, 'i'},
                                       {"rejoin", no_argument, NULL, 'r'},
                                       {"leader-alone", no_argument, NULL, 'a'},
                                       {"copies", no_argument, NULL, 'C'},
@@ -182,6 +184,9 @@ static bool parse(int argc, char **argv)
             break;
         case 'h':
             options.hot = true;
+            break;
+        case 'i':
+            options.idle = true;
             break;
         case 'S':
             options.store = true;

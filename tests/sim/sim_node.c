@@ -117,6 +117,12 @@ static void io_fatal(void *ctx, struct group *group, const char *what)
     sim_found(replica->node->sim, replica, what);
 }
 
+/* In one run of four, the first node is of a release whose groups are never idle. */
+static bool idles(const struct sim_node *node)
+{
+    return node->sim->options.idle && (node->sim->seed % 4 != 0 || node->server != 1);
+}
+
 static void new_group(struct sim_replica *replica)
 {
     struct sim *sim = replica->node->sim;
@@ -126,6 +132,7 @@ static void new_group(struct sim_replica *replica)
         .seed = rand_next(&sim->rand),
         .election_ms = SIM_ELECTION_MS,
         .heartbeat_ms = SIM_HEARTBEAT_MS,
+        .idle_ms = idles(replica->node) ? SIM_IDLE_MS : 0,
         .voter_count = replica->node->settings.node_count,
         .inflight_bytes_max = 16 * 1024,
         .backlog_bytes_max = sim_disk_backlog_max(sim),

@@ -15,6 +15,8 @@ enum {
     FAULTS_MS = 8000,
     CALM_MS = 12000,
     QUIET_MS = 2000,
+    BURST_MS = 150,        /* With --idle, work comes in for so long, */
+    BURST_EVERY_MS = 1300, /* and so often. */
     REJOIN_MS = 6000 /* More calm with --rejoin: a server may find out late that it is behind. */
 };
 
@@ -195,6 +197,8 @@ static void break_something(struct sim *sim)
 /* More work comes in. With the product's store its clients do that. */
 static void load(struct sim *sim, uint32_t chance)
 {
+    if (sim->options.idle && !sim->calm && sim->now_ms % BURST_EVERY_MS >= BURST_MS)
+        return;
     if (!sim->options.store && sim_chance(sim, chance, 1000))
         propose(sim);
 }

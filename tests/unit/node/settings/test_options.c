@@ -66,6 +66,7 @@ Test(options, needs_little_more_than_the_nodes)
     cr_assert(options.databases.auto_create);
     cr_assert_eq(options.raft.election_ms, 300);
     cr_assert_eq(options.raft.heartbeat_ms, 40);
+    cr_assert_eq(options.raft.idle_heartbeat_ms, 100);
     cr_assert_eq(options.log.file_bytes, 64u << 20);
     cr_assert_eq(options.log.bytes_max, UINT64_C(4) << 30);
     cr_assert_eq(options.storage.head_bytes_max, 256u << 20);
@@ -98,6 +99,7 @@ Test(options, takes_every_kind_of_value)
     cr_assert_eq(options.workers, 3);
     cr_assert_not(options.databases.auto_create);
     cr_assert_eq(options.raft.election_ms, 2000);
+    cr_assert_eq(options.raft.idle_heartbeat_ms, 500);
     cr_assert_eq(options.limits.body_bytes, 1u << 20);
     cr_assert_eq(options.limits.line_bytes, 2048);
     cr_assert_eq(options.limits.inflight_bytes, 16u << 20);
@@ -192,6 +194,7 @@ static const struct {
     {"---\nworkers: 2\n", "node.yaml:8: a second YAML document starts here"},
     {"workers: \"\xff\"\n", "node.yaml:"},
     /* Several settings. */
+    {"raft: {idle_heartbeat: 101ms}\n", "raft.idle_heartbeat (101ms) is more than a third of"},
     {"raft: {election: 100ms}\n", "raft.heartbeat (40ms) is more than a third of raft.election"},
     {"log: {file_bytes: 67108865}\n", "log.file_bytes (67108865) is not a multiple of 4KiB"},
     {"log: {file_bytes: 64MiB, bytes_max: 128MiB}\n", "log.bytes_max (134217728) is less than 4"},

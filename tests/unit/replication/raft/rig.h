@@ -37,6 +37,8 @@ struct rig_node {
     const struct group_install *install; /* To rejoin with at a start; borrowed. */
     bool waiting;                        /* It is not started. */
     uint32_t leader_calls, loads;
+    uint32_t wake_ups; /* Milliseconds in which it got a message or a tick. */
+    uint64_t woken_ms; /* The last of them. */
     uint64_t read_token[64];
     bool read_ok[64];
     uint32_t reads;
@@ -66,6 +68,7 @@ struct rig {
     uint32_t servers, voters;
     uint64_t guards_off;
     uint32_t lag_max;
+    uint32_t idle_ms;
     uint64_t inflight_max;
     struct rig_node nodes[RIG_SERVERS + 1]; /* By server id. */
     bool cut[RIG_SERVERS + 1][RIG_SERVERS + 1];
@@ -207,6 +210,7 @@ static inline void rig_start(struct rig *rig, uint64_t server)
         .seed = server,
         .election_ms = ELECTION_MS,
         .heartbeat_ms = HEARTBEAT_MS,
+        .idle_ms = rig->idle_ms,
         .voter_count = rig->voters,
         .inflight_bytes_max = rig->inflight_max,
         .lag_max = rig->lag_max,
@@ -337,6 +341,12 @@ static inline struct group_message *rig_open(struct rig_mail *mail)
     return message;
 }
 
+static inline void rig_wake(struct rig_node *node)
+{
+    node->wake_ups += node->woken_ms != node->rig->now_ms;
+    node->woken_ms = node->rig->now_ms;
+}
+
 static inline void rig_deliver(struct rig *rig)
 {
     while (rig->mail_count > 0 && rig->mail[rig->mail_first].at_ms <= rig->now_ms) {
@@ -346,10 +356,12 @@ static inline void rig_deliver(struct rig *rig)
 
         rig->mail_first = (rig->mail_first + 1) % RIG_QUEUE_MAX;
         rig->mail_count--;
-        if (group != NULL && !rig->cut[mail.from][mail.to])
+        if (group != NULL && !rig->cut[mail.from][mail.to]) {
+            rig_wake(&rig->nodes[mail.to]);
             group_receive(group, mail.from, message);
-        else
+        } else {
             group_message_free(message);
+        }
     }
 }
 
@@ -394,8 +406,10 @@ static inline void rig_run(struct rig *rig, uint64_t ms)
             rig_answer_loads(node);
             if (written[id] > node->durable && !node->disk_hangs)
                 rig_sync(node, written[id]);
-            if (group_deadline(node->group) <= rig->now_ms)
+            if (group_deadline(node->group) <= rig->now_ms) {
+                rig_wake(node);
                 group_tick(node->group);
+            }
         }
     }
 }
