@@ -51,12 +51,12 @@ class Load(NamedTuple):
 
 
 LOADS = {
-    "many": Load("messages, 64 connections, 500 under way, 100 a write", f"{MESSAGES} --in-flight 500 --batch 100",
+    "many": Load("messages, 64 connections, 500 in flight, 100 a write", f"{MESSAGES} --in-flight 500 --batch 100",
                  "rows/s", [Echo], "1.5 M; ratio 0.5"),
-    "each": Load("the same, 100 under way, a write for each", f"{MESSAGES} --in-flight 100", "rows/s", [Echo],
+    "each": Load("the same, 100 in flight, a write for each", f"{MESSAGES} --in-flight 100", "rows/s", [Echo],
                  "ratio 1"),
-    "waiting": Load("64 connections, one under way", MESSAGES, "rows/s", [Echo, SyncedEcho], "ratio 0.6"),
-    "alone": Load("one connection, one under way", "--protocol messages --workload single --series 10 --connections 1",
+    "waiting": Load("64 connections, one in flight", MESSAGES, "rows/s", [Echo, SyncedEcho], "ratio 0.6"),
+    "alone": Load("one connection, one in flight", "--protocol messages --workload single --series 10 --connections 1",
                   "ms P50", [Echo, SyncedEcho], "ratio at most 2"),
     "posts": Load("HTTP, one line a post, 64 connections",
                   "--protocol http --workload single --series 1000 --connections 64", "rows/s", [Nginx], "ratio 0.7"),

@@ -232,12 +232,12 @@ class Site(Node):
 
 
 class BudgetSite(Site):
-    """Its bucket is so shallow that small writes empty it within seconds."""
+    """Without a burst, its bucket is always empty."""
     name = "Millrace, 5 GB a day"
-    budget = 5_000_000_000
+    budget = "5GB"
 
     def start(self) -> None:
-        self.settings = f"log: {{writes_per_day: {self.budget}, writes_burst: 1MiB}}"
+        self.settings = f"log: {{writes_per_day: {self.budget}, writes_burst: 0}}"
         super().start()
 
 

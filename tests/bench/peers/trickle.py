@@ -2,8 +2,8 @@
 """What a quiet site costs a node: first idle, then while 200 devices each post one line a second; prints a table.
 
 In every round the servers take turns, each fresh and alone. A site's figures are those of its most expensive node. The
-sites with a write budget have next to no burst, so their bucket is empty when the measurement begins. Millrace and
-influxdb acknowledge what is synced, victoria-metrics from memory.
+sites with a write budget have no burst, so their bucket is always empty. Millrace and influxdb acknowledge what is
+synced, victoria-metrics from memory.
 """
 import argparse
 import concurrent.futures
@@ -20,7 +20,7 @@ IDLE_SECONDS = 4
 
 class TightBudgetSite(BudgetSite):
     name = "Millrace, 2 GB a day"
-    budget = 2_000_000_000
+    budget = "2GB"
 
 
 SERVERS: dict[str, type[Database]] = {"site": Site, "budget": BudgetSite, "tight": TightBudgetSite,
