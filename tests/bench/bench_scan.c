@@ -15,6 +15,8 @@
  *   many      as many devices as --series says, with three rows of two fields, mixed only: what a
  *             series costs. The bench itself needs about 200 bytes for each, a scan what its limits
  *             say.
+ *   year      50 sensors with one field and a value every five minutes, a day in each block. Its
+ *             queries are dashboard panels. In place of mixed, it has a segment a day (daily).
  *
  * Points/s of CPU time of the thread; best of several runs, after one warm-up. A point is a value
  * that the query had to look at: rows that match times fields asked for. Data from a fixed seed.
@@ -36,6 +38,9 @@
 #include "storage/scan/scan.h"
 
 enum { FIELDS = 10, MANY = 1000000, HEADROOM = sizeof(struct entry_header), BLOCK_ROWS = 20000 };
+enum { SENSORS = 50, DAYS = 365, DAY_ROWS = 288 };
+
+#define DAY_NS INT64_C(86400000000000)
 
 static FILE *json;
 static const char *separator = "";
@@ -51,7 +56,7 @@ static uint64_t now_ns(void)
 static int runs = 5;
 static const char *only; /* The one question to ask; NULL: all. */
 static const char *only_place;
-static const char *place; /* head, mixed or sealed */
+static const char *place; /* head, mixed, daily or sealed */
 
 static void report(const char *set, const char *question, double points_a_second, double took_ms)
 {
@@ -89,11 +94,17 @@ struct data {
 
 static uint64_t state;
 
-static double random_value(uint32_t series, int64_t row, uint32_t field)
+static uint64_t random_bits(void)
 {
     uint64_t z = state += 0x9e3779b97f4a7c15u;
 
-    z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
+    return (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
+}
+
+static double random_value(uint32_t series, int64_t row, uint32_t field)
+{
+    uint64_t z = random_bits();
+
     return round((20 + series % 50 + field + sin((double)row / 50) + (double)(z >> 54) / 512) *
                  100) /
            100;
@@ -139,7 +150,8 @@ static void make_catalog(struct data *data, uint32_t series)
     data->snapshot.series = &data->view;
 }
 
-static void add_row(struct data *data, struct block_builder *builder, uint32_t series, int64_t row)
+/* Returns the builder's number for the series. */
+static uint32_t add_series(struct data *data, struct block_builder *builder, uint32_t series)
 {
     char key[256];
     size_t size = write_key(series, key, sizeof key);
@@ -147,9 +159,15 @@ static void add_row(struct data *data, struct block_builder *builder, uint32_t s
 
     CHECK(block_builder_series(builder, key, size, 7, key_hash(key, size), series, &number) ==
           ERR_OK);
-    CHECK(block_builder_row(builder, number, row * 10000000000) == ERR_OK);
     data->first = series < data->first ? series : data->first;
     data->last = series > data->last ? series : data->last;
+    return number;
+}
+
+static void add_row(struct data *data, struct block_builder *builder, uint32_t series, int64_t row)
+{
+    CHECK(block_builder_row(builder, add_series(data, builder, series), row * 10000000000) ==
+          ERR_OK);
     for (uint32_t f = 0; f < data->fields; f++) {
         double value = random_value(series, row, f);
         uint64_t bits;
@@ -204,6 +222,34 @@ static void make_data(struct data *data, uint32_t series, uint32_t fields, uint3
     block_builder_free(builder);
 }
 
+/* Each value differs from the one before it by at most 0.2. */
+static void make_year(struct data *data)
+{
+    int64_t tenths[SENSORS] = {0};
+    struct block_builder *builder;
+
+    *data = (struct data){.fields = 1, .first = UINT32_MAX};
+    state = 1;
+    make_catalog(data, SENSORS);
+    CHECK(block_builder_new(&builder) == ERR_OK);
+    data->snapshot.sources = calloc(DAYS, sizeof *data->snapshot.sources);
+    CHECK(data->snapshot.sources != NULL);
+    for (int64_t day_ns = 0; day_ns < DAYS * DAY_NS; day_ns += DAY_NS) {
+        for (uint32_t i = 0; i < SENSORS; i++) {
+            uint32_t number = add_series(data, builder, i);
+
+            for (int64_t at_ns = day_ns; at_ns < day_ns + DAY_NS; at_ns += DAY_NS / DAY_ROWS) {
+                tenths[i] += (int64_t)(random_bits() >> 32) % 5 - 2;
+                CHECK(block_builder_row(builder, number, at_ns) == ERR_OK);
+                CHECK(block_builder_value(builder, names[0], 2, FIELD_FLOAT,
+                                          float_to_bits((double)tenths[i] / 10)) == ERR_OK);
+            }
+        }
+        add_source(data, builder);
+    }
+    block_builder_free(builder);
+}
+
 static void free_sources(const struct data *data)
 {
     for (uint32_t i = 0; i < data->snapshot.source_count; i++) {
@@ -222,8 +268,8 @@ static void free_data(struct data *data)
 
 /* ---- Sealing ------------------------------------------------------------------------------- */
 
-/* The first `count` sources as a segment, whose file has no name any more. */
-static struct segment *seal(const struct data *data, uint32_t count)
+/* `count` sources from `first` on as a segment, whose file has no name any more. */
+static struct segment *seal(const struct data *data, uint32_t first, uint32_t count)
 {
     char dir[] = "/tmp/bench_scan.XXXXXX", name[SEGMENT_NAME_SIZE], path[64];
     struct segment_info info = {.number = 1, .first_index = 1, .last_index = 1};
@@ -233,7 +279,7 @@ static struct segment *seal(const struct data *data, uint32_t count)
 
     CHECK(blocks != NULL && mkdtemp(dir) != NULL);
     for (uint32_t i = 0; i < count; i++) {
-        const struct snapshot_source *source = &data->snapshot.sources[i];
+        const struct snapshot_source *source = &data->snapshot.sources[first + i];
 
         blocks[i] = (struct head_block){.entry = source->entry,
                                         .index = i + 1,
@@ -248,46 +294,43 @@ static struct segment *seal(const struct data *data, uint32_t count)
     CHECK(merge_blocks(blocks, count, &data->view, NULL, 64 << 20, NULL, writer) == ERR_OK);
     CHECK(segment_writer_finish(writer, &info) == ERR_OK);
     segment_writer_free(writer);
-    CHECK(segment_open(disk_system(), dir, 0, &info, &segment) == ERR_OK);
     segment_name(1, name);
     (void)snprintf(path, sizeof path, "%s/%s", dir, name);
+    CHECK(segment_open_at(disk_system(), path, 0, &info, &segment) == ERR_OK);
     CHECK(unlink(path) == 0 && rmdir(dir) == 0);
-    printf("         %.3f bytes a value in a segment of %.1f M values\n",
-           (double)info.size / (double)info.points, (double)info.points / 1e6);
+    if (first == 0)
+        printf("         %.3f bytes a value in a segment of %.3g M values\n",
+               (double)info.size / (double)info.points, (double)info.points / 1e6);
     free(blocks);
     return segment;
 }
 
-/* The same data, its first `count` sources as the groups of a segment. */
-static struct data seal_some(const struct data *data, uint32_t count)
+/* The same data, its first `count` sources as the groups of segments of `each` sources. */
+static struct data seal_some(const struct data *data, uint32_t count, uint32_t each)
 {
-    struct segment *segment = seal(data, count);
     struct data sealed = *data;
     struct snapshot *snapshot = &sealed.snapshot;
-    uint32_t groups = segment_groups(segment);
 
     snapshot->series = &sealed.view;
     snapshot->source_count = 0;
-    snapshot->sources =
-        calloc(groups + data->snapshot.source_count - count + 1, sizeof *snapshot->sources);
-    CHECK(snapshot->sources != NULL);
-    for (uint32_t i = 0; i < groups; i++) {
-        const struct segment_group *group = segment_group(segment, i);
+    snapshot->sources = NULL;
+    for (uint32_t first = 0; first < count; first += each) {
+        struct segment *segment = seal(data, first, each);
+        size_t most = (size_t)snapshot->source_count + segment_groups(segment) +
+                      data->snapshot.source_count - count;
 
-        snapshot->sources[snapshot->source_count++] =
-            (struct snapshot_source){.segment = segment_ref(segment),
-                                     .group = i,
-                                     .rows = group->rows,
-                                     .time_min_ns = group->time_min_ns,
-                                     .time_max_ns = group->time_max_ns,
-                                     .series_min = group->series_min,
-                                     .series_max = group->series_max};
+        snapshot->sources = reallocarray(snapshot->sources, most, sizeof *snapshot->sources);
+        CHECK(snapshot->sources != NULL);
+        for (uint32_t i = 0; i < segment_groups(segment); i++) {
+            snapshot->sources[snapshot->source_count] = snapshot_group(segment_ref(segment), i);
+            snapshot->sources[snapshot->source_count++].index = 0; /* As in the head's sources. */
+        }
+        segment_unref(segment);
     }
     for (uint32_t i = count; i < data->snapshot.source_count; i++) {
         snapshot->sources[snapshot->source_count] = data->snapshot.sources[i];
         (void)buf_ref(snapshot->sources[snapshot->source_count++].entry);
     }
-    segment_unref(segment);
     return sealed;
 }
 
@@ -385,7 +428,7 @@ static void measure_all(const char *set, const struct data *data)
 /* The first `count` sources in a segment. */
 static void measure_sealed(const char *set, const struct data *data, uint32_t count)
 {
-    struct data sealed = seal_some(data, count);
+    struct data sealed = seal_some(data, count, count);
 
     sealed.snapshot.series = &sealed.view;
     place = count < data->snapshot.source_count ? "mixed" : "sealed";
@@ -421,6 +464,57 @@ static void measure_set(const struct set *set)
     free_data(&data);
 }
 
+static void measure_panels(const struct data *data)
+{
+    static const struct {
+        const char *name;
+        uint32_t sensors, days;
+        int64_t every_ns;
+    } panels[] = {{"one sensor, a day", 1, 1, DAY_NS / DAY_ROWS},
+                  {"one sensor, 30 days", 1, 30, DAY_NS / 24},
+                  {"one sensor, a year", 1, DAYS, DAY_NS},
+                  {"all, a day", SENSORS, 1, DAY_NS / 24},
+                  {"all, a year", SENSORS, DAYS, 7 * DAY_NS}};
+
+    for (size_t i = 0; i < sizeof panels / sizeof *panels; i++) {
+        const struct query query = {.database = "db",
+                                    .table = "cpu",
+                                    .from_ns = (DAYS - panels[i].days) * DAY_NS,
+                                    .to_ns = INT64_MAX,
+                                    .agg = QUERY_MEAN,
+                                    .every_ns = panels[i].every_ns,
+                                    .origin_ns = DAY_NS / 8, /* Windows span two blocks. */
+                                    .where = {{"host", "h00000024", QUERY_EQUAL}},
+                                    .where_count = panels[i].sensors == 1,
+                                    .group_by = {"host"},
+                                    .group_count = 1};
+
+        measure("year", data, panels[i].name, &query,
+                (uint64_t)panels[i].sensors * panels[i].days * DAY_ROWS);
+    }
+}
+
+static void measure_year(void)
+{
+    struct data data;
+
+    make_year(&data);
+    place = "head";
+    measure_panels(&data);
+    for (uint32_t each = 1; each <= DAYS; each *= DAYS) {
+        struct data sealed;
+
+        place = each == 1 ? "daily" : "sealed";
+        if (only_place != NULL && strcmp(only_place, place) != 0)
+            continue;
+        sealed = seal_some(&data, DAYS, each);
+        sealed.snapshot.series = &sealed.view;
+        measure_panels(&sealed);
+        free_sources(&sealed);
+    }
+    free_data(&data);
+}
+
 /* MiB that a line of /proc/self/status tells of. */
 static double resident_mib(const char *line)
 {
@@ -450,11 +544,13 @@ static void forget_peak(void)
 static void measure_many(uint32_t series)
 {
     struct data data, sealed;
+    uint32_t count;
     double before;
 
     make_data(&data, series, 2, 3, 1);
+    count = data.snapshot.source_count / 3 * 2;
     place = "mixed";
-    sealed = seal_some(&data, data.snapshot.source_count / 3 * 2);
+    sealed = seal_some(&data, count, count);
     sealed.snapshot.series = &sealed.view;
     forget_peak();
     before = resident_mib("VmRSS:");
@@ -539,6 +635,8 @@ int main(int argc, char **argv)
     for (size_t i = 0; i < SETS; i++)
         if (is_asked(argc, argv, sets[i].name))
             measure_set(&sets[i]);
+    if (is_asked(argc, argv, "year"))
+        measure_year();
     if (is_asked(argc, argv, "many"))
         measure_many(series);
     if (json != NULL) {
