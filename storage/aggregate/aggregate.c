@@ -10,6 +10,7 @@
 #include "storage/base/check.h"
 #include "storage/base/shown_name.h"
 #include "storage/codec/column_int.h"
+#include "storage/codec/column_time.h"
 
 /* ---- Groups, rows, fields ------------------------------------------------------------------ */
 
@@ -186,15 +187,20 @@ static uint32_t window_end(const int64_t *times_ns, uint32_t at, uint32_t end, i
     return high;
 }
 
-/* Adjacent runs of the same row become one, so that all series of a group are added at once. Not
- * for first, last and `times`, which need runs whose times ascend. */
-static bool joins_runs(const struct aggregate *aggregate)
+bool aggregate_needs_times(const struct aggregate *aggregate)
 {
-    return aggregate->agg != QUERY_FIRST && aggregate->agg != QUERY_LAST &&
-           !aggregate->query->times;
+    return aggregate->agg == QUERY_FIRST || aggregate->agg == QUERY_LAST || aggregate->query->times;
 }
 
-static enum err add_run(struct aggregate *aggregate, uint32_t row, uint32_t start, uint32_t rows)
+/* Adjacent runs of the same row become one, so that all series of a group are added at once. Not
+ * for aggregates that read times, which need runs whose times ascend. */
+static bool joins_runs(const struct aggregate *aggregate)
+{
+    return !aggregate_needs_times(aggregate);
+}
+
+static inline enum err add_run(struct aggregate *aggregate, uint32_t row, uint32_t start,
+                               uint32_t rows)
 {
     enum err err;
 
@@ -250,6 +256,33 @@ enum err aggregate_rows(struct aggregate *aggregate, uint32_t group, uint32_t st
             return err;
     }
     return ERR_OK;
+}
+
+enum err aggregate_stride(struct aggregate *aggregate, uint32_t group,
+                          const struct column_time_stride *stride)
+{
+    const int64_t every_ns = aggregate->query->every_ns;
+    const int64_t end_ns = column_time_at(stride, stride->rows - 1);
+    int64_t last_ns, first_ns = aggregate_table_window(aggregate, stride->first_ns, &last_ns);
+
+    CHECK(group < aggregate->groups.count);
+    for (uint32_t at = 0, next;; at = next) {
+        uint32_t row;
+        enum err err = aggregate_table_find(aggregate, first_ns, group, &row);
+
+        next = last_ns >= end_ns ? stride->rows
+                                 : (uint32_t)((last_ns - stride->first_ns) / stride->step_ns) + 1;
+        if (err == ERR_OK)
+            err = add_run(aggregate, row, stride->start + at, next - at);
+        if (err != ERR_OK || next == stride->rows)
+            return err;
+        if (stride->step_ns <= every_ns && last_ns <= INT64_MAX - every_ns) {
+            first_ns = last_ns + 1;
+            last_ns += every_ns;
+        } else {
+            first_ns = aggregate_table_window(aggregate, column_time_at(stride, next), &last_ns);
+        }
+    }
 }
 
 enum err aggregate_singles(struct aggregate *aggregate, const uint32_t *groups, uint32_t rows)

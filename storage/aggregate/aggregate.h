@@ -31,6 +31,7 @@
 #include "storage/query/query.h"
 
 struct aggregate;
+struct column_time_stride; /* storage/codec/column_time.h */
 
 /**
  * Make an empty aggregate. It uses the query's agg (not QUERY_RAW), windows, groups, fields,
@@ -79,6 +80,12 @@ void aggregate_begin(struct aggregate *aggregate, const int64_t *times_ns);
  * same time all count. ERR_LIMIT, ERR_NO_MEMORY. */
 MUST_CHECK enum err aggregate_rows(struct aggregate *aggregate, uint32_t group, uint32_t start,
                                    uint32_t rows);
+/** Whether adding values reads their times, as for first and last. Otherwise only
+ * aggregate_rows() and aggregate_singles() read the times given to aggregate_begin(). */
+bool aggregate_needs_times(const struct aggregate *aggregate);
+/** In place of aggregate_rows(), for rows at a fixed interval. */
+MUST_CHECK enum err aggregate_stride(struct aggregate *aggregate, uint32_t group,
+                                     const struct column_time_stride *stride);
 /** In place of aggregate_rows(), if each row is of another series: row i is of groups[i]. */
 MUST_CHECK enum err aggregate_singles(struct aggregate *aggregate, const uint32_t *groups,
                                       uint32_t rows);

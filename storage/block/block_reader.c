@@ -436,6 +436,11 @@ enum err block_read_field(struct block *block, uint32_t section, uint32_t field,
                                   ret_strings);
 }
 
+struct reader block_packed_times(const struct block *block, uint32_t section)
+{
+    return section_at(block, section)->times;
+}
+
 struct reader block_packed_field(const struct block *block, uint32_t section, uint32_t field)
 {
     return field_at(block, section, field)->values;

@@ -161,6 +161,9 @@ MUST_CHECK enum err block_read_some_values(struct block *block, uint32_t section
                                            uint32_t first, uint32_t end, uint8_t *present,
                                            uint64_t *values, const char **ret_strings);
 
+/** The packed times of a section, as column_time_put() wrote them. Borrowed from the block. */
+struct reader block_packed_times(const struct block *block, uint32_t section);
+
 /** The packed values of a field, as column_put_values() wrote them. Borrowed from the block. */
 struct reader block_packed_field(const struct block *block, uint32_t section, uint32_t field);
 

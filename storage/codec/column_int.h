@@ -70,6 +70,24 @@ void column_int_get_roomy(struct reader *reader, uint32_t count, uint64_t *ret_v
 void column_int_skip_chunk(struct reader *reader, uint32_t count);
 uint64_t column_int_get_one_of_chunk(struct reader *reader, uint32_t count, uint32_t at);
 
+/** Consecutive values on a straight line: first, first + step, first + 2 * step, and so on. */
+struct column_int_stride {
+    uint32_t count;
+    uint64_t first, step;
+};
+
+enum { COLUMN_INT_STRIDES_MAX = 128 }; /* With more, unpacking the chunk is as fast. */
+
+/**
+ * Read one chunk as strides. A chunk of width 0 yields them directly from its patches.
+ *
+ * may_unpack  also search the values of any other chunk, which costs more than reading them
+ * Returns     the number of strides. 0: the chunk is corrupt, needs too many strides, or would
+ *             have to be unpacked; the reader's position is then undefined
+ */
+uint32_t column_int_get_strides(struct reader *reader, uint32_t count, bool may_unpack,
+                                struct column_int_stride ret_strides[COLUMN_INT_STRIDES_MAX]);
+
 /* Minimum, maximum and sum of some values of a chunk. */
 struct column_int_totals {
     uint64_t min;     /* Signed if column_int_get_totals() was called with has_sign. */

@@ -11,6 +11,9 @@
 #include "storage/codec/simd.h"
 #include "storage/codec/simd_dense.h"
 
+/* From this many values on, a chunk in sequence is read faster by rearranging it into lanes. */
+enum { REARRANGE_COUNT_MIN = 128 };
+
 /* The head of a chunk. Its patches have not been read yet. */
 struct chunk {
     struct simd_model model;
@@ -35,47 +38,69 @@ static size_t packed_size(const struct chunk *chunk)
     return pack_size(chunk->count - chunk->skipped, chunk->width);
 }
 
-static bool read_head(struct reader *reader, uint32_t count, struct chunk *ret_chunk)
+/* As reader_varint(), but inlined. A query for a few rows mostly reads heads and patches. */
+static inline uint64_t next_varint(struct reader *reader)
 {
-    uint8_t head = reader_u8(reader);
-    uint8_t width = reader_u8(reader);
-    struct chunk chunk = {.count = count, .width = width};
-    struct simd_model *model = &chunk.model;
-    bool patched = (head & COLUMN_INT_PATCHED) != 0;
+    uint64_t value = 0;
+    const uint8_t *after;
 
-    model->order = head & COLUMN_INT_ORDER;
-    chunk.in_lanes = (head & COLUMN_INT_LANES) != 0;
-    chunk.is_dense = (head & COLUMN_INT_DENSE) != 0;
-    chunk.skipped = column_int_skipped(model->order, chunk.in_lanes);
-    if (head >= 2 * COLUMN_INT_DENSE || width > 64 ||
-        (chunk.is_dense && (!chunk.in_lanes || width != COLUMN_INT_DENSE_WIDTH)) ||
-        (model->order != SIMD_LINE && model->order >= count) || (patched && width == 64)) {
-        reader->bad = true;
+    if (reader->at < reader->end && *reader->at < 0x80)
+        return *reader->at++;
+    after = varint_get(reader->at, reader->end, &value);
+    reader->bad |= after == NULL;
+    reader->at = after != NULL ? after : reader->end;
+    return value;
+}
+
+/* False: the head is corrupt, and *chunk is undefined. */
+static bool read_head(struct reader *reader, uint32_t count, struct chunk *chunk)
+{
+    struct reader rest = *reader;
+    unsigned head, order;
+    bool patched;
+
+    reader->bad = true;
+    if (reader_left(&rest) < 2)
         return false;
-    }
-    if (patched)
-        chunk.patches = reader_varint(reader);
-    if (model->order == 1 || model->order == 2)
-        model->before = unzigzag(reader_varint(reader));
-    if (model->order >= 2)
-        model->step = unzigzag(reader_varint(reader));
-    model->base = unzigzag(reader_varint(reader));
-    chunk.packed = reader_take(reader, packed_size(&chunk));
-    if (chunk.packed == NULL || reader->bad)
+    head = *rest.at++;
+    order = head & COLUMN_INT_ORDER;
+    patched = (head & COLUMN_INT_PATCHED) != 0;
+    chunk->count = count;
+    chunk->width = *rest.at++;
+    chunk->in_lanes = (head & COLUMN_INT_LANES) != 0;
+    chunk->is_dense = (head & COLUMN_INT_DENSE) != 0;
+    chunk->skipped = column_int_skipped(order, chunk->in_lanes);
+    if (head >= 2 * COLUMN_INT_DENSE || chunk->width > 64 ||
+        (chunk->is_dense && (!chunk->in_lanes || chunk->width != COLUMN_INT_DENSE_WIDTH)) ||
+        (order != SIMD_LINE && order >= count) || (patched && chunk->width == 64))
         return false;
-    *ret_chunk = chunk;
+    chunk->patches = patched ? next_varint(&rest) : 0;
+    chunk->model.order = order;
+    chunk->model.before = order == 1 || order == 2 ? unzigzag(next_varint(&rest)) : 0;
+    chunk->model.step = order >= 2 ? unzigzag(next_varint(&rest)) : 0;
+    chunk->model.base = unzigzag(next_varint(&rest));
+    chunk->packed = rest.at;
+    if (rest.bad || packed_size(chunk) > reader_left(&rest))
+        return false;
+    *reader = (struct reader){rest.at + packed_size(chunk), rest.end, false};
     return true;
+}
+
+/* Whether the chunk is unpacked by the kernels for lanes. */
+static bool uses_lanes(const struct chunk *chunk)
+{
+    return chunk->in_lanes || chunk->count >= REARRANGE_COUNT_MIN;
 }
 
 /* ---- In sequence --------------------------------------------------------------------------- */
 
 /* Read the next patch, whose place is at least `next`. False: there is none, or it is damaged. */
-static bool next_patch(struct reader *reader, const struct chunk *chunk, uint64_t next,
-                       uint64_t *ret_at, uint64_t *ret_difference)
+static inline bool next_patch(struct reader *reader, const struct chunk *chunk, uint64_t next,
+                              uint64_t *ret_at, uint64_t *ret_difference)
 {
-    uint64_t distance = reader_varint(reader);
+    uint64_t distance = next_varint(reader);
 
-    *ret_difference = unzigzag(reader_varint(reader));
+    *ret_difference = unzigzag(next_varint(reader));
     *ret_at = next + distance;
     if (reader->bad || distance >= chunk->count - next) {
         reader->bad = true;
@@ -128,6 +153,28 @@ static void get_plain(struct reader *reader, const struct chunk *chunk, uint64_t
 
 /* ---- In lanes ------------------------------------------------------------------------------ */
 
+/* Copy the packed numbers of a chunk in sequence into lanes, 64 bits at a time. The numbers that
+ * the chunk leaves out, before and after its own, become zeros. */
+static void rearrange(const struct chunk *chunk, uint64_t *ret_words)
+{
+    enum { MARGIN = 2 }; /* Words that two skipped numbers, or a read past the last lane, take. */
+    uint64_t padded[MARGIN + SIMD_NUMBERS_MAX + MARGIN];
+    uint32_t lane_bits = simd_rows(chunk->count) * chunk->width, words = (lane_bits + 63) / 64;
+    size_t size = packed_size(chunk);
+
+    memset(padded, 0, MARGIN * sizeof *padded);
+    memset(mempcpy(padded + MARGIN, chunk->packed, size), 0,
+           lane_bits * SIMD_LANES / 8 + MARGIN * sizeof *padded - size);
+    for (uint32_t lane = 0; lane < SIMD_LANES; lane++) {
+        uint32_t bit = MARGIN * 64 + lane * lane_bits - chunk->skipped * chunk->width;
+        const uint64_t *from = padded + bit / 64;
+
+        for (uint32_t word = 0; word < words; word++)
+            ret_words[word * SIMD_LANES + lane] =
+                from[word] >> bit % 64 | from[word + 1] << 1 << (63 - bit % 64);
+    }
+}
+
 /* Unpack the numbers by rows, and apply the patches. False: a patch is damaged. */
 static bool unpack_lanes(struct reader *reader, const struct chunk *chunk, uint64_t *ret_rows,
                          struct simd_sums *ret_sums)
@@ -135,10 +182,16 @@ static bool unpack_lanes(struct reader *reader, const struct chunk *chunk, uint6
     uint32_t rows = simd_rows(chunk->count);
     uint64_t next = 0, at, difference;
 
-    if (chunk->is_dense)
+    if (chunk->is_dense) {
         simd_kernels()->unpack_dense(chunk->packed, chunk->count, ret_rows, ret_sums);
-    else
+    } else if (chunk->in_lanes) {
         simd_kernels()->unpack(chunk->packed, rows, chunk->width, ret_rows, ret_sums);
+    } else {
+        _Alignas(64) uint64_t words[SIMD_NUMBERS_MAX];
+
+        rearrange(chunk, words);
+        simd_kernels()->unpack((const uint8_t *)words, rows, chunk->width, ret_rows, ret_sums);
+    }
     for (uint64_t left = chunk->patches; left > 0; left--, next = at + 1) {
         uint32_t lane, row;
 
@@ -179,7 +232,7 @@ static void get_chunk(struct reader *reader, uint32_t count, bool roomy, uint64_
 
     if (!read_head(reader, count, &chunk))
         return;
-    if (chunk.in_lanes)
+    if (uses_lanes(&chunk))
         get_lanes(reader, &chunk, roomy, ret_values);
     else
         get_plain(reader, &chunk, ret_values);
@@ -202,8 +255,8 @@ void column_int_skip_chunk(struct reader *reader, uint32_t count)
     if (!read_head(reader, count, &chunk))
         return;
     for (uint64_t left = chunk.patches; left > 0 && !reader->bad; left--) {
-        (void)reader_varint(reader);
-        (void)reader_varint(reader);
+        (void)next_varint(reader);
+        (void)next_varint(reader);
     }
 }
 
@@ -287,7 +340,7 @@ static uint64_t patched_one(struct reader *reader, const struct chunk *chunk, ui
 /* All values of a chunk whose head has been read. */
 static void get_opened(struct reader *reader, const struct chunk *chunk, uint64_t *ret_values)
 {
-    if (chunk->in_lanes)
+    if (uses_lanes(chunk))
         get_lanes(reader, chunk, true, ret_values);
     else
         get_plain(reader, chunk, ret_values);
@@ -365,6 +418,81 @@ void column_int_skip(struct reader *reader, uint32_t count)
         column_int_skip_chunk(reader, chunk_size(count, at));
 }
 
+/* ---- Strides ------------------------------------------------------------------------------- */
+
+/* Whether the values between two patches are on a straight line. */
+static bool is_straight(const struct chunk *chunk)
+{
+    const struct simd_model *model = &chunk->model;
+
+    return chunk->width == 0 && (model->order < 2 || (model->order == 2 && model->base == 0));
+}
+
+/* Each patch starts a stride. With order 0, so does the value after it. */
+static uint32_t strides_of_patches(struct reader *reader, const struct chunk *chunk,
+                                   struct column_int_stride *ret_strides)
+{
+    const struct simd_model *model = &chunk->model;
+    uint64_t step = model->order == 0 ? 0 : model->order == 1 ? model->base : model->step;
+    uint64_t first = model->order == 0 ? model->base : model->before + step;
+    uint64_t start = 0, next = 0, at, difference;
+    uint32_t made = 0;
+
+    if (chunk->patches >= COLUMN_INT_STRIDES_MAX / 2)
+        return 0;
+    for (uint64_t left = chunk->patches; left > 0; left--, next = at + 1) {
+        if (!next_patch(reader, chunk, next, &at, &difference))
+            return 0;
+        if (at > start)
+            ret_strides[made++] = (struct column_int_stride){(uint32_t)(at - start), first, step};
+        if (model->order == 0) {
+            ret_strides[made++] = (struct column_int_stride){1, first + difference, 0};
+            start = at + 1;
+            continue;
+        }
+        first += (at - start) * step + difference;
+        step += model->order == 2 ? difference : 0;
+        start = at;
+    }
+    if (chunk->count > start)
+        ret_strides[made++] =
+            (struct column_int_stride){(uint32_t)(chunk->count - start), first, step};
+    return made;
+}
+
+static uint32_t strides_of_values(const uint64_t *values, uint32_t count,
+                                  struct column_int_stride *ret_strides)
+{
+    uint32_t made = 0;
+
+    for (uint32_t start = 0, end; start < count; start = end) {
+        uint64_t step = start + 1 < count ? values[start + 1] - values[start] : 0;
+
+        if (made == COLUMN_INT_STRIDES_MAX)
+            return 0;
+        for (end = start + 1; end < count && values[end] - values[end - 1] == step;)
+            end++;
+        ret_strides[made++] = (struct column_int_stride){end - start, values[start], step};
+    }
+    return made;
+}
+
+uint32_t column_int_get_strides(struct reader *reader, uint32_t count, bool may_unpack,
+                                struct column_int_stride ret_strides[COLUMN_INT_STRIDES_MAX])
+{
+    uint64_t values[SIMD_NUMBERS_MAX];
+    struct chunk chunk;
+
+    if (!read_head(reader, count, &chunk))
+        return 0;
+    if (is_straight(&chunk))
+        return strides_of_patches(reader, &chunk, ret_strides);
+    if (!may_unpack)
+        return 0;
+    get_opened(reader, &chunk, values);
+    return reader->bad ? 0 : strides_of_values(values, count, ret_strides);
+}
+
 /* ---- Totals -------------------------------------------------------------------------------- */
 
 /* Totals of values of any size. Their halves are added up separately, so neither sum overflows. */
@@ -404,7 +532,7 @@ void column_int_get_totals(struct reader *reader, uint32_t count, uint32_t first
 
     if (!read_head(reader, count, &chunk))
         return;
-    if (!chunk.in_lanes) {
+    if (!uses_lanes(&chunk)) {
         get_plain(reader, &chunk, values);
         if (!reader->bad)
             total(values + first, end - first, has_sign, ret_totals);
@@ -462,7 +590,7 @@ bool column_int_get_sums(struct reader *reader, uint32_t count, bool has_sign,
     static_assert(SIMD_LANES == sizeof ret_sums->before / sizeof *ret_sums->before, "one a lane");
     if (!read_head(reader, count, &chunk))
         return false;
-    if (chunk.in_lanes) {
+    if (uses_lanes(&chunk)) {
         if (!unpack_lanes(reader, &chunk, inside, &sums))
             return false;
         any = simd_kernels()->accumulate(inside, rows, &chunk.model, &sums, bias, inside);

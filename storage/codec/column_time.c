@@ -263,3 +263,154 @@ int64_t column_time_get_one(struct reader *reader, uint32_t runs, uint32_t rows,
         reader->bad = true;
     return time;
 }
+
+/* ---- Strides ------------------------------------------------------------------------------- */
+
+/* Converts the strides of a column of integers to strides of times. */
+struct strider {
+    const struct column_time_part *part;
+    int64_t unit_ns;
+
+    struct reader reader;
+    uint32_t left;    /* Integers in the chunks that have not been read. */
+    uint32_t at, end; /* The elements of `chunk` that have not been taken. */
+    struct column_int_stride *chunk;
+
+    struct column_time_stride *strides;
+    uint32_t count, most;
+    int64_t last_ns; /* The last time of the last stride. */
+};
+
+/* Take the next 1 to `most` integers. False: they cannot be read as strides. */
+static inline bool take(struct strider *strider, uint32_t most, struct column_int_stride *ret_taken)
+{
+    struct column_int_stride *next;
+
+    if (strider->at == strider->end) {
+        uint32_t size = chunk_at(0, strider->left);
+
+        /* A chunk with a width usually means jitter, so it is only unpacked after regular ones. */
+        strider->end =
+            column_int_get_strides(&strider->reader, size, strider->end > 0, strider->chunk);
+        strider->at = 0;
+        strider->left -= size;
+        if (strider->end == 0)
+            return false;
+    }
+    next = &strider->chunk[strider->at];
+    *ret_taken = *next;
+    ret_taken->count = next->count < most ? next->count : most;
+    next->count -= ret_taken->count;
+    next->first += ret_taken->count * next->step;
+    strider->at += next->count == 0;
+    return true;
+}
+
+/* Start at integer `first` of the `count` that the reader is at. */
+static bool seek(struct strider *strider, uint32_t count, uint32_t first)
+{
+    uint32_t skipped = first - first % COLUMN_CHUNK;
+    struct column_int_stride taken;
+
+    column_int_skip(&strider->reader, skipped);
+    strider->left = count - skipped;
+    for (; skipped < first; skipped += taken.count)
+        if (!take(strider, first - skipped, &taken))
+            return false;
+    return true;
+}
+
+/* Append a stride of times in the column's unit. False: it is not valid, or there is no room. */
+static inline bool add_stride(struct strider *strider, uint32_t run, uint32_t start,
+                              struct column_int_stride times)
+{
+    int64_t first_ns, step_ns, span_ns, last_ns;
+
+    if (strider->count == strider->most ||
+        __builtin_mul_overflow((int64_t)times.first, strider->unit_ns, &first_ns) ||
+        __builtin_mul_overflow(times.count > 1 ? (int64_t)times.step : 1, strider->unit_ns,
+                               &step_ns) ||
+        __builtin_mul_overflow(step_ns, (int64_t)times.count - 1, &span_ns) ||
+        __builtin_add_overflow(first_ns, span_ns, &last_ns))
+        return false;
+    if (step_ns <= 0 || first_ns < strider->part->min_ns || last_ns > strider->part->max_ns)
+        return false;
+    if (strider->count > 0 && strider->strides[strider->count - 1].run == run &&
+        first_ns <= strider->last_ns)
+        return false;
+    strider->strides[strider->count++] =
+        (struct column_time_stride){run, start, times.count, first_ns, step_ns};
+    strider->last_ns = last_ns;
+    return true;
+}
+
+static bool stride_whole(struct strider *strider)
+{
+    const struct column_time_part *part = strider->part;
+    struct column_int_stride times;
+
+    if (!seek(strider, part->rows, part->start))
+        return false;
+    for (uint32_t run = part->first, row = part->start; run < part->end; run++)
+        for (uint32_t end = row + part->counts[run]; row < end; row += times.count)
+            if (!take(strider, end - row, &times) || !add_stride(strider, run, row, times))
+                return false;
+    return true;
+}
+
+/* Equal differences form a stride. The first one of a run also includes the run's first row. */
+static bool stride_run(struct strider *strider, uint32_t run, uint32_t start, uint64_t first)
+{
+    struct column_int_stride times = {1, first, 0}, differences;
+
+    for (uint32_t left = strider->part->counts[run] - 1; left > 0; left -= differences.count) {
+        if (!take(strider, left, &differences) || (differences.step != 0 && differences.count > 1))
+            return false;
+        if (times.count > 1 && times.step != differences.first) {
+            if (!add_stride(strider, run, start, times))
+                return false;
+            start += times.count;
+            times.first += (times.count - 1) * times.step + differences.first;
+            times.count = 0;
+        }
+        times.count += differences.count;
+        times.step = differences.first;
+    }
+    return add_stride(strider, run, start, times);
+}
+
+static bool stride_differences(struct strider *strider, uint64_t *firsts)
+{
+    const struct column_time_part *part = strider->part;
+    struct reader of_firsts = strider->reader;
+
+    column_int_skip(&strider->reader, part->runs);
+    if (!seek(strider, part->rows - part->runs, part->start - part->first))
+        return false;
+    column_int_get_some(&of_firsts, part->runs, part->first, part->end, firsts);
+    for (uint32_t run = part->first, row = part->start; run < part->end; row += part->counts[run++])
+        if (of_firsts.bad || !stride_run(strider, run, row, firsts[run]))
+            return false;
+    return true;
+}
+
+uint32_t column_time_get_strides(struct reader reader, const struct column_time_part *part,
+                                 uint64_t *scratch, uint32_t most,
+                                 struct column_time_stride *ret_strides)
+{
+    struct column_int_stride chunk[COLUMN_INT_STRIDES_MAX];
+    uint8_t codec = reader_u8(&reader), unit = reader_u8(&reader);
+    struct strider strider = {.part = part,
+                              .unit_ns = units_ns[unit & UNIT],
+                              .reader = reader,
+                              .chunk = chunk,
+                              .strides = ret_strides,
+                              .most = most};
+
+    if (codec != CODEC || unit > UNIT + WHOLE ||
+        !((unit & WHOLE) != 0 ? stride_whole(&strider) : stride_differences(&strider, scratch)))
+        return 0;
+    if (strider.reader.bad || (part->end == part->runs && !reader_done(&strider.reader)))
+        return 0;
+    return strider.count;
+}

@@ -9,6 +9,9 @@
  * bits for each time. Differences inside a run are never negative; a run of one row has none.
  * Integers are as in column_int.h. The second form is for long runs: the times of a clock that
  * jitters are closer to a straight line than to each other.
+ *
+ * STRIDES  Most devices report at a fixed interval. In either form their times take a few bytes
+ *          for each run and gap, and can be read as strides without computing the time of each row.
  */
 #ifndef STORAGE_CODEC_COLUMN_TIME_H
 #define STORAGE_CODEC_COLUMN_TIME_H
@@ -37,5 +40,38 @@ void column_time_get_some(struct reader *reader, const uint64_t *counts, uint32_
 /** Read only the time of `row`, which belongs to `run`, whose first row is `start`. */
 int64_t column_time_get_one(struct reader *reader, uint32_t runs, uint32_t rows, uint32_t run,
                             uint32_t start, uint32_t row);
+
+/** Consecutive rows of one run, at a fixed interval. */
+struct column_time_stride {
+    uint32_t run, start, rows;
+    int64_t first_ns; /* The time of row `start`. */
+    int64_t step_ns;  /* At least 1. The times of the rows span at most INT64_MAX. */
+};
+
+/** The time of a stride's row `at`, counted from its start. */
+static inline int64_t column_time_at(const struct column_time_stride *stride, uint32_t at)
+{
+    return stride->first_ns + stride->step_ns * at;
+}
+
+/** The runs that column_time_get_strides() reads. */
+struct column_time_part {
+    uint32_t runs, rows;    /* The size of the whole column. */
+    uint32_t first, end;    /* Runs `first` to `end` - 1 are read, at least one. */
+    uint32_t start;         /* The first row of run `first`. */
+    const uint32_t *counts; /* The rows of each run. Only those of the part are used. */
+    int64_t min_ns, max_ns; /* The range that all times must be in. */
+};
+
+/**
+ * Read the times of some runs as strides, in the order of their rows.
+ *
+ * scratch  takes part->runs numbers
+ * Returns  the number of strides, at most `most`. 0: the times are irregular, do not strictly
+ *          ascend within each run, or are corrupt. Use column_time_get_some() then.
+ */
+uint32_t column_time_get_strides(struct reader reader, const struct column_time_part *part,
+                                 uint64_t *scratch, uint32_t most,
+                                 struct column_time_stride *ret_strides);
 
 #endif

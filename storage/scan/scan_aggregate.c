@@ -240,6 +240,32 @@ static enum err add_merged(void *arg, uint32_t id, const struct scan_chunk *chun
 
 /* ---- The other series ------------------------------------------------------------------------ */
 
+/* Find the group of a slot, unless it is known. */
+static enum err know_group(struct aggregate_to *to, uint32_t slot)
+{
+    const struct scan_decode *decode = &to->regions->decode;
+
+    if (to->groups[slot] != (uint32_t)GROUP_NONE)
+        return ERR_OK;
+    return find_group(to, decode->match->ids[decode->region.lo + slot], &to->groups[slot]);
+}
+
+static enum err add_strides(struct aggregate_to *to)
+{
+    const struct scan_decode *decode = &to->regions->decode;
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < decode->stride_count && err == ERR_OK; i++) {
+        const struct column_time_stride *stride = &decode->strides[i];
+        uint32_t slot = decode->ids[stride->run];
+
+        err = know_group(to, slot);
+        if (err == ERR_OK)
+            err = aggregate_stride(to->into, to->groups[slot], stride);
+    }
+    return err;
+}
+
 static enum err add_runs(struct aggregate_to *to)
 {
     const struct scan_decode *decode = &to->regions->decode;
@@ -249,16 +275,16 @@ static enum err add_runs(struct aggregate_to *to)
 
     aggregate_begin(to->into, decode->times_ns);
     to->has_packed = false;
+    if (decode->stride_count > 0)
+        return add_strides(to);
     for (uint32_t i = 0; i < decode->run_count && err == ERR_OK; i++) {
         const struct scan_run *run = &decode->runs[i];
-        uint32_t *group = &to->groups[run->slot];
 
-        if (*group == (uint32_t)GROUP_NONE)
-            err = find_group(to, decode->match->ids[decode->region.lo + run->slot], group);
+        err = know_group(to, run->slot);
         if (singles)
-            of_rows[i] = *group;
+            of_rows[i] = to->groups[run->slot];
         else if (err == ERR_OK)
-            err = aggregate_rows(to->into, *group, run->start, run->rows);
+            err = aggregate_rows(to->into, to->groups[run->slot], run->start, run->rows);
     }
     return err == ERR_OK && singles ? aggregate_singles(to->into, of_rows, decode->run_count) : err;
 }
@@ -353,10 +379,7 @@ static enum err find_cell(struct aggregate_to *to, bool *ret_one, uint32_t *ret_
     if (slot == region->hi - region->lo)
         return ERR_OK;
     *ret_one = true;
-    *ret_group = to->groups[slot];
-    if (*ret_group != (uint32_t)GROUP_NONE)
-        return ERR_OK;
-    err = find_group(to, decode->match->ids[region->lo + slot], &to->groups[slot]);
+    err = know_group(to, slot);
     *ret_group = to->groups[slot];
     return err;
 }
@@ -369,10 +392,9 @@ static uint32_t count_alike(struct aggregate_to *to)
     struct scan_decode *decode = &to->regions->decode;
     struct section_reader *reader = &decode->reader;
     const struct section first = reader->section;
-    uint32_t at = reader->at, agg = decode->query->agg, next;
+    uint32_t at = reader->at, next;
 
-    if (agg == QUERY_FIRST || agg == QUERY_LAST || decode->query->times ||
-        to->split_up == decode->source)
+    if (aggregate_needs_times(to->into) || to->split_up == decode->source)
         return 1;
     for (next = at + 1; next < reader->count; next++) {
         const struct section *section = &reader->section;
@@ -461,7 +483,8 @@ static enum err add_section(void *arg, struct scan_decode *decode)
     if (!one)
         err = scan_decode_fields(decode, 1);
     if (err == ERR_OK)
-        err = scan_decode_times(decode);
+        err = aggregate_needs_times(to->into) ? scan_decode_times(decode)
+                                              : scan_decode_strides(decode);
     if (err == ERR_OK)
         err = add_runs(to);
     return err == ERR_OK ? add_fields(to) : err;

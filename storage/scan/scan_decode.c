@@ -11,6 +11,7 @@
 #include "storage/snapshot/section_mask.h"
 
 enum { ROWS_MIN = SEGMENT_CHUNK_ROWS };
+enum { STRIDE_ROWS_MIN = 8 }; /* Strides that are shorter on average do not save time. */
 
 /* If the query lists its fields: the position of a field in that list, or SCAN_COLUMN_NONE. */
 static uint32_t find_asked(const struct scan_decode *decode, struct slice name)
@@ -55,6 +56,7 @@ enum err scan_decode_init(struct scan_decode *decode, const struct snapshot *sna
 static void free_rows(struct scan_decode *decode)
 {
     free(decode->runs);
+    free(decode->strides);
     free(decode->times_ns);
     free(decode->ids);
     free(decode->counts);
@@ -76,13 +78,15 @@ static enum err grow_rows(struct scan_decode *decode, uint32_t rows)
     free_rows(decode);
     decode->rows_max = most;
     decode->runs = malloc(most * sizeof *decode->runs);
+    decode->strides = malloc(most / STRIDE_ROWS_MIN * sizeof *decode->strides);
     decode->times_ns = malloc(most * sizeof *decode->times_ns);
     decode->ids = malloc(most * sizeof *decode->ids);
     decode->counts = malloc(most * sizeof *decode->counts);
     decode->present = malloc(most * sizeof *decode->present);
     decode->bits = malloc(most * sizeof *decode->bits);
-    if (decode->runs != NULL && decode->times_ns != NULL && decode->ids != NULL &&
-        decode->counts != NULL && decode->present != NULL && decode->bits != NULL)
+    if (decode->runs != NULL && decode->strides != NULL && decode->times_ns != NULL &&
+        decode->ids != NULL && decode->counts != NULL && decode->present != NULL &&
+        decode->bits != NULL)
         return ERR_OK;
     decode->rows_max = 0;
     return err_set(ERR_NO_MEMORY, "scan: no memory to decode %" PRIu32 " rows", rows);
@@ -520,41 +524,124 @@ static void take_one_run(struct scan_decode *decode)
     decode->runs[decode->run_count++] =
         (struct scan_run){slot, 0, section->rows, section->time_min_ns, section->time_max_ns};
     decode->kept = section->rows;
+    decode->ids[0] = slot;
+    decode->counts[0] = section->rows;
+}
+
+/* Read the times of a part as strides. `stride_count` stays 0 if they are irregular. */
+static enum err read_strides(struct scan_decode *decode, struct block_part part)
+{
+    const struct section *section = &decode->reader.section;
+    const struct column_time_part runs = {.runs = section->runs,
+                                          .rows = section->rows,
+                                          .first = part.first_run,
+                                          .end = part.end_run,
+                                          .start = part.first_row,
+                                          .counts = decode->counts,
+                                          .min_ns = section->time_min_ns,
+                                          .max_ns = section->time_max_ns};
+    uint32_t most = (part.end_row - part.first_row) / STRIDE_ROWS_MIN;
+    struct reader times;
+    enum err err;
+
+    if (most < part.end_run - part.first_run)
+        return ERR_OK;
+    err = section_packed_times(&decode->reader, &times);
+    if (err == ERR_OK)
+        decode->stride_count =
+            column_time_get_strides(times, &runs, decode->bits, most, decode->strides);
+    return err;
+}
+
+/* Remove the rows outside of the region's times from a stride. False: none is left. */
+static bool clip_stride(const struct scan_region *region, struct column_time_stride *stride)
+{
+    int64_t last_ns = column_time_at(stride, stride->rows - 1);
+
+    if (last_ns < region->from_ns || stride->first_ns > region->last_ns)
+        return false;
+    if (last_ns > region->last_ns)
+        stride->rows = (uint32_t)((region->last_ns - stride->first_ns) / stride->step_ns) + 1;
+    if (stride->first_ns < region->from_ns) {
+        uint32_t early = (uint32_t)((region->from_ns - stride->first_ns - 1) / stride->step_ns) + 1;
+
+        stride->first_ns = column_time_at(stride, early);
+        stride->start += early;
+        stride->rows -= early;
+    }
+    return stride->rows > 0;
+}
+
+/* Keep the strides that are in the region, and join those of each series into a run. */
+static void take_strides(struct scan_decode *decode)
+{
+    uint32_t slots = decode->region.hi - decode->region.lo, count = 0;
+    struct scan_run *run = NULL;
+
+    for (uint32_t i = 0; i < decode->stride_count; i++) {
+        struct column_time_stride stride = decode->strides[i];
+        uint32_t slot = decode->ids[stride.run];
+
+        if (slot == slots || !clip_stride(&decode->region, &stride))
+            continue;
+        if (run == NULL || decode->strides[count - 1].run != stride.run) {
+            run = &decode->runs[decode->run_count++];
+            *run = (struct scan_run){slot, stride.start, 0, stride.first_ns, 0};
+        }
+        run->rows += stride.rows;
+        run->last_ns = column_time_at(&stride, stride.rows - 1);
+        decode->kept += stride.rows;
+        decode->strides[count++] = stride;
+    }
+    decode->stride_count = count;
+    if (run != NULL) {
+        decode->first_row = decode->runs[0].start;
+        decode->end_row = run->start + run->rows;
+    }
+}
+
+static void expand_strides(struct scan_decode *decode)
+{
+    for (uint32_t i = 0; i < decode->stride_count; i++) {
+        const struct column_time_stride stride = decode->strides[i];
+
+        for (uint32_t at = 0; at < stride.rows; at++)
+            decode->times_ns[stride.start + at] = column_time_at(&stride, at);
+    }
 }
 
 enum err scan_decode_times(struct scan_decode *decode)
 {
     enum err err = ERR_OK;
 
-    if (!decode->has_times)
+    if (!decode->has_times && decode->stride_count > 0)
+        expand_strides(decode);
+    else if (!decode->has_times)
         err = section_read_times(&decode->reader, decode->times_ns);
     decode->has_times |= err == ERR_OK;
     return err;
 }
 
-/* Read the times from the first run in the region to the last one. There is at least one. */
-static enum err read_wanted_times(struct scan_decode *decode, struct block_part part)
+enum err scan_decode_strides(struct scan_decode *decode)
 {
-    uint32_t count = decode->region.hi - decode->region.lo;
-    uint32_t first = UINT32_MAX, end = 0, row = part.first_row;
-    enum err err;
+    enum err err = ERR_OK;
 
-    for (uint32_t i = part.first_run; i < part.end_run; i++) {
-        bool wanted = decode->ids[i] < count;
+    /* Only take_one_run() finds a run without reading times in either form. */
+    if (!decode->has_times && decode->stride_count == 0)
+        err = read_strides(decode, (struct block_part){0, 1, 0, decode->section_rows});
+    return err == ERR_OK && decode->stride_count == 0 ? scan_decode_times(decode) : err;
+}
 
-        if (wanted && first == UINT32_MAX) {
-            first = i;
-            decode->first_row = row;
-        }
-        row += decode->counts[i];
-        if (wanted) {
-            end = i + 1;
-            decode->end_row = row;
-        }
-    }
-    err = section_read_some_times(&decode->reader, first, end, decode->times_ns);
-    decode->has_times = err == ERR_OK;
-    return err;
+/* Shrink a part to begin and end with runs that are in the region. There is at least one. */
+static struct block_part trim_part(const struct scan_decode *decode, struct block_part part)
+{
+    uint32_t slots = decode->region.hi - decode->region.lo;
+
+    while (decode->ids[part.first_run] == slots)
+        part.first_row += decode->counts[part.first_run++];
+    while (decode->ids[part.end_run - 1] == slots)
+        part.end_row -= decode->counts[--part.end_run];
+    return part;
 }
 
 /* Each run is in the region, and its times ascend. */
@@ -594,10 +681,20 @@ enum err scan_decode_runs(struct scan_decode *decode)
     found = err == ERR_OK ? find_slots(decode, part) : 0;
     if (found == 0)
         return err;
+    part = trim_part(decode, part);
+    if (!scan_decode_has_hidden(decode))
+        err = read_strides(decode, part);
+    if (err != ERR_OK || decode->stride_count > 0) {
+        take_strides(decode);
+        return err;
+    }
     if (found == section->runs && is_in_time(decode) &&
         (section->is_sorted || found == section->rows))
         return take_all_runs(decode);
-    err = read_wanted_times(decode, part);
+    decode->first_row = part.first_row;
+    decode->end_row = part.end_row;
+    err = section_read_some_times(&decode->reader, part.first_run, part.end_run, decode->times_ns);
+    decode->has_times = err == ERR_OK;
     for (uint32_t i = part.first_run, start = part.first_row; i < part.end_run && err == ERR_OK;
          i++) {
         if (decode->ids[i] < count)
@@ -663,6 +760,7 @@ static enum err decode_sections(struct scan_decode *decode, scan_decode_cb callb
         if (err == ERR_OK)
             err = list_asked(decode);
         decode->run_count = 0;
+        decode->stride_count = 0;
         decode->kept = 0;
         decode->has_times = false;
         decode->section_rows = decode->reader.section.rows;

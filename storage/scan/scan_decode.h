@@ -12,6 +12,8 @@
  * times and fields. The run of a chunk with one series is known from the index, without decoding. A
  * section is decoded once for each region, so a scan makes regions as large as its memory allows.
  *
+ * STRIDES   Where rows come at fixed intervals, their runs are found from strides (column_time.h),
+ *           and the time of each row is only computed if the caller needs it.
  * COLUMNS   Fields have the same number during the whole scan: their position in the query's list,
  *           or the order in which they are found. A digest reads all tables, so there a column is a
  *           table, a name and a type.
@@ -27,6 +29,7 @@
 #include "storage/block/block_arena.h"
 #include "storage/block/key_map.h"
 #include "storage/catalog/catalog_deleted.h"
+#include "storage/codec/column_time.h"
 #include "storage/scan/scan.h"
 #include "storage/scan/scan_match.h"
 #include "storage/snapshot/section.h"
@@ -96,6 +99,8 @@ struct scan_decode {
     struct scan_run *runs;
     uint32_t first_row, end_row; /* All runs are in rows first_row to end_row - 1. */
     uint32_t *ids, *counts;      /* By run of the section: its series, later its slot; its rows. */
+    struct column_time_stride *strides; /* Exactly the rows of `runs`. Each `run` indexes `ids`. */
+    uint32_t stride_count;              /* 0: the times are irregular, or have not been read. */
 
     int64_t *times_ns; /* Owned: by row of the section, for the runs' rows. */
     bool has_times;    /* Whether `times_ns` is read. */
@@ -155,6 +160,10 @@ uint32_t scan_decode_slot(const struct scan_decode *decode, uint32_t id);
 
 /** The first of `rows` ascending times that is at least `time_ns`; `rows` if there is none. */
 uint32_t scan_decode_find_time(const int64_t *times_ns, uint32_t rows, int64_t time_ns);
+
+/** In the callback: read the times of all runs as strides if they are regular, and otherwise as
+ * scan_decode_times() does. ERR_CORRUPT, ERR_IO. */
+MUST_CHECK enum err scan_decode_strides(struct scan_decode *decode);
 
 /** In the callback: decode the times of all runs, unless they are there. ERR_CORRUPT, ERR_IO. */
 MUST_CHECK enum err scan_decode_times(struct scan_decode *decode);

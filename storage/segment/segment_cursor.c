@@ -353,6 +353,19 @@ enum err segment_cursor_runs(struct segment_cursor *cursor, uint32_t chunk, uint
     return err;
 }
 
+enum err segment_cursor_packed_times(struct segment_cursor *cursor, uint32_t at,
+                                     struct reader *ret_times)
+{
+    const struct segment_chunk *chunk = &cursor->chunks[at];
+    struct segment_cursor_column *column = cursor->columns[1];
+    enum err err = load_frame(cursor, column, cursor->chunks[cursor->group->chunks - 1].times_end);
+
+    CHECK(at < cursor->group->chunks);
+    if (err == ERR_OK)
+        *ret_times = part(column, at == 0 ? 0 : chunk[-1].times_end, chunk->times_end);
+    return err;
+}
+
 enum err segment_cursor_times(struct segment_cursor *cursor, uint32_t at, int64_t *times_ns)
 {
     const struct segment_chunk *chunk = &cursor->chunks[at];
@@ -361,10 +374,9 @@ enum err segment_cursor_times(struct segment_cursor *cursor, uint32_t at, int64_
     enum err err = load_runs(cursor, at);
 
     if (err == ERR_OK)
-        err = load_frame(cursor, column, cursor->chunks[cursor->group->chunks - 1].times_end);
+        err = segment_cursor_packed_times(cursor, at, &reader);
     if (err != ERR_OK)
         return err;
-    reader = part(column, at == 0 ? 0 : chunk[-1].times_end, chunk->times_end);
     column_time_get(&reader, cursor->numbers + SEGMENT_CHUNK_ROWS, chunk->runs, chunk->rows,
                     cursor->numbers, times_ns);
     if (!reader_done(&reader))

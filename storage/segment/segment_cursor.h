@@ -62,6 +62,9 @@ MUST_CHECK enum err segment_cursor_stats(struct segment_cursor *cursor, uint32_t
 /** The series id, ascending, and the row count of each run of a chunk: chunk->runs of them. */
 MUST_CHECK enum err segment_cursor_runs(struct segment_cursor *cursor, uint32_t chunk,
                                         uint32_t *ids, uint32_t *counts);
+/** The times of a chunk, as column_time_put() wrote them. Borrowed until the next open. */
+MUST_CHECK enum err segment_cursor_packed_times(struct segment_cursor *cursor, uint32_t chunk,
+                                                struct reader *ret_times);
 /** The times of a chunk: chunk->rows of them. */
 MUST_CHECK enum err segment_cursor_times(struct segment_cursor *cursor, uint32_t chunk,
                                          int64_t *times_ns);

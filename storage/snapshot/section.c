@@ -177,6 +177,14 @@ enum err section_read_times(struct section_reader *reader, int64_t *times_ns)
     return block_read_times(reader->block, reader->at, times_ns);
 }
 
+enum err section_packed_times(struct section_reader *reader, struct reader *ret_times)
+{
+    if (reader->block == NULL)
+        return segment_cursor_packed_times(&reader->cursor, reader->at, ret_times);
+    *ret_times = block_packed_times(reader->block, reader->at);
+    return ERR_OK;
+}
+
 enum err section_packed(struct section_reader *reader, uint32_t field, struct reader *ret_values)
 {
     if (reader->block == NULL)

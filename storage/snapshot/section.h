@@ -92,6 +92,8 @@ MUST_CHECK enum err section_read_some_times(struct section_reader *reader, uint3
 MUST_CHECK enum err section_read_some_values(struct section_reader *reader, uint32_t field,
                                              uint32_t first, uint32_t end, uint8_t *present,
                                              uint64_t *values, const char **ret_strings);
+/** The times as column_time_put() packed them. Borrowed until the next open. */
+MUST_CHECK enum err section_packed_times(struct section_reader *reader, struct reader *ret_times);
 /** The values of a field as column_put_values() packed them. The field must have some. Hidden
  * values are among them. Borrowed until the next open. */
 MUST_CHECK enum err section_packed(struct section_reader *reader, uint32_t field,

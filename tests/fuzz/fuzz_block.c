@@ -19,6 +19,7 @@
 #include "storage/codec/column_aggregate.h"
 #include "storage/codec/column_int.h"
 #include "storage/codec/column_string.h"
+#include "storage/codec/column_time.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -49,6 +50,26 @@ static void touch_strings(const uint8_t *present, const uint64_t *values, uint32
                        text[column_string_offset(values[i]) + column_string_size(values[i]) - 1]);
 }
 
+/* Times that can be read both as strides and one by one are the same. */
+static void compare_strides(struct block *block, uint32_t at, const uint32_t *counts,
+                            int64_t *times)
+{
+    const struct block_section *section = block_section(block, at);
+    const struct column_time_part all = {section->runs, section->rows, 0,        section->runs, 0,
+                                         counts,        INT64_MIN,     INT64_MAX};
+    struct column_time_stride *strides = take(section->rows * sizeof *strides);
+    uint64_t *scratch = take(section->runs * sizeof *scratch);
+    uint32_t count = column_time_get_strides(block_packed_times(block, at), &all, scratch,
+                                             section->rows, strides);
+
+    if (block_read_times(block, at, times) == ERR_OK)
+        for (uint32_t i = 0; i < count; i++)
+            for (uint32_t row = 0; row < strides[i].rows; row++)
+                CHECK(times[strides[i].start + row] == column_time_at(&strides[i], row));
+    free(scratch);
+    free(strides);
+}
+
 static void read_section(struct block *block, uint32_t at)
 {
     const struct block_section *section = block_section(block, at);
@@ -63,6 +84,7 @@ static void read_section(struct block *block, uint32_t at)
         for (uint32_t run = 0; run < section->runs; run++)
             rows += runs[section->runs + run];
         CHECK(rows == section->rows);
+        compare_strides(block, at, runs + section->runs, times);
     }
     if (block_read_series(block, at, section->runs / 2, section->rows, runs, runs + section->runs,
                           &part) == ERR_OK)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "storage/aggregate/aggregate.h"
+#include "storage/codec/column_time.h"
 
 enum { MIB = 1 << 20 };
 
@@ -534,4 +535,40 @@ Test(aggregate, survives_every_flipped_bit_of_a_part)
     }
     cr_assert_gt(refused, bytes.size); /* The rest gives other numbers: frames are checksummed. */
     bytes_fini(&bytes);
+}
+
+Test(aggregate, cuts_a_stride_into_the_windows_of_its_rows)
+{
+    enum { ROWS = 50 };
+    static const int64_t sizes_ns[] = {1, 2, 7, 100, INT64_MAX / ROWS, 0, INT64_MAX};
+
+    for (size_t i = 0; i < (size_t)7 * 5 * 3; i++) {
+        struct query query = ask(QUERY_COUNT, sizes_ns[i % 7]);
+        int64_t step_ns = sizes_ns[i / 7 % 5], times_ns[ROWS];
+        const int64_t firsts_ns[] = {INT64_MIN, -20, INT64_MAX - (ROWS - 1) * step_ns};
+        const struct column_time_stride stride = {0, 0, ROWS, firsts_ns[i / 35], step_ns};
+        struct bytes bytes[2] = {{0}};
+
+        query.origin_ns = 3;
+        for (uint32_t row = 0; row < ROWS; row++)
+            times_ns[row] = column_time_at(&stride, row);
+        for (int by_stride = 0; by_stride < 2; by_stride++) {
+            struct aggregate *aggregate = make(&query);
+            uint32_t group = group_of(aggregate, ""), field;
+
+            cr_assert_eq(aggregate_field(aggregate, (struct slice){"v", 1}, FIELD_INT, &field),
+                         ERR_OK);
+            aggregate_begin(aggregate, by_stride ? NULL : times_ns);
+            cr_assert_eq(by_stride ? aggregate_stride(aggregate, group, &stride)
+                                   : aggregate_rows(aggregate, group, 0, ROWS),
+                         ERR_OK);
+            cr_assert_eq(aggregate_values(aggregate, field, NULL, NULL, NULL), ERR_OK);
+            aggregate_encode(aggregate, &bytes[by_stride]);
+            aggregate_free(aggregate);
+        }
+        cr_assert_eq(bytes[0].size, bytes[1].size, "case %zu", i);
+        cr_assert_arr_eq(bytes[0].data, bytes[1].data, bytes[0].size, "case %zu", i);
+        bytes_fini(&bytes[0]);
+        bytes_fini(&bytes[1]);
+    }
 }
