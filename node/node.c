@@ -24,6 +24,7 @@
 #include "node/worker/compactor.h"
 #include "node/worker/query_pool.h"
 #include "node/worker_turn.h"
+#include "replication/log/log_pace.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/segment/segment_remover.h"
@@ -238,7 +239,11 @@ static enum err open_log(struct node *node)
              (begin_ns - node->start_ns) / (uint64_t)NS_PER_MS, node->replayed.records,
              node->replayed.bytes, stats.files,
              (node->log_read_ns - begin_ns) / (uint64_t)NS_PER_MS);
-    return log_writer_start(node->log, node->worker_count, wake_worker, node, &node->writer);
+    err = log_writer_start(node->log, node->worker_count, wake_worker, node, &node->writer);
+    if (err == ERR_OK && node->options.log.writes_per_day > 0)
+        log_pace_enable(node->writer, node->options.log.writes_per_day,
+                        node->options.log.writes_burst, node->replayed.records == 0);
+    return err;
 }
 
 static enum err allocate(struct node *node)

@@ -157,6 +157,8 @@ static void arm_timer(struct worker *worker)
 {
     uint64_t nearest = worker->tick_ms, now_ms;
 
+    if (worker->pacing.wake_ms != 0 && worker->pacing.wake_ms < nearest)
+        nearest = worker->pacing.wake_ms;
     REPLICA_EACH (replica, worker) {
         uint64_t deadline = group_deadline(replica->group);
 
@@ -181,10 +183,11 @@ static void worker_turn(uv_prepare_t *prepare)
         worker_send_mail(worker); /* Other workers may still wait for answers. */
         return;
     }
+    pacing_update(worker);
     REPLICA_EACH (replica, worker)
         replica_end_turn(replica);
     parts_flush(&worker->parts);
-    log_port_flush(worker->log);
+    pacing_flush_log(worker);
     links_flush(worker->links);
     worker_send_mail(worker);
     arm_timer(worker);

@@ -501,6 +501,7 @@ enum err block_sender_row(struct block_sender *sender, struct ingest_request *re
     }
     if (count == 0)
         sender->since_ms = worker_now_ms();
+    pacing_note_row(&sender->worker->pacing, line);
     if (share == count)
         sender->shares[sender->share_count++] =
             (struct block_share){.request = request, .shard = sender->shard, .first = line};
@@ -523,17 +524,29 @@ static void shrink_builder(struct block_sender *sender)
     sender->shrunk_round = sender->round;
 }
 
+/* Gathered rows leave at their release even if a block is in flight. Otherwise they would miss the
+ * next write of the logs. */
+static bool is_due(const struct block_sender *sender)
+{
+    struct pacing *pacing = &sender->worker->pacing;
+    uint32_t rows = block_builder_rows(sender->builder);
+
+    if (rows == 0)
+        return false;
+    if (pacing_gathers(pacing, sender->since_ms))
+        return !pacing_hold_rows(pacing, sender->since_ms);
+    return sender->sender.sent == 0 || rows >= BLOCK_SENDER_ROWS_SMALL;
+}
+
 void block_sender_flush(struct block_sender *sender, uint64_t now_ms)
 {
     struct sender_item *item;
-    uint32_t rows;
 
     give_up_old(sender, now_ms);
     shrink_builder(sender);
     if (!sender_has_room(&sender->sender, now_ms))
         return;
-    rows = block_builder_rows(sender->builder);
-    if (rows > 0 && (sender->sender.sent == 0 || rows >= BLOCK_SENDER_ROWS_SMALL))
+    if (is_due(sender))
         (void)cut_block(sender); /* On an error the requests were told. */
     while ((item = sender_next(&sender->sender, now_ms)) != NULL)
         send_block(block_of(item));

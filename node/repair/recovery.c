@@ -8,6 +8,7 @@
 #include "node/health/trust.h"
 #include "node/repair/state/rejoin_state.h"
 #include "node/replica/replica.h"
+#include "replication/log/write_budget.h"
 #include "replication/raft/group_alone.h"
 #include "storage/base/fault.h"
 #include "storage/base/log_line.h"
@@ -98,6 +99,8 @@ enum err recovery_open(struct node *node)
         return ERR_OK;
     for (uint32_t i = 0; i < options.count; i++)
         options.servers[i] = node->members.list[i].id;
+    if (node->options.log.writes_per_day > 0)
+        options.save_ms = write_budget_file_interval_ms(node->options.log.writes_per_day);
     rand_entropy(&options.start, sizeof options.start);
     err = witness_open(&options, &node->witness);
     if (err != ERR_OK)

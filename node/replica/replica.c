@@ -6,6 +6,8 @@
 #include "node/health/trust.h"
 #include "node/repair/state/rejoin.h"
 #include "node/replica/replica_internal.h"
+#include "replication/log/log_pace.h"
+#include "replication/raft/group_paced.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
@@ -52,6 +54,15 @@ enum err replica_propose(struct replica *replica, struct buf *entry, uint64_t *r
      * more. So the index must not move back. */
     if (err == ERR_OK && *ret_index > replica->last_proposed)
         replica->last_proposed = *ret_index;
+    return err;
+}
+
+enum err replica_transfer(struct replica *replica, uint64_t to)
+{
+    enum err err = group_transfer(replica->group, to);
+
+    if (err == ERR_OK)
+        group_hurry_transfer(replica->group);
     return err;
 }
 
@@ -149,8 +160,19 @@ static void publish(struct replica *replica)
     atomic_store_explicit(&node->leaders[replica->number], state.leader, memory_order_release);
 }
 
+/* Keep the write budget from delaying elections, transfers and reads. */
+static void guard_against_pacing(struct replica *replica)
+{
+    bool paced = pacing_is_active(&replica->worker->pacing);
+
+    group_set_paced(replica->group, paced);
+    if (paced && group_needs_log(replica->group))
+        log_pace_mark_urgent(replica->worker->log);
+}
+
 void replica_end_turn(struct replica *replica)
 {
+    guard_against_pacing(replica);
     publish(replica);
     if (replica->ops->end_turn != NULL)
         replica->ops->end_turn(replica->machine);

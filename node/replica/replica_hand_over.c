@@ -40,7 +40,7 @@ bool replica_hand_over(struct replica *replica)
     server = state.leading ? leadership_any_successor(&node->members, &state, worker_now_ms()) : 0;
     if (server == 0)
         return false;
-    if (group_transfer(replica->group, server) != ERR_OK)
+    if (replica_transfer(replica, server) != ERR_OK)
         return true; /* An earlier transfer is in progress. */
     if (!atomic_load_explicit(&node->stopping, memory_order_relaxed))
         log_info("group=%" PRIu32 " transferring leadership to node %" PRIu64 " because %s",
@@ -69,7 +69,7 @@ void replica_leave(struct replica *replica, const struct group_state *state, uin
     if (server == 0 || now_ms - replica->left_ms < LEAVE_AGAIN_MS)
         return;
     replica->left_ms = now_ms;
-    if (group_transfer(replica->group, server) == ERR_OK)
+    if (replica_transfer(replica, server) == ERR_OK)
         log_info("group=%u transferring leadership to node %" PRIu64
                  " because this node has corrupt files",
                  replica->number, server);
@@ -86,7 +86,7 @@ void replica_balance(struct replica *replica, const struct group_state *state, u
     if (preferred == 0)
         return;
     replica->led_since_ms = now_ms; /* If the transfer fails, wait as long again. */
-    if (group_transfer(replica->group, preferred) == ERR_OK)
+    if (replica_transfer(replica, preferred) == ERR_OK)
         log_info("group=%u transferring leadership to the preferred leader, node %" PRIu64,
                  replica->number, preferred);
 }

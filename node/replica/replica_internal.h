@@ -19,6 +19,8 @@
 
 /* ---- replica.c ------------------------------------------------------------------------------ */
 
+/** As group_transfer(), and without waiting for a write budget that the target may have. */
+MUST_CHECK enum err replica_transfer(struct replica *replica, uint64_t to);
 /** The group has confirmed its leader for the read with that token, or has failed to. */
 void replica_read_done(struct replica *replica, uint64_t token, bool confirmed);
 void replica_leader_changed(struct replica *replica, bool leading);

@@ -119,7 +119,7 @@ void replica_save_for_log(struct replica *replica, const struct group_state *sta
     /* A new leader begins with an entry. After it, all nodes have something to save. */
     else if (state->leading)
         /* If this fails, it is tried again in a second. */
-        (void)(group_transfer(replica->group, 0) == ERR_OK);
+        (void)(replica_transfer(replica, 0) == ERR_OK);
 }
 
 void replica_leave_for_log(struct replica *replica, const struct group_state *state, uint64_t saved,

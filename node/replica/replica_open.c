@@ -39,7 +39,7 @@ static uint64_t io_append(void *ctx, struct group *group, const struct log_recor
 
     (void)group;
     PROBE(log_queued, record->group);
-    return log_port_append(replica->worker->log, record);
+    return pacing_append(replica->worker, record);
 }
 
 static void io_send(void *ctx, struct group *group, uint64_t to, struct group_message *message,

@@ -18,6 +18,7 @@
 
 #include "client/wire/access.h"
 #include "node/worker/node.h"
+#include "node/worker/pacing.h"
 #include "node/worker/part.h"
 #include "node/worker/router_request.h"
 #include "node/worker/schema_map.h"
@@ -81,6 +82,7 @@ struct worker {
 
     struct log_port *log;
     uint64_t durable; /* Up to where the worker's stream of the log is on the disk. */
+    struct pacing pacing;
     struct links *links;
 
     /* ---- Mail and the pool (worker.c) ---- */

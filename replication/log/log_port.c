@@ -78,6 +78,7 @@ static void reuse(struct log_port *port, struct batch *batch)
     port->pending_bytes -= batch->bytes;
     batch->count = 0;
     batch->bytes = 0;
+    batch->bulk = false;
     batch->next = port->idle;
     port->idle = batch;
 }

@@ -186,11 +186,12 @@ static void run_writer(void *arg)
     log_wait_for_room(writer->log, wait_for_room, writer);
     for (;;) {
         bool stopping = atomic_load_explicit(&writer->stopping, memory_order_acquire);
-        size_t count = gather(writer);
+        size_t count = log_pace_wait(writer) ? gather(writer) : 0;
 
         if (count > 0) {
             list_records(writer, count);
             write_timed(writer, count);
+            log_pace_charge(writer);
             complete(writer);
             /* On a full disk the preparer tries again at its own pace. */
             if (!log_writer_is_short(writer) && log_lacks_next(writer->log))
@@ -311,6 +312,7 @@ static void writer_free(struct log_writer *writer)
     (void)sem_destroy(&writer->bell);
     (void)pthread_cond_destroy(&writer->kick);
     (void)pthread_mutex_destroy(&writer->lock);
+    (void)pthread_mutex_destroy(&writer->pace.lock);
     free(writer->records);
     free(writer->taken);
     free(writer->ports);
@@ -346,6 +348,7 @@ static struct log_writer *writer_new(struct log *log, uint32_t ports)
     writer->ports = aligned_alloc(CACHE_LINE, ports * sizeof *writer->ports);
     writer->taken = calloc((size_t)ports * IN_FLIGHT_MAX, sizeof *writer->taken);
     (void)pthread_mutex_init(&writer->lock, NULL);
+    (void)pthread_mutex_init(&writer->pace.lock, NULL);
     thread_cond_init(&writer->kick);
     (void)sem_init(&writer->bell, 0, 0);
     if (writer->ports == NULL || writer->taken == NULL) {

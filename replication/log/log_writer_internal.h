@@ -1,6 +1,7 @@
 /*
- * log_writer_internal.h - what the writer's threads (log_writer.c) and the workers (log_port.c)
- * share. For those two files only. Fields are grouped by the thread that may use them.
+ * log_writer_internal.h - what the writer's threads (log_writer.c), the workers (log_port.c) and
+ * the write budget (log_pace.c) share. For those files only. Fields are grouped by the thread that
+ * may use them.
  */
 #ifndef REPLICATION_LOG_LOG_WRITER_INTERNAL_H
 #define REPLICATION_LOG_LOG_WRITER_INTERNAL_H
@@ -9,6 +10,7 @@
 #include <semaphore.h>
 
 #include "replication/log/log_writer.h"
+#include "replication/log/write_budget.h"
 #include "storage/base/mailbox.h"
 #include "storage/base/thread.h"
 
@@ -30,6 +32,7 @@ struct batch {
     uint32_t capacity;
     uint64_t bytes;
     uint64_t first_stream; /* Stream number of records[0]. The others follow without gaps. */
+    bool bulk;             /* log_pace_mark_bulk() marked one of the records. */
     struct batch *next;    /* In the port's list `waiting` or `idle`. */
 };
 
@@ -47,6 +50,9 @@ struct log_port {
     uint64_t durable_stream; /* Stream number of the last record that was collected. */
     uint64_t pending_bytes;  /* Bytes of all records that were not collected yet. */
 
+    /* The last records with each mark of log_pace.h. The worker writes, and the writer reads. */
+    _Atomic uint64_t urgent_stream, bulk_stream;
+
     /* Slots are struct batch pointers. The thread that takes one out owns the batch. */
     struct mailbox queued; /* Worker to writer. */
     struct mailbox done;   /* Writer to worker. Never full: it has IN_FLIGHT_MAX slots. */
@@ -55,6 +61,14 @@ struct log_port {
 struct taken {
     struct log_port *port;
     struct batch *batch;
+};
+
+struct log_pace {
+    _Atomic bool enabled; /* There is a write budget. */
+    bool waited;          /* The current write has waited for the schedule. Writing thread. */
+    pthread_mutex_t lock; /* Guards the rest, which only the writing thread changes. */
+    struct write_budget budget;
+    uint64_t paced_writes;
 };
 
 struct log_writer {
@@ -78,6 +92,7 @@ struct log_writer {
     bool kicked;
 
     /* All threads. */
+    struct log_pace pace;
     sem_t bell;            /* Posted when a port has a batch, or the threads have to stop. */
     _Atomic bool stopping; /* The threads end as soon as they have nothing left to do. */
     _Atomic bool is_short; /* log_writer_is_short(). Written by the preparing thread. */
@@ -88,5 +103,13 @@ struct log_writer {
 
 /** Returns `pointer`, the result of allocating `size` bytes. If that is NULL, the process ends. */
 void *log_writer_memory(void *pointer, size_t size) __attribute__((returns_nonnull));
+
+/* ---- log_pace.c, on the writing thread. Without a budget they do nothing --------------------- */
+
+/** Wait until the queued batches may be written. False: none is queued, so take none, since one
+ * that arrives now has not waited. */
+bool log_pace_wait(struct log_writer *writer);
+/** Charge the batches in `taken`, which have just been written, to the budget. */
+void log_pace_charge(struct log_writer *writer);
 
 #endif

@@ -8,6 +8,7 @@
  *     group_receive.c  messages from peers, through the guards into the core
  *     group_time.c     deadlines, early elections, leadership handed over
  *     group_idle.c     heartbeats and responses while there is nothing to replicate
+ *     group_paced.c    keeps a write budget from delaying Raft itself
  *     group_seal.c     snapshots, trimming, eviction
  *     group_state.c    what others may see of it
  *     group_read.c     linearizable reads
@@ -73,6 +74,9 @@ struct group_load {
     uint64_t term;
     uint32_t size;
 };
+
+/* Reads begin with round 1. A PING of this round announces a transfer (group_paced.h). */
+enum { GROUP_ROUND_HURRY = 0 };
 
 struct group_read {
     uint64_t token;
@@ -140,6 +144,8 @@ struct group {
     uint64_t leader_commit;   /* What the leader has committed, as its last AppendEntries said. */
     uint64_t leader_heard_ms; /* When the leader's last AppendEntries came, or else the start. */
     bool shy;                 /* group_set_shy(). */
+    bool paced;               /* group_set_paced(). */
+    uint64_t hurry_until_ms;  /* Until when the leader may be transferring to this server. */
     uint64_t lacks_term; /* The leader of this term said that its log begins after ours; 0: none. */
 
     /* After group_install(): what our log must have before we vote. */

@@ -126,6 +126,9 @@ static void step_appends(struct group *group, struct raft_message *core,
         at = end;
         /* If these were refused, the rest would be as well. */
     } while (at < append->count && group_term_at(group, append->prev_index) == append->prev_term);
+    /* CONTACT in group_paced.h: the core responds at once to the heartbeat that could follow. */
+    if (group->paced && group_term_at(group, append->prev_index) == append->prev_term)
+        (void)step_append(group, core, append, at, at);
 }
 
 /* Entries stay in memory until they are written and applied. If that does not keep up, leave

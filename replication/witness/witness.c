@@ -411,7 +411,8 @@ enum err witness_save(struct witness *witness, bool now)
     now_ms = witness->now_ms;
     (void)pthread_mutex_unlock(&witness->lock);
     if (now || shape != witness->saved_shape ||
-        (copy.serial != witness->saved_serial && now_ms - witness->saved_ms >= WITNESS_SAVE_MS)) {
+        (copy.serial != witness->saved_serial && now_ms - witness->saved_ms >= WITNESS_SAVE_MS &&
+         now_ms - witness->saved_ms >= witness->options.save_ms)) {
         err = testimony_save(&copy, witness->options.disk, witness->options.dir,
                              shape != witness->saved_shape);
         witness->saved_ms = now_ms;

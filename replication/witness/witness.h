@@ -7,7 +7,8 @@
  *
  * OLD        A node of which another has heard more than it has is an old copy. It trusts nobody.
  * POSITION   How far a log has come is told, too: a copy may have been made while the node ran.
- * REMEMBER   What was heard is saved: new lives at once, positions within WITNESS_SAVE_MS.
+ * REMEMBER   What was heard is saved: new lives at once, positions within WITNESS_SAVE_MS,
+ *            or within `save_ms` if that is longer.
  * GRACE      After a start all others have WITNESS_GRACE_MS to speak, before any is trusted.
  * FORK       Two nodes that know different histories of a third one do not trust each other: one of
  *            them has gone on with a copy, and the other may have the last of what that lacks.
@@ -49,6 +50,7 @@ struct witness_options {
     uint32_t count;
     uint32_t epoch;     /* Counts the starts of all releases. */
     uint64_t start;     /* Random. */
+    uint32_t save_ms;   /* Time between saves of positions, if longer than WITNESS_SAVE_MS. */
     uint32_t rules_off; /* Tests only: bits of enum witness_rule. */
 };
 

@@ -2,6 +2,7 @@
  * Four workers append to one log while its two threads write, rotate, release and recycle files,
  * and a reader reads back what was written. Every record must be reported durable once, in its
  * worker's order, and be there at the next start. ThreadSanitizer must report nothing.
+ * The writer has a write budget that is always used up, and the workers mark records at random.
  */
 #include <inttypes.h>
 #include <pthread.h>
@@ -10,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "replication/log/log_writer.h"
+#include "replication/log/log_pace.h"
 #include "storage/base/check.h"
 #include "tests/support/mem_disk.h"
 #include "tests/support/seed.h"
@@ -33,6 +34,7 @@ struct worker {
 
 static struct worker workers[WORKERS];
 static struct log *shared_log;
+static struct log_writer *writer;
 static uint64_t total = 20000; /* Entries of each worker. */
 
 static void wake(void *arg, uint32_t port)
@@ -60,6 +62,8 @@ static void append(struct worker *worker)
     memset(record.payload->bytes, (int)(index & 0xff), size);
     record.payload->size = size;
     CHECK(log_port_append(worker->port, &record) == index);
+    if (seed_below(&worker->seed, 200) == 0)
+        log_pace_mark_bulk(worker->port);
 }
 
 static void done(void *arg, const struct log_done *done)
@@ -96,6 +100,9 @@ static void *work(void *arg)
         for (uint64_t i = 0; i < burst && worker->last < total; i++)
             append(worker);
         log_port_flush(worker->port);
+        if (seed_below(&worker->seed, 10) == 0)
+            log_pace_mark_urgent(worker->port);
+        CHECK(log_pace_state(writer).schedule.interval_ms > 0);
         if (log_port_pending(worker->port) > 64 * 1024 || worker->last == total) {
             while (sem_wait(&worker->woken) != 0)
                 continue;
@@ -135,7 +142,6 @@ int main(int argc, char **argv)
                                   .bytes_max = 16 * FILE_BYTES,
                                   .read_ahead = true};
     uint64_t next[WORKERS] = {0};
-    struct log_writer *writer;
     struct log_stats stats;
     pthread_t threads[WORKERS];
 
@@ -143,6 +149,7 @@ int main(int argc, char **argv)
         total = strtoull(argv[1], NULL, 10);
     CHECK(log_open(&options, replay, next, &shared_log) == ERR_OK);
     CHECK(log_writer_start(shared_log, WORKERS, wake, NULL, &writer) == ERR_OK);
+    log_pace_enable(writer, UINT64_C(500000000000), 0, true);
     for (uint32_t i = 0; i < WORKERS; i++) {
         workers[i] = (struct worker){
             .number = i, .port = log_writer_port(writer, i), .seed = seed_next(&seed)};

@@ -1,0 +1,101 @@
+#include "node/worker/pacing.h"
+
+#include <string.h>
+
+#include "node/worker/worker.h"
+#include "replication/log/log_pace.h"
+#include "storage/block/block.h"
+#include "storage/block/entry.h"
+
+static bool has_budget(const struct worker *worker)
+{
+    return worker->node->options.log.writes_per_day > 0;
+}
+
+/* Returns false if the record is not a block. A follower has not validated the entry yet, but a
+ * wrong row count can only change when it is written. */
+static bool read_block_rows(const struct log_record *record, uint32_t *ret_rows)
+{
+    const struct buf *entry = record->payload;
+    struct block_header block;
+
+    if (record->kind != LOG_ENTRY || record->group == META_GROUP || entry == NULL ||
+        entry->size < sizeof(struct entry_header) + sizeof block ||
+        entry->bytes[offsetof(struct entry_header, kind)] != ENTRY_BLOCK)
+        return false;
+    memcpy(&block, entry->bytes + sizeof(struct entry_header), sizeof block);
+    *ret_rows = block.rows;
+    return true;
+}
+
+uint64_t pacing_append(struct worker *worker, const struct log_record *record)
+{
+    uint64_t stream;
+    uint32_t rows = 0;
+    bool is_block;
+
+    if (!has_budget(worker))
+        return log_port_append(worker->log, record);
+    is_block = read_block_rows(record, &rows);
+    stream = log_port_append(worker->log, record);
+    if (!is_block)
+        log_pace_mark_urgent(worker->log);
+    else if (rows >= WRITE_BUDGET_BULK_ROWS)
+        log_pace_mark_bulk(worker->log);
+    return stream;
+}
+
+void pacing_update(struct worker *worker)
+{
+    struct pacing *pacing = &worker->pacing;
+
+    if (!has_budget(worker))
+        return;
+    pacing->holds_rows = false;
+    pacing->schedule = worker->phase == WORKER_RUNNING
+                           ? log_pace_state(worker->node->writer).schedule
+                           : (struct write_schedule){0};
+    pacing->released_at_ms = worker_now_ms() - pacing->schedule.released_ms;
+}
+
+static bool holds_records(struct worker *worker, uint64_t now_ms)
+{
+    struct pacing *pacing = &worker->pacing;
+    uint64_t pending_bytes = log_port_pending(worker->log);
+
+    if (pending_bytes >= WRITE_BUDGET_BULK_BYTES || worker->phase != WORKER_RUNNING)
+        log_pace_mark_urgent(worker->log);
+    if (!pacing_is_active(pacing) || pacing->schedule.open || pending_bytes == 0 ||
+        log_pace_is_marked(worker->log))
+        return false;
+    if (pacing->records_since_ms == 0)
+        pacing->records_since_ms = now_ms;
+    return pacing->records_since_ms > pacing->released_at_ms;
+}
+
+void pacing_flush_log(struct worker *worker)
+{
+    struct pacing *pacing = &worker->pacing;
+    uint64_t now_ms, recheck_ms;
+
+    if (!has_budget(worker)) {
+        log_port_flush(worker->log);
+        return;
+    }
+    now_ms = worker_now_ms();
+    if (!holds_records(worker, now_ms)) {
+        pacing->records_since_ms = 0;
+        log_port_flush(worker->log);
+    }
+    if (pacing->has_bulk)
+        pacing->bulk_at_ms = now_ms;
+    pacing->has_bulk = false;
+    pacing->wake_ms = 0;
+    if (!pacing_is_active(pacing) || (!pacing->holds_rows && log_port_pending(worker->log) == 0))
+        return;
+    /* A group that loses its leader needs its records before the next release. */
+    recheck_ms = now_ms + worker->node->options.raft.election_ms / 4;
+    pacing->wake_ms = pacing->released_at_ms + pacing->schedule.interval_ms;
+    if (recheck_ms < pacing->wake_ms)
+        pacing->wake_ms = recheck_ms;
+}
