@@ -12,6 +12,7 @@
 #include "storage/store_damage.h"
 #include "storage/store_internal.h"
 #include "storage/store_last.h"
+#include "storage/store_match.h"
 
 enum {
     /* New series that are compared with a query's conditions. If there are more, a scan answers. */
@@ -52,24 +53,6 @@ void store_last_put_set(struct store *store, const struct query *query,
     bytes_fini(&name);
 }
 
-static bool matches(const struct catalog_view *view, uint32_t id, const struct query *query)
-{
-    char room[CATALOG_KEY_ROOM];
-    struct slice key = catalog_view_key(view, id, room);
-    struct key_parts parts;
-
-    if (key_parse(key.data, key.size, &parts) != 0)
-        return true; /* Leave it to a scan, which says what is wrong. */
-    for (uint32_t i = 0; i < query->where_count; i++) {
-        struct slice value = key_tag(&parts, query->where[i].name);
-
-        if (value.size != strlen(query->where[i].value) ||
-            memcmp(value.data, query->where[i].value, value.size) != 0)
-            return false;
-    }
-    return true;
-}
-
 /* Bring a set up to date: compare series that are newer than the set with the query's conditions.
  * False: one of them belongs to the set, or there are too many. */
 static bool renew_set(const struct store *store, const struct query *query, struct last_set *set)
@@ -89,7 +72,7 @@ static bool renew_set(const struct store *store, const struct query *query, stru
     table = catalog_find_table(store->catalog, (struct slice){key, size});
     view = catalog_view(store->catalog);
     for (uint32_t id = set->series; id < count && same; id++)
-        same = catalog_table(store->catalog, id) != table || !matches(&view, id, query);
+        same = catalog_table(store->catalog, id) != table || !store_match_tags(&view, id, query);
     catalog_view_fini(&view);
     if (same)
         set->series = count;

@@ -1,11 +1,11 @@
 /*
  * A shard's part of a query. First it decides whether this replica may serve it. Cached last values
- * are returned at once. Any other query waits for a thread of the pool, takes a snapshot on the
- * worker, and scans it in the pool.
+ * are returned at once, and so is the empty result of a shard without matching series. Any other
+ * query waits for a thread of the pool, takes a snapshot on the worker, and scans it in the pool.
  *
  *    shard_query() --linearizable--> replica_read() --confirmed--.
  *         |                                                      |
- *         '--leader, any------------> answer_known() or start_scan() --pool--> response
+ *         '--leader, any------------> start_scan() --at once, or pool--> response
  */
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +16,7 @@
 #include "storage/aggregate/aggregate.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
+#include "storage/base/probe.h"
 #include "storage/scan/scan.h"
 #include "storage/scan/scan_databases.h"
 #include "storage/scan/scan_labels.h"
@@ -24,6 +25,7 @@
 #include "storage/snapshot/snapshot.h"
 #include "storage/store_damage.h"
 #include "storage/store_last.h"
+#include "storage/store_match.h"
 
 enum {
     RETRY_ROUND_MS = 20,
@@ -114,6 +116,7 @@ static void scan_in_pool(struct pool_job *job)
 {
     struct scan_task *task = CONTAINER_OF(job, struct scan_task, job);
 
+    PROBE(scan_begins, task->request->shard);
     task->err = scan_load(task->snapshot, task->request->query, &task->limits);
     if (task->err != ERR_OK) {
         err_save(&task->note, task->err);
@@ -143,6 +146,7 @@ static void scan_in_pool(struct pool_job *job)
             task->needs = task->request->bytes;
         drop_parts(task->request);
     }
+    PROBE(scan_ends, task->request->shard);
 }
 
 /* ---- On the worker ------------------------------------------------------------------------- */
@@ -152,6 +156,7 @@ static void run_scans(struct worker *worker);
 /* Answer a request. The detail of `err` is this thread's. */
 static void answer(struct shard *shard, struct query_request *request, enum err err)
 {
+    PROBE(shard_responds, shard->id);
     if (err != ERR_OK) {
         (void)err_wrap(err, "shard %u", shard->id);
         router_fail(shard->worker, &request->route, err_public(err), 0);
@@ -336,12 +341,23 @@ static bool answer_known(struct shard *shard, struct query_request *request,
     return true;
 }
 
+/* Respond without any part if no series can match. A query for last values still scans once, since
+ * the cache then knows its series and needs no search. */
+static bool answer_empty(struct shard *shard, struct query_request *request)
+{
+    if (store_last_serves(request->query) || !store_match_is_empty(shard->store, request->query))
+        return false;
+    request->next = (struct query_place){.series = QUERY_PLACE_END};
+    answer(shard, request, ERR_OK);
+    return true;
+}
+
 static void start_scan(struct shard *shard, struct query_request *request)
 {
     struct scan_limits limits = limits_of(shard, request);
     struct scan_task *task;
 
-    if (answer_known(shard, request, &limits))
+    if (answer_known(shard, request, &limits) || answer_empty(shard, request))
         return;
     task = calloc(1, sizeof *task);
     if (task == NULL) {
@@ -385,6 +401,7 @@ void shard_query(struct shard *shard, struct query_request *request)
     enum err err;
 
     THREAD_OWNED(&shard->worker->owner);
+    PROBE(shard_queried, shard->id);
     group_state(shard->replica->group, &state);
     age_ms = replica_age_ms(shard->replica, &state);
     if (request->local) {

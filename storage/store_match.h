@@ -1,0 +1,31 @@
+/*
+ * store_match.h - decides without a scan that a shard has no series for a query.
+ *
+ * Every query goes to all shards, but a panel of one sensor finds its series in only one of them.
+ * The others can respond at once, without a snapshot and without waking a scan thread.
+ *
+ * LIMITS   The search takes no lock and reads only the catalog, as the admission of writes does. It
+ *          gives up on catalogs that it could not search in about 0.1 ms.
+ * Thread   The worker's.
+ */
+#ifndef STORAGE_STORE_MATCH_H
+#define STORAGE_STORE_MATCH_H
+
+#include "storage/catalog/catalog.h"
+#include "storage/query/query.h"
+#include "storage/store.h"
+
+enum {
+    STORE_MATCH_YOUNG_MAX = 1024,    /* Series that are not sealed yet, whose keys are parsed. */
+    STORE_MATCH_CHECKS_MAX = 1 << 15 /* All series of the shard, times the conditions. */
+};
+
+/** Whether a query for rows or aggregates is certain to match no series. False means that it takes
+ * a scan to find out, as it does for a filter and for conditions other than QUERY_EQUAL. */
+bool store_match_is_empty(const struct store *store, const struct query *query);
+
+/** Whether a series has the tag values of a query whose conditions are all QUERY_EQUAL. True also
+ * if its key is corrupt, so that a scan reports that. */
+bool store_match_tags(const struct catalog_view *view, uint32_t id, const struct query *query);
+
+#endif
