@@ -15,6 +15,7 @@
 #include "node/worker/query_pool.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
+#include "storage/base/probe.h"
 #include "storage/base/sm.h"
 
 enum {
@@ -24,6 +25,7 @@ enum {
     STALLED_MS = 3000,
     LATE_MS = 500, /* Shards keep to the time limit themselves, and can say more of the cause. */
     STEP_NS = 2000000,
+    BRIEF_MAX = 6, /* Steps on the worker in one turn of its loop. Further ones go to the pool. */
     /* With an account of this size, pieces are four times as large: each costs two wake-ups. */
     AMPLE_BYTES = 32 << 20,
 };
@@ -36,7 +38,7 @@ static_assert((int)JOB_REST_MS >= (int)META_SPREAD_MS, "all nodes know of an ord
  *         v          ^-- RESTING, if answers found no memory
  *       FAILED <-- SENDING, if nobody reads
  *
- * While STEPPING another thread has the job, its env and the asks.
+ * While STEPPING another thread may have the job, its env and the asks.
  */
 enum { STEPPING, LOOKING, QUEUED, ASKING, ORDERING, RESTING, SENDING, FAILED, STATES };
 
@@ -58,6 +60,11 @@ struct query_tasks {
     struct worker *worker;
     struct query_task *first;
     uint64_t frees; /* How many tasks the ports have freed. */
+    /* The tasks that step on the worker in this turn. A step may end its task and others, so it
+     * waits for `stepper`, which libuv calls before the turn's output is flushed. */
+    struct query_task *brief[BRIEF_MAX];
+    uint32_t brief_count;
+    uv_idle_t stepper;
 };
 
 struct query_task {
@@ -78,6 +85,7 @@ struct query_task {
     struct erase *erase; /* Under way. */
 
     struct pool_job step;
+    bool on_worker; /* Where the current step runs. */
     struct job_env env;
     enum job_next said;
     struct err_note error; /* For the next step, or of the last. */
@@ -127,7 +135,7 @@ static enum err too_long(const struct query_task *task)
                    task->worker->node->options.limits.query_time_ms);
 }
 
-/* ---- Steps, in another thread -------------------------------------------------------------- */
+/* ---- Steps, in any thread ------------------------------------------------------------------ */
 
 static void free_job(struct query_task *task)
 {
@@ -151,7 +159,7 @@ static enum err step_a_while(struct query_task *task)
     do {
         err = task->with.job->step(task->with.job, &task->env, &task->said);
     } while (err == ERR_OK && task->said == JOB_MORE && !job_is_full(&task->env) &&
-             clk_now_ns() < until_ns);
+             (task->on_worker ? job_is_brief(task->with.job) : clk_now_ns() < until_ns));
     return task->env.out.failed ? err_set(ERR_NO_MEMORY, "no memory for the response") : err;
 }
 
@@ -161,6 +169,7 @@ static void run_step(struct pool_job *step)
     struct job *job = task->with.job;
     enum err err = err_restore(&task->error);
 
+    PROBE(step_begins, task->on_worker);
     if (err == ERR_OK && task->asks.each != NULL) {
         err = query_asks_decode(&task->asks);
         /* A job that cannot begin anew waits for memory. */
@@ -179,6 +188,43 @@ static void run_step(struct pool_job *step)
     err_save(&task->error, err);
     if (err != ERR_OK || task->said == JOB_DONE)
         free_job(task);
+    PROBE(step_ends, task->said);
+}
+
+/* ---- Where a step runs --------------------------------------------------------------------- */
+
+static void run_brief_steps(uv_idle_t *stepper)
+{
+    struct query_tasks *tasks = CONTAINER_OF(stepper, struct query_tasks, stepper);
+
+    for (uint32_t i = 0; i < tasks->brief_count; i++) /* A step may append another. */
+        query_pool_run_here(tasks->worker, &tasks->brief[i]->step);
+    tasks->brief_count = 0;
+    (void)uv_idle_stop(stepper);
+}
+
+/* Errors, rows that need decoding and the later pieces of a long response are left to the pool. */
+static bool is_brief(const struct query_task *task)
+{
+    return task->error.code == ERR_OK && task->asks.failure.code == ERR_OK &&
+           task->asks.encoded == 0 && task->env.taken == 0 &&
+           (task->look.tables == NULL || table_list_is_small(task->look.tables)) &&
+           job_is_brief(task->with.job);
+}
+
+static void schedule_step(struct query_task *task)
+{
+    struct query_tasks *tasks = task->tasks;
+
+    task->on_worker =
+        task->worker->phase == WORKER_RUNNING && tasks->brief_count < BRIEF_MAX && is_brief(task);
+    if (task->on_worker) {
+        tasks->brief[tasks->brief_count++] = task;
+        (void)uv_idle_start(&tasks->stepper, run_brief_steps);
+    } else {
+        metric_add(METRIC_QUERY_STEPS, 1);
+        query_pool_run(task->worker, QUERY_LANE_STEPS, &task->step);
+    }
 }
 
 /* ---- Turns --------------------------------------------------------------------------------- */
@@ -326,7 +372,7 @@ static void go_on(struct query_task *task, enum err err)
     exempt_memory(task);
     task->env.level = node_level(task->worker->node);
     move(task, STEPPING);
-    query_pool_run(task->worker, QUERY_LANE_STEPS, &task->step);
+    schedule_step(task);
 }
 
 static void looked(struct schema_look *look)
@@ -462,6 +508,7 @@ static void stepped(struct pool_job *step)
         leave_turn(task);
     if (task->with.job == NULL || (task->said == JOB_MORE && job_is_full(&task->env))) {
         move(task, task->error.code == ERR_OK ? SENDING : FAILED);
+        PROBE(piece_ready, task->env.out.size);
         task->with.wake(task->with.ctx);
         return;
     }
@@ -555,12 +602,31 @@ static void tick_all(struct part *part, uint64_t now_ms)
 
 /* ---- Life cycle ------------------------------------------------------------------------------ */
 
+static void stepper_closed(uv_handle_t *stepper)
+{
+    CONTAINER_OF((uv_idle_t *)stepper, struct query_tasks, stepper)->worker->closing--;
+}
+
+static void finish_brief_steps(struct part *part)
+{
+    run_brief_steps(&CONTAINER_OF(part, struct query_tasks, part)->stepper);
+}
+
+static void close_stepper(struct part *part)
+{
+    struct query_tasks *tasks = CONTAINER_OF(part, struct query_tasks, part);
+
+    tasks->worker->closing++;
+    uv_close((uv_handle_t *)&tasks->stepper, stepper_closed);
+}
+
 static void free_tasks(struct part *part)
 {
     free(CONTAINER_OF(part, struct query_tasks, part));
 }
 
-static const struct part_ops ops = {.tick = tick_all, .free = free_tasks};
+static const struct part_ops ops = {
+    .tick = tick_all, .cancel = finish_brief_steps, .close = close_stepper, .free = free_tasks};
 
 enum err query_task_open(struct worker *worker)
 {
@@ -569,6 +635,7 @@ enum err query_task_open(struct worker *worker)
     if (tasks == NULL)
         return err_set(ERR_NO_MEMORY, "the list of query tasks");
     tasks->worker = worker;
+    (void)uv_idle_init(&worker->loop, &tasks->stepper);
     part_add(&worker->parts, &tasks->part, &ops);
     return ERR_OK;
 }
@@ -623,6 +690,7 @@ enum err query_task_new(void *ctx, const struct job_task *with, struct query_tas
     tasks->first = task;
     worker->requests++;
     metric_add(METRIC_QUERY_OPEN, 1);
+    PROBE(query_taken, with->bytes);
     if (!worker->node->options.access.required)
         task->with.key.kind = ACCESS_TRUSTED;
     task->env.schema = &task->schema;

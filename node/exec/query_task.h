@@ -3,9 +3,10 @@
  *
  *     query_task_new() --> wake() --> query_task_peek() --> query_task_next() --> wake() ...
  *
- * The steps of a job never run on the worker. The next piece is produced as the port sends a copy
- * of the previous one.
+ * The next piece is produced as the port sends a copy of the previous one.
  *
+ * STEPS    They run on a query thread, except that a few brief ones (job.h) run on the worker in
+ *          each turn of its loop. No step runs within a call from a port or a shard.
  * TURNS    A task queries shards only during its turn (query_turn.h). After 100 ms it queues again
  *          before its next shard query, and it holds no turn while it waits for its reader.
  * TIME     limits.query_time counts from the latest schema lookup, change or piece, so a streamed

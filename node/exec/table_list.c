@@ -17,12 +17,42 @@ struct table_list {
     bool without_fields;
     pthread_mutex_t lock; /* For sorting. */
     bool sorted;
+    bool is_small; /* It was sorted when it was created. */
     uint32_t table_count;
     struct job_field *fields;
     struct job_table tables[]; /* The fields follow, then all names. */
 };
 
 static _Atomic uint64_t all_bytes; /* Of all lists. Relaxed, since it publishes nothing else. */
+
+/* ---- Sorting ------------------------------------------------------------------------------- */
+
+static int compare_tables(const void *left, const void *right)
+{
+    const struct job_table *a = left, *b = right;
+    int order = strcmp(a->database, b->database);
+
+    return order != 0 ? order : strcmp(a->name, b->name);
+}
+
+static int compare_fields(const void *left, const void *right)
+{
+    const struct job_field *a = left, *b = right;
+
+    return strcmp(a->name, b->name);
+}
+
+static void sort(struct table_list *list)
+{
+    struct job_field *fields = list->fields;
+
+    for (uint32_t i = 0; i < list->table_count; i++) {
+        qsort(fields, list->tables[i].field_count, sizeof *fields, compare_fields);
+        fields += list->tables[i].field_count;
+    }
+    qsort(list->tables, list->table_count, sizeof *list->tables, compare_tables);
+    list->sorted = true;
+}
 
 /* ---- Copying ------------------------------------------------------------------------------- */
 
@@ -191,6 +221,9 @@ enum err table_list_new(const struct schema_map *map, const struct job_look *wan
     list->names = (struct slice){keep(&copy, wanted->tables), wanted->tables.size};
     list->without_fields = wanted->without_fields;
     visit(&copy, map);
+    list->is_small = copy.tables + copy.fields <= JOB_BRIEF_NAMES;
+    if (list->is_small)
+        sort(list);
     *ret_list = table_list_ref(list);
     return ERR_OK;
 }
@@ -218,41 +251,19 @@ bool table_list_serves(const struct table_list *list, const struct job_look *wan
            (list->names.size == 0 || slice_equal(list->names, wanted->tables));
 }
 
-/* ---- Sorting ------------------------------------------------------------------------------- */
-
-static int compare_tables(const void *left, const void *right)
+bool table_list_is_small(const struct table_list *list)
 {
-    const struct job_table *a = left, *b = right;
-    int order = strcmp(a->database, b->database);
-
-    return order != 0 ? order : strcmp(a->name, b->name);
-}
-
-static int compare_fields(const void *left, const void *right)
-{
-    const struct job_field *a = left, *b = right;
-
-    return strcmp(a->name, b->name);
-}
-
-static void sort(struct table_list *list)
-{
-    struct job_field *fields = list->fields;
-
-    for (uint32_t i = 0; i < list->table_count; i++) {
-        qsort(fields, list->tables[i].field_count, sizeof *fields, compare_fields);
-        fields += list->tables[i].field_count;
-    }
-    qsort(list->tables, list->table_count, sizeof *list->tables, compare_tables);
-    list->sorted = true;
+    return list->is_small;
 }
 
 void table_list_show(struct table_list *list, struct job_schema *schema)
 {
-    (void)pthread_mutex_lock(&list->lock);
-    if (!list->sorted)
-        sort(list);
+    if (!list->is_small) {
+        (void)pthread_mutex_lock(&list->lock);
+        if (!list->sorted)
+            sort(list);
+        (void)pthread_mutex_unlock(&list->lock);
+    }
     schema->tables = list->tables;
     schema->table_count = list->table_count;
-    (void)pthread_mutex_unlock(&list->lock);
 }

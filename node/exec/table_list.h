@@ -1,7 +1,7 @@
 /*
  * table_list.h - a copy of the tables that a job wants to see, which jobs share.
  *
- * The worker only copies. The first job that needs the list sorts it, in its own thread.
+ * The worker only copies a large list. The first job that needs it sorts it, in its own thread.
  *
  * Memory   All lists together take at most half as much as the budget for names, apart from lists
  *          of up to MEMORY_SMALL bytes. That is enough for one list of everything that the budget
@@ -26,6 +26,8 @@ void table_list_unref(struct table_list *list); /* NULL is allowed. */
 
 /** Whether the list was created for an equal look. */
 bool table_list_serves(const struct table_list *list, const struct job_look *wanted);
+/** Whether it has at most JOB_BRIEF_NAMES tables and fields. Showing it then never waits. */
+bool table_list_is_small(const struct table_list *list);
 /** Fill in the tables of a schema, which borrows them. */
 void table_list_show(struct table_list *list, struct job_schema *schema);
 

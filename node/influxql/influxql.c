@@ -7,7 +7,10 @@
 #include "node/influxql/plan/influxql_needs.h"
 #include "node/influxql/run/influxql_run.h"
 
-enum { STALE_MS = 1000 }; /* A replica that is older is worth a warning. */
+enum {
+    STALE_MS = 1000,   /* A replica that is older is worth a warning. */
+    SHORT_TEXT = 1024, /* Bytes of a query that is parsed and planned in brief steps. */
+};
 
 static const influxql_job_cb jobs[INFLUXQL_DROP_MEASUREMENT + 1] = {
     [INFLUXQL_SHOW_MEASUREMENTS] = influxql_schema_new,
@@ -131,6 +134,8 @@ static enum err begin_statement(struct influxql *query, struct job_env *env, enu
     if (err != ERR_OK)
         return err;
     query->charged = statement->tree.size;
+    query->with.is_simple =
+        query->request.text.size <= SHORT_TEXT && influxql_needs_little(statement);
     env->look = (struct job_look){
         .fresh = statement->kind != INFLUXQL_SELECT || env->changes,
         .rights = {(const char *)query->rights.data, query->rights.size},
@@ -277,6 +282,26 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     return err == ERR_OK ? ERR_OK : fail(job, env, err);
 }
 
+/* The parser compiles patterns, which start with a slash or come from a parameter. */
+static bool is_quick_to_parse(const struct influxql_request *request)
+{
+    return request->text.size <= SHORT_TEXT && request->params.size == 0 &&
+           memchr(request->text.data, '/', request->text.size) == NULL;
+}
+
+static bool is_brief(const struct job *job)
+{
+    const struct influxql *query = (const struct influxql *)job;
+
+    if (query->phase != CHECKING && query->answer.results == query->count)
+        return true;
+    if (query->phase == CHECKING || query->phase == READING)
+        return is_quick_to_parse(&query->request);
+    if (query->inner != NULL)
+        return job_is_brief(query->inner);
+    return query->with.is_simple;
+}
+
 static void query_free(struct job *job, struct job_env *env)
 {
     struct influxql *query = (struct influxql *)job;
@@ -325,7 +350,7 @@ enum err influxql_new(const struct influxql_request *request, struct job **ret_j
     query = calloc(1, (size_t)influxql_bytes(request));
     if (query == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a query");
-    query->job = (struct job){.step = step, .free = query_free, .fail = fail};
+    query->job = (struct job){.step = step, .free = query_free, .fail = fail, .is_brief = is_brief};
     query->request = *request;
     room = keep(&query->request.text, query->room);
     room = keep(&query->request.params, room);

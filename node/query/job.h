@@ -11,6 +11,9 @@
  * A step takes some milliseconds, and stops writing when job_is_full(). A job may step another job
  * with its own `env`, and pass on what that one says. It may be freed between any two steps.
  *
+ * A *brief* step takes about 0.1 ms at most and neither reads a file nor waits for a lock. It may
+ * run on an event loop, which saves a small query two thread switches for each step.
+ *
  * Memory   A job charges its account before it allocates, and refunds what it frees.
  * Thread   One at a time, not always the same.
  */
@@ -28,6 +31,8 @@
 enum {
     JOB_PIECE = 60 * 1024, /* With the row that passes it, it mostly fits 64 KiB. */
     JOB_REST_MS = 200,
+    JOB_BRIEF_NAMES = 256,
+    JOB_BRIEF_BYTES = 64 * 1024, /* The largest result of an ask that a brief step processes. */
 };
 
 enum job_next { JOB_MORE, JOB_LOOK, JOB_ASK, JOB_ORDER, JOB_REST, JOB_DONE };
@@ -101,7 +106,15 @@ struct job {
     /* The task has met an error, whose detail is set. ERR_OK: the job has dealt with it, and is
      * stepped again. NULL: it never does. */
     enum err (*fail)(struct job *job, struct job_env *env, enum err err);
+    /* Whether the next step is certain to be brief, provided that the schema has no more than
+     * JOB_BRIEF_NAMES tables and fields. NULL: no step is. */
+    bool (*is_brief)(const struct job *job);
 };
+
+static inline bool job_is_brief(const struct job *job)
+{
+    return job->is_brief != NULL && job->is_brief(job);
+}
 
 /** Whether it is time for JOB_MORE. */
 static inline bool job_is_full(const struct job_env *env)

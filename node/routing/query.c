@@ -14,6 +14,7 @@
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
+#include "storage/base/probe.h"
 #include "storage/query/columns.h"
 
 enum {
@@ -422,6 +423,7 @@ static void shard_answered(struct route *route)
     const struct answer *answer = &route->answer;
     uint64_t now_ms = worker_now_ms();
 
+    PROBE(part_received, asked->request.shard);
     shard->request = NULL;
     run->under_way--;
     make_room(run, &asked->request);
@@ -531,6 +533,7 @@ enum err query_start(struct worker *worker, struct message_query *message,
     runs->first = run;
     runs->count++;
     worker->requests++;
+    PROBE(query_fans_out, run->left);
     for (uint32_t i = 0; i < shards && run->code == ERR_OK; i++)
         if (!run->message.query.page.on || run->message.query.page.shard == i)
             ask_shard(run, i, worker_now_ms());

@@ -174,6 +174,19 @@ void query_pool_run(struct worker *worker, enum query_lane lane, struct pool_job
     (void)pthread_cond_signal(&pool->lanes[lane].wake);
 }
 
+void query_pool_run_here(struct worker *worker, struct pool_job *job)
+{
+    /* Reading the clock is a system call, and only a node that takes writes needs the result. */
+    bool is_paced = worker->node->points_per_s > 0;
+    int64_t before_ns = is_paced ? time_of(CLOCK_THREAD_CPUTIME_ID) : 0;
+
+    THREAD_OWNED(&worker->owner);
+    job->run(job);
+    if (is_paced)
+        desk_of(worker)->pace.credit_ns -= time_of(CLOCK_THREAD_CPUTIME_ID) - before_ns;
+    job->done(job);
+}
+
 void query_pool_collect(struct worker *worker)
 {
     struct query_pool *pool = worker->node->query_pool;

@@ -21,6 +21,8 @@ void query_pool_stop(struct node *node);
 
 /** As worker_pool(). */
 void query_pool_run(struct worker *worker, enum query_lane lane, struct pool_job *job);
+/** Call run() and done() of a brief job on the worker itself. Its time counts for the pace. */
+void query_pool_run_here(struct worker *worker, struct pool_job *job);
 /** When the bell rings: call done() of the jobs that have run. */
 void query_pool_collect(struct worker *worker);
 

@@ -92,6 +92,8 @@
       "Queries aborted because the client did not read the response")                              \
     X(METRIC_QUERY_ROUNDS, counter, "millrace_query_schema_rounds_total",                          \
       "Times that a query needed the leader of the meta group")                                    \
+    X(METRIC_QUERY_STEPS, counter, "millrace_query_thread_steps_total",                            \
+      "Steps of queries that ran on a query thread instead of a worker")                           \
     X(METRIC_QUERY_PAUSED, counter, "millrace_query_paused_milliseconds_total",                    \
       "Time that query threads paused to give priority to writes")                                 \
     X(METRIC_SCAN_ENDED, counter, "millrace_scan_ended_total",                                     \

@@ -23,6 +23,7 @@ struct influxql_job {
     const struct influxql_site *site;
     struct influxql_answer *answer;
     struct job_env *env;
+    bool is_simple; /* Planning takes only brief steps: influxql_needs_little(). */
 };
 
 /** Make the job of a statement. An error is that of the statement. */

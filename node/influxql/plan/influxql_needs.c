@@ -171,3 +171,32 @@ bool influxql_needs_news(const struct influxql_job *with)
 {
     return !knows(with, &with->statement->clauses);
 }
+
+/* ---- Time to plan -------------------------------------------------------------------------- */
+
+static bool is_simple(const struct influxql_expr *expr, bool is_argument)
+{
+    enum { COUNT_MAX = 1024 }; /* A moving average allocates memory for that many values. */
+
+    for (; expr != NULL; expr = expr->next) {
+        if (expr->kind == INFLUXQL_WILDCARD || expr->kind == INFLUXQL_PATTERN ||
+            (is_argument && expr->kind == INFLUXQL_INTEGER && expr->integer > COUNT_MAX) ||
+            !is_simple(expr->first, expr->kind == INFLUXQL_CALL))
+            return false;
+    }
+    return true;
+}
+
+bool influxql_needs_little(const struct influxql_statement *statement)
+{
+    const struct influxql_clauses *select = &statement->clauses;
+
+    if (statement->kind != INFLUXQL_SELECT || select->zone != NULL)
+        return false;
+    for (const struct influxql_source *at = select->sources; at != NULL; at = at->next) {
+        if (at->subquery != NULL || at->table->kind != INFLUXQL_NAME)
+            return false;
+    }
+    return is_simple(select->fields, false) && is_simple(select->where, false) &&
+           is_simple(select->groups, false);
+}

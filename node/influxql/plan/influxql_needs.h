@@ -19,5 +19,8 @@ MUST_CHECK enum err influxql_needs_tables(const struct influxql_statement *state
 /** Whether a newer schema could change the answer of a SELECT: it has a wildcard, a pattern for
  * names, or a name that is not known. One that is compared with a text is taken for a tag. */
 bool influxql_needs_news(const struct influxql_job *with);
+/** Whether a statement of a short text is a SELECT that can be planned in brief steps (job.h). It
+ * has no subquery, time zone, pattern or wildcard, and no large count as an argument. */
+bool influxql_needs_little(const struct influxql_statement *statement);
 
 #endif

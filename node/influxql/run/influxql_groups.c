@@ -234,6 +234,13 @@ enum {
 
 enum { STEP_CELLS = 1 << 18 }; /* That a step computes, even if it writes none of them. */
 
+/* The limits of a brief step. A window with a value counts twice, as a point and as a window. */
+enum {
+    BRIEF_TERMS = 64,
+    BRIEF_CELLS = 8192,
+    HEAD_ROWS = 16, /* The name and tags of a series cost about as much as this many rows. */
+};
+
 enum phase { NEXT_TABLE, LOADING, LISTING, WRITING };
 
 struct groups {
@@ -486,11 +493,26 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     }
     if (groups->phase == LOADING && err == ERR_OK)
         err = load(groups, env, ret_next);
-    if (groups->phase == WRITING && err == ERR_OK)
+    else if (groups->phase == WRITING) /* A step of its own, since only now its size is known. */
         write_part(groups, env);
     if (groups->phase == NEXT_TABLE && groups->tables_begun == table_count)
         *ret_next = JOB_DONE;
     return err;
+}
+
+static bool is_brief(const struct job *job)
+{
+    const struct groups *groups = (const struct groups *)job;
+    const struct influxql_plan *plan = groups->plan;
+    const struct series_set *set = &groups->set;
+    uint64_t rows = groups->filled / plan->term_count + set->points + set->count * HEAD_ROWS;
+
+    if (plan->formula.count > BRIEF_TERMS || rows * (plan->formula.count + 1) > BRIEF_CELLS ||
+        set->text_size > 0 || groups->parts.depth > 0)
+        return false;
+    if (groups->phase == LOADING)
+        return groups->load.collect == NULL && groups->load.ask.charged <= JOB_BRIEF_BYTES;
+    return groups->phase == WRITING || (groups->phase == NEXT_TABLE && plan->with->is_simple);
 }
 
 static void free_job(struct job *job, struct job_env *env)
@@ -537,7 +559,7 @@ enum err influxql_groups_new(const struct influxql_plan *plan, struct job **ret_
 
     if (groups == NULL)
         return env->memory.refused;
-    groups->job = (struct job){.step = step, .free = free_job};
+    groups->job = (struct job){.step = step, .free = free_job, .is_brief = is_brief};
     groups->plan = plan;
     groups->arena = (struct arena){.memory = &env->memory, .what = "the columns"};
     groups->set.arena = (struct arena){.memory = &env->memory, .what = "the series"};

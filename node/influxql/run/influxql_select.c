@@ -492,9 +492,19 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     }
     if (err == ERR_OK)
         err = end_plan(select);
-    *ret_next = JOB_DONE;
-    return err != ERR_OK || select->work == NULL ? err
-                                                 : select->work->step(select->work, env, ret_next);
+    *ret_next = select->work != NULL ? JOB_MORE : JOB_DONE;
+    return err;
+}
+
+static bool is_brief(const struct job *job)
+{
+    const struct select *select = (const struct select *)job;
+
+    if (select->subquery != NULL)
+        return false;
+    if (select->work != NULL)
+        return job_is_brief(select->work);
+    return select->plan.with->is_simple && select->ask.columns.rows <= JOB_BRIEF_NAMES;
 }
 
 static void free_job(struct job *job, struct job_env *env)
@@ -521,7 +531,7 @@ static enum err new_select(const struct influxql_job *with, const struct influxq
 
     if (select == NULL)
         return memory->refused;
-    select->job = (struct job){.step = step, .free = free_job};
+    select->job = (struct job){.step = step, .free = free_job, .is_brief = is_brief};
     select->plan = (struct influxql_plan){.with = with,
                                           .clauses = clauses,
                                           .outer = outer,

@@ -1,0 +1,80 @@
+"""Small queries stay on the workers, and anything that may take long leaves them. The tests count thread hops."""
+import concurrent.futures
+
+import pytest
+
+from harness import wait_until
+from harness.influxql import ask
+
+SENSORS, ROWS = 12, 288
+DAY = "time >= 0 AND time < 1d"
+PANEL = f"SELECT mean(v) FROM t WHERE id = 's7' AND {DAY} GROUP BY time(5m), id"
+
+
+@pytest.fixture(scope="module")
+def site(make_shared_cluster):
+    cluster = make_shared_cluster().start()
+    cluster.nodes[0].write("/write?db=d&precision=s", "".join(
+        f"t,id=s{sensor} v={sensor * 1000 + row} {row * 300}\n" for sensor in range(SENSORS) for row in range(ROWS)))
+    cluster.nodes[0].write("/write?db=d", f"wide {','.join(f'f{i}=1' for i in range(300))} 0")
+    return cluster
+
+
+def hops(site, q):
+    """The values of a query, the steps that query threads took for it, and its scans on all nodes."""
+    def counts():
+        return [sum(node.metric(name) for node in site.nodes)
+                for name in ("millrace_query_thread_steps_total", "millrace_scan_ended_total")]
+
+    before = counts()
+    values = ask(site.nodes[0], "d", q)
+    return values, *(after - earlier for after, earlier in zip(counts(), before))
+
+
+def expect_hops(site, q, *expected):
+    """An election makes a node repeat a request, so the counts of a single attempt may be higher."""
+    wait_until(lambda: hops(site, q) == expected, lambda: f"{q}: {hops(site, q)[1:]}")
+
+
+def test_a_panel_takes_one_scan_and_no_query_thread(site):
+    expect_hops(site, PANEL, list(range(7000, 7000 + ROWS)), 0, 1)
+
+
+def test_a_series_that_appears_in_another_shard_is_found_at_once(site):
+    for count in range(1, 9):
+        site.nodes[1].write("/write?db=d", f"growing,id=a,part=p{count} v=1 0")
+        assert ask(site.nodes[count % 3], "d", "SELECT count(v) FROM growing WHERE id = 'a'") == [count]
+
+
+def test_an_unknown_sensor_takes_no_scan(site):
+    expect_hops(site, PANEL.replace("s7", "none"), [], 0, 0)
+
+
+def test_raw_rows_of_one_sensor_take_one_scan(site):
+    wait_until(lambda: hops(site, "SELECT v FROM t WHERE id = 's7' LIMIT 2")[::2] == ([7000, 7001], 1), "more scans")
+
+
+@pytest.mark.parametrize("q", [
+    pytest.param(PANEL.replace("5m", "10s"), id="many filled windows"),
+    pytest.param(PANEL.replace("id = 's7' AND ", ""), id="many points"),
+    pytest.param(PANEL.replace("= 's7'", "=~ /7/"), id="regular expression"),
+    pytest.param(PANEL.replace("mean(v)", "mean(*)"), id="wildcard"),
+    pytest.param(PANEL.replace("mean(v)", "median(v)"), id="aggregate over raw rows"),
+    pytest.param(PANEL.replace("mean(v)", "mean(v), moving_average(mean(v), 2000)"), id="long moving average"),
+    pytest.param(PANEL.replace("SELECT", "SELECT" + " " * 1024), id="long text"),
+    pytest.param(PANEL + " tz('UTC')", id="time zone"),
+    pytest.param(f"SELECT max(mean) FROM ({PANEL})", id="subquery"),
+    pytest.param("SELECT mean(f7) FROM wide", id="many fields"),
+])
+def test_steps_that_may_take_long_run_on_a_query_thread(site, q):
+    values, steps, _ = hops(site, q)
+    assert values and steps > 0
+
+
+def test_simultaneous_panels_get_their_own_values(site):
+    def draw(sensor):
+        return ask(site.nodes[0], "d", PANEL.replace("s7", f"s{sensor}"))
+
+    sensors = list(range(SENSORS)) * 8
+    with concurrent.futures.ThreadPoolExecutor(32) as pool:
+        assert list(pool.map(draw, sensors)) == [list(range(1000 * sensor, 1000 * sensor + ROWS)) for sensor in sensors]
