@@ -10,7 +10,7 @@ import collections
 import contextlib
 import pathlib
 import statistics
-from typing import NamedTuple, Optional
+from typing import Callable, NamedTuple, Optional, Sequence
 
 from floors import LOADS
 from probes import Watch, places, threads_of
@@ -57,10 +57,22 @@ def hops_of(passes: list[Pass]) -> Optional[list[float]]:
     return [(end - begin) / 1e3 for begin, end in zip(times, times[1:])] if times == sorted(times) else None
 
 
-def draw(title: str, commits: list[list[float]]) -> None:
-    middle = sorted(commits, key=sum)[len(commits) // 4:len(commits) - len(commits) // 4]
-    print(f"\n{title}: {len(commits)} commits, {statistics.mean(sum(hops) for hops in middle):.0f} us")
-    for hop, times in zip(HOPS, zip(*middle)):
+def watch(stack: contextlib.ExitStack, program: pathlib.Path,
+          threads: dict[int, tuple[int, list[tuple[str, int]]]]) -> Callable[[], list[Pass]]:
+    """Trace threads, each given with its node and its probes. The result collects their passes in order of time."""
+    watches = [(node, Watch(stack, program, probes, thread)) for thread, (node, probes) in threads.items()]
+    return lambda: sorted(Pass(time_ns, node, probe) for node, one in watches for time_ns, probe in one.passes())
+
+
+def list_passes(passes: list[Pass]) -> None:
+    for one in passes:
+        print(f"{(one.time_ns - passes[0].time_ns) / 1e3:7.0f} {' ' * 18 * one.node}{one.probe}")
+
+
+def draw(title: str, names: Sequence[str], samples: list[list[float]]) -> None:
+    middle = sorted(samples, key=sum)[len(samples) // 4:len(samples) - len(samples) // 4]
+    print(f"\n{title}, {statistics.mean(sum(hops) for hops in middle):.0f} us")
+    for hop, times in zip(names, zip(*middle)):
         mean = statistics.mean(times)
         print(f"  {hop:33}{mean:5.0f} {'#' * min(70, round(mean / US_A_MARK))}".rstrip())
 
@@ -83,14 +95,14 @@ def main() -> None:
 
     with fresh(Site, arguments.bin) as site, contextlib.ExitStack() as stack:
         unwatched = site.load(flags)
-        threads = {thread: (node, name) for node, process in enumerate(site.processes)
+        threads = {thread: (node, [p for p in probes if (p[0] in LOG_WRITER) == (name == "log")])
+                   for node, process in enumerate(site.processes)
                    for thread, name in threads_of(process.pid).items() if name in ("log", "worker-0")}
-        watches = [(node, Watch(stack, program, [p for p in probes if (p[0] in LOG_WRITER) == (name == "log")], thread))
-                   for thread, (node, name) in threads.items()]
+        collect = watch(stack, program, threads)
         slept = sleeps(list(threads))
         watched = site.load(flags)
         slept = sleeps(list(threads)) - slept
-        passes = sorted(Pass(time_ns, node, probe) for node, watch in watches for time_ns, probe in watch.passes())
+        passes = collect()
 
     rows = [at for at, one in enumerate(passes) if one.probe == "rows_taken"]
     counts = collections.Counter(one.probe for one in passes[rows[0]:rows[-1]])
@@ -104,10 +116,8 @@ def main() -> None:
             leads = follow(passes[begin:end], passes[begin].node, "block_committed")
             ways["the client's node leads" if leads else "another node leads"].append(hops)
     for title, commits in sorted(ways.items()):
-        draw(title, commits)
-    listed = passes[rows[len(rows) // 2]:][:arguments.passes]
-    for one in listed:
-        print(f"{(one.time_ns - listed[0].time_ns) / 1e3:7.0f} {' ' * 18 * one.node}{one.probe}")
+        draw(f"{title}: {len(commits)} commits", HOPS, commits)
+    list_passes(passes[rows[len(rows) // 2]:][:arguments.passes])
 
 
 if __name__ == "__main__":
