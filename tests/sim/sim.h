@@ -28,6 +28,7 @@
 
 #include "client/wire/charter.h"
 #include "replication/log/log.h"
+#include "replication/log/write_budget.h"
 #include "replication/raft/group.h"
 #include "storage/base/bytes.h"
 #include "storage/base/rand.h"
@@ -58,6 +59,7 @@ struct sim_options {
     uint64_t guards_off;
     bool hot;          /* More crashes, more load, more repeated messages. */
     bool idle;         /* Work comes in bursts, and groups are idle in between: group_idle.h. */
+    bool paced;        /* Logs have write budgets whose buckets are empty: group_paced.h. */
     bool store;        /* Use the product's store and clients, instead of a running hash. */
     bool rejoin;       /* Nodes lose their logs, and leaders keep short ones. */
     bool leader_alone; /* A fault: a node that lost its log asks only the leader, not all voters. */
@@ -200,7 +202,9 @@ struct sim_node {
     uint64_t durable;            /* The same of the last one that is durable. */
     struct log_record **writing; /* Owned: what the sync under way makes durable. */
     size_t writing_count;
-    uint64_t sync_at_ms; /* 0: no sync under way. */
+    uint64_t sync_at_ms;        /* 0: no sync under way. */
+    struct write_budget budget; /* With --paced; zeroed if the node has none. */
+    uint64_t write_at_ms;       /* When the budget lets `pending` be written; 0: not decided. */
     struct sim_load *loads;
 };
 

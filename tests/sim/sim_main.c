@@ -86,6 +86,7 @@ static void usage(FILE *out)
              "                  a running hash\n"
              "  --hot           more crashes, more load\n"
              "  --idle          work comes in bursts, and groups are idle in between\n"
+             "  --paced         logs have write budgets that are used up\n"
              "  --rejoin        nodes lose their logs, or fall behind, and begin again\n"
              "  --leader-alone  and ask only who leads, not all voters: a fault\n"
              "  --copies        as --rejoin, with old copies and sites that go on from one node\n"
@@ -138,6 +139,7 @@ static const struct option longs[] = {{"seeds", required_argument, NULL, 's'},
                                       {"store", no_argument, NULL, 'S'},
                                       {"hot", no_argument, NULL, 'h'},
                                       {"idle", no_argument, NULL, 'i'},
+                                      {"paced", no_argument, NULL, 'B'},
                                       {"rejoin", no_argument, NULL, 'r'},
                                       {"leader-alone", no_argument, NULL, 'a'},
                                       {"copies", no_argument, NULL, 'C'},
@@ -184,6 +186,9 @@ static bool parse(int argc, char **argv)
             break;
         case 'h':
             options.hot = true;
+            break;
+        case 'B':
+            options.paced = true;
             break;
         case 'i':
             options.idle = true;

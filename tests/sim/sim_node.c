@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replication/raft/group_paced.h"
 #include "replication/raft/guards.h"
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
@@ -157,6 +158,51 @@ static void new_group(struct sim_replica *replica)
     CHECK(group_new(&options, &io, &replica->group) == ERR_OK);
 }
 
+/* ---- The write budget ---------------------------------------------------------------------- */
+
+/* The budget is 1 to 5 GB a day. In one run of three, the first node has none. */
+static void start_budget(struct sim_node *node)
+{
+    const struct sim *sim = node->sim;
+
+    node->write_at_ms = 0;
+    if (sim->options.paced && (sim->seed % 3 != 0 || node->server != 1))
+        write_budget_init(&node->budget, (1 + sim->seed % 5) * UINT64_C(1000000000), 0, true,
+                          sim->now_ms);
+}
+
+static bool has_urgent_records(struct sim_node *node)
+{
+    for (size_t i = 0; i < node->pending_count; i++) {
+        if (node->pending[i]->kind != LOG_ENTRY || node->pending[i]->type != GROUP_COMMAND)
+            return true;
+    }
+    for (uint32_t i = 0; i < node->sim->group_count; i++) {
+        if (group_needs_log(node->replicas[i].group))
+            return true;
+    }
+    return false;
+}
+
+/* Whether the pending records may be written now; if so, they are paid for. In every other run the
+ * clocks of the nodes differ. */
+static bool budget_allows_write(struct sim_node *node)
+{
+    uint64_t now_ms = node->sim->now_ms, skew_ms = node->sim->seed % 2 * node->server * 37;
+
+    if (!node->budget.paced)
+        return true;
+    write_budget_advance(&node->budget, now_ms);
+    if (node->write_at_ms == 0)
+        node->write_at_ms =
+            now_ms + write_budget_schedule(&node->budget, (int64_t)(now_ms + skew_ms)).wait_ms;
+    if (now_ms < node->write_at_ms && !has_urgent_records(node))
+        return false;
+    node->write_at_ms = 0;
+    write_budget_charge(&node->budget, 4096);
+    return true;
+}
+
 /* ---- Start and crash ----------------------------------------------------------------------- */
 
 static enum err replay(void *arg, const struct log_record *record)
@@ -201,6 +247,7 @@ void sim_node_start(struct sim_node *node)
     node->appended = node->written = node->durable = 0;
     sim_disk_start(node);
     node->sync_at_ms = 0;
+    start_budget(node);
     for (uint32_t i = 0; i < sim->group_count; i++) {
         struct sim_replica *replica = &node->replicas[i];
 
@@ -411,6 +458,7 @@ void sim_node_turn(struct sim_node *node)
 
         if (replica->rejoin.waiting)
             continue;
+        group_set_paced(replica->group, node->budget.paced);
         sim_store_turn(replica);
         if (sim->finding[0] != '\0')
             return;
@@ -419,7 +467,8 @@ void sim_node_turn(struct sim_node *node)
         if (sim->now_ms % 32 == 0)
             sim_check_state(replica);
     }
-    if (sim->finding[0] == '\0' && node->pending_count > 0 && node->sync_at_ms == 0)
+    if (sim->finding[0] == '\0' && node->pending_count > 0 && node->sync_at_ms == 0 &&
+        budget_allows_write(node))
         begin_sync(node);
     if (sim->finding[0] == '\0')
         sim_disk_turn(node);

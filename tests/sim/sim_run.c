@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replication/raft/group_paced.h"
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_clock.h"
@@ -114,8 +115,11 @@ static void transfer(struct sim *sim)
     struct sim_replica *replica = any_replica(sim);
     uint64_t to = sim_rand(sim, 2) ? 0 : 1 + sim_rand(sim, sim->node_count);
 
-    if (replica != NULL && group_transfer(replica->group, to) == ERR_OK)
-        sim->counters->transfers++;
+    if (replica == NULL || group_transfer(replica->group, to) != ERR_OK)
+        return;
+    sim->counters->transfers++;
+    if (sim->options.paced)
+        group_hurry_transfer(replica->group);
 }
 
 /* ---- What happens to them ------------------------------------------------------------------ */
