@@ -2,9 +2,9 @@
 
 #include "storage/base/check.h"
 
-/* The base interval is this divided by the daily budget: 100 ms for 5 GB. One page per interval
- * then takes 71% of the budget, which leaves 9% of the log's share for late and urgent writes. */
-#define INTERVAL_MS_TIMES_BYTES UINT64_C(500000000000)
+/* The base interval is this divided by the daily budget: 96 ms for 5 GB. One page per interval
+ * then takes 74% of the budget, which leaves 6% of the log's share for late and urgent writes. */
+#define INTERVAL_MS_TIMES_BYTES UINT64_C(480000000000)
 
 enum {
     TOKENS_PER_BYTE = 1000,

@@ -72,7 +72,7 @@ bool log_pace_is_marked(const struct log_port *log)
 /* Writes are due every 100 ms, and the worker is halfway between two. */
 static void setup(void)
 {
-    node.options.log.writes_per_day = UINT64_C(5000000000);
+    node.options.log.writes_per_day = UINT64_C(4800000000);
     node.options.raft.election_ms = 300;
     write_budget_init(&budget, node.options.log.writes_per_day, 0, true, 0);
     now_ms = 1050;

@@ -7,7 +7,7 @@
 #include "replication/log/log_pace.h"
 #include "tests/unit/replication/log/log_fixture.h"
 
-#define SHORT_INTERVALS UINT64_C(50000000000) /* A write every 10 ms. */
+#define SHORT_INTERVALS UINT64_C(48000000000) /* A write every 10 ms. */
 #define LONG_INTERVALS  UINT64_C(1000000)     /* A write every second; it earns 9 bytes in one. */
 
 enum { FILE_BYTES = 1024 * 1024, PAGE = 4096 };

@@ -7,6 +7,8 @@
 #define MIB UINT64_C(1048576)
 #define TIB (MIB * MIB)
 
+#define EVERY_100_MS UINT64_C(4800000000) /* The budget that has this interval. */
+
 enum { PAGE = 4096, MINUTE_MS = 60 * 1000, HOUR_MS = 60 * MINUTE_MS };
 
 static struct write_budget budget_of(uint64_t bytes_per_day, uint64_t burst_bytes)
@@ -43,7 +45,7 @@ static uint64_t saturate(struct write_budget *budget, uint64_t bytes, uint64_t j
 
 Test(write_budget, nothing_waits_until_the_bucket_is_empty)
 {
-    struct write_budget budget = budget_of(5 * GB, MIB);
+    struct write_budget budget = budget_of(EVERY_100_MS, MIB);
 
     for (uint64_t left = MIB; left > 0; left -= PAGE) {
         cr_assert_eq(write_budget_left_bytes(&budget), left);
@@ -57,7 +59,7 @@ Test(write_budget, nothing_waits_until_the_bucket_is_empty)
 Test(write_budget, the_interval_follows_from_the_budget_and_is_bounded)
 {
     static const uint64_t cases[][2] = {
-        {1000000, 1000}, {GB, 500}, {2 * GB, 250}, {5 * GB, 100}, {TIB, 4}};
+        {1000000, 1000}, {GB, 480}, {2 * GB, 240}, {5 * GB, 96}, {TIB, 4}};
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct write_budget budget = budget_of(cases[i][0], 0);
@@ -86,14 +88,14 @@ Test(write_budget, constant_demand_stays_within_the_share_of_the_log)
 
 Test(write_budget, a_wall_clock_that_jumps_adds_no_tokens)
 {
-    struct write_budget budget = budget_of(5 * GB, 0);
+    struct write_budget budget = budget_of(EVERY_100_MS, 0);
 
-    cr_assert_leq(saturate(&budget, PAGE, 300), 5 * GB * 81 / 100);
+    cr_assert_leq(saturate(&budget, PAGE, 300), EVERY_100_MS * 81 / 100);
 }
 
 Test(write_budget, the_schedule_releases_before_the_write_and_allows_a_late_one)
 {
-    struct write_budget budget = budget_of(5 * GB, 0);
+    struct write_budget budget = budget_of(EVERY_100_MS, 0);
 
     for (int64_t wall_ms = -300; wall_ms < 300; wall_ms++) {
         struct write_schedule schedule = write_budget_schedule(&budget, wall_ms);
@@ -111,7 +113,7 @@ Test(write_budget, the_schedule_releases_before_the_write_and_allows_a_late_one)
 
 Test(write_budget, any_debt_is_repaid_and_pacing_ends_within_minutes)
 {
-    struct write_budget budget = budget_of(5 * GB, 1024 * MIB);
+    struct write_budget budget = budget_of(EVERY_100_MS, 1024 * MIB);
 
     write_budget_charge(&budget, TIB);
     cr_assert_eq(write_budget_interval_ms(&budget), 400);
@@ -141,7 +143,7 @@ Test(write_budget, the_bucket_does_not_overflow_and_a_restart_does_not_fill_it)
 
 Test(write_budget, few_small_writes_follow_a_bulk_write_and_only_briefly)
 {
-    struct write_budget budget = budget_of(5 * GB, 0);
+    struct write_budget budget = budget_of(EVERY_100_MS, 0);
     unsigned writes = 0;
 
     write_budget_note_bulk(&budget);
