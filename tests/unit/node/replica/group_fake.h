@@ -11,6 +11,7 @@
 
 #include "node/replica/replica_internal.h"
 #include "replication/raft/group_disk.h"
+#include "replication/raft/group_paced.h"
 
 enum { LOG_MAX = 4096 };
 
@@ -80,6 +81,23 @@ enum err group_transfer(struct group *group, uint64_t to)
     moved_to = to;
     transfers++;
     return transfer_says;
+}
+
+void group_hurry_transfer(struct group *group)
+{
+    (void)group;
+}
+
+void group_set_paced(struct group *group, bool paced)
+{
+    (void)group;
+    (void)paced;
+}
+
+bool group_needs_log(struct group *group)
+{
+    (void)group;
+    return false;
 }
 
 void group_set_shy(struct group *group, bool shy)
