@@ -12,9 +12,9 @@ static bool has_budget(const struct worker *worker)
     return worker->node->options.log.writes_per_day > 0;
 }
 
-/* Returns false if the record is not a block. A follower has not validated the entry yet, but a
+/* Returns 0 if the record is not a block. A follower has not validated the entry yet, but a
  * wrong row count can only change when it is written. */
-static bool read_block_rows(const struct log_record *record, uint32_t *ret_rows)
+static uint32_t rows_of(const struct log_record *record)
 {
     const struct buf *entry = record->payload;
     struct block_header block;
@@ -22,23 +22,22 @@ static bool read_block_rows(const struct log_record *record, uint32_t *ret_rows)
     if (record->kind != LOG_ENTRY || record->group == META_GROUP || entry == NULL ||
         entry->size < sizeof(struct entry_header) + sizeof block ||
         entry->bytes[offsetof(struct entry_header, kind)] != ENTRY_BLOCK)
-        return false;
+        return 0;
     memcpy(&block, entry->bytes + sizeof(struct entry_header), sizeof block);
-    *ret_rows = block.rows;
-    return true;
+    return block.rows;
 }
 
 uint64_t pacing_append(struct worker *worker, const struct log_record *record)
 {
     uint64_t stream;
-    uint32_t rows = 0;
-    bool is_block;
+    uint32_t rows;
 
     if (!has_budget(worker))
         return log_port_append(worker->log, record);
-    is_block = read_block_rows(record, &rows);
+    rows = rows_of(record);
     stream = log_port_append(worker->log, record);
-    if (!is_block)
+    /* Even the empty block that opens a producer's sequence is urgent: a bulk load waits for it. */
+    if (rows == 0)
         log_pace_mark_urgent(worker->log);
     else if (rows >= WRITE_BUDGET_BULK_ROWS)
         log_pace_mark_bulk(worker->log);

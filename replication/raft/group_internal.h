@@ -75,7 +75,7 @@ struct group_load {
     uint32_t size;
 };
 
-/* Reads begin with round 1. A PING of this round announces a transfer (group_paced.h). */
+/* Reads begin with round 1. A PING of this round is a request to hurry (group_paced.h). */
 enum { GROUP_ROUND_HURRY = 0 };
 
 struct group_read {
@@ -144,9 +144,11 @@ struct group {
     uint64_t leader_commit;   /* What the leader has committed, as its last AppendEntries said. */
     uint64_t leader_heard_ms; /* When the leader's last AppendEntries came, or else the start. */
     bool shy;                 /* group_set_shy(). */
-    bool paced;               /* group_set_paced(). */
-    uint64_t hurry_until_ms;  /* Until when the leader may be transferring to this server. */
     uint64_t lacks_term; /* The leader of this term said that its log begins after ours; 0: none. */
+
+    /* With a write budget (group_paced.h): */
+    bool paced;              /* group_set_paced(). */
+    uint64_t hurry_until_ms; /* Until when a peer has asked for entries to be written at once. */
 
     /* After group_install(): what our log must have before we vote. */
     bool non_voting;

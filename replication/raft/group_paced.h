@@ -10,8 +10,9 @@
  *            to a heartbeat.
  * URGENCY    Elections, transfers and reads wait for entries that are already queued for the log.
  *            group_needs_log() says when that is so.
- * TRANSFER   The target of a transfer must have all entries, but does not know that it is the
- *            target. The leader tells it with a PING of round 0, which no read uses.
+ * HURRY      A transfer needs the log of its target, and a node that stops waits for the writes that
+ *            it has forwarded. A PING of round 0, which no read uses, asks its receiver to write
+ *            without delay for one election timeout.
  *
  * Thread     The group's.
  */
@@ -29,5 +30,7 @@ bool group_needs_log(struct group *group);
 
 /** After group_transfer(): if the target lacks entries, ask it to write them without delay. */
 void group_hurry_transfer(struct group *group);
+/** Before this server stops: ask the same of all other servers. */
+void group_hurry_peers(struct group *group);
 
 #endif

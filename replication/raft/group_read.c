@@ -73,10 +73,12 @@ static void ping(struct group *group)
 /* A follower whose term is still the leader's has not helped to elect a later one. */
 void group_read_ping(struct group *group, uint64_t from, const struct group_message *message)
 {
+    if (message->round == GROUP_ROUND_HURRY) {
+        group->hurry_until_ms = group_clock(group) + group->options.election_ms;
+        return;
+    }
     if (message->term != group->raft.current_term || group_is_leader(group))
         return;
-    if (message->round == GROUP_ROUND_HURRY)
-        group->hurry_until_ms = group_clock(group) + group->options.election_ms;
     send(group, from, GROUP_PONG, message->term, message->round);
     outbox_flush(group);
 }

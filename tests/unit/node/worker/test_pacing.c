@@ -128,6 +128,9 @@ Test(pacing, only_small_blocks_are_held)
     append(1, ENTRY_SEAL, 1);
     cr_assert(port.urgent && flushes_at(1050));
     port.urgent = false;
+    append(1, ENTRY_BLOCK, 0);
+    cr_assert(port.urgent && flushes_at(1050));
+    port.urgent = false;
     append(META_GROUP, ENTRY_BLOCK, 1);
     cr_assert(port.urgent && flushes_at(1050));
     port.urgent = false;

@@ -105,6 +105,22 @@ Test(group_paced, a_transfer_does_not_wait_for_the_schedule_of_its_target)
     rig_free(rig);
 }
 
+Test(group_paced, a_follower_that_stops_gets_its_forwarded_writes_committed)
+{
+    uint64_t leader;
+    struct rig *rig = paced_rig(&leader);
+
+    group_hurry_peers(rig->nodes[leader % 3 + 1].group);
+    run_paced(rig, 5);
+    cr_assert_eq(rig_propose(rig, leader, "early"), ERR_OK);
+    run_paced(rig, ELECTION_MS);
+    cr_assert_eq(rig_propose(rig, leader, "late"), ERR_OK);
+    run_paced(rig, ELECTION_MS);
+    cr_assert_eq(rig_applied(rig, leader, "early"), 1);
+    cr_assert_eq(rig_applied(rig, leader, "late"), 0);
+    rig_free(rig);
+}
+
 Test(group_paced, a_read_needs_the_log_only_for_entries_that_are_committed)
 {
     for (int committed = 0; committed < 2; committed++) {
