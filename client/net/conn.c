@@ -319,6 +319,8 @@ void conn_close(struct conn *conn)
 
 /* ---- Immediate writes ------------------------------------------------------------------------ */
 
+enum { NOW_COPY_BYTES_MAX = 8192 };
+
 static void cut_off(uv_buf_t *part, size_t size)
 {
     for (; size > 0; part++) {
@@ -330,10 +332,25 @@ static void cut_off(uv_buf_t *part, size_t size)
     }
 }
 
+/* For few bytes, a copy into one piece is cheaper than the kernel's handling of many. */
+static ssize_t send_parts(int fd, uv_buf_t *parts, unsigned count)
+{
+    /* On Unix, libuv allows this cast. */
+    struct msghdr message = {.msg_iov = (struct iovec *)parts, .msg_iovlen = count};
+    char bytes[NOW_COPY_BYTES_MAX];
+    size_t size = 0;
+
+    for (unsigned i = 0; i < count; i++) {
+        if (parts[i].len > sizeof bytes - size)
+            return sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+        memcpy(bytes + size, parts[i].base, parts[i].len);
+        size += parts[i].len;
+    }
+    return send(fd, bytes, size, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
 size_t conn_now_write(struct conn *conn, uv_buf_t *parts, unsigned count)
 {
-    char bytes[CONN_NOW_BYTES_MAX];
-    size_t size = 0;
     ssize_t sent;
     uv_os_fd_t fd;
 
@@ -341,13 +358,7 @@ size_t conn_now_write(struct conn *conn, uv_buf_t *parts, unsigned count)
     if (count == 0 || conn->closing || conn->tls != NULL || conn->queued_bytes > 0 ||
         uv_fileno(&conn->handle, &fd) != 0)
         return 0;
-    for (unsigned i = 0; i < count; i++) {
-        if (parts[i].len > sizeof bytes - size)
-            return 0;
-        memcpy(bytes + size, parts[i].base, parts[i].len);
-        size += parts[i].len;
-    }
-    sent = send(fd, bytes, size, MSG_NOSIGNAL | MSG_DONTWAIT);
+    sent = send_parts(fd, parts, count);
     if (sent <= 0)
         return 0;
     cut_off(parts, (size_t)sent);

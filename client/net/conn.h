@@ -149,23 +149,20 @@ void conn_read_again(struct conn *conn);
 /* ---- Immediate writes ------------------------------------------------------------------------ */
 
 /*
- * A small write that is over when the call returns.
+ * A write that is over when the call returns.
  *
  * conn_write() tells of its end in a later turn. That costs the turn with its epoll_wait(2), and
- * libuv adds an epoll_ctl(2). Nearly always the socket takes a small write at once, and one send(2)
+ * libuv adds an epoll_ctl(2). Nearly always the socket takes a write at once, and one system call
  * is all that it needs.
  *
  * Thread  The loop's.
  */
 
-enum { CONN_NOW_BYTES_MAX = 8192 };
-
 /**
  * Write as much as the socket takes at once, and cut that off the parts. What is left of them has
  * to go to conn_write() next, which also finds any error.
  *
- * Returns  How many bytes are written. None of more than CONN_NOW_BYTES_MAX, none with TLS, and
- *          none while an earlier write is not done.
+ * Returns  How many bytes are written. None with TLS, and none while an earlier write is not done.
  */
 size_t conn_now_write(struct conn *conn, uv_buf_t *parts, unsigned count);
 

@@ -148,26 +148,25 @@ Test(conn, writes_all_parts_in_their_order)
     close_both();
 }
 
-Test(conn, writes_at_once_until_the_socket_is_full_and_never_overtakes)
+static void fill_socket_with_writes_of(unsigned size)
 {
-    static char text[CONN_NOW_BYTES_MAX + 1];
+    static char text[20000];
     static struct conn_write write;
-    enum { SIZE = 7001, HEAD = 13 };
-    uv_buf_t parts[2] = {uv_buf_init(text, sizeof text)}, late = uv_buf_init(text, 1);
+    enum { HEAD = 13 };
+    uv_buf_t parts[2], late = uv_buf_init(text, 1);
     size_t total = 0, taken;
 
     for (size_t i = 0; i < sizeof text; i++)
         text[i] = (char)(i % 127);
     connect_both();
-    cr_assert_eq(conn_now_write(&client.conn, parts, 1), 0, "too large");
     do {
         parts[0] = uv_buf_init(text, HEAD);
-        parts[1] = uv_buf_init(text + HEAD, SIZE - HEAD);
+        parts[1] = uv_buf_init(text + HEAD, size - HEAD);
         taken = conn_now_write(&client.conn, parts, 2);
-        cr_assert_eq(taken + parts[0].len + parts[1].len, SIZE);
-        total += SIZE;
-    } while (taken == SIZE);
-    cr_assert_gt(total, SIZE);
+        cr_assert_eq(taken + parts[0].len + parts[1].len, size);
+        total += size;
+    } while (taken == size);
+    cr_assert_gt(total, size);
     cr_assert_eq(conn_write(&client.conn, &write, parts, 2, written), ERR_OK);
     conn_read(&server.conn, true);
     while (server.got.size < total) {
@@ -175,9 +174,19 @@ Test(conn, writes_at_once_until_the_socket_is_full_and_never_overtakes)
             cr_assert_eq(conn_now_write(&client.conn, &late, 1), 0);
         (void)uv_run(&loop, UV_RUN_ONCE);
     }
-    for (size_t at = 0; at < total; at += SIZE)
-        cr_assert_arr_eq(server.got.data + at, text, SIZE);
+    for (size_t at = 0; at < total; at += size)
+        cr_assert_arr_eq(server.got.data + at, text, size);
     close_both();
+}
+
+Test(conn, writes_at_once_until_the_socket_is_full_and_never_overtakes)
+{
+    fill_socket_with_writes_of(7001);
+}
+
+Test(conn, writes_at_once_what_is_too_large_to_be_copied)
+{
+    fill_socket_with_writes_of(19001);
 }
 
 Test(conn, hands_out_what_comes_and_nothing_while_it_does_not_read)
