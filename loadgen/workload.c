@@ -200,8 +200,8 @@ int64_t workload_time(const struct workload *workload, uint32_t writer, uint64_t
     return workload_slot_ns(workload, band, slot) + (int64_t)(chance * workload->step_ns >> 32);
 }
 
-int64_t workload_value(const struct workload *workload, uint32_t series, uint64_t row,
-                       uint32_t field)
+static inline int64_t value_of(const struct workload *workload, uint32_t series, uint64_t row,
+                               uint32_t field)
 {
     uint64_t base = mix(workload->seed ^ ((uint64_t)series << 8) ^ field);
     uint64_t noise = mix(base ^ row);
@@ -210,6 +210,12 @@ int64_t workload_value(const struct workload *workload, uint32_t series, uint64_
     if (workload_is_integer(workload))
         return (int64_t)(base % 90 + noise % 10);
     return (int64_t)(base % 10000) + (int64_t)(noise % 201) - 100;
+}
+
+int64_t workload_value(const struct workload *workload, uint32_t series, uint64_t row,
+                       uint32_t field)
+{
+    return value_of(workload, series, row, field);
 }
 
 bool workload_locate(const struct workload *workload, int64_t time_ns, uint32_t *ret_writer,
@@ -248,6 +254,10 @@ bool workload_scribe_init(struct scribe *scribe, const struct workload *workload
     for (uint32_t f = 0; f < workload->fields; f++)
         SET_PIECE(&scribe->fields[f], "%c%s=", f == 0 ? ' ' : ',',
                   workload_field(workload, f, room));
+    for (uint32_t i = 0; i <= WORKLOAD_WHOLE_MAX; i++)
+        SET_PIECE(&scribe->wholes[i], "%u%c", i, workload_is_integer(workload) ? 'i' : '.');
+    for (uint32_t i = 0; i < 100; i++)
+        (void)snprintf(scribe->hundredths[i], sizeof scribe->hundredths[i], "%02u", i);
     if (workload->kind == WORKLOAD_TSBS) {
         scribe->heads = calloc(workload->series / workload->writers + 1, sizeof *scribe->heads);
         return scribe->heads != NULL;
@@ -328,21 +338,19 @@ static char *put_head(struct scribe *scribe, uint32_t series, char *out)
     return out;
 }
 
-/* No value of workload_value() has more than eight digits. */
-static char *put_value(char *out, int64_t value, bool integer)
+static char *put_value(const struct scribe *scribe, char *out, int64_t value, bool integer)
 {
-    uint64_t digits = eight_digits((uint32_t)llabs(value));
+    uint32_t amount = (uint32_t)llabs(value);
+    const struct scribe_number *whole = &scribe->wholes[integer ? amount : amount / 100];
+    size_t size = whole->size;
 
-    *out = '-';
-    out += value < 0;
-    if (integer) {
-        out = put_digits(out, digits, 1);
-        *out = 'i';
-        return out + 1;
-    }
-    out = put_digits(out, digits << 16, 1);
-    *out = '.';
-    return put_digits(out + 1, digits & UINT64_MAX << 48, 2);
+    if (value < 0)
+        *out++ = '-';
+    memcpy(out, whole, sizeof *whole);
+    if (integer)
+        return out + size;
+    memcpy(out + size, scribe->hundredths[amount % 100], 2);
+    return out + size + 2;
 }
 
 static char *put_time(struct scribe *scribe, uint64_t time_ns, char *out)
@@ -357,7 +365,8 @@ static char *put_time(struct scribe *scribe, uint64_t time_ns, char *out)
 
 void workload_scribe_put(struct scribe *scribe, uint64_t row, struct bytes *out)
 {
-    const struct workload *workload = scribe->workload;
+    /* A copy, since each byte of text that is stored could otherwise have changed the original. */
+    const struct workload copy = *scribe->workload, *workload = &copy;
     uint32_t series = workload_row_series(workload, scribe->writer, row);
     char *at = (char *)bytes_add(out, HEAD_MAX + workload->fields * FIELD_MAX + TIME_MAX);
 
@@ -365,8 +374,8 @@ void workload_scribe_put(struct scribe *scribe, uint64_t row, struct bytes *out)
         return;
     at = put_head(scribe, series, at);
     for (uint32_t f = 0; f < workload->fields; f++)
-        at = put_value(put_piece(at, &scribe->fields[f]), workload_value(workload, series, row, f),
-                       workload_is_integer(workload));
+        at = put_value(scribe, put_piece(at, &scribe->fields[f]),
+                       value_of(workload, series, row, f), workload_is_integer(workload));
     at = put_time(scribe, (uint64_t)workload_time(workload, scribe->writer, row), at);
     *at++ = '\n';
     out->size = (size_t)(at - (char *)out->data);

@@ -38,7 +38,11 @@ struct workload {
     char run[16]; /* The value of WORKLOAD_RUN_TAG; "": series do not have it. */
 };
 
-enum { WORKLOAD_TAGS_MAX = 10, WORKLOAD_TEXT_MAX = 40 };
+enum {
+    WORKLOAD_TAGS_MAX = 10,
+    WORKLOAD_TEXT_MAX = 40,
+    WORKLOAD_WHOLE_MAX = 100, /* No value of a field has a larger whole part. */
+};
 
 struct workload_tag {
     const char *name;
@@ -95,6 +99,12 @@ struct scribe_piece {
     uint8_t size;
 };
 
+/** The same for the whole part of a value, with the point or the "i" that follows it. */
+struct scribe_number {
+    char text[7];
+    uint8_t size;
+};
+
 struct scribe {
     const struct workload *workload; /* Borrowed until workload_scribe_fini(). */
     uint32_t writer;
@@ -103,8 +113,10 @@ struct scribe {
     char **heads;
     struct scribe_piece before, after;
     struct scribe_piece fields[PLAN_FIELDS_MAX]; /* " name=" or ",name=". */
-    uint64_t time_high;                          /* The last time without its last 8 digits. */
-    struct scribe_piece time;                    /* A space, and that number. */
+    struct scribe_number wholes[WORKLOAD_WHOLE_MAX + 1];
+    char hundredths[100][4];
+    uint64_t time_high;       /* The last time without its last 8 digits. */
+    struct scribe_piece time; /* A space, and that number. */
 };
 
 /** False: no memory, and nothing to free. */
