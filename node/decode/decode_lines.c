@@ -1,6 +1,7 @@
 #include "node/decode/decode_lines.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "node/ingest/ingest_decoder.h"
 #include "storage/base/check.h"
@@ -154,10 +155,24 @@ static void resume(struct ingest_request *request)
         ingest_consume(request, parse_kept(lines_of(request)));
 }
 
+/* Complete the line that the last piece ended in, so that the rest of this piece can be parsed
+ * without a copy. Returns that rest. */
+static struct slice finish_kept_line(struct ingest_request *request, struct slice text)
+{
+    const char *newline = memchr(text.data, '\n', text.size);
+    size_t size = newline != NULL ? (size_t)(newline + 1 - text.data) : 0;
+
+    if (size > 0)
+        ingest_keep(request, (struct slice){text.data, size});
+    return (struct slice){text.data + size, text.size - size};
+}
+
 static void take_text(struct lines *lines, struct slice text, bool last)
 {
     struct ingest_request *request = &lines->request;
 
+    if (request->input.size > 0 && text.size > 0 && !last && !request->checking)
+        text = finish_kept_line(request, text);
     if (request->input.size == 0 && request->state.now == INGEST_OPEN && !request->checking) {
         size_t used = text.size > 0 || last ? parse(lines, text.data, text.size) : 0;
 

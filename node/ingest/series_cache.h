@@ -109,7 +109,8 @@ MUST_CHECK enum err series_cache_add(struct series_cache *cache, struct slice da
                                      size_t tag_count, uint32_t shards,
                                      struct cached_series **ret_series);
 
-static inline bool cached_field_is(const struct cached_field *field, struct slice name)
+static inline __attribute__((always_inline)) bool cached_field_is(const struct cached_field *field,
+                                                                  struct slice name)
 {
     return slice_equal_short((struct slice){field->name, field->name_size}, name);
 }
