@@ -250,6 +250,7 @@ void store_close(struct store *store)
     for (uint32_t i = 0; i < store->segment_count; i++)
         segment_unref(store->segments[i]);
     free(store->segments);
+    free(store->spans);
     compactions_fini(&store->compactions);
     database_map_fini(&store->databases);
     bytes_fini(&store->cutoffs);
@@ -352,10 +353,15 @@ static bool needs_all(const struct query *query)
     return query == NULL || query->about == QUERY_DATABASES;
 }
 
-static void add_segments(struct snapshot *snapshot, const struct store *store,
-                         const struct query *query)
+static void add_segments(struct snapshot *snapshot, struct store *store, const struct query *query)
 {
-    for (uint32_t i = 0; i < store->segment_count; i++) {
+    int64_t from_ns = needs_all(query) ? INT64_MIN : query->from_ns;
+    int64_t last_ns = needs_all(query) ? INT64_MAX : query->to_ns;
+
+    if (!needs_all(query) && query->about != QUERY_ROWS)
+        return;
+    for (uint32_t i = store_next_segment(store, 0, from_ns, last_ns); i < store->segment_count;
+         i = store_next_segment(store, i + 1, from_ns, last_ns)) {
         const struct segment_info *info = segment_info(store->segments[i]);
 
         if (needs_all(query) ? !store_is_gone(store, info) : store_needs(store, query, info))

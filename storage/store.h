@@ -45,6 +45,7 @@ struct store_options {
     void *database_ctx;
     uint64_t head_bytes_max; /* If the head has more bytes, admission answers ERR_BUSY. */
     uint64_t seal_bytes;     /* If the head has more bytes, store_wants_seal() asks for a seal. */
+    bool saves_flash;        /* Small blocks are sealed less often: store_wants_seal(). */
     uint32_t producers_max;  /* Producers remembered, 1 to 2^20: the same on all replicas. */
     size_t seal_memory;    /* Lowers the bytes that a seal uses for copied rows. 0: it does not. */
     size_t compact_memory; /* Bytes that a compaction may use for copied rows: merge.h. */
@@ -124,7 +125,8 @@ void store_forget_tentative(struct store *store);
 void store_fresh_ids(const struct store *store, const struct block_view *view, uint32_t *ret_ids);
 
 /** Whether to propose an ENTRY_SEAL up to the applied index: the head is large enough (`early`:
- * half of that is enough) and no seal is out, or one has failed and it is time to try again. */
+ * half of that is enough) or has too many small blocks, and no seal is out; or one has failed and
+ * it is time to try again. The more a seal writes besides its rows, the more blocks are allowed. */
 bool store_wants_seal(const struct store *store, bool early);
 
 /* ---- Every replica ------------------------------------------------------------------------- */

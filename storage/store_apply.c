@@ -18,6 +18,16 @@
 /* Seconds until a failed seal is tried again. Each try may write the whole head. */
 enum { SEAL_RETRY_S = 3 };
 
+/* How many small blocks a head may have (head.h). ADR 0070 gives the reasons for these numbers. */
+enum {
+    BLOCKS_MIN = 2048,
+    BLOCKS_MIN_FOR_FLASH = 8192,
+    BLOCKS_MAX = 16384,
+    OVERHEAD_PER_BLOCK = 16, /* Bytes of a seal's overhead that each block may account for. */
+    OVERHEAD_PER_FILE = 8192,
+    OVERHEAD_SEALS = 8, /* The overhead is averaged over about this many seals. */
+};
+
 /* ---- Series -------------------------------------------------------------------------------- */
 
 /* Add key `at`, which is new, with the next id. */
@@ -360,6 +370,14 @@ static void take_cleans(struct store *store, const struct seal_job *job)
     metric_add(METRIC_SEGMENT_SPARED, job->cleaned_count);
 }
 
+static void note_overhead(struct store *store, const struct seal_job *job)
+{
+    uint64_t files = job->segment_count + (job->run != NULL);
+    uint64_t bytes = job->manifest_bytes + files * OVERHEAD_PER_FILE;
+
+    store->seal_overhead = (store->seal_overhead * (OVERHEAD_SEALS - 1) + bytes) / OVERHEAD_SEALS;
+}
+
 static void take_segments(struct store *store, struct seal_job *job)
 {
     struct segment **segments = job->room;
@@ -368,6 +386,7 @@ static void take_segments(struct store *store, struct seal_job *job)
     CHECK(segments != NULL);
     CHECK(job->last_index > store->sealed_index);
     CHECK(job->last_index <= store->frozen_index);
+    note_overhead(store, job);
     for (uint32_t i = 0; i < store->segment_count; i++) {
         if (is_dropped(job, segment_info(store->segments[i])->number))
             store_drop_segment(store, store->segments[i], "seal.remove");
@@ -441,6 +460,15 @@ struct seal_job *store_seal_again(struct store *store)
     return store->seals;
 }
 
+static bool has_too_many_blocks(const struct store *store)
+{
+    uint64_t blocks = store->head.weight / HEAD_SMALL_WEIGHT;
+
+    if (blocks < (store->options.saves_flash ? BLOCKS_MIN_FOR_FLASH : BLOCKS_MIN))
+        return false;
+    return blocks >= BLOCKS_MAX || blocks * OVERHEAD_PER_BLOCK >= store->seal_overhead;
+}
+
 bool store_wants_seal(const struct store *store, bool early)
 {
     uint64_t enough = early ? store->options.seal_bytes / 2 : store->options.seal_bytes;
@@ -450,7 +478,7 @@ bool store_wants_seal(const struct store *store, bool early)
     if (store->seals != NULL)
         return clk_now_ns() >= store->seal_retry_ns;
     return store->head.bytes >= enough || store->head.rows >= STORE_SEAL_ROWS ||
-           store->head.weight / HEAD_SMALL_WEIGHT >= STORE_SEAL_BLOCKS;
+           has_too_many_blocks(store);
 }
 
 /* ---- Apply --------------------------------------------------------------------------------- */

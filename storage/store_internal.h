@@ -24,8 +24,11 @@ enum {
      * first number store_wants_seal() asks for a seal, at the second one admission refuses. */
     STORE_SEAL_ROWS = 32 * 1024 * 1024,
     STORE_HEAD_ROWS_MAX = 2 * STORE_SEAL_ROWS,
-    /* A head is also sealed when it weighs as much as this many small blocks (head.h). */
-    STORE_SEAL_BLOCKS = 2048,
+};
+
+/** The times of a run of segments, which lets a search skip them together. */
+struct store_span {
+    int64_t time_min_ns, time_max_ns;
 };
 
 struct store_retired {
@@ -74,6 +77,7 @@ struct store {
     struct segment **segments; /* Owned, each counted; in log order: manifest.h. */
     uint32_t segment_count;
     uint64_t segment_bytes, segment_rows; /* Sums over `segments`. */
+    struct store_span *spans; /* Owned; NULL after `segments` has changed: store_next_segment(). */
     struct compactions compactions; /* Segments that were ordered and are not made here yet. */
     struct database_map databases;  /* The databases of the applied series. */
     struct bytes cutoffs;           /* As of applied_index: cutoffs.h. */
@@ -93,6 +97,7 @@ struct store {
     struct seal_job *seals; /* Seals that are not done, newest first, linked by `before`. */
     uint32_t seals_out;     /* Seal jobs handed out that have not come back. */
     uint64_t seal_retry_ns; /* After a failed seal the next one waits until then (clk.h). */
+    uint64_t seal_overhead; /* Bytes that a seal writes besides its rows: a moving average. */
     bool compacting;        /* A compaction or a proof is out. */
     uint64_t
         compact_retry_ns; /* After a failed compaction the next one waits until then (clk.h). */
@@ -170,6 +175,9 @@ MUST_CHECK enum err store_check_empty(const struct store *store);
 struct segment *store_count_segment(struct store *store, struct segment *segment);
 /** Let go of a segment that the manifest names no more. `point` is for fault.h. */
 void store_drop_segment(struct store *store, struct segment *segment, const char *point);
+/** The first segment from `at` on that may have rows from `from_ns` to `last_ns`, or
+ * segment_count. */
+uint32_t store_next_segment(struct store *store, uint32_t at, int64_t from_ns, int64_t last_ns);
 /** Whether a query needs rows of the segment. Questions about series only need the catalog. */
 bool store_needs(const struct store *store, const struct query *query,
                  const struct segment_info *info);

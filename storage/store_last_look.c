@@ -155,11 +155,15 @@ static void look_in_head(struct look *look)
 /* Whether a segment may have a newer value than the known one. */
 static bool needs_segments(const struct look *look)
 {
-    for (uint32_t i = 0; i < look->store->segment_count; i++) {
-        const struct segment_info *info = segment_info(look->store->segments[i]);
+    struct store *store = look->store;
+    int64_t from_ns = look->found == COLUMN_NEWEST_FOUND ? look->best.value.time_ns : INT64_MIN;
+
+    for (uint32_t i = store_next_segment(store, 0, from_ns, INT64_MAX); i < store->segment_count;
+         i = store_next_segment(store, i + 1, from_ns, INT64_MAX)) {
+        const struct segment_info *info = segment_info(store->segments[i]);
 
         if (info->database == look->database && !is_known(look, info->time_max_ns) &&
-            !store_is_gone(look->store, info))
+            !store_is_gone(store, info))
             return true;
     }
     return false;

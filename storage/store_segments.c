@@ -20,6 +20,7 @@ enum {
     /* Of those, the ones that are synced and read from the disk. A file gets its name only after a
      * sync that worked, so this is a second guard, for what the last process wrote last. */
     SETTLED_MAX = 16,
+    SPAN_SEGMENTS = 64,
 };
 
 /* ---- The folder ---------------------------------------------------------------------------- */
@@ -174,10 +175,48 @@ enum err store_load_segments(struct store *store)
     return check_folder(store);
 }
 
+/* ---- Searching by time --------------------------------------------------------------------- */
+
+/* Segments are in log order, which mostly follows time, so most spans are short. */
+static void make_spans(struct store *store)
+{
+    store->spans = malloc((store->segment_count / SPAN_SEGMENTS + 1) * sizeof *store->spans);
+    for (uint32_t i = 0; store->spans != NULL && i < store->segment_count; i++) {
+        const struct segment_info *info = segment_info(store->segments[i]);
+        struct store_span *span = &store->spans[i / SPAN_SEGMENTS];
+
+        if (i % SPAN_SEGMENTS == 0 || info->time_min_ns < span->time_min_ns)
+            span->time_min_ns = info->time_min_ns;
+        if (i % SPAN_SEGMENTS == 0 || info->time_max_ns > span->time_max_ns)
+            span->time_max_ns = info->time_max_ns;
+    }
+}
+
+static void forget_spans(struct store *store)
+{
+    free(store->spans);
+    store->spans = NULL;
+}
+
+uint32_t store_next_segment(struct store *store, uint32_t at, int64_t from_ns, int64_t last_ns)
+{
+    if (store->spans == NULL)
+        make_spans(store); /* Without memory for them, no segment is skipped. */
+    while (store->spans != NULL && at < store->segment_count) {
+        const struct store_span *span = &store->spans[at / SPAN_SEGMENTS];
+
+        if (span->time_max_ns >= from_ns && span->time_min_ns <= last_ns)
+            break;
+        at += SPAN_SEGMENTS - at % SPAN_SEGMENTS;
+    }
+    return at < store->segment_count ? at : store->segment_count;
+}
+
 /* ---- Coming and going ---------------------------------------------------------------------- */
 
 struct segment *store_count_segment(struct store *store, struct segment *segment)
 {
+    forget_spans(store);
     store->segment_bytes += segment_info(segment)->size;
     store->segment_rows += segment_info(segment)->rows;
     return segment;
@@ -185,6 +224,7 @@ struct segment *store_count_segment(struct store *store, struct segment *segment
 
 void store_drop_segment(struct store *store, struct segment *segment, const char *point)
 {
+    forget_spans(store);
     store->segment_bytes -= segment_info(segment)->size;
     store->segment_rows -= segment_info(segment)->rows;
     if (!FAULT(point))

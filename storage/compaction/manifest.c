@@ -536,20 +536,39 @@ enum err manifest_decode(const void *bytes, size_t size, struct manifest *ret_ma
 
 /* ---- Disk ---------------------------------------------------------------------------------- */
 
+static enum err encode_file(const struct manifest *manifest, struct bytes *out)
+{
+    manifest_encode(manifest, out);
+    if (out->failed)
+        return err_set(ERR_NO_MEMORY, "a manifest of %u segments", manifest->segment_count);
+    if (out->size > MANIFEST_SIZE_MAX)
+        return err_set(ERR_LIMIT, "a manifest of %zu bytes", out->size);
+    return ERR_OK;
+}
+
 enum err manifest_save(const struct manifest *manifest, const struct disk *disk, const char *dir)
 {
     struct bytes bytes = {0};
-    enum err err;
+    enum err err = encode_file(manifest, &bytes);
 
-    manifest_encode(manifest, &bytes);
-    if (bytes.failed)
-        err = err_set(ERR_NO_MEMORY, "a manifest of %u segments", manifest->segment_count);
-    else if (bytes.size > MANIFEST_SIZE_MAX)
-        err = err_set(ERR_LIMIT, "a manifest of %zu bytes", bytes.size);
-    else
+    if (err == ERR_OK)
         err = twin_save(disk, dir, MANIFEST_NAME, bytes.data, bytes.size);
     if (err == ERR_OK)
-        metric_add(METRIC_WRITTEN_MANIFEST, bytes.size);
+        metric_add(METRIC_WRITTEN_MANIFEST, 2 * bytes.size);
+    bytes_fini(&bytes);
+    return err;
+}
+
+enum err manifest_update(const struct manifest *manifest, struct spare spares[2],
+                         const struct disk *disk, const char *dir)
+{
+    struct bytes bytes = {0};
+    enum err err = encode_file(manifest, &bytes);
+
+    if (err == ERR_OK)
+        err = twin_update(spares, disk, dir, MANIFEST_NAME, bytes.data, bytes.size);
+    if (err == ERR_OK)
+        metric_add(METRIC_WRITTEN_MANIFEST, spares[0].written + spares[1].written);
     bytes_fini(&bytes);
     return err;
 }

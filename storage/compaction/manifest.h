@@ -1,9 +1,10 @@
 /*
  * manifest.h - which files of a shard count, what was dropped, and up to which log index.
  *
- * Every seal and compaction ends by replacing the file manifest.mrm as a whole, and then its copy
+ * Every seal and compaction ends by replacing the file manifest.mrm, and then its copy
  * (disk/twin.h). Segments and catalog files that it does not name do not count; opening the store
- * removes them.
+ * removes them. What a seal changes is at the start and at the end of the file, so only a few pages
+ * of a large manifest are written (disk/spare.h).
  *
  *     header: u32 magic "MRM1", u32 crc (of all that follows), u16 version, u16 0, u32 shard
  *     u64 size of the file | sealed index | next segment | chain | rows | points
@@ -30,7 +31,7 @@
 #include "storage/catalog/catalog_file.h"
 #include "storage/catalog/database_map.h"
 #include "storage/compaction/compactions.h"
-#include "storage/disk/file.h"
+#include "storage/disk/spare.h"
 #include "storage/segment/segment.h"
 
 #define MANIFEST_NAME  "manifest.mrm"
@@ -103,6 +104,9 @@ MUST_CHECK enum err manifest_check(const void *bytes, size_t size);
 /** Replace DIR/manifest.mrm and its copy. ERR_IO, ERR_DISK_FULL, ERR_NO_MEMORY. */
 MUST_CHECK enum err manifest_save(const struct manifest *manifest, const struct disk *disk,
                                   const char *dir);
+/** As manifest_save(), but write only the pages that have changed: twin_update(). */
+MUST_CHECK enum err manifest_update(const struct manifest *manifest, struct spare spares[2],
+                                    const struct disk *disk, const char *dir);
 /** Load the manifest of a shard. One good copy is enough: the other one is written again.
  * ERR_NOT_FOUND: there is no manifest; ERR_CORRUPT names the file; ERR_VERSION, ERR_IO. */
 MUST_CHECK enum err manifest_load(const struct disk *disk, const char *dir, uint32_t shard,

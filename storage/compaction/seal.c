@@ -277,7 +277,7 @@ enum err seal_copy_manifest(struct sealer *sealer, struct manifest *ret_copy)
     return err;
 }
 
-enum err seal_save_manifest(const struct sealer *sealer, struct manifest *copy)
+enum err seal_save_manifest(struct sealer *sealer, struct manifest *copy)
 {
     const struct manifest *now = &sealer->manifest;
 
@@ -289,7 +289,7 @@ enum err seal_save_manifest(const struct sealer *sealer, struct manifest *copy)
         from += order <= 0;
         to += order >= 0;
     }
-    return manifest_save(copy, sealer->disk, sealer->dir);
+    return manifest_update(copy, sealer->spares, sealer->disk, sealer->dir);
 }
 
 /* Copy the manifest for the seal to change. If the seal fails half way, the manifest in memory is
@@ -378,6 +378,7 @@ static enum err replace_manifest(struct seal_job *job, struct manifest *manifest
     (void)pthread_mutex_lock(&sealer->lock);
     err = seal_save_manifest(sealer, manifest);
     if (err == ERR_OK) {
+        job->manifest_bytes = sealer->spares[0].written + sealer->spares[1].written;
         take_run(sealer, job->run, &sealer->manifest.catalog, &manifest->catalog);
         manifest_fini(&sealer->manifest);
         sealer->manifest = *manifest;

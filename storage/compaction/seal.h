@@ -47,6 +47,7 @@ struct sealer {
      * (store_damage.h). */
     pthread_mutex_t lock;
     struct manifest manifest;                    /* As it is on the disk. */
+    struct spare spares[2];                      /* Of the manifest and its copy. Under the lock. */
     struct catalog_run *runs[CATALOG_FILES_MAX]; /* The files of manifest.catalog; counted. */
     size_t memory;                               /* Bytes that a merge may use: merge.h. */
     const atomic_bool *cancel;                   /* store_options.cancel */
@@ -65,7 +66,8 @@ struct seal_job {
     uint64_t chain, rows, points;    /* The store's figures, as of last_index. */
     struct bytes producers, cutoffs; /* Owned. Of the store, as of last_index. */
 
-    bool sealed; /* The seal is done: the manifest on the disk has it. */
+    bool sealed;             /* The seal is done: the manifest on the disk has it. */
+    uint64_t manifest_bytes; /* Once `sealed`: what it wrote of the manifest and its copy. */
     /** Owned. Deletes up to last_index; once `sealed`, only those that may still hide rows. */
     struct bytes tombstones;
     struct compactions compactions; /* Once `sealed`: compactions that are not made yet. */
@@ -99,7 +101,7 @@ bool seal_drops_rows(const struct seal_job *job);
 /** As manifest_copy(), for a job. Takes the lock: a segment that is mended may change its size. */
 MUST_CHECK enum err seal_copy_manifest(struct sealer *sealer, struct manifest *ret_copy);
 /** Under the lock: save such a copy, with the sizes that its segments have by now. */
-MUST_CHECK enum err seal_save_manifest(const struct sealer *sealer, struct manifest *copy);
+MUST_CHECK enum err seal_save_manifest(struct sealer *sealer, struct manifest *copy);
 
 /** Remove the file of a segment that is not in the manifest any more, or (`end` ".tmp") of one that
  * was not finished. If that fails, a warning is logged. */

@@ -68,6 +68,7 @@ const struct disk *dry_disk_init(struct dry_disk *dry, const struct disk *below)
     dry->table.sync = dry_sync;
     dry->table.truncate = dry_truncate;
     dry->table.rename = dry_rename;
+    dry->table.exchange = dry_rename;
     dry->table.remove = dry_path;
     dry->table.make_dir = dry_path;
     dry->table.sync_dir = dry_path;

@@ -302,6 +302,17 @@ static enum err system_rename(void *ctx, const char *from, const char *to)
     return failed("rename", from, errno);
 }
 
+static enum err system_exchange(void *ctx, const char *from, const char *to)
+{
+    if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_EXCHANGE) == 0)
+        return ERR_OK;
+    /* Either `to` does not exist, or the kernel, a sandbox or the file system lacks the flag. */
+    if (errno == ENOENT || errno == ENOSYS || errno == EPERM || errno == EINVAL ||
+        errno == EOPNOTSUPP)
+        return system_rename(ctx, from, to);
+    return failed("exchange", from, errno);
+}
+
 static enum err system_remove(void *ctx, const char *path)
 {
     (void)ctx;
@@ -381,6 +392,7 @@ const struct disk *disk_system(void)
         .truncate = system_truncate,
         .is_direct = system_is_direct,
         .rename = system_rename,
+        .exchange = system_exchange,
         .remove = system_remove,
         .make_dir = system_make_dir,
         .sync_dir = system_sync_dir,

@@ -54,6 +54,9 @@ struct disk {
     enum err (*truncate)(struct file *file, uint64_t size);
     bool (*is_direct)(const struct file *file);
     enum err (*rename)(void *ctx, const char *from, const char *to);
+    /* As rename(), but the file that is replaced gets the name `from` in the same step, if the file
+     * system can do that. */
+    enum err (*exchange)(void *ctx, const char *from, const char *to);
     enum err (*remove)(void *ctx, const char *path);
     enum err (*make_dir)(void *ctx, const char *path); /* ERR_OK if it exists. */
     enum err (*sync_dir)(void *ctx, const char *path);

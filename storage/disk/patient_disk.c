@@ -56,6 +56,11 @@ static enum err patient_rename(void *ctx, const char *from, const char *to)
     return below_of(ctx)->rename(below_of(ctx)->ctx, from, to);
 }
 
+static enum err patient_exchange(void *ctx, const char *from, const char *to)
+{
+    return below_of(ctx)->exchange(below_of(ctx)->ctx, from, to);
+}
+
 static enum err patient_remove(void *ctx, const char *path)
 {
     return below_of(ctx)->remove(below_of(ctx)->ctx, path);
@@ -81,6 +86,7 @@ const struct disk *patient_disk_init(struct patient_disk *patient, const struct 
     patient->table.sync_dir = patient_sync_dir;
     patient->table.list = patient_list;
     patient->table.rename = patient_rename;
+    patient->table.exchange = patient_exchange;
     patient->table.remove = patient_remove;
     patient->table.make_dir = patient_make_dir;
     patient->table.free_bytes = patient_free_bytes;

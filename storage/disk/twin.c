@@ -36,6 +36,19 @@ enum err twin_save(const struct disk *disk, const char *dir, const char *name, c
     return err;
 }
 
+enum err twin_update(struct spare spares[2], const struct disk *disk, const char *dir,
+                     const char *name, const void *bytes, size_t size)
+{
+    char copy[NAME_MAX];
+    enum err err = copy_name(name, copy);
+
+    if (err == ERR_OK)
+        err = spare_replace(&spares[0], disk, dir, name, bytes, size);
+    if (err == ERR_OK)
+        err = spare_replace(&spares[1], disk, dir, copy, bytes, size);
+    return err;
+}
+
 /* ---- Loading ------------------------------------------------------------------------------- */
 
 static void read_half(const struct disk *disk, const char *dir, const char *name, size_t max,

@@ -13,7 +13,7 @@
 #ifndef STORAGE_DISK_TWIN_H
 #define STORAGE_DISK_TWIN_H
 
-#include "storage/disk/file.h"
+#include "storage/disk/spare.h"
 
 #define TWIN_SUFFIX ".copy"
 
@@ -24,6 +24,11 @@ typedef enum err (*twin_check)(const void *bytes, size_t size);
  * ERR_DISK_FULL. */
 MUST_CHECK enum err twin_save(const struct disk *disk, const char *dir, const char *name,
                               const void *bytes, size_t size);
+
+/** As twin_save(), but write only the pages that have changed, through a spare for each of the two
+ * files (spare.h). */
+MUST_CHECK enum err twin_update(struct spare spares[2], const struct disk *disk, const char *dir,
+                                const char *name, const void *bytes, size_t size);
 
 /**
  * Read the good one of the two, and mend the other one if it is damaged, which is logged. If it

@@ -73,6 +73,8 @@ static void look_at(void *arg, const char *name)
     bool data = ends_with(name, ".mrs") || ends_with(name, CATALOG_FILE_SUFFIX);
 
     shard->data |= data;
+    if (ends_with(name, SPARE_SUFFIX))
+        return;
     path_of(shard, name, path);
     if (ends_with(name, ".tmp") || (data && shard->found.has_manifest && !is_named(shard, name)))
         damage_note(shard->sink, path,

@@ -254,6 +254,8 @@ def shard_files(node):
     """What the folders of its shards hold; a seal may take files away meanwhile."""
     contents = {}
     for path in node.dir.glob("shard-*/*"):
+        if path.name.endswith(".spare.tmp"):  # An older version of a large manifest.
+            continue
         try:
             contents[str(path.relative_to(node.dir))] = path.read_bytes()
         except FileNotFoundError:

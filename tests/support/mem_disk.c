@@ -222,6 +222,17 @@ static enum err rename_locked(struct mem_disk *disk, const char *from, const cha
     return ERR_OK;
 }
 
+/* A torn journal may keep only the first change, which loses the replaced file as rename() does. */
+static enum err exchange_locked(struct mem_disk *disk, const char *from, const char *to)
+{
+    struct mem_file *replaced = mem_names_file(&disk->live, to);
+    enum err err = rename_locked(disk, from, to);
+
+    if (err == ERR_OK && replaced != NULL)
+        change_names(disk, NULL, from, replaced);
+    return err;
+}
+
 static enum err remove_locked(struct mem_disk *disk, const char *path)
 {
     enum err err = admit(disk, MEM_DISK_REMOVE, path);
@@ -413,6 +424,11 @@ static enum err disk_rename(void *ctx, const char *from, const char *to)
     WITH_LOCK(ctx, rename_locked(ctx, from, to));
 }
 
+static enum err disk_exchange(void *ctx, const char *from, const char *to)
+{
+    WITH_LOCK(ctx, exchange_locked(ctx, from, to));
+}
+
 static enum err disk_remove(void *ctx, const char *path)
 {
     WITH_LOCK(ctx, remove_locked(ctx, path));
@@ -481,6 +497,7 @@ struct mem_disk *mem_disk_new(void)
         .truncate = disk_truncate,
         .is_direct = disk_is_direct,
         .rename = disk_rename,
+        .exchange = disk_exchange,
         .remove = disk_remove,
         .make_dir = disk_make_dir,
         .sync_dir = disk_sync_dir,

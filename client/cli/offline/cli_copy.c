@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "client/cli/common/cli.h"
@@ -17,6 +18,7 @@
 enum {
     PATH_SIZE = 4096,
     SHARDS_MAX = 4096,
+    VERSION_TRIES = 20,
     PIECE = 1 << 20, /* Bytes that are copied at a time. */
 };
 
@@ -90,22 +92,39 @@ static enum err open_folder(const struct cli_copy *copy, const char *name,
     return disk->make_dir(disk->ctx, ret_folder->to);
 }
 
-/* Both twins get the bytes of the first one: it is replaced as a whole, and never written to. */
+static bool is_same_version(const struct stat *a, const struct stat *b)
+{
+    return a->st_ino == b->st_ino && a->st_ctim.tv_sec == b->st_ctim.tv_sec &&
+           a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
+}
+
+/* A running node reuses a file that it has replaced (storage/disk/spare.h). So a copy counts only
+ * if the file was not replaced meanwhile. */
+static enum err copy_one_version(const char *from, const char *to)
+{
+    for (int tries = 0; tries < VERSION_TRIES; tries++) {
+        struct stat before, after;
+        bool exists = stat(from, &before) == 0;
+        enum err err = copy_file(from, to);
+
+        if (!exists || stat(from, &after) != 0 || is_same_version(&before, &after))
+            return err;
+        (void)unlink(to);
+    }
+    return err_set(ERR_UNAVAILABLE, "the node kept replacing %s during the copy", from);
+}
+
+/* Both twins get the bytes of the first one. */
 static enum err copy_twin(const struct folder *folder, const char *name)
 {
-    struct cli_copy copies = *folder->copy;
-    struct folder plain = *folder;
-    char from[PATH_SIZE + 64], to[PATH_SIZE + 64];
+    char from[PATH_SIZE + 64], to[PATH_SIZE + 64], twin[PATH_SIZE + 64];
     enum err err;
 
-    copies.link = false;
-    plain.copy = &copies;
-    err = copy_name(&plain, name);
-    if (err != ERR_OK)
-        return err;
-    (void)snprintf(from, sizeof from, "%s/%s", folder->to, name);
-    (void)snprintf(to, sizeof to, "%s/%s" TWIN_SUFFIX, folder->to, name);
-    return copy_file(from, to);
+    (void)snprintf(from, sizeof from, "%s/%s", folder->from, name);
+    (void)snprintf(to, sizeof to, "%s/%s", folder->to, name);
+    (void)snprintf(twin, sizeof twin, "%s/%s" TWIN_SUFFIX, folder->to, name);
+    err = copy_one_version(from, to);
+    return err == ERR_OK ? copy_file(to, twin) : err;
 }
 
 /* ---- Groups -------------------------------------------------------------------------------- */

@@ -578,6 +578,48 @@ Test(store, counts_dense_blocks_as_an_eighth_and_bulk_blocks_not_at_all)
     cr_assert(store_wants_seal(replica.store, false));
 }
 
+Test(store, seals_small_blocks_less_often_to_save_flash)
+{
+    store_rig_close(&replica);
+    replica.options.saves_flash = true;
+    cr_assert_eq(store_rig_open(&replica), ERR_OK);
+    write_blocks(8191, 1, true);
+    cr_assert_not(store_wants_seal(replica.store, false));
+    write_blocks(1, 1, true);
+    cr_assert(store_wants_seal(replica.store, false));
+}
+
+/* Seal a head that has rows of this many days, each of which gets a segment. */
+static void seal_days(int64_t days)
+{
+    for (int64_t day = 0; day < days; day++) {
+        struct entries_value value = cpu("a", day * SEAL_WINDOW_DEFAULT_NS, 1);
+
+        store_rig_write(&replica, &(struct entries_from){0}, &value, 1);
+    }
+    cr_assert_eq(store_rig_seal(&replica), ERR_OK, "%s", err_detail());
+}
+
+static uint32_t blocks_until_seal(void)
+{
+    uint32_t blocks = 0;
+
+    for (; !store_wants_seal(replica.store, false); blocks++)
+        write_blocks(1, 1, true);
+    cr_assert_eq(store_rig_seal(&replica), ERR_OK, "%s", err_detail());
+    return blocks;
+}
+
+Test(store, allows_more_small_blocks_while_seals_write_much_besides_rows)
+{
+    for (int i = 0; i < 4; i++)
+        seal_days(20);
+    cr_assert_gt(blocks_until_seal(), 4000);
+    for (int i = 0; i < 16; i++)
+        seal_days(1);
+    cr_assert_leq(blocks_until_seal(), 3000);
+}
+
 Test(store, goes_on_taking_entries_while_a_seal_runs)
 {
     struct entries_value a = cpu("a", 1, 1);

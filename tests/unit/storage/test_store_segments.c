@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "storage/base/fault.h"
+#include "storage/base/metric.h"
 #include "storage/scan/scan.h"
 #include "storage/segment/segment.h"
 #include "storage/segment/segment_cache.h"
@@ -108,6 +109,46 @@ Test(store_segments, a_start_and_a_query_open_only_what_they_need)
     (void)expect_rows(snapshot, 1);
     cr_assert_eq(mem_disk_calls(replica.disk, MEM_DISK_OPEN), opens + 1);
     (void)expect_rows(store_snapshot(replica.store, NULL), MANY);
+}
+
+static uint32_t segments_from(int64_t from_ns, int64_t to_ns)
+{
+    struct query query = {.database = "db", .table = "cpu", .from_ns = from_ns, .to_ns = to_ns};
+    struct snapshot *snapshot = store_snapshot(replica.store, &query);
+    uint32_t count = snapshot->segment_count;
+
+    snapshot_free(snapshot);
+    return count;
+}
+
+Test(store_segments, a_search_by_time_finds_each_segment_also_if_it_came_late)
+{
+    make_segments(MANY, DAY_NS);
+    for (int64_t day = 0; day < MANY; day++)
+        cr_assert_eq(segments_from(day * DAY_NS, day * DAY_NS + 1), 1);
+    cr_assert_eq(segments_from(MANY * DAY_NS, INT64_MAX), 0);
+    write_row(1, "v");
+    cr_assert_eq(store_rig_seal(&replica), ERR_OK, "%s", err_detail());
+    cr_assert_eq(segments_from(0, DAY_NS), 2);
+    cr_assert_eq(segments_from(INT64_MIN, INT64_MAX), MANY + 1);
+}
+
+Test(store_segments, a_seal_writes_a_few_pages_of_a_large_manifest)
+{
+    uint64_t before;
+    size_t size = 0;
+
+    make_segments(MANY, DAY_NS);
+    before = metric_sum(METRIC_WRITTEN_MANIFEST);
+    make_segments(1, DAY_NS);
+    free(mem_disk_get(replica.disk, "data/manifest.mrm", &size));
+    cr_assert_gt(size, 5 * 4096);
+    cr_assert_leq(metric_sum(METRIC_WRITTEN_MANIFEST) - before, 2 * 3 * 4096);
+    store_rig_close(&replica);
+    mem_disk_crash(replica.disk, MEM_DISK_POWER, 0);
+    cr_assert_eq(start_again(), ERR_OK);
+    cr_assert_eq(segments_from(INT64_MIN, INT64_MAX), MANY + 1);
+    cr_assert_not(mem_disk_exists(replica.disk, "data/manifest.mrm.spare.tmp"));
 }
 
 Test(store_segments, an_old_file_is_missed_at_the_start_and_found_damaged_by_its_reader)

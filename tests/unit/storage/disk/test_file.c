@@ -326,6 +326,25 @@ Test(file, replace_leaves_the_old_or_the_new_whatever_call_fails)
     assert_content("newer");
 }
 
+Test(file, exchange_swaps_two_names_and_renames_if_there_is_only_one)
+{
+    char from[128], to[128];
+
+    (void)snprintf(from, sizeof from, "%s/g", dir);
+    (void)snprintf(to, sizeof to, "%s/f", dir);
+    cr_assert_eq(disk->exchange(disk->ctx, from, to), ERR_NOT_FOUND);
+    cr_assert_eq(disk_replace(disk, dir, "g", "old", 3), ERR_OK);
+    cr_assert_eq(disk->exchange(disk->ctx, from, to), ERR_OK);
+    assert_content("old");
+    cr_assert_eq(disk_replace(disk, dir, "g", "new", 3), ERR_OK);
+    cr_assert_eq(disk->exchange(disk->ctx, from, to), ERR_OK);
+    assert_content("new");
+    if (access(from, F_OK) == 0) { /* Not every file system can exchange names. */
+        cr_assert_eq(disk->exchange(disk->ctx, from, to), ERR_OK);
+        assert_content("old");
+    }
+}
+
 Test(file, replace_goes_over_a_temporary_file_that_a_crash_left)
 {
     struct file *file = open_ok("f.tmp", FILE_WRITE | FILE_CREATE);
