@@ -155,7 +155,8 @@ static void timer_cb(uv_timer_t *timer)
 
 static void arm_timer(struct worker *worker)
 {
-    uint64_t nearest = worker->tick_ms, now_ms;
+    uint64_t nearest = worker->wake_ms < worker->tick_ms ? worker->wake_ms : worker->tick_ms;
+    uint64_t now_ms;
 
     if (worker->pacing.wake_ms != 0 && worker->pacing.wake_ms < nearest)
         nearest = worker->pacing.wake_ms;
@@ -176,6 +177,7 @@ static void arm_timer(struct worker *worker)
 static void worker_turn(uv_prepare_t *prepare)
 {
     struct worker *worker = prepare->data;
+    uint64_t now_ms;
 
     PROBE(turn_ends, worker->number);
     worker->turns++;
@@ -183,9 +185,11 @@ static void worker_turn(uv_prepare_t *prepare)
         worker_send_mail(worker); /* Other workers may still wait for answers. */
         return;
     }
+    worker->wake_ms = UINT64_MAX;
+    now_ms = worker_now_ms();
     pacing_update(worker);
     REPLICA_EACH (replica, worker)
-        replica_end_turn(replica);
+        replica_end_turn(replica, now_ms);
     parts_flush(&worker->parts);
     pacing_flush_log(worker);
     links_flush(worker->links);

@@ -120,6 +120,8 @@ uint64_t replica_age_ms(struct replica *replica, const struct group_state *state
 
 /* ---- The leader ---------------------------------------------------------------------------- */
 
+enum { WATCH_MS = 5 }; /* The shortest interval between two looks at the age. */
+
 /* Log how long each part of the start took, for operators and tests/bench/bench_start.py. */
 static void note_startup(struct replica *replica, const struct group_state *state)
 {
@@ -146,33 +148,33 @@ static void note_startup(struct replica *replica, const struct group_state *stat
 static void publish(struct replica *replica)
 {
     struct node *node = replica->worker->node;
-    struct group_state state;
+    uint64_t leader = replica->starts_later ? rejoin_leader(node->rejoin, replica->number)
+                                            : group_leader(replica->group);
 
-    group_state(replica->group, &state);
-    (void)replica_age_ms(replica, &state);
-    if (replica->starts_later)
-        state.leader = rejoin_leader(node->rejoin, replica->number);
-    else if (!replica->startup.done)
-        note_startup(replica, &state);
     /* takes_writes first, then a release that pairs with the acquire of status_ready(): a reader
      * that sees this node lead must not see an older value of takes_writes. */
-    atomic_store_explicit(&node->takes_writes[replica->number], state.ready, memory_order_relaxed);
-    atomic_store_explicit(&node->leaders[replica->number], state.leader, memory_order_release);
+    atomic_store_explicit(&node->takes_writes[replica->number], group_is_ready(replica->group),
+                          memory_order_relaxed);
+    atomic_store_explicit(&node->leaders[replica->number], leader, memory_order_release);
 }
 
-/* Keep the write budget from delaying elections, transfers and reads. */
-static void guard_against_pacing(struct replica *replica)
+/* Follow the replica's age and its startup. A busy worker takes thousands of turns a second, and
+ * the group's whole state is too costly to collect in each. */
+static void watch_progress(struct replica *replica, uint64_t now_ms)
 {
-    bool paced = pacing_is_active(&replica->worker->pacing);
+    struct group_state state;
 
-    group_set_paced(replica->group, paced);
-    if (paced && group_needs_log(replica->group))
-        log_pace_mark_urgent(replica->worker->log);
+    if (replica->startup.done && now_ms < replica->age.looked_ms + WATCH_MS)
+        return;
+    group_state(replica->group, &state);
+    (void)replica_age_ms(replica, &state);
+    if (!replica->starts_later && !replica->startup.done)
+        note_startup(replica, &state);
 }
 
-void replica_end_turn(struct replica *replica)
+void replica_end_turn(struct replica *replica, uint64_t now_ms)
 {
-    guard_against_pacing(replica);
+    watch_progress(replica, now_ms);
     publish(replica);
     if (replica->ops->end_turn != NULL)
         replica->ops->end_turn(replica->machine);

@@ -173,7 +173,7 @@ MUST_CHECK enum err replica_replay(struct replica *replica, const struct log_rec
 MUST_CHECK enum err replica_start(struct replica *replica);
 
 /** At the end of each turn: publish the leader to all workers. */
-void replica_end_turn(struct replica *replica);
+void replica_end_turn(struct replica *replica, uint64_t now_ms);
 /** Every 100 ms: publish the board, release the log, and transfer leadership if that is due. */
 void replica_tick(struct replica *replica, uint64_t now_ms);
 /** Transfer leadership to another node. Call it again until this node no longer leads. False: it

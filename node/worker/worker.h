@@ -53,10 +53,11 @@ struct worker {
     uv_loop_t loop;
     uv_async_t bell;      /* Rung by other workers, the log writer and the pool. */
     uv_prepare_t prepare; /* Runs at the end of each turn. */
-    uv_timer_t timer;     /* Fires at `tick_ms`, or at an earlier deadline of a group. */
-    uint64_t armed_ms;    /* The deadline for which `timer` is set. */
-    uint64_t tick_ms;     /* When the work that runs every 100 ms is due next. */
-    uint64_t turns;       /* Turns of the loop so far. */
+    uv_timer_t timer; /* Fires at the earliest of `tick_ms`, `wake_ms` and the groups' deadlines. */
+    uint64_t armed_ms; /* The deadline for which `timer` is set. */
+    uint64_t tick_ms;  /* When the work that runs every 100 ms is due next. */
+    uint64_t wake_ms;  /* The earliest worker_wake_at() of this turn; UINT64_MAX: none. */
+    uint64_t turns;    /* Turns of the loop so far. */
     /* When the loop last turned while the log took what it was given (worker_now_ms()). Read by any
      * thread. */
     _Atomic uint64_t alive_ms;
@@ -135,6 +136,14 @@ struct pool_job {
     void (*done)(struct pool_job *job);
 };
 void worker_pool(struct worker *worker, struct pool_job *job);
+
+/** From a part's flush hook: take another turn no later than `at_ms`, even if nothing happens. Each
+ * turn has to request that anew. */
+static inline void worker_wake_at(struct worker *worker, uint64_t at_ms)
+{
+    if (at_ms < worker->wake_ms)
+        worker->wake_ms = at_ms;
+}
 
 /** Milliseconds on a steady clock that runs on while the machine is suspended. Any thread. */
 uint64_t worker_now_ms(void);

@@ -11,7 +11,14 @@ enum { FORMAT = 1, ROLE_MAX = RAFT_SPARE, PADDED_TO = 8 };
 
 void configuration_address(uint64_t server, char address[CONFIGURATION_ADDRESS_MAX])
 {
-    (void)snprintf(address, CONFIGURATION_ADDRESS_MAX, "%" PRIu64, server);
+    size_t size = 1;
+
+    /* Each received message needs this, and snprintf() would cost as much as the core does. */
+    for (uint64_t rest = server; rest >= 10; rest /= 10)
+        size++;
+    address[size] = '\0';
+    for (; size > 0; server /= 10)
+        address[--size] = (char)('0' + server % 10);
 }
 
 enum err configuration_encode(const uint64_t *voters, uint32_t count, struct buf **ret_buf)

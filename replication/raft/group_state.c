@@ -2,7 +2,7 @@
 #include "replication/raft/group_disk.h"
 #include "replication/raft/group_internal.h"
 
-static uint64_t leader_of(const struct group *group)
+uint64_t group_leader(const struct group *group)
 {
     const struct raft *raft = &group->raft;
 
@@ -56,7 +56,7 @@ void group_state(const struct group *group, struct group_state *ret_state)
     *ret_state = (struct group_state){
         .number = group->options.number,
         .server = group->options.server,
-        .leader = leader_of(group),
+        .leader = group_leader(group),
         .term = raft->current_term,
         .first = group->mirror.first,
         .last = group->mirror.last,

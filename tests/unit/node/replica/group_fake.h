@@ -37,6 +37,12 @@ void group_state(const struct group *group, struct group_state *ret_state)
     *ret_state = state;
 }
 
+uint64_t group_leader(const struct group *group)
+{
+    (void)group;
+    return state.leader;
+}
+
 bool group_is_ready(const struct group *group)
 {
     (void)group;

@@ -49,6 +49,8 @@ Test(configuration, an_address_is_the_servers_number)
 
     configuration_address(UINT64_MAX, address);
     cr_assert_str_eq(address, "18446744073709551615");
+    configuration_address(10, address);
+    cr_assert_str_eq(address, "10");
     configuration_address(1, address);
     cr_assert_str_eq(address, "1");
 }
