@@ -153,10 +153,14 @@ static void end_requests(struct block_sender *sender, uint64_t until_ms,
 
 static void give_up_old(struct block_sender *sender, uint64_t now_ms)
 {
-    struct answer answer = sender->last_refusal;
+    struct sender_item *first = sender->sender.first;
+    uint64_t oldest_ms = first != NULL ? block_of(first)->since_ms : sender->since_ms;
+    struct answer answer;
 
-    if (now_ms <= BLOCK_SENDER_GIVE_UP_MS)
+    if ((first == NULL && sender->share_count == 0) ||
+        now_ms <= oldest_ms + BLOCK_SENDER_GIVE_UP_MS)
         return;
+    answer = sender->last_refusal;
     if (answer.code == ERR_OK) /* Nothing was refused. The shard just takes too long. */
         answer = (struct answer){.code = ERR_TIMEOUT,
                                  .retry_ms = 1000,
@@ -526,7 +530,7 @@ static void shrink_builder(struct block_sender *sender)
 
 /* Gathered rows leave at their release even if a block is in flight. Otherwise they would miss the
  * next write of the logs. */
-static bool is_due(const struct block_sender *sender)
+static bool is_due(const struct block_sender *sender, bool wave_in_flight)
 {
     struct pacing *pacing = &sender->worker->pacing;
     uint32_t rows = block_builder_rows(sender->builder);
@@ -535,20 +539,36 @@ static bool is_due(const struct block_sender *sender)
         return false;
     if (pacing_gathers(pacing, sender->since_ms))
         return !pacing_hold_rows(pacing, sender->since_ms);
-    return sender->sender.sent == 0 || rows >= BLOCK_SENDER_ROWS_SMALL;
+    return (sender->sender.sent == 0 && !wave_in_flight) || rows >= BLOCK_SENDER_ROWS_SMALL;
 }
 
-void block_sender_flush(struct block_sender *sender, uint64_t now_ms)
+/* While a block is in flight, its response brings the next turn. */
+static uint64_t next_flush_ms(const struct block_sender *sender, uint64_t now_ms,
+                              uint64_t wave_end_ms)
+{
+    if (sender->sender.sent > 0 || (sender->sender.first == NULL && sender->share_count == 0))
+        return UINT64_MAX;
+    if (!sender_has_room(&sender->sender, now_ms))
+        return sender->sender.retry_at;
+    return now_ms < wave_end_ms ? wave_end_ms : UINT64_MAX;
+}
+
+uint64_t block_sender_flush(struct block_sender *sender, uint64_t now_ms, uint64_t wave_end_ms)
 {
     struct sender_item *item;
 
     give_up_old(sender, now_ms);
     shrink_builder(sender);
     if (!sender_has_room(&sender->sender, now_ms))
-        return;
-    if (is_due(sender))
+        return next_flush_ms(sender, now_ms, wave_end_ms);
+    if (is_due(sender, now_ms < wave_end_ms)) {
+        bool is_small = block_builder_rows(sender->builder) < BLOCK_SENDER_ROWS_SMALL;
+
+        sender->wave_end_ms = is_small ? now_ms + BLOCK_SENDER_WAVE_MS : 0;
         (void)cut_block(sender); /* On an error the requests were told. */
+    }
     while ((item = sender_next(&sender->sender, now_ms)) != NULL)
         send_block(block_of(item));
     free_left(sender);
+    return next_flush_ms(sender, now_ms, wave_end_ms);
 }

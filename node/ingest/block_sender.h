@@ -7,6 +7,9 @@
  *               '-- natural batching: what is there when nothing is under way; 128 rows when
  *                   something is; at most 64 Ki rows or BLOCK_SENDER_CUT_BYTES
  *
+ * WAVES          The small blocks of all shards of a worker leave together, and the next ones wait
+ *                until all of these are answered, or for BLOCK_SENDER_WAVE_MS at most. A wave shares
+ *                its writes to each link and its syncs on each node.
  * SHARES         Rows of several requests share a block. Each request is told once what became of
  *                its share: when the block is answered, refused for good, or given up.
  * GIVEN UP       Requests that have waited for BLOCK_SENDER_GIVE_UP_MS are told that their rows may
@@ -32,6 +35,8 @@ struct block_sender;
 enum {
     /* While other blocks are under way, a block is cut only when it has this many rows. */
     BLOCK_SENDER_ROWS_SMALL = 128,
+    /* How long a slow shard can delay the small blocks of the others. */
+    BLOCK_SENDER_WAVE_MS = 10,
     BLOCK_SENDER_WINDOW = 4, /* Limit for the blocks under way. */
     BLOCK_SENDER_CUT_BYTES = 4 * 1024 * 1024,
     BLOCK_SENDER_GIVE_UP_MS = 10000,
@@ -68,6 +73,7 @@ struct block_sender {
     uint64_t producer;
     struct sender sender; /* Decides when to send the blocks that were cut. */
     uint64_t bytes;       /* Bytes of all blocks that were cut. */
+    uint64_t wave_end_ms; /* Until when other shards wait for the last block; 0: it was large. */
 
     /* The rows that are not in a block yet. */
     uint64_t shrunk_round; /* The round in which the builder last gave its memory back. */
@@ -111,8 +117,15 @@ MUST_CHECK enum err block_sender_cut(struct block_sender *sender);
  * ERR_NO_MEMORY. */
 MUST_CHECK enum err block_sender_row(struct block_sender *sender, struct ingest_request *request,
                                      uint32_t handle, uint32_t line);
-/** To be called at the end of a turn: cut and send the blocks that are due. */
-void block_sender_flush(struct block_sender *sender, uint64_t now_ms);
+/** Until when the next wave waits for this sender; 0 or a past time: it does not. */
+static inline uint64_t block_sender_wave_end(const struct block_sender *sender)
+{
+    return sender->sender.sent > 0 ? sender->wave_end_ms : 0;
+}
+/** To be called at the end of a turn: cut and send the blocks that are due. `wave_end_ms` is the
+ * latest block_sender_wave_end() of the worker's senders, before any of them was flushed. Returns
+ * when to call again even if nothing happens; UINT64_MAX: there is no need. */
+uint64_t block_sender_flush(struct block_sender *sender, uint64_t now_ms, uint64_t wave_end_ms);
 /** Bytes in the builder and in all blocks. */
 uint64_t block_sender_bytes(const struct block_sender *sender);
 

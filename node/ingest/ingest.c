@@ -459,6 +459,20 @@ static bool resume_waiting(struct ingest *ingest, uint64_t now_ms)
     return any;
 }
 
+static void flush_senders(struct ingest *ingest, uint64_t now_ms)
+{
+    uint64_t wave_end_ms = 0;
+
+    for (uint32_t i = 0; i < ingest->sender_count; i++) {
+        uint64_t end_ms = block_sender_wave_end(&ingest->senders[i]);
+
+        wave_end_ms = end_ms > wave_end_ms ? end_ms : wave_end_ms;
+    }
+    for (uint32_t i = 0; i < ingest->sender_count; i++)
+        worker_wake_at(ingest->worker,
+                       block_sender_flush(&ingest->senders[i], now_ms, wave_end_ms));
+}
+
 /* Send the responses and the blocks that are due. */
 static void flush(struct part *part)
 {
@@ -469,9 +483,10 @@ static void flush(struct part *part)
     do {
         more = resume_waiting(ingest, now_ms);
         run_finished(ingest); /* Callbacks may begin new requests, whose rows are sent below. */
-        for (uint32_t i = 0; i < ingest->sender_count; i++)
-            block_sender_flush(&ingest->senders[i], now_ms);
+        flush_senders(ingest, now_ms);
     } while (more || ingest->finished != NULL);
+    for (struct ingest_request *request = ingest->waiting; request != NULL; request = request->next)
+        worker_wake_at(ingest->worker, request->resume_ms);
     series_cache_limit(&ingest->cache, cache_bytes(ingest->worker->node));
     memory_hold(BUDGET_INGEST, &ingest->counted, bytes_held(ingest));
 }

@@ -197,7 +197,7 @@ static void expect_sent(unsigned at, uint32_t epoch, uint64_t sequence)
 static void flush_later(uint64_t ms)
 {
     now_ms += ms;
-    block_sender_flush(&sender, now_ms);
+    (void)block_sender_flush(&sender, now_ms, 0);
 }
 
 static void expect_told(unsigned request, enum err code)
@@ -231,6 +231,39 @@ Test(block_sender, batches_what_comes_while_a_block_is_under_way)
     answer(0, ERR_OK);
     expect_told(3, ERR_OK);
     expect_told(3 + BLOCK_SENDER_ROWS_SMALL, ERR_OK);
+    block_sender_fini(&sender);
+}
+
+Test(block_sender, a_large_block_neither_waits_for_a_wave_nor_begins_one)
+{
+    open_sender();
+    add_rows(BLOCK_SENDER_ROWS_SMALL - 1);
+    cr_assert_eq(block_sender_flush(&sender, now_ms, now_ms + 5), now_ms + 5);
+    cr_assert_eq(sent_count, 0);
+    add_rows(1);
+    cr_assert_eq(block_sender_flush(&sender, now_ms, now_ms + 5), UINT64_MAX);
+    expect_sent(0, 1, 1);
+    cr_assert_eq(block_sender_wave_end(&sender), 0);
+    answer(0, ERR_OK);
+    block_sender_fini(&sender);
+}
+
+Test(block_sender, asks_for_a_turn_when_a_retry_is_due)
+{
+    uint64_t due_ms;
+
+    open_sender();
+    add_rows(1);
+    flush_later(0);
+    answer(0, ERR_BUSY);
+    due_ms = block_sender_flush(&sender, now_ms, 0);
+    cr_assert(due_ms > now_ms && due_ms != UINT64_MAX);
+    flush_later(due_ms - now_ms - 1);
+    cr_assert_eq(sent_count, 0);
+    flush_later(1);
+    expect_sent(0, 1, 1);
+    answer(0, ERR_OK);
+    cr_assert_eq(block_sender_flush(&sender, now_ms, 0), UINT64_MAX);
     block_sender_fini(&sender);
 }
 

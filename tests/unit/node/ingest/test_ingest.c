@@ -22,6 +22,70 @@ Test(ingest, stores_rows_and_counts_them)
     close_ingest();
 }
 
+/* A turn in which no time passes. Returns the time for which the worker would set its timer. */
+static uint64_t turn_now(void)
+{
+    worker.wake_ms = UINT64_MAX;
+    parts_flush(&worker.parts);
+    return worker.wake_ms;
+}
+
+/* Leaves one block of each shard in flight, and rows for each in the builders. */
+static void send_a_wave(void)
+{
+    char text[1024] = "";
+
+    for (int i = 0; i < 40; i++)
+        (void)snprintf(text + strlen(text), sizeof text - strlen(text), "t,k=%d v=%di 1\n", i, i);
+    answer_at_once = true;
+    open_ingest();
+    give(begin(false), text, true);
+    settle();
+    give(begin(false), text, true);
+    cr_assert_eq(turn_now(), UINT64_MAX);
+    cr_assert_eq(sent_count, SHARDS);
+    give(begin(false), text, true);
+}
+
+Test(ingest, small_blocks_of_all_shards_leave_together)
+{
+    send_a_wave();
+    for (unsigned left = SHARDS - 1; left > 0; left--) {
+        answer_block();
+        (void)turn_now();
+        cr_assert_eq(sent_count, left);
+    }
+    answer_block();
+    (void)turn_now();
+    cr_assert_eq(sent_count, SHARDS);
+    settle();
+    close_ingest();
+}
+
+Test(ingest, a_shard_that_does_not_respond_delays_the_others_only_once)
+{
+    struct write_request *stuck;
+
+    send_a_wave();
+    stuck = sent[--sent_count];
+    while (sent_count > 0)
+        answer_block();
+    cr_assert_eq(turn_now(), now_ms + BLOCK_SENDER_WAVE_MS);
+    cr_assert_eq(sent_count, 0);
+    now_ms += BLOCK_SENDER_WAVE_MS;
+    (void)turn_now();
+    cr_assert_eq(sent_count, SHARDS - 1);
+    while (sent_count > 0)
+        answer_block();
+
+    give(begin(false), "t,k=0 v=0i 1\nt,k=1 v=1i 1\nt,k=2 v=2i 1\nt,k=3 v=3i 1\n", true);
+    cr_assert_eq(turn_now(), UINT64_MAX);
+    cr_assert_gt(sent_count, 0);
+    sent[sent_count++] = stuck;
+    settle();
+    close_ingest();
+}
+
 Test(ingest, an_empty_request_is_done_at_once)
 {
     open_ingest();
