@@ -282,11 +282,24 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     return err == ERR_OK ? ERR_OK : fail(job, env, err);
 }
 
-/* The parser compiles patterns, which start with a slash or come from a parameter. */
+/* The parser compiles patterns, which stand between slashes or come from a parameter. That is quick
+ * only for sets such as /^(a|b)$/, which is how Grafana writes the values of a variable. */
 static bool is_quick_to_parse(const struct influxql_request *request)
 {
-    return request->text.size <= SHORT_TEXT && request->params.size == 0 &&
-           memchr(request->text.data, '/', request->text.size) == NULL;
+    struct slice text = request->text;
+    size_t start = 0; /* Behind the opening slash; 0: outside of slashes. */
+
+    if (text.size > SHORT_TEXT || request->params.size > 0)
+        return false;
+    for (size_t at = 0; at < text.size; at++) {
+        if (text.data[at] != '/')
+            continue;
+        if (start > 0 &&
+            !pattern_is_set((struct slice){text.data + start, at - start}, PATTERN_ANYWHERE))
+            return false;
+        start = start > 0 ? 0 : at + 1;
+    }
+    return start == 0;
 }
 
 static bool is_brief(const struct job *job)

@@ -106,6 +106,13 @@ static bool is_list(struct slice text, enum pattern_kind kind, struct slice *ret
     return true;
 }
 
+bool pattern_is_set(struct slice text, enum pattern_kind kind)
+{
+    struct slice list;
+
+    return is_list(text, kind, &list);
+}
+
 static bool has_word(const struct pattern *pattern, struct slice word)
 {
     return key_map_find(&pattern->words, key_hash(word.data, word.size), word.data, word.size) !=

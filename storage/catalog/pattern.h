@@ -47,6 +47,9 @@ MUST_CHECK enum err pattern_new(struct slice text, enum pattern_kind kind, const
                                 struct pattern **ret_pattern);
 void pattern_free(struct pattern *pattern); /* NULL is allowed. */
 
+/** Whether `text` is a set, which compiles in time linear in its size. */
+bool pattern_is_set(struct slice text, enum pattern_kind kind);
+
 /** Whether the pattern matches a value. ERR_LIMIT: it takes too much work; ERR_NO_MEMORY. */
 MUST_CHECK enum err pattern_test(struct pattern *pattern, struct slice value, bool *ret_fits);
 

@@ -36,8 +36,9 @@ def expect_hops(site, q, *expected):
     wait_until(lambda: hops(site, q) == expected, lambda: f"{q}: {hops(site, q)[1:]}")
 
 
-def test_a_panel_takes_one_scan_and_no_query_thread(site):
-    expect_hops(site, PANEL, list(range(7000, 7000 + ROWS)), 0, 1)
+@pytest.mark.parametrize("condition", ["= 's7'", "=~ /^s7$/"])
+def test_a_panel_takes_one_scan_and_no_query_thread(site, condition):
+    expect_hops(site, PANEL.replace("= 's7'", condition), list(range(7000, 7000 + ROWS)), 0, 1)
 
 
 def test_a_series_that_appears_in_another_shard_is_found_at_once(site):
@@ -58,6 +59,8 @@ def test_raw_rows_of_one_sensor_take_one_scan(site):
     pytest.param(PANEL.replace("5m", "10s"), id="many filled windows"),
     pytest.param(PANEL.replace("id = 's7' AND ", ""), id="many points"),
     pytest.param(PANEL.replace("= 's7'", "=~ /7/"), id="regular expression"),
+    pytest.param(PANEL.replace("= 's7'", "=~ /^(s7|s8)$/ AND id !~ /^s8+$/"), id="regular expression after a set"),
+    pytest.param(PANEL.replace("mean(v)", "mean(/^v$/)"), id="set of fields"),
     pytest.param(PANEL.replace("mean(v)", "mean(*)"), id="wildcard"),
     pytest.param(PANEL.replace("mean(v)", "median(v)"), id="aggregate over raw rows"),
     pytest.param(PANEL.replace("mean(v)", "mean(v), moving_average(mean(v), 2000)"), id="long moving average"),

@@ -2,6 +2,7 @@
 
 #include "node/influxql/plan/influxql_from.h"
 #include "storage/block/choice.h"
+#include "storage/catalog/pattern.h"
 
 /* ---- Rights -------------------------------------------------------------------------------- */
 
@@ -174,14 +175,21 @@ bool influxql_needs_news(const struct influxql_job *with)
 
 /* ---- Time to plan -------------------------------------------------------------------------- */
 
-static bool is_simple(const struct influxql_expr *expr, bool is_argument)
+/* `parent` is the expression that has these operands, or NULL. */
+static bool is_simple(const struct influxql_expr *expr, const struct influxql_expr *parent)
 {
     enum { COUNT_MAX = 1024 }; /* A moving average allocates memory for that many values. */
+    bool is_argument = parent != NULL && parent->kind == INFLUXQL_CALL;
+    bool is_matched = parent != NULL && (influxql_tree_is_op(parent, INFLUXQL_MATCHES) ||
+                                         influxql_tree_is_op(parent, INFLUXQL_NOT_MATCHES));
 
     for (; expr != NULL; expr = expr->next) {
-        if (expr->kind == INFLUXQL_WILDCARD || expr->kind == INFLUXQL_PATTERN ||
+        if (expr->kind == INFLUXQL_PATTERN &&
+            !(is_matched && pattern_is_set(slice_from_text(expr->text), PATTERN_ANYWHERE)))
+            return false;
+        if (expr->kind == INFLUXQL_WILDCARD ||
             (is_argument && expr->kind == INFLUXQL_INTEGER && expr->integer > COUNT_MAX) ||
-            !is_simple(expr->first, expr->kind == INFLUXQL_CALL))
+            !is_simple(expr->first, expr))
             return false;
     }
     return true;
@@ -197,6 +205,6 @@ bool influxql_needs_little(const struct influxql_statement *statement)
         if (at->subquery != NULL || at->table->kind != INFLUXQL_NAME)
             return false;
     }
-    return is_simple(select->fields, false) && is_simple(select->where, false) &&
-           is_simple(select->groups, false);
+    return is_simple(select->fields, NULL) && is_simple(select->where, NULL) &&
+           is_simple(select->groups, NULL);
 }

@@ -20,7 +20,8 @@ MUST_CHECK enum err influxql_needs_tables(const struct influxql_statement *state
  * names, or a name that is not known. One that is compared with a text is taken for a tag. */
 bool influxql_needs_news(const struct influxql_job *with);
 /** Whether a statement of a short text is a SELECT that can be planned in brief steps (job.h). It
- * has no subquery, time zone, pattern or wildcard, and no large count as an argument. */
+ * has no subquery, time zone or wildcard, no large count as an argument, and no pattern other than
+ * a set in a condition. */
 bool influxql_needs_little(const struct influxql_statement *statement);
 
 #endif

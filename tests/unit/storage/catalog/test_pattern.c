@@ -68,6 +68,18 @@ Test(pattern, is_found_anywhere_by_characters)
         cr_expect_eq(finds(cases[i].text, cases[i].value), cases[i].found, "%s", cases[i].text);
 }
 
+Test(pattern, only_anchored_lists_of_words_are_sets)
+{
+    static const char *const sets[] = {"^a$", "^(a|b\\.c)$", "^$"};
+    static const char *const others[] = {"", "a", "^a", "^a+$", "^a|b$", "^(\\d)$", "^a\\$"};
+
+    for (size_t i = 0; i < sizeof sets / sizeof *sets; i++)
+        cr_expect(pattern_is_set(slice_from_text(sets[i]), PATTERN_ANYWHERE), "%s", sets[i]);
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        cr_expect_not(pattern_is_set(slice_from_text(others[i]), PATTERN_ANYWHERE), "%s",
+                      others[i]);
+}
+
 Test(pattern, has_the_syntax_and_the_meaning_of_go)
 {
     static const struct example examples[] = {
