@@ -130,7 +130,8 @@ const struct setting settings[] = {
      "raft.heartbeat. It must be at most a third of raft.election."},
 
     {"log.file_bytes", SETTING_SIZE, AT(log.file_bytes), 32 * MIB, GIB, "64MiB", NULL,
-     "Size of each file of the shared log. It must be a multiple of 4KiB."},
+     "Size of each file of the shared log under a high load; under a low load, files are smaller. "
+     "It must be a multiple of 4KiB."},
     {"log.bytes_max", SETTING_SIZE, AT(log.bytes_max), 128 * MIB, 16 * TIB, "4GiB", NULL,
      "Maximum size of the log that is kept for lagging followers. A follower that falls further "
      "behind fetches segments instead."},

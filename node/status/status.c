@@ -9,11 +9,18 @@
 #include "node/health/trust.h"
 #include "node/repair/state/rejoin.h"
 #include "node/status/status_internal.h"
+#include "node/status/wear.h"
 #include "node/worker/memory.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
 
-enum { RATE_MS = 1000 };
+enum {
+    RATE_MS = 1000,
+    RUSAGE_BLOCK_BYTES = 512,
+};
+
+/* status_written(). Worker 0 stores them. */
+static _Atomic uint64_t written_total, written_per_day;
 
 /* ---- Figures --------------------------------------------------------------------------------- */
 
@@ -91,16 +98,46 @@ uint32_t status_seals_failing(const struct node *node)
     return count;
 }
 
-double status_amplification(const struct node *node)
+/* The bytes of log records, segments, catalogs and manifests that the node has written. */
+static uint64_t stored_bytes(const struct node *node)
 {
-    uint64_t logged = metric_sum(METRIC_LOGGED), written;
     struct log_stats log;
 
     log_stats(node->log, &log);
-    written = log.written_bytes + metric_sum(METRIC_WRITTEN_SEALED) +
-              metric_sum(METRIC_WRITTEN_COMPACTED) + metric_sum(METRIC_WRITTEN_CATALOG) +
-              metric_sum(METRIC_WRITTEN_MANIFEST);
-    return logged == 0 ? 0 : (double)written / (double)logged;
+    return log.written_bytes + metric_sum(METRIC_WRITTEN_SEALED) +
+           metric_sum(METRIC_WRITTEN_COMPACTED) + metric_sum(METRIC_WRITTEN_CATALOG) +
+           metric_sum(METRIC_WRITTEN_MANIFEST);
+}
+
+double status_amplification(const struct node *node)
+{
+    uint64_t logged = metric_sum(METRIC_LOGGED);
+
+    return logged == 0 ? 0 : (double)stored_bytes(node) / (double)logged;
+}
+
+struct status_written status_written(void)
+{
+    return (struct status_written){atomic_load(&written_total), atomic_load(&written_per_day)};
+}
+
+/* The kernel counts whole pages, of all files. A kernel without I/O accounting counts nothing, and
+ * then the node's own counters have to do. */
+static void measure_written(const struct node *node)
+{
+    static struct wear wear; /* For worker 0 alone, like `blocks`. */
+    static uint64_t blocks;
+    uint64_t bytes = stored_bytes(node);
+    struct rusage usage;
+
+    /* Add the difference, since the kernel's counter wraps around on 32-bit machines. */
+    if (getrusage(RUSAGE_SELF, &usage) == 0)
+        blocks += (unsigned long)usage.ru_oublock - (unsigned long)blocks;
+    if (blocks * RUSAGE_BLOCK_BYTES > bytes)
+        bytes = blocks * RUSAGE_BLOCK_BYTES;
+    atomic_store(&written_total, bytes);
+    atomic_store(&written_per_day,
+                 wear_update(&wear, bytes, (clk_now_ns() - node->start_ns) / NS_PER_MS));
 }
 
 void status_tick(struct worker *worker, uint64_t now_ms)
@@ -110,6 +147,7 @@ void status_tick(struct worker *worker, uint64_t now_ms)
 
     if (worker->number != 0 || now_ms - ms_before < RATE_MS)
         return;
+    measure_written(worker->node);
     points = status_points(worker->node);
     atomic_store_explicit(&worker->node->points_per_s,
                           ms_before == 0 || points < points_before

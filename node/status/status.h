@@ -31,7 +31,7 @@ void status_metrics(struct worker *worker, struct bytes *out);
 /** Fill in the nodes of the site and the leader of each shard. */
 void status_topology(struct worker *worker, struct message_topology *ret_topology);
 
-/** Measure the ingest rate, on worker 0. Call this every 100 ms. */
+/** Measure the ingest rate and the bytes written, on worker 0. Call this every 100 ms. */
 void status_tick(struct worker *worker, uint64_t now_ms);
 
 #endif

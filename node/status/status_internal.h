@@ -32,6 +32,13 @@ uint32_t status_seals_failing(const struct node *node);
 /** Bytes written to files per byte of logged entries since startup, or 0 before the first entry. */
 double status_amplification(const struct node *node);
 
+/** Bytes that the process has written to files, as of the last second. */
+struct status_written {
+    uint64_t total;
+    uint64_t per_day; /* 0 during the first minute: see wear.h. */
+};
+struct status_written status_written(void);
+
 /** The TLS mode, our certificate, the time used and all problems. The caller owns the result. */
 json_t *status_tls_json(const struct node *node);
 /** Append the same as metrics. A node without a certificate has none. */

@@ -130,11 +130,14 @@ static json_t *disk_json(const struct node *node)
     static const char *const speeds[] = {
         [FITNESS_WELL] = "well", [FITNESS_SLOW] = "slow", [FITNESS_HANGS] = "hangs"};
     const struct disk_state *state = &node->disk_state;
+    struct status_written written = status_written();
 
-    return json_pack("{s:s, s:I, s:b, s:b, s:i}", "speed", speeds[atomic_load(&state->speed)],
-                     "delay_us", (json_int_t)atomic_load(&state->delay_us), "full",
-                     atomic_load(&state->full), "site_full", atomic_load(&state->site_full),
-                     "seals_failing", (int)status_seals_failing(node));
+    return json_pack("{s:s, s:I, s:b, s:b, s:i, s:o, s:o}", "speed",
+                     speeds[atomic_load(&state->speed)], "delay_us",
+                     (json_int_t)atomic_load(&state->delay_us), "full", atomic_load(&state->full),
+                     "site_full", atomic_load(&state->site_full), "seals_failing",
+                     (int)status_seals_failing(node), "written_bytes", json_number(written.total),
+                     "written_bytes_per_day", json_number(written.per_day));
 }
 
 static void add_memory(json_t *root)

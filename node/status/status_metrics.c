@@ -95,6 +95,18 @@ static void put_disk_health(const struct node *node, struct bytes *out)
                      "Shards whose last seal on this node failed", status_seals_failing(node));
 }
 
+static void put_disk_writes(struct bytes *out)
+{
+    struct status_written written = status_written();
+
+    metric_put_header(out, "millrace_disk_written_bytes_total", "counter",
+                      "Bytes that the node has written to all of its files");
+    metric_put_sample(out, "millrace_disk_written_bytes_total %" PRIu64 "\n", written.total);
+    metric_put_gauge(out, "millrace_disk_written_bytes_per_day",
+                     "Bytes written per day, averaged over up to a day; 0 during the first minute",
+                     written.per_day);
+}
+
 static void put_clock(struct node *node, struct bytes *out)
 {
     struct clock_state state = clock_watch_state(node);
@@ -251,6 +263,7 @@ void status_metrics(struct worker *worker, struct bytes *out)
     line_source_metrics(out);
     put_disk_space(node, out);
     put_disk_health(node, out);
+    put_disk_writes(out);
     status_tls_metrics(node, out);
     put_clock(node, out);
     metric_put_gauge(out, "millrace_connections_max", "Maximum number of client connections",

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <jansson.h>
+#include <limits.h>
 #include <netinet/in.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -21,6 +22,7 @@
 #include <unistd.h>
 
 #include "client/cli/admin/cli_admin.h"
+#include "client/cli/admin/cli_device.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_size.h"
 #include "client/cli/output/cli_print.h"
@@ -34,7 +36,7 @@ static const char usage[] =
     "Checks the disk, clock, memory and ports. If a node is running, also checks its open file\n"
     "limit, and the releases and corrupt files of all nodes. Each check prints one line: ok,\n"
     "warn or fail, and what to do. The disk is tested with a 1 MiB file in DATA_DIR\n"
-    "(default: " DATA_DIR ").\n"
+    "(default: " DATA_DIR "). If that is on SD or eMMC, the node should have a write budget.\n"
     "\n" CLI_SITE_HELP
     "  --port PORT             first of the four ports that must be free (default: 7400)\n"
     "  --json                  print a JSON array of objects with check, result and detail\n"
@@ -72,6 +74,7 @@ struct doctor {
     bool json;
     unsigned findings;
     enum result worst;
+    const char *flash; /* "SD" or "eMMC" if the data directory is on such a device, else NULL. */
 };
 
 /* Report what a check found, and what to do about it. */
@@ -100,33 +103,6 @@ static void report(struct doctor *doctor, enum result result, const char *check,
 
 /* ---- File system --------------------------------------------------------------------------- */
 
-struct mount {
-    char type[64], options[1024];
-};
-
-/* Find the mount of a device in /proc/self/mountinfo, whose lines are
- * "ID PARENT MAJOR:MINOR ROOT PATH OPTIONS TAG... - TYPE SOURCE OPTIONS". */
-static bool find_mount(dev_t device, struct mount *ret_mount)
-{
-    FILE *file = fopen("/proc/self/mountinfo", "re");
-    char *line = NULL;
-    size_t room = 0;
-    bool found = false;
-
-    while (file != NULL && !found && getline(&line, &room, file) > 0) {
-        unsigned major_number, minor_number;
-        const char *end = strstr(line, " - ");
-
-        found = end != NULL && sscanf(line, "%*d %*d %u:%u", &major_number, &minor_number) == 2 &&
-                makedev(major_number, minor_number) == device &&
-                sscanf(end, " - %63s %*s %1023s", ret_mount->type, ret_mount->options) == 2;
-    }
-    free(line);
-    if (file != NULL)
-        (void)fclose(file);
-    return found;
-}
-
 static bool is_one_of(const char *word, const char *const *list)
 {
     while (*list != NULL && strcmp(*list, word) != 0)
@@ -134,13 +110,16 @@ static bool is_one_of(const char *word, const char *const *list)
     return *list != NULL;
 }
 
-static void check_mount(struct doctor *doctor, dev_t device)
+static void check_mount(struct doctor *doctor, const char *dir)
 {
     static const char *const good[] = {"ext4", "xfs", NULL};
     static const char *const lost[] = {"tmpfs", "ramfs", "overlay", NULL};
-    struct mount mount;
+    struct cli_device_mount mount;
+    char path[PATH_MAX];
+    bool found = realpath(dir, path) != NULL && cli_device_find_mount("", path, &mount);
 
-    if (!find_mount(device, &mount))
+    doctor->flash = found ? cli_device_flash("", &mount) : NULL;
+    if (!found)
         report(doctor, RESULT_WARN, "file system",
                "not found in /proc/self/mountinfo: check that it is ext4 or xfs");
     else if (is_one_of(mount.type, lost))
@@ -291,7 +270,7 @@ static void check_disk(struct doctor *doctor, const char *dir)
         report(doctor, RESULT_FAIL, "data directory", "%s: %s", dir, strerror(errno));
         return;
     }
-    check_mount(doctor, found.st_dev);
+    check_mount(doctor, dir);
     check_space(doctor, dir);
     check_cache(doctor, found.st_dev);
     check_syncs(doctor, dir);
@@ -416,6 +395,36 @@ static void check_node(struct doctor *doctor, const json_t *node, const json_t *
         report(doctor, RESULT_OK, "node", "%s is ready, release %s", name, version);
 }
 
+/* `node` is the status of this machine's node, or NULL if none has responded. */
+static void check_wear(struct doctor *doctor, const json_t *node)
+{
+    const json_t *budget = json_object_get(json_object_get(node, "write_budget"), "bytes_per_day");
+
+    if (json_integer_value(budget) > 0)
+        report(doctor, RESULT_OK, "flash wear", "%s, with a write budget of %.1f GB a day",
+               doctor->flash, json_number_value(budget) / 1e9);
+    else
+        report(doctor, RESULT_WARN, "flash wear",
+               "%s wears out under frequent small writes, and %s: set log.writes_per_day, for "
+               "example to 5GB; see Flash storage in the manual",
+               doctor->flash,
+               node != NULL ? "the node has no write budget" : "no node reports a write budget");
+}
+
+/* The status of the node that the command connects to, or NULL. The caller owns it. */
+static json_t *own_status(const struct millrace_options *connect)
+{
+    struct millrace *m = NULL;
+    char *text = NULL;
+    json_t *node = NULL;
+
+    if (millrace_open(connect, &m) == MILLRACE_OK && millrace_status(m, 0, &text) == MILLRACE_OK)
+        node = json_loads(text, 0, NULL);
+    free(text);
+    millrace_close(m);
+    return node;
+}
+
 static void check_site(struct doctor *doctor, const struct millrace_options *connect)
 {
     struct millrace *m = NULL;
@@ -452,6 +461,12 @@ static int run(struct doctor *doctor, const char *dir, const struct millrace_opt
     long pid = find_node(dir);
 
     check_disk(doctor, dir);
+    if (doctor->flash != NULL) {
+        json_t *node = pid != 0 ? own_status(connect) : NULL;
+
+        check_wear(doctor, node);
+        json_decref(node);
+    }
     check_clock(doctor);
     check_memory(doctor);
     if (pid != 0)

@@ -19,7 +19,8 @@ static const char usage[] =
     "\n"
     "The written column shows write amplification: the bytes written to files since the node\n"
     "started, per byte of log entries received. It shows - while there is so little data that\n"
-    "headers dominate.\n"
+    "headers dominate. A line below the table gives the bytes that each node writes per day,\n"
+    "once it has run for a minute.\n"
     "\n"
     "The exit code is 1 if a node is unreachable or a shard has no leader.\n"
     "\n"
@@ -176,6 +177,25 @@ static void note_unsynchronized(struct cli_table *table, const json_t *nodes)
         cli_table_note(table, "\n");
 }
 
+/* In the decimal units in which the endurance of flash is rated. */
+static void note_written(struct cli_table *table, const json_t *nodes)
+{
+    const json_t *node;
+    size_t at, count = 0;
+
+    json_array_foreach(nodes, at, node)
+    {
+        int64_t bytes = integer(json_object_get(node, "disk"), "written_bytes_per_day");
+
+        if (bytes > 0)
+            cli_table_note(table, "%s%.2f GB on node %" PRId64,
+                           count++ ? ", " : "      written per day: ", (double)bytes / 1e9,
+                           integer(node, "server"));
+    }
+    if (count > 0)
+        cli_table_note(table, "\n");
+}
+
 static void note_history(struct cli_table *table, const json_t *history)
 {
     const json_t *note;
@@ -276,6 +296,7 @@ static bool print_nodes(struct cli_table *table, const json_t *nodes, const json
         cli_table_cell(table, "down");
         cli_table_colour(table, RED);
     }
+    note_written(table, nodes);
     note_unsynchronized(table, nodes);
     return cli_table_print(table);
 }

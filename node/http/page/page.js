@@ -217,6 +217,7 @@ function showSite(site) {
     Series: short(sum(shard => shard.series)),
     Stored: bytes(sum(shard => shard.segment_bytes + shard.head_bytes)),
     Memory: bytes(site.memory_bytes),
+    'Written/day': site.disk.written_bytes_per_day ? bytes(site.disk.written_bytes_per_day) : '…',
     'Nodes up': `${site.nodes.filter(node => node.up).length} of ${site.nodes.length}`,
   }).map(([name, value]) => make('div', {class: 'card'}, make('dt', {}, name), make('dd', {}, value))));
   put('nodes', table(['node', 'address', 'state', 'leads'], site.nodes.map(node => [
