@@ -50,19 +50,25 @@ static enum err put_rows(struct output *output, const struct merge_stage *stage,
     return segment_writer_rows(output->writer, rows, output->texts, count);
 }
 
-static bool times_ascend(const struct merge_stage *stage, uint32_t first, uint32_t count)
+static const uint64_t *row_at(const struct merge_series *series, uint32_t row)
 {
-    const uint64_t *row = merge_stage_row(stage, first);
+    return series->rows + (size_t)row * series->stage->words;
+}
 
-    for (uint32_t i = 1; i < count; i++, row += stage->words)
-        if ((int64_t)row[stage->words] <= (int64_t)row[0])
+static bool times_ascend(const struct merge_series *series)
+{
+    const uint64_t *row = series->rows;
+    uint32_t words = series->stage->words;
+
+    for (uint32_t i = 1; i < series->count; i++, row += words)
+        if ((int64_t)row[words] <= (int64_t)row[0])
             return false;
     return true;
 }
 
 /* ---- Rows that are not in order ------------------------------------------------------------ */
 
-/* A row of the stage, for sorting by time. At equal times the row numbers decide, which are in log
+/* A row of a series, for sorting by time. At equal times the row numbers decide, which are in log
  * order. */
 struct ranked {
     int64_t time_ns;
@@ -95,17 +101,20 @@ static void fill_in(uint64_t *row, const uint64_t *before, uint32_t fields)
 }
 
 /* Join rows of the same time into one, with the last value of each field. */
-static void join(const struct merge_stage *stage, const struct ranked *ranked, uint32_t count,
+static void join(const struct merge_series *series, const struct ranked *ranked, uint32_t count,
                  uint64_t *ret_row)
 {
-    memcpy(ret_row, merge_stage_row(stage, ranked[count - 1].row), stage->words * sizeof *ret_row);
+    const struct merge_stage *stage = series->stage;
+
+    memcpy(ret_row, row_at(series, ranked[count - 1].row), stage->words * sizeof *ret_row);
     for (uint32_t left = count - 1; left > 0; left--)
-        fill_in(ret_row, merge_stage_row(stage, ranked[left - 1].row), stage->table->field_count);
+        fill_in(ret_row, row_at(series, ranked[left - 1].row), stage->table->field_count);
 }
 
-static enum err put_unsorted(struct output *output, const struct merge_stage *stage, uint32_t first,
-                             uint32_t count)
+static enum err put_unsorted(struct output *output, const struct merge_series *series)
 {
+    const struct merge_stage *stage = series->stage;
+    uint32_t count = series->count;
     struct ranked *ranked = malloc(count * sizeof *ranked);
     uint32_t gathered = 0, end;
     enum err err = ERR_OK;
@@ -113,12 +122,12 @@ static enum err put_unsorted(struct output *output, const struct merge_stage *st
     if (ranked == NULL)
         return err_set(ERR_NO_MEMORY, "sorting %u rows", count);
     for (uint32_t i = 0; i < count; i++)
-        ranked[i] = (struct ranked){(int64_t)merge_stage_row(stage, first + i)[0], first + i};
+        ranked[i] = (struct ranked){(int64_t)row_at(series, i)[0], i};
     qsort(ranked, count, sizeof *ranked, compare_ranked);
     for (uint32_t i = 0; i < count && err == ERR_OK; i = end) {
         for (end = i; end < count && ranked[end].time_ns == ranked[i].time_ns; end++)
             continue;
-        join(stage, ranked + i, end - i, output->gathered + (size_t)gathered++ * stage->words);
+        join(series, ranked + i, end - i, output->gathered + (size_t)gathered++ * stage->words);
         if (gathered == output->gather_rows || end == count) {
             err = put_rows(output, stage, output->gathered, gathered);
             gathered = 0;
@@ -130,22 +139,18 @@ static enum err put_unsorted(struct output *output, const struct merge_stage *st
 
 /* ---- Slices -------------------------------------------------------------------------------- */
 
-static enum err put_series(struct output *output, const struct merge_plan *plan,
-                           const struct merge_slice *slice, struct merge_stage *stage, uint32_t id)
+static enum err put_series(struct output *output, const struct merge_plan *plan, uint32_t id,
+                           struct merge_series series)
 {
-    uint32_t first = stage->emitted;
-    uint32_t count = slice->cut ? (uint32_t)slice->rows : plan->rows[id];
-    enum err err = begin_table(output, stage->table);
+    enum err err = begin_table(output, series.stage->table);
 
-    stage->emitted += count;
-    CHECK(stage->emitted <= stage->rows);
     if (err == ERR_OK)
         err = segment_writer_series(output->writer, id, plan->rows[id]);
     if (err != ERR_OK)
         return err;
-    if (times_ascend(stage, first, count))
-        return put_rows(output, stage, merge_stage_row(stage, first), count);
-    return put_unsorted(output, stage, first, count);
+    if (times_ascend(&series))
+        return put_rows(output, series.stage, series.rows, series.count);
+    return put_unsorted(output, &series);
 }
 
 static enum err put_slice(struct output *output, const struct merge_plan *plan,
@@ -154,11 +159,10 @@ static enum err put_slice(struct output *output, const struct merge_plan *plan,
     enum err err = merge_stage_fill(plan, slice, stages);
 
     for (uint32_t i = slice->first; i < slice->end && err == ERR_OK; i++) {
-        uint32_t id = plan->order[i];
-
         err = merge_plan_go_on(plan);
         if (err == ERR_OK)
-            err = put_series(output, plan, slice, merge_stage_of(stages, plan, id), id);
+            err =
+                put_series(output, plan, plan->order[i], merge_stage_take(stages, plan, slice, i));
     }
     return err;
 }

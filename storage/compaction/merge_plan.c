@@ -93,34 +93,45 @@ static bool has_times(const struct merge_plan *plan, const struct section *secti
            section->time_max_ns >= plan->filter.from_ns;
 }
 
+/* Admission has checked this. Rows in a wrong table would be worse than a failed merge. */
+static enum err check_table(struct merge_plan *plan, const struct merge_source *source,
+                            const struct merge_table *table)
+{
+    for (uint32_t run = 0; run < source->reader.section.runs; run++) {
+        uint32_t id = source->ids[run];
+
+        if (table->mark != 0 && plan->marks[id] == table->mark)
+            continue;
+        if (catalog_view_table(plan->series, id) != table->number)
+            return err_set(ERR_CORRUPT, "section %u: series %u is of another table",
+                           source->reader.at, id);
+        plan->marks[id] = table->mark;
+    }
+    return ERR_OK;
+}
+
 /* Count the section's rows that pass the filter, for each series. */
-static enum err count_runs(struct merge_plan *plan, struct merge_source *source,
-                           struct merge_table *table, uint32_t *ret_rows)
+static enum err count_runs(struct merge_plan *plan, struct merge_source *source, uint32_t *ret_rows)
 {
     const struct section *section = &source->reader.section;
-    bool whole = is_whole(plan, section) && !merge_hidden_some(plan, source);
-    bool mixed = plan->series->tables > 1;
-    uint32_t row = 0, rows = 0;
-    enum err err = whole ? ERR_OK : merge_hidden_times(plan, source);
+    const uint32_t *ids = source->ids, *counts = source->counts;
+    uint32_t runs = section->runs, *of_series = plan->rows, rows = 0;
+    enum err err;
 
-    for (uint32_t run = 0; run < section->runs && err == ERR_OK; run++) {
-        uint32_t id = source->ids[run], end = row + source->counts[run];
-        uint32_t before = plan->rows[id];
+    if (is_whole(plan, section) && !merge_hidden_some(plan, source)) {
+        for (uint32_t run = 0; run < runs; run++)
+            of_series[ids[run]] += counts[run];
+        *ret_rows = section->rows;
+        return ERR_OK;
+    }
+    err = merge_hidden_times(plan, source);
+    for (uint32_t run = 0, row = 0; run < runs && err == ERR_OK; run++) {
+        uint32_t passed = 0;
 
-        /* Admission has checked it. Rows in a wrong table would be worse than a failed merge. */
-        if (mixed && (table->mark == 0 || plan->marks[id] != table->mark) &&
-            catalog_view_table(plan->series, id) != table->number)
-            err = err_set(ERR_CORRUPT, "section %u: series %u is of another table",
-                          source->reader.at, id);
-        if (mixed)
-            plan->marks[id] = table->mark;
-        if (whole)
-            plan->rows[id] += end - row;
-        for (uint32_t at = row; at < end && !whole; at++)
-            plan->rows[id] +=
-                in_filter(plan, source->times_ns[at]) && !merge_hidden_row(source, at);
-        rows += plan->rows[id] - before;
-        row = end;
+        for (uint32_t end = row + counts[run]; row < end; row++)
+            passed += in_filter(plan, source->times_ns[row]) && !merge_hidden_row(source, row);
+        of_series[ids[run]] += passed;
+        rows += passed;
     }
     *ret_rows = rows;
     return err;
@@ -186,13 +197,15 @@ static enum err count_section(struct merge_plan *plan, struct merge_source *sour
     if (plan->filter.tables != NULL && !plan->filter.tables[number])
         return ERR_OK;
     err = find_table(plan, number, &table);
+    if (err == ERR_OK && plan->series->tables > 1)
+        err = check_table(plan, source, table);
     if (err == ERR_OK)
-        err = count_runs(plan, source, table, &rows);
-    if (err == ERR_OK && rows > 0)
-        err = count_fields(table, source, rows);
-    if (err == ERR_OK)
-        table->rows += rows;
-    return err;
+        err = count_runs(plan, source, &rows);
+    if (err != ERR_OK || rows == 0)
+        return err;
+    table->rows += rows;
+    table->runs += source->reader.section.runs;
+    return count_fields(table, source, rows);
 }
 
 static enum err count_sources(struct merge_plan *plan)
@@ -206,8 +219,9 @@ static enum err count_sources(struct merge_plan *plan)
             plan->sources[i].time_max_ns < plan->filter.from_ns)
             continue;
         err = merge_plan_go_on(plan);
+        /* The head may have been in memory for long, so each block is verified once more. */
         if (err == ERR_OK)
-            err = merge_plan_open(plan, &plan->sources[i], &source);
+            err = merge_plan_open(plan, &plan->sources[i], true, &source);
         for (uint32_t s = 0; err == ERR_OK && s < source.reader.count; s++) {
             section_go(&source.reader, s);
             if (has_times(plan, &source.reader.section))
@@ -260,6 +274,22 @@ static enum err order_series(struct merge_plan *plan)
     return ERR_OK;
 }
 
+static uint64_t row_bytes(const struct merge_table *table)
+{
+    return ROW_BYTES + segment_row_words(table->field_count) * sizeof(uint64_t) +
+           table->text_bytes / (table->rows + 1);
+}
+
+/* Slices of equal size are as few as full ones, and take less memory. */
+static uint64_t slice_bytes(const struct merge_plan *plan)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t t = 0; t < plan->table_count; t++)
+        bytes += plan->tables[t]->rows * row_bytes(plan->tables[t]);
+    return bytes / (bytes / (plan->memory > 0 ? plan->memory : 1) + 1) + 1;
+}
+
 enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *sources,
                          uint32_t count, const struct catalog_view *series,
                          const struct merge_filter *filter, size_t memory,
@@ -289,7 +319,9 @@ enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *
     plan->marks = NULL;
     if (err == ERR_OK)
         err = order_series(plan);
-    if (err != ERR_OK)
+    if (err == ERR_OK)
+        plan->slice_bytes = slice_bytes(plan);
+    else
         merge_plan_fini(plan);
     return err;
 }
@@ -367,7 +399,7 @@ static enum err count_times(const struct merge_plan *plan, uint32_t id, struct h
     for (uint32_t i = 0; i < plan->source_count && err == ERR_OK; i++) {
         if (!merge_plan_has(&plan->sources[i], &slice, id, id))
             continue;
-        err = merge_plan_open(plan, &plan->sources[i], &source);
+        err = merge_plan_open(plan, &plan->sources[i], false, &source);
         for (uint32_t s = 0; err == ERR_OK && s < source.reader.count; s++) {
             section_go(&source.reader, s);
             if (id >= source.reader.section.series_min && id <= source.reader.section.series_max)
@@ -438,12 +470,6 @@ static enum err cut_range(struct merge_plan *plan, uint32_t id, int64_t from_ns,
 
 /* ---- Slices -------------------------------------------------------------------------------- */
 
-static uint64_t row_bytes(const struct merge_table *table)
-{
-    return ROW_BYTES + segment_row_words(table->field_count) * sizeof(uint64_t) +
-           table->text_bytes / (table->rows + 1);
-}
-
 static enum err begin_cuts(struct merge_plan *plan, uint32_t id)
 {
     uint64_t rows_max = plan->memory / row_bytes(merge_plan_table(plan, id));
@@ -480,7 +506,7 @@ enum err merge_plan_next(struct merge_plan *plan, struct merge_slice *ret_slice)
         plan->next += plan->cut_next == plan->cut_count;
         return ERR_OK;
     }
-    while (slice.end < plan->order_count) {
+    while (slice.end < plan->order_count && bytes < plan->slice_bytes) {
         uint32_t id = plan->order[slice.end];
         uint64_t more = plan->rows[id] * row_bytes(merge_plan_table(plan, id));
 

@@ -14,6 +14,7 @@ struct merge_table {
     uint32_t number;
     uint16_t mark; /* Differs from those of the other tables; 0: they are too many. */
     uint64_t rows;
+    uint64_t runs;                /* Of the sections that have some of these rows. */
     uint64_t text_bytes;          /* Bytes of all strings, roughly. */
     struct segment_field *fields; /* Owned, as their names are. */
     uint32_t field_count, field_capacity;
@@ -40,9 +41,10 @@ struct merge_plan {
     struct merge_filter filter;
     struct catalog_deleted *deleted; /* Owned: of the filter's tombstones. */
     size_t memory;                   /* Bytes for copied rows: merge.h. */
-    const atomic_bool *cancel;       /* Borrowed: `cancel` in merge.h. */
-    uint32_t *rows;                  /* Owned: by series id, how many rows it has. */
-    uint32_t *order;                 /* Owned: ids with rows, in the order of (table number, id). */
+    uint64_t slice_bytes;      /* A slice ends with this many, so that all are of about one size. */
+    const atomic_bool *cancel; /* Borrowed: `cancel` in merge.h. */
+    uint32_t *rows;            /* Owned: by series id, how many rows it has. */
+    uint32_t *order;           /* Owned: ids with rows, in the order of (table number, id). */
     uint32_t order_count;
     /* Owned, only while rows are counted: by series id, the `mark` of the table that the catalog
      * has confirmed; 0: none. In random order it would else be asked for every row. */
@@ -84,9 +86,10 @@ uint32_t merge_plan_field(const struct merge_table *table, const struct segment_
 
 /* ---- Sources ------------------------------------------------------------------------------- */
 
-/** Open a source in place of the one before. */
+/** Open a source in place of the one before. With `verify`, the body of a block is compared with its
+ * checksum. */
 MUST_CHECK enum err merge_plan_open(const struct merge_plan *plan,
-                                    const struct snapshot_source *from,
+                                    const struct snapshot_source *from, bool verify,
                                     struct merge_source *source);
 /** Read at least the current section's runs of the series `id_min` to `id_max` into source->ids,
  * source->counts and source->part. ERR_CORRUPT: the catalog does not know an id. */

@@ -5,14 +5,12 @@
 #include "storage/compaction/merge_plan.h"
 
 enum err merge_plan_open(const struct merge_plan *plan, const struct snapshot_source *from,
-                         struct merge_source *source)
+                         bool verify, struct merge_source *source)
 {
     struct block_view view;
     enum err err = ERR_OK;
 
-    /* The head may have lain in memory for long: check a block once more before it is written for
-     * good. Readers of segments check every frame. */
-    if (from->segment == NULL)
+    if (verify && from->segment == NULL) /* Readers of segments check every frame. */
         err = block_view_intact(from->entry->bytes + from->offset, from->size, true, &view);
     source->reader.source = from;
     if (err == ERR_OK)
@@ -56,16 +54,19 @@ enum err merge_plan_runs(const struct merge_plan *plan, struct merge_source *sou
                          uint32_t id_min, uint32_t id_max)
 {
     struct block_part *part = &source->part;
+    uint32_t known = plan->series->count;
     enum err err = grow_runs(source, source->reader.section.runs);
 
     if (err == ERR_OK)
         err = section_read_some_runs(&source->reader, id_min, id_max, source->ids, source->counts,
                                      part);
-    for (uint32_t run = part->first_run; run < part->end_run && err == ERR_OK; run++)
-        if (source->ids[run] >= plan->series->count)
+    if (err != ERR_OK)
+        return err;
+    for (uint32_t run = part->first_run, end = part->end_run; run < end; run++)
+        if (source->ids[run] >= known)
             return err_set(ERR_CORRUPT, "section %u, run %u: series %u of %u", source->reader.at,
-                           run, source->ids[run], plan->series->count);
-    return err;
+                           run, source->ids[run], known);
+    return ERR_OK;
 }
 
 void merge_plan_close(struct merge_source *source)

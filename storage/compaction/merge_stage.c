@@ -20,6 +20,22 @@ enum {
     AHEAD = 16, /* How many pieces ahead the first row is prefetched. */
     /* Values that are decoded at a time: they fit into a core's cache. */
     COLUMN_VALUES = 1 << 17,
+
+    /* A bucket and its sorted copy fit the second cache of a core. */
+    BUCKET_WORDS = 96 * 1024 / sizeof(uint64_t),
+    /* With fewer series, the cache keeps the line that each of them is filling. */
+    BUCKET_SERIES_MIN = 4096,
+    /* Runs that take more words on average fill whole cache lines by themselves. */
+    BUCKET_RUN_WORDS_MAX = 16,
+};
+
+/* Series of one stage that follow each other. If they are several, their rows take at most
+ * BUCKET_WORDS. */
+struct merge_bucket {
+    uint32_t first_id, last_id;
+    uint32_t series; /* How many there are. */
+    uint32_t start;  /* The first row in the stage. */
+    uint32_t next;   /* Where the next row goes. */
 };
 
 /* One field of the section, decoded: a value for each row. */
@@ -48,8 +64,18 @@ static uint32_t table_of(const struct merge_plan *plan, uint32_t id)
     return plan->table_at[catalog_view_table(plan->series, id)];
 }
 
-struct merge_stage *merge_stage_of(const struct merge_stages *stages, const struct merge_plan *plan,
-                                   uint32_t id)
+static uint64_t *row_at(const struct merge_stage *stage, uint32_t row)
+{
+    return stage->words_of_rows + (size_t)row * stage->words;
+}
+
+static uint32_t rows_of(const struct merge_plan *plan, const struct merge_slice *slice, uint32_t id)
+{
+    return slice->cut ? (uint32_t)slice->rows : plan->rows[id];
+}
+
+static struct merge_stage *stage_of(const struct merge_stages *stages,
+                                    const struct merge_plan *plan, uint32_t id)
 {
     return &stages->stages[table_of(plan, id) - stages->first];
 }
@@ -67,30 +93,70 @@ static void free_stages(struct merge_stages *stages)
     free(stages->cursor);
     stages->stages = NULL;
     stages->cursor = NULL;
+    stages->bucket_count = stages->sorted_end = 0;
 }
 
 void merge_stage_fini(struct merge_stages *stages)
 {
     free_stages(stages);
     huge_scratch_fini(&stages->scratch);
+    free(stages->buckets);
+    free(stages->sorted);
 }
 
 /* Reserve memory for all stages, and give each its part. */
 static enum err make_room(struct merge_stages *stages)
 {
-    uint64_t *words;
-    size_t sum = 0;
+    size_t words = 0, tags = 0, size;
+    uint64_t *next_row;
+    uint16_t *next_tag;
 
-    for (uint32_t i = 0; i < stages->count; i++)
-        sum += (size_t)stages->stages[i].rows * stages->stages[i].words;
-    if (!huge_scratch_reserve(&stages->scratch, (sum + 1) * sizeof *words))
-        return err_set(ERR_NO_MEMORY, "a slice of %zu bytes", sum * sizeof *words);
-    words = stages->scratch.bytes;
     for (uint32_t i = 0; i < stages->count; i++) {
-        stages->stages[i].words_of_rows = words;
         words += (size_t)stages->stages[i].rows * stages->stages[i].words;
+        tags += stages->stages[i].has_buckets ? stages->stages[i].rows : 0;
+    }
+    size = (words + 1) * sizeof *next_row + tags * sizeof *next_tag;
+    if (tags > 0 && stages->sorted == NULL)
+        stages->sorted = malloc(BUCKET_WORDS * sizeof *stages->sorted);
+    if ((tags > 0 && stages->sorted == NULL) || !huge_scratch_reserve(&stages->scratch, size))
+        return err_set(ERR_NO_MEMORY, "a slice of %zu bytes", size);
+    next_row = stages->scratch.bytes;
+    next_tag = (uint16_t *)(next_row + words);
+    for (uint32_t i = 0; i < stages->count; i++) {
+        struct merge_stage *stage = &stages->stages[i];
+
+        stage->words_of_rows = next_row;
+        stage->tags = next_tag;
+        next_row += (size_t)stage->rows * stage->words;
+        next_tag += stage->has_buckets ? stage->rows : 0;
     }
     return ERR_OK;
+}
+
+/* Whether buckets pay, in a slice with this many series. */
+static bool wants_buckets(const struct merge_stage *stage, uint32_t series)
+{
+    return series >= BUCKET_SERIES_MIN &&
+           stage->table->rows * stage->words <= stage->table->runs * BUCKET_RUN_WORDS_MAX;
+}
+
+/* Put the next series of a stage into its last bucket, or into a new one. False: no memory. */
+static bool add_to_bucket(struct merge_stages *stages, const struct merge_stage *stage, uint32_t id,
+                          uint32_t rows)
+{
+    struct merge_bucket *last = stage->rows > 0 ? &stages->buckets[stages->bucket_count - 1] : NULL;
+
+    if (last != NULL && id - last->first_id <= UINT16_MAX &&
+        ((uint64_t)stage->rows - last->start + rows) * stage->words <= BUCKET_WORDS) {
+        last->last_id = id;
+        last->series++;
+        return true;
+    }
+    if (!ARRAY_GROW(stages->buckets, stages->bucket_capacity, stages->bucket_count, 64))
+        return false;
+    stages->buckets[stages->bucket_count++] =
+        (struct merge_bucket){id, id, 1, stage->rows, stage->rows};
+    return true;
 }
 
 static enum err make_stages(const struct merge_plan *plan, const struct merge_slice *slice,
@@ -107,6 +173,7 @@ static enum err make_stages(const struct merge_plan *plan, const struct merge_sl
 
         stage->table = plan->tables[stages->first + i];
         stage->words = segment_row_words(stage->table->field_count);
+        stage->has_buckets = wants_buckets(stage, slice->end - slice->first);
         stage->texts = calloc((size_t)stage->table->field_count + 1, sizeof *stage->texts);
         if (stage->texts == NULL)
             return err_set(ERR_NO_MEMORY, "a slice of %u fields", stage->table->field_count);
@@ -114,10 +181,14 @@ static enum err make_stages(const struct merge_plan *plan, const struct merge_sl
     memset(stages->cursor, 0xff, (size_t)plan->series->count * sizeof *stages->cursor);
     for (uint32_t i = slice->first; i < slice->end; i++) {
         uint32_t id = plan->order[i];
-        struct merge_stage *stage = merge_stage_of(stages, plan, id);
+        uint32_t rows = rows_of(plan, slice, id);
+        struct merge_stage *stage = stage_of(stages, plan, id);
 
-        stages->cursor[id] = stage->rows;
-        stage->rows += slice->cut ? (uint32_t)slice->rows : plan->rows[id];
+        if (stage->has_buckets && !add_to_bucket(stages, stage, id, rows))
+            return err_set(ERR_NO_MEMORY, "a slice of %u series", slice->end - slice->first);
+        stages->cursor[id] = stage->has_buckets ? stages->bucket_count - 1 : stage->rows;
+        stage->end_bucket = stages->bucket_count;
+        stage->rows += rows;
     }
     return make_room(stages);
 }
@@ -181,27 +252,114 @@ static void cut_run(const struct merge_slice *slice, struct loaded *loaded, uint
     }
 }
 
-/* Find the rows of the section that are in the slice. */
-static void find_pieces(const struct merge_slice *slice, const struct merge_stages *stages,
-                        struct loaded *loaded)
+/* Find the pieces of a section whose rows all go to the places of their series. */
+static void find_runs(const struct merge_stages *stages, struct loaded *loaded)
 {
     const struct merge_source *source = &loaded->source;
-    const struct section *section = &source->reader.section;
-    bool whole = section->time_min_ns >= slice->from_ns && section->time_max_ns <= slice->to_ns &&
-                 !source->has_deleted;
-    uint32_t row = loaded->source.part.first_row;
+    const uint32_t *ids = source->ids, *counts = source->counts;
+    struct piece *piece = loaded->pieces;
+    uint32_t *cursor = stages->cursor;
+    uint32_t row = source->part.first_row, end_run = source->part.end_run;
 
-    loaded->piece_count = 0;
-    for (uint32_t run = loaded->source.part.first_run; run < loaded->source.part.end_run; run++) {
-        uint32_t *cursor = &stages->cursor[source->ids[run]];
-        uint32_t end = row + source->counts[run];
+    for (uint32_t run = source->part.first_run; run < end_run; run++) {
+        uint32_t id = ids[run], count = counts[run], to = cursor[id];
 
-        if (*cursor != NONE && whole) /* NONE: the series is not in the slice. */
-            add_piece(loaded, row, end, cursor);
-        else if (*cursor != NONE)
-            cut_run(slice, loaded, row, end, cursor);
+        if (to != NONE) {
+            *piece++ = (struct piece){row, to, count};
+            cursor[id] = to + count;
+        }
+        row += count;
+    }
+    loaded->piece_count = (uint32_t)(piece - loaded->pieces);
+}
+
+static bool in_bucket(const struct merge_bucket *bucket, uint32_t id)
+{
+    return id - bucket->first_id <= bucket->last_id - bucket->first_id;
+}
+
+/* Tag the rows of run `first` and of those that follow it in the same bucket. Returns the run after
+ * them, and the number of their rows. */
+static uint32_t tag_runs(const struct merge_source *source, uint32_t first,
+                         struct merge_bucket bucket, uint16_t *tags, uint32_t *ret_rows)
+{
+    const uint32_t *ids = source->ids, *counts = source->counts;
+    uint32_t run = first, end_run = source->part.end_run, rows = 0;
+
+    for (; run < end_run && in_bucket(&bucket, ids[run]); run++) {
+        uint16_t tag = (uint16_t)(ids[run] - bucket.first_id);
+
+        tags[rows++] = tag;
+        for (uint32_t more = counts[run] - 1; more > 0; more--)
+            tags[rows++] = tag;
+    }
+    *ret_rows = rows;
+    return run;
+}
+
+/* The same for a stage with buckets: all runs of one bucket make one piece. */
+static void find_bucket_runs(const struct merge_stages *stages, const struct merge_stage *stage,
+                             struct loaded *loaded)
+{
+    const struct merge_source *source = &loaded->source;
+    uint32_t row = source->part.first_row, number = NONE;
+
+    for (uint32_t run = source->part.first_run, rows; run < source->part.end_run; row += rows) {
+        uint32_t id = source->ids[run];
+
+        /* Usually it is the next bucket, whereas the cursors miss the cache. */
+        if (number == NONE || ++number == stage->end_bucket ||
+            !in_bucket(&stages->buckets[number], id))
+            number = stages->cursor[id];
+        if (number == NONE) {
+            rows = source->counts[run++];
+        } else {
+            struct merge_bucket *bucket = &stages->buckets[number];
+
+            run = tag_runs(source, run, *bucket, stage->tags + bucket->next, &rows);
+            add_piece(loaded, row, row + rows, &bucket->next);
+        }
+    }
+}
+
+/* Find the pieces of a section of which some rows may be outside of the slice, or deleted. */
+static void cut_runs(const struct merge_slice *slice, const struct merge_stages *stages,
+                     const struct merge_stage *stage, struct loaded *loaded)
+{
+    const struct merge_source *source = &loaded->source;
+    uint32_t row = source->part.first_row;
+
+    for (uint32_t run = source->part.first_run; run < source->part.end_run; run++) {
+        uint32_t id = source->ids[run], end = row + source->counts[run];
+
+        if (stages->cursor[id] != NONE && stage->has_buckets) {
+            struct merge_bucket *bucket = &stages->buckets[stages->cursor[id]];
+            uint32_t to = bucket->next;
+
+            cut_run(slice, loaded, row, end, &bucket->next);
+            for (; to < bucket->next; to++)
+                stage->tags[to] = (uint16_t)(id - bucket->first_id);
+        } else if (stages->cursor[id] != NONE) {
+            cut_run(slice, loaded, row, end, &stages->cursor[id]);
+        }
         row = end;
     }
+}
+
+/* Find the rows of the section that are in the slice. */
+static void find_pieces(const struct merge_slice *slice, const struct merge_stages *stages,
+                        const struct merge_stage *stage, struct loaded *loaded)
+{
+    const struct section *section = &loaded->source.reader.section;
+
+    loaded->piece_count = 0;
+    if (section->time_min_ns < slice->from_ns || section->time_max_ns > slice->to_ns ||
+        loaded->source.has_deleted)
+        cut_runs(slice, stages, stage, loaded);
+    else if (stage->has_buckets)
+        find_bucket_runs(stages, stage, loaded);
+    else
+        find_runs(stages, loaded);
 }
 
 /* Copy the strings of all pieces into the stage's text, and let the values refer to it. */
@@ -278,7 +436,7 @@ fetch_row(const struct merge_stage *stage, const struct loaded *loaded, uint32_t
 
     if (at >= loaded->piece_count)
         return;
-    row = merge_stage_row(stage, loaded->pieces[at].to);
+    row = row_at(stage, loaded->pieces[at].to);
     __builtin_prefetch(row, 1);
     __builtin_prefetch(row + stage->words - 1, 1);
 }
@@ -301,7 +459,7 @@ static void put_new_rows(const struct merge_stage *stage, const struct loaded *l
 
     for (uint32_t i = 0; i < loaded->piece_count; i++) {
         struct piece piece = loaded->pieces[i];
-        uint64_t *row = merge_stage_row(stage, piece.to);
+        uint64_t *row = row_at(stage, piece.to);
 
         fetch_row(stage, loaded, i + AHEAD);
         for (uint32_t from = piece.from; from < piece.from + piece.count; from++, row += words) {
@@ -329,7 +487,7 @@ static void put_values(const struct merge_stage *stage, const struct loaded *loa
     }
     for (uint32_t i = 0; i < loaded->piece_count; i++) {
         const struct piece *piece = &loaded->pieces[i];
-        uint64_t *row = merge_stage_row(stage, piece->to);
+        uint64_t *row = row_at(stage, piece->to);
 
         fetch_row(stage, loaded, i + AHEAD);
         for (uint32_t from = piece->from; from < piece->from + piece->count; from++) {
@@ -353,7 +511,7 @@ static void put_present(const struct merge_stage *stage, const struct loaded *lo
 
         for (uint32_t r = 0; r < piece->count; r++)
             if (column->present[piece->from + r])
-                segment_row_set(merge_stage_row(stage, piece->to + r), column->field);
+                segment_row_set(row_at(stage, piece->to + r), column->field);
     }
 }
 
@@ -433,8 +591,8 @@ static enum err copy_section(const struct merge_plan *plan, const struct merge_s
         err = loaded_reserve(loaded);
     if (err != ERR_OK)
         return err;
-    stage = merge_stage_of(stages, plan, loaded->source.ids[loaded->source.part.first_run]);
-    find_pieces(slice, stages, loaded);
+    stage = stage_of(stages, plan, loaded->source.ids[loaded->source.part.first_run]);
+    find_pieces(slice, stages, stage, loaded);
     return copy_fields(stage, loaded);
 }
 
@@ -443,7 +601,7 @@ static enum err copy_source(const struct merge_plan *plan, const struct merge_sl
                             struct loaded *loaded, const uint32_t ids[2])
 {
     struct section_reader *reader = &loaded->source.reader;
-    enum err err = merge_plan_open(plan, from, &loaded->source);
+    enum err err = merge_plan_open(plan, from, false, &loaded->source);
 
     for (uint32_t s = 0; err == ERR_OK && s < reader->count; s++) {
         section_go(reader, s);
@@ -474,4 +632,59 @@ enum err merge_stage_fill(const struct merge_plan *plan, const struct merge_slic
             err = copy_source(plan, slice, &plan->sources[i], stages, &loaded, ids);
     loaded_fini(&loaded);
     return err;
+}
+
+/* ---- Taking -------------------------------------------------------------------------------- */
+
+/* Inlined by force, so that a row of a constant size is moved without a loop. */
+static inline __attribute__((always_inline)) void move_rows(const uint64_t *from,
+                                                            const uint16_t *tags, uint32_t rows,
+                                                            uint32_t words, uint32_t *next,
+                                                            uint64_t *sorted)
+{
+    for (uint32_t row = 0; row < rows; row++, from += words)
+        memcpy(sorted + (size_t)next[tags[row]]++ * words, from, words * sizeof *from);
+}
+
+/* Sort the rows of a bucket by series, which keeps the log order of each. The first series is at
+ * place `at` of the plan's order. Afterwards the cursor of each series is at the end of its rows. */
+static void sort_bucket(struct merge_stages *stages, const struct merge_plan *plan,
+                        const struct merge_stage *stage, const struct merge_bucket *bucket,
+                        uint32_t at)
+{
+    const uint64_t *from = row_at(stage, bucket->start);
+    const uint16_t *tags = stage->tags + bucket->start;
+    uint32_t *next = stages->cursor + bucket->first_id, rows = 0;
+
+    stages->sorted_end = at + bucket->series;
+    for (; at < stages->sorted_end; at++) {
+        stages->cursor[plan->order[at]] = rows;
+        rows += plan->rows[plan->order[at]];
+    }
+    CHECK(rows == bucket->next - bucket->start); /* The plan was made from the same bytes. */
+    if (stage->words == segment_row_words(1))
+        move_rows(from, tags, rows, segment_row_words(1), next, stages->sorted);
+    else
+        move_rows(from, tags, rows, stage->words, next, stages->sorted);
+}
+
+struct merge_series merge_stage_take(struct merge_stages *stages, const struct merge_plan *plan,
+                                     const struct merge_slice *slice, uint32_t at)
+{
+    uint32_t id = plan->order[at], count = rows_of(plan, slice, id);
+    const struct merge_stage *stage = stage_of(stages, plan, id);
+    const uint64_t *rows = stage->has_buckets ? stages->sorted : stage->words_of_rows;
+
+    if (stage->has_buckets && at >= stages->sorted_end) {
+        const struct merge_bucket *bucket = &stages->buckets[stages->cursor[id]];
+
+        CHECK(bucket->first_id == id);
+        if (bucket->series == 1)
+            return (struct merge_series){stage, row_at(stage, bucket->start), count};
+        sort_bucket(stages, plan, stage, bucket, at);
+    }
+    CHECK(stages->cursor[id] >= count);
+    CHECK(stages->cursor[id] <= stage->rows);
+    return (struct merge_series){stage, rows + (size_t)(stages->cursor[id] - count) * stage->words,
+                                 count};
 }

@@ -8,6 +8,14 @@
  * a whole. With a column for each field, every single value would touch another cache line and
  * another page.
  *
+ * BUCKETS  If a stage has very many series, and each source only a row or two of each, even that
+ *          costs a cache miss for every row. Such a stage is filled in two steps. Neighboring
+ *          series share a bucket, to which rows are appended in log order, each with a tag for its
+ *          series. Sources are sorted by series, so they append many rows at a time. A bucket fits
+ *          the cache of a core, and is sorted there when its first series is taken.
+ *
+ *              | bucket: 7 9 12 7 12 9 9 ... | bucket: 40 41 44 40 ... |
+ *
  * Private to merge*.c.
  */
 #ifndef STORAGE_COMPACTION_MERGE_STAGE_H
@@ -20,18 +28,26 @@
 struct merge_stage {
     const struct merge_table *table;
     uint32_t rows;
-    uint32_t emitted; /* Rows from the start that the caller has dealt with. */
-    uint32_t words;   /* How many words a row takes. */
+    uint32_t words; /* How many words a row takes. */
     uint64_t *words_of_rows;
     struct bytes *texts; /* Owned: for each field of the table, the bytes of its strings. */
+    bool has_buckets;
+    uint32_t end_bucket; /* With buckets: the number after that of the last one. */
+    uint16_t *tags;      /* With buckets: for each row its id, minus the first id of its bucket. */
 };
 
 /** A zeroed struct is valid. */
 struct merge_stages {
-    struct huge_scratch scratch; /* The rows of all stages; kept from one slice to the next. */
+    struct huge_scratch scratch; /* Rows and tags of all stages; kept from one slice to the next. */
     struct merge_stage *stages;  /* Owned: for the plan's tables from place `first` on. */
     uint32_t first, count;
-    uint32_t *cursor; /* By id: where the series' next row goes; UINT32_MAX: not of the slice. */
+    /* Owned. By id: where the series' next row goes, or the number of its bucket until that is
+     * sorted. UINT32_MAX: the series is not in the slice. */
+    uint32_t *cursor;
+    struct merge_bucket *buckets; /* Owned: those of all stages, in the order of the plan. */
+    uint32_t bucket_count, bucket_capacity;
+    uint64_t *sorted;    /* Owned: the rows of the bucket that was sorted last. */
+    uint32_t sorted_end; /* The place in the plan's order after the series of that bucket. */
 };
 
 /** Copy the slice's rows, in place of those of the slice before. merge_stage_fini() in any case.
@@ -40,14 +56,16 @@ MUST_CHECK enum err merge_stage_fill(const struct merge_plan *plan, const struct
                                      struct merge_stages *stages);
 void merge_stage_fini(struct merge_stages *stages);
 
-/** The stage that has the rows of a series of the slice. */
-struct merge_stage *merge_stage_of(const struct merge_stages *stages, const struct merge_plan *plan,
-                                   uint32_t id);
+/** The rows of one series, in log order. Borrowed until the next series is taken. */
+struct merge_series {
+    const struct merge_stage *stage;
+    const uint64_t *rows;
+    uint32_t count;
+};
 
-/** A row of the stage. */
-static inline uint64_t *merge_stage_row(const struct merge_stage *stage, uint32_t row)
-{
-    return stage->words_of_rows + (size_t)row * stage->words;
-}
+/** Take the series at place `at` of the plan's order. Each series of the slice is taken once, in
+ * that order. */
+struct merge_series merge_stage_take(struct merge_stages *stages, const struct merge_plan *plan,
+                                     const struct merge_slice *slice, uint32_t at);
 
 #endif

@@ -56,6 +56,7 @@ static void clear_chunk(struct segment_pack *pack)
 {
     pack->rows = pack->runs = 0;
     pack->text = 0;
+    pack->is_complete = !pack->has_strings && segment_row_bits(pack->table.field_count) == 1;
     for (uint32_t i = SEGMENT_COLUMNS; i < pack->column_capacity; i++) {
         struct segment_pack_column *column = &pack->columns[i];
 
@@ -175,23 +176,28 @@ static void add_values(struct segment_pack *pack, uint32_t field, const uint64_t
     }
 }
 
+/* Set bits `first` to `end` - 1, one word at a time. */
+static void set_bits(uint64_t *bitmap, uint32_t first, uint32_t end)
+{
+    for (uint32_t at = first, next; at < end; at = next) {
+        next = (at / 64 + 1) * 64;
+        next = next < end ? next : end;
+        bitmap[at / 64] |= UINT64_MAX >> (64 - (next - at)) << at % 64;
+    }
+}
+
 static void add_presence(struct segment_pack *pack, uint32_t field, const uint64_t *rows,
                          uint32_t count, bool all)
 {
     uint64_t *bitmap = pack->columns[SEGMENT_COLUMNS + field].bitmap;
     uint32_t end = pack->rows + count;
 
-    if (!all) {
-        for (uint32_t at = pack->rows; at < end; at++, rows += pack->words)
-            bitmap[at / 64] |= (uint64_t)segment_row_has(rows, field) << at % 64;
+    if (all) {
+        set_bits(bitmap, pack->rows, end);
         return;
     }
-    /* One word of the bitmap at a time. */
-    for (uint32_t at = pack->rows, next; at < end; at = next) {
-        next = (at / 64 + 1) * 64;
-        next = next < end ? next : end;
-        bitmap[at / 64] |= UINT64_MAX >> (64 - (next - at)) << at % 64;
-    }
+    for (uint32_t at = pack->rows; at < end; at++, rows += pack->words)
+        bitmap[at / 64] |= (uint64_t)segment_row_has(rows, field) << at % 64;
 }
 
 /* Add the values of up to 64 fields, whose bits are in the same word of a row. */
@@ -219,6 +225,42 @@ static void add_fields(struct segment_pack *pack, uint32_t word, const uint64_t 
     }
 }
 
+/* Add times and values to a complete chunk. A series often has only a few rows, so the number of
+ * loops matters. False: some row lacks a field, and what was copied does not count. */
+static bool add_complete(struct segment_pack *pack, const uint64_t *rows, uint32_t count)
+{
+    const struct segment_pack_column *columns = pack->columns + SEGMENT_COLUMNS;
+    uint32_t fields = pack->table.field_count, first = pack->rows;
+    const uint64_t *row = rows, *value = rows + segment_row_at(fields, 0);
+    uint64_t *values = columns[0].values + first, all = UINT64_MAX;
+    int64_t *times_ns = pack->times_ns + first;
+    size_t words = pack->words;
+
+    for (size_t i = 0; i < count; i++, row += words) {
+        times_ns[i] = (int64_t)row[0];
+        all &= row[1];
+        values[i] = value[i * words];
+    }
+    if (all != UINT64_MAX >> (64 - fields))
+        return false;
+    for (uint32_t field = 1; field < fields; field++) {
+        values = columns[field].values + first;
+        for (size_t i = 0; i < count; i++)
+            values[i] = value[i * words + field];
+    }
+    return true;
+}
+
+/* Give the columns of a complete chunk their counts and bitmaps. */
+static void end_complete(struct segment_pack *pack)
+{
+    for (uint32_t i = 0; i < pack->table.field_count && pack->is_complete; i++) {
+        pack->columns[SEGMENT_COLUMNS + i].count = pack->rows;
+        set_bits(pack->columns[SEGMENT_COLUMNS + i].bitmap, 0, pack->rows);
+    }
+    pack->is_complete = false;
+}
+
 enum err segment_pack_rows(struct segment_pack *pack, uint32_t id, const uint64_t *rows,
                            const char *const *texts, uint32_t count, uint32_t *ret_taken)
 {
@@ -236,6 +278,11 @@ enum err segment_pack_rows(struct segment_pack *pack, uint32_t id, const uint64_
         pack->counts[pack->runs++] = 0;
     }
     pack->counts[pack->runs - 1] += taken;
+    if (pack->is_complete && add_complete(pack, rows, taken)) {
+        pack->rows += taken;
+        return ERR_OK;
+    }
+    end_complete(pack);
     for (uint32_t i = 0; i < taken; i++)
         pack->times_ns[pack->rows + i] = (int64_t)rows[(size_t)i * pack->words];
     for (uint32_t word = 0; word < segment_row_bits(pack->table.field_count); word++)
@@ -349,6 +396,7 @@ enum err segment_pack_end_chunk(struct segment_pack *pack)
 
     CHECK(pack->rows > 0);
     CHECK(pack->group.chunks < SEGMENT_GROUP_CHUNKS);
+    end_complete(pack);
     chunk = chunk_of(pack);
     if (pack->runs > 1) {
         column_int_put(pack->ids, pack->runs, runs);

@@ -33,6 +33,9 @@ struct segment_pack {
 
     /* The current chunk. */
     uint32_t rows, runs;
+    /* All its rows have all fields, which are few and no strings. While that is so, the columns
+     * have only their `values`: `count` is 0 and `bitmap` is empty. */
+    bool is_complete;
     size_t text;                          /* Bytes of all its strings. */
     int64_t times_ns[SEGMENT_CHUNK_ROWS]; /* The time of each row. */
     uint64_t ids[SEGMENT_CHUNK_ROWS];     /* The series id of each run. */

@@ -265,6 +265,91 @@ Test(merge, makes_the_same_bytes_with_any_memory)
     }
 }
 
+enum { CROWD = 9000, CROWD_ROWS = 6000 };
+
+/* Rows of many series in random order: one field in "cpu", and three that rows may lack in "mem".
+ * Times repeat. One series has more rows than a bucket takes. */
+static void draw_crowd(uint64_t *chance, unsigned blocks)
+{
+    static const char *const fields[] = {"a", "b", "text"};
+    static struct entries_value values[CROWD_ROWS];
+    static char names[CROWD_ROWS][16];
+
+    for (unsigned b = 0; b < blocks; b++) {
+        for (unsigned i = 0; i < CROWD_ROWS; i++) {
+            unsigned host = i % 8 == 0 ? 0 : (unsigned)seed_below(chance, CROWD);
+            unsigned field = host % 3 == 0 ? 0 : (unsigned)seed_below(chance, 3);
+
+            (void)snprintf(names[i], sizeof names[i], "h%u", host);
+            values[i] = (struct entries_value){.table = host % 3 == 0 ? "cpu" : "mem",
+                                               .host = names[i],
+                                               .time_ns = 5 * b + (int64_t)seed_below(chance, 8),
+                                               .field = fields[field],
+                                               .type = field == 2 ? FIELD_STRING : FIELD_INT,
+                                               .bits = seed_next(chance),
+                                               .text = names[i]};
+        }
+        add_block(values, CROWD_ROWS);
+    }
+}
+
+/* With little memory a slice has too few series for buckets. */
+Test(merge, makes_the_same_bytes_with_and_without_buckets)
+{
+    const struct merge_filter some_times = {.from_ns = 3, .last_ns = 31};
+    const struct merge_filter *filters[] = {NULL, &some_times};
+    uint64_t chance = seed_of_run("merge");
+
+    (void)id_of("cpu", "h3");
+    for (unsigned i = 0; i <= UINT16_MAX; i++) { /* Ids without rows: more than a tag can span. */
+        char host[16];
+
+        (void)snprintf(host, sizeof host, "idle%u", i);
+        (void)id_of("cpu", host);
+    }
+    draw_crowd(&chance, 7);
+    for (size_t f = 0; f < sizeof filters / sizeof filters[0]; f++) {
+        struct segment *plain = merge_some(1, filters[f], 100 << 10);
+
+        for (size_t memory = 1400 << 10; memory < 8 << 20;
+             memory *= 4) { /* Two slices, then one. */
+            struct segment *segment = merge_some(2, filters[f], memory);
+
+            cr_assert_eq(segment_info(segment)->hash, segment_info(plain)->hash,
+                         "filter %zu, %zu bytes", f, memory);
+            segment_unref(segment);
+        }
+        if (filters[f] == NULL)
+            expect_same_values(plain);
+        segment_unref(plain);
+    }
+}
+
+/* Chunks in which every row has every field are packed in a shorter way. */
+Test(merge, keeps_the_values_of_chunks_that_are_complete_at_first)
+{
+    enum { HOSTS = 400, EACH = 10 };
+    static struct entries_value values[HOSTS * EACH * 2];
+    static char names[HOSTS][16];
+    uint64_t chance = seed_of_run("merge");
+    struct segment *segment;
+    size_t count = 0;
+
+    for (unsigned i = 0; i < HOSTS * EACH * 2; i++) {
+        unsigned host = i / (2 * EACH);
+
+        (void)snprintf(names[host], sizeof names[host], "h%u", host);
+        values[count] =
+            (struct entries_value){"cpu",     names[host],        i / 2, i % 2 == 0 ? "a" : "b",
+                                   FIELD_INT, seed_next(&chance), NULL,  0};
+        count += i != 777 && seed_below(&chance, 3000) > 0;
+    }
+    add_block(values, count);
+    segment = merge(1, 64 << 20);
+    expect_same_values(segment);
+    segment_unref(segment);
+}
+
 Test(merge, cuts_a_series_with_times_of_all_sizes)
 {
     static const int64_t times[] = {INT64_MIN, INT64_MIN + 1, -5,       0, 1, 2,
