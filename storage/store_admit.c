@@ -107,6 +107,8 @@ static enum err check_section(const struct store *store, const struct block_view
 
     if (err != ERR_OK)
         return err_wrap(ERR_INVALID, "section %u", at);
+    if (table != CATALOG_NONE && catalog_tables(store->catalog) == 1)
+        return ERR_OK; /* Every id is in the catalog by now, so it is of this table. */
     for (uint32_t run = 0; run < section->runs; run++) {
         uint32_t id = places[run] < directory ? block_view_id(view, places[run]) : BLOCK_ID_NONE;
 

@@ -55,25 +55,45 @@ static bool find_directory(struct block_view *view, const uint8_t *directory)
     return !reader.bad;
 }
 
+/* The ids of a whole group, from `offsets` on. It loads up to eight bytes past the group. Inlined
+ * by force, so that the loops are unrolled. */
+static inline __attribute__((always_inline)) void get_group(const uint8_t *offsets, unsigned width,
+                                                            uint32_t base, unsigned each_load,
+                                                            uint32_t *ret_ids)
+{
+    uint32_t mask = (uint32_t)((UINT64_C(1) << width) - 1);
+
+    for (unsigned at = 0; at < BLOCK_ID_GROUP; at += each_load) {
+        uint64_t word;
+
+        memcpy(&word, offsets + at * width / 8, sizeof word);
+        word >>= at * width % 8;
+        for (unsigned i = 0; i < each_load; i++, word >>= width)
+            ret_ids[at + i] = base + ((uint32_t)word & mask);
+    }
+}
+
 void block_view_ids(const struct block_view *view, uint32_t first, uint32_t end, uint32_t *ret_ids)
 {
-    const uint8_t *offsets = view->offsets, *bases = view->bases;
-    uint64_t width = view->id_width, mask = (UINT64_C(1) << width) - 1;
-    uint32_t known = view->header.known, place = first;
-    /* Up to here, eight bytes from an id's first one on are all offsets. */
-    uint32_t last = width == 0 ? known : (uint32_t)((63 + width) / width);
-    uint32_t fast = known > last ? known - last : 0;
+    size_t group_size = view->id_width * BLOCK_ID_GROUP / 8;
+    uint32_t known = view->header.known < end ? view->header.known : end, place = first;
 
-    for (fast = fast < end ? fast : end; place < fast; place++) {
-        uint64_t word;
-        uint32_t base;
+    for (; place < end && place % BLOCK_ID_GROUP != 0; place++)
+        *ret_ids++ = block_view_id(view, place);
+    for (; place + BLOCK_ID_GROUP <= known; place += BLOCK_ID_GROUP, ret_ids += BLOCK_ID_GROUP) {
+        uint32_t group = place / BLOCK_ID_GROUP, base;
+        const uint8_t *offsets = view->offsets + group * group_size;
 
-        memcpy(&word, offsets + place * width / 8, sizeof word);
-        memcpy(&base, bases + place / BLOCK_ID_GROUP * sizeof base, sizeof base);
-        ret_ids[place - first] = base + (uint32_t)(word >> place * width % 8 & mask);
+        if ((size_t)(view->body - offsets) + view->header.body_size < group_size + sizeof(uint64_t))
+            break; /* The block ends too soon for get_group(). */
+        memcpy(&base, view->bases + group * sizeof base, sizeof base);
+        if (view->id_width <= 16) /* Four ids begin at bit 0 or 4 of a byte, and fit a word. */
+            get_group(offsets, view->id_width, base, 4, ret_ids);
+        else
+            get_group(offsets, view->id_width, base, 1, ret_ids);
     }
     for (; place < end; place++)
-        ret_ids[place - first] = block_view_id(view, place);
+        *ret_ids++ = block_view_id(view, place);
 }
 
 static bool ids_ascend(const struct block_view *view)

@@ -130,6 +130,14 @@ INLINE unsigned which_of_eight(const uint64_t *numbers, uint64_t bits)
 {
     return _mm512_test_epi64_mask((__m512i)load(numbers), (__m512i)all(bits));
 }
+#elif defined(__AVX2__)
+INLINE unsigned which_of_eight(const uint64_t *numbers, uint64_t bits)
+{
+    int low = _mm256_movemask_pd((__m256d)((load(numbers) & all(bits)) == 0));
+    int high = _mm256_movemask_pd((__m256d)((load(numbers + WIDE) & all(bits)) == 0));
+
+    return (unsigned)(low | high << WIDE) ^ 0xff;
+}
 #else
 INLINE unsigned which_of_eight(const uint64_t *numbers, uint64_t bits)
 {

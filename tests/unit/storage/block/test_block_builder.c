@@ -424,3 +424,47 @@ Test(block_builder, similar_rows_end_with_the_block)
     cr_assert_eq(block_builder_rows(builder), BLOCK_ROWS_MAX);
     block_builder_free(builder);
 }
+
+/* ---- Directory ------------------------------------------------------------------------------- */
+
+static void expect_ids(const struct block_view *view, uint32_t first, uint32_t end)
+{
+    uint32_t *ids = malloc((end - first + 1) * sizeof *ids), wrong = 0;
+
+    block_view_ids(view, first, end, ids);
+    for (uint32_t place = first; place < end; place++)
+        wrong += ids[place - first] != block_view_id(view, place);
+    cr_assert_eq(wrong, 0, "width %u, places %u to %u", view->id_width, first, end);
+    free(ids);
+}
+
+/* The blocks have no body, and some end with their ids: nothing may be read behind them. */
+Test(block_builder, ids_of_any_width_read_the_same_together_and_alone)
+{
+    uint64_t state = seed_of_run("ids");
+    struct block_builder *builder;
+
+    cr_assert_eq(block_builder_new(&builder), ERR_OK);
+    for (unsigned turn = 0; turn < 33 * 4; turn++) {
+        uint32_t count = turn % 2 == 0 ? 64 : 1 + (uint32_t)seed_below(&state, 200), handle;
+        char key[KEY_SIZE_MAX];
+        size_t table_key_size, size = write_key(0, key, &table_key_size);
+        struct block_view view;
+        struct buf *block;
+
+        for (uint32_t i = 0; i < count; i++) {
+            uint32_t id = (uint32_t)seed_below(&state, (UINT64_C(1) << turn / 4) - 1);
+
+            cr_assert_eq(block_builder_add_series(builder, key, size, table_key_size,
+                                                  turn % 4 == 3 && i % 9 == 0 ? BLOCK_ID_NONE : id,
+                                                  &handle),
+                         ERR_OK);
+        }
+        cr_assert_eq(block_builder_finish(builder, 0, &block, NULL), ERR_OK);
+        cr_assert_eq(block_view(block->bytes, block->size, true, &view), ERR_OK);
+        expect_ids(&view, 0, count);
+        expect_ids(&view, (uint32_t)seed_below(&state, count / 2), count - count / 5);
+        buf_unref(block);
+    }
+    block_builder_free(builder);
+}
