@@ -1,8 +1,10 @@
 /* Rows through libmillrace: blocks to the leaders of their shards. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "loadgen/run.h"
 #include "storage/base/clk.h"
+#include "storage/base/huge.h"
 
 enum { CLOCK_ROWS = 64, FLUSH_MS = 30000 };
 
@@ -65,10 +67,12 @@ static void look_ahead(struct native *native, uint64_t row)
 {
     const struct workload *workload = &native->writer->run->workload;
 
-    for (uint32_t i = 0; i < CLOCK_ROWS; i++)
+    for (uint32_t i = 0; i < CLOCK_ROWS; i++) {
         native->coming[i] = workload_row_series(workload, native->writer->number, row + i);
+        native->known[i] = native->coming[i] / workload->writers;
+    }
     for (uint32_t i = 0; i < CLOCK_ROWS; i++)
-        native->known[i] = native->series[native->coming[i] / workload->writers];
+        native->known[i] = native->series[native->known[i]];
 }
 
 static enum millrace_code write_row(struct native *native, uint64_t row)
@@ -152,15 +156,17 @@ void native_writer(struct run_writer *writer)
                                        .on_ack = acknowledged,
                                        .ctx = writer};
     struct native *native = calloc(1, sizeof *native);
+    size_t size = ((size_t)plan->series / plan->writers + 1) * sizeof *native->series;
     enum millrace_code code;
 
     if (native != NULL)
-        native->series = calloc(plan->series / plan->writers + 1, sizeof *native->series);
+        native->series = huge_alloc(size);
     if (native == NULL || native->series == NULL) {
         free(native);
         run_error(writer, MILLRACE_NO_MEMORY, "no memory for a writer");
         return;
     }
+    memset(native->series, 0, size);
     native->writer = writer;
     for (uint32_t f = 0; f < plan->fields; f++) {
         native->values[f].name = workload_field(&writer->run->workload, f, native->names[f]);
