@@ -86,8 +86,7 @@ uint32_t merge_plan_field(const struct merge_table *table, const struct segment_
 
 /* ---- Sources ------------------------------------------------------------------------------- */
 
-/** Open a source in place of the one before. With `verify`, the body of a block is compared with its
- * checksum. */
+/** Open a source in place of the one before. `verify`: also check the CRC of a block's body. */
 MUST_CHECK enum err merge_plan_open(const struct merge_plan *plan,
                                     const struct snapshot_source *from, bool verify,
                                     struct merge_source *source);

@@ -647,7 +647,7 @@ static inline __attribute__((always_inline)) void move_rows(const uint64_t *from
 }
 
 /* Sort the rows of a bucket by series, which keeps the log order of each. The first series is at
- * place `at` of the plan's order. Afterwards the cursor of each series is at the end of its rows. */
+ * place `at` of the plan's order. Each series' cursor is left at the end of its rows. */
 static void sort_bucket(struct merge_stages *stages, const struct merge_plan *plan,
                         const struct merge_stage *stage, const struct merge_bucket *bucket,
                         uint32_t at)
