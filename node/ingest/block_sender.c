@@ -389,21 +389,30 @@ static enum err reserve_series(struct block_sender *sender)
 }
 
 enum err block_sender_series(struct block_sender *sender, const void *key, size_t key_size,
-                             size_t table_key_size, uint64_t key_hash_value, uint32_t id,
-                             uint64_t cache_tag, uint32_t *ret_handle)
+                             size_t table_key_size, uint32_t id, uint64_t cache_tag,
+                             uint32_t *ret_handle)
 {
     enum err err = reserve_series(sender);
 
     if (err == ERR_OK)
-        err = block_builder_series(sender->builder, key, key_size, table_key_size, key_hash_value,
-                                   id, ret_handle);
+        err = block_builder_add_series(sender->builder, key, key_size, table_key_size, id,
+                                       ret_handle);
     if (err != ERR_OK)
         return err;
-    CHECK(*ret_handle <= sender->series_count); /* The builder numbers its series in order. */
-    if (*ret_handle == sender->series_count)
-        sender->series[sender->series_count++].fresh = id == BLOCK_ID_NONE;
-    sender->series[*ret_handle].cache_tag = cache_tag;
+    CHECK(*ret_handle == sender->series_count); /* The builder numbers its series in order. */
+    sender->series[sender->series_count++] = (struct block_series){cache_tag, id == BLOCK_ID_NONE};
     return ERR_OK;
+}
+
+bool block_sender_similar_row(struct block_sender *sender, uint32_t handle, uint32_t id,
+                              int64_t time_ns, const struct block_number *numbers, uint32_t count)
+{
+    if (handle == sender->series_capacity ||
+        !block_builder_similar_row(sender->builder, handle, id, time_ns, numbers, count))
+        return false;
+    if (handle == sender->series_count) /* It has an id, so nobody will ask for its tag. */
+        sender->series[sender->series_count++] = (struct block_series){0};
+    return true;
 }
 
 static enum err make_block(struct block_sender *sender, struct sent_block *block)

@@ -8,8 +8,8 @@
  *                   something is; at most 64 Ki rows or BLOCK_SENDER_CUT_BYTES
  *
  * WAVES          The small blocks of all shards of a worker leave together, and the next ones wait
- *                until all of these are answered, or for BLOCK_SENDER_WAVE_MS at most. A wave shares
- *                its writes to each link and its syncs on each node.
+ *                until all of these are answered, or for BLOCK_SENDER_WAVE_MS at most. A wave
+ *                shares its writes to each link and its syncs on each node.
  * SHARES         Rows of several requests share a block. Each request is told once what became of
  *                its share: when the block is answered, refused for good, or given up.
  * GIVEN UP       Requests that have waited for BLOCK_SENDER_GIVE_UP_MS are told that their rows may
@@ -103,10 +103,15 @@ MUST_CHECK enum err block_sender_init(struct block_sender *sender, struct worker
 /** Rows that are left are settled with ERR_CANCELED. No block may be under way. */
 void block_sender_fini(struct block_sender *sender);
 
-/** Get the handle of a series for the following rows. `cache_tag` is returned with its id. */
+/** Add a series that is not in the builder yet, and get its handle for the following rows.
+ * `cache_tag` is returned with its id. */
 MUST_CHECK enum err block_sender_series(struct block_sender *sender, const void *key,
-                                        size_t key_size, size_t table_key_size, uint64_t key_hash,
-                                        uint32_t id, uint64_t cache_tag, uint32_t *ret_handle);
+                                        size_t key_size, size_t table_key_size, uint32_t id,
+                                        uint64_t cache_tag, uint32_t *ret_handle);
+/** As block_builder_similar_row(). The handle `series_count` adds the series `id`. */
+MUST_CHECK bool block_sender_similar_row(struct block_sender *sender, uint32_t handle, uint32_t id,
+                                         int64_t time_ns, const struct block_number *numbers,
+                                         uint32_t count);
 /** To be called before each row: cuts the block if it is full, which makes earlier handles void.
  * ERR_DISK_FULL: no rows are taken now; ERR_NO_MEMORY. */
 MUST_CHECK enum err block_sender_make_space(struct block_sender *sender);

@@ -162,8 +162,8 @@ static enum err check_age(const struct ingest_request *request, uint32_t shard, 
 
 /* ---- Blocks -------------------------------------------------------------------------------- */
 
-/* Once the cache has been emptied, a new field name may get the address of an old one. So the
- * builders, which recognize names by their addresses, must start over. */
+/* Once the cache has been emptied, it no longer knows which series the builders have, and a new
+ * field name may get the address by which they know an old one. So they must start over. */
 static void follow_cache(struct ingest *ingest)
 {
     if (ingest->names_generation == ingest->cache.generation)
@@ -179,12 +179,21 @@ static void follow_cache(struct ingest *ingest)
 static enum err add_row(const struct ingest *ingest, struct block_sender *sender,
                         struct cached_series *series, const struct line *row, int64_t time_ns)
 {
+    uint32_t handle = series->round == sender->round ? series->handle : sender->series_count;
     enum err err = ERR_OK;
 
+    /* Each table has its own names in the cache, so equal addresses also mean the same table. */
+    if (ingest->number_count > 0 && ingest->number_count == row->field_count &&
+        block_sender_similar_row(sender, handle, series->id, time_ns, ingest->numbers,
+                                 ingest->number_count)) {
+        series->handle = handle;
+        series->round = sender->round;
+        return ERR_OK;
+    }
     if (series->round != sender->round) {
-        err = block_sender_series(sender, cached_series_key(series), series->key_size,
-                                  series->table->key_size, series->key_hash, series->id,
-                                  series->tag, &series->handle);
+        err =
+            block_sender_series(sender, cached_series_key(series), series->key_size,
+                                series->table->key_size, series->id, series->tag, &series->handle);
         if (err == ERR_OK)
             series->round = sender->round;
     }

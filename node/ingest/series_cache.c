@@ -46,7 +46,8 @@ static void forget_all(struct series_cache *cache)
     }
     free_tables(cache);
     free(cache->slots);
-    cache->slots = NULL;
+    free(cache->key_slots);
+    cache->slots = cache->key_slots = NULL;
     cache->capacity = 0;
     cache->count = 0;
     cache->bytes = 0;
@@ -100,10 +101,26 @@ static struct cached_slot *find_slot(const struct series_cache *cache, uint32_t 
     return &cache->slots[at];
 }
 
+static struct cached_slot *find_key_slot(const struct series_cache *cache, uint32_t hash,
+                                         struct slice key)
+{
+    uint32_t at = hash & (cache->capacity - 1);
+
+    for (; cache->key_slots[at].number != 0; at = (at + 1) & (cache->capacity - 1)) {
+        const struct cached_series *series = series_at(cache, cache->key_slots[at].number - 1);
+
+        if (cache->key_slots[at].hash == hash &&
+            slice_equal((struct slice){cached_series_key(series), series->key_size}, key))
+            break;
+    }
+    return &cache->key_slots[at];
+}
+
 struct cached_series *series_cache_find(struct series_cache *cache, struct slice database,
                                         struct slice head)
 {
     uint32_t at = cache->next_at;
+    struct cached_series *series;
 
     if (cache->count == 0)
         return NULL;
@@ -120,7 +137,9 @@ struct cached_series *series_cache_find(struct series_cache *cache, struct slice
         __builtin_prefetch(series_at(cache, at + FETCH_AHEAD)->head);
     }
     cache->next_at = at + 1;
-    return series_at(cache, at);
+    series = series_at(cache, at);
+    return __builtin_expect(series->first_at == at, 1) ? series
+                                                       : series_at(cache, series->first_at);
 }
 
 struct cached_series *series_cache_by_tag(const struct series_cache *cache, uint64_t tag)
@@ -130,25 +149,37 @@ struct cached_series *series_cache_by_tag(const struct series_cache *cache, uint
     return series_at(cache, (uint32_t)tag);
 }
 
+/* Move the slots of `old` into the empty `slots`, and free it. Returns `slots`. */
+static struct cached_slot *move_slots(struct cached_slot *old, uint32_t old_capacity,
+                                      struct cached_slot *slots, uint32_t capacity)
+{
+    for (uint32_t i = 0; i < old_capacity; i++) {
+        uint32_t at = old[i].hash & (capacity - 1);
+
+        if (old[i].number == 0)
+            continue;
+        while (slots[at].number != 0)
+            at = (at + 1) & (capacity - 1);
+        slots[at] = old[i];
+    }
+    free(old);
+    return slots;
+}
+
 static enum err grow(struct series_cache *cache)
 {
     uint32_t capacity = cache->capacity == 0 ? 1024 : cache->capacity * 2;
     struct cached_slot *slots = calloc(capacity, sizeof *slots);
+    struct cached_slot *key_slots = calloc(capacity, sizeof *slots);
 
-    if (slots == NULL)
+    if (slots == NULL || key_slots == NULL) {
+        free(slots);
+        free(key_slots);
         return err_set(ERR_NO_MEMORY, "a cache of %u series", capacity);
-    for (uint32_t i = 0; i < cache->capacity; i++) {
-        uint32_t at = cache->slots[i].hash & (capacity - 1);
-
-        if (cache->slots[i].number == 0)
-            continue;
-        while (slots[at].number != 0)
-            at = (at + 1) & (capacity - 1);
-        slots[at] = cache->slots[i];
     }
-    free(cache->slots);
-    cache->slots = slots;
-    cache->bytes += (capacity - cache->capacity) * sizeof *slots;
+    cache->slots = move_slots(cache->slots, cache->capacity, slots, capacity);
+    cache->key_slots = move_slots(cache->key_slots, cache->capacity, key_slots, capacity);
+    cache->bytes += 2 * sizeof *slots * (capacity - cache->capacity);
     cache->capacity = capacity;
     return ERR_OK;
 }
@@ -218,6 +249,26 @@ static enum err check_names(struct slice table, const struct tag *tags, size_t t
     return ERR_OK;
 }
 
+/* Enter a new entry into both hash tables. Returns the first entry of its series. */
+static struct cached_series *index_entry(struct series_cache *cache, struct cached_series *entry,
+                                         uint32_t shards)
+{
+    struct slice database = entry->table->database, head = {entry->head, entry->head_size};
+    struct slice key = {cached_series_key(entry), entry->key_size};
+    uint64_t hash = key_hash(key.data, key.size);
+    uint32_t by_head = head_hash(database, head);
+    struct cached_slot *key_slot = find_key_slot(cache, (uint32_t)hash, key);
+
+    cache->count++;
+    cache->bytes += head.size + key.size;
+    *find_slot(cache, by_head, database, head) = (struct cached_slot){by_head, cache->count};
+    if (key_slot->number == 0)
+        *key_slot = (struct cached_slot){(uint32_t)hash, cache->count};
+    entry->shard = key_shard(hash, shards);
+    entry->first_at = key_slot->number - 1;
+    return series_at(cache, entry->first_at);
+}
+
 enum err series_cache_add(struct series_cache *cache, struct slice database, struct slice head,
                           struct slice table, const struct tag *tags, size_t tag_count,
                           uint32_t shards, struct cached_series **ret_series)
@@ -225,7 +276,6 @@ enum err series_cache_add(struct series_cache *cache, struct slice database, str
     char key[KEY_SIZE_MAX];
     struct cached_series *series = NULL;
     struct cached_table *found = NULL;
-    struct cached_slot *slot;
     size_t key_size, table_key_size;
     char *names;
     enum err err = check_names(table, tags, tag_count);
@@ -258,16 +308,10 @@ enum err series_cache_add(struct series_cache *cache, struct slice database, str
         .head = names,
         .head_size = (uint32_t)head.size,
         .key_size = (uint32_t)key_size,
-        .key_hash = key_hash(key, key_size),
         .table = found,
         .id = BLOCK_ID_NONE,
     };
-    series->shard = key_shard(series->key_hash, shards);
-    slot = find_slot(cache, head_hash(database, head), database, head);
-    *slot = (struct cached_slot){head_hash(database, head), cache->count + 1};
-    cache->count++;
-    cache->bytes += head.size + key_size;
-    *ret_series = series;
+    *ret_series = index_entry(cache, series, shards);
     return ERR_OK;
 }
 

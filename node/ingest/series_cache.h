@@ -1,10 +1,13 @@
 /*
  * series_cache.h - the series and tables that a worker has seen in write requests.
  *
- * A line's head (its table and tags as written) leads to the canonical key, its hash and shard, and
+ * A line's head (its table and tags as written) leads to the canonical key, its shard, and
  * the id that the shard's leader gave. So a line of a known series costs one look-up, and its block
  * carries 4 bytes instead of the key. A table leads to its fields and their types in the order of
  * the last line, so the next line finds each field where it expects it.
+ *
+ * Several heads may name one series, such as with tags in another order. They all lead to the same
+ * `struct cached_series`, so a block needs no search to list each series only once.
  *
  * Collectors send their series in the same order each time. While they do, the next series is tried
  * first, which needs no hash and reads memory in order.
@@ -43,7 +46,6 @@ struct cached_series {
     char *head; /* Owned; the key follows it in the same memory. */
     uint32_t head_size;
     uint32_t key_size;
-    uint64_t key_hash;
     struct cached_table *table;
     uint32_t shard;
     uint32_t id; /* Id of the series in its shard; BLOCK_ID_NONE: the leader has not told it yet. */
@@ -52,11 +54,12 @@ struct cached_series {
     /* While there is no id: 1 + the slot of the client that wrote it last; 0: none. That client is
      * charged for a new series if the id turns out to be `new_from` or higher. */
     uint32_t payer, new_from;
-    uint64_t round; /* The sender's round in which `handle` was given. */
+    uint32_t first_at; /* The place of the first entry with this key, which is usually its own. */
+    uint64_t round;    /* The sender's round in which `handle` was given. */
 };
 
 struct cached_slot {
-    uint32_t hash;   /* Hash of the database and the head. */
+    uint32_t hash;   /* Hash of the database and the head, or of the key. */
     uint32_t number; /* The place of the series in the chunks, plus 1; 0: the slot is free. */
 };
 
@@ -69,8 +72,9 @@ enum {
 };
 
 struct series_cache {
-    struct cached_slot *slots; /* Owned. */
-    uint32_t capacity;
+    struct cached_slot *slots;     /* Owned: all entries, by their heads. */
+    struct cached_slot *key_slots; /* Owned: the first entry of each series, by its key. */
+    uint32_t capacity;             /* Of each of the two. */
     uint32_t count;
     uint32_t next_at; /* The place after the series that was found last. */
     bool in_turn;     /* That series was at `next_at` itself. */
@@ -103,7 +107,8 @@ struct cached_series *series_cache_find(struct series_cache *cache, struct slice
 /** Find a series by its tag. NULL: it is no longer in the cache. */
 struct cached_series *series_cache_by_tag(const struct series_cache *cache, uint64_t tag);
 
-/** Add a series. Checks the limits of names and tags. ERR_INVALID, ERR_LIMIT, ERR_NO_MEMORY. */
+/** Add a head, and its series unless another head names it. Checks the limits of names and tags.
+ * ERR_INVALID, ERR_LIMIT, ERR_NO_MEMORY. */
 MUST_CHECK enum err series_cache_add(struct series_cache *cache, struct slice database,
                                      struct slice head, struct slice table, const struct tag *tags,
                                      size_t tag_count, uint32_t shards,
@@ -120,8 +125,8 @@ const struct cached_field *series_cache_search_field(const struct cached_table *
                                                      struct slice name);
 
 /** The same, but try `guess` first, which is the field's place in its line. */
-static inline const struct cached_field *series_cache_find_field(const struct cached_table *table,
-                                                                 uint32_t guess, struct slice name)
+static inline __attribute__((always_inline)) const struct cached_field *
+series_cache_find_field(const struct cached_table *table, uint32_t guess, struct slice name)
 {
     if (guess < table->field_count && cached_field_is(&table->fields[guess], name))
         return &table->fields[guess];

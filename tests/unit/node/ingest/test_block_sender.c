@@ -127,16 +127,19 @@ static enum err try_row(uint64_t tag, uint32_t id)
     enum { TABLE_KEY_SIZE = 5 };
     struct ingest_request *request = &requests[request_count];
     char own[sizeof key];
-    uint32_t handle;
+    uint32_t handle = 0;
     enum err err = block_sender_make_space(&sender);
 
     if (err != ERR_OK)
         return err;
     memcpy(own, key, sizeof key);
     own[sizeof key - 2] = (char)('a' + tag);
-    cr_assert_eq(block_sender_series(&sender, own, sizeof own - 1, TABLE_KEY_SIZE,
-                                     key_hash(own, sizeof own - 1), id, tag, &handle),
-                 ERR_OK);
+    while (handle < sender.series_count && sender.series[handle].cache_tag != tag)
+        handle++;
+    if (handle == sender.series_count)
+        cr_assert_eq(
+            block_sender_series(&sender, own, sizeof own - 1, TABLE_KEY_SIZE, id, tag, &handle),
+            ERR_OK);
     cr_assert_eq(block_builder_row(sender.builder, handle, (int64_t)request_count), ERR_OK);
     cr_assert_eq(block_builder_value(sender.builder, "f", 1, FIELD_INT, request_count), ERR_OK);
     cr_assert_eq(block_sender_row(&sender, request, handle, request_count), ERR_OK);
@@ -328,8 +331,8 @@ static enum err add_series(unsigned number, uint32_t *ret_handle)
     char key[32];
     size_t size = (size_t)snprintf(key, sizeof key, "\002db\001t\001k\004%04u", number);
 
-    return block_sender_series(&sender, key, size, TABLE_KEY_SIZE, key_hash(key, size),
-                               BLOCK_ID_NONE, number % 8, ret_handle);
+    return block_sender_series(&sender, key, size, TABLE_KEY_SIZE, BLOCK_ID_NONE, number % 8,
+                               ret_handle);
 }
 
 Test(block_sender, sends_what_it_has_when_there_is_no_memory_for_more_series)

@@ -158,3 +158,76 @@ Test(ingest_row, the_last_value_of_a_field_counts_in_any_order_of_fields)
     expect_stored(0, 6);
     close_ingest();
 }
+
+Test(ingest_row, a_series_is_in_its_block_once_however_its_tags_are_written)
+{
+    uint32_t series = 0;
+
+    open_ingest();
+    answer_at_once = true;
+    give(begin(false), "t,a=1,b=2 v=0i 0\nt,b=2,a=1 v=1i 1\nt,a=1,b=2 v=2i 2\n", true);
+    turn();
+    cr_assert_eq(ingest->cache.count, 2);
+    cr_assert_eq(sent_count, 1);
+    memcpy(&series,
+           sent[0]->entry->bytes + sizeof(struct entry_header) +
+               offsetof(struct block_header, fresh),
+           sizeof series);
+    cr_assert_eq(series, 1);
+    settle();
+    expect_stored(0, 3);
+    close_ingest();
+}
+
+/* Give one row to each of 100 series in each of the tables "a" and "b", in runs of ten. */
+static void give_round(struct ingest_request *request, unsigned round)
+{
+    for (unsigned i = 0; i < 200; i++) {
+        char line[64];
+
+        (void)snprintf(line, sizeof line, "%c,k=%u v=%ui,w=1 %u\n", "ab"[i / 10 % 2], i,
+                       round * 200 + i, round);
+        give(request, line, false);
+    }
+}
+
+Test(ingest_row, similar_rows_of_known_series_keep_their_series_and_table)
+{
+    struct ingest_request *request;
+    uint32_t known = 0;
+
+    open_ingest();
+    answer_at_once = true;
+    request = begin(false);
+    give_round(request, 0);
+    give(request, "", true);
+    settle();
+    for (uint32_t at = 0; at < ingest->cache.count; at++)
+        ingest->cache.chunks[0][at].id = at / 10 % 2 * 1000 + at;
+    request = begin(false);
+    give_round(request, 1);
+    give_round(request, 2);
+    give(request, "", true);
+    turn();
+    for (unsigned i = 0; i < sent_count; i++) {
+        const struct buf *entry = sent[i]->entry;
+        struct block_view view;
+        struct block *block;
+        uint32_t in_a = 0;
+
+        cr_assert_eq(block_view(entry->bytes + sizeof(struct entry_header),
+                                entry->size - sizeof(struct entry_header), true, &view),
+                     ERR_OK);
+        cr_assert_eq(block_load(&view, &block), ERR_OK);
+        for (uint32_t place = 0; place < view.header.known; place++)
+            in_a += block_view_id(&view, place) < 1000;
+        cr_assert_eq(block_section(block, 0)->rows, 2 * in_a);
+        cr_assert_eq(view.header.rows, 2 * view.header.known);
+        known += view.header.known;
+        block_free(block);
+    }
+    cr_assert_eq(known, 200);
+    settle();
+    expect_stored(0, 600);
+    close_ingest();
+}

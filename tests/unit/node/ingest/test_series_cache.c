@@ -42,8 +42,29 @@ Test(series_cache, finds_each_series_by_its_head_and_database)
     cr_assert_neq(first, other);
     cr_assert_eq(series_cache_find(&cache, text("b"), text("cpu,host=h77")), other);
     cr_assert_eq(series_cache_find(&cache, text("a"), text("cpu,host=h77")), first);
-    cr_assert_neq(first->key_hash, other->key_hash);
-    cr_assert_eq(first->shard, key_shard(first->key_hash, 8));
+    cr_assert_arr_neq(cached_series_key(first), cached_series_key(other), first->key_size);
+    cr_assert_eq(first->shard, key_shard(key_hash(cached_series_key(first), first->key_size), 8));
+    series_cache_fini(&cache);
+}
+
+Test(series_cache, all_heads_of_a_series_lead_to_one_entry)
+{
+    struct tag tags[3] = {{text("x"), text("1")}, {text("y"), text("2")}, {text("x"), text("1")}};
+    struct series_cache cache;
+    struct cached_series *first, *second;
+
+    series_cache_init(&cache, 1 << 30);
+    cr_assert_eq(
+        series_cache_add(&cache, text("d"), text("t,x=1,y=2"), text("t"), tags, 2, 8, &first),
+        ERR_OK);
+    for (unsigned i = 0; i < 5000; i++) /* The hash tables grow. */
+        (void)add(&cache, "d", i);
+    cr_assert_eq(
+        series_cache_add(&cache, text("d"), text("t,y=2,x=1"), text("t"), tags + 1, 2, 8, &second),
+        ERR_OK);
+    cr_assert_eq(second, first);
+    cr_assert_eq(series_cache_find(&cache, text("d"), text("t,y=2,x=1")), first);
+    cr_assert_eq(series_cache_find(&cache, text("d"), text("t,x=1,y=2")), first);
     series_cache_fini(&cache);
 }
 
