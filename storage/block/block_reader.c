@@ -249,24 +249,38 @@ static uint64_t sum_of(const uint64_t *counts, uint32_t first, uint32_t end)
     return sum;
 }
 
-/* Whether places ascend and no run is empty, all by less than 2^32. It has no branch and no
- * comparison, so that every processor takes several runs at a time. */
-static bool are_runs(const uint64_t *places, const uint64_t *counts, uint32_t runs)
+/* Whether places ascend, by less than 2^32 each. It has no branch and no comparison, so that every
+ * processor takes several runs at a time. */
+static bool places_ascend(const uint64_t *places, uint32_t runs)
 {
-    uint64_t any = places[0] | (counts[0] - 1);
+    uint64_t any = places[0];
 
     for (size_t run = 1; run < runs; run++)
-        any |= (places[run] - places[run - 1] - 1) | (counts[run] - 1);
+        any |= places[run] - places[run - 1] - 1;
     return any >> 32 == 0;
 }
 
-/* Decode the places of runs, then their counts, into block->scratch. */
-static enum err read_runs(struct block *block, const struct loaded_section *loaded)
+/* Whether no run is empty, and all together have so many rows. Without a branch, likewise. */
+static bool counts_add_up(const uint64_t *counts, uint32_t runs, uint32_t rows)
+{
+    uint64_t any = 0, sum = 0;
+
+    for (size_t run = 0; run < runs; run++) {
+        any |= counts[run] - 1;
+        sum += counts[run];
+    }
+    return any >> 32 == 0 && sum == rows;
+}
+
+/* Decode the places of runs, then their counts, into block->scratch. Unless `with_places`, the
+ * places are skipped. */
+static enum err read_runs(struct block *block, const struct loaded_section *loaded,
+                          bool with_places)
 {
     const struct block_section *section = &loaded->section;
     uint32_t series = block->view.header.known + block->view.header.fresh;
     struct reader reader = loaded->runs;
-    uint64_t *places, *counts, rows;
+    uint64_t *places, *counts;
 
     if (block->scratch == NULL)
         block->scratch = malloc((size_t)block->runs_max * 2 * sizeof *block->scratch);
@@ -275,16 +289,19 @@ static enum err read_runs(struct block *block, const struct loaded_section *load
     block->counted = NULL;
     places = block->scratch;
     counts = block->scratch + section->runs;
-    column_int_get(&reader, section->runs, places);
+    if (with_places)
+        column_int_get(&reader, section->runs, places);
+    else
+        column_int_skip(&reader, section->runs);
     column_int_get(&reader, section->runs, counts);
     if (!reader_done(&reader))
         return err_set(ERR_CORRUPT, "block: bad column of %u runs", section->runs);
-    if (!are_runs(places, counts, section->runs) || places[section->runs - 1] >= series)
-        return err_set(ERR_CORRUPT, "block: bad places or counts of %u runs in %u series",
-                       section->runs, series);
-    rows = sum_of(counts, 0, section->runs);
-    if (rows != section->rows)
-        return err_set(ERR_CORRUPT, "block: runs have %llu rows, not %u", (unsigned long long)rows,
+    if (with_places &&
+        (!places_ascend(places, section->runs) || places[section->runs - 1] >= series))
+        return err_set(ERR_CORRUPT, "block: bad places of %u runs in %u series", section->runs,
+                       series);
+    if (!counts_add_up(counts, section->runs, section->rows))
+        return err_set(ERR_CORRUPT, "block: bad counts of %u runs with %u rows", section->runs,
                        section->rows);
     block->counted = loaded;
     return ERR_OK;
@@ -294,7 +311,7 @@ enum err block_read_runs(struct block *block, uint32_t section, uint32_t *places
 {
     const struct loaded_section *loaded = section_at(block, section);
     uint32_t runs = loaded->section.runs;
-    enum err err = read_runs(block, loaded);
+    enum err err = read_runs(block, loaded, true);
 
     if (err != ERR_OK)
         return err;
@@ -305,11 +322,13 @@ enum err block_read_runs(struct block *block, uint32_t section, uint32_t *places
     return ERR_OK;
 }
 
-/* The first run whose place is `place` or above. */
+/* The first run whose place is `place` or above. `places` NULL: each place has a run. */
 static uint32_t find_run(const uint64_t *places, uint32_t runs, uint32_t place)
 {
     uint32_t low = 0, high = runs;
 
+    if (places == NULL)
+        return place;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
 
@@ -327,8 +346,10 @@ enum err block_read_series(struct block *block, uint32_t section, uint32_t id_mi
     const struct loaded_section *loaded = section_at(block, section);
     const struct block_view *view = &block->view;
     uint32_t runs = loaded->section.runs, first = 0, end = runs, first_row;
-    enum err err = read_runs(block, loaded);
-    const uint64_t *places = block->scratch;
+    /* Places ascend, so with as many runs as series, each run is at the place of its number. */
+    bool has_all = runs == view->header.known + view->header.fresh;
+    enum err err = read_runs(block, loaded, !has_all);
+    const uint64_t *places = has_all ? NULL : block->scratch, *all_counts;
 
     CHECK(id_min <= id_max);
     if (err != ERR_OK)
@@ -338,17 +359,18 @@ enum err block_read_series(struct block *block, uint32_t section, uint32_t id_mi
         first = find_run(places, runs, block_view_from(view, id_min));
     if (id_max < UINT32_MAX && view->header.fresh == 0)
         end = find_run(places, runs, block_view_from(view, id_max + 1));
-    if (places[runs - 1] == runs - 1) { /* Each run is at the place of its number. */
+    if (has_all || places[runs - 1] == runs - 1) {
         block_view_ids(view, first, end, ids + first);
     } else {
         for (uint32_t run = first; run < end; run++)
             ids[run] = block_view_id(view, (uint32_t)places[run]);
     }
+    all_counts = block->scratch + runs;
     for (size_t run = first; run < end; run++)
-        counts[run] = (uint32_t)places[runs + run];
-    first_row = (uint32_t)sum_of(places + runs, 0, first);
+        counts[run] = (uint32_t)all_counts[run];
+    first_row = (uint32_t)sum_of(all_counts, 0, first);
     *ret_part = (struct block_part){first, end, first_row,
-                                    first_row + (uint32_t)sum_of(places + runs, first, end)};
+                                    first_row + (uint32_t)sum_of(all_counts, first, end)};
     return ERR_OK;
 }
 
@@ -376,7 +398,7 @@ enum err block_read_some_times(struct block *block, uint32_t section, uint32_t f
     uint32_t runs = loaded->section.runs, start;
     struct reader reader = loaded->times;
     const uint64_t *counts;
-    enum err err = block->counted == loaded ? ERR_OK : read_runs(block, loaded);
+    enum err err = block->counted == loaded ? ERR_OK : read_runs(block, loaded, false);
 
     CHECK(first <= end);
     CHECK(end <= runs);
