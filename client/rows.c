@@ -453,8 +453,8 @@ static enum err drain(struct rows *rows)
     struct queue *queue = &rows->queue;
     uint32_t shards[QUEUE_ROWS];
 
-    /* These loads miss the cache, and a tight loop lets them overlap. Prefetching is not enough:
-     * processors drop some prefetches whose pages are not in the TLB. */
+    /* These loads miss the cache, and a tight loop lets them overlap. Prefetches in their place
+     * measured slower: the rows still waited for their series. */
     for (uint32_t i = queue->first; i < queue->end; i++)
         shards[i] = queue->rows[i].series->shard;
     for (; queue->first < queue->end; queue->first++) {

@@ -4,7 +4,7 @@
  *
  *     1 plan    count the rows of each series, list the fields of each table (merge_plan.h)
  *     2 slice   take as many series as fit the memory, and copy their rows out of every source,
- *               each to the place of its series (merge_stage.h)
+ *               each to the place of its series, directly or through a bucket (merge_stage.h)
  *     3 emit    for each series: sort by time where needed, join rows of one time field by field
  *               (the later one in the log wins), append them to the segment
  *
