@@ -20,6 +20,7 @@
 #include "node/worker/memory.h"
 #include "node/worker/query_pool.h"
 #include "replication/raft/group_idle.h"
+#include "replication/raft/group_paced.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
 #include "storage/base/probe.h"
@@ -315,6 +316,8 @@ static void begin_stop(struct worker *worker)
     worker->phase_since_ms = worker_now_ms();
     /* At once, so that no peer makes this node a leader. */
     peer_reports_tick(worker, worker->phase_since_ms, true);
+    REPLICA_EACH (replica, worker)
+        group_hurry_peers(replica->group);
     parts_drain(&worker->parts);
     (void)uv_timer_start(&worker->stop_timer, stop_step, 0, 2);
 }

@@ -11,8 +11,9 @@ enum {
     SECONDS_PER_DAY = 86400,
     LOG_PERCENT = 80,
     INTERVAL_MS_MIN = 4,
-    /* A rewritten page costs two with its metadata, so this is 7% of the budget. */
-    INTERVALS_PER_FILE = 20,
+    /* A rewritten page costs two with its metadata, so this is 3% to 7% of the budget. */
+    INTERVALS_PER_FILE = 50,
+    FILE_INTERVAL_MS_MAX = 10 * 1000,
 
     /* Both are at most a quarter of the interval. */
     RELEASE_LEAD_MS = 5, /* Enough for a block to reach its leader and then the followers. */
@@ -45,7 +46,8 @@ static uint32_t base_interval_ms(uint64_t bytes_per_day)
 
 uint32_t write_budget_file_interval_ms(uint64_t bytes_per_day)
 {
-    return INTERVALS_PER_FILE * base_interval_ms(bytes_per_day);
+    return (uint32_t)min_i64((int64_t)INTERVALS_PER_FILE * base_interval_ms(bytes_per_day),
+                             FILE_INTERVAL_MS_MAX);
 }
 
 /* ---- The bucket ---------------------------------------------------------------------------- */

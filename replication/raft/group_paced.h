@@ -10,9 +10,9 @@
  *            to a heartbeat.
  * URGENCY    Elections, transfers and reads wait for entries that are already queued for the log.
  *            group_needs_log() says when that is so.
- * HURRY      A transfer needs the log of its target, and a node that stops waits for the writes that
- *            it has forwarded. A PING of round 0, which no read uses, asks its receiver to write
- *            without delay for one election timeout.
+ * HURRY      A transfer needs the log of its target, and a node that stops waits for the writes
+ *            that it has forwarded. A PING of round 0, which no read uses, asks its receiver to
+ *            write without delay for one election timeout.
  *
  * Thread     The group's.
  */

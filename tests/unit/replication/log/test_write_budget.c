@@ -71,6 +71,12 @@ Test(write_budget, the_interval_follows_from_the_budget_and_is_bounded)
     }
 }
 
+Test(write_budget, small_files_are_saved_at_least_every_ten_seconds)
+{
+    cr_assert_eq(write_budget_file_interval_ms(EVERY_100_MS), 5000);
+    cr_assert_eq(write_budget_file_interval_ms(GB), 10000);
+}
+
 Test(write_budget, constant_demand_stays_within_the_share_of_the_log)
 {
     static const uint64_t budgets[] = {GB, 2 * GB, 5 * GB, 50 * GB};
