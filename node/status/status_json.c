@@ -18,6 +18,7 @@
 #include "node/status/status_internal.h"
 #include "node/worker/memory.h"
 #include "node/worker/names_budget.h"
+#include "replication/log/log_pace.h"
 #include "storage/text/number_text.h"
 
 enum {
@@ -138,6 +139,17 @@ static json_t *disk_json(const struct node *node)
                      "site_full", atomic_load(&state->site_full), "seals_failing",
                      (int)status_seals_failing(node), "written_bytes", json_number(written.total),
                      "written_bytes_per_day", json_number(written.per_day));
+}
+
+static json_t *write_budget_json(const struct node *node)
+{
+    struct log_pace_state state = log_pace_state(node->writer);
+
+    return json_pack("{s:o, s:o, s:o, s:b, s:o}", "bytes_per_day",
+                     json_number(node->options.log.writes_per_day), "burst_bytes",
+                     json_number(node->options.log.writes_burst), "left_bytes",
+                     json_number(state.left_bytes), "paced", state.schedule.interval_ms != 0,
+                     "interval_ms", json_number(state.schedule.interval_ms));
 }
 
 static void add_memory(json_t *root)
@@ -344,6 +356,7 @@ void status_json(struct worker *worker, struct bytes *out)
                               json_boolean(descriptors_lack(&node->descriptors)));
     (void)json_object_set_new(root, "clock", clock_json(node));
     (void)json_object_set_new(root, "disk", disk_json(node));
+    (void)json_object_set_new(root, "write_budget", write_budget_json(node));
     (void)json_object_set_new(root, "tls", status_tls_json(node));
     (void)json_object_set_new(root, "nodes", nodes_json(worker));
     (void)json_object_set_new(root, "shards", shards);

@@ -13,6 +13,7 @@
 #include "node/status/status_internal.h"
 #include "node/worker/memory.h"
 #include "node/worker/names_budget.h"
+#include "replication/log/log_pace.h"
 #include "storage/base/metric.h"
 
 static void put_real(struct bytes *out, const char *name, const char *type, const char *help,
@@ -139,6 +140,27 @@ static void put_log(const struct node *node, struct bytes *out)
     metric_put_gauge(out, "millrace_log_files", "Number of files in the shared log", log.files);
     metric_put_gauge(out, "millrace_log_file_bytes", "Total size of the files in the shared log",
                      log.bytes);
+}
+
+static void put_write_budget(const struct node *node, struct bytes *out)
+{
+    struct log_pace_state state = log_pace_state(node->writer);
+
+    metric_put_gauge(out, "millrace_write_budget_bytes_per_day",
+                     "Value of log.writes_per_day; 0 if there is no write budget",
+                     node->options.log.writes_per_day);
+    metric_put_gauge(out, "millrace_write_budget_left_bytes",
+                     "Bytes that small commits may write before they are paced", state.left_bytes);
+    put_real(out, "millrace_write_budget_interval_seconds", "gauge",
+             "Time between writes of the log while commits are paced; 0 if they are not",
+             state.schedule.interval_ms / 1000.0);
+    metric_put_gauge(out, "millrace_write_budget_exceeded",
+                     "1 if small commits exceed the write budget even at the longest interval",
+                     state.exceeded);
+    metric_put_header(out, "millrace_write_budget_paced_writes_total", "counter",
+                      "Writes of the log that were delayed by the write budget");
+    metric_put_sample(out, "millrace_write_budget_paced_writes_total %" PRIu64 "\n",
+                      state.paced_writes);
 }
 
 static void count_group(void *arg, uint32_t group, enum rejoin_state state, const char *what)
@@ -273,6 +295,7 @@ void status_metrics(struct worker *worker, struct bytes *out)
     put_real(out, "process_uptime_seconds", "gauge", "Time since the process started",
              status_uptime_seconds(node));
     put_log(node, out);
+    put_write_budget(node, out);
     put_repair(node, out);
     put_history(node, out);
     put_shards(node, out);

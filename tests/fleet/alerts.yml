@@ -110,6 +110,8 @@ tests:
       - {series: 'millrace_tls_certificate_expires_seconds{job="millrace", site="expired"}', values: '1000000x1600'}
       - {series: 'millrace_log_sync_seconds_sum{job="millrace", site="slow"}', values: '0+6x1600'}
       - {series: 'millrace_log_sync_seconds_count{job="millrace", site="slow"}', values: '0+30x1600'}
+      - {series: 'millrace_write_budget_exceeded{job="millrace", site="steady"}', values: '1x10 0x1590'}
+      - {series: 'millrace_write_budget_exceeded{job="millrace", site="worn"}', values: '1x1600'}
       - {series: 'millrace_ingest_refused_requests_total{job="millrace", site="busy"}', values: '0+1x1600'}
       - {series: 'millrace_ingest_rejected_rows_total{job="millrace", site="wrong"}', values: '0+1x1600'}
       - {series: 'millrace_raft_elections_total{job="millrace", site="restless"}', values: '0+2x1600'}
@@ -128,6 +130,7 @@ tests:
           - {labels: '{alertname="MillraceCertificateRenewalDue", site="aging"}', value: 1}
           - {labels: '{alertname="MillraceTlsProblem", site="rejected"}', value: 1}
           - {labels: '{alertname="MillraceDiskSlow", site="slow"}', value: 1}
+          - {labels: '{alertname="MillraceWriteBudgetExceeded", site="worn"}', value: 1}
           - {labels: '{alertname="MillraceWritesRefused", site="busy"}', value: 1}
           - {labels: '{alertname="MillraceRowsRejected", site="wrong"}', value: 1}
           - {labels: '{alertname="MillraceLeadersChange", site="restless"}', value: 1}

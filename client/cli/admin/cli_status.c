@@ -126,6 +126,22 @@ static void note_disk(struct cli_table *table, const json_t *disk)
                        integer(disk, "seals_failing"));
 }
 
+static void note_write_budget(struct cli_table *table, const json_t *budget)
+{
+    char left[TEXT_SIZE];
+
+    if (integer(budget, "bytes_per_day") == 0)
+        return;
+    cli_size_format((uint64_t)integer(budget, "left_bytes"), left);
+    if (json_is_true(json_object_get(budget, "paced")))
+        cli_table_note(table,
+                       "      write budget: used up; small commits share one write every %" PRId64
+                       " ms\n",
+                       integer(budget, "interval_ms"));
+    else
+        cli_table_note(table, "      write budget: %s left before commits are paced\n", left);
+}
+
 static void note_clock(struct cli_table *table, const json_t *clock)
 {
     int64_t skew_s = integer(clock, "skew_ms") / 1000;
@@ -273,6 +289,7 @@ static bool print_nodes(struct cli_table *table, const json_t *nodes, const json
             cli_table_note(table, "      not ready: %s\n", string(node, "ready_detail"));
         note_tls(table, node);
         note_disk(table, json_object_get(node, "disk"));
+        note_write_budget(table, json_object_get(node, "write_budget"));
         if (json_is_true(json_object_get(node, "lacks_descriptors")))
             cli_table_note(
                 table,

@@ -209,6 +209,7 @@ function showSite(site) {
   // A node that starts again counts anew.
   const rate = what => shard => before?.uptime_s <= site.uptime_s
     ? Math.max(0, shard[what] - before.shards[shard.shard][what]) * 1000 / (site.at - before.at) : 0;
+  const budget = site.write_budget;
   document.title = `${site.cluster} · node ${site.server} · Millrace`;
   put('who', `site ${site.cluster} · node ${site.server} · ${site.version}`);
   put('rates', ...Object.entries({
@@ -218,6 +219,8 @@ function showSite(site) {
     Stored: bytes(sum(shard => shard.segment_bytes + shard.head_bytes)),
     Memory: bytes(site.memory_bytes),
     'Written/day': site.disk.written_bytes_per_day ? bytes(site.disk.written_bytes_per_day) : '…',
+    ...budget.bytes_per_day && {
+      'Write budget': budget.paced ? `paced, ${budget.interval_ms} ms` : `${bytes(budget.left_bytes)} left`},
     'Nodes up': `${site.nodes.filter(node => node.up).length} of ${site.nodes.length}`,
   }).map(([name, value]) => make('div', {class: 'card'}, make('dt', {}, name), make('dd', {}, value))));
   put('nodes', table(['node', 'address', 'state', 'leads'], site.nodes.map(node => [

@@ -55,6 +55,14 @@ groups:
           summary: "An fsync takes {{ $value | humanizeDuration }} on {{ $labels.node }} of site {{ $labels.site }}"
           action: "Every write waits for it. Check for other load on this disk, or for a failing disk."
 
+      - alert: MillraceWriteBudgetExceeded
+        expr: avg_over_time(millrace_write_budget_exceeded{job="millrace"}[30m]) > 0.5
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} of site {{ $labels.site }} exceeds its write budget although it paces commits"
+          action: "Its flash wears faster than planned. Write larger batches, or raise log.writes_per_day."
+
       - alert: MillraceDataDamaged
         expr: millrace_damaged_files{job="millrace"} > 0
         for: 10m
