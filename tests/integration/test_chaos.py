@@ -3,6 +3,9 @@
 Each round has every trouble once, each at a node of its own choice. CHAOS_MINUTES and SEED in the environment
 lengthen or repeat a run. Rounds take turns with CHAOS_WRITERS: protocols of the load generator, and "library" for
 single rows through millrace_messages.h.
+
+A second test does the same with small writers whose commits an empty write budget paces. Without CHAOS_MINUTES it has
+only the troubles that the budget bears on most.
 """
 import collections
 import os
@@ -24,7 +27,9 @@ GIVE_UP_S = 10  # BLOCK_SENDER_GIVE_UP_MS
 WRITERS = os.environ.get("CHAOS_WRITERS", "native,http,messages,library").split(",")
 HOLD_S = 4 if MINUTES else 1  # The longest that a trouble lasts.
 RATE = "5000" if MINUTES else "1000"  # Rows a second. Followers have to keep up, also beside other tests.
-SETTINGS = "storage: {seal_bytes: 256KiB}\nlog: {file_bytes: 32MiB, bytes_max: 256MiB}\n"
+SETTINGS = "storage: {seal_bytes: 256KiB}\nlog:\n  file_bytes: 32MiB\n  bytes_max: 256MiB\n"
+# The interval of 160 ms does not divide a second, so a clock that jumps also leaves the schedule of the others.
+EMPTY_BUDGET = "  writes_per_day: 3GB\n  writes_burst: 0\n"
 
 
 class Chaos:
@@ -120,9 +125,9 @@ class Chaos:
 
 
 class Generator:
-    def __init__(self, cluster, database, protocol):
-        self.process = cluster.load("--db", database, "--duration", "3600", "--rate", RATE, "--series", "2000",
-                                    "--batch", "100", "--verify", "--protocol", protocol)
+    def __init__(self, cluster, database, protocol, rate, batch):
+        self.process = cluster.load("--db", database, "--duration", "3600", "--rate", rate, "--series", "2000",
+                                    "--batch", batch, "--verify", "--protocol", protocol)
 
     def finish(self):
         output = self.process.stop().verified()
@@ -137,9 +142,20 @@ def count(cluster, database, node=None):
     return int(must(result).split()[-1])
 
 
-def test_troubles_under_load_lose_and_double_nothing(make_cluster):
+def wait_paced(cluster):
+    """Until every node has delayed more writes of its log. Returns each node's share of such writes, as text."""
+    def paced_writes():
+        return [node.metric("millrace_write_budget_paced_writes_total") for node in cluster.nodes]
+
+    before = paced_writes()
+    wait_until(lambda: all(now > then for now, then in zip(paced_writes(), before)), "commits are not paced")
+    return [f"{node.metric('millrace_write_budget_paced_writes_total'):.0f} of "
+            f"{node.metric('millrace_log_syncs_total'):.0f}" for node in cluster.nodes]
+
+
+def run_rounds(cluster, troubles, paced=False):
     print(f"SEED={SEED}")
-    cluster = make_cluster(settings=SETTINGS)
+    rate, batch = ("500", "5") if paced else (RATE, "100")
     chaos = Chaos(cluster)
     for node in cluster.nodes:
         chaos.start(node)
@@ -149,15 +165,17 @@ def test_troubles_under_load_lose_and_double_nothing(make_cluster):
         database = f"round{len(verified)}"
         must(cluster.run("db", "create", database, "--retention", "30d"))
         writer = WRITERS[len(verified) % len(WRITERS)]
-        load = Library(cluster, database) if writer == "library" else Generator(cluster, database, writer)
+        load = Library(cluster, database) if writer == "library" else Generator(cluster, database, writer, rate, batch)
         try:
             wait_until(lambda: cluster.run("query", "--db", database, "--table", "load_rows", "--agg", "count",
                                            "--format", "csv").stdout.count("\n") > 1, "the load does not begin")
-            for trouble in chaos.chance.sample(Chaos.TROUBLES, len(Chaos.TROUBLES)):
+            for trouble in chaos.chance.sample(troubles, len(troubles)):
                 node = chaos.chance.choice(cluster.nodes)
                 print(time.strftime("%T"), database, trouble.__name__, node.number, flush=True)
                 trouble(chaos, node)
                 wait_until(chaos.is_whole, (trouble.__name__, chaos.said))
+                if paced:
+                    print("paced writes since each node started:", ", ".join(wait_paced(cluster)))
             load.finish()
         finally:
             load.process.kill()
@@ -165,4 +183,13 @@ def test_troubles_under_load_lose_and_double_nothing(make_cluster):
     cluster.wait_equal()
     for node in cluster.nodes:  # Later troubles have taken nothing of earlier rounds.
         assert {database: count(cluster, database, node) for database in verified} == verified
-    print(f"{len(verified) * len(Chaos.TROUBLES)} troubles, {sum(verified.values())} rows")
+    print(f"{len(verified) * len(troubles)} troubles, {sum(verified.values())} rows")
+
+
+def test_troubles_under_load_lose_and_double_nothing(make_cluster):
+    run_rounds(make_cluster(settings=SETTINGS), Chaos.TROUBLES)
+
+
+def test_troubles_with_an_empty_write_budget_lose_and_double_nothing(make_cluster):
+    troubles = Chaos.TROUBLES if MINUTES else (Chaos.wrong_clock, Chaos.full_disks, Chaos.kill_leader)
+    run_rounds(make_cluster(settings=SETTINGS + EMPTY_BUDGET), troubles, paced=True)
