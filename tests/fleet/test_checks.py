@@ -17,7 +17,7 @@ class ActionModule(ActionBase):
         return dict(task_vars["look"])
 """
 MACHINE = {"installed": "", "system": "debian 12", "arch": "amd64", "memory_mib": 1000, "free_mib": 10000,
-           "has_data": False, "lead_s": 0, "addresses": ["192.0.2.1"], "admits_clients": False}
+           "has_data": False, "lead_s": 0, "addresses": ["192.0.2.1"], "admits_clients": False, "flash": ""}
 DEVICE = {"name": "device", "roles": ["writer"]}
 RUNNING = {"server": 1, "state": "serving", "nodes": [{"server": 1, "host": "192.0.2.1"}]}
 RESTORES = {"millrace_preflight_restores": True}
@@ -52,6 +52,7 @@ CASES = {
     "clients_that_need_no_network": ({"millrace_clients": [{**DEVICE, "name": "udp"}, {**DEVICE, "roles": []}]}, None),
     "last_network_removed": (look(admits_clients=True), "would block the clients that it admits now"),
     "misspelt_setting": ({**look(installed=TODAY), "millrace_settings": {"udp": {"alow": "192.0.2.0/24"}}}, "alow"),
+    "budget_too_small": ({**look(installed=TODAY), "millrace_log_writes_per_day": "5MB"}, "must be at least 1GB"),
     "other_nodes": (look(stored={"node_ids": [1, 2, 3]}), "the node ids 1, 2, 3, but the inventory lists 1"),
     "other_nodes_in_a_restore": ({**look(stored={"node_ids": [1, 2, 3]}), **RESTORES}, None),
     "misspelt_address": ({**look(RUNNING, installed=TODAY), "millrace_address": "192.0.2.7"},
@@ -64,9 +65,27 @@ CASES = {
 }
 
 
+# Name: the variables of the site, the section `log` of its configuration, and whether a budget is recommended.
+SD, AUTO = look(flash="SD"), {"millrace_log_writes_per_day": "auto", "millrace_log_writes_burst": 0}
+BUDGETS = {
+    "disk": ({}, {}, False),
+    "card": (SD, {}, True),
+    "automatic_on_a_disk": (AUTO, {}, False),
+    "automatic_on_a_card": ({**SD, **AUTO}, {"writes_per_day": "5GB", "writes_burst": 0}, False),
+    "automatic_before_budgets": ({**SD, **AUTO, "millrace_version": "0.5.0"}, {}, True),
+    "declined": ({**SD, **AUTO, "millrace_log_writes_per_day": 0}, {}, False),
+    "size": ({**look(installed=TODAY), "millrace_log_writes_per_day": "2GB",
+              "millrace_settings": {"log": {"bytes_max": "1GiB"}}},
+             {"writes_per_day": "2GB", "bytes_max": "1GiB"}, False),
+    "in_the_settings": ({**SD, "millrace_settings": {"log": {"writes_per_day": "9GB"}}},
+                        {"writes_per_day": "9GB"}, False),
+}
+
+
 @pytest.fixture(scope="module")
-def errors(tmp_path_factory):
-    """The error of each site that has failed."""
+def results(tmp_path_factory):
+    """(task, site, result) for each task that ran."""
+    cases = {**CASES, **BUDGETS}
     folder = tmp_path_factory.mktemp("checks")
     (folder / "millrace_info.py").write_text(FAKE_INFO)
     (folder / "pki/former").mkdir(parents=True)
@@ -74,10 +93,11 @@ def errors(tmp_path_factory):
     common = {**look(), "ansible_connection": "local", "millrace_address": "192.0.2.1", "millrace_node_id": 1,
               "millrace_version": TODAY, "millrace_domain": "example.org", "millrace_pki_dir": str(folder / "pki")}
     (folder / "inventory.json").write_text(json.dumps(
-        {f"site_{name}": {"hosts": {name: {**common, **variables}}} for name, (variables, _) in CASES.items()}))
+        {f"site_{name}": {"hosts": {name: {**common, **variables}}} for name, (variables, *_) in cases.items()}))
     (folder / "play.json").write_text(json.dumps([{"hosts": "all", "gather_facts": False, "tasks": [
         {"import_tasks": str(ROOT / "ansible/playbooks/tasks/checks.yml")},
-        {"import_role": {"name": "pki", "tasks_from": "check"}}]}]))
+        {"import_role": {"name": "pki", "tasks_from": "check"}},
+        {"name": "Log", "debug": {"msg": "{{ millrace_config_all.log | default({}) }}"}}]}]))
     done = subprocess.run(
         ["ansible-playbook", "-i", folder / "inventory.json", folder / "play.json"], cwd=ROOT / "ansible",
         env={**os.environ, "ANSIBLE_ACTION_PLUGINS": str(folder), "ANSIBLE_STDOUT_CALLBACK": "ansible.posix.json",
@@ -85,12 +105,26 @@ def errors(tmp_path_factory):
         stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600, check=False)
     assert done.stdout.startswith("{"), done.stderr
     report = json.loads(done.stdout)
-    assert set(report["stats"]) == set(CASES) and not any(stats["changed"] for stats in report["stats"].values())
-    return {host: f"{result['msg']} {result.get('stderr', '')}" for task in report["plays"][0]["tasks"]
-            for host, result in task["hosts"].items() if result.get("failed")}
+    assert set(report["stats"]) == set(cases) and not any(stats["changed"] for stats in report["stats"].values())
+    return [(task["task"]["name"], host, result) for task in report["plays"][0]["tasks"]
+            for host, result in task["hosts"].items() if not result.get("skipped")]
+
+
+@pytest.fixture(scope="module")
+def errors(results):
+    """The error of each site that has failed."""
+    return {host: f"{result['msg']} {result.get('stderr', '')}" for _, host, result in results if result.get("failed")}
 
 
 @pytest.mark.parametrize("name", CASES)
 def test_check(errors, name):
     expected = CASES[name][1]
     assert expected in errors.get(name, "") if expected else errors.get(name) is None
+
+
+@pytest.mark.parametrize("name", BUDGETS)
+def test_write_budget(results, name):
+    _, section, is_recommended = BUDGETS[name]
+    messages = {task: result.get("msg") for task, host, result in results if host == name}
+    assert messages["Log"] == section
+    assert ("config : Recommend a write budget for flash" in messages) == is_recommended

@@ -195,6 +195,31 @@ def test_the_issuer_of_a_certificate_is_found_among_the_trusted_cas(backup, tmp_
 
 # ---- Disks ----
 
+def test_cards_are_found_below_partitions_and_mapped_devices(tmp_path):
+    def add(path, files=(), slaves=()):
+        folder = tmp_path / "devices" / path
+        for name, text in {"size": "1", **dict(files)}.items():
+            (folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (folder / name).write_text(text + "\n")
+        (folder / "slaves").mkdir()
+        for name in slaves:
+            (folder / "slaves" / name).symlink_to(blocks / name)
+        (blocks / folder.name).symlink_to(folder)
+
+    blocks = tmp_path / "class/block"
+    blocks.mkdir(parents=True)
+    for disk, kind in {"mmcblk0": "SD", "mmcblk1": "MMC", "sda": "0"}.items():
+        add(disk, {"device/type": kind})
+        add(f"{disk}/{disk}p1", {"partition": "1"})
+    add("dm-0", slaves=["sdap1"])
+    add("dm-1", slaves=["dm-0", "mmcblk1p1"])
+    (tmp_path / "data").symlink_to("/dev/dm-1")
+    expected = {"/dev/mmcblk0": "SD", "/dev/mmcblk0p1": "SD", str(tmp_path / "data"): "eMMC", "/dev/sdap1": "",
+                "/dev/dm-0": "", "/dev/missing": "", "overlay": "", "": ""}
+    assert {name: info.flash_of(name, tmp_path) for name in expected} == expected
+    assert info.device_of("/proc/self") == "proc"
+
+
 @pytest.fixture
 def device(tmp_path):
     run("truncate", "--size", "32M", tmp_path / "image")

@@ -39,6 +39,17 @@
     first_release_of_level: {2: "0.2.0", 3: "0.3.0", 4: "0.4.0", 5: "0.5.0"}
   when: rolling_for == 'rollback'
 
+# The configuration is not rewritten here, and an older release does not start with a setting that it does not know.
+- name: The release supports the write budget
+  ansible.builtin.assert:
+    that: rolling_to is version('0.6', '>=') or not millrace_machine.names_write_budget
+    fail_msg: >-
+      {{ inventory_hostname }} has a write budget, which {{ rolling_to }} does not support. First run the playbook site
+      with millrace_version={{ rolling_from }} and millrace_log_writes_per_day=0, and without log.writes_per_day or
+      log.writes_burst in millrace_settings.
+    quiet: true
+  when: rolling_for == 'rollback'
+
 # A running node may have outlived its files, such as a configuration that was edited by hand.
 - name: The node can start again
   ansible.builtin.command: millraced --config /etc/millrace/millraced.yaml --check

@@ -23,6 +23,10 @@ options:
     description: The controller's clock, in seconds since 1970.
     type: int
     default: 0
+  data_device:
+    description: The block device that holds or will hold the data. By default, the one below /var/lib/millrace.
+    type: str
+    default: ""
   whole_within:
     description: Waits up to so many seconds until the site is whole and can spare a node. Fails if it does not.
     type: int
@@ -39,7 +43,8 @@ machine:
   description: >-
     The installed release, system, architecture, memory and free space; whether it is a container, has data, and is
     noted for a restart; how many seconds its clock is ahead of the controller's, with the way to the host; its
-    IP addresses; whether its firewall admits any client network.
+    IP addresses; whether its firewall admits any client network; in C(flash), C(SD) or C(eMMC) if the data is on such a
+    device, and otherwise an empty string; whether its configuration names a setting of the write budget.
   returned: success
   type: dict
 stored:
@@ -61,6 +66,7 @@ FIREWALL = "/etc/nftables-millrace.conf"
 SOCKET = "/run/millrace/admin.sock"
 ADMIN_PORT = 7403
 MIB = 1 << 20
+FLASH_OF_CARD_TYPE = {"SD": "SD", "SDcombo": "SD", "MMC": "eMMC"}  # As the kernel's MMC bus names them.
 
 
 def output(*command: str, stdin: str = "") -> str:
@@ -75,7 +81,26 @@ def read(path: str) -> str:
     return pathlib.Path(path).read_text(errors="replace") if os.path.isfile(path) else ""
 
 
-def look_at_machine(controller_time: int) -> dict[str, Any]:
+def flash_below(device: pathlib.Path) -> str:
+    """The kind of card below a block device, which is given as its directory in sysfs. Empty if there is none."""
+    disk = device.resolve().parent if (device / "partition").exists() else device
+    card = FLASH_OF_CARD_TYPE.get(read(f"{disk}/device/type").strip(), "")
+    return card or next(filter(None, map(flash_below, sorted(disk.glob("slaves/*")))), "")
+
+
+def flash_of(device: str, sysfs: str = "/sys") -> str:
+    """A name such as /dev/mapper/data is a link to the kernel's name of the device."""
+    name = os.path.basename(os.path.realpath(device))
+    return flash_below(pathlib.Path(sysfs, "class/block", name)) if device.startswith("/") else ""
+
+
+def device_of(path: str) -> str:
+    """The source of the mount that holds the path. Unlike the device number, it identifies a device on Btrfs too."""
+    return output("findmnt", "--noheadings", "--nofsroot", "--output", "SOURCE", "--target", path).rpartition("\n")[2]
+
+
+def look_at_machine(controller_time: int, data_device: str) -> dict[str, Any]:
+    data = DATA if os.path.isdir(DATA) else "/var/lib"
     system = platform.freedesktop_os_release()
     state, _, version = output("dpkg-query", "-Wf", "${db:Status-Status} ${Version}", "millrace").partition(" ")
     return {
@@ -84,7 +109,9 @@ def look_at_machine(controller_time: int) -> dict[str, Any]:
         "arch": output("dpkg", "--print-architecture"),
         "container": output("systemd-detect-virt", "--container") not in ("", "none"),
         "memory_mib": os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // MIB,
-        "free_mib": shutil.disk_usage(DATA if os.path.isdir(DATA) else "/var/lib").free // MIB,
+        "free_mib": shutil.disk_usage(data).free // MIB,
+        "flash": flash_of(data_device or device_of(data)),
+        "names_write_budget": bool(re.search(r"^[^#\n]*\bwrites_(per_day|burst)\b", read(CONFIG), re.M)),
         "has_data": os.path.isdir(DATA) and bool(set(os.listdir(DATA)) - {"lost+found"}),
         "restart_noted": os.path.exists("/run/millrace/restart"),
         "lead_s": int(time.time()) - controller_time,
@@ -156,9 +183,9 @@ def troubles_of(node: dict[str, Any]) -> list[str]:
 
 
 def main() -> None:
-    module = AnsibleModule({"controller_time": {"type": "int", "default": 0}, "whole_within": {"type": "int"}},
-                           supports_check_mode=True)
-    machine = look_at_machine(module.params["controller_time"])
+    module = AnsibleModule({"controller_time": {"type": "int", "default": 0}, "whole_within": {"type": "int"},
+                            "data_device": {"type": "str", "default": ""}}, supports_check_mode=True)
+    machine = look_at_machine(module.params["controller_time"], module.params["data_device"])
     node = look_at_node()
     if module.params["whole_within"] is not None:
         deadline = time.monotonic() + module.params["whole_within"]

@@ -5,4 +5,5 @@
 - name: Look at the machine
   millrace_info:
     controller_time: "{{ now().timestamp() | int }}"
+    data_device: "{{ millrace_disk_device | default('') }}"
   register: millrace_common_look

@@ -1,6 +1,8 @@
 ---
 millrace_config_all: >-
-  {{ millrace_config_base | combine(millrace_config_secure if millrace_has_tls else {}, millrace_settings, recursive=true) }}
+  {{ millrace_config_base | combine(millrace_config_secure if millrace_has_tls else {},
+                                    millrace_config_budget if millrace_config_supports_budget else {},
+                                    millrace_settings, recursive=true) }}
 millrace_config_base:
   node:
     id: "{{ millrace_node_id | int }}"
@@ -24,6 +26,14 @@ millrace_config_secure:
     mode: "{{ millrace_tls_mode }}"
   access:
     required: "{{ millrace_tls_mode == 'demand' }}"
+
+# A budget slows writers that wait, so there is none unless the inventory asks for it.
+millrace_config_supports_budget: "{{ millrace_version is version('0.6', '>=') }}"
+millrace_config_budget: >-
+  {%- set automatic = '5GB' if millrace_machine.flash else '' -%}
+  {%- set per_day = automatic if millrace_log_writes_per_day == 'auto' else millrace_log_writes_per_day -%}
+  {%- set burst = {} if millrace_log_writes_burst == '' else {'writes_burst': millrace_log_writes_burst} -%}
+  {{ {} if per_day in ['', 0, '0'] else {'log': dict(burst, writes_per_day=per_day)} }}
 
 # Runs before the new file, $0, takes its place: so an interrupted run cannot forget a restart. A release that cannot
 # explain a change is restarted.
