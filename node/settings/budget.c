@@ -15,6 +15,7 @@ enum {
     /* Retired series take memory only while catalog files are merged, which is rare and short. So
      * the catalog may hold this many times the series that its budget allows. */
     CATALOG_TIMES = 4,
+    SEAL_SMALL_MIB = 16, /* A smaller seal costs noticeably more for each row. */
 };
 
 static const struct {
@@ -90,6 +91,21 @@ static void lower(uint64_t *setting, uint64_t most)
         *setting = most;
 }
 
+/* A shard seals at a quarter of its share of the heads, so that it can take rows meanwhile. If
+ * memory.limit makes that a small seal, the shard waits for up to half of its share. */
+static void lower_seals(struct options *options, uint64_t heads)
+{
+    uint64_t share = options->storage.head_bytes_max / options->cluster.shards;
+    uint64_t most = share / 4;
+
+    if (options->storage.head_bytes_max >= heads && most < SEAL_SMALL_MIB * MIB) {
+        most = heads / options->cluster.shards / 2;
+        lower(&most, SEAL_SMALL_MIB * MIB);
+    }
+    lower(&options->storage.seal_bytes, most > 64 * KIB ? most : 64 * KIB);
+    lower(&options->storage.seal_bytes, share / 2);
+}
+
 static void lower_heads(struct options *options)
 {
     uint64_t heads = budget_bytes(budget_divided(options), BUDGET_HEADS);
@@ -97,8 +113,7 @@ static void lower_heads(struct options *options)
     uint64_t least = options->cluster.shards < 64 ? 8 * MIB : 128 * KIB * options->cluster.shards;
 
     lower(&options->storage.head_bytes_max, heads > least ? heads : least);
-    lower(&options->storage.seal_bytes,
-          options->storage.head_bytes_max / options->cluster.shards / 2);
+    lower_seals(options, heads);
 }
 
 void budget_apply(struct options *options)
@@ -109,6 +124,8 @@ void budget_apply(struct options *options)
     lower(&options->memory.connections, options->memory.limit - BUDGET_LIMIT_MIN);
     limit = budget_divided(options);
     lower_heads(options);
+    if (options->workers > options->cluster.shards + 1) /* A worker needs a Raft group. */
+        options->workers = options->cluster.shards + 1;
     options->storage.series_max = budget_series(limit, options->storage.series_max);
     lower(&options->storage.last_bytes, budget_bytes(limit, BUDGET_LAST_VALUES));
     lower(&options->storage.compact_memory, budget_bytes(limit, BUDGET_COMPACTION));

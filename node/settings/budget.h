@@ -57,8 +57,8 @@ uint64_t budget_catalog(uint64_t limit);
 /** The word for a budget in metrics and docs. Static. */
 const char *budget_name(enum budget budget);
 
-/** Lower the settings that exceed their shares. Good settings stay good, and a second call changes
- * nothing. */
+/** Lower the settings that exceed their shares, or what other settings allow. Good settings stay
+ * good, and a second call changes nothing. */
 void budget_apply(struct options *options);
 /** Write the budgets as comments of a YAML file. */
 void budget_print(uint64_t limit, FILE *out);

@@ -101,7 +101,8 @@ const struct setting settings[] = {
      "set with millrace role. Tokens are protected in transit only with tls.mode: demand."},
 
     {"workers", SETTING_COUNT, AT(workers), 1, 64, "", "the number of cores",
-     "Number of worker threads, which serve connections and shards."},
+     "Number of worker threads, which serve connections and shards. It is lowered to "
+     "cluster.shards plus one."},
     {"pool_threads", SETTING_COUNT, AT(pool_threads), 1, 64, "1", NULL,
      "Number of threads for seals and other long jobs. The same number run scans, and the same "
      "number build responses."},
@@ -144,9 +145,10 @@ const struct setting settings[] = {
      "delayed until it is spent."},
 
     {"storage.seal_bytes", SETTING_SIZE, AT(storage.seal_bytes), 64 * KIB, GIB, "",
-     "half of a shard's share of storage.head_bytes_max, at most 64MiB",
+     "as much as storage.head_bytes_max allows, at most 64MiB",
      "Size at which a shard's in-memory blocks are sealed into a segment. When many shards are "
-     "equally full, seals start at half this size so that they are staggered."},
+     "equally full, seals start at half this size so that they are staggered. It is lowered to a "
+     "quarter of a shard's share of storage.head_bytes_max, or to half if memory is scarce."},
     {"storage.head_bytes_max", SETTING_SIZE, AT(storage.head_bytes_max), 8 * MIB, TIB, "256MiB",
      NULL,
      "Maximum size of the in-memory blocks of all shards together. A shard that has used up its "

@@ -7,9 +7,6 @@
 
 enum {
     BLOCK_PARTS = 8, /* An open block may take this part of a node's memory. */
-    /* A shard seals at a quarter of its head at the latest, so it can take rows meanwhile. */
-    HEAD_PARTS = 4,
-    SEAL_SMALL = 16 << 20,
     SEAL_PARTS = 2,
     SHORT_PARTS = 16, /* While memory is short, a seal of this part is worth it. */
 };
@@ -19,22 +16,6 @@ uint64_t shard_head_bytes_max(const struct shard *shard)
     const struct node *node = shard->worker->node;
 
     return node->options.storage.head_bytes_max / node->shards;
-}
-
-static uint64_t min_bytes(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-uint64_t shard_seal_bytes(const struct node *node)
-{
-    uint64_t all = node->options.storage.head_bytes_max, part = all / node->shards;
-    uint64_t most = part / HEAD_PARTS;
-
-    /* Small seals cost more for each row. Where memory.limit makes them small, they wait longer. */
-    if (all >= memory_budget(BUDGET_HEADS) && most < SEAL_SMALL)
-        most = min_bytes(part / 2, SEAL_SMALL);
-    return min_bytes(node->options.storage.seal_bytes, most);
 }
 
 static uint64_t room_of(const struct shard *shard, uint64_t limit)

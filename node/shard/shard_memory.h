@@ -22,8 +22,6 @@
 
 /** This shard's part of the node's budget for heads, in bytes. */
 uint64_t shard_head_bytes_max(const struct shard *shard);
-/** The size of a head, in bytes, at which a shard seals. */
-uint64_t shard_seal_bytes(const struct node *node);
 
 /** Whether the smallest node can open this block. ERR_TOO_LARGE. */
 MUST_CHECK enum err shard_memory_check_block(const struct block_view *view);

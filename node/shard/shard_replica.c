@@ -35,7 +35,7 @@ struct store_options shard_store_options(struct shard *shard, char *dir, size_t 
         .database_series_max = database_series_max,
         .database_ctx = shard,
         .head_bytes_max = shard_head_bytes_max(shard),
-        .seal_bytes = shard_seal_bytes(node),
+        .seal_bytes = node->options.storage.seal_bytes,
         .saves_flash = node->options.log.writes_per_day > 0,
         .producers_max = node->options.storage.producers_max,
         .seal_memory =

@@ -94,7 +94,7 @@ void shard_seal_schedule(struct worker *worker)
         turns[id] = (struct seal_turn){store->head_bytes, store->sealing};
     }
     uv_mutex_unlock(&node->board_lock);
-    next = shard_seal_turn(turns, count, shard_seal_bytes(node));
+    next = shard_seal_turn(turns, count, node->options.storage.seal_bytes);
     for (uint32_t id = 0; id < count; id++)
         if (node_owner(node, group_of_shard(id)) == worker->number)
             shard_of(node, id)->seals_next = id == next;

@@ -43,6 +43,24 @@ Test(budget, the_limit_wins_over_settings_and_lower_ones_stay)
     cr_assert_geq(options.storage.series_max, 2000000);
 }
 
+Test(budget, the_seal_size_is_the_one_at_which_shards_seal)
+{
+    parse(1536, 4, "storage: {seal_bytes: 32MiB}\n");
+    cr_assert_eq(options.storage.seal_bytes, 16 * MIB);
+    parse(1536, 4, "storage: {head_bytes_max: 8MiB}\n");
+    cr_assert_eq(options.storage.seal_bytes, MIB / 2);
+    parse(256, 4, "");
+    cr_assert_eq(options.storage.seal_bytes, options.storage.head_bytes_max / 4 / 2);
+    parse(48, 4, "");
+    cr_assert_eq(options.storage.seal_bytes, budget_bytes(48 * MIB, BUDGET_HEADS) / 4 / 2);
+}
+
+Test(budget, there_are_no_more_workers_than_raft_groups)
+{
+    parse(256, 4, "workers: 64\n");
+    cr_assert_eq(options.workers, 5);
+}
+
 Test(budget, what_is_set_aside_for_connections_is_taken_from_the_others)
 {
     parse(341 - 260, 4, "");

@@ -70,7 +70,7 @@ Test(options, needs_little_more_than_the_nodes)
     cr_assert_eq(options.log.file_bytes, 64u << 20);
     cr_assert_eq(options.log.bytes_max, UINT64_C(4) << 30);
     cr_assert_eq(options.storage.head_bytes_max, 256u << 20);
-    cr_assert_eq(options.storage.seal_bytes, 32u << 20);
+    cr_assert_eq(options.storage.seal_bytes, 16u << 20);
     cr_assert_eq(options.storage.series_max, 10000000);
     cr_assert_eq(options.limits.body_bytes, 32u << 20);
     cr_assert_eq(options.limits.future_ms, 0);
@@ -122,7 +122,7 @@ Test(options, seals_small_where_shards_are_many)
 
     (void)snprintf(text, sizeof text, "%s  shards: 64\n", minimal);
     options = parse_good(text);
-    cr_assert_eq(options.storage.seal_bytes, 2u << 20);
+    cr_assert_eq(options.storage.seal_bytes, 1u << 20);
 }
 
 /* ---- Bad files ----------------------------------------------------------------------------- */
