@@ -12,7 +12,8 @@
 #include "storage/segment/segment.h"
 #include "storage/segment/segment_format.h"
 
-enum { LZ4_RATIO_MAX = 255 }; /* LZ4 never makes more than 255 bytes of one. */
+enum { LZ4_RATIO_MAX = 255 };         /* LZ4 never makes more than 255 bytes of one. */
+enum { WHOLE_GROUP_MAX = 16 * 1024 }; /* Bytes of a group that is read in one piece. */
 
 void segment_cursor_fini(struct segment_cursor *cursor)
 {
@@ -26,6 +27,7 @@ void segment_cursor_fini(struct segment_cursor *cursor)
         free(column);
     }
     free(cursor->columns);
+    bytes_fini(&cursor->whole);
     bytes_fini(&cursor->piece);
     cursor->columns = NULL;
     cursor->column_capacity = 0;
@@ -60,26 +62,64 @@ static enum err find_column(struct segment_cursor *cursor, uint32_t at,
     return ERR_OK;
 }
 
-/* ---- Index --------------------------------------------------------------------------------- */
+/* ---- Reading ------------------------------------------------------------------------------- */
 
-/* Read a piece of the index into cursor->piece and check its checksum. */
-static enum err read_piece(struct segment_cursor *cursor, uint32_t column)
+static enum err read_into(struct segment_cursor *cursor, uint64_t offset, size_t size,
+                          struct bytes *into)
 {
-    uint64_t offset = segment_piece_offset(cursor->group, column);
-    size_t size = segment_piece_size(cursor->group->chunks);
-    uint32_t crc;
     enum err err;
 
-    bytes_clear(&cursor->piece);
-    if (bytes_add(&cursor->piece, size) == NULL)
+    bytes_clear(into);
+    if (bytes_add(into, size) == NULL)
         return no_memory(cursor, size);
-    err = segment_read(cursor->segment, offset, cursor->piece.data, size);
+    err = segment_read(cursor->segment, offset, into->data, size);
     if (err != ERR_OK)
-        return err;
-    memcpy(&crc, cursor->piece.data, sizeof crc);
-    if (crc != segment_crc(offset, cursor->piece.data, size))
-        return corrupt(cursor, offset, "checksum of an index");
-    return ERR_OK;
+        bytes_clear(into);
+    return err;
+}
+
+static enum err read_if_small(struct segment_cursor *cursor)
+{
+    const struct segment_group *group = cursor->group;
+    uint64_t end = segment_piece_offset(group, SEGMENT_COLUMNS + cursor->table->field_count);
+
+    bytes_clear(&cursor->whole);
+    if (end - group->offset > WHOLE_GROUP_MAX)
+        return ERR_OK;
+    return read_into(cursor, group->offset, (size_t)(end - group->offset), &cursor->whole);
+}
+
+/* Find a frame or piece of the open group, reading it into `room` if necessary, and verify its
+ * checksum. `what` names the checksum in an error. */
+static enum err read_checked(struct segment_cursor *cursor, uint64_t offset, size_t size,
+                             struct bytes *room, const char *what, struct reader *ret_after_crc)
+{
+    uint64_t at = offset - cursor->group->offset;
+    const uint8_t *bytes;
+    uint32_t crc;
+
+    if (at < cursor->whole.size && size <= cursor->whole.size - at) {
+        bytes = cursor->whole.data + at;
+    } else {
+        enum err err = read_into(cursor, offset, size, room);
+
+        if (err != ERR_OK)
+            return err;
+        bytes = room->data;
+    }
+    memcpy(&crc, bytes, sizeof crc);
+    *ret_after_crc = reader_on(bytes + sizeof crc, size - sizeof crc);
+    return crc == segment_crc(offset, bytes, size) ? ERR_OK : corrupt(cursor, offset, what);
+}
+
+/* ---- Index --------------------------------------------------------------------------------- */
+
+/* *ret_piece is valid until the next piece is read. */
+static enum err read_piece(struct segment_cursor *cursor, uint32_t column, struct reader *ret_piece)
+{
+    return read_checked(cursor, segment_piece_offset(cursor->group, column),
+                        segment_piece_size(cursor->group->chunks), &cursor->piece,
+                        "checksum of an index", ret_piece);
 }
 
 /* Check that the chunks follow each other, and that together they are the group. */
@@ -120,16 +160,17 @@ static enum err grow_columns(struct segment_cursor *cursor, uint32_t count)
 
 static enum err take_chunks(struct segment_cursor *cursor)
 {
-    struct reader reader = reader_on(cursor->piece.data, cursor->piece.size);
+    struct reader reader;
     struct segment_cursor_column *runs = NULL, *times = NULL;
     const char *fault;
     enum err err = find_column(cursor, 0, &runs);
 
     if (err == ERR_OK)
         err = find_column(cursor, 1, &times);
+    if (err == ERR_OK)
+        err = read_piece(cursor, 1, &reader);
     if (err != ERR_OK)
         return err;
-    (void)reader_u32(&reader);
     runs->offset = cursor->group->offset;
     runs->size = reader_u32(&reader);
     times->offset = runs->offset + runs->size;
@@ -160,7 +201,7 @@ enum err segment_cursor_open(struct segment_cursor *cursor, const struct segment
             cursor->columns[i]->has_stats = cursor->columns[i]->has_frame = false;
     err = grow_columns(cursor, SEGMENT_COLUMNS + cursor->table->field_count);
     if (err == ERR_OK)
-        err = read_piece(cursor, 1);
+        err = read_if_small(cursor);
     return err == ERR_OK ? take_chunks(cursor) : err;
 }
 
@@ -194,11 +235,9 @@ static enum err load_stats(struct segment_cursor *cursor, uint32_t field,
     *ret_column = column;
     if (err != ERR_OK || column->has_stats)
         return err;
-    err = read_piece(cursor, SEGMENT_COLUMNS + field);
+    err = read_piece(cursor, SEGMENT_COLUMNS + field, &reader);
     if (err != ERR_OK)
         return err;
-    reader = reader_on(cursor->piece.data, cursor->piece.size);
-    (void)reader_u32(&reader);
     column->size = reader_u32(&reader);
     column->offset = reader_u64(&reader);
     memcpy(column->stats, reader.at, cursor->group->chunks * sizeof *column->stats);
@@ -226,9 +265,9 @@ enum err segment_cursor_stats(struct segment_cursor *cursor, uint32_t chunk, uin
 
 /* ---- Frames -------------------------------------------------------------------------------- */
 
-static enum err decompress(struct segment_cursor *cursor, struct segment_cursor_column *column)
+static enum err decompress(struct segment_cursor *cursor, struct segment_cursor_column *column,
+                           const uint8_t *stored)
 {
-    const uint8_t *stored = column->stored.data + SEGMENT_FRAME_HEADER;
     uint32_t stored_size = column->size - SEGMENT_FRAME_HEADER;
     int size;
 
@@ -251,7 +290,7 @@ static enum err load_frame(struct segment_cursor *cursor, struct segment_cursor_
                            uint32_t end)
 {
     const struct segment_group *group = cursor->group;
-    uint32_t crc;
+    struct reader frame;
     enum err err;
 
     if (column->has_frame)
@@ -259,21 +298,16 @@ static enum err load_frame(struct segment_cursor *cursor, struct segment_cursor_
     if (column->size < SEGMENT_FRAME_HEADER || column->offset < group->offset ||
         column->offset > group->index_offset || column->size > group->index_offset - column->offset)
         return corrupt(cursor, column->offset, "place of a frame");
-    bytes_clear(&column->stored);
-    if (bytes_add(&column->stored, column->size) == NULL)
-        return no_memory(cursor, column->size);
-    err = segment_read(cursor->segment, column->offset, column->stored.data, column->size);
+    err = read_checked(cursor, column->offset, column->size, &column->stored, "checksum of a frame",
+                       &frame);
     if (err != ERR_OK)
         return err;
-    memcpy(&crc, column->stored.data, sizeof crc);
-    memcpy(&column->raw_size, column->stored.data + sizeof crc, sizeof column->raw_size);
-    if (crc != segment_crc(column->offset, column->stored.data, column->size))
-        return corrupt(cursor, column->offset, "checksum of a frame");
+    column->raw_size = reader_u32(&frame);
     if (column->raw_size != end || column->raw_size > SEGMENT_FRAME_MAX ||
         column->raw_size < column->size - SEGMENT_FRAME_HEADER ||
         column->raw_size > (uint64_t)(column->size - SEGMENT_FRAME_HEADER) * LZ4_RATIO_MAX)
         return corrupt(cursor, column->offset, "size of a frame");
-    err = decompress(cursor, column);
+    err = decompress(cursor, column, frame.at);
     column->has_frame = err == ERR_OK;
     return err;
 }

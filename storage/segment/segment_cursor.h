@@ -9,6 +9,9 @@
  * is kept until the next group is opened. A frame never takes more memory than LZ4 can make of its
  * bytes in the file, and at most SEGMENT_FRAME_MAX.
  *
+ * A small group is read whole when it is opened, because a system call costs as much as copying
+ * several KiB. Its parts are still checked only when they are needed.
+ *
  * Thread   One at a time for each cursor. A segment may have many cursors.
  */
 #ifndef STORAGE_SEGMENT_SEGMENT_CURSOR_H
@@ -26,8 +29,8 @@ struct segment_cursor_column {
     uint64_t offset;           /* Where its frame is in the file. */
     uint32_t size;             /* Bytes of the frame in the file. */
     uint32_t raw_size;         /* Bytes of `raw`. */
-    const uint8_t *raw;        /* The columns of all chunks: in `stored` or in `decompressed`. */
-    struct bytes stored;       /* Owned: the frame as it is in the file. */
+    const uint8_t *raw;        /* The columns of all chunks: in the frame or in `decompressed`. */
+    struct bytes stored;       /* Owned: the frame, unless the group was read whole. */
     struct bytes decompressed; /* Owned: the columns, if the frame was compressed. */
     /** Fields only: the index entry of each chunk. */
     struct segment_stats stats[SEGMENT_GROUP_CHUNKS];
@@ -40,7 +43,8 @@ struct segment_cursor {
     struct segment_chunk chunks[SEGMENT_GROUP_CHUNKS]; /* The chunks of the open group. */
     struct segment_cursor_column **columns;            /* Owned; each is made when first used. */
     uint32_t column_capacity;                          /* Columns that `columns` can take. */
-    struct bytes piece;                                /* The piece of the index read last. */
+    struct bytes whole;                                /* Owned: the open group; empty if large. */
+    struct bytes piece;                       /* Owned: a piece of a large group's index. */
     uint64_t numbers[2 * SEGMENT_CHUNK_ROWS]; /* A chunk's runs: their ids, then their rows. */
 };
 

@@ -397,3 +397,44 @@ Test(segment, takes_rows_with_long_strings_and_with_many_fields)
     free(row);
     free(text);
 }
+
+/* How often the disk is read to open the first group of `count` rows, and then to load it. */
+static void count_reads(uint32_t count, uint64_t ret_reads[2])
+{
+    static struct segment_cursor cursor;
+    uint64_t chance = 1, before;
+    struct segment_info info;
+    struct segment *segment;
+
+    do {
+        draw_rows(&chance);
+    } while (rows.count < count);
+    rows.count = count;
+    info = write_rows(ROWS);
+    segment = open_rows(&info);
+    before = mem_disk_calls(rows.disk, MEM_DISK_READ);
+    cr_assert_eq(segment_cursor_open(&cursor, segment, 0), ERR_OK);
+    ret_reads[0] = mem_disk_calls(rows.disk, MEM_DISK_READ) - before;
+    cr_assert_eq(segment_cursor_load(&cursor), ERR_OK);
+    ret_reads[1] = mem_disk_calls(rows.disk, MEM_DISK_READ) - before - ret_reads[0];
+    segment_cursor_fini(&cursor);
+    segment_unref(segment);
+}
+
+Test(segment, a_small_group_takes_one_read)
+{
+    uint64_t reads[2];
+
+    count_reads(300, reads);
+    cr_assert_eq(reads[0], 1);
+    cr_assert_eq(reads[1], 0);
+}
+
+Test(segment, a_large_group_is_read_by_column)
+{
+    uint64_t reads[2];
+
+    count_reads(ROWS * 9 / 10, reads);
+    cr_assert_eq(reads[0], 1);
+    cr_assert_eq(reads[1], SEGMENT_COLUMNS + 2 * FIELDS);
+}
