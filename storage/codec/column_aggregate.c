@@ -114,7 +114,8 @@ void column_aggregate_chunk(struct reader *reader, enum field_type type, uint32_
 }
 
 bool column_aggregate_sums(struct reader *reader, enum field_type type, uint32_t count,
-                           uint8_t *ret_exponent, struct column_int_sums *ret_sums)
+                           const struct simd_run *runs, uint32_t run_count, uint8_t *ret_exponent,
+                           struct column_int_sums *ret_sums)
 {
     struct reader inside = *reader;
     uint8_t exponent = 0;
@@ -126,7 +127,7 @@ bool column_aggregate_sums(struct reader *reader, enum field_type type, uint32_t
         if (exponent > COLUMN_DECIMAL_EXPONENT_MAX || reader_varint(&inside) != 0)
             return false;
     }
-    if (!column_int_get_sums(&inside, count, type != FIELD_UINT, ret_sums)) {
+    if (!column_int_get_sums(&inside, count, type != FIELD_UINT, runs, run_count, ret_sums)) {
         reader->bad |= inside.bad;
         return false;
     }

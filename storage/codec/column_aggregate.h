@@ -47,14 +47,15 @@ void column_aggregate_chunk(struct reader *reader, enum field_type type, uint32_
                             uint32_t first, uint32_t end, struct column_aggregate *ret_aggregate);
 
 /**
- * Running sums of a chunk, for the sums of many runs in it. They are integers, to be divided by
- * 10^*ret_exponent.
+ * Running sums of a chunk where its runs begin and end, as column_int_get_sums() gives them. They
+ * are integers, to be divided by 10^*ret_exponent.
  *
  * Returns  false: some value is neither a decimal nor an integer, or it is 2^50 or more. Then the
  *          reader has not moved, unless it is bad.
  */
 bool column_aggregate_sums(struct reader *reader, enum field_type type, uint32_t count,
-                           uint8_t *ret_exponent, struct column_int_sums *ret_sums);
+                           const struct simd_run *runs, uint32_t run_count, uint8_t *ret_exponent,
+                           struct column_int_sums *ret_sums);
 
 /**
  * The minimum or maximum of each of many runs of a chunk, as the bits of a value.

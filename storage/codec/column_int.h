@@ -116,9 +116,11 @@ struct column_int_sums {
 /**
  * Read one chunk as running sums, if its values are from 0 (signed ones: -2^50) to 2^50 - 1.
  *
+ * runs     in ascending order. Only the sums at their places `before` and `last` are defined
  * Returns  false: some value is outside of that range, or the bytes are damaged (reader->bad)
  */
 bool column_int_get_sums(struct reader *reader, uint32_t count, bool has_sign,
+                         const struct simd_run *runs, uint32_t run_count,
                          struct column_int_sums *ret_sums);
 
 /** The `inverse` for column_int_place(): 2^32 / rows of a lane, rounded up. */

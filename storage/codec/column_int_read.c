@@ -175,23 +175,26 @@ static void rearrange(const struct chunk *chunk, uint64_t *ret_words)
     }
 }
 
+/* The packed numbers in lanes: the chunk's own bytes, or a copy in `room`. It is not dense. */
+static const uint8_t *packed_lanes(const struct chunk *chunk, uint64_t *room)
+{
+    if (chunk->in_lanes)
+        return chunk->packed;
+    rearrange(chunk, room);
+    return (const uint8_t *)room;
+}
+
 /* Unpack the numbers by rows, and apply the patches. False: a patch is damaged. */
 static bool unpack_lanes(struct reader *reader, const struct chunk *chunk, uint64_t *ret_rows,
                          struct simd_sums *ret_sums)
 {
     uint32_t rows = simd_rows(chunk->count);
-    uint64_t next = 0, at, difference;
+    uint64_t room[SIMD_NUMBERS_MAX], next = 0, at, difference;
 
-    if (chunk->is_dense) {
+    if (chunk->is_dense)
         simd_kernels()->unpack_dense(chunk->packed, chunk->count, ret_rows, ret_sums);
-    } else if (chunk->in_lanes) {
-        simd_kernels()->unpack(chunk->packed, rows, chunk->width, ret_rows, ret_sums);
-    } else {
-        _Alignas(64) uint64_t words[SIMD_NUMBERS_MAX];
-
-        rearrange(chunk, words);
-        simd_kernels()->unpack((const uint8_t *)words, rows, chunk->width, ret_rows, ret_sums);
-    }
+    else
+        simd_kernels()->unpack(packed_lanes(chunk, room), rows, chunk->width, ret_rows, ret_sums);
     for (uint64_t left = chunk->patches; left > 0; left--, next = at + 1) {
         uint32_t lane, row;
 
@@ -554,6 +557,133 @@ void column_int_get_totals(struct reader *reader, uint32_t count, uint32_t first
     total(values + first, end - first, has_sign, ret_totals);
 }
 
+/* ---- Sums of a few runs -------------------------------------------------------------------- */
+
+/*
+ * Sums are linear, so the seed, the base, the packed numbers and the patches of a chunk can be
+ * summed separately. Only the packed numbers need a loop, in 32 bits if they are narrow. The other
+ * parts are added where a run begins or ends. With order 1, for example, the first n values sum to
+ *
+ *     n * before + n (n + 1) / 2 * base + the sum of (n - i) * number i, for each i below n
+ */
+
+enum { NARROW_RUN_MIN = 16 }; /* For shorter runs, computing every running sum is faster. */
+
+/* Within these magnitudes, no value of a chunk can reach 2^50. */
+#define NARROW_START_MAX (INT64_C(1) << 48)
+#define NARROW_STEP_MAX  (INT64_C(1) << 38)
+
+struct narrow {
+    const struct chunk *chunk;
+    const uint32_t *local; /* From sum_narrow(), by column_int_place(), after two rows of zeros. */
+    uint64_t once[SIMD_LANES];  /* The sum of the packed numbers before each lane. */
+    uint64_t twice[SIMD_LANES]; /* The sum of their running sums. */
+    uint32_t inverse;           /* For column_int_place(). */
+
+    struct reader reader;    /* At the patch after the pending one. */
+    uint64_t left;           /* The patches that have not been applied. */
+    uint64_t at, difference; /* The pending patch, if one is left. */
+    uint64_t changes;        /* The sum of what the applied patches add to their numbers. */
+    uint64_t moments;        /* The same, with each change multiplied by its position. */
+    int64_t lowest;          /* No value is below this, given the applied patches. */
+};
+
+static bool is_within(uint64_t number, int64_t max)
+{
+    return (int64_t)number >= -max && (int64_t)number <= max;
+}
+
+static bool is_narrow(const struct chunk *chunk)
+{
+    const struct simd_model *model = &chunk->model;
+
+    return model->order <= 1 && chunk->width <= SIMD_NARROW_MAX && !chunk->is_dense &&
+           uses_lanes(chunk) && is_within(model->before, NARROW_START_MAX) &&
+           is_within(model->base, model->order == 0 ? NARROW_START_MAX : NARROW_STEP_MAX);
+}
+
+/* Apply the patches before position `end`. False: one is corrupt or too large. */
+static inline bool apply_patches(struct narrow *narrow, uint32_t end)
+{
+    while (narrow->left > 0 && narrow->at < end) {
+        const uint32_t *sum =
+            narrow->local +
+            column_int_place(narrow->chunk->count, narrow->inverse, (uint32_t)narrow->at + 1);
+        uint32_t replaced = sum[0] - 2 * *(sum - SIMD_LANES) + *(sum - SIMD_LANES - SIMD_LANES);
+
+        if (!is_within(narrow->difference, NARROW_STEP_MAX))
+            return false;
+        narrow->changes += narrow->difference - replaced;
+        narrow->moments += (narrow->difference - replaced) * narrow->at;
+        narrow->lowest += (int64_t)narrow->difference < 0 ? (int64_t)narrow->difference : 0;
+        if (--narrow->left > 0 && !next_patch(&narrow->reader, narrow->chunk, narrow->at + 1,
+                                              &narrow->at, &narrow->difference))
+            return false;
+    }
+    return true;
+}
+
+/* Store the sum of the first `end` values at its place. False: as apply_patches(). */
+static inline bool put_sum(struct narrow *narrow, uint64_t end, uint16_t place, uint64_t *inside)
+{
+    const struct simd_model *model = &narrow->chunk->model;
+    const uint32_t *sum = narrow->local + place;
+    unsigned lane = place % SIMD_LANES, rows = place / SIMD_LANES;
+
+    if (!apply_patches(narrow, (uint32_t)end))
+        return false;
+    if (model->order == 0)
+        inside[place] =
+            end * model->base + narrow->once[lane] + (*sum - *(sum - SIMD_LANES)) + narrow->changes;
+    else
+        inside[place] = end * model->before + end * (end + 1) / 2 * model->base +
+                        narrow->twice[lane] + rows * narrow->once[lane] + *sum +
+                        end * narrow->changes - narrow->moments;
+    return true;
+}
+
+/* False: the values may be out of range or corrupt, and the reader has not moved. */
+static bool get_narrow_sums(struct reader *reader, const struct chunk *chunk, bool has_sign,
+                            const struct simd_run *runs, uint32_t run_count,
+                            struct column_int_sums *ret_sums)
+{
+    enum { ZEROS = 2 * SIMD_LANES };
+    _Alignas(64) uint32_t local[ZEROS + SIMD_NUMBERS_MAX];
+    uint64_t room[SIMD_NUMBERS_MAX * SIMD_NARROW_MAX / 64];
+    uint32_t rows = simd_rows(chunk->count);
+    const uint32_t *last = local + ZEROS + (size_t)(rows - 1) * SIMD_LANES;
+    int64_t base = (int64_t)chunk->model.base;
+    struct narrow narrow = {.chunk = chunk,
+                            .local = local + SIMD_LANES,
+                            .inverse = column_int_inverse(chunk->count),
+                            .reader = *reader,
+                            .left = chunk->patches,
+                            .lowest = base};
+
+    if (chunk->model.order == 1)
+        narrow.lowest = (int64_t)chunk->model.before + (base < 0 ? base * chunk->count : 0);
+    if (narrow.left > 0 && !next_patch(&narrow.reader, chunk, 0, &narrow.at, &narrow.difference))
+        return false;
+    memset(local, 0, ZEROS * sizeof *local);
+    simd_kernels()->sum_narrow(packed_lanes(chunk, room), rows, chunk->width, local + ZEROS);
+    for (unsigned lane = 0; lane + 1 < SIMD_LANES; lane++) {
+        narrow.once[lane + 1] = narrow.once[lane] + (last[lane] - (last - SIMD_LANES)[lane]);
+        narrow.twice[lane + 1] = narrow.twice[lane] + rows * narrow.once[lane] + last[lane];
+    }
+    for (uint32_t i = 0; i < run_count; i++) {
+        bool follows = i > 0 && runs[i].first == runs[i - 1].end;
+
+        if ((!follows && !put_sum(&narrow, runs[i].first, runs[i].before, ret_sums->inside)) ||
+            !put_sum(&narrow, runs[i].end, runs[i].last, ret_sums->inside))
+            return false;
+    }
+    if (!apply_patches(&narrow, chunk->count) || (!has_sign && narrow.lowest < 0))
+        return false;
+    memset(ret_sums->before, 0, sizeof ret_sums->before);
+    *reader = narrow.reader;
+    return true;
+}
+
 /* ---- Running sums -------------------------------------------------------------------------- */
 
 /* The running sums of a chunk whose values are not in lanes, in the places that lanes have. */
@@ -577,6 +707,7 @@ static uint64_t accumulate(const uint64_t *values, uint32_t count, uint64_t bias
 }
 
 bool column_int_get_sums(struct reader *reader, uint32_t count, bool has_sign,
+                         const struct simd_run *runs, uint32_t run_count,
                          struct column_int_sums *ret_sums)
 {
     const uint64_t limit = 1ull << 50; /* The sum of 1024 such numbers is below 2^63. */
@@ -590,6 +721,9 @@ bool column_int_get_sums(struct reader *reader, uint32_t count, bool has_sign,
     static_assert(SIMD_LANES == sizeof ret_sums->before / sizeof *ret_sums->before, "one a lane");
     if (!read_head(reader, count, &chunk))
         return false;
+    if (run_count <= count / NARROW_RUN_MIN && is_narrow(&chunk) &&
+        get_narrow_sums(reader, &chunk, has_sign, runs, run_count, ret_sums))
+        return true;
     if (uses_lanes(&chunk)) {
         if (!unpack_lanes(reader, &chunk, inside, &sums))
             return false;

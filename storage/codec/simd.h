@@ -40,6 +40,7 @@ enum {
     SIMD_ROW_STEP = 8, /* `rows` is a multiple of it: registers are transposed whole. */
     SIMD_ORDERS = 4,
     SIMD_LINE = 3,        /* The order whose model is a straight line. */
+    SIMD_NARROW_MAX = 16, /* Up to this width, a lane's sums of running sums fit 32 bits. */
     SIMD_SLOPE_BITS = 16, /* Bits of a slope after the point. */
 };
 
@@ -159,6 +160,10 @@ struct simd_kernels {
     uint64_t (*accumulate)(const uint64_t *packed_rows, uint32_t rows,
                            const struct simd_model *model, const struct simd_sums *sums,
                            uint64_t bias, uint64_t *ret_rows);
+
+    /** Read simd_size() bytes of a width up to SIMD_NARROW_MAX. The sum of a lane's running sums of
+     * packed numbers, up to row `row`, goes to ret_rows[row * 8 + lane]. */
+    void (*sum_narrow)(const uint8_t *in, uint32_t rows, unsigned width, uint32_t *ret_rows);
 
     /** Find in each run the number for which number ^ flip is greatest, compared as signed numbers.
      * Overwrites `numbers`. */

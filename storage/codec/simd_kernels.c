@@ -362,6 +362,58 @@ static uint64_t accumulate(const uint64_t *packed_rows, uint32_t rows,
     return found;
 }
 
+/* Narrow numbers are summed in 32 bits, so a register has twice as many lanes. */
+enum { NARROW = WIDE > 2 ? SIMD_LANES : 2 * WIDE };
+
+typedef uint32_t narrow_vec __attribute__((vector_size(NARROW * sizeof(uint32_t))));
+
+/* Word w of a lane is words[w * 8 + lane]. `at_once` numbers fit into 32 bits. */
+INLINE void sum_narrow_part(unsigned at_once, const uint32_t *words, uint32_t rows, unsigned width,
+                            uint32_t *ret_rows)
+{
+    const uint32_t mask = (1u << width) - 1;
+    narrow_vec sum = {0}, prefix = {0};
+
+    for (uint32_t row = 0, bit = 0; row < rows; row += at_once, bit += at_once * width) {
+        narrow_vec low, high, numbers;
+
+        memcpy(&low, words + bit / 32 * SIMD_LANES, sizeof low);
+        memcpy(&high, words + (bit / 32 + 1) * SIMD_LANES, sizeof high);
+        numbers = low >> bit % 32 | high << 1 << (31 - bit % 32);
+        for (unsigned k = 0; k < at_once; k++, ret_rows += SIMD_LANES) {
+            sum += numbers & mask;
+            prefix += sum;
+            memcpy(ret_rows, &prefix, sizeof prefix);
+            numbers >>= width;
+        }
+    }
+}
+
+static void sum_narrow(const uint8_t *in, uint32_t rows, unsigned width, uint32_t *ret_rows)
+{
+    _Alignas(64) uint32_t words[(SIMD_ROWS_MAX * SIMD_NARROW_MAX / 32 + 2) * SIMD_LANES];
+    size_t count = simd_size(rows, width) / sizeof *words;
+
+    for (size_t at = 0; at < count; at += 2 * SIMD_LANES) {
+        uint32_t halves[2 * SIMD_LANES];
+
+        memcpy(halves, in + at * sizeof *words, sizeof halves);
+        for (size_t lane = 0; lane < SIMD_LANES; lane++) {
+            words[at + lane] = halves[2 * lane];
+            words[at + SIMD_LANES + lane] = halves[2 * lane + 1];
+        }
+    }
+    memset(words + count, 0, 2 * SIMD_LANES * sizeof *words); /* They are loaded, and masked out. */
+    for (unsigned lane = 0; lane < SIMD_LANES; lane += NARROW) {
+        if (width <= 4)
+            sum_narrow_part(8, words + lane, rows, width, ret_rows + lane);
+        else if (width <= 8)
+            sum_narrow_part(4, words + lane, rows, width, ret_rows + lane);
+        else
+            sum_narrow_part(2, words + lane, rows, width, ret_rows + lane);
+    }
+}
+
 #if defined(__AVX2__)
 
 struct part_totals {
@@ -571,6 +623,7 @@ const struct simd_kernels SIMD_TABLE = {
     .restore = restore,
     .reduce = reduce,
     .accumulate = accumulate,
+    .sum_narrow = sum_narrow,
     .find_extremes = find_extremes,
     .to_integers = to_integers,
     .to_floats = to_floats,

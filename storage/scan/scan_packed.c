@@ -144,7 +144,7 @@ static enum err add_sums(const struct packed_field *field, struct reader *values
     struct column_int_sums sums;
     uint8_t exponent;
 
-    return column_aggregate_sums(values, field->type, count, &exponent, &sums)
+    return column_aggregate_sums(values, field->type, count, runs, run_count, &exponent, &sums)
                ? aggregate_add_sums(field->into, field->field, exponent, runs, run_count, &sums)
                : add_values(field, values, count, runs, run_count);
 }

@@ -83,6 +83,32 @@ static void pick_range(uint64_t *state, uint32_t count, uint32_t *ret_first, uin
     }
 }
 
+static struct simd_run run_of(uint32_t count, uint32_t first, uint32_t end)
+{
+    return (struct simd_run){.first = (uint16_t)first,
+                             .end = (uint16_t)end,
+                             .before = column_int_place(count, column_int_inverse(count), first),
+                             .last = column_int_place(count, column_int_inverse(count), end),
+                             .window = simd_window(end - first)};
+}
+
+/* Runs of every length, some places in none of them. */
+static uint32_t pick_runs(uint64_t *state, uint32_t count, struct simd_run *runs)
+{
+    uint64_t longest = 1 + seed_below(state, seed_below(state, 3) == 0 ? count : 20);
+    uint32_t made = 0, at = 0;
+
+    while (at < count) {
+        uint32_t length = 1 + (uint32_t)seed_below(state, longest);
+
+        length = length < count - at ? length : count - at;
+        if (made == 0 || seed_below(state, 8) != 0)
+            runs[made++] = run_of(count, at, at + length);
+        at += length;
+    }
+    return made;
+}
+
 static uint32_t pick_count(uint64_t *state)
 {
     return seed_below(state, 2) == 0 ? COLUMN_CHUNK : 1 + (uint32_t)seed_below(state, COLUMN_CHUNK);
@@ -144,8 +170,11 @@ Test(column_aggregate, adds_decimals_as_integers)
 static void check_sums(enum field_type type, const uint64_t *values, const uint64_t *integers,
                        uint32_t count, bool fits)
 {
+    struct simd_run singles[COLUMN_CHUNK];
     struct bytes out = {0};
 
+    for (uint32_t i = 0; i < count; i++)
+        singles[i] = run_of(count, i, i + 1);
     put(type, values, count, &out);
     for (enum cpu_level level = CPU_SCALAR; level <= cpu_level_max(); level++) {
         struct reader reader = reader_on(out.data, out.size), before;
@@ -156,7 +185,7 @@ static void check_sums(enum field_type type, const uint64_t *values, const uint6
         cr_assert_eq(cpu_use(cpu_level_name(level)), ERR_OK);
         column_open_values(&reader);
         before = reader;
-        if (!column_aggregate_sums(&reader, type, count, &exponent, &sums)) {
+        if (!column_aggregate_sums(&reader, type, count, singles, count, &exponent, &sums)) {
             cr_assert(!fits);
             cr_assert(!reader.bad);
             cr_assert_eq(reader.at, before.at);
@@ -202,23 +231,78 @@ Test(column_aggregate, knows_the_sums_of_all_runs)
     }
 }
 
-/* Runs of every length, some places in none of them. */
-static uint32_t pick_runs(uint64_t *state, uint32_t count, struct simd_run *runs)
+/* Compare the sums of runs with the decoded values on each level. False: there are no sums. */
+static bool check_run_sums(const struct bytes *chunk, uint32_t count, bool has_sign,
+                           const struct simd_run *runs, uint32_t run_count)
 {
-    uint64_t longest = 1 + seed_below(state, seed_below(state, 3) == 0 ? count : 20);
-    uint32_t made = 0, at = 0;
+    const uint64_t bias = has_sign ? 1ull << 50 : 0;
+    struct reader plain = reader_on(chunk->data, chunk->size);
+    uint64_t values[COLUMN_CHUNK], sums_before[COLUMN_CHUNK + 1] = {0};
+    bool fits = true, same = true;
 
-    while (at < count) {
-        uint32_t length = 1 + (uint32_t)seed_below(state, longest);
-
-        length = length < count - at ? length : count - at;
-        if (made == 0 || seed_below(state, 8) != 0)
-            runs[made++] = (struct simd_run){.first = (uint16_t)at,
-                                             .end = (uint16_t)(at + length),
-                                             .window = simd_window(length)};
-        at += length;
+    column_int_get_chunk(&plain, count, values);
+    for (uint32_t i = 0; i < count && !plain.bad; i++) {
+        fits &= values[i] + bias < (1ull << 50) + bias;
+        sums_before[i + 1] = sums_before[i] + values[i];
     }
-    return made;
+    for (enum cpu_level level = CPU_SCALAR; level <= cpu_level_max(); level++) {
+        struct reader reader = reader_on(chunk->data, chunk->size);
+        struct column_int_sums sums;
+
+        cr_assert_eq(cpu_use(cpu_level_name(level)), ERR_OK);
+        if (!column_int_get_sums(&reader, count, has_sign, runs, run_count, &sums))
+            return false;
+        cr_assert(!plain.bad && fits && reader.at == plain.at);
+        for (uint32_t i = 0; i < run_count; i++)
+            same &= (uint64_t)column_int_sum(&sums, runs[i].before) == sums_before[runs[i].first] &&
+                    (uint64_t)column_int_sum(&sums, runs[i].last) == sums_before[runs[i].end];
+        cr_assert(same, "%u runs in %u values", run_count, count);
+    }
+    return true;
+}
+
+/* Noise or a walk of up to 18 bits, with a few jumps of any size. */
+static void make_narrow(uint64_t *state, uint32_t count, uint64_t *values)
+{
+    uint64_t range = 1ull << seed_below(state, 19), jumps = seed_below(state, 6);
+    uint64_t level = seed_next(state) >> (13 + seed_below(state, 50));
+    uint64_t jump = 1ull << seed_below(state, 52);
+    bool walks = seed_below(state, 2) == 0, high = seed_below(state, 8) == 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        uint64_t noise = high && i % 64 != 0 ? range - 1 : seed_below(state, range);
+
+        if (seed_below(state, count) < jumps)
+            level += seed_below(state, jump) - jump / 2;
+        values[i] = level + noise - range / 2;
+        level = walks ? values[i] : level;
+    }
+}
+
+Test(column_aggregate, knows_the_sums_of_a_few_runs_of_narrow_numbers)
+{
+    uint64_t state = seed_of_run("column_aggregate narrow");
+    uint64_t values[COLUMN_CHUNK];
+    struct simd_run runs[COLUMN_CHUNK];
+    struct bytes chunk = {0};
+    uint32_t summed = 0;
+
+    for (int turn = 0; turn < 1500; turn++) {
+        uint32_t count = pick_count(&state), run_count = pick_runs(&state, count, runs);
+        uint32_t first = (uint32_t)seed_below(&state, run_count);
+
+        run_count = run_count - first < 8 ? run_count - first : 8;
+        make_narrow(&state, count, values);
+        bytes_clear(&chunk);
+        column_int_put_chunk(values, count, &chunk);
+        summed += check_run_sums(&chunk, count, turn % 3 != 0, runs + first, run_count);
+        /* This also makes chunks that no writer does, such as a patch on a number that is not 0. */
+        for (size_t at = seed_below(&state, 30); at < chunk.size; at += 1 + seed_below(&state, 30))
+            chunk.data[at] ^= (uint8_t)(1u << seed_below(&state, 8));
+        (void)check_run_sums(&chunk, count, turn % 3 != 0, runs + first, run_count);
+    }
+    cr_assert_gt(summed, 1000);
+    bytes_fini(&chunk);
 }
 
 /* Extremes of all runs on each level are those of one run after the other. */
@@ -315,7 +399,8 @@ Test(column_aggregate, leaves_sums_to_others_where_they_could_overflow)
         column_put_values(FIELD_FLOAT, values, COLUMN_CHUNK, NULL, &out);
         reader = reader_on(out.data, out.size);
         column_open_values(&reader);
-        cr_assert(!column_aggregate_sums(&reader, FIELD_FLOAT, COLUMN_CHUNK, &exponent, &sums));
+        cr_assert(
+            !column_aggregate_sums(&reader, FIELD_FLOAT, COLUMN_CHUNK, NULL, 0, &exponent, &sums));
     }
     for (uint32_t i = 0; i < COLUMN_CHUNK; i++)
         values[i] = i % 2 == 0 ? UINT64_MAX - i : i;
@@ -325,7 +410,7 @@ Test(column_aggregate, leaves_sums_to_others_where_they_could_overflow)
     column_put_values(FIELD_INT, values, 1, NULL, &out);
     reader = reader_on(out.data, out.size);
     column_open_values(&reader);
-    cr_assert(!column_aggregate_sums(&reader, FIELD_INT, 1, &exponent, &sums));
+    cr_assert(!column_aggregate_sums(&reader, FIELD_INT, 1, NULL, 0, &exponent, &sums));
     cr_assert(!reader.bad);
     bytes_fini(&out);
 }
