@@ -300,6 +300,7 @@ Test(merge, makes_the_same_bytes_with_and_without_buckets)
     const struct merge_filter *filters[] = {NULL, &some_times};
     uint64_t chance = seed_of_run("merge");
 
+    (void)id_of("cpu", "h0");
     (void)id_of("cpu", "h3");
     for (unsigned i = 0; i <= UINT16_MAX; i++) { /* Ids without rows: more than a tag can span. */
         char host[16];
