@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "storage/base/fault.h"
+#include "storage/disk/spare.h"
 #include "storage/store_compact.h"
 #include "storage/store_proof.h"
 #include "tests/support/seed.h"
@@ -88,7 +89,7 @@ static void list_name(void *arg, const char *name)
     struct listed *listed = arg;
 
     listed->segments += strstr(name, ".mrs") != NULL && strstr(name, ".tmp") == NULL;
-    listed->temporary += strstr(name, ".tmp") != NULL;
+    listed->temporary += strstr(name, ".tmp") != NULL && strstr(name, SPARE_SUFFIX) == NULL;
 }
 
 /* No file lies there that no manifest names. */
