@@ -159,8 +159,6 @@ static void arm_timer(struct worker *worker)
     uint64_t nearest = worker->wake_ms < worker->tick_ms ? worker->wake_ms : worker->tick_ms;
     uint64_t now_ms;
 
-    if (worker->pacing.wake_ms != 0 && worker->pacing.wake_ms < nearest)
-        nearest = worker->pacing.wake_ms;
     REPLICA_EACH (replica, worker) {
         uint64_t deadline = group_deadline(replica->group);
 

@@ -75,7 +75,7 @@ static bool holds_records(struct worker *worker, uint64_t now_ms)
 void pacing_flush_log(struct worker *worker)
 {
     struct pacing *pacing = &worker->pacing;
-    uint64_t now_ms, recheck_ms;
+    uint64_t now_ms;
 
     if (!has_budget(worker)) {
         log_port_flush(worker->log);
@@ -89,12 +89,9 @@ void pacing_flush_log(struct worker *worker)
     if (pacing->has_bulk)
         pacing->bulk_at_ms = now_ms;
     pacing->has_bulk = false;
-    pacing->wake_ms = 0;
     if (!pacing_is_active(pacing) || (!pacing->holds_rows && log_port_pending(worker->log) == 0))
         return;
+    worker_wake_at(worker, pacing->released_at_ms + pacing->schedule.interval_ms);
     /* A group that loses its leader needs its records before the next release. */
-    recheck_ms = now_ms + worker->node->options.raft.election_ms / 4;
-    pacing->wake_ms = pacing->released_at_ms + pacing->schedule.interval_ms;
-    if (recheck_ms < pacing->wake_ms)
-        pacing->wake_ms = recheck_ms;
+    worker_wake_at(worker, now_ms + worker->node->options.raft.election_ms / 4);
 }

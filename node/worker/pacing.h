@@ -27,7 +27,6 @@ struct pacing {
     bool has_bulk;                  /* Rows of a bulk request have come during the current turn. */
     uint64_t bulk_at_ms;            /* The end of the last earlier turn in which such rows came. */
     bool holds_rows;                /* Set by pacing_hold_rows() during the current turn. */
-    uint64_t wake_ms;               /* When the worker needs another turn; 0: it does not. */
 };
 
 /** Whether commits are paced during the current turn. */
@@ -64,7 +63,7 @@ uint64_t pacing_append(struct worker *worker, const struct log_record *record);
 
 /** Look up the schedule, before the worker flushes what a turn has produced. */
 void pacing_update(struct worker *worker);
-/** Flush the log port unless its records are held, and set `wake_ms`. */
+/** Flush the log port unless its records are held, and request the turn that releases them. */
 void pacing_flush_log(struct worker *worker);
 
 #endif

@@ -76,6 +76,7 @@ static void setup(void)
     node.options.raft.election_ms = 300;
     write_budget_init(&budget, node.options.log.writes_per_day, 0, true, 0);
     now_ms = 1050;
+    worker.wake_ms = UINT64_MAX;
 }
 
 TestSuite(pacing, .init = setup);
@@ -98,6 +99,7 @@ static bool flushes_at(uint64_t time_ms)
 {
     now_ms = time_ms;
     port.flushed = false;
+    worker.wake_ms = UINT64_MAX;
     pacing_update(&worker);
     pacing_flush_log(&worker);
     return port.flushed;
@@ -107,7 +109,7 @@ Test(pacing, small_blocks_are_held_until_the_release_even_if_the_turn_is_late)
 {
     append(1, ENTRY_BLOCK, 1);
     cr_assert_not(flushes_at(1050));
-    cr_assert_eq(worker.pacing.wake_ms, 1095);
+    cr_assert_eq(worker.wake_ms, 1095);
     cr_assert_not(flushes_at(1094));
     cr_assert(flushes_at(1150));
 }
@@ -160,14 +162,14 @@ Test(pacing, rows_are_gathered_until_the_release_or_a_bulk_request)
     cr_assert(pacing_gathers(&worker.pacing, 1050) && pacing_hold_rows(&worker.pacing, 1050));
     cr_assert_not(pacing_hold_rows(&worker.pacing, 990));
     pacing_flush_log(&worker);
-    cr_assert_eq(worker.pacing.wake_ms, 1095);
+    cr_assert_eq(worker.wake_ms, 1095);
 
     pacing_note_row(&worker.pacing, WRITE_BUDGET_BULK_ROWS);
     cr_assert_not(pacing_gathers(&worker.pacing, 1050));
     cr_assert(flushes_at(1060));
     cr_assert_not(pacing_gathers(&worker.pacing, 1050));
     cr_assert(pacing_gathers(&worker.pacing, 1061));
-    cr_assert_eq(worker.pacing.wake_ms, 0);
+    cr_assert_eq(worker.wake_ms, UINT64_MAX);
 }
 
 Test(pacing, a_long_interval_is_interrupted_to_look_for_a_lost_leader)
@@ -175,5 +177,5 @@ Test(pacing, a_long_interval_is_interrupted_to_look_for_a_lost_leader)
     write_budget_init(&budget, UINT64_C(1000000000), 0, true, 0);
     append(1, ENTRY_BLOCK, 1);
     cr_assert_not(flushes_at(1050));
-    cr_assert_eq(worker.pacing.wake_ms, 1050 + 300 / 4);
+    cr_assert_eq(worker.wake_ms, 1050 + 300 / 4);
 }
