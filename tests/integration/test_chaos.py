@@ -125,9 +125,9 @@ class Chaos:
 
 
 class Generator:
-    def __init__(self, cluster, database, protocol, rate, batch):
-        self.process = cluster.load("--db", database, "--duration", "3600", "--rate", rate, "--series", "2000",
-                                    "--batch", batch, "--verify", "--protocol", protocol)
+    def __init__(self, cluster, database, protocol, shape):
+        self.process = cluster.load("--db", database, "--duration", "3600", "--series", "2000", *shape,
+                                    "--verify", "--protocol", protocol)
 
     def finish(self):
         output = self.process.stop().verified()
@@ -155,7 +155,8 @@ def wait_paced(cluster):
 
 def run_rounds(cluster, troubles, paced=False):
     print(f"SEED={SEED}")
-    rate, batch = ("500", "5") if paced else (RATE, "100")
+    # A paced connection completes only a few requests per interval, so there are many of them.
+    shape = ("--rate", "200", "--batch", "4", "--connections", "20") if paced else ("--rate", RATE, "--batch", "100")
     chaos = Chaos(cluster)
     for node in cluster.nodes:
         chaos.start(node)
@@ -165,7 +166,7 @@ def run_rounds(cluster, troubles, paced=False):
         database = f"round{len(verified)}"
         must(cluster.run("db", "create", database, "--retention", "30d"))
         writer = WRITERS[len(verified) % len(WRITERS)]
-        load = Library(cluster, database) if writer == "library" else Generator(cluster, database, writer, rate, batch)
+        load = Library(cluster, database) if writer == "library" else Generator(cluster, database, writer, shape)
         try:
             wait_until(lambda: cluster.run("query", "--db", database, "--table", "load_rows", "--agg", "count",
                                            "--format", "csv").stdout.count("\n") > 1, "the load does not begin")

@@ -237,6 +237,30 @@ Test(block_sender, batches_what_comes_while_a_block_is_under_way)
     block_sender_fini(&sender);
 }
 
+Test(block_sender, paced_rows_leave_at_their_release_even_beside_a_block_in_flight)
+{
+    struct pacing *pacing;
+
+    open_sender();
+    pacing = &sender.worker->pacing;
+    pacing->schedule.interval_ms = 100;
+    for (unsigned released = 0; released < 2; released++) {
+        for (int i = 0; i < 3; i++) {
+            flush_later(10);
+            add_rows(1);
+        }
+        flush_later(10);
+        cr_assert_eq(sent_count, released);
+        pacing->released_at_ms = now_ms;
+        flush_later(0);
+        expect_sent(released, 1, released + 1);
+        cr_assert_eq(view_of(sent[released]->entry).header.rows, 3);
+    }
+    answer(0, ERR_OK);
+    answer(0, ERR_OK);
+    block_sender_fini(&sender);
+}
+
 Test(block_sender, a_large_block_neither_waits_for_a_wave_nor_begins_one)
 {
     open_sender();

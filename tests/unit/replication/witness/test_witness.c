@@ -12,6 +12,7 @@ static struct member {
     uint64_t position;
 } site[C + 1];
 static uint64_t now_ms = 1, starts;
+static uint32_t save_ms;
 
 static void open_node(uint64_t id)
 {
@@ -21,7 +22,8 @@ static void open_node(uint64_t id)
                                       .servers = {C, A, B},
                                       .count = 3,
                                       .epoch = ++site[id].epoch,
-                                      .start = ++starts};
+                                      .start = ++starts,
+                                      .save_ms = save_ms};
 
     witness_free(site[id].witness);
     cr_assert_eq(witness_open(&options, &site[id].witness), ERR_OK, "%s", err_detail());
@@ -166,6 +168,38 @@ Test(witness, a_disk_that_was_replaced_under_an_earlier_release_is_no_copy)
     cr_assert_eq(start(B), ERR_OK);
     cr_assert_eq(start(C), ERR_OK);
     cr_assert(talk(A, B) && talk(B, C));
+}
+
+static uint64_t saved_serial(uint64_t id)
+{
+    struct testimony saved;
+
+    cr_assert_eq(testimony_load(mem_disk_table(site[id].disk), "/data", &saved), ERR_OK);
+    return saved.serial;
+}
+
+Test(witness, positions_wait_for_a_longer_save_interval)
+{
+    uint64_t serial, saved_at_ms;
+
+    save_ms = 5 * WITNESS_SAVE_MS;
+    cr_assert_eq(start(A), ERR_OK);
+    cr_assert(talk(A, B) && talk(A, C));
+    cr_assert_eq(witness_save(site[A].witness, true), ERR_OK);
+    serial = saved_serial(A);
+    saved_at_ms = now_ms;
+    while (saved_serial(A) == serial && now_ms - saved_at_ms < 2 * (uint64_t)save_ms) {
+        struct bytes bytes = {0};
+
+        now_ms += WITNESS_SAVE_MS;
+        witness_reach(site[B].witness, ++site[B].position);
+        witness_say(site[B].witness, &bytes);
+        cr_assert_eq(witness_hear(site[A].witness, B, bytes.data, bytes.size), ERR_OK);
+        bytes_fini(&bytes);
+        (void)witness_tick(site[A].witness, &(struct witness_facts){.led = true}, now_ms);
+        cr_assert_eq(witness_save(site[A].witness, false), ERR_OK);
+    }
+    cr_assert_eq(now_ms - saved_at_ms, save_ms);
 }
 
 static void go_alone(uint64_t id)
