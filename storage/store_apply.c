@@ -375,7 +375,10 @@ static void note_overhead(struct store *store, const struct seal_job *job)
     uint64_t files = job->segment_count + (job->run != NULL);
     uint64_t bytes = job->manifest_bytes + files * OVERHEAD_PER_FILE;
 
-    store->seal_overhead = (store->seal_overhead * (OVERHEAD_SEALS - 1) + bytes) / OVERHEAD_SEALS;
+    if (store->has_sealed) /* The first seal has no spares, and writes the whole manifest. */
+        store->seal_overhead =
+            (store->seal_overhead * (OVERHEAD_SEALS - 1) + bytes) / OVERHEAD_SEALS;
+    store->has_sealed = true;
 }
 
 static void take_segments(struct store *store, struct seal_job *job)

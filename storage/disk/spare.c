@@ -11,19 +11,23 @@ static size_t smaller(size_t a, size_t b)
     return a < b ? a : b;
 }
 
-/* Write the pages among the first `size` bytes that differ. The file has at least that many. */
+/* Write the pages that differ from the file, which has `old_size` bytes. Each page gets its own
+ * call: after a larger write, Linux may cache many pages as one unit, and count all of them as
+ * written when one changes. */
 static enum err write_changes(struct spare *spare, const struct disk *disk, struct file *file,
-                              const uint8_t *bytes, size_t size)
+                              uint64_t old_size, const uint8_t *bytes, size_t size)
 {
+    size_t common = old_size < size ? (size_t)old_size : size;
     uint8_t old[READ_SIZE];
     enum err err = ERR_OK;
 
     for (size_t at = 0; at < size && err == ERR_OK; at += SPARE_PAGE) {
         size_t count = smaller(SPARE_PAGE, size - at);
 
-        if (at % READ_SIZE == 0)
-            err = disk->read(file, at, old, smaller(READ_SIZE, size - at));
-        if (err != ERR_OK || memcmp(old + at % READ_SIZE, bytes + at, count) == 0)
+        if (at % READ_SIZE == 0 && at < common)
+            err = disk->read(file, at, old, smaller(READ_SIZE, common - at));
+        if (err != ERR_OK ||
+            (at + count <= common && memcmp(old + at % READ_SIZE, bytes + at, count) == 0))
             continue;
         err = disk->write(file, at, bytes + at, count);
         spare->written += count;
@@ -44,11 +48,7 @@ static enum err write_spare(struct spare *spare, const struct disk *disk, const 
         return err;
     err = disk->size(file, &old_size);
     if (err == ERR_OK)
-        err = write_changes(spare, disk, file, bytes, old_size < size ? (size_t)old_size : size);
-    if (err == ERR_OK && old_size < size) {
-        err = disk->write(file, old_size, bytes + old_size, size - (size_t)old_size);
-        spare->written += size - old_size;
-    }
+        err = write_changes(spare, disk, file, old_size, bytes, size);
     if (err == ERR_OK && old_size > size)
         err = disk->truncate(file, size);
     if (err == ERR_OK)
@@ -85,6 +85,9 @@ enum err spare_replace(struct spare *spare, const struct disk *disk, const char 
         err = disk->exchange(disk->ctx, spare_path, path);
     if (err == ERR_OK)
         err = disk->sync_dir(disk->ctx, dir);
+    /* The first spare was written or read in one piece, so drop it from the cache. */
+    if (err == ERR_OK && !spare->trusted && disk_settle(disk, spare_path) != ERR_OK)
+        err = discard(disk, spare_path);
     spare->trusted = err == ERR_OK;
     if (err == ERR_OK)
         return ERR_OK;

@@ -612,7 +612,7 @@ static uint32_t blocks_until_seal(void)
 
 Test(store, allows_more_small_blocks_while_seals_write_much_besides_rows)
 {
-    for (int i = 0; i < 4; i++)
+    for (int i = 0; i < 5; i++)
         seal_days(20);
     cr_assert_gt(blocks_until_seal(), 4000);
     for (int i = 0; i < 16; i++)
