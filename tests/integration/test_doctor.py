@@ -1,8 +1,11 @@
 """`millrace doctor` on a machine without a node, and beside one: what is wrong is said, and what to do."""
 import json
+import os
 import socket
 
-from harness import millrace, release_ports, reserve_ports, wait_until
+import pytest
+
+from harness import BIN, millrace, release_ports, reserve_ports, run, wait_until
 
 
 def doctor(*arguments):
@@ -41,3 +44,22 @@ def test_the_nodes_of_a_site_are_looked_at(cluster):
     cluster.nodes[2].kill()
     code, said = doctor("--node", cluster.natives(), node.dir)
     assert code == 1 and ("fail", "node 3 cannot be reached") in said["node"]
+
+
+@pytest.mark.parametrize("budget, result, detail", [
+    ("0", "warn", "the node has no write budget: set log.writes_per_day"),
+    ("5GB", "ok", "eMMC, with a write budget of 5.0 GB a day")])
+def test_flash_needs_a_write_budget(make_cluster, budget, result, detail):
+    """The doctor runs in a mount namespace of its own, in which sysfs describes the node's disk as eMMC."""
+    site = make_cluster(nodes=1, shards=1, settings=f"log: {{writes_per_day: {budget}}}\n")
+    device = site.dir.stat().st_dev
+    if os.major(device) == 0 or run("unshare", "--mount", "true").returncode != 0:
+        pytest.skip("this needs a block device, and the permission to create a mount namespace")
+    card = site.dir / f"block/{os.major(device)}:{os.minor(device)}/device"
+    card.mkdir(parents=True)
+    (card / "type").write_text("MMC\n")
+    site.start()
+    done = run("unshare", "--mount", "sh", "-c", 'mount --bind "$0" /sys/dev/block && exec "$@"', site.dir / "block",
+               BIN / "millrace", "doctor", "--json", "--node", site.natives(), site.nodes[0].dir)
+    finding, = (entry for entry in json.loads(done.stdout) if entry["check"] == "flash wear")
+    assert finding["result"] == result and detail in finding["detail"]
