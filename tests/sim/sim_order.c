@@ -13,6 +13,7 @@
 #include "storage/block/row_set.h"
 #include "storage/block/seal_order.h"
 #include "storage/block/tombstone.h"
+#include "storage/disk/spare.h"
 #include "storage/scan/scan.h"
 #include "storage/snapshot/cutoffs.h"
 #include "storage/snapshot/snapshot.h"
@@ -204,6 +205,8 @@ static void add_name(void *arg, const char *name)
 {
     struct names *names = arg;
 
+    if (strstr(name, SPARE_SUFFIX) != NULL)
+        return; /* Spares depend on when a replica has started and merged. */
     CHECK(names->count < 256 && strlen(name) < 48);
     memcpy(names->names[names->count++], name, strlen(name) + 1);
 }

@@ -634,6 +634,8 @@ static void compare_file(void *arg, const char *name)
     size_t sizes[2] = {0, 0};
     char path[64];
 
+    if (strstr(name, SPARE_SUFFIX) != NULL)
+        return; /* Spares depend on when a replica has started and merged. */
     (void)snprintf(path, sizeof path, "data/%s", name);
     for (int i = 0; i < 2; i++)
         bytes[i] = mem_disk_get(site->replicas[i].disk, path, &sizes[i]);

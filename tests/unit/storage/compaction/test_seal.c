@@ -151,6 +151,8 @@ static void add_name(void *arg, const char *name)
 {
     struct names *names = arg;
 
+    if (strstr(name, SPARE_SUFFIX) != NULL)
+        return; /* Spares depend on when a replica has started and merged. */
     cr_assert_lt(names->count, FILES_MAX);
     (void)snprintf(names->names[names->count++], sizeof names->names[0], "%s", name);
 }
