@@ -290,6 +290,7 @@ struct http_conn {
     uint64_t since_ms;
     uint64_t known_ms;      /* When it was accepted, or last had a seat. */
     struct allowance *seat; /* Of the client that it is counted for; NULL: none. */
+    struct prompt_writer writer;
     struct http_request request;
     struct http_write write;
 };

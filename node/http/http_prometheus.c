@@ -165,6 +165,7 @@ static void write_begin(struct http_conn *conn)
         return;
     }
     options.allowance = conn->seat;
+    options.writer = &conn->writer;
     err = is_influxdb_path(conn->request.url) ? http_database_read(conn, database)
                                               : http_database_resolve(conn, "", database);
     if (err == ERR_OK)

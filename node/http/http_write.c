@@ -90,7 +90,7 @@ static enum err begin(struct http_conn *conn)
 {
     const struct http_handlers *handlers = &conn->server->handlers;
     char database[HTTP_URL_MAX + 1];
-    struct ingest_options options = {.database = database};
+    struct ingest_options options = {.database = database, .writer = &conn->writer};
     enum err err = http_database_read(conn, database);
 
     if (err == ERR_OK &&

@@ -196,16 +196,20 @@ static void share_settled(const struct block_share *share, const struct answer *
     finish_if_settled(request);
 }
 
-static void run_finished(struct ingest *ingest)
+static void run_finished(struct ingest *ingest, uint64_t now_ms)
 {
     while (ingest->finished != NULL) {
         struct ingest_request *request = ingest->finished;
+        uint64_t now_ns = clk_now_ns();
 
         ingest->finished = request->next;
         if (ingest->finished == NULL)
             ingest->finished_end = &ingest->finished;
         ingest->requests--;
-        metric_time(METRIC_TIME_WRITE, clk_now_ns() - request->began_ns);
+        metric_time(METRIC_TIME_WRITE, now_ns - request->began_ns);
+        if (request->done != NULL && request->writer != NULL)
+            prompt_writers_respond(&ingest->writers, request->writer, request->began_ns, now_ns,
+                                   now_ms);
         if (request->done != NULL)
             request->done(request->ctx, &request->result);
         free_request(request);
@@ -389,6 +393,9 @@ enum err ingest_begin(struct ingest *ingest, const struct ingest_decoder *decode
     sm_init(&request->state, states, INGEST_STATES, INGEST_OPEN);
     request->allowance = options->allowance;
     check_allowance(request);
+    request->writer = options->writer;
+    if (request->writer != NULL)
+        prompt_writers_begin(&ingest->writers, request->writer, request->began_ns);
     ingest->requests++;
     *ret_request = request;
     return ERR_OK;
@@ -459,15 +466,27 @@ static bool resume_waiting(struct ingest *ingest, uint64_t now_ms)
     return any;
 }
 
-static void flush_senders(struct ingest *ingest, uint64_t now_ms)
+/* The next wave waits for the responses to the last one, and then for the prompt writers among
+ * those that got them. Both together take no longer than the last wave's limit. */
+static uint64_t find_wave_end(const struct ingest *ingest)
 {
-    uint64_t wave_end_ms = 0;
+    uint64_t writers_ms = prompt_writers_until(&ingest->writers), wave_end_ms = 0;
 
     for (uint32_t i = 0; i < ingest->sender_count; i++) {
-        uint64_t end_ms = block_sender_wave_end(&ingest->senders[i]);
+        const struct block_sender *sender = &ingest->senders[i];
+        uint64_t end_ms = block_sender_wave_end(sender);
 
+        if (end_ms == 0)
+            end_ms = writers_ms < sender->wave_end_ms ? writers_ms : sender->wave_end_ms;
         wave_end_ms = end_ms > wave_end_ms ? end_ms : wave_end_ms;
     }
+    return wave_end_ms;
+}
+
+static void flush_senders(struct ingest *ingest, uint64_t now_ms)
+{
+    uint64_t wave_end_ms = find_wave_end(ingest);
+
     for (uint32_t i = 0; i < ingest->sender_count; i++)
         worker_wake_at(ingest->worker,
                        block_sender_flush(&ingest->senders[i], now_ms, wave_end_ms));
@@ -482,7 +501,8 @@ static void flush(struct part *part)
 
     do {
         more = resume_waiting(ingest, now_ms);
-        run_finished(ingest); /* Callbacks may begin new requests, whose rows are sent below. */
+        /* Callbacks may begin new requests, whose rows are sent below. */
+        run_finished(ingest, now_ms);
         flush_senders(ingest, now_ms);
     } while (more || ingest->finished != NULL);
     for (struct ingest_request *request = ingest->waiting; request != NULL; request = request->next)

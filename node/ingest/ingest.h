@@ -22,6 +22,7 @@
 #include <stdbool.h>
 
 #include "client/wire/encoding.h"
+#include "node/ingest/prompt_writers.h"
 #include "storage/base/err.h"
 #include "storage/base/types.h"
 
@@ -61,6 +62,8 @@ struct ingest_options {
     bool has_encoding;    /* Otherwise databases.encoding applies. */
     enum encoding encoding;
     struct allowance *allowance; /* The client's; NULL: there are no limits. */
+    /* The connection's, borrowed until `done` or ingest_abandon(); NULL: there is none. */
+    struct prompt_writer *writer;
     /* For line protocol: */
     bool v3;             /* Backslashes are read as InfluxDB 3 reads them. */
     bool all_or_nothing; /* If one line is invalid, nothing is stored. */

@@ -86,7 +86,8 @@ struct ingest_request {
     void *ctx;
     struct allowance *allowance; /* The client's; NULL: there are no limits. */
     uint32_t uncharged_rows;
-    uint64_t began_ns; /* By clk_now_ns(). */
+    uint64_t began_ns;            /* By clk_now_ns(). */
+    struct prompt_writer *writer; /* As in struct ingest_options. */
     int64_t time_unit_ns;
     bool is_stream;
     int64_t now_ns;        /* The timestamp for rows without one: site_time_now(). */

@@ -16,6 +16,7 @@ struct ingest {
     uint32_t requests;       /* The number of requests in flight. */
     uint32_t declared_ahead; /* Declarations in flight for rows that are not due yet. */
     struct series_cache cache;
+    struct prompt_writers writers;
     struct ingest_request *finished, **finished_end; /* Requests whose `done` is due. */
     struct ingest_request *waiting; /* Requests that are resumed at their resume_ms. */
     uint64_t carried;               /* Bytes that requests keep: their input, and what they hold. */

@@ -19,6 +19,7 @@
 #ifndef NODE_PORTS_NATIVE_INTERNAL_H
 #define NODE_PORTS_NATIVE_INTERNAL_H
 
+#include "node/ingest/prompt_writers.h"
 #include "node/ports/frame_conn.h"
 #include "node/worker/worker.h"
 
@@ -58,6 +59,7 @@ struct native_conn {
     char *database;         /* Owned: where its messages go; NULL: none was named. */
     int64_t time_unit_ns;   /* Of the times in its messages. */
     struct native_run *run; /* That the next message may join; NULL between reads. */
+    struct prompt_writer writer;
 };
 
 struct native_port {

@@ -166,8 +166,10 @@ static struct native_run *begin_run(struct native_conn *conn, uint64_t number)
 {
     struct native_server *server = conn->server;
     struct policy_storage storage;
-    struct ingest_options options = {
-        .database = storage.text, .time_unit_ns = conn->time_unit_ns, .allowance = conn->seat};
+    struct ingest_options options = {.database = storage.text,
+                                     .time_unit_ns = conn->time_unit_ns,
+                                     .allowance = conn->seat,
+                                     .writer = &conn->writer};
     struct native_run *run = calloc(1, sizeof *run);
     enum err err;
 

@@ -86,6 +86,36 @@ Test(ingest, a_shard_that_does_not_respond_delays_the_others_only_once)
     close_ingest();
 }
 
+Test(ingest, a_wave_waits_for_a_prompt_writer_but_not_for_long)
+{
+    for (int returns = 0; returns < 2; returns++) {
+        struct prompt_writer writer = {.due_ns = UINT64_MAX, .streak = PROMPT_WRITERS_STREAK};
+        struct ingest_options options = {.database = "db", .time_unit_ns = 1, .writer = &writer};
+        struct ingest_request *request = NULL;
+
+        answer_at_once = true;
+        open_ingest();
+        cr_assert_eq(decode_lines_begin(ingest, &options, done_cb, NULL, &request), ERR_OK);
+        give(request, "t v=0i 1", true);
+        (void)turn_now();
+        give(begin(false), "t v=1i 2", true);
+        answer_block();
+        cr_assert_eq(turn_now(), now_ms + PROMPT_WRITERS_WAIT_MS);
+        cr_assert_eq(sent_count, 0);
+
+        if (returns) {
+            cr_assert_eq(decode_lines_begin(ingest, &options, done_cb, NULL, &request), ERR_OK);
+            give(request, "t v=2i 3", true);
+        } else {
+            now_ms += PROMPT_WRITERS_WAIT_MS;
+        }
+        (void)turn_now();
+        cr_assert_eq(sent_count, 1);
+        settle();
+        close_ingest();
+    }
+}
+
 Test(ingest, an_empty_request_is_done_at_once)
 {
     open_ingest();
