@@ -399,6 +399,26 @@ Test(group, a_seal_after_a_restart_keeps_the_term_before_what_somebody_lacks)
     rig_free(rig);
 }
 
+Test(group, an_idle_group_releases_its_log_when_a_follower_has_caught_up)
+{
+    struct rig *rig = rig_up(3);
+    uint64_t leader = rig_elect(rig), away = leader % 3 + 1, other = away % 3 + 1, sealed;
+
+    rig_run(rig, 100);
+    rig_kill(rig, away);
+    cr_assert_eq(rig_propose(rig, leader, "for two"), ERR_OK);
+    rig_run(rig, 100);
+    seal_all(rig);
+    sealed = rig->nodes[leader].sealed;
+    cr_assert_lt(group_keep_after(rig->nodes[leader].group), sealed);
+    rig_start(rig, away);
+    rig_run(rig, 500);
+    cr_assert_lt(rig_state(rig, leader).first, sealed, "no seal has trimmed the mirror");
+    cr_assert_eq(group_keep_after(rig->nodes[leader].group), sealed);
+    cr_assert_eq(group_keep_after(rig->nodes[other].group), sealed);
+    rig_free(rig);
+}
+
 Test(group, seal_trims_the_log_and_an_evicted_tail_is_read_back)
 {
     struct rig *rig = rig_up(3);
