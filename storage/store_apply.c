@@ -25,6 +25,8 @@ enum {
     BLOCKS_MAX = 16384,
     OVERHEAD_PER_BLOCK = 16, /* Bytes of a seal's overhead that each block may account for. */
     OVERHEAD_PER_FILE = 8192,
+    IDLE_MS = 5000,
+    IDLE_BLOCK_BYTES = 8192,
     OVERHEAD_SEALS = 8, /* The overhead is averaged over about this many seals. */
 };
 
@@ -147,6 +149,7 @@ static enum err take_in(struct store *store, uint64_t index, struct buf *entry,
         producers_note(store->producers, header->producer,
                        &(struct producer_state){header->sequence, header->epoch}, index);
     last_follow_block(&store->last_follow, &store->last, view);
+    store->added_ms = clk_coarse_ms();
     store->rows += block.rows;
     store->points += block.points;
     chain(store, index, entry);
@@ -465,8 +468,13 @@ struct seal_job *store_seal_again(struct store *store)
 
 static bool has_too_many_blocks(const struct store *store)
 {
-    uint64_t blocks = store->head.weight / HEAD_SMALL_WEIGHT;
+    const struct head *head = &store->head;
+    uint64_t blocks = head->weight / HEAD_SMALL_WEIGHT;
 
+    /* Once a load has ended, a seal cannot slow it down, so blocks of moderate size count fully. */
+    if (head->bytes <= (uint64_t)head->count * IDLE_BLOCK_BYTES &&
+        clk_coarse_ms() - store->added_ms >= IDLE_MS)
+        blocks = head->count;
     if (blocks < (store->options.saves_flash ? BLOCKS_MIN_FOR_FLASH : BLOCKS_MIN))
         return false;
     return blocks >= BLOCKS_MAX || blocks * OVERHEAD_PER_BLOCK >= store->seal_overhead;

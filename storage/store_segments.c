@@ -180,7 +180,7 @@ enum err store_load_segments(struct store *store)
 /* Segments are in log order, which mostly follows time, so most spans are short. */
 static void make_spans(struct store *store)
 {
-    store->spans = malloc((store->segment_count / SPAN_SEGMENTS + 1) * sizeof *store->spans);
+    store->spans = calloc(store->segment_count / SPAN_SEGMENTS + 1, sizeof *store->spans);
     for (uint32_t i = 0; store->spans != NULL && i < store->segment_count; i++) {
         const struct segment_info *info = segment_info(store->segments[i]);
         struct store_span *span = &store->spans[i / SPAN_SEGMENTS];

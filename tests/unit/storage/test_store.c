@@ -3,9 +3,10 @@
  */
 #include <criterion/criterion.h>
 
+#include "storage/base/clk.h"
 #include "storage/base/types.h"
 #include "storage/compaction/seal.h"
-#include "storage/store.h"
+#include "storage/store_internal.h"
 #include "tests/support/store_rig.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -557,11 +558,27 @@ static void write_blocks(uint32_t blocks, uint32_t rows, bool constant)
     }
 }
 
+/* Whether a seal is wanted if the last block arrived this long ago. */
+static bool wants_seal_after(uint64_t idle_ms)
+{
+    replica.store->added_ms = clk_coarse_ms() - idle_ms;
+    return store_wants_seal(replica.store, false);
+}
+
+Test(store, counts_all_blocks_once_the_load_has_ended)
+{
+    write_blocks(2047, 65, true);
+    cr_assert_not(wants_seal_after(60000));
+    write_blocks(1, 65, true);
+    cr_assert_not(wants_seal_after(0));
+    cr_assert(wants_seal_after(60000));
+}
+
 Test(store, wants_a_seal_after_many_small_blocks_even_among_large_ones)
 {
     write_blocks(300, 1000, false); /* They raise the average above 64 rows a block. */
     write_blocks(2047, 1, false);
-    cr_assert_not(store_wants_seal(replica.store, false));
+    cr_assert_not(wants_seal_after(0));
     write_blocks(1, 64, false);
     cr_assert(store_wants_seal(replica.store, false));
     cr_assert_eq(store_rig_seal(&replica), ERR_OK, "%s", err_detail());
@@ -573,7 +590,7 @@ Test(store, counts_dense_blocks_as_an_eighth_and_bulk_blocks_not_at_all)
     write_blocks(2047, 1, false);
     write_blocks(100, 250, false);
     write_blocks(7, 250, true);
-    cr_assert_not(store_wants_seal(replica.store, false));
+    cr_assert_not(wants_seal_after(0));
     write_blocks(1, 250, true);
     cr_assert(store_wants_seal(replica.store, false));
 }
