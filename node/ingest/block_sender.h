@@ -7,9 +7,10 @@
  *               '-- natural batching: what is there when nothing is under way; 128 rows when
  *                   something is; at most 64 Ki rows or BLOCK_SENDER_CUT_BYTES
  *
- * WAVES          The small blocks of all shards of a worker leave together, and the next ones wait
- *                until all of these are answered, or for BLOCK_SENDER_WAVE_MS at most. A wave
- *                shares its writes to each link and its syncs on each node.
+ * WAVES          While a worker has prompt writers (prompt_writers.h), the small blocks of all its
+ *                shards leave together, and the next ones wait until all of these are answered, or
+ *                for BLOCK_SENDER_WAVE_MS at most. A wave shares its writes to each link and its
+ *                syncs on each node.
  * SHARES         Rows of several requests share a block. Each request is told once what became of
  *                its share: when the block is answered, refused for good, or given up.
  * GIVEN UP       Requests that have waited for BLOCK_SENDER_GIVE_UP_MS are told that their rows may

@@ -467,11 +467,14 @@ static bool resume_waiting(struct ingest *ingest, uint64_t now_ms)
 }
 
 /* The next wave waits for the responses to the last one, and then for the prompt writers among
- * those that got them. Both together take no longer than the last wave's limit. */
-static uint64_t find_wave_end(const struct ingest *ingest)
+ * those that got them. Both together take no longer than the last wave's limit. Without
+ * prompt writers, waiting would save few syncs and only add latency, so shards do not wait. */
+static uint64_t find_wave_end(const struct ingest *ingest, uint64_t now_ms)
 {
     uint64_t writers_ms = prompt_writers_until(&ingest->writers), wave_end_ms = 0;
 
+    if (now_ms > ingest->writers.until_ms + BLOCK_SENDER_WAVE_MS)
+        return 0;
     for (uint32_t i = 0; i < ingest->sender_count; i++) {
         const struct block_sender *sender = &ingest->senders[i];
         uint64_t end_ms = block_sender_wave_end(sender);
@@ -485,7 +488,7 @@ static uint64_t find_wave_end(const struct ingest *ingest)
 
 static void flush_senders(struct ingest *ingest, uint64_t now_ms)
 {
-    uint64_t wave_end_ms = find_wave_end(ingest);
+    uint64_t wave_end_ms = find_wave_end(ingest, now_ms);
 
     for (uint32_t i = 0; i < ingest->sender_count; i++)
         worker_wake_at(ingest->worker,

@@ -31,7 +31,7 @@ static uint64_t turn_now(void)
 }
 
 /* Leaves one block of each shard in flight, and rows for each in the builders. */
-static void send_a_wave(void)
+static void send_a_wave(bool has_prompt_writers)
 {
     char text[1024] = "";
 
@@ -41,15 +41,26 @@ static void send_a_wave(void)
     open_ingest();
     give(begin(false), text, true);
     settle();
+    ingest->writers.until_ms = has_prompt_writers ? now_ms : 0;
     give(begin(false), text, true);
     cr_assert_eq(turn_now(), UINT64_MAX);
     cr_assert_eq(sent_count, SHARDS);
     give(begin(false), text, true);
 }
 
+Test(ingest, without_prompt_writers_no_shard_waits_for_another)
+{
+    send_a_wave(false);
+    answer_block();
+    cr_assert_eq(turn_now(), UINT64_MAX);
+    cr_assert_eq(sent_count, SHARDS);
+    settle();
+    close_ingest();
+}
+
 Test(ingest, small_blocks_of_all_shards_leave_together)
 {
-    send_a_wave();
+    send_a_wave(true);
     for (unsigned left = SHARDS - 1; left > 0; left--) {
         answer_block();
         (void)turn_now();
@@ -66,7 +77,7 @@ Test(ingest, a_shard_that_does_not_respond_delays_the_others_only_once)
 {
     struct write_request *stuck;
 
-    send_a_wave();
+    send_a_wave(true);
     stuck = sent[--sent_count];
     while (sent_count > 0)
         answer_block();
