@@ -1,0 +1,49 @@
+#!/bin/sh
+# Builds the release and measures the figures of docs/reference/benchmarks.md, one benchmark at a time.
+# It needs an idle machine, and root for the memory limits. Results go to build/bench/NAME.txt.
+#
+#   tests/bench/run_all.sh              all benchmarks
+#   tests/bench/run_all.sh history      only these
+set -eu
+cd "$(dirname "$0")/../.."
+
+bin=build/release/bin
+results=build/bench
+wanted=" $* "
+failed=0
+
+# run NAME COMMAND...
+run() {
+    name=$1
+    shift
+    case $wanted in "  " | *" $name "*) ;; *) return ;; esac
+    started=$(date +%s)
+    result=ok
+    "$@" >"$results/$name.txt" 2>"$results/$name.log" || { result=FAILED failed=1; }
+    printf '%-10s %-6s %4d s, load average %s\n' "$name" "$result" "$(($(date +%s) - started))" \
+        "$(cut -d ' ' -f 1 /proc/loadavg)"
+}
+
+mkdir -p "$results"
+cmake --preset release >"$results/build.log"
+cmake --build --preset release --target programs bench.echo bench.codec bench.scan bench.catalog bench.years \
+    >>"$results/build.log"
+git describe --always --dirty >"$results/commit.txt"
+
+run history tests/bench/peers/history.py $bin
+run trickle tests/bench/peers/trickle.py $bin --only site budget victoria-metrics --seconds 15
+run floors tests/bench/peers/floors.py $bin --seconds 3 --verify
+run compare tests/bench/peers/compare.py $bin --seconds 2
+run queries tests/bench/peers/queries.py $bin
+run failover tests/bench/bench_failover.py $bin
+run restart tests/bench/bench_restart.py $bin --rounds 6
+run start tests/bench/bench_start.py $bin --rounds 3
+run tls tests/bench/bench_tls.py $bin --rounds 5 --seconds 2
+run panels tests/bench/bench_panels.py $bin
+run years tests/bench/bench_years.py $bin
+run codec $bin/bench.codec
+run scan $bin/bench.scan --runs 60 history
+run catalog $bin/bench.catalog --case one
+run memory tests/bench/bench_memory.py $bin --seconds 15
+run soak tests/bench/bench_soak.py $bin --minutes 5 --retention 2GiB --svg "$results/soak.svg"
+exit $failed
