@@ -537,6 +537,12 @@ static void shrink_builder(struct block_sender *sender)
     sender->shrunk_round = sender->round;
 }
 
+/* Until when the rows in the builder wait for the rest of their bodies; 0: they do not. */
+static uint64_t bodies_end_ms(const struct block_sender *sender)
+{
+    return sender->awaits_bodies ? sender->since_ms + BLOCK_SENDER_BODY_MS : 0;
+}
+
 /* Gathered rows leave at their release even if a block is in flight. Otherwise they would miss the
  * next write of the logs. */
 static bool is_due(const struct block_sender *sender, bool wave_in_flight)
@@ -555,6 +561,8 @@ static bool is_due(const struct block_sender *sender, bool wave_in_flight)
 static uint64_t next_flush_ms(const struct block_sender *sender, uint64_t now_ms,
                               uint64_t wave_end_ms)
 {
+    if (sender->share_count > 0 && now_ms < bodies_end_ms(sender) && sender->sender.first == NULL)
+        return bodies_end_ms(sender);
     if (sender->sender.sent > 0 || (sender->sender.first == NULL && sender->share_count == 0))
         return UINT64_MAX;
     if (!sender_has_room(&sender->sender, now_ms))
@@ -570,7 +578,7 @@ uint64_t block_sender_flush(struct block_sender *sender, uint64_t now_ms, uint64
     shrink_builder(sender);
     if (!sender_has_room(&sender->sender, now_ms))
         return next_flush_ms(sender, now_ms, wave_end_ms);
-    if (is_due(sender, now_ms < wave_end_ms)) {
+    if (now_ms >= bodies_end_ms(sender) && is_due(sender, now_ms < wave_end_ms)) {
         bool is_small = block_builder_rows(sender->builder) < BLOCK_SENDER_ROWS_SMALL;
 
         sender->wave_end_ms = is_small ? now_ms + BLOCK_SENDER_WAVE_MS : 0;

@@ -11,6 +11,8 @@
  *                shards leave together, and the next ones wait until all of these are answered, or
  *                for BLOCK_SENDER_WAVE_MS at most. A wave shares its writes to each link and its
  *                syncs on each node.
+ * BODIES         Rows wait for the rest of their request's body, for BLOCK_SENDER_BODY_MS at most,
+ *                unless a complete request has rows in the same builder.
  * SHARES         Rows of several requests share a block. Each request is told once what became of
  *                its share: when the block is answered, refused for good, or given up.
  * GIVEN UP       Requests that have waited for BLOCK_SENDER_GIVE_UP_MS are told that their rows may
@@ -38,6 +40,7 @@ enum {
     BLOCK_SENDER_ROWS_SMALL = 128,
     /* How long a slow shard can delay the small blocks of the others. */
     BLOCK_SENDER_WAVE_MS = 10,
+    BLOCK_SENDER_BODY_MS = 100,
     BLOCK_SENDER_WINDOW = 4, /* Limit for the blocks under way. */
     BLOCK_SENDER_CUT_BYTES = 4 * 1024 * 1024,
     BLOCK_SENDER_GIVE_UP_MS = 10000,
@@ -85,6 +88,7 @@ struct block_sender {
     struct block_share *shares; /* Owned. */
     uint32_t share_count, share_capacity;
     uint64_t since_ms;           /* When the builder's first row came. */
+    bool awaits_bodies;          /* Set before each flush: no request of these rows is complete. */
     struct block_series *series; /* Owned: by handle. */
     uint32_t series_count, series_capacity;
     struct bytes fresh_rows; /* Where each row of a fresh series came from. */

@@ -486,13 +486,28 @@ static uint64_t find_wave_end(const struct ingest *ingest, uint64_t now_ms)
     return wave_end_ms;
 }
 
+/* Nobody waits yet for rows whose requests are all still receiving their bodies. */
+static bool awaits_bodies(const struct block_sender *sender)
+{
+    for (uint32_t i = 0; i < sender->share_count; i++) {
+        const struct ingest_request *request = sender->shares[i].request;
+
+        if (request->input_ended || !takes_input(request))
+            return false;
+    }
+    return sender->share_count > 0 && !memory_is_short();
+}
+
 static void flush_senders(struct ingest *ingest, uint64_t now_ms)
 {
     uint64_t wave_end_ms = find_wave_end(ingest, now_ms);
 
-    for (uint32_t i = 0; i < ingest->sender_count; i++)
-        worker_wake_at(ingest->worker,
-                       block_sender_flush(&ingest->senders[i], now_ms, wave_end_ms));
+    for (uint32_t i = 0; i < ingest->sender_count; i++) {
+        struct block_sender *sender = &ingest->senders[i];
+
+        sender->awaits_bodies = awaits_bodies(sender);
+        worker_wake_at(ingest->worker, block_sender_flush(sender, now_ms, wave_end_ms));
+    }
 }
 
 /* Send the responses and the blocks that are due. */

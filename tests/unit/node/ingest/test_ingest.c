@@ -30,6 +30,66 @@ static uint64_t turn_now(void)
     return worker.wake_ms;
 }
 
+/* Leaves a request whose first row is in a builder, and whose body has not ended. */
+static struct ingest_request *begin_a_body(void)
+{
+    struct ingest_request *request;
+
+    answer_at_once = true;
+    open_ingest();
+    give(begin(false), "t v=0i 1", true);
+    settle();
+    request = begin(false);
+    give(request, "t v=1i 2\n", false);
+    cr_assert_eq(turn_now(), now_ms + BLOCK_SENDER_BODY_MS);
+    cr_assert_eq(sent_count, 0);
+    return request;
+}
+
+static void end_the_body(struct ingest_request *request)
+{
+    give(request, "", true);
+    settle();
+    cr_assert_eq(result.code, ERR_OK);
+    close_ingest();
+}
+
+Test(ingest, the_pieces_of_a_body_share_a_block)
+{
+    struct ingest_request *request = begin_a_body();
+
+    give(request, "t v=2i 3\n", false);
+    (void)turn_now();
+    cr_assert_eq(sent_count, 0);
+    give(request, "t v=3i 4\n", true);
+    (void)turn_now();
+    cr_assert_eq(sent_count, 1);
+    answer_block();
+    (void)turn_now();
+    cr_assert_eq(result.accepted, 3);
+    close_ingest();
+}
+
+Test(ingest, rows_of_a_slow_body_wait_for_a_limited_time)
+{
+    struct ingest_request *request = begin_a_body();
+
+    now_ms += BLOCK_SENDER_BODY_MS;
+    (void)turn_now();
+    cr_assert_eq(sent_count, 1);
+    end_the_body(request);
+}
+
+Test(ingest, a_slow_body_does_not_delay_other_requests)
+{
+    struct ingest_request *request = begin_a_body();
+
+    give(begin(false), "t v=2i 3", true);
+    (void)turn_now();
+    cr_assert_eq(sent_count, 1);
+    end_the_body(request);
+}
+
 /* Leaves one block of each shard in flight, and rows for each in the builders. */
 static void send_a_wave(bool has_prompt_writers)
 {
