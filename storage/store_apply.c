@@ -25,9 +25,11 @@ enum {
     BLOCKS_MAX = 16384,
     OVERHEAD_PER_BLOCK = 16, /* Bytes of a seal's overhead that each block may account for. */
     OVERHEAD_PER_FILE = 8192,
-    IDLE_MS = 5000,
-    IDLE_BLOCK_BYTES = 8192,
     OVERHEAD_SEALS = 8, /* The overhead is averaged over about this many seals. */
+    /* A larger block has rows of many series, so few queries can skip it. It counts as so many small
+     * blocks, but only in a head of this age: a bulk load reaches the limit in bytes before. */
+    LARGER_BLOCK_WEIGHT = 4,
+    LARGER_BLOCKS_AFTER_MS = 10000,
 };
 
 /* ---- Series -------------------------------------------------------------------------------- */
@@ -149,7 +151,8 @@ static enum err take_in(struct store *store, uint64_t index, struct buf *entry,
         producers_note(store->producers, header->producer,
                        &(struct producer_state){header->sequence, header->epoch}, index);
     last_follow_block(&store->last_follow, &store->last, view);
-    store->added_ms = clk_coarse_ms();
+    if (store->head.count == 1)
+        store->head_since_ms = clk_coarse_ms();
     store->rows += block.rows;
     store->points += block.points;
     chain(store, index, entry);
@@ -417,6 +420,7 @@ static void take_segments(struct store *store, struct seal_job *job)
     if (job->run != NULL)
         (void)(catalog_adopt(store->catalog, job->run) == ERR_OK);
     head_drop(&store->head, job->last_index);
+    store->head_since_ms = clk_coarse_ms();
     store->sealed_index = job->last_index;
 }
 
@@ -469,12 +473,10 @@ struct seal_job *store_seal_again(struct store *store)
 static bool has_too_many_blocks(const struct store *store)
 {
     const struct head *head = &store->head;
-    uint64_t blocks = head->weight / HEAD_SMALL_WEIGHT;
+    uint64_t blocks = head->small_count;
 
-    /* Once a load has ended, a seal cannot slow it down, so blocks of moderate size count fully. */
-    if (head->bytes <= (uint64_t)head->count * IDLE_BLOCK_BYTES &&
-        clk_coarse_ms() - store->added_ms >= IDLE_MS)
-        blocks = head->count;
+    if (clk_coarse_ms() - store->head_since_ms >= LARGER_BLOCKS_AFTER_MS)
+        blocks += (uint64_t)LARGER_BLOCK_WEIGHT * (head->count - head->small_count);
     if (blocks < (store->options.saves_flash ? BLOCKS_MIN_FOR_FLASH : BLOCKS_MIN))
         return false;
     return blocks >= BLOCKS_MAX || blocks * OVERHEAD_PER_BLOCK >= store->seal_overhead;

@@ -97,7 +97,7 @@ struct store {
     struct seal_job *seals; /* Seals that are not done, newest first, linked by `before`. */
     uint32_t seals_out;     /* Seal jobs handed out that have not come back. */
     uint64_t seal_retry_ns; /* After a failed seal the next one waits until then (clk.h). */
-    uint64_t added_ms;      /* When the head last got a block (clk_coarse_ms()). */
+    uint64_t head_since_ms; /* When the head began to fill (clk_coarse_ms()). */
     uint64_t seal_overhead; /* Bytes that a seal writes besides its rows: a moving average. */
     bool has_sealed;        /* A seal has succeeded since the store was opened. */
     bool compacting;        /* A compaction or a proof is out. */

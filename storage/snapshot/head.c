@@ -126,13 +126,6 @@ void head_fini(struct head *head)
     *head = (struct head){0};
 }
 
-static uint32_t weight_of(const struct head_block *block)
-{
-    if (block->rows <= HEAD_SMALL_ROWS && block->size <= HEAD_SMALL_BYTES)
-        return HEAD_SMALL_WEIGHT;
-    return block->size <= HEAD_DENSE_BYTES;
-}
-
 static void add_to_totals(struct head *head, const struct head_block *block)
 {
     if (block->rows > 0 && (head->rows == 0 || block->time_min_ns < head->time_min_ns))
@@ -141,7 +134,7 @@ static void add_to_totals(struct head *head, const struct head_block *block)
         head->time_max_ns = block->time_max_ns;
     head->bytes += block->entry->size;
     head->rows += block->rows;
-    head->weight += weight_of(block);
+    head->small_count += block->rows <= HEAD_SMALL_ROWS && block->size <= HEAD_SMALL_BYTES;
 }
 
 enum err head_add(struct head *head, const struct head_block *block)

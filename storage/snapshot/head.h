@@ -6,8 +6,9 @@
  *           to a new array. A view of the head therefore costs one reference, whatever its size.
  * SUMMARIES Each block has a summary of its times, tables and series, so that a scan can skip it
  *           without reading its entry.
- * WEIGHT    Every block has a fixed cost in memory and in scans, which a limit on the head's bytes
- *           does not bound if the blocks are small. The weight of a block measures that cost.
+ * COUNTS    Every block has a fixed cost in memory and in scans, which a limit on the head's bytes
+ *           does not bound. The store therefore also limits the number of blocks, and that of small
+ *           blocks in particular.
  *
  * Thread    The worker's. Any one thread may read and release a view.
  */
@@ -23,8 +24,6 @@
 enum {
     HEAD_SMALL_ROWS = 64,    /* The most rows of a small block. */
     HEAD_SMALL_BYTES = 4096, /* The most bytes of a small block. */
-    HEAD_SMALL_WEIGHT = 8,   /* The weight of a small block. */
-    HEAD_DENSE_BYTES = 1024, /* Any other block weighs 1 up to this size, and nothing above it. */
 };
 
 /** An entry with its block, and the block's summary. */
@@ -53,9 +52,9 @@ struct head {
     struct head_array *array;  /* Counted. NULL until a block is added. */
     struct head_block *blocks; /* The last `count` blocks of the array. */
     uint32_t count;
+    uint32_t small_count;             /* How many of them are small. */
     uint64_t bytes;                   /* Bytes of all entries in `blocks`. */
     uint64_t rows;                    /* Rows of all blocks in `blocks`. */
-    uint64_t weight;                  /* The sum of their weights. */
     int64_t time_min_ns, time_max_ns; /* The range of all rows. Undefined if there are none. */
 };
 

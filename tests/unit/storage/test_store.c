@@ -558,20 +558,32 @@ static void write_blocks(uint32_t blocks, uint32_t rows, bool constant)
     }
 }
 
-/* Whether a seal is wanted if the last block arrived this long ago. */
-static bool wants_seal_after(uint64_t idle_ms)
+/* Whether a seal is wanted if the head began to fill this long ago. */
+static bool wants_seal_after(uint64_t age_ms)
 {
-    replica.store->added_ms = clk_coarse_ms() - idle_ms;
+    replica.store->head_since_ms = clk_coarse_ms() - age_ms;
     return store_wants_seal(replica.store, false);
 }
 
-Test(store, counts_all_blocks_once_the_load_has_ended)
+Test(store, counts_larger_blocks_unless_they_come_from_a_bulk_load)
 {
-    write_blocks(2047, 65, true);
+    write_blocks(511, 65, false);
     cr_assert_not(wants_seal_after(60000));
-    write_blocks(1, 65, true);
+    write_blocks(1, 250, false);
     cr_assert_not(wants_seal_after(0));
     cr_assert(wants_seal_after(60000));
+}
+
+Test(store, a_head_ages_from_its_first_block)
+{
+    uint64_t began_ms = clk_coarse_ms();
+
+    replica.store->head_since_ms = 1;
+    write_blocks(1, 65, true);
+    cr_assert_geq(replica.store->head_since_ms, began_ms);
+    replica.store->head_since_ms = 1;
+    write_blocks(1, 65, true);
+    cr_assert_eq(replica.store->head_since_ms, 1);
 }
 
 Test(store, wants_a_seal_after_many_small_blocks_even_among_large_ones)
@@ -585,14 +597,13 @@ Test(store, wants_a_seal_after_many_small_blocks_even_among_large_ones)
     cr_assert_not(store_wants_seal(replica.store, false));
 }
 
-Test(store, counts_dense_blocks_as_an_eighth_and_bulk_blocks_not_at_all)
+Test(store, adds_up_small_and_larger_blocks)
 {
-    write_blocks(2047, 1, false);
+    write_blocks(1647, 1, false);
     write_blocks(100, 250, false);
-    write_blocks(7, 250, true);
-    cr_assert_not(wants_seal_after(0));
-    write_blocks(1, 250, true);
-    cr_assert(store_wants_seal(replica.store, false));
+    cr_assert_not(wants_seal_after(60000));
+    write_blocks(1, 1, false);
+    cr_assert(wants_seal_after(60000));
 }
 
 Test(store, seals_small_blocks_less_often_to_save_flash)

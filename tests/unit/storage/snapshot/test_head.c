@@ -70,8 +70,8 @@ Test(head, totals_cover_the_blocks_that_remain)
     cr_assert_eq(head.time_max_ns, 30);
     cr_assert_eq(head.rows, 5);
     cr_assert_eq(head.bytes, 30);
-    cr_assert_eq(head.weight, 3 * HEAD_SMALL_WEIGHT);
+    cr_assert_eq(head.small_count, 3);
     head_drop(&head, 5);
-    cr_assert_eq(head.count + head.rows + head.bytes + head.weight, 0);
+    cr_assert_eq(head.count + head.rows + head.bytes + head.small_count, 0);
     cr_assert_eq(entries[4]->refs, 1);
 }
