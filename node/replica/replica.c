@@ -172,8 +172,19 @@ static void watch_progress(struct replica *replica, uint64_t now_ms)
         note_startup(replica, &state);
 }
 
+/* Keep the write budget from delaying elections, transfers and reads. */
+static void guard_against_pacing(struct replica *replica)
+{
+    bool paced = pacing_is_active(&replica->worker->pacing);
+
+    group_set_paced(replica->group, paced);
+    if (paced && group_needs_log(replica->group))
+        log_pace_mark_urgent(replica->worker->log);
+}
+
 void replica_end_turn(struct replica *replica, uint64_t now_ms)
 {
+    guard_against_pacing(replica);
     watch_progress(replica, now_ms);
     publish(replica);
     if (replica->ops->end_turn != NULL)

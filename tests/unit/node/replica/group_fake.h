@@ -94,15 +94,19 @@ void group_hurry_transfer(struct group *group)
     (void)group;
 }
 
+static bool is_paced;
+static unsigned log_checks; /* Calls of group_needs_log(). */
+
 void group_set_paced(struct group *group, bool paced)
 {
     (void)group;
-    (void)paced;
+    is_paced = paced;
 }
 
 bool group_needs_log(struct group *group)
 {
     (void)group;
+    log_checks++;
     return false;
 }
 

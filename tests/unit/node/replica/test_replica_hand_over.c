@@ -67,3 +67,24 @@ Test(replica_hand_over, prefers_a_damaged_server_to_none_but_none_that_leaves)
     state.peers[1].online = false;
     cr_assert_eq(successor_of(1), NOBODY);
 }
+
+/* Otherwise a transfer to or from this node would wait for the schedule of its write budget. */
+Test(replica_hand_over, each_paced_turn_checks_whether_the_group_needs_its_log)
+{
+    static const struct replica_ops ops;
+    static _Atomic uint64_t leaders[1];
+    static atomic_bool takes_writes[1];
+    struct replica replica = {.worker = &worker, .ops = &ops, .startup.done = true};
+
+    begin();
+    node.leaders = leaders;
+    node.takes_writes = takes_writes;
+    worker.pacing.schedule.interval_ms = 100;
+    replica_end_turn(&replica, now_ms);
+    cr_assert(is_paced);
+    cr_assert_eq(log_checks, 1);
+    worker.pacing.schedule.interval_ms = 0;
+    replica_end_turn(&replica, now_ms);
+    cr_assert_not(is_paced);
+    cr_assert_eq(log_checks, 1);
+}
