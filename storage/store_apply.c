@@ -26,8 +26,8 @@ enum {
     OVERHEAD_PER_BLOCK = 16, /* Bytes of a seal's overhead that each block may account for. */
     OVERHEAD_PER_FILE = 8192,
     OVERHEAD_SEALS = 8, /* The overhead is averaged over about this many seals. */
-    /* A larger block has rows of many series, so few queries can skip it. It counts as so many small
-     * blocks, but only in a head of this age: a bulk load reaches the limit in bytes before. */
+    /* A larger block has rows of many series, so few queries can skip it. It counts as so many
+     * small blocks, but only in a head of this age: a bulk load reaches the byte limit earlier. */
     LARGER_BLOCK_WEIGHT = 4,
     LARGER_BLOCKS_AFTER_MS = 10000,
 };
