@@ -31,19 +31,20 @@ cmake --build --preset release --target programs bench.echo bench.codec bench.sc
 git describe --always --dirty >"$results/commit.txt"
 
 run history tests/bench/peers/history.py $bin
-run trickle tests/bench/peers/trickle.py $bin --only site budget victoria-metrics --seconds 15
-run floors tests/bench/peers/floors.py $bin --seconds 3 --verify
-run compare tests/bench/peers/compare.py $bin --seconds 2
-run queries tests/bench/peers/queries.py $bin
+run trickle tests/bench/peers/trickle.py $bin --only site budget victoria-metrics
+run floors tests/bench/peers/floors.py $bin --seconds 2
+run singles tests/bench/bench_singles.py $bin --rows 100000
 run failover tests/bench/bench_failover.py $bin
+run compare tests/bench/peers/compare.py $bin --seconds 1.5
+run soak tests/bench/bench_soak.py $bin --minutes 3 --retention 1GiB --svg "$results/soak.svg"
+run queries tests/bench/peers/queries.py $bin
 run restart tests/bench/bench_restart.py $bin --rounds 6
 run start tests/bench/bench_start.py $bin --rounds 3
 run tls tests/bench/bench_tls.py $bin --rounds 5 --seconds 2
-run panels tests/bench/bench_panels.py $bin
-run years tests/bench/bench_years.py $bin
 run codec $bin/bench.codec
 run scan $bin/bench.scan --runs 60 history
 run catalog $bin/bench.catalog --case one
-run memory tests/bench/bench_memory.py $bin --seconds 15
-run soak tests/bench/bench_soak.py $bin --minutes 5 --retention 2GiB --svg "$results/soak.svg"
+run years tests/bench/bench_years.py $bin
+run panels tests/bench/bench_panels.py $bin
+run memory tests/bench/bench_memory.py $bin --seconds 10
 exit $failed

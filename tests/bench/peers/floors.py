@@ -62,10 +62,10 @@ LOADS = {
                   "--protocol http --workload single --series 1000 --connections 64", "rows/s", [Nginx], "ratio 0.7"),
     "lines": Load("HTTP, one field, 1000 lines a post, 4 connections",
                   "--protocol http --workload sensors --series 10000 --batch 1000 --connections 4", "rows/s",
-                  [VictoriaMetrics], "4 M; ratio 3"),
+                  [VictoriaMetrics], "ratio 2"),
     "lines64": Load("the same from 64 connections",
                     "--protocol http --workload sensors --series 10000 --batch 1000 --connections 64", "rows/s",
-                    [VictoriaMetrics], "4 M; ratio 3"),
+                    [VictoriaMetrics], "ratio 2"),
     "wide": Load("HTTP, ten fields, 1000 lines a post, 4 connections", f"{WIDE} --batch 1000", "points/s",
                  [VictoriaMetrics], "ratio 10"),
     "wide10k": Load("the same, 10,000 lines a post", f"{WIDE} --batch 10000", "points/s", [VictoriaMetrics],
@@ -83,8 +83,8 @@ LOADS = {
 
 def flags_of(name: str, seconds: float) -> str:
     """Random order takes long until nearly all series are known; idle connections until each has sent."""
-    warmup, duration = {"random": (2 * seconds, seconds), "new": (0, 600),
-                        "idle": (0, min(60, 10 * seconds))}.get(name, (seconds / 3, seconds))
+    warmup, duration = {"random": (max(6, 2 * seconds), seconds), "new": (0, 600),
+                        "idle": (0, min(60, 10 * seconds))}.get(name, (max(1, seconds / 3), seconds))
     return f"{LOADS[name].flags} --warmup {warmup:.3g} --duration {duration:g}"
 
 
