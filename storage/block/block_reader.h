@@ -131,7 +131,8 @@ struct block_part {
 };
 
 /** As block_read_runs(), with ids for places, and only for a part that has all runs of the series
- * `id_min` to `id_max`. The numbers of other runs are undefined. */
+ * `id_min` to `id_max`. The numbers of other runs are undefined. Like the readers of times, it
+ * skips places that it does not need: only block_read_runs(), which admission calls, checks all. */
 MUST_CHECK enum err block_read_series(struct block *block, uint32_t section, uint32_t id_min,
                                       uint32_t id_max, uint32_t *ids, uint32_t *counts,
                                       struct block_part *ret_part);

@@ -70,6 +70,16 @@ static void compare_strides(struct block *block, uint32_t at, const uint32_t *co
     free(strides);
 }
 
+/* Whatever reads the runs of all series finds all rows in them. */
+static void check_counts(struct block *block, uint32_t at, uint32_t *runs)
+{
+    const struct block_section *section = block_section(block, at);
+    struct block_part part;
+
+    if (block_read_series(block, at, 0, UINT32_MAX, runs, runs + section->runs, &part) == ERR_OK)
+        CHECK(part.first_row == 0 && part.end_row == section->rows);
+}
+
 static void read_section(struct block *block, uint32_t at)
 {
     const struct block_section *section = block_section(block, at);
@@ -86,13 +96,16 @@ static void read_section(struct block *block, uint32_t at)
         CHECK(rows == section->rows);
         compare_strides(block, at, runs + section->runs, times);
     }
+    /* These skip places that they do not need, so they may accept what the call above rejects. */
     if (block_read_series(block, at, section->runs / 2, section->rows, runs, runs + section->runs,
                           &part) == ERR_OK)
-        CHECK(part.first_row <= part.end_row && part.end_row <= rows);
+        CHECK(part.first_row <= part.end_row && part.end_row <= section->rows);
+    else
+        CHECK(rows == 0);
     if (block_read_times(block, at, times) == ERR_OK)
-        CHECK(rows == section->rows);
+        check_counts(block, at, runs);
     if (block_read_some_times(block, at, section->runs / 2, section->runs, times) == ERR_OK)
-        CHECK(rows == section->rows);
+        check_counts(block, at, runs);
     for (uint32_t field = 0; field < section->fields; field++) {
         const char *text;
 
