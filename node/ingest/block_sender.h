@@ -4,7 +4,7 @@
  *
  *    rows -> builder --cut--> block --exactly-once sender--> router_write() -> leader of the shard
  *               ^                       (client/wire/sender.h)
- *               '-- natural batching: what is there when nothing is under way; 128 rows when
+ *               '-- natural batching: what is there when nothing is in flight; 128 rows when
  *                   something is; at most 64 Ki rows or BLOCK_SENDER_CUT_BYTES
  *
  * WAVES          While a worker has prompt writers (prompt_writers.h), the small blocks of all its
@@ -36,12 +36,12 @@ struct ingest_request;
 struct block_sender;
 
 enum {
-    /* While other blocks are under way, a block is cut only when it has this many rows. */
+    /* While other blocks are in flight, a block is cut only when it has this many rows. */
     BLOCK_SENDER_ROWS_SMALL = 128,
     /* How long a slow shard can delay the small blocks of the others. */
     BLOCK_SENDER_WAVE_MS = 10,
     BLOCK_SENDER_BODY_MS = 100,
-    BLOCK_SENDER_WINDOW = 4, /* Limit for the blocks under way. */
+    BLOCK_SENDER_WINDOW = 4, /* Limit for the blocks in flight. */
     BLOCK_SENDER_CUT_BYTES = 4 * 1024 * 1024,
     BLOCK_SENDER_GIVE_UP_MS = 10000,
 };

@@ -202,7 +202,7 @@ struct sim_node {
     uint64_t durable;            /* The same of the last one that is durable. */
     struct log_record **writing; /* Owned: what the sync under way makes durable. */
     size_t writing_count;
-    uint64_t sync_at_ms;        /* 0: no sync under way. */
+    uint64_t sync_at_ms;        /* 0: no sync in flight. */
     struct write_budget budget; /* With --paced; zeroed if the node has none. */
     uint64_t write_at_ms;       /* When the budget lets `pending` be written; 0: not decided. */
     struct sim_load *loads;
