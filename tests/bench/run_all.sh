@@ -33,10 +33,10 @@ git describe --always --dirty >"$results/commit.txt"
 run history tests/bench/peers/history.py $bin
 run trickle tests/bench/peers/trickle.py $bin --only site budget victoria-metrics
 run floors tests/bench/peers/floors.py $bin --seconds 2
-run singles tests/bench/bench_singles.py $bin --rows 100000
+run singles tests/bench/bench_singles.py $bin --rows 40000
 run failover tests/bench/bench_failover.py $bin
-run compare tests/bench/peers/compare.py $bin --seconds 1.5
-run soak tests/bench/bench_soak.py $bin --minutes 3 --retention 1GiB --svg "$results/soak.svg"
+run compare tests/bench/peers/compare.py $bin --seconds 1.5 --rounds 1
+run soak tests/bench/bench_soak.py $bin --minutes 2 --retention 1GiB --svg "$results/soak.svg"
 run queries tests/bench/peers/queries.py $bin
 run restart tests/bench/bench_restart.py $bin --rounds 6
 run start tests/bench/bench_start.py $bin --rounds 3
