@@ -167,11 +167,12 @@ enum err worker_open_links(struct worker *worker)
                                  .twin = link_twin};
 
     (void)snprintf(links.listen_host, sizeof links.listen_host, "%s", options->listen.host);
-    for (uint32_t i = 0; i < worker->node->members.count; i++) {
-        const struct member *other = &worker->node->members.list[i];
+    MEMBERS_EACH (slot, id, &worker->node->members) {
+        struct site_node member;
+        const struct site_node *other = &member;
         struct link_peer *peer;
 
-        if (other->id == worker->node->server)
+        if (id == worker->node->server || !members_node(&worker->node->members, id, &member))
             continue;
         peer = &links.peers[links.peer_count++];
         peer->server = other->id;

@@ -94,6 +94,9 @@ enum frame_type {
     FRAME_TICKET = 73,        /* u64 term, u64 number: send the order again with this */
     FRAME_RESOLVE = 74,       /* the name of a database, or "database/policy" (policy.h) */
     FRAME_RESOLVE_OK = 75,    /* its storage name */
+
+    FRAME_CHANGE = 76, /* to add or remove nodes, or change the site's settings (site_change.h) */
+    FRAME_CHANGE_OK = 77, /* the moves that follow from it */
 };
 
 struct frame_header {

@@ -53,6 +53,8 @@ uint32_t level_site_of(struct slice agent)
 
 uint32_t level_of_frame(uint16_t type)
 {
+    if (type >= FRAME_CHANGE)
+        return LEVEL_SITE_MAP;
     if (type >= FRAME_RESOLVE)
         return LEVEL_POLICIES;
     if (type >= FRAME_APPLIED)

@@ -51,13 +51,16 @@ enum {
     LEVEL_LEADERS_BY_ID = 5,   /* Preferred leaders do not depend on the order of cluster.nodes. */
     LEVEL_REPORTED = 5,        /* A node reports the site's level to clients. */
 
-    LEVEL = 5, /* The highest level that this program supports. */
+    /* Release 0.6.0. */
+    LEVEL_SITE_MAP = 6, /* Nodes can be added and removed, and need not store every shard. */
+
+    LEVEL = 6, /* The highest level that this program supports. */
 };
 
 /* The words of an agent string. The recovery generation and the site's level precede the end. */
 #define AGENT_ERA  " era="
 #define AGENT_SITE " site="
-#define LEVEL_SAID " level 5"
+#define LEVEL_SAID " level 6"
 
 /** The level that an agent string reports; LEVEL_FIRST if it reports none. */
 uint32_t level_of(struct slice agent);

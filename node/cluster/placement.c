@@ -2,14 +2,40 @@
 
 #include "client/wire/level.h"
 
+struct placement placement_with(const struct members *members, uint32_t group, unsigned roles)
+{
+    struct placement placement = {0};
+    const struct site_map *map;
+    uint32_t set;
+
+    if (members_version(members) == 0) {
+        MEMBERS_EACH (slot, id, members)
+            if ((roles & (PLACEMENT_VOTERS | PLACEMENT_TARGET)) != 0)
+                placement.replicas[placement.count++] = id;
+        return placement;
+    }
+    map = members_lock(members);
+    set = ((roles & PLACEMENT_VOTERS) != 0 ? map->groups[group].voters : 0) |
+          ((roles & PLACEMENT_LEARNERS) != 0 ? map->groups[group].learners : 0) |
+          ((roles & PLACEMENT_TARGET) != 0 ? site_map_holders(map, group) : 0);
+    SITE_EACH (at, set)
+        if (!map->nodes[at].arbiter || group == 0 || (roles & PLACEMENT_ARBITERS) != 0)
+            placement.replicas[placement.count++] = map->nodes[at].id;
+    members_unlock(members);
+    return placement;
+}
+
 struct placement placement_of(const struct members *members, uint32_t group)
 {
-    struct placement placement = {.count = members->count};
+    return placement_with(members, group, PLACEMENT_VOTERS);
+}
 
-    (void)group;
-    for (uint32_t slot = 0; slot < members->count; slot++)
-        placement.replicas[slot] = members->list[slot].id;
-    return placement;
+bool placement_has(const struct placement *placement, uint64_t id)
+{
+    for (uint32_t i = 0; i < placement->count; i++)
+        if (placement->replicas[i] == id)
+            return true;
+    return false;
 }
 
 static uint64_t member_of_rank(const struct members *members, uint32_t rank)
@@ -21,8 +47,8 @@ static uint64_t member_of_rank(const struct members *members, uint32_t rank)
     return members->list[slot].id;
 }
 
-uint64_t placement_preferred_leader(const struct members *members, uint32_t group,
-                                    uint32_t site_level)
+static uint64_t preferred_without_map(const struct members *members, uint32_t group,
+                                      uint32_t site_level)
 {
     uint64_t by_id = member_of_rank(members, group % members->count);
     uint64_t by_slot = members->list[group % members->count].id;
@@ -41,14 +67,28 @@ uint64_t placement_preferred_leader(const struct members *members, uint32_t grou
     return all_connected ? by_id : 0;
 }
 
+uint64_t placement_preferred_leader(const struct members *members, uint32_t group,
+                                    uint32_t site_level)
+{
+    const struct site_map *map = members_lock(members);
+    uint64_t preferred = map->version == 0 ? preferred_without_map(members, group, site_level)
+                                           : map->nodes[map->groups[group].leader].id;
+
+    members_unlock(members);
+    return preferred;
+}
+
 bool placement_is_corrupt_everywhere(const struct members *members, uint32_t group, uint64_t now_ms)
 {
-    for (uint32_t slot = 0; slot < members->count; slot++) {
-        const struct peer_health *health = &members->list[slot].health;
+    struct placement placement = placement_of(members, group);
 
-        if (slot == members->self ? !atomic_load(&health->corrupt[group])
-                                  : !peer_health_is_corrupt(health, group, now_ms))
+    for (uint32_t i = 0; i < placement.count; i++) {
+        const struct peer_health *health = members_health(members, placement.replicas[i]);
+
+        if (health == NULL || (health == &members->list[members->self].health
+                                   ? !atomic_load(&health->corrupt[group])
+                                   : !peer_health_is_corrupt(health, group, now_ms)))
             return false;
     }
-    return true;
+    return placement.count > 0;
 }

@@ -1,10 +1,11 @@
 /*
  * placement.h - which members hold the replicas of a group, and which of them should lead it.
  *
- * Every member holds a replica of every group. Code that needs the replicas of one group asks here,
- * instead of going through the members.
+ * The answers come from the site map, so they may be a little behind a group's own configuration.
+ * Until the site has a map, every member holds a replica of every group.
  *
- * PREFERRED LEADER   Group g prefers the member of rank g modulo the member count, by ascending id.
+ * PREFERRED LEADER   The map names it. Without a map,
+ *          group g prefers the member of rank g modulo the member count, by ascending id.
  *          Releases below LEVEL_LEADERS_BY_ID count in the order of their cluster.nodes instead.
  *          Two nodes that apply different rules would pass leadership back and forth, so until the
  *          site has reached that level, the rule depends on the peers:
@@ -23,11 +24,23 @@
 
 struct placement {
     uint32_t count;
-    uint64_t replicas[MEMBERS_MAX]; /* Member ids, in the order of their slots. */
+    uint64_t replicas[MEMBERS_MAX]; /* Member ids, in the order of the map. */
 };
 
-/** The members that hold a replica of a group. */
+/** The members that vote in a group and have its state. In a shard, that excludes an arbiter. */
 struct placement placement_of(const struct members *members, uint32_t group);
+
+enum placement_role {
+    PLACEMENT_VOTERS = 1,
+    PLACEMENT_LEARNERS = 2,
+    PLACEMENT_TARGET = 4,   /* The members that should have a replica. */
+    PLACEMENT_ARBITERS = 8, /* Do not leave out an arbiter that has one of the other roles. */
+};
+/** The members that have any of these roles in a group. */
+struct placement placement_with(const struct members *members, uint32_t group, unsigned roles);
+
+/** Whether a member is among them. */
+bool placement_has(const struct placement *placement, uint64_t id);
 
 /** The member that should lead a group when all are healthy; 0: no preference. */
 uint64_t placement_preferred_leader(const struct members *members, uint32_t group,

@@ -50,6 +50,7 @@ enum err meta_open(struct replica *replica, bool absent, struct meta **ret_meta)
         meta->state.map.databases[i].dropped_ms = worker_now_ms();
     meta->saved = meta->state.applied;
     meta_publish_level(meta, meta->state.level);
+    (void)members_set_map(&node->members, &meta->state.site);
     *ret_meta = meta;
     return ERR_OK;
 }
@@ -258,6 +259,8 @@ void meta_order(struct meta *meta, struct order_request *request)
         meta_forget(meta, request);
     else if (request->frame == FRAME_ACCESS)
         meta_access(meta, request);
+    else if (request->frame == FRAME_CHANGE)
+        meta_change_site(meta, request);
     else
         meta_database(meta, request);
 }
@@ -273,6 +276,7 @@ void meta_lost(struct meta *meta)
                     META_RETRY_MS);
     }
     meta->waiting_end = &meta->waiting;
+    meta->site_proposed = 0;
     meta_lose_orders(meta);
 }
 
@@ -358,6 +362,8 @@ static enum err apply_entry(struct meta *meta, uint64_t index, const struct buf 
         return meta_apply_access(meta, index, body, size);
     case ENTRY_LEVEL:
         return meta_apply_level(meta, index, body, size);
+    case ENTRY_SITE_MAP:
+        return meta_apply_site(meta, index, body, size);
     case ENTRY_FORGET:
         return meta_apply_forget(meta, index, body, size);
     default:
@@ -394,5 +400,6 @@ void meta_tick(struct meta *meta, uint64_t now_ms)
     names_budget_publish(names_used(meta));
     meta_answer_orders(meta, now_ms);
     meta_level_tick(meta, now_ms);
+    meta_site_tick(meta, now_ms);
     meta_save_tick(meta, now_ms);
 }

@@ -1,6 +1,7 @@
 /*
  * meta.h - the state machine of the meta group: the site's databases, the type of every field, the
- * permissions of clients, and the feature level. Its replica (node/replica/replica.h) owns it.
+ * permissions of clients, the feature level and the site map. Its replica (node/replica/replica.h)
+ * owns it.
  *
  *    any worker --router_declare()--> worker 0 of the meta leader --ENTRY_SCHEMA--> all nodes
  *                                          |                                         |
@@ -15,15 +16,17 @@
  *    ENTRY_FORGET     a table's key      frees the table's types; from level 5 on, the name of a
  *                                        field may follow, and then only its type is freed
  *    ENTRY_LEVEL      u32                raises the feature level (meta_level.c)
+ *    ENTRY_SITE_MAP   site_map           replaces the site map, if its version is the next one
  *
  * SAVED    `meta.mrc` in the data directory, in two copies (disk/twin.h), holds the state up to a
- *          log index. The pool replaces it some seconds after a change, or at once if the level has
- *          risen. Then the log may forget those entries.
+ *          log index. The pool replaces it some seconds after a change, or at once if the level or
+ *          the site map has changed. Then the log may forget those entries.
  * Thread   Worker 0's; meta_open() on the main thread before it runs.
  */
 #ifndef NODE_META_META_H
 #define NODE_META_META_H
 
+#include "client/membership/site_map.h"
 #include "client/wire/access.h"
 #include "client/wire/message.h"
 #include "node/worker/router_request.h"
@@ -45,6 +48,7 @@ struct meta_state {
     uint32_t level;   /* Of the site (client/wire/level.h). */
     struct schema_map map;
     struct access access;
+    struct site_map site; /* Its version is 0 until the site has a map. */
 };
 void meta_state_fini(struct meta_state *state);
 
@@ -68,8 +72,8 @@ struct message_database_info meta_database_info(const struct schema_database *da
 /** Decide types, as the leader. Any other node answers ERR_NOT_LEADER. route.done() is called in
  * any case. */
 void meta_declare(struct meta *meta, struct declare_request *request);
-/** Carry out an operator's order about databases, access or the level, as the leader. Any other
- * node answers ERR_NOT_LEADER. route.done() is called in any case. */
+/** Carry out an operator's order about databases, access, the level or the site map, as the leader.
+ * Any other node answers ERR_NOT_LEADER. route.done() is called in any case. */
 void meta_order(struct meta *meta, struct order_request *request);
 MUST_CHECK enum err meta_apply(struct meta *meta, uint64_t index, struct buf *payload);
 /** Leadership is lost. End the requests that wait. */

@@ -18,9 +18,10 @@ enum { META_SAVE_AFTER_MS = 5000 };
 
 static uint32_t version_of(uint32_t level)
 {
-    return level >= LEVEL_POLICIES ? META_VERSION
-           : level >= LEVEL_SAVED  ? META_VERSION_2
-                                   : META_VERSION_1;
+    return level >= LEVEL_SITE_MAP   ? META_VERSION
+           : level >= LEVEL_POLICIES ? META_VERSION_5
+           : level >= LEVEL_SAVED    ? META_VERSION_2
+                                     : META_VERSION_1;
 }
 
 static void put_database(const struct schema_database *database, uint32_t level, struct bytes *out)
@@ -48,6 +49,18 @@ static void put_fields(const struct field_table *table, struct bytes *out)
     }
 }
 
+/* The size of the map, which is 0 until the site has one, then the map. */
+static void put_site(const struct site_map *site, struct bytes *out)
+{
+    struct bytes encoded = {0};
+
+    if (site->version != 0)
+        site_map_encode(site, &encoded);
+    out->failed |= encoded.failed;
+    bytes_put_string(out, encoded.data, encoded.size);
+    bytes_fini(&encoded);
+}
+
 void meta_encode(const struct meta_state *state, struct bytes *out)
 {
     const struct schema_map *map = &state->map;
@@ -59,6 +72,8 @@ void meta_encode(const struct meta_state *state, struct bytes *out)
     bytes_put_u64(out, state->applied);
     if (state->level >= LEVEL_SAVED)
         bytes_put_u32(out, state->level);
+    if (state->level >= LEVEL_SITE_MAP)
+        put_site(&state->site, out);
     bytes_put_u32(out, map->database_count);
     for (uint32_t i = 0; i < map->database_count; i++)
         put_database(&map->databases[i], state->level, out);
@@ -110,7 +125,7 @@ static enum err decode_databases(struct reader *reader, uint32_t version, struct
         database.series_max = reader_u64(reader);
         database.drop = reader_u64(reader);
         dropped = reader_u8(reader);
-        if (version == META_VERSION)
+        if (version >= META_VERSION_5)
             policy_get(reader, &database.policies);
         if (reader->bad || name.size == 0 || memchr(name.data, 0, name.size) != NULL ||
             dropped > 1 || database.policies.first_dropped > dropped)
@@ -161,6 +176,14 @@ static enum err decode_level(struct reader *reader, uint32_t version, uint32_t *
     return ERR_OK;
 }
 
+static enum err decode_site(struct reader *reader, struct site_map *site)
+{
+    struct slice encoded = reader_slice(reader, SITE_MAP_SIZE_MAX);
+
+    return reader->bad || encoded.size == 0 ? ERR_OK
+                                            : site_map_decode(encoded.data, encoded.size, site);
+}
+
 enum err meta_decode(const void *bytes, size_t size, struct meta_state *ret_state)
 {
     struct reader reader = reader_on(bytes, size);
@@ -177,6 +200,8 @@ enum err meta_decode(const void *bytes, size_t size, struct meta_state *ret_stat
                        version, (int)META_VERSION);
     state.applied = reader_u64(&reader);
     err = decode_level(&reader, version, &state.level);
+    if (err == ERR_OK && state.level >= LEVEL_SITE_MAP)
+        err = decode_site(&reader, &state.site);
     if (err == ERR_OK)
         err = decode_databases(&reader, version, &state.map);
     if (err == ERR_OK)

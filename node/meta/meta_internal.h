@@ -7,6 +7,7 @@
  *    meta_forget.c     frees field types
  *    meta_access.c     clients and their permissions
  *    meta_level.c      the feature level of the site
+ *    meta_site.c       the site map
  *    meta_order.c      proposals, and orders from the request to the response
  *    meta_file.c       the saved state
  */
@@ -33,6 +34,8 @@ struct meta {
     /* Since when all nodes speak a higher level than the site has; 0: they do not. */
     uint64_t settling_ms;
     uint32_t settling_level; /* The level that they have spoken since then. */
+    uint64_t site_proposed;  /* The log index of the last map that this leader has proposed. */
+    uint64_t site_added_ms;  /* When a map with a new node was last applied. */
     /* Declarations that are proposed, by ascending wait_index. */
     struct declare_request *waiting, **waiting_end;
     /* What they may add to the budget for names, in bytes. It is reset when none waits. */
@@ -109,5 +112,15 @@ void meta_level_tick(struct meta *meta, uint64_t now_ms);
 /** Apply an ENTRY_LEVEL. ERR_VERSION: this program does not speak it. */
 MUST_CHECK enum err meta_apply_level(struct meta *meta, uint64_t index, const void *body,
                                      size_t size);
+
+/* ---- The site map (meta_site.c) ------------------------------------------------------------- */
+
+/** Propose an operator's change to the nodes or the settings, unless it is impossible. */
+void meta_change_site(struct meta *meta, struct order_request *request);
+/** As the leader, propose the next map if there is one. */
+void meta_site_tick(struct meta *meta, uint64_t now_ms);
+/** Apply an ENTRY_SITE_MAP. ERR_CORRUPT, ERR_VERSION. */
+MUST_CHECK enum err meta_apply_site(struct meta *meta, uint64_t index, const void *body,
+                                    size_t size);
 
 #endif

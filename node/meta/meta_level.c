@@ -29,11 +29,12 @@ static uint32_t spoken(const struct meta *meta, uint64_t *ret_server)
     const struct node *node = worker->node;
     uint32_t lowest = LEVEL;
 
-    for (uint32_t i = 0; i < node->members.count; i++) {
-        uint64_t server = node->members.list[i].id;
+    MEMBERS_EACH (slot, server, &node->members) {
         uint32_t level = server == node->server ? LEVEL : links_level(worker->links, server);
+        const struct site_node *mapped = site_map_node(&meta->state.site, server);
 
-        if (level < lowest) {
+        /* A dead node has to be upgraded before it can return. */
+        if (level < lowest && (level != 0 || mapped == NULL || !mapped->dead)) {
             lowest = level;
             *ret_server = server;
         }

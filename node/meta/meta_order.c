@@ -94,10 +94,11 @@ void meta_lose_orders(struct meta *meta)
         struct order_request *request = meta->orders;
 
         meta->orders = request->next;
-        meta_order_end(meta, request,
-                       err_set(ERR_UNAVAILABLE,
-                               "the meta group's leader changed, so the change may or may not have "
-                               "been applied; check millrace db list, role list and status"));
+        meta_order_end(
+            meta, request,
+            err_set(ERR_UNAVAILABLE,
+                    "the meta group's leader changed, so the change may or may not have "
+                    "been applied; check millrace db list, role list, cluster nodes and status"));
     }
     meta->orders_end = &meta->orders;
 }

@@ -16,8 +16,6 @@
 
 enum { LINE_MS = 60000 }; /* Pause between two lines in the log about the same trouble. */
 
-static_assert((int)MEMBERS_MAX <= (int)TESTIMONY_SERVERS_MAX, "a lineage for each");
-
 struct recovery {
     struct thread thread;
     atomic_bool stopping;

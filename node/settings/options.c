@@ -216,7 +216,7 @@ static enum err check_nodes(const struct options *options)
 {
     uint32_t count = options->cluster.node_count;
 
-    if (count % 2 == 0)
+    if (count % 2 == 0 || count > 9)
         return err_set(ERR_INVALID,
                        "%s: the number of nodes must be odd (1, 3, 5, 7 or 9), not %" PRIu32,
                        nodes_path, count);

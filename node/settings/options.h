@@ -32,7 +32,7 @@
 #include "storage/base/log_line.h"
 
 enum {
-    OPTIONS_NODES_MAX = 9,
+    OPTIONS_NODES_MAX = 32,
     OPTIONS_NAME_MAX = 64, /* Limit for names and hosts, in bytes with the NUL. */
     OPTIONS_PATH_MAX = 1024,
     OPTIONS_FILE_MAX = 1024 * 1024, /* Limit for the configuration file, in bytes. */

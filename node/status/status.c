@@ -218,10 +218,14 @@ void status_topology(struct worker *worker, struct message_topology *ret_topolog
     struct node *node = worker->node;
 
     memset(ret_topology, 0, sizeof *ret_topology);
-    ret_topology->nodes = node->members.count;
-    for (uint32_t i = 0; i < ret_topology->nodes; i++) {
-        const struct member *other = &node->members.list[i];
+    MEMBERS_EACH (slot, id, &node->members) {
+        struct site_node member;
+        const struct site_node *other = &member;
+        uint32_t i = ret_topology->nodes;
 
+        if (i == TOPOLOGY_NODES_MAX || !members_node(&node->members, id, &member))
+            continue;
+        ret_topology->nodes++;
         ret_topology->node[i].server = other->id;
         ret_topology->node[i].native_port = other->native_port;
         ret_topology->node[i].http_port = other->http_port;

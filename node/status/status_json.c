@@ -45,10 +45,13 @@ static json_t *nodes_json(struct worker *worker)
     struct node *node = worker->node;
     json_t *list = json_array();
 
-    for (uint32_t i = 0; i < node->members.count; i++) {
-        const struct member *other = &node->members.list[i];
-        bool up = other->id == node->server || links_is_up(worker->links, other->id);
+    MEMBERS_EACH (slot, id, &node->members) {
+        struct site_node member;
+        const struct site_node *other = &member;
+        bool up = id == node->server || links_is_up(worker->links, id);
 
+        if (!members_node(&node->members, id, &member))
+            continue;
         (void)json_array_append_new(list, json_pack("{s:o, s:s, s:i, s:i, s:b}", "server",
                                                     json_number(other->id), "host", other->host,
                                                     "native_port", other->native_port, "http_port",

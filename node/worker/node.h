@@ -12,6 +12,7 @@
 #include <uv.h>
 
 #include "node/cluster/members.h"
+#include "node/cluster/reports.h"
 #include "node/cluster/site_time.h"
 #include "node/settings/options.h"
 #include "node/worker/allowance.h"
@@ -108,6 +109,9 @@ struct node {
     _Atomic uint32_t level;
     struct founding founding;
     struct site_time time;
+    struct reports reports;
+    /* By group: this node has no replica that could serve a query. Its worker writes it. */
+    atomic_bool absent[NODE_GROUPS_MAX];
     _Atomic uint64_t *leaders; /* Owned, by group: the server that leads it; 0: unknown. */
     atomic_bool *takes_writes; /* Owned, by group: this node leads it, and has applied its log. */
     _Atomic uint64_t points_per_s; /* Values applied during the last second. Worker 0 writes it. */
@@ -141,6 +145,12 @@ static inline bool node_leaves(const struct node *node)
 static inline uint32_t node_level(const struct node *node)
 {
     return atomic_load_explicit(&node->level, memory_order_relaxed);
+}
+
+/** Whether this node has a running replica of a group, with its state. Any thread. */
+static inline bool node_hosts(const struct node *node, uint32_t group)
+{
+    return !atomic_load_explicit(&node->absent[group], memory_order_relaxed);
 }
 
 /** How many connections of clients the node takes. */

@@ -36,6 +36,7 @@ enum entry_kind {
     ENTRY_ACCESS = 6,   /* Group 0 only: changes who may do what (client/wire/access.h). */
     ENTRY_FORGET = 7,   /* Group 0 only: frees the types of a table (node/meta/meta.h). */
     ENTRY_RETIRE = 8,   /* From level 5 on: retires series that have no rows (retire_order.h). */
+    ENTRY_SITE_MAP = 9, /* Group 0 only, from level 6 on: replaces the site map (site_map.h). */
     ENTRY_KIND_END
 };
 

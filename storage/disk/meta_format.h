@@ -17,7 +17,8 @@ enum {
     META_FILE_MAX = 512 * 1024 * 1024, /* The limits on the schema keep the file far smaller. */
     META_VERSION_1 = 2,                /* At level 1. */
     META_VERSION_2 = 3,                /* At levels 2 to 4. It adds the level. */
-    META_VERSION = 4,                  /* From level 5. It adds each database's policies. */
+    META_VERSION_5 = 4,                /* At level 5. It adds each database's policies. */
+    META_VERSION = 5,                  /* From level 6. It adds the site map. */
 };
 
 #endif

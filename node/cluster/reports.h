@@ -1,0 +1,61 @@
+/*
+ * reports.h - what the nodes of a site with a map tell each other about their disks and the groups
+ * that they lead. Routing, status and the planner read it.
+ *
+ * Each node reports every second, and when a group that it leads changes. Its own report is stored
+ * here like that of a peer. Of two reports on a group, the one with the higher term counts.
+ *
+ * Owner    Embedded in struct node, and valid when zeroed. It holds no pointers.
+ * Thread   Any. Everything is under the lock.
+ */
+#ifndef NODE_CLUSTER_REPORTS_H
+#define NODE_CLUSTER_REPORTS_H
+
+#include <pthread.h>
+
+#include "node/cluster/planner.h"
+
+enum { REPORTS_VALID_MS = 3000 }; /* A node that has not reported for this long is down. */
+
+struct node_report {
+    uint64_t id;    /* 0: there is no report. */
+    uint64_t at_ms; /* When it was received (worker_now_ms()). */
+    uint64_t disk_total_bytes, disk_free_bytes;
+};
+
+struct group_report {
+    uint64_t leader; /* The node that reports. 0: there is no report. */
+    uint64_t term;
+    uint64_t at_ms; /* When it was received (worker_now_ms()). */
+    /* The version of the leader's map. The two sets are sets of that map. */
+    uint64_t map_version;
+    /* The leader's newest configuration, and its log index. 0: it is not committed yet. */
+    uint64_t index;
+    uint32_t voters, learners;
+    uint64_t bytes; /* The size of the leader's replica on disk. */
+};
+
+struct reports {
+    pthread_mutex_t lock;
+    struct node_report nodes[SITE_NODES_MAX + 1]; /* In no order. The oldest is replaced. */
+    struct group_report groups[SITE_GROUPS_MAX];
+};
+
+void reports_put_node(struct reports *reports, const struct node_report *report);
+/** Store a report, unless a valid one has a higher term. Returns whether it was stored. */
+bool reports_put_group(struct reports *reports, uint32_t group, const struct group_report *report);
+
+/** The last report of a node, or on a group. It is zeroed if there was none. */
+struct node_report reports_node(const struct reports *reports, uint64_t id);
+struct group_report reports_group(const struct reports *reports, uint32_t group);
+
+/** What the reports tell the planner about the nodes and groups of a map. */
+void reports_facts(const struct reports *reports, const struct site_map *map, uint64_t now_ms,
+                   struct planner_facts *ret_facts);
+
+/** Copy the newer configurations that were reported for this version into a map. Returns whether
+ * there were any. `ret_confirmed`: each group's leader has reported one lately, newer or not. */
+bool reports_update_map(const struct reports *reports, struct site_map *map, uint64_t now_ms,
+                        bool *ret_confirmed);
+
+#endif

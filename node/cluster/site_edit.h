@@ -1,0 +1,27 @@
+/*
+ * site_edit.h - applies an operator's change to the site map, after checking that it can be done.
+ *
+ * A change edits only the nodes or the settings. The planner then moves the replicas. To refuse an
+ * impossible change before anything moves, and to predict the moves, the planner is first run to its
+ * end on a copy of the map, as if every move succeeded at once.
+ *
+ * Thread   Any. Nothing here does I/O or reads a clock.
+ */
+#ifndef NODE_CLUSTER_SITE_EDIT_H
+#define NODE_CLUSTER_SITE_EDIT_H
+
+#include "client/membership/site_change.h"
+#include "node/cluster/planner.h"
+
+/**
+ * Apply a change, and fill in the outcome except for its version. The caller handles SITE_DRY_RUN,
+ * and increments the version. On failure the map is unchanged.
+ *
+ * Errors  ERR_INVALID: the change makes no sense; ERR_NOT_FOUND: there is no such node; ERR_LIMIT:
+ *         the site has too many nodes or too few, or too little space. Each says what to do.
+ */
+MUST_CHECK enum err site_edit_apply(struct site_map *map, const struct planner_facts *facts,
+                                    const struct site_change *change,
+                                    struct site_outcome *ret_outcome);
+
+#endif

@@ -1,0 +1,210 @@
+/*
+ * meta_site.c - keeps the site map (client/membership/site_map.h) up to date, on the meta leader.
+ *
+ *    an operator's change ----.
+ *    nodes that die or return -+--> the next map --ENTRY_SITE_MAP--> applied --> node->members
+ *    reported configurations -+
+ *    the planner's steps -----'
+ *
+ * An entry holds a whole map, and takes effect only if its version is the next one. The leader has
+ * one such entry in flight at a time. It stores no procedure, so any new leader can carry on.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/random.h>
+
+#include "client/wire/level.h"
+#include "node/cluster/site_edit.h"
+#include "node/meta/meta_internal.h"
+#include "storage/base/log_line.h"
+
+static struct node *node_of(const struct meta *meta)
+{
+    return meta->replica->worker->node;
+}
+
+static bool is_in_flight(const struct meta *meta)
+{
+    return meta->site_proposed > meta->state.applied;
+}
+
+static enum err propose(struct meta *meta, struct site_map *map)
+{
+    struct bytes body = {0};
+    enum err err;
+
+    map->version++;
+    site_map_encode(map, &body);
+    err = meta_propose(meta, ENTRY_SITE_MAP, &body, &meta->site_proposed);
+    bytes_fini(&body);
+    return err;
+}
+
+/* ---- The leader's own changes -------------------------------------------------------------- */
+
+/* The first map describes the site as it is, so it moves nothing. */
+static bool make_first_map(const struct meta *meta, struct site_map *ret_map)
+{
+    members_map(&node_of(meta)->members, ret_map);
+    return ret_map->version == 0 && ret_map->node_count > 0 &&
+           getrandom(&ret_map->site, sizeof ret_map->site, 0) == (ssize_t)sizeof ret_map->site &&
+           ret_map->site != 0;
+}
+
+/* A new leader gives every node the full time, as it does a node that has just been added. */
+static bool mark_dead_nodes(const struct meta *meta, struct site_map *map, uint32_t down,
+                            uint64_t now_ms)
+{
+    bool changed = false;
+
+    for (uint32_t at = 0; at < map->node_count; at++) {
+        struct site_node *node = &map->nodes[at];
+        uint64_t heard_ms = reports_node(&node_of(meta)->reports, node->id).at_ms;
+        uint64_t since_ms = meta->replica->led_since_ms;
+        bool dead;
+
+        if (heard_ms == 0 && meta->site_added_ms > since_ms)
+            since_ms = meta->site_added_ms;
+        if (heard_ms > since_ms)
+            since_ms = heard_ms;
+        dead = (down & site_bit(at)) != 0 &&
+               (node->dead || (map->settings.dead_after_ms != 0 && now_ms > since_ms &&
+                               now_ms - since_ms >= map->settings.dead_after_ms));
+        changed |= dead != node->dead;
+        node->dead = dead;
+    }
+    return changed;
+}
+
+static bool make_next_map(const struct meta *meta, uint64_t now_ms, struct site_map *ret_map)
+{
+    const struct reports *reports = &node_of(meta)->reports;
+    struct planner_facts facts;
+    struct planner_move move;
+    bool changed, confirmed;
+
+    *ret_map = meta->state.site;
+    reports_facts(reports, ret_map, now_ms, &facts);
+    changed = reports_update_map(reports, ret_map, now_ms, &confirmed);
+    changed |= mark_dead_nodes(meta, ret_map, facts.down, now_ms);
+    while (planner_step(ret_map, &facts, &move))
+        changed = true;
+    return changed || (confirmed && planner_retire(ret_map));
+}
+
+void meta_site_tick(struct meta *meta, uint64_t now_ms)
+{
+    struct site_map map;
+    struct answer answer;
+
+    if (meta->state.level < LEVEL_SITE_MAP || is_in_flight(meta) ||
+        !replica_can_propose(meta->replica, &answer))
+        return;
+    if (meta->state.site.version == 0 ? !make_first_map(meta, &map)
+                                      : !make_next_map(meta, now_ms, &map))
+        return;
+    if (propose(meta, &map) != ERR_OK)
+        log_every(10000, LOG_WARN, "failed to update the site map, and will retry: %s",
+                  err_detail());
+}
+
+/* ---- An operator's changes ----------------------------------------------------------------- */
+
+static enum err check_can_change(const struct meta *meta)
+{
+    if (meta->state.level < LEVEL_SITE_MAP)
+        return err_set(
+            ERR_VERSION,
+            "changing the nodes needs feature level %d, but the site is at level %" PRIu32
+            "; upgrade all nodes, then run millrace cluster finalize",
+            (int)LEVEL_SITE_MAP, meta->state.level);
+    if (meta->state.site.version == 0 || is_in_flight(meta))
+        return err_set(ERR_BUSY, "another change to the site map is in flight; retry");
+    return ERR_OK;
+}
+
+/* Sets the request's wait_index if the change was proposed. */
+static enum err change_map(struct meta *meta, const struct site_change *change,
+                           struct order_request *request)
+{
+    struct site_map map = meta->state.site;
+    struct planner_facts facts;
+    struct site_outcome outcome;
+    enum err err;
+
+    reports_facts(&node_of(meta)->reports, &map, worker_now_ms(), &facts);
+    err = site_edit_apply(&map, &facts, change, &outcome);
+    if (err == ERR_OK && outcome.changed && (change->flags & SITE_DRY_RUN) == 0) {
+        err = propose(meta, &map);
+        request->wait_index = meta->site_proposed;
+    }
+    if (err != ERR_OK)
+        return err;
+    outcome.version = map.version;
+    site_change_put_outcome(&outcome, &request->answer);
+    return ERR_OK;
+}
+
+void meta_change_site(struct meta *meta, struct order_request *request)
+{
+    struct site_change change;
+    enum err err = site_change_get(request->message.data, request->message.size, &change);
+
+    if (err == ERR_OK && !replica_can_propose(meta->replica, &request->route.answer)) {
+        router_answer(meta->replica->worker, &request->route);
+        return;
+    }
+    request->wait_index = 0;
+    if (err == ERR_OK)
+        err = check_can_change(meta);
+    if (err == ERR_OK)
+        err = change_map(meta, &change, request);
+    if (err == ERR_OK && request->wait_index != 0)
+        meta_order_wait(meta, request);
+    else
+        meta_order_end(meta, request, err);
+}
+
+/* ---- Applying ------------------------------------------------------------------------------ */
+
+static void log_changes(const struct site_map *before, const struct site_map *after)
+{
+    for (uint32_t at = 0; at < after->node_count; at++) {
+        const struct site_node *is = &after->nodes[at], *was = site_map_node(before, is->id);
+
+        if (was == NULL)
+            log_info("node %" PRIu64 " at %s was added to the site", is->id, is->host);
+        else if (is->dead && !was->dead)
+            log_warn("node %" PRIu64 " is dead, since it has not reported for %" PRIu64
+                     " s; its replicas move to other nodes where possible",
+                     is->id, after->settings.dead_after_ms / 1000);
+        else if (is->leaving != was->leaving || is->dead != was->dead)
+            log_info("node %" PRIu64 " is %s", is->id, is->leaving ? "leaving" : "active again");
+    }
+    for (uint32_t at = 0; at < before->node_count; at++)
+        if (site_map_node(after, before->nodes[at].id) == NULL)
+            log_info("node %" PRIu64 " was removed from the site", before->nodes[at].id);
+}
+
+enum err meta_apply_site(struct meta *meta, uint64_t index, const void *body, size_t size)
+{
+    struct order_request *request = meta_order_applied(meta, index);
+    struct site_map *known = &meta->state.site, map;
+    enum err err = site_map_decode(body, size, &map);
+    bool follows = err == ERR_OK && map.version == known->version + 1;
+
+    if (follows) {
+        if (known->version != 0)
+            log_changes(known, &map);
+        if (map.node_count > known->node_count)
+            meta->site_added_ms = worker_now_ms();
+        *known = map;
+        (void)members_set_map(&node_of(meta)->members, known);
+        meta_save_again(meta);
+    }
+    if (request != NULL && follows)
+        meta_order_done(meta, request);
+    else if (request != NULL)
+        meta_order_end(meta, request, err_set(ERR_BUSY, "the site map has changed; retry"));
+    return err;
+}
