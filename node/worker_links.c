@@ -9,6 +9,7 @@
 #include "node/health/clock_watch.h"
 #include "node/health/disk_watch.h"
 #include "node/health/peer_reports.h"
+#include "node/health/site_reports.h"
 #include "node/health/testify.h"
 #include "node/health/trust.h"
 #include "node/repair/state/rejoin.h"
@@ -107,6 +108,7 @@ static void link_up(void *ctx, uint64_t server)
     testify_link_up(worker, server);
     clock_watch_tick(worker, true);
     peer_reports_link_up(worker, server);
+    site_reports_link_up(worker);
 }
 
 static void link_down(void *ctx, uint64_t server)
@@ -116,6 +118,7 @@ static void link_down(void *ctx, uint64_t server)
     if (worker->phase == WORKER_CLOSING)
         return;
     founding_links_changed(worker);
+    site_reports_link_down(worker, server);
     router_peer_down(worker, server);
     peer_down(worker, server);
     REPLICA_EACH (replica, worker)

@@ -9,6 +9,7 @@
 #include "node/health/clock_watch.h"
 #include "node/health/disk_watch.h"
 #include "node/health/peer_reports.h"
+#include "node/health/site_reports.h"
 #include "node/health/testify.h"
 #include "node/meta/meta.h"
 #include "node/repair/state/rejoin.h"
@@ -134,6 +135,7 @@ static void tick(struct worker *worker, uint64_t now_ms)
         replica_tick(replica, now_ms);
     testify_tick(worker, now_ms);
     peer_reports_tick(worker, now_ms, false);
+    site_reports_tick(worker, now_ms);
     query_pool_tick(worker);
     if (worker->number == 0)
         measure_outflow(worker->node, now_ms);
@@ -187,8 +189,11 @@ static void worker_turn(uv_prepare_t *prepare)
     worker->wake_ms = UINT64_MAX;
     now_ms = worker_now_ms();
     pacing_update(worker);
-    REPLICA_EACH (replica, worker)
+    REPLICA_EACH (replica, worker) {
         replica_end_turn(replica, now_ms);
+        site_reports_watch(worker, replica->number, replica->group);
+    }
+    site_reports_flush(worker, now_ms);
     parts_flush(&worker->parts);
     pacing_flush_log(worker);
     links_flush(worker->links);

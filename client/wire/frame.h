@@ -97,6 +97,10 @@ enum frame_type {
 
     FRAME_CHANGE = 76, /* to add or remove nodes, or change the site's settings (site_change.h) */
     FRAME_CHANGE_OK = 77, /* the moves that follow from it */
+
+    FRAME_REPORT = 82,     /* Peers: free space, and led groups (reports_wire.h); no response */
+    FRAME_CUTOFFS = 83,    /* Peers: u32: a shard */
+    FRAME_CUTOFFS_OK = 84, /* its cutoffs, by database */
 };
 
 struct frame_header {

@@ -12,11 +12,6 @@ static void unlock(const struct reports *reports)
     (void)pthread_mutex_unlock((pthread_mutex_t *)&reports->lock);
 }
 
-static bool is_valid(uint64_t at_ms, uint64_t now_ms)
-{
-    return at_ms != 0 && now_ms < at_ms + REPORTS_VALID_MS;
-}
-
 /* The index of a node's report, or else that of the oldest one. */
 static uint32_t find_node(const struct reports *reports, uint64_t id)
 {
@@ -47,7 +42,7 @@ bool reports_put_group(struct reports *reports, uint32_t group, const struct gro
     CHECK(group < SITE_GROUPS_MAX);
     lock(reports);
     known = &reports->groups[group];
-    counts = report->term >= known->term || !is_valid(known->at_ms, report->at_ms);
+    counts = report->term >= known->term || !reports_is_valid(known->at_ms, report->at_ms);
     if (counts)
         *known = *report;
     unlock(reports);
@@ -82,7 +77,7 @@ void reports_facts(const struct reports *reports, const struct site_map *map, ui
     for (uint32_t at = 0; at < map->node_count; at++) {
         struct node_report report = reports_node(reports, map->nodes[at].id);
 
-        ret_facts->down |= is_valid(report.at_ms, now_ms) ? 0 : site_bit(at);
+        ret_facts->down |= reports_is_valid(report.at_ms, now_ms) ? 0 : site_bit(at);
         ret_facts->disks[at].total_bytes = report.disk_total_bytes;
         ret_facts->disks[at].free_bytes = report.disk_free_bytes;
     }
@@ -103,7 +98,7 @@ bool reports_update_map(const struct reports *reports, struct site_map *map, uin
         uint32_t voters = report.voters & all, learners = report.learners & all & ~voters;
 
         if (report.map_version != map->version || report.index == 0 ||
-            report.index < group->index || !is_valid(report.at_ms, now_ms)) {
+            report.index < group->index || !reports_is_valid(report.at_ms, now_ms)) {
             *ret_confirmed = false;
             continue;
         }

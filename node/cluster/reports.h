@@ -32,7 +32,10 @@ struct group_report {
     /* The leader's newest configuration, and its log index. 0: it is not committed yet. */
     uint64_t index;
     uint32_t voters, learners;
-    uint64_t bytes; /* The size of the leader's replica on disk. */
+    uint64_t bytes;   /* The size of the leader's replica on disk. */
+    uint32_t series;  /* How many series ids the shard has assigned. */
+    uint64_t drop;    /* The shard has applied the drops of databases up to this number. */
+    uint64_t cutoffs; /* A digest of the shard's cutoffs. 0 in this node's own report. */
 };
 
 struct reports {
@@ -40,6 +43,12 @@ struct reports {
     struct node_report nodes[SITE_NODES_MAX + 1]; /* In no order. The oldest is replaced. */
     struct group_report groups[SITE_GROUPS_MAX];
 };
+
+/** Whether a report that was received at `at_ms` still counts. */
+static inline bool reports_is_valid(uint64_t at_ms, uint64_t now_ms)
+{
+    return at_ms != 0 && now_ms < at_ms + REPORTS_VALID_MS;
+}
 
 void reports_put_node(struct reports *reports, const struct node_report *report);
 /** Store a report, unless a valid one has a higher term. Returns whether it was stored. */

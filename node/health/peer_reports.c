@@ -14,12 +14,11 @@ void peer_reports_broadcast(struct worker *worker, uint16_t type, uint64_t reque
 {
     const struct members *members = &worker->node->members;
 
-    for (uint32_t slot = 0; payload != NULL && slot < members->count; slot++) {
-        uint64_t peer = members->list[slot].id;
-
+    if (payload == NULL)
+        return;
+    MEMBERS_EACH (slot, peer, members)
         if (slot != members->self && links_level(worker->links, peer) >= level_of_frame(type))
             (void)(links_frame(worker->links, peer, type, request, payload, true) == ERR_OK);
-    }
     buf_unref(payload);
 }
 
@@ -123,12 +122,9 @@ void peer_reports_tick(struct worker *worker, uint64_t now_ms, bool at_once)
 
     if (worker->number != 0)
         return;
-    for (uint32_t slot = 0; slot < members->count; slot++) {
-        struct member *peer = &members->list[slot];
-
+    MEMBERS_EACH (slot, peer, members)
         if (slot != members->self)
-            atomic_store(&peer->health.level, links_level(worker->links, peer->id));
-    }
+            atomic_store(&members->list[slot].health.level, links_level(worker->links, peer));
     if (at_once || now_ms - worker->node->last_report.at_ms >= REPORT_MS)
         send_replicas(worker, now_ms);
 }

@@ -18,9 +18,9 @@
 #include "client/wire/policy.h"
 #include "node/meta/meta_internal.h"
 
-/* Wait this long after a drop before the name may be used again. By then the leaders of all shards
- * have heard of the drop, so none will erase rows of the new database together with the old
- * ones. */
+/* Wait this long after a drop before the name may be used again. A shard that learns of the drop
+ * later would erase rows of the new database together with the old ones. While every node has every
+ * group, all leaders have heard of it by then. A site with a map also awaits their reports. */
 enum { SETTLE_MS = 10000 };
 
 #define NAME(slice) (int)(slice).size, (slice).data
@@ -133,19 +133,32 @@ enum err meta_check_room(const struct meta *meta, struct slice name)
                    (int)SCHEMA_DATABASES_MAX);
 }
 
+/* A shard can take writes while none of its replicas reaches the meta group. */
+static enum err check_shards_dropped(const struct node *node, const struct schema_database *known)
+{
+    for (uint32_t shard = 0; members_version(&node->members) > 0 && shard < node->shards; shard++)
+        if (reports_group(&node->reports, group_of_shard(shard)).drop < known->drop)
+            return err_set(ERR_UNAVAILABLE,
+                           "database \"%s\" was dropped, and shard %u has not confirmed that it "
+                           "erased its rows: retry when millrace status shows a leader for it",
+                           known->name, shard);
+    return ERR_OK;
+}
+
 static enum err check_settled(const struct meta *meta, const struct message_database *message)
 {
     const struct schema_database *known = schema_map_database(&meta->state.map, message->name);
     uint64_t now_ms = worker_now_ms();
 
-    if (message->op == DATABASE_CREATE && known != NULL && known->dropped &&
-        now_ms - known->dropped_ms < SETTLE_MS)
+    if (message->op != DATABASE_CREATE || known == NULL || !known->dropped)
+        return ERR_OK;
+    if (now_ms - known->dropped_ms < SETTLE_MS)
         return err_set(ERR_UNAVAILABLE,
                        "database \"%.*s\" was just dropped, and its rows are still being erased: "
                        "recreate it in %" PRIu64 " s",
                        NAME(message->name),
                        (SETTLE_MS - (now_ms - known->dropped_ms) + 999) / 1000);
-    return ERR_OK;
+    return check_shards_dropped(meta->replica->worker->node, known);
 }
 
 /* ---- Answers ------------------------------------------------------------------------------- */

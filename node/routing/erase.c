@@ -43,7 +43,7 @@ struct leg {
     struct sm sm;
     bool out;          /* The router has the request. */
     uint32_t item;     /* The shard, or which of the forget_count() types it frees. */
-    uint32_t replica;  /* The one that is awaited, as an index into its placement. */
+    uint64_t replica;  /* The server that is awaited. */
     uint64_t leader;   /* The server that has carried the order out. */
     uint64_t index;    /* The order is in the log up to here. */
     uint64_t due_ms;   /* When the next request may go. */
@@ -91,6 +91,23 @@ static void take_order(struct leg *leg, uint64_t now_ms)
     }
 }
 
+/* Await the next replica. They go by ascending id, since the map may change meanwhile. */
+static void await_next(struct leg *leg, uint64_t now_ms)
+{
+    struct placement holders =
+        placement_with(&leg->erase->worker->node->members, leg->request.group,
+                       PLACEMENT_VOTERS | PLACEMENT_LEARNERS | PLACEMENT_TARGET);
+    uint64_t next = 0;
+
+    for (uint32_t i = 0; i < holders.count; i++)
+        if (holders.replicas[i] > leg->replica && (next == 0 || holders.replicas[i] < next))
+            next = holders.replicas[i];
+    leg->replica = next;
+    leg->until_ms = now_ms + BEHIND_MS;
+    if (next == 0)
+        sm_move(&leg->sm, IDLE);
+}
+
 static void take_progress(struct leg *leg, uint64_t now_ms)
 {
     struct reader reader = reader_on(leg->request.answer.data, leg->request.answer.size);
@@ -105,15 +122,12 @@ static void take_progress(struct leg *leg, uint64_t now_ms)
         sm_move(&leg->sm, ORDERING); /* Twice does no harm, and the next leader can be asked. */
     } else if (leg->sm.now == MEASURING) {
         leg->index = applied;
-        leg->until_ms = now_ms + BEHIND_MS;
         sm_move(&leg->sm, SPREADING);
+        await_next(leg, now_ms);
     } else if (known && (applied < leg->index || seals_wait) && now_ms < leg->until_ms) {
         leg->due_ms = now_ms + LOOK_MS;
-    } else if (++leg->replica <
-               placement_of(&leg->erase->worker->node->members, leg->request.group).count) {
-        leg->until_ms = now_ms + BEHIND_MS;
     } else {
-        sm_move(&leg->sm, IDLE);
+        await_next(leg, now_ms);
     }
 }
 
@@ -163,9 +177,7 @@ static void send_request(struct leg *leg)
         .group = erase->round == FORGET ? 0 : leg->item + 1,
     };
     if (leg->sm.now != ORDERING) {
-        uint64_t server = leg->sm.now == MEASURING
-                              ? leg->leader
-                              : placement_of(&node->members, request->group).replicas[leg->replica];
+        uint64_t server = leg->sm.now == MEASURING ? leg->leader : leg->replica;
 
         request->frame = FRAME_APPLIED;
         request->local_only = server == node->server;

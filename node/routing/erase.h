@@ -6,8 +6,8 @@
  * The same holds for whole fields. A set of rows is deleted in its own shard alone.
  *
  * The second delete takes the rows that were written with the old types meanwhile. Each order is
- * sent again until it is carried out, for up to a minute, and is then awaited on all nodes. A node
- * that is away or three seconds behind is passed over: it finds the order in the log.
+ * sent again until it is carried out, for up to a minute, and is then awaited on all replicas. One
+ * that is down or three seconds behind is skipped: it finds the order in the log.
  *
  * It goes on to its end when its asker leaves, so that no table keeps rows of two types.
  *

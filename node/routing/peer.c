@@ -9,6 +9,8 @@
 #include "node/health/clock_watch.h"
 #include "node/health/disk_watch.h"
 #include "node/health/peer_reports.h"
+#include "node/health/remote_cutoffs.h"
+#include "node/health/site_reports.h"
 #include "node/health/testify.h"
 #include "node/health/trust.h"
 #include "node/routing/router.h"
@@ -424,6 +426,9 @@ static const frame_handler handlers[] = {
     /* Health. */
     [FRAME_DAMAGED] = peer_reports_receive_replicas,
     [FRAME_MEMORY] = peer_reports_receive_memory,
+    [FRAME_REPORT] = site_reports_receive,
+    [FRAME_CUTOFFS] = remote_cutoffs_receive_request,
+    [FRAME_CUTOFFS_OK] = remote_cutoffs_receive,
     [FRAME_DISK] = disk_watch_receive,
     [FRAME_WITNESS] = testify_receive,
     [FRAME_CLOCK] = clock_watch_receive_request,

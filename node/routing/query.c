@@ -401,17 +401,37 @@ static bool may_pass(const struct query_run *run, struct shard_ask *shard, enum 
             !placement_is_corrupt_everywhere(&node->members, group, now_ms));
 }
 
-/* The node to ask if any replica will do: first this one, then the others in turn. 0: this one. */
+static bool is_reachable(const struct worker *worker, uint64_t server, uint32_t group)
+{
+    const struct node *node = worker->node;
+
+    if (server == node->server)
+        return node_hosts(node, group);
+    return members_version(&node->members) == 0 ||
+           (links_is_up(worker->links, server) &&
+            reports_is_valid(reports_node(&node->reports, server).at_ms, worker_now_ms()));
+}
+
+/* The node to ask if any replica will do; 0: this one. The voters are tried in turn, beginning with
+ * this node or else always with the same one, so that successive queries see the same replica. A
+ * learner may be far behind. The leader comes last in case the map is outdated. */
 static uint64_t next_node(const struct query_run *run, uint32_t shard)
 {
     const struct node *node = run->worker->node;
-    struct placement placement = placement_of(&node->members, group_of_shard(shard));
-    uint32_t own = 0;
-    uint64_t server;
+    uint32_t group = group_of_shard(shard), count = 0, first = 0;
+    struct placement voters = placement_of(&node->members, group);
+    uint64_t servers[MEMBERS_MAX + 1], leader = node_leader(node, group), server;
 
-    while (own < placement.count && placement.replicas[own] != node->server)
-        own++;
-    server = placement.replicas[(own + run->shards[shard].tries) % placement.count];
+    for (uint32_t i = 0; i < voters.count; i++)
+        if (is_reachable(run->worker, voters.replicas[i], group))
+            servers[count++] = voters.replicas[i];
+    while (first < count && servers[first] != node->server)
+        first++;
+    if (first == count && count > 0)
+        first = (uint32_t)((node->server + shard) % count);
+    if (leader != 0 && (count == 0 || !placement_has(&voters, leader)))
+        servers[count++] = leader;
+    server = count == 0 ? node->server : servers[(first + run->shards[shard].tries) % count];
     return server == node->server ? 0 : server;
 }
 

@@ -1,7 +1,7 @@
 /*
  * query.h - a query of the whole site: ask every shard, put the parts together.
  *
- *    client --query_start()--> router_query() to each shard's leader (or this node's replica)
+ *    client --query_start()--> router_query() to each shard's leader (or to any replica)
  *                                  | rows: passed on as they come
  *                                  | partial aggregates: merged and finished
  *    sink.batch, ..., sink.end <---'

@@ -167,7 +167,7 @@ static bool leader_moved(const struct worker *worker, const struct route *route)
 
     if (!is_for_leader(route, &group))
         return false;
-    leader = atomic_load_explicit(&worker->node->leaders[group], memory_order_relaxed);
+    leader = node_leader(worker->node, group);
     return leader != 0 && leader != route->peer;
 }
 
@@ -185,14 +185,24 @@ static void take_back(struct worker *worker, const struct route *route)
     buf_unref(nothing);
 }
 
-static void leave_for_new_leader(struct worker *worker, uint32_t slot)
+/* Whether a query waits for a replica that has stopped reporting, though any other would do. */
+static bool replica_hangs(const struct worker *worker, const struct route *route, uint64_t now_ms)
+{
+    uint64_t heard_ms;
+
+    if (route->kind != ROUTE_QUERY || ((const struct query_request *)route)->at == 0)
+        return false;
+    heard_ms = reports_node(&worker->node->reports, route->peer).at_ms;
+    return heard_ms != 0 && !reports_is_valid(heard_ms, now_ms);
+}
+
+static void stop_waiting(struct worker *worker, uint32_t slot, const char *why)
 {
     const struct route *route = worker->router.slots[slot].route;
 
     if (route->kind == ROUTE_QUERY)
         take_back(worker, route);
-    end_route(worker, slot,
-              err_set(ERR_UNAVAILABLE, "node %" PRIu64 " is no longer the leader", route->peer));
+    end_route(worker, slot, err_set(ERR_UNAVAILABLE, "node %" PRIu64 " %s", route->peer, why));
 }
 
 void router_tick(struct worker *worker, uint64_t now_ms)
@@ -201,7 +211,9 @@ void router_tick(struct worker *worker, uint64_t now_ms)
         struct route *route = worker->router.slots[i].route;
 
         if (route != NULL && leader_moved(worker, route))
-            leave_for_new_leader(worker, i);
+            stop_waiting(worker, i, "is no longer the leader");
+        else if (route != NULL && replica_hangs(worker, route, now_ms))
+            stop_waiting(worker, i, "has stopped responding");
         else if (route != NULL && route->expires_ms <= now_ms)
             end_route(
                 worker, i,
@@ -211,18 +223,39 @@ void router_tick(struct worker *worker, uint64_t now_ms)
 
 /* ---- Where to ------------------------------------------------------------------------------ */
 
+/* On the group's worker, which alone opens and closes its replica. False: the request has ended,
+ * with the leader's name if one is known. */
+static bool has_replica(struct worker *worker, struct route *route, uint32_t group)
+{
+    const struct node *node = worker->node;
+    uint64_t leader = node_leader(node, group);
+    bool has_leader = leader != 0 && leader != node->server;
+
+    if (node_hosts(node, group))
+        return true;
+    answer_set(&route->answer,
+               err_set(has_leader ? ERR_NOT_LEADER : ERR_UNAVAILABLE,
+                       "group %u: node %" PRIu64 " has no replica%s", group, node->server,
+                       has_leader ? "" : ", and knows no leader"),
+               has_leader ? leader : 0, has_leader ? 0 : RETRY_MS);
+    router_answer(worker, route);
+    return false;
+}
+
 static void run_write(struct worker *worker, void *arg)
 {
     struct write_request *request = arg;
 
-    shard_write(shard_of(worker->node, request->shard), request);
+    if (has_replica(worker, &request->route, group_of_shard(request->shard)))
+        shard_write(shard_of(worker->node, request->shard), request);
 }
 
 static void run_query(struct worker *worker, void *arg)
 {
     struct query_request *request = arg;
 
-    shard_query(shard_of(worker->node, request->shard), request);
+    if (has_replica(worker, &request->route, group_of_shard(request->shard)))
+        shard_query(shard_of(worker->node, request->shard), request);
 }
 
 static uint32_t piece_group(const struct piece_request *request)
@@ -236,7 +269,7 @@ static void run_piece(struct worker *worker, void *arg)
 
     if (request->piece.kind >= FETCH_KIND_STATE)
         replica_serve_rejoin(worker->replicas[piece_group(request)], request);
-    else
+    else if (has_replica(worker, &request->route, piece_group(request)))
         shard_piece(shard_of(worker->node, request->piece.shard), request);
 }
 
@@ -249,6 +282,8 @@ static void run_order(struct worker *worker, void *arg)
 {
     struct order_request *request = arg;
 
+    if (request->group != META_GROUP && !has_replica(worker, &request->route, request->group))
+        return;
     if (replica_needs_ticket(request) &&
         !replica_admit_ticket(worker->replicas[request->group], request))
         return;
@@ -281,10 +316,10 @@ static void fail_unknown_shard(struct worker *worker, struct route *route, uint3
     router_fail(worker, route, err, 0);
 }
 
-/* The node to ask. 0: this one, whose worker then checks whether it leads. */
+/* The node to ask. 0: this one, whose worker then checks that it has a replica, and leads. */
 static uint64_t elsewhere(const struct worker *worker, uint32_t group)
 {
-    uint64_t leader = atomic_load_explicit(&worker->node->leaders[group], memory_order_relaxed);
+    uint64_t leader = node_leader(worker->node, group);
 
     return leader == worker->node->server ? 0 : leader;
 }

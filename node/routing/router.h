@@ -5,6 +5,9 @@
  *                     led elsewhere   -> FRAME_WRITE over the link -> there: shard_write()
  *    answer           -> the worker that asked -> request->done()
  *
+ * LEADERS    are known from this node's replica or, where it has no vote, from the reports
+ *            (node_leader()). A request for a shard that it does not store never runs here: without
+ *            a known leader it ends with ERR_UNAVAILABLE.
  * REQUESTS   are structs of the asker, made with malloc, carried by pointer and given back through
  *            done(), always exactly once, on the asker's worker. A request that went over a link is
  *            found again by its number: worker (8 bits), slot (24), generation (32).
@@ -46,7 +49,7 @@ void router_frame(struct worker *worker, uint64_t from, const struct frame_heade
 void router_peer_down(struct worker *worker, uint64_t server);
 /** The worker is closing. End all requests that other nodes have, and refuse new ones. */
 void router_close(struct worker *worker);
-/** End requests that have waited too long, or whose node no longer leads. */
+/** End requests that have waited too long, or whose node no longer leads or reports. */
 void router_tick(struct worker *worker, uint64_t now_ms);
 
 #endif

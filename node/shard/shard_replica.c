@@ -147,6 +147,7 @@ static bool op_inspect(void *machine, struct board_group *board, uint64_t now_ms
     bool corrupt = shard_check_damage(shard, &board->group, now_ms);
 
     store_stats(shard->store, &board->store);
+    board->drops_done = shard->drops_done;
     atomic_store_explicit(&shard->worker->node->series[shard->id], (uint32_t)board->store.series,
                           memory_order_relaxed);
     return corrupt;

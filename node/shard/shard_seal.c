@@ -83,21 +83,24 @@ uint32_t shard_seal_turn(const struct seal_turn *shards, uint32_t count, uint64_
 void shard_seal_schedule(struct worker *worker)
 {
     struct node *node = worker->node;
-    uint32_t count = node->shards, next;
+    uint32_t count = 0, next, ids[SHARDS_MAX];
     struct seal_turn turns[SHARDS_MAX];
 
-    CHECK(count <= SHARDS_MAX);
+    CHECK(node->shards <= SHARDS_MAX);
     uv_mutex_lock(&node->board_lock);
-    for (uint32_t id = 0; id < count; id++) {
+    for (uint32_t id = 0; id < node->shards; id++) {
         const struct store_stats *store = &node->board[group_of_shard(id)].store;
 
-        turns[id] = (struct seal_turn){store->head_bytes, store->sealing};
+        if (!node_hosts(node, group_of_shard(id)))
+            continue;
+        ids[count] = id;
+        turns[count++] = (struct seal_turn){store->head_bytes, store->sealing};
     }
     uv_mutex_unlock(&node->board_lock);
     next = shard_seal_turn(turns, count, node->options.storage.seal_bytes);
-    for (uint32_t id = 0; id < count; id++)
-        if (node_owner(node, group_of_shard(id)) == worker->number)
-            shard_of(node, id)->seals_next = id == next;
+    for (uint32_t i = 0; i < count; i++)
+        if (node_owner(node, group_of_shard(ids[i])) == worker->number)
+            shard_of(node, ids[i])->seals_next = i == next;
 }
 
 void shard_seal_tick(struct shard *shard, const struct board_group *board, uint64_t now_ms)

@@ -43,6 +43,7 @@ struct witness;
 struct board_group {
     struct group_state group;
     struct store_stats store; /* Zero in group 0, which has no store. */
+    uint64_t drops_done;      /* That of struct shard. */
     uint64_t at_ms;           /* When this row was written (worker_now_ms()). */
 };
 
@@ -110,6 +111,13 @@ struct node {
     struct founding founding;
     struct site_time time;
     struct reports reports;
+    struct {
+        atomic_bool due;               /* Worker 0 is to send a report in this turn. */
+        uint64_t period_ms;            /* When the next periodic one is due. Worker 0's. */
+        bool leading[NODE_GROUPS_MAX]; /* By group, for its worker: its leadership is reported. */
+    } reporting;                       /* See node/health/site_reports.h. */
+    /* By group: the reported leader, if this node has no vote or no replica in it; otherwise 0. */
+    _Atomic uint64_t remote_leaders[NODE_GROUPS_MAX];
     /* By group: this node has no replica that could serve a query. Its worker writes it. */
     atomic_bool absent[NODE_GROUPS_MAX];
     _Atomic uint64_t *leaders; /* Owned, by group: the server that leads it; 0: unknown. */
@@ -121,7 +129,7 @@ struct node {
     /* Number of native and HTTP connections. Limited by limits.connections. */
     atomic_uint connections;
     struct allowance allowances[ACCESS_CLIENTS_MAX]; /* By the slot of a client. */
-    /* By shard: how many series this node's replica has. Ids from there on are new ones. */
+    /* By shard: how many series it has, here or as reported. Ids from there on are new ones. */
     _Atomic uint32_t series[NODE_GROUPS_MAX];
     struct disk_state disk_state;
     atomic_bool seals_fail[NODE_GROUPS_MAX]; /* By group: its last seal here has failed. */
@@ -151,6 +159,16 @@ static inline uint32_t node_level(const struct node *node)
 static inline bool node_hosts(const struct node *node, uint32_t group)
 {
     return !atomic_load_explicit(&node->absent[group], memory_order_relaxed);
+}
+
+/** The node to which requests for a group's leader go, which may be this one; 0: none is known. Any
+ * thread. */
+static inline uint64_t node_leader(const struct node *node, uint32_t group)
+{
+    uint64_t own = atomic_load_explicit(&node->leaders[group], memory_order_relaxed);
+    uint64_t remote = atomic_load_explicit(&node->remote_leaders[group], memory_order_relaxed);
+
+    return remote == 0 || own == node->server ? own : remote;
 }
 
 /** How many connections of clients the node takes. */

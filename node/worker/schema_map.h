@@ -35,7 +35,7 @@ enum {
 struct schema_database {
     char *name;               /* Owned, NUL-terminated. */
     uint64_t retention_ns;    /* How long rows are kept; 0: forever. */
-    uint64_t retention_bytes; /* Limit for the segments of all shards on one node; 0: none. */
+    uint64_t retention_bytes; /* Limit for the segments of one copy of all shards; 0: none. */
     uint64_t series_max;      /* Limit for the series of all shards together; 0: none. */
     /* Index of the last drop in the log of the meta group; 0: it was never dropped. */
     uint64_t drop;
