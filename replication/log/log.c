@@ -41,6 +41,8 @@ enum err log_adopt(struct log *log, const struct log_record *record)
 
     if (record->kind == LOG_SNAPSHOT || record->kind == LOG_INSTALL)
         return adopt_snapshot(log, group, record);
+    if (record->kind == LOG_DROP)
+        return adopt_snapshot(log, group, &(struct log_record){.kind = LOG_DROP});
     if (record->kind == LOG_TERM) {
         group->term = record->term;
         group->vote = record->aux;
@@ -333,7 +335,7 @@ enum err log_write(struct log *log, struct log_record *const *records, size_t co
     for (size_t i = 0; i < count; i++) {
         CHECK(records[i]->group < log->options.groups);
         CHECK(records[i]->kind >= LOG_ENTRY);
-        CHECK(records[i]->kind <= LOG_INSTALL);
+        CHECK(records[i]->kind <= LOG_DROP);
         CHECK(records[i]->kind != LOG_STATE);
         if (fits_nowhere(log, records[i]))
             return fail(log, err_set(ERR_TOO_LARGE, "log %s: a record of group %u has %u bytes",

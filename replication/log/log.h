@@ -47,6 +47,8 @@ enum log_kind {
                          LOG_INSTALL) in one. Replayed as those two if they are gone. */
     LOG_INSTALL = 5, /* As LOG_SNAPSHOT, for a state that came from another server. The entries that
                         the group had are void; its next one is index + 1. */
+    LOG_DROP = 6, /* The replica is deleted. The group's entries and snapshot are void; its term and
+                     vote stay. Written from feature level 6 on. */
 };
 
 struct log_record {
@@ -120,7 +122,7 @@ MUST_CHECK enum err log_write(struct log *log, struct log_record *const *records
 MUST_CHECK enum err log_sync(struct log *log);
 
 /** Neither the group nor its followers need entries up to `index`: log_prepare() may release their
- * files. Any thread. */
+ * files. It only rises, until a LOG_DROP resets it. Any thread. */
 void log_keep_after(struct log *log, uint32_t group, uint64_t index);
 
 /**

@@ -375,16 +375,23 @@ enum err log_files_ensure_next(struct log *log)
 void log_files_note(struct log *log, struct log_file *file, const struct log_record *record)
 {
     struct log_group *group = &log->groups[record->group];
+    uint64_t last = record->kind == LOG_DROP ? 0 : record->index;
 
-    if (record->kind != LOG_ENTRY && record->kind != LOG_INSTALL)
+    if (record->kind != LOG_ENTRY && record->kind != LOG_INSTALL && record->kind != LOG_DROP)
         return;
-    if (record->index < group->last && (group->cut == 0 || record->index < group->cut)) {
-        group->cut = record->index;
+    if (record->kind == LOG_DROP) {
+        /* A later replica of the group may need entries that this one did not. */
+        (void)pthread_mutex_lock(&log->lock);
+        group->keep_after = 0;
+        (void)pthread_mutex_unlock(&log->lock);
+    }
+    if (last < group->last && (group->cut == 0 || last < group->cut - 1)) {
+        group->cut = last + 1;
         log->cuts_dirty = true;
     }
-    group->last = record->index;
-    if (record->kind == LOG_ENTRY || record->index < file->last_index[record->group])
-        file->last_index[record->group] = record->index;
+    group->last = last;
+    if (record->kind == LOG_ENTRY || last < file->last_index[record->group])
+        file->last_index[record->group] = last;
 }
 
 void log_files_cut(struct log *log, const struct log_file *file)
@@ -393,8 +400,8 @@ void log_files_cut(struct log *log, const struct log_file *file)
         uint64_t cut = log->groups[g].cut;
 
         for (uint32_t i = 0; cut != 0 && log->files[i] != file; i++) {
-            if (log->files[i]->last_index[g] > cut)
-                log->files[i]->last_index[g] = cut;
+            if (log->files[i]->last_index[g] >= cut)
+                log->files[i]->last_index[g] = cut - 1;
         }
         log->groups[g].cut = 0;
     }

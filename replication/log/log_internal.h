@@ -69,8 +69,8 @@ struct log_group {
     uint32_t configuration_size;
 
     /* Writing thread. */
-    uint64_t last; /* Index of the newest LOG_ENTRY or LOG_INSTALL. */
-    uint64_t cut;  /* Entries above it in older files are void at the next sync; 0: none are. */
+    uint64_t last; /* Index of the newest LOG_ENTRY or LOG_INSTALL; 0 after a LOG_DROP. */
+    uint64_t cut;  /* Entries from here on in older files are void at the next sync; 0: none are. */
 
     /* Lock. */
     uint64_t keep_after;      /* Entries up to here are not needed: log_keep_after(). */

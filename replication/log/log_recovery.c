@@ -324,7 +324,7 @@ static enum err replay_record(struct recovery *recovery, struct log_file *file,
                                 .payload = header->size == 0 ? NULL : recovery->reader.payload,
                                 .position = header->position};
 
-    if (header->kind < LOG_ENTRY || header->kind > LOG_INSTALL)
+    if (header->kind < LOG_ENTRY || header->kind > LOG_DROP)
         return corrupt(recovery, file->part.number, offset, "a record of an unknown kind");
     if (header->group >= recovery->log->options.groups)
         return err_set(ERR_INVALID,

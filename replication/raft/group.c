@@ -32,18 +32,23 @@ static enum err check_options(const struct group_options *options)
     if (options->server == 0 || options->election_ms == 0 || options->heartbeat_ms == 0)
         return err_set(ERR_INVALID, "group %u: server, election and heartbeat must not be 0",
                        options->number);
-    if (options->voter_count < 1 || options->voter_count > GROUP_SERVERS_MAX)
-        return err_set(ERR_INVALID, "group %u: %u voters, 1 to %d allowed", options->number,
+    if (options->voter_count > GROUP_SERVERS_MAX)
+        return err_set(ERR_INVALID, "group %u: %u voters, at most %d allowed", options->number,
                        options->voter_count, GROUP_SERVERS_MAX);
     return ERR_OK;
 }
 
-static void set_up_core(struct group *group)
+bool group_init_core(struct group *group)
 {
+    char address[CONFIGURATION_ADDRESS_MAX];
     const struct group_options *options = &group->options;
     struct raft *raft = &group->raft;
     uint64_t seed = (options->seed ^ options->seed >> 32) * UINT64_C(0x9e3779b97f4a7c15);
 
+    memset(raft, 0, sizeof *raft); /* raft_init() leaves some fields as they are. */
+    configuration_address(options->server, address);
+    if (raft_init(raft, NULL, NULL, options->server, address) != 0)
+        return false;
     raft->tracer = NULL; /* The default tracer would format every message into static memory. */
     raft_seed(raft, (unsigned)(seed >> 32));
     raft_set_election_timeout(raft, options->election_ms);
@@ -51,12 +56,12 @@ static void set_up_core(struct group *group)
     raft_set_pre_vote(raft, true);
     raft_set_install_snapshot_timeout(raft, 10 * options->election_ms);
     raft_set_max_inflight_entries(raft, WINDOW_MIN);
+    return true;
 }
 
 enum err group_new(const struct group_options *options, const struct group_io *io,
                    struct group **ret_group)
 {
-    char address[CONFIGURATION_ADDRESS_MAX];
     struct group *group;
     enum err err = check_options(options);
 
@@ -76,10 +81,8 @@ enum err group_new(const struct group_options *options, const struct group_io *i
         goto free_group;
     memset(group->barrier->bytes, 0, BARRIER_SIZE);
     group->barrier->size = BARRIER_SIZE;
-    configuration_address(options->server, address);
-    if (raft_init(&group->raft, NULL, NULL, options->server, address) != 0)
+    if (!group_init_core(group))
         goto free_barrier;
-    set_up_core(group);
     *ret_group = group;
     return ERR_OK;
 
@@ -144,6 +147,13 @@ uint64_t group_clock(struct group *group)
     return group->clock_ms;
 }
 
+uint64_t group_since_ms(const struct group *group, uint64_t ms)
+{
+    uint64_t now_ms = group->io.now_ms(group->io.ctx) + group->ahead_ms;
+
+    return now_ms > ms ? now_ms - ms : 0;
+}
+
 struct raft_entry *group_entries(struct group *group, uint32_t count)
 {
     if (!ARRAY_RESERVE(group->entries, group->entries_capacity, count))
@@ -160,20 +170,10 @@ uint64_t group_term_at(const struct group *group, uint64_t index)
     return index != 0 && index == group->snapshot.index ? group->snapshot.term : 0;
 }
 
-struct group_peer *group_peer(struct group *group, uint64_t server)
+uint64_t group_append(struct group *group, const struct log_record *record)
 {
-    struct group_peer *peer;
-
-    for (uint32_t i = 0; i < group->peer_count; i++) {
-        if (group->peers[i].server == server)
-            return &group->peers[i];
-    }
-    if (group->peer_count == GROUP_SERVERS_MAX)
-        return NULL;
-    peer = &group->peers[group->peer_count++];
-    *peer = (struct group_peer){.server = server};
-    peer->waiting_tail = &peer->waiting;
-    return peer;
+    group->appended = group->io.append(group->io.ctx, group, record);
+    return group->appended;
 }
 
 void group_write_term(struct group *group, uint64_t term, uint64_t vote)
@@ -181,7 +181,7 @@ void group_write_term(struct group *group, uint64_t term, uint64_t vote)
     struct log_record record = {
         .group = group->options.number, .kind = LOG_TERM, .term = term, .aux = vote};
 
-    group->gate = group->io.append(group->io.ctx, group, &record);
+    group->gate = group_append(group, &record);
 }
 
 /* ---- The update of one step ---------------------------------------------------------------- */
@@ -218,7 +218,7 @@ static void write_entry(struct group *group, uint64_t index, uint64_t term, uint
     struct mirror_slot slot = {
         .term = term, .type = type, .size = payload->size, .payload = buf_ref(payload)};
 
-    slot.stream = group->io.append(group->io.ctx, group, &record);
+    slot.stream = group_append(group, &record);
     if (mirror_push(&group->mirror, &slot) != ERR_OK) {
         group_fail(group, err_detail());
         return;
@@ -368,7 +368,7 @@ static void lead(struct group *group)
     group->io.leader(group->io.ctx, group, true);
 }
 
-static void follow(struct group *group)
+void group_follow(struct group *group)
 {
     group->leading = false;
     group_end_transfer(group);
@@ -383,7 +383,7 @@ static void note_leadership(struct group *group)
     bool leading = group_is_leader(group);
 
     if (group->leading && (!leading || group->led_term != group->raft.current_term))
-        follow(group);
+        group_follow(group);
     if (leading && !group->leading && !group->dead)
         lead(group);
 }

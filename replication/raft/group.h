@@ -19,6 +19,9 @@
  * REJOINING  A follower needs entries that the leader's log no longer has: the leader shows it as
  *            `behind` and tells it so (`lacks`). It then rejoins, as does a server that lost its
  *            log: with a state of another server's store, and group_install().
+ * MEMBERS    A member is a voter, or a learner, which gets the entries and counts for nothing. The
+ *            leader changes one at a time: group_change(). A removed server is not told so. It
+ *            cannot disturb the others, and its owner ends it with group_drop().
  * STARTED    Before group_start() a group drops messages, has no deadline, returns ERR_NOT_LEADER,
  *            and releases nothing from its log.
  * THREAD     One at a time, the worker's that owns the group. Debug builds check it.
@@ -35,7 +38,7 @@
 struct group;
 struct group_message; /* One Raft message with its entries: raft_wire.h turns it into bytes. */
 
-enum { GROUP_SERVERS_MAX = 9, GROUP_LAG_MAX_DEFAULT = 65536 };
+enum { GROUP_SERVERS_MAX = 32, GROUP_LAG_MAX_DEFAULT = 65536 };
 
 struct group_options {
     uint32_t number; /* Number of the group; 0 is the meta group. */
@@ -44,8 +47,9 @@ struct group_options {
     uint32_t election_ms;
     uint32_t heartbeat_ms;
     uint32_t idle_ms; /* Replaces heartbeat_ms while the group is idle, if longer: group_idle.h. */
-    uint64_t voters[GROUP_SERVERS_MAX]; /* The first configuration, for an empty log: the same on
-                                           all servers. */
+    /* The founders: the first configuration, for an empty log. It is the same on all of them. A
+     * server that is not among them, or has none, starts only from its log or from an install. */
+    uint64_t voters[GROUP_SERVERS_MAX];
     uint32_t voter_count;
     /* Limit of bytes that are proposed and not committed: group_propose() returns ERR_BUSY. */
     uint64_t inflight_bytes_max;
@@ -90,13 +94,30 @@ MUST_CHECK enum err group_replay(struct group *group, const struct log_record *r
 /** The same for an entry that the store has, as it has all before: its payload is not kept. */
 MUST_CHECK enum err group_replay_sealed(struct group *group, const struct log_record *record);
 /** The store holds every entry up to `applied`, which is at least the newest LOG_SNAPSHOT's index:
- * io.apply gets those after it. A group without records begins with options.voters. */
+ * io.apply gets those after it. A founder's group without records begins with options.voters.
+ * ERR_NOT_FOUND: it is empty, and was dropped or is no founder's; ERR_CORRUPT; ERR_NO_MEMORY. */
 MUST_CHECK enum err group_start(struct group *group, uint64_t applied);
 
 /** The servers, voting or not, of the configuration in a log record, for reading a log without
  * starting its group. Returns their number; 0: there is no valid configuration. Any thread. */
 uint32_t group_record_servers(const struct log_record *record,
                               uint64_t ret_servers[GROUP_SERVERS_MAX]);
+
+/** It has neither entries nor a snapshot: it is new, or was dropped. It may have a term. */
+bool group_is_empty(const struct group *group);
+
+/* ---- Stopping. Not from a callback --------------------------------------------------------- */
+
+/** Return to the state after group_replay(); a leader gets io.leader first. group_install() and
+ * group_drop() may follow at once. group_start() without them has to wait for group_is_durable(),
+ * and its `applied` must reach all that was evicted. */
+void group_stop(struct group *group);
+/** Stop, and write LOG_DROP, which voids all entries and the snapshot. Term and vote stay. The
+ * store may be deleted once group_is_durable(). The group then holds back no log file, and
+ * log_keep_after() counts from 0 again. It runs again after group_install() and group_start(). */
+void group_drop(struct group *group);
+/** Whether group_durable() has reported every record that the group has appended. */
+bool group_is_durable(const struct group *group);
 
 /* ---- Rejoining ----------------------------------------------------------------------------- */
 
@@ -164,6 +185,25 @@ MUST_CHECK enum err group_transfer(struct group *group, uint64_t to);
 /** Confirm leadership with a majority; io.read_done(token) follows. ERR_NOT_LEADER, ERR_BUSY. */
 MUST_CHECK enum err group_read(struct group *group, uint64_t token);
 
+/* ---- Membership ---------------------------------------------------------------------------- */
+
+enum group_change { GROUP_ADD_LEARNER, GROUP_PROMOTE, GROUP_DEMOTE, GROUP_REMOVE };
+
+/**
+ * Propose a change of one other server. It applies at once, and is final when group_state says that
+ * the configuration is committed. Not from a callback.
+ *
+ * Errors  ERR_NOT_LEADER; ERR_INVALID: it is the leader, or has the wrong role; ERR_LIMIT;
+ *         ERR_BUSY: the leader is new, a change or a transfer is in flight, the learner to promote
+ *         has not caught up, or no quorum of the new voters has; ERR_NO_MEMORY
+ */
+MUST_CHECK enum err group_change(struct group *group, enum group_change change, uint64_t server);
+
+/** From now on the owner decides all changes. Until then a leader promotes each learner that has
+ * caught up (group_alone.h), and hands over if a peer has lost entries. While the servers in `dead`
+ * are offline, no entries are kept for them. Each call replaces that list. */
+void group_manage(struct group *group, const uint64_t *dead, uint32_t dead_count);
+
 /* ---- Pruning ------------------------------------------------------------------------------- */
 
 /** The store holds every entry up to `index` durably: write LOG_SNAPSHOT, then drop old entries. */
@@ -184,12 +224,25 @@ MUST_CHECK enum err group_snapshot_at(const struct group *group, uint64_t index,
 
 /* ---- Status -------------------------------------------------------------------------------- */
 
+struct group_member {
+    uint64_t server;
+    uint64_t match;  /* As leader: the last entry that the peer is known to have. */
+    bool online;     /* A message from the peer came within the election timeout. */
+    bool learner;    /* Its role; otherwise it is a voter. */
+    bool non_voting; /* It is a learner, or said that it can neither vote nor lead yet. */
+    bool behind;     /* As leader: the peer needs entries that our log no longer has. */
+    bool caught_up;  /* As leader: it is online, could vote, has the newest configuration, and lacks
+                        few entries. The leader itself has caught up. */
+    bool forgot;     /* As leader: it keeps refusing entries that it once acknowledged. */
+};
+
 struct group_state {
     uint32_t number;
     uint64_t server;
     uint64_t leader; /* 0: not known. */
     uint64_t term;
     uint64_t first, last; /* The indexes of the first and last entry in the log. */
+    uint64_t last_term;   /* The term of entry `last`. */
     uint64_t commit;      /* The last entry that is known to be committed. */
     uint64_t applied;     /* The last entry that io.apply has accepted. */
     uint64_t durable;     /* The last entry that is on this server's disk. */
@@ -203,15 +256,12 @@ struct group_state {
     bool ready;       /* group_is_ready(). */
     bool non_voting;  /* This server may not vote yet: group_may_vote(). */
     bool lacks;       /* The leader's log begins after our last entry: this replica must rejoin. */
-    uint32_t voters;  /* How many of `servers` vote (group_alone.h); 0: it is not started. */
+    uint32_t voters;  /* How many of `servers` vote; 0: it is not started. */
     uint32_t servers; /* Servers in the configuration, this one included: the length of peers[]. */
-    struct {
-        uint64_t server;
-        uint64_t match;  /* As leader: the last entry that the peer is known to have. */
-        bool online;     /* A message from the peer came within the election timeout. */
-        bool non_voting; /* The peer said that it can neither vote nor lead. */
-        bool behind;     /* As leader: the peer needs entries that our log no longer has. */
-    } peers[GROUP_SERVERS_MAX];
+    /* The newest configuration in the log, which peers[] shows once the group is started. */
+    uint64_t configuration_index;
+    bool configuration_committed;
+    struct group_member peers[GROUP_SERVERS_MAX];
 };
 
 void group_state(const struct group *group, struct group_state *ret_state);

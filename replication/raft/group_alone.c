@@ -4,9 +4,6 @@
 #include "replication/raft/group_internal.h"
 #include "storage/base/check.h"
 
-/* Commits wait for a new voter, so it may lack only so many entries. */
-enum { LACKS_MAX = 256 };
-
 enum err group_go_alone(struct group *group, struct log *log)
 {
     const struct group_options *options = &group->options;
@@ -41,59 +38,22 @@ enum err group_go_alone(struct group *group, struct log *log)
 
 bool group_stands_by(const struct group *group, uint64_t server)
 {
-    const struct raft_configuration *configuration = &group->raft.configuration;
+    const struct raft_server *member = group_server(group, server);
 
-    for (unsigned i = 0; i < configuration->n; i++) {
-        if (configuration->servers[i].id == server)
-            return configuration->servers[i].role != RAFT_VOTER;
-    }
-    return false;
+    return member != NULL && member->role != RAFT_VOTER;
 }
 
-static bool has_caught_up(struct group *group, uint64_t server)
-{
-    const struct group_peer *peer = group_peer(group, server);
-    raft_index match = 0;
-
-    (void)raft_match_index(&group->raft, server, &match);
-    return peer != NULL && !peer->non_voting && peer->forgot == 0 &&
-           group_clock(group) - peer->heard_ms < group->options.election_ms &&
-           match >= group->own_first && match + LACKS_MAX >= group->commit;
-}
-
-static void submit_change(struct group *group, struct buf *encoded)
-{
-    struct raft_entry entry = {.term = group->raft.current_term,
-                               .type = RAFT_CHANGE,
-                               .buf = {encoded->bytes, encoded->size},
-                               .batch = encoded->bytes};
-    struct raft_event event = {.type = RAFT_SUBMIT, .submit = {.entries = &entry, .n = 1}};
-
-    (void)group_step(group, &event); /* If the core refuses, the next tick tries again. */
-}
-
-/* One server at a time, and only after an entry of our own term is committed: then the majorities
- * of any two configurations that are in use overlap. */
 void group_take_in(struct group *group)
 {
     const struct raft_configuration *configuration = &group->raft.configuration;
-    uint64_t servers[GROUP_SERVERS_MAX];
-    uint32_t voting = 0, next = 0;
-    struct buf *encoded;
 
-    if (!group_is_ready(group) || group->transfer_to != 0 ||
-        group->raft.configuration_uncommitted_index != 0)
+    if (group->managed || !group_is_ready(group))
         return;
-    for (unsigned i = 0; i < configuration->n; i++) {
-        servers[i] = configuration->servers[i].id;
-        if (configuration->servers[i].role == RAFT_VOTER)
-            voting |= 1u << i;
-        else if (has_caught_up(group, servers[i]))
-            next = 1u << i;
+    for (unsigned i = configuration->n; i-- > 0;) {
+        const struct raft_server *server = &configuration->servers[i];
+
+        if (server->role != RAFT_VOTER && group_has_caught_up(group, server->id) &&
+            group_change(group, GROUP_PROMOTE, server->id) == ERR_OK)
+            return;
     }
-    if (next == 0 ||
-        configuration_encode_some(servers, configuration->n, voting | next, &encoded) != ERR_OK)
-        return;
-    submit_change(group, encoded);
-    buf_unref(encoded);
 }

@@ -24,7 +24,8 @@ MUST_CHECK enum err group_go_alone(struct group *group, struct log *log);
 /** Whether the server is no voter yet, by the newest configuration that this one has. */
 bool group_stands_by(const struct group *group, uint64_t server);
 
-/** As leader: make a voter of one server that stands by and has caught up. For group_tick(). */
+/** As leader: make a voter of one server that stands by and has caught up. For group_tick(). It
+ * does nothing after group_manage(). */
 void group_take_in(struct group *group);
 
 #endif

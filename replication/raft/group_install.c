@@ -55,7 +55,9 @@ static enum err check_install(const struct group *group, const struct group_inst
 {
     uint64_t known_term = group->raft.current_term;
 
-    if (makes_void(group, install) && known_term > install->until_term &&
+    /* An empty group has acknowledged nothing in its term. It may be that of an election which it
+     * lost before it was dropped, and which the others never heard of. */
+    if (!group_is_empty(group) && makes_void(group, install) && known_term > install->until_term &&
         known_term > install->term)
         return err_set(ERR_INVALID,
                        "the log has seen term %" PRIu64 ", but the other nodes reported %" PRIu64
@@ -99,12 +101,14 @@ static void write_install(struct group *group, const struct group_install *insta
         .configuration = configuration,
     };
     group_void_entries(group);
-    group->install_stream = group->io.append(group->io.ctx, group, &record);
+    group->install_stream = group_append(group, &record);
     group->gate = group->install_stream;
 }
 
 static void adopt_term(struct group *group, uint64_t term)
 {
+    if (term < group->raft.current_term)
+        term = group->raft.current_term;
     group->raft.current_term = term;
     group->raft.voted_for = group->options.server;
     group_write_term(group, term, group->options.server);

@@ -4,6 +4,8 @@
  *
  *     group.c          events, the core's updates, apply, the leader's calls
  *     group_start.c    recovery and bootstrap
+ *     group_stop.c     stopping, and dropping the replica
+ *     group_change.c   the members, and changes to them
  *     group_install.c  rejoining with another server's state
  *     group_receive.c  messages from peers, through the guards into the core
  *     group_time.c     deadlines, early elections, leadership handed over
@@ -47,7 +49,7 @@ struct group_snapshot {
     uint64_t stream;           /* Stream number of the LOG_SNAPSHOT record. */
 };
 
-/* Another server, as far as messages go. Kept when it leaves the configuration. */
+/* Another server, as far as messages go. It need not be in the configuration. */
 struct group_peer {
     uint64_t server;
     uint64_t heard_ms; /* When the peer's last message came; 0: never. */
@@ -106,6 +108,7 @@ struct group {
     struct group_snapshot snapshot; /* The newest one that is durable, and known to the core. */
     struct group_snapshot sealing;  /* Its record is on the way to the disk; index 0: none. */
     uint64_t durable;               /* Records up to this stream number are on the disk. */
+    uint64_t appended;              /* The stream number of the newest record. */
     uint64_t written_index; /* The last LOG_ENTRY that became durable. For the guard STALE. */
     uint64_t all_have;      /* Every server has the entries up to here, for all we know. */
     uint64_t applied;
@@ -127,6 +130,11 @@ struct group {
     struct raft_entry *entries; /* Owned. Scratch for the entries of one event. */
     uint32_t entries_capacity;
     uint32_t pushed; /* Number of entries since the core's window was last fitted to their size. */
+
+    /* As of the last group_manage(): */
+    bool managed;
+    uint64_t dead_servers[GROUP_SERVERS_MAX];
+    uint32_t dead_count;
 
     /* Used while this server leads: */
     bool leading;         /* What io.leader was last told. */
@@ -169,6 +177,12 @@ struct group {
 
 /** The group's time: io.now_ms, and what early elections added. */
 uint64_t group_clock(struct group *group);
+/** How long ago `ms` was on that clock. It does not advance the clock. */
+uint64_t group_since_ms(const struct group *group, uint64_t ms);
+/** Set up a core that is not started. False: no memory. */
+bool group_init_core(struct group *group);
+/** Leadership is lost: end what depends on it, and tell io.leader. */
+void group_follow(struct group *group);
 /** Stop for good, and tell io.fatal why. */
 void group_fail(struct group *group, const char *what);
 /** Run one event through the core and carry out its update. Returns raft_step()'s value. An error
@@ -180,8 +194,8 @@ void group_settle(struct group *group);
 struct raft_entry *group_entries(struct group *group, uint32_t count);
 /** The term of an entry in the log or at the snapshot's index; 0: not known. */
 uint64_t group_term_at(const struct group *group, uint64_t index);
-/** What is known of that server; NULL: there are too many. */
-struct group_peer *group_peer(struct group *group, uint64_t server);
+/** Append a record to the log, as io.append. */
+uint64_t group_append(struct group *group, const struct log_record *record);
 /** Write a term and vote. Messages wait until they are durable. */
 void group_write_term(struct group *group, uint64_t term, uint64_t vote);
 /** Tell the core that the configuration of entry `index` is committed. */
@@ -191,6 +205,33 @@ static inline bool group_is_leader(const struct group *group)
 {
     return group->raft.state == RAFT_LEADER;
 }
+
+/* ---- group_change.c ------------------------------------------------------------------------ */
+
+/** That server in the newest configuration; NULL: it is no member. */
+const struct raft_server *group_server(const struct group *group, uint64_t server);
+/** What is known of that server; NULL: nothing. */
+const struct group_peer *group_find_peer(const struct group *group, uint64_t server);
+/** The same, in a new slot if need be, which may be taken from a server that is no member. NULL:
+ * members have all slots. */
+struct group_peer *group_peer(struct group *group, uint64_t server);
+/** As `online` and `caught_up` in struct group_member. `peer` may be NULL. */
+bool group_is_online(const struct group *group, const struct group_peer *peer);
+bool group_has_caught_up(const struct group *group, uint64_t server);
+/** Whether the owner says that the server is dead, and it is offline. */
+bool group_gave_up_on(const struct group *group, uint64_t server);
+/** The index of the newest configuration. */
+uint64_t group_configuration_index(const struct group *group);
+
+/* ---- group_receive.c ----------------------------------------------------------------------- */
+
+/** As `forgot` in struct group_member. */
+bool group_peer_forgot(const struct group *group, const struct group_peer *peer);
+
+/* ---- group_stop.c -------------------------------------------------------------------------- */
+
+/** Forget the snapshot and all entries of a group that is not started. */
+void group_forget_log(struct group *group);
 
 /* ---- group_time.c -------------------------------------------------------------------------- */
 

@@ -166,7 +166,8 @@ static void receive_append(struct group *group, struct raft_message *core,
 
 /* A server that keeps saying that it has less than it once acknowledged has lost entries: its log
  * was damaged, or its disk is new. The core never sends such entries again. Another leader does,
- * since it does not know of the acknowledgement. */
+ * since it does not know of the acknowledgement. So does this one, after the server was removed and
+ * added again. */
 static void note_forgotten(struct group *group, uint64_t from, uint64_t term,
                            const struct group_append_result *result)
 {
@@ -184,10 +185,15 @@ static void note_forgotten(struct group *group, uint64_t from, uint64_t term,
         peer->forgot_ms = group_clock(group);
 }
 
+bool group_peer_forgot(const struct group *group, const struct group_peer *peer)
+{
+    return peer->forgot >= FORGOT_REFUSALS && group_is_leader(group) &&
+           group_since_ms(group, peer->forgot_ms) >= (uint64_t)2 * group->options.heartbeat_ms;
+}
+
 static void hand_over_to_forget(struct group *group, struct group_peer *peer)
 {
-    if (peer->forgot < FORGOT_REFUSALS || !group_is_leader(group) ||
-        group_clock(group) - peer->forgot_ms < (uint64_t)2 * group->options.heartbeat_ms)
+    if (group->managed || !group_peer_forgot(group, peer))
         return;
     peer->forgot = 0;
     log_info("group=%u node %" PRIu64

@@ -52,7 +52,7 @@ enum err group_sealed(struct group *group, uint64_t index)
     buf_unref(group->sealing.configuration); /* The new snapshot covers the one under way. */
     group->sealing = sealing;
     buf_ref(sealing.configuration);
-    group->sealing.stream = group->io.append(group->io.ctx, group, &record);
+    group->sealing.stream = group_append(group, &record);
     return ERR_OK;
 }
 

@@ -116,6 +116,9 @@ enum err group_replay(struct group *group, const struct log_record *record)
     case LOG_INSTALL:
         err = replay_snapshot(group, record);
         break;
+    case LOG_DROP:
+        group_forget_log(group);
+        break;
     default:
         err = err_set(ERR_CORRUPT, "record of kind %u", record->kind);
         break;
@@ -145,14 +148,17 @@ static enum err bootstrap(struct group *group)
         .term = 1,
     };
     struct mirror_slot slot = {.term = 1, .type = GROUP_CHANGE};
-    enum err err =
-        configuration_encode(group->options.voters, group->options.voter_count, &slot.payload);
+    enum err err;
 
+    if (guard_founder(group))
+        return err_set(ERR_NOT_FOUND, "group %u: this node has no replica, and needs a snapshot",
+                       group->options.number);
+    err = configuration_encode(group->options.voters, group->options.voter_count, &slot.payload);
     if (err != ERR_OK)
         return err;
     slot.size = slot.payload->size;
     record.payload = buf_ref(slot.payload);
-    slot.stream = group->io.append(group->io.ctx, group, &record);
+    slot.stream = group_append(group, &record);
     return mirror_push(&group->mirror, &slot);
 }
 

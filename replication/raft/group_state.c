@@ -11,39 +11,36 @@ uint64_t group_leader(const struct group *group)
     return raft->state == RAFT_FOLLOWER ? raft->follower_state.current_leader.id : 0;
 }
 
-/* How long ago `ms` was. Leaves the group's clock alone, since it is called to look only. */
-static uint64_t since_ms(const struct group *group, uint64_t ms)
+static struct group_member look_at(const struct group *group, const struct raft_server *server)
 {
-    uint64_t now_ms = group->io.now_ms(group->io.ctx) + group->ahead_ms;
+    const struct group_peer *peer = group_find_peer(group, server->id);
+    struct group_member member = {
+        .server = server->id,
+        .online = server->id == group->options.server || group_is_online(group, peer),
+        .learner = server->role != RAFT_VOTER,
+        .non_voting = server->role != RAFT_VOTER,
+        .caught_up = group_has_caught_up(group, server->id),
+    };
+    raft_index match = 0;
 
-    return now_ms > ms ? now_ms - ms : 0;
+    if (group_is_leader(group))
+        (void)raft_match_index(&group->raft, server->id, &match);
+    member.match = match;
+    if (peer != NULL) {
+        member.non_voting |= peer->non_voting;
+        member.behind = match < peer->unread || (peer->behind && match < group->mirror.first);
+        member.forgot = group_peer_forgot(group, peer);
+    }
+    return member;
 }
 
 static void look_at_peers(const struct group *group, struct group_state *state)
 {
     const struct raft_configuration *configuration = &group->raft.configuration;
 
-    for (unsigned i = 0; i < configuration->n && i < GROUP_SERVERS_MAX; i++) {
-        uint64_t server = configuration->servers[i].id;
-        raft_index match = 0;
-
-        if (group_is_leader(group))
-            (void)raft_match_index(&group->raft, server, &match);
-        state->peers[i].server = server;
-        state->peers[i].match = match;
-        state->voters += configuration->servers[i].role == RAFT_VOTER;
-        state->peers[i].non_voting = configuration->servers[i].role != RAFT_VOTER;
-        state->peers[i].online = server == group->options.server;
-        for (uint32_t k = 0; k < group->peer_count; k++) {
-            if (group->peers[k].server != server)
-                continue;
-            state->peers[i].online =
-                group->peers[k].heard_ms != 0 &&
-                since_ms(group, group->peers[k].heard_ms) < group->options.election_ms;
-            state->peers[i].non_voting |= group->peers[k].non_voting;
-            state->peers[i].behind = match < group->peers[k].unread ||
-                                     (group->peers[k].behind && match < group->mirror.first);
-        }
+    for (unsigned i = 0; i < configuration->n; i++) {
+        state->peers[i] = look_at(group, &configuration->servers[i]);
+        state->voters += !state->peers[i].learner;
     }
     state->servers = configuration->n;
 }
@@ -60,6 +57,7 @@ void group_state(const struct group *group, struct group_state *ret_state)
         .term = raft->current_term,
         .first = group->mirror.first,
         .last = group->mirror.last,
+        .last_term = group_term_at(group, group->mirror.last),
         .commit = group->commit,
         .applied = group->applied,
         .durable = raft->last_stored,
@@ -70,11 +68,13 @@ void group_state(const struct group *group, struct group_state *ret_state)
         .behind = !group_is_leader(group) && group->leader_commit > group->applied
                       ? group->leader_commit - group->applied
                       : 0,
-        .silent_ms = since_ms(group, group->leader_heard_ms),
+        .silent_ms = group_since_ms(group, group->leader_heard_ms),
         .non_voting = group->non_voting || group_stands_by(group, group->options.server),
         .lacks = group->lacks_term != 0 && group->lacks_term == raft->current_term,
         .leading = !group->dead && group_is_leader(group),
         .ready = group_is_ready(group),
+        .configuration_index = group_configuration_index(group),
+        .configuration_committed = group->started && raft->configuration_uncommitted_index == 0,
     };
     look_at_peers(group, ret_state);
 }

@@ -286,6 +286,46 @@ bool guard_overtake(const struct group *group, bool queued)
     return on(group, GUARD_OVERTAKE) && queued;
 }
 
+/* ---- Membership ---------------------------------------------------------------------------- */
+
+/* SELF, S1. The core accepts any configuration. A leader that has removed or demoted itself cannot
+ * campaign, so if it steps down while only its own log has that entry, it denies its vote to those
+ * who need it, and nobody leads.
+ * Rule: a leader does not change its own role. It transfers leadership first. */
+bool guard_self(const struct group *group, uint64_t server)
+{
+    return on(group, GUARD_SELF) && server == group->options.server;
+}
+
+/* QUORUM, S1: ours by contract. A configuration applies as soon as it is in the log. If no quorum
+ * of its voters can acknowledge it, the group stops, and cannot take it back.
+ * Rule: a quorum of the new voters has caught up, and so has a learner that is promoted. */
+bool guard_quorum(const struct group *group, bool caught_up)
+{
+    return on(group, GUARD_QUORUM) && !caught_up;
+}
+
+/* SLOT, S1: ours. A server without a slot in `peers` gets no entries, and over time a group meets
+ * more servers than it has slots.
+ * Rule: a server that is no member gives up its slot. */
+bool guard_slot(const struct group *group, const struct group_peer *peer)
+{
+    return on(group, GUARD_SLOT) && group_server(group, peer->server) == NULL;
+}
+
+/* FOUNDER, S0: ours. An empty group that begins with the first configuration votes as if it had
+ * promised nothing. A few of those are a quorum of that configuration, and fork the group.
+ * Rule: only a founder does so, and only before its first term. */
+bool guard_founder(const struct group *group)
+{
+    bool founder = false;
+
+    for (uint32_t i = 0; i < group->options.voter_count; i++)
+        founder |= group->options.voters[i] == group->options.server;
+    return group->options.voter_count == 0 ||
+           (on(group, GUARD_FOUNDER) && (!founder || group->raft.current_term != 0));
+}
+
 /* ---- Start, disk, time --------------------------------------------------------------------- */
 
 /* MUTE, S0: ours. A server that lost its log forgot what it acknowledged. With its vote, a

@@ -13,9 +13,8 @@
  * Some defects need no guard, since the product does not run into them:
  *
  *     N10      A configuration that is refused in the middle of a SUBMIT leaves entries behind.
- *     SHRINK1  Some changes of membership are not safe, nor is one of the leader itself (SELF).
- *              group_alone.c proposes each RAFT_CHANGE alone, and only to make a voter of one
- *              server that is not the leader.
+ *              group_change.c proposes each one alone.
+ *     SHRINK1  Two voters may become one only if that is the leader. The guard SELF implies it.
  *     N12      The capacity threshold makes a leader without heartbeats: ours stays 0.
  *     INST     A repeated InstallSnapshot leaks memory: none reaches the core.
  */
@@ -52,7 +51,11 @@
     X(MUTE, 23)        \
     X(KEEP, 24)        \
     X(GAP, 25)         \
-    X(ALONE, 26)
+    X(ALONE, 26)       \
+    X(SELF, 27)        \
+    X(QUORUM, 28)      \
+    X(SLOT, 29)        \
+    X(FOUNDER, 30)
 
 #define GUARD_BIT(name, bit) GUARD_##name = 1u << (bit),
 enum guard { GUARD_TABLE(GUARD_BIT) };
@@ -107,6 +110,17 @@ uint32_t guard_resend(const struct group *group, const struct group_peer *peer, 
                       const struct group_append *append);
 /** OVERTAKE: this heartbeat needs another prev. */
 bool guard_overtake(const struct group *group, bool queued);
+
+/* ---- Membership ---------------------------------------------------------------------------- */
+
+/** SELF: refuse a change of this server. */
+bool guard_self(const struct group *group, uint64_t server);
+/** QUORUM: refuse a change, given whether those whom it needs have caught up. */
+bool guard_quorum(const struct group *group, bool caught_up);
+/** SLOT: another server may have this peer's slot. */
+bool guard_slot(const struct group *group, const struct group_peer *peer);
+/** FOUNDER: this empty group must not begin with options.voters. */
+bool guard_founder(const struct group *group);
 
 /* ---- Start, disk, time --------------------------------------------------------------------- */
 

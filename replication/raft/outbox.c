@@ -254,7 +254,7 @@ static void load_more(struct group *group)
     }
 }
 
-static void drop_waiting(struct group_peer *peer)
+void outbox_drop_waiting(struct group_peer *peer)
 {
     while (peer->waiting != NULL) {
         struct group_message *message = peer->waiting;
@@ -355,7 +355,7 @@ static void give_up_waiting(struct group *group, struct group_peer *peer)
 
     peer->waiting = message->next;
     message->next = NULL;
-    drop_waiting(peer);
+    outbox_drop_waiting(peer);
     group_tell_behind(group, peer);
     drop_entries(message);
     send_heartbeat(group, peer, message, false);
@@ -463,7 +463,7 @@ void outbox_reset(struct group *group)
     for (uint32_t i = 0; i < group->peer_count; i++) {
         struct group_peer *peer = &group->peers[i];
 
-        drop_waiting(peer);
+        outbox_drop_waiting(peer);
         peer->empty_ms = 0;
         peer->sent_last = 0;
         peer->offers = 0;

@@ -29,6 +29,8 @@ void outbox_flush(struct group *group);
 void outbox_loaded(struct group *group, uint64_t index, uint64_t term, struct buf *payload);
 /** The term has changed: drop messages that wait for entries, and what only a leader knows. */
 void outbox_reset(struct group *group);
+/** Free the messages that wait for their entries to be read back. */
+void outbox_drop_waiting(struct group_peer *peer);
 void outbox_fini(struct group *group);
 
 #endif

@@ -17,8 +17,6 @@
 
 enum { VERSION = 1, FILE_SIZE_MAX = 4096, PATH_SIZE = 4096, SUM_SIZE = 14 };
 
-static_assert((int)GROUP_SERVERS_MAX <= (int)CHARTER_NODES_MAX, "all members fit");
-
 /* ---- The file ------------------------------------------------------------------------------ */
 
 static void put_sum(const void *text, size_t size, char ret_sum[SUM_SIZE + 1])
@@ -189,7 +187,7 @@ static struct charter nearest(const struct traces *traces, struct charter charte
     charter.producers_max = larger(charter.producers_max, traces->producers);
     if (traces->member_count > 0)
         charter.node_count = 0;
-    for (uint32_t i = 0; i < traces->member_count; i++)
+    for (uint32_t i = 0; i < traces->member_count && i < CHARTER_NODES_MAX; i++)
         charter_add_node(&charter, traces->members[i]);
     return charter;
 }

@@ -21,9 +21,11 @@ static struct buf *encode(const uint64_t *voters, uint32_t count)
 
 Test(configuration, comes_back_with_its_servers_in_their_order)
 {
-    static const uint64_t voters[] = {7, 1, UINT64_MAX, 300, 2, 9, 8, 65535, 4};
+    uint64_t voters[GROUP_SERVERS_MAX] = {7, 1, UINT64_MAX, 300, 2, 9, 8, 65535, 4};
     char address[CONFIGURATION_ADDRESS_MAX];
 
+    for (uint32_t i = 9; i < GROUP_SERVERS_MAX; i++)
+        voters[i] = 1000 - i;
     for (uint32_t count = 1; count <= GROUP_SERVERS_MAX; count++) {
         struct buf *buf = encode(voters, count);
         struct raft_configuration configuration;
@@ -85,9 +87,9 @@ Test(configuration, says_what_is_wrong)
 
     /* u8 1 | u64 2 | u64 1, "1", role | u64 2, "2", role */
     EXPECT(0, 2, "of format 2");
-    EXPECT(1, 0, "0 servers, at most 9");
-    EXPECT(1, 10, "10 servers, at most 9");
-    EXPECT(8, 1, "servers, at most 9");
+    EXPECT(1, 0, "0 servers, at most 32");
+    EXPECT(1, 33, "33 servers, at most 32");
+    EXPECT(8, 1, "servers, at most 32");
     EXPECT(9, 0, "server 1 of 2");
     EXPECT(9, 2, "server 1 of 2");    /* Its address is another one's. */
     EXPECT(17, '3', "server 1 of 2"); /* An address that is not its number. */

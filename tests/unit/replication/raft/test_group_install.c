@@ -193,8 +193,17 @@ static enum err try_install(struct rig *rig, uint64_t own_term, const struct gro
     enum err err;
 
     cr_assert_eq(group_new(&options, &io, &group), ERR_OK);
-    if (own_term > 0)
+    if (own_term > 0) {
+        struct log_record entry = {.kind = LOG_ENTRY,
+                                   .type = GROUP_COMMAND,
+                                   .index = 2,
+                                   .term = 1,
+                                   .payload = rig_payload("a")};
+
         cr_assert_eq(group_replay(group, &term), ERR_OK);
+        cr_assert_eq(group_replay(group, &entry), ERR_OK);
+        buf_unref(entry.payload);
+    }
     err = group_install(group, install);
     group_free(group);
     return err;

@@ -1,0 +1,67 @@
+/*
+ * move.h - brings the members of one Raft group in line with the site map, one change at a time.
+ *
+ * The group's leader takes the first of these steps that is possible:
+ *
+ *    1. Remove a learner that should have no replica, or a member that has lost its log.
+ *    2. Add a node that should have a replica as a learner.
+ *    3. If a learner in the target has caught up: remove a voter outside the target that is
+ *       offline, or else promote the learner.
+ *    4. Once the whole target votes, remove a voter outside it. If that is the leader, transfer
+ *       leadership first.
+ *
+ * Every node of the map has a replica of the meta group, so steps 3 and 4 demote its voters.
+ *
+ * INVARIANTS  No procedure is stored: each step follows from the map and the group's state, so any
+ *             new leader continues a move.
+ *             After each step a quorum of the voters is online and caught up.
+ *             The leader never removes itself, and hands over only to a data node.
+ *             An arbiter that leads changes nothing.
+ * LOST        A node that has lost its log stays silent in the group, and tells the leader.
+ *             Removing it voids what it has promised. It may start again after move_admits().
+ * Thread      move_tick(): the group's. The rest is pure, and for any thread.
+ */
+#ifndef NODE_CLUSTER_MOVE_H
+#define NODE_CLUSTER_MOVE_H
+
+#include "node/cluster/reports.h"
+#include "replication/raft/group.h"
+
+enum move_kind {
+    MOVE_NONE,
+    MOVE_CHANGE,   /* group_change(change, server) */
+    MOVE_TRANSFER, /* Transfer leadership to `server`. */
+};
+
+struct move {
+    enum move_kind kind;
+    enum group_change change;
+    uint64_t server;
+};
+
+/** The next step of the node whose state this is. `lost`: the nodes that say that they have no log
+ * of this group. A node may stay in that list until it starts its replica. */
+struct move move_next(const struct site_map *map, const struct group_state *state,
+                      const uint64_t *lost, uint32_t lost_count);
+
+/** For each tick of every replica, once the site has a map: call group_manage(), and propose the
+ * next change. Returns the change that was proposed, or a transfer that the caller has to make. The
+ * group may run its callbacks, so `map` must not be borrowed under a lock. */
+struct move move_tick(struct group *group, const struct site_map *map, const uint64_t *lost,
+                      uint32_t lost_count);
+
+/** Whether a node without a log may install a snapshot and start: the leader's configuration is
+ * committed, and has it as a learner that has acknowledged nothing. The state counts only if it was
+ * taken after group_read() confirmed the leader. */
+bool move_admits(const struct group_state *state, uint64_t server);
+
+/** Whether the node whose state this is may delete its replica: it should have none, and a
+ * configuration without it is committed that supersedes all in its own log. If so, the group must
+ * be stopped before it gets another message. `report` is the last one on the group, or NULL. */
+bool move_may_drop(const struct site_map *map, const struct group_report *report,
+                   const struct group_state *state);
+
+/** For log lines: "adding learner", "promoting", and so on. A node id follows. */
+const char *move_text(const struct move *move);
+
+#endif
