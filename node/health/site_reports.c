@@ -49,8 +49,9 @@ static void describe_configuration(const struct node *node, const struct group_s
     const struct site_map *map = members_lock(&node->members);
 
     report->map_version = map->version;
+    report->index = state->configuration_committed ? state->configuration_index : 0;
     for (uint32_t i = 0; i < state->servers; i++) {
-        uint32_t *set = i >= state->voters ? &report->learners : &report->voters;
+        uint32_t *set = state->peers[i].learner ? &report->learners : &report->voters;
 
         *set |= site_map_bit(map, state->peers[i].server);
     }
