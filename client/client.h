@@ -34,6 +34,14 @@ enum millrace_code client_fail(struct millrace *m, enum err err);
 /** Send a frame, and wait for one of the next type. Frees the payload. Errors: the node's. */
 MUST_CHECK enum err client_order(struct millrace *m, uint16_t type, struct bytes *payload);
 
+struct site_change;
+struct site_outcome;
+
+/** Have the meta leader change the site map, and retry while it is busy with another change. This
+ * needs the admin role. On failure `ret_outcome` is undefined. For the CLI; not in libmillrace. */
+enum millrace_code client_order_change(struct millrace *m, const struct site_change *change,
+                                       struct site_outcome *ret_outcome);
+
 /** As millrace_write(), with fields as the parser gives them. */
 MUST_CHECK enum err client_write_row(struct millrace *m, uint32_t series, int64_t time_ns,
                                      const struct line_field *fields, size_t count);

@@ -1,10 +1,12 @@
 /*
  * client_order.c - the administrative calls of millrace.h: drain, recover, confirm the clock,
- * finalize and scrub. Each sends one request per node involved and waits for the response.
+ * finalize and scrub, and changes to the site map. Each sends one request per node involved and
+ * waits for the response.
  */
 #include "client/call.h"
 
 #include "client/client.h"
+#include "client/membership/site_change.h"
 #include "storage/base/bytes.h"
 #include <jansson.h>
 #include <stdlib.h>
@@ -85,6 +87,33 @@ enum millrace_code millrace_finalize(struct millrace *m, uint32_t *ret_level)
         return client_fail(m, err);
     *ret_level = level;
     return MILLRACE_OK;
+}
+
+/* ---- Changing the site map ------------------------------------------------------------------ */
+
+static enum err on_outcome(void *ctx, uint16_t type, const uint8_t *payload, size_t size)
+{
+    enum err err;
+
+    if (type != FRAME_CHANGE_OK)
+        return err_set(ERR_INVALID, "unexpected response of type %u to CHANGE", (unsigned)type);
+    err = site_change_get_outcome(payload, size, ctx);
+    return err == ERR_OK ? ERR_END : err;
+}
+
+enum millrace_code client_order_change(struct millrace *m, const struct site_change *change,
+                                       struct site_outcome *ret_outcome)
+{
+    struct call call = {.type = FRAME_CHANGE,
+                        .timeout_ns = m->timeout_ns,
+                        .on_answer = on_outcome,
+                        .ctx = ret_outcome};
+    struct bytes bytes = {0};
+    enum err err;
+
+    site_change_put(change, &bytes);
+    err = io_call_with(m->io, &call, &bytes, "a change to the site");
+    return err == ERR_OK ? MILLRACE_OK : client_fail(m, err);
 }
 
 /* ---- Scrubbing ------------------------------------------------------------------------------ */

@@ -23,7 +23,7 @@ static const struct {
     {"delete", cli_delete, "delete rows from a table"},
     {"collect", cli_collect, "collect and store system metrics of this machine"},
     {"local", cli_local, "run a site on this machine for evaluation and testing"},
-    {"cluster", cli_cluster, "check fault tolerance, finalize an upgrade, or confirm the clocks"},
+    {"cluster", cli_cluster, "add and remove nodes, check fault tolerance, finalize an upgrade"},
     {"role", cli_role, "manage clients, their permissions and their rate limits"},
     {"token", cli_token, "create and revoke authentication tokens"},
     {"segment", cli_segment, "inspect segment files: info, cat, verify, salvage"},

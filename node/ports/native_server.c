@@ -455,6 +455,12 @@ static void scrub(struct native_conn *conn, uint64_t number)
     frame_conn_send_bytes(&conn->frames, FRAME_SCRUB_OK, number, &bytes);
 }
 
+static void confirm_clock(struct native_conn *conn, uint64_t number)
+{
+    clock_watch_confirm(conn->server->worker);
+    frame_conn_send(&conn->frames, FRAME_CONFIRM_OK, number, NULL);
+}
+
 static void drain(struct native_conn *conn, uint64_t number, const struct buf *payload)
 {
     struct reader reader = reader_on(payload->bytes, payload->size);
@@ -530,6 +536,7 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     case FRAME_DELETE:
     case FRAME_FINALIZE:
     case FRAME_ACCESS:
+    case FRAME_CHANGE:
     case FRAME_FORGET:
         serve_order(conn, header, payload, 0);
         break;
@@ -559,8 +566,7 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
         scrub(conn, header->request);
         break;
     case FRAME_CONFIRM:
-        clock_watch_confirm(conn->server->worker);
-        frame_conn_send(frames, FRAME_CONFIRM_OK, header->request, NULL);
+        confirm_clock(conn, header->request);
         break;
     case FRAME_RECOVER:
         recover(conn, header->request, payload);

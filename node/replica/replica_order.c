@@ -18,7 +18,8 @@ bool replica_needs_ticket(const struct order_request *request)
     struct message_database message;
 
     if (request->frame != FRAME_DATABASE)
-        return request->frame == FRAME_DELETE || request->frame == FRAME_FORGET;
+        return request->frame == FRAME_DELETE || request->frame == FRAME_FORGET ||
+               request->frame == FRAME_CHANGE;
     /* Not only a drop: a retention removes rows too. */
     return message_get_database(request->message.data, request->message.size, &message) == ERR_OK &&
            message.op != DATABASE_LIST;

@@ -204,8 +204,10 @@ static enum err read_order(uint16_t type, const struct buf *payload, struct peer
     ticket->term = reader_u64(&reader);
     ticket->number = reader_u64(&reader);
     type = reader_u16(&reader);
-    if (reader.bad || (type != FRAME_DATABASE && type != FRAME_DELETE && type != FRAME_FORGET))
-        return err_set(ERR_INVALID, "an ORDER frame must contain DATABASE, DELETE or FORGET");
+    if (reader.bad || (type != FRAME_DATABASE && type != FRAME_DELETE && type != FRAME_FORGET &&
+                       type != FRAME_CHANGE))
+        return err_set(ERR_INVALID,
+                       "an ORDER frame must contain DATABASE, DELETE, FORGET or CHANGE");
     inner = buf_new((uint32_t)reader_left(&reader));
     if (inner == NULL)
         return err_set(ERR_NO_MEMORY, "an order of another node");
@@ -399,6 +401,7 @@ static const frame_handler handlers[] = {
     [FRAME_DELETE] = serve_order,
     [FRAME_FINALIZE] = serve_order,
     [FRAME_ACCESS] = serve_order,
+    [FRAME_CHANGE] = serve_order,
     [FRAME_FORGET] = serve_order,
     [FRAME_APPLIED] = serve_order,
     [FRAME_ORDER] = serve_order,
@@ -414,6 +417,7 @@ static const frame_handler handlers[] = {
     [FRAME_DELETE_OK] = router_frame,
     [FRAME_FINALIZE_OK] = router_frame,
     [FRAME_ACCESS_OK] = router_frame,
+    [FRAME_CHANGE_OK] = router_frame,
     [FRAME_FORGET_OK] = router_frame,
     [FRAME_APPLIED_OK] = router_frame,
     [FRAME_TICKET] = router_frame,

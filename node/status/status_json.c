@@ -16,6 +16,7 @@
 #include "node/repair/state/rejoin.h"
 #include "node/repair/state/scrub_list.h"
 #include "node/status/status_internal.h"
+#include "node/status/status_site.h"
 #include "node/worker/memory.h"
 #include "node/worker/names_budget.h"
 #include "replication/log/log_pace.h"
@@ -111,6 +112,16 @@ static json_t *shard_json(struct node *node, uint32_t group)
     (void)json_object_set_new(shard, "sealing", json_boolean(store->sealing));
     (void)json_object_set_new(shard, "chain", json_string(chain));
     return shard;
+}
+
+/* Returns JSON's null while this node has no site map. */
+static json_t *site_json(const struct node *node)
+{
+    struct site_view *view = status_site_view(&node->members, &node->reports, worker_now_ms());
+    json_t *site = view == NULL ? json_null() : status_site_json(view);
+
+    free(view);
+    return site;
 }
 
 /* ---- Clock, disk and memory ------------------------------------------------------------------ */
@@ -363,6 +374,7 @@ void status_json(struct worker *worker, struct bytes *out)
     (void)json_object_set_new(root, "tls", status_tls_json(node));
     (void)json_object_set_new(root, "nodes", nodes_json(worker));
     (void)json_object_set_new(root, "shards", shards);
+    (void)json_object_set_new(root, "site", site_json(node));
     (void)json_object_set_new(root, "refuses",
                               json_detail(trust_refused(node, false) > 0 ? err_detail() : ""));
     add_memory(root);

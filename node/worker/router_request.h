@@ -109,8 +109,9 @@ struct order_ticket {
 };
 
 /** What an operator wants in a group's log: in that of the meta group a change to databases
- * (FRAME_DATABASE), to clients (FRAME_ACCESS) or to the level (FRAME_FINALIZE), in that of a shard
- * a delete (FRAME_DELETE). With `at`, the status of another node (FRAME_STATUS). */
+ * (FRAME_DATABASE), to clients (FRAME_ACCESS), to the level (FRAME_FINALIZE) or to the site map
+ * (FRAME_CHANGE), in that of a shard a delete (FRAME_DELETE). With `at`, the status of another
+ * node (FRAME_STATUS). */
 struct order_request {
     struct route route;
     uint16_t frame;       /* The type of the frame that asks. */

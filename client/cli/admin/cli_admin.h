@@ -6,8 +6,6 @@
 #ifndef CLIENT_CLI_ADMIN_CLI_ADMIN_H
 #define CLIENT_CLI_ADMIN_CLI_ADMIN_H
 
-#include <jansson.h>
-
 int cli_status(int argc, char **argv);
 int cli_db(int argc, char **argv);
 int cli_cluster(int argc, char **argv);
@@ -17,9 +15,5 @@ int cli_token(int argc, char **argv);
 int cli_scrub(int argc, char **argv);
 int cli_doctor(int argc, char **argv);
 int cli_local(int argc, char **argv);
-
-/** For `cluster check`: judge the answer of millrace_status() for all nodes: {"ok": ...,
- * "reasons": [text, ...], "nodes": [...]}. The caller owns it. */
-json_t *cli_cluster_check_site(const json_t *site);
 
 #endif

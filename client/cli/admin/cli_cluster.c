@@ -1,209 +1,43 @@
 /*
  * cli_cluster.c - `millrace cluster`: what concerns the site as a whole.
  */
+#include "client/cli/admin/cli_cluster.h"
+
 #include <inttypes.h>
-#include <jansson.h>
-#include <stdarg.h>
-#include <stdbool.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/admin/cli_admin.h"
-#include "client/cli/common/cli.h"
-#include "client/millrace.h"
-
-/* ---- Check ----------------------------------------------------------------------------------- */
-
-/*
- * `millrace cluster check`: whether one node of the site may go down now.
- *
- * It may, if every shard has a leader, and still has a majority of replicas that have everything
- * when any one node is away.
- */
-
-/* A replica with everything may lack so many entries, since more come all the time. */
-enum { LAG_MAX = 64, REASON_MAX = 160 };
-
-static int64_t integer(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
-static const char *string(const json_t *object, const char *key)
-{
-    const char *value = json_string_value(json_object_get(object, key));
-
-    return value ? value : "-";
-}
-
-static void give_reason(json_t *reasons, const char *format, ...) PRINTF_LIKE(2, 3);
-
-static void give_reason(json_t *reasons, const char *format, ...)
-{
-    char text[REASON_MAX];
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(text, sizeof text, format, args);
-    va_end(args);
-    json_array_append_new(reasons, json_string(text));
-}
-
-/* ---- Replicas ------------------------------------------------------------------------------ */
-
-/* What the shard's leader knows of the replica on that server. Version 0.1.0 does not know that of
- * itself. */
-static bool leader_sees_all(const json_t *nodes, size_t shard, int64_t server)
-{
-    const json_t *node, *replica;
-    size_t at, i;
-
-    json_array_foreach(nodes, at, node)
-    {
-        const json_t *replicas =
-            json_object_get(json_array_get(json_object_get(node, "shards"), shard), "replicas");
-
-        json_array_foreach(replicas, i, replica)
-        {
-            if (integer(replica, "server") == server)
-                return json_is_true(json_object_get(replica, "online")) &&
-                       !json_is_true(json_object_get(replica, "behind_log")) &&
-                       integer(replica, "lag") <= LAG_MAX;
-        }
-    }
-    return false;
-}
-
-static bool is_damaged(const json_t *node, size_t shard)
-{
-    const json_t *file;
-    size_t at;
-
-    json_array_foreach(json_object_get(node, "damaged"), at, file)
-    {
-        if (integer(file, "shard") == (int64_t)shard)
-            return true;
-    }
-    return false;
-}
-
-/* Whether the node could serve the shard if others went. */
-static bool is_good(const json_t *nodes, const json_t *node, size_t shard)
-{
-    const json_t *caught_up = json_object_get(node, "caught_up");
-
-    return !is_damaged(node, shard) &&
-           (caught_up ? json_is_true(caught_up)
-                      : leader_sees_all(nodes, shard, integer(node, "server")));
-}
-
-static void check_shard(const json_t *nodes, size_t shard, json_t *reasons)
-{
-    size_t members = json_array_size(json_object_get(json_array_get(nodes, 0), "nodes"));
-    size_t good = 0, at;
-    bool led = false;
-    const json_t *node;
-
-    json_array_foreach(nodes, at, node)
-    {
-        good += is_good(nodes, node, shard);
-        if (integer(json_array_get(json_object_get(node, "shards"), shard), "leader") != 0)
-            led = true;
-    }
-    if (!led)
-        give_reason(reasons, "shard %zu has no leader", shard);
-    if (good < members / 2 + 2)
-        give_reason(reasons, "shard %zu is whole on %zu of %zu nodes; %zu are needed", shard, good,
-                    members, members / 2 + 2);
-}
-
-/* ---- The site ------------------------------------------------------------------------------ */
-
-static json_t *describe(const json_t *node)
-{
-    const json_t *shard;
-    int leads = 0;
-    size_t at;
-
-    json_array_foreach(json_object_get(node, "shards"), at, shard) leads +=
-        integer(shard, "leader") == integer(node, "server");
-    return json_pack("{s:I, s:s, s:s, s:s, s:I, s:i, s:i, s:O?}", "server",
-                     (json_int_t)integer(node, "server"), "name", string(node, "name"), "state",
-                     string(node, "state"), "version", string(node, "version"), "level",
-                     /* The first release has level 1 and does not say so. */
-                     (json_int_t)(integer(node, "level") ? integer(node, "level") : 1), "leads",
-                     leads, "damaged", (int)json_array_size(json_object_get(node, "damaged")),
-                     "caught_up", json_object_get(node, "caught_up"));
-}
-
-json_t *cli_cluster_check_site(const json_t *site)
-{
-    const json_t *nodes = json_object_get(site, "nodes"), *item;
-    json_t *reasons = json_array(), *described = json_array();
-    size_t shards = json_array_size(json_object_get(json_array_get(nodes, 0), "shards"));
-    size_t at;
-
-    json_array_foreach(nodes, at, item) json_array_append_new(described, describe(item));
-    json_array_foreach(json_object_get(site, "unreachable"), at, item)
-        json_array_append_new(described, json_pack("{s:I, s:s}", "server", json_integer_value(item),
-                                                   "state", "unreachable"));
-    for (size_t shard = 0; shard < shards; shard++)
-        check_shard(nodes, shard, reasons);
-    return json_pack("{s:b, s:o, s:o}", "ok", shards > 0 && json_array_size(reasons) == 0,
-                     "reasons", reasons, "nodes", described);
-}
-
-static void print(const json_t *result)
-{
-    const json_t *item;
-    size_t at;
-
-    printf("%-5s %-16s %-11s %-9s %5s %5s %7s\n", "node", "name", "state", "version", "level",
-           "leads", "damaged");
-    json_array_foreach(json_object_get(result, "nodes"), at, item)
-        printf("%-5" PRId64 " %-16s %-11s %-9s %5" PRId64 " %5" PRId64 " %7" PRId64 "\n",
-               integer(item, "server"), string(item, "name"), string(item, "state"),
-               string(item, "version"), integer(item, "level"), integer(item, "leads"),
-               integer(item, "damaged"));
-    json_array_foreach(json_object_get(result, "reasons"), at, item)
-        printf("%s\n", json_string_value(item));
-    puts(json_is_true(json_object_get(result, "ok")) ? "any one node may go down now"
-                                                     : "no node may go down now");
-}
-
-/* Ask all nodes and print what they say. Returns an exit code: CLI_FAILED if no node may go. */
-static int cli_cluster_check(struct millrace *m, bool json)
-{
-    char *text = NULL;
-    enum millrace_code got = millrace_status(m, 1, &text);
-    json_t *site, *result;
-    bool ok;
-
-    if (got != MILLRACE_OK)
-        return cli_failed("cluster", m, got);
-    site = json_loads(text, 0, NULL);
-    free(text);
-    result = cli_cluster_check_site(site);
-    ok = json_is_true(json_object_get(result, "ok"));
-    if (json) {
-        json_dumpf(result, stdout, JSON_INDENT(2));
-        putchar('\n');
-    } else {
-        print(result);
-    }
-    json_decref(result);
-    json_decref(site);
-    return ok ? CLI_OK : CLI_FAILED;
-}
-
-/* ---- Finalize and confirm-clock -------------------------------------------------------------- */
 
 static const char usage[] =
+    "millrace cluster nodes [options]       show the members, their replicas and all moves\n"
+    "millrace cluster add ID HOST           add a node, or change its address or zone\n"
+    "millrace cluster remove ID...          move the replicas off these nodes, then remove them\n"
+    "millrace cluster set [options]         change the replication factor and how replicas move\n"
+    "millrace cluster wait [options]        wait until all replicas are in place\n"
     "millrace cluster check [options]       check whether one node can be stopped safely\n"
     "millrace cluster finalize [options]    finalize a rolling upgrade and enable new features\n"
     "millrace cluster confirm-clock         confirm that the clocks of the nodes are correct\n"
     "\n" CLI_SITE_HELP "  --json                  print the result as a JSON object\n"
+    "  --dry-run               add, remove, set: show the moves, but change nothing\n"
+    "  --zone NAME             add: the node's failure domain, such as a rack or a room\n"
+    "  --arbiter               add: the node votes beside two data nodes, and stores no shard\n"
+    "  --native-port N, --http-port N, --peer-port N    add: its ports (default: 7400 to 7402)\n"
+    "  --fewer-copies          remove: even if shards are left with fewer replicas\n"
+    "  --replicas N            set: replicas of each shard: 1, 3, 5, 7 or 9\n"
+    "  --dead-after DURATION   set: replace the replicas of a node that is down this long, or "
+    "never\n"
+    "  --balance on|off        set: even out replicas and leaders over nodes and zones\n"
+    "  --move-rate SIZE        set: bytes per second that a node copies, or unlimited\n"
+    "  --timeout DURATION      wait: maximum time to wait (default: 2h)\n"
+    "\n"
+    "Start a new node with cluster.join: true and an empty data directory, before or after add.\n"
+    "add, remove and set return at once and can be repeated; the replicas move in the background.\n"
+    "add also cancels an unfinished remove. The ID of a removed node cannot be used again.\n"
+    "\n"
+    "wait ends when no move is left and all running nodes are ready. It only warns of a node that\n"
+    "is down, unless that node holds up a move or has no replica yet. Like the changes, wait\n"
+    "requires the admin role.\n"
     "\n"
     "check succeeds if every shard keeps a quorum of intact replicas without any one node.\n"
     "\n"
@@ -214,13 +48,17 @@ static const char usage[] =
     "confirm-clock is for sites without NTP. Clocks that were set back are trusted again, and a\n"
     "single-node site deletes the data that expired while it was off. Check the clocks first.\n"
     "\n"
-    "The exit code is 1 if no node can be stopped safely, or if nothing was changed because a\n"
-    "node is down or runs an older release.\n"
+    "The exit code is 1 if a change is refused, wait times out, no node can be stopped safely, or\n"
+    "finalize finds a node that is down or runs an older release.\n"
     "\n"
     "Examples\n"
+    "  millrace cluster add 4 10.0.0.4 --zone b && millrace cluster wait\n"
+    "  millrace cluster remove 2 --dry-run\n"
+    "  millrace cluster set --dead-after 10m --move-rate 8MiB\n"
     "  millrace cluster check && millrace node drain\n"
-    "  millrace cluster finalize\n"
     "\n" CLI_EXIT_HELP;
+
+/* ---- Finalize and confirm-clock -------------------------------------------------------------- */
 
 enum { POLL_MS = 50, POLLS_MAX = 200 };
 
@@ -233,7 +71,7 @@ static size_t count_below(const json_t *site, uint32_t level)
 
     json_array_foreach(nodes, at, node)
     {
-        if (integer(node, "level") < level)
+        if (cli_json_integer(node, "level") < level)
             below++;
     }
     return below;
@@ -285,46 +123,77 @@ static int confirm_clock(struct millrace *m, bool json)
     return CLI_OK;
 }
 
-static const struct {
+/* ---- Choosing the verb ----------------------------------------------------------------------- */
+
+static const struct verb {
     const char *name;
-    int (*run)(struct millrace *m, bool json);
+    /* A verb has one of these. The second is for those without operands or special options. */
+    int (*run)(int argc, char **argv);
+    int (*run_connected)(struct millrace *m, bool json);
 } verbs[] = {
-    {"check", cli_cluster_check}, {"finalize", finalize}, {"confirm-clock", confirm_clock}};
+    {"nodes", .run_connected = cli_cluster_nodes},
+    {"add", .run = cli_cluster_change_add},
+    {"remove", .run = cli_cluster_change_remove},
+    {"set", .run = cli_cluster_change_set},
+    {"wait", .run = cli_cluster_wait},
+    {"check", .run_connected = cli_cluster_check},
+    {"finalize", .run_connected = finalize},
+    {"confirm-clock", .run_connected = confirm_clock},
+};
 
-static int run(const char *verb, const struct millrace_options *connect, bool json)
+static const struct verb *verb_named(const char *name)
 {
-    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++) {
-        struct millrace *m;
-        int code;
+    for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
+        if (strcmp(name, verbs[i].name) == 0)
+            return &verbs[i];
+    return NULL;
+}
 
-        if (strcmp(verb, verbs[i].name) != 0)
-            continue;
-        code = cli_open("cluster", connect, &m);
-        if (code != CLI_OK)
-            return code;
-        code = verbs[i].run(m, json);
-        millrace_close(m);
-        return code;
+/* The verb determines the options, so it has to be found before they are parsed. Of the options
+ * that may precede it, --node and --db have a value. */
+static const struct verb *find_verb(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        if (verb_named(argv[i]) != NULL)
+            return verb_named(argv[i]);
+        i += strcmp(argv[i], "--node") == 0 || strcmp(argv[i], "--db") == 0;
     }
-    return cli_usage("cluster", "unknown command \"%s\"", verb);
+    return NULL;
+}
+
+int cli_cluster_parse(const struct cli_option *options, int operands_max, int *argc, char ***argv)
+{
+    const struct verb *verb = find_verb(*argc, *argv);
+    int code = cli_option_parse("cluster", usage, options, argc, argv);
+
+    if (code != CLI_OK)
+        return code;
+    if (*argc == 0)
+        return cli_usage("cluster", "missing command: expected nodes, add, remove, set, wait, "
+                                    "check, finalize or confirm-clock");
+    if (verb == NULL || strcmp((*argv)[0], verb->name) != 0)
+        return cli_usage("cluster", "unknown command \"%s\"", (*argv)[0]);
+    (*argc)--;
+    (*argv)++;
+    return *argc > operands_max ? cli_usage("cluster", "too many arguments") : CLI_OK;
 }
 
 int cli_cluster(int argc, char **argv)
 {
-    struct millrace_options connect = {.timeout_ms = 5000};
-    bool json = false;
-    const struct cli_option options[] = {
-        CLI_SITE_OPTIONS(&connect, "this command applies to the whole site"),
-        {"json", .flag = &json},
-        {0},
-    };
-    int code = cli_option_parse("cluster", usage, options, &argc, &argv);
+    struct cli_cluster_common common = {.connect.timeout_ms = CLI_CLUSTER_TIMEOUT_MS};
+    const struct cli_option options[] = {CLI_CLUSTER_OPTIONS(&common), {0}};
+    const struct verb *verb = find_verb(argc, argv);
+    struct millrace *m;
+    int code;
 
+    if (verb != NULL && verb->run != NULL)
+        return verb->run(argc, argv);
+    code = cli_cluster_parse(options, 0, &argc, &argv);
+    if (code == CLI_OK)
+        code = cli_open("cluster", &common.connect, &m);
     if (code != CLI_OK)
         return code;
-    if (argc == 0)
-        return cli_usage("cluster", "missing command: expected check, finalize or confirm-clock");
-    if (argc > 1)
-        return cli_usage("cluster", "too many arguments");
-    return run(argv[0], &connect, json);
+    code = verb->run_connected(m, common.json);
+    millrace_close(m);
+    return code;
 }

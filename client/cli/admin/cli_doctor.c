@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "client/cli/admin/cli_admin.h"
+#include "client/cli/admin/cli_cluster.h"
 #include "client/cli/admin/cli_device.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_size.h"

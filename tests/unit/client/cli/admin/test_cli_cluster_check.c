@@ -1,7 +1,7 @@
 /*
  * When a node may go down, judged by what the nodes of a site say.
  */
-#include "client/cli/admin/cli_admin.h"
+#include "client/cli/admin/cli_cluster.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

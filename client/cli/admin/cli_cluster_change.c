@@ -1,0 +1,270 @@
+/*
+ * cli_cluster_change.c - `millrace cluster add`, `remove` and `set`.
+ *
+ * Only the syntax is checked here. The meta leader decides whether a change is possible.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "client/cli/admin/cli_cluster.h"
+#include "client/cli/common/cli_size.h"
+#include "client/cli/common/cli_time.h"
+#include "client/client.h"
+#include "storage/base/clk.h"
+
+/* Long enough for an election, and for other changes that are in flight. */
+enum { CHANGE_TIMEOUT_MS = 20000 };
+
+struct request {
+    struct cli_cluster_common common;
+    bool dry_run;
+    struct site_change change;
+};
+
+/* ---- The result ------------------------------------------------------------------------------ */
+
+static json_t *outcome_json(const struct site_outcome *outcome, bool dry_run)
+{
+    json_t *moves = json_array();
+
+    for (uint32_t i = 0; i < site_change_listed(outcome); i++) {
+        const struct site_move *move = &outcome->moves[i];
+
+        json_array_append_new(moves,
+                              json_pack("{s:I, s:I, s:I, s:I}", "shard", (json_int_t)move->shard,
+                                        "from", (json_int_t)move->from, "to", (json_int_t)move->to,
+                                        "bytes", (json_int_t)move->bytes));
+    }
+    return json_pack("{s:b, s:b, s:I, s:s, s:I, s:I, s:o}", "changed", outcome->changed, "dry_run",
+                     dry_run, "version", (json_int_t)outcome->version, "warning", outcome->warning,
+                     "move_count", (json_int_t)outcome->move_count, "move_bytes",
+                     (json_int_t)outcome->move_bytes, "moves", moves);
+}
+
+static void print_headline(const struct request *request, bool changed)
+{
+    const struct site_change *change = &request->change;
+
+    if (!changed) {
+        puts("nothing to change");
+    } else if (request->dry_run) {
+        puts("dry run: the change is possible, and was not made");
+    } else if (change->verb == SITE_ADD) {
+        printf("node %" PRIu64 " at %s is a member of the site\n", change->node.id,
+               change->node.host);
+    } else if (change->verb == SITE_SET) {
+        puts("the settings were changed");
+    } else {
+        for (uint32_t i = 0; i < change->id_count; i++)
+            printf("node %" PRIu64 " is leaving the site\n", change->ids[i]);
+    }
+}
+
+static int print_outcome(const struct request *request, const struct site_outcome *outcome,
+                         const json_t *moves)
+{
+    char size[CLI_SIZE_SIZE];
+
+    print_headline(request, outcome->changed);
+    cli_size_format(outcome->move_bytes, size);
+    if (outcome->move_count > 0) {
+        printf("%" PRIu32 " move%s %s copy %s\n\n", outcome->move_count,
+               outcome->move_count == 1 ? "" : "s", request->dry_run ? "would" : "will", size);
+        if (!cli_cluster_nodes_print_moves(moves))
+            return cli_error("cluster", CLI_FAILED, "out of memory for the table");
+    }
+    if (outcome->move_count > site_change_listed(outcome))
+        printf("and %" PRIu32 " more\n", outcome->move_count - site_change_listed(outcome));
+    if (!request->dry_run && outcome->changed &&
+        (outcome->move_count > 0 || request->change.verb != SITE_SET))
+        printf("\nto follow the progress: millrace cluster wait%s\n",
+               request->change.verb == SITE_REMOVE ? "; keep all nodes running until it ends" : "");
+    return CLI_OK;
+}
+
+/* ---- The request ----------------------------------------------------------------------------- */
+
+int cli_cluster_change_send(const char *command, const struct millrace_options *connect,
+                            const struct site_change *change, struct site_outcome *ret_outcome)
+{
+    struct millrace *m;
+    json_t *site = NULL;
+    enum millrace_code got;
+    int code = cli_open(command, connect, &m);
+
+    if (code != CLI_OK)
+        return code;
+    /* An older release would only say that it does not know the frame. */
+    code = cli_cluster_nodes_fetch(command, m, &site);
+    json_decref(site);
+    if (code == CLI_OK && (got = client_order_change(m, change, ret_outcome)) != MILLRACE_OK)
+        code = cli_failed(command, m, got);
+    millrace_close(m);
+    return code;
+}
+
+static int run(struct request *request)
+{
+    struct site_outcome outcome;
+    json_t *result;
+    int code;
+
+    request->common.connect.timeout_ms = CHANGE_TIMEOUT_MS;
+    request->change.flags |= request->dry_run ? SITE_DRY_RUN : 0;
+    code = cli_cluster_change_send("cluster", &request->common.connect, &request->change, &outcome);
+    if (code != CLI_OK)
+        return code;
+    result = outcome_json(&outcome, request->dry_run);
+    if (request->common.json)
+        cli_json_print(result);
+    else
+        code = print_outcome(request, &outcome, json_object_get(result, "moves"));
+    json_decref(result);
+    if (!request->common.json && outcome.warning[0] != '\0')
+        cli_error("cluster", 0, "warning: %s", outcome.warning);
+    return code;
+}
+
+/* ---- add and remove -------------------------------------------------------------------------- */
+
+static int parse_id(const char *text, uint64_t *ret_id)
+{
+    return cli_number(text, 1, UINT16_MAX, ret_id)
+               ? CLI_OK
+               : cli_usage("cluster", "\"%s\" is not a node ID: expected a number from 1 to %u",
+                           text, (unsigned)UINT16_MAX);
+}
+
+static int copy_name(const char *what, const char *text, char *ret_name, size_t size)
+{
+    if (strlen(text) >= size)
+        return cli_usage("cluster", "the %s is too long: at most %zu bytes are allowed", what,
+                         size - 1);
+    memcpy(ret_name, text, strlen(text) + 1);
+    return CLI_OK;
+}
+
+int cli_cluster_change_add(int argc, char **argv)
+{
+    struct request request = {.change.verb = SITE_ADD};
+    struct site_node *node = &request.change.node;
+    uint64_t native_port = 0, http_port = 0, peer_port = 0;
+    const char *zone = NULL;
+    bool arbiter = false;
+    const struct cli_option options[] = {
+        CLI_CLUSTER_OPTIONS(&request.common),
+        {"dry-run", .flag = &request.dry_run},
+        {"zone", .text = &zone},
+        {"arbiter", .flag = &arbiter},
+        {"native-port", .number = &native_port, .min = 1, .max = UINT16_MAX},
+        {"http-port", .number = &http_port, .min = 1, .max = UINT16_MAX},
+        {"peer-port", .number = &peer_port, .min = 1, .max = UINT16_MAX},
+        {0},
+    };
+    int code = cli_cluster_parse(options, 2, &argc, &argv);
+
+    if (code == CLI_OK && argc < 2)
+        code = cli_usage("cluster", "add requires the ID and the host of the node");
+    if (code == CLI_OK)
+        code = parse_id(argv[0], &node->id);
+    if (code == CLI_OK)
+        code = copy_name("host", argv[1], node->host, sizeof node->host);
+    if (code == CLI_OK && zone != NULL)
+        code = copy_name("zone", zone, node->zone, sizeof node->zone);
+    if (code != CLI_OK)
+        return code;
+    node->native_port = (uint16_t)native_port;
+    node->http_port = (uint16_t)http_port;
+    node->peer_port = (uint16_t)peer_port;
+    request.change.flags = (zone != NULL ? SITE_HAS_ZONE : 0u) | (arbiter ? SITE_ARBITER : 0u);
+    return run(&request);
+}
+
+int cli_cluster_change_remove(int argc, char **argv)
+{
+    struct request request = {.change.verb = SITE_REMOVE};
+    bool fewer_copies = false;
+    const struct cli_option options[] = {
+        CLI_CLUSTER_OPTIONS(&request.common),
+        {"dry-run", .flag = &request.dry_run},
+        {"fewer-copies", .flag = &fewer_copies},
+        {0},
+    };
+    int code = cli_cluster_parse(options, SITE_NODES_MAX, &argc, &argv);
+
+    if (code == CLI_OK && argc == 0)
+        code = cli_usage("cluster", "remove requires the ID of at least one node");
+    for (int i = 0; code == CLI_OK && i < argc; i++)
+        code = parse_id(argv[i], &request.change.ids[request.change.id_count++]);
+    request.change.flags = fewer_copies ? SITE_FEWER_COPIES : 0;
+    return code == CLI_OK ? run(&request) : code;
+}
+
+/* ---- set ------------------------------------------------------------------------------------- */
+
+static int parse_replicas(const struct cli_option *option, char *value)
+{
+    struct site_change *change = option->ctx;
+    uint64_t count;
+
+    if (!cli_number(value, 1, SITE_REPLICAS_MAX, &count) || count % 2 == 0)
+        return cli_option_refuse(option, value, "expected 1, 3, 5, 7 or 9");
+    change->settings.replicas = (uint32_t)count;
+    change->flags |= SITE_HAS_REPLICAS;
+    return CLI_OK;
+}
+
+static int parse_dead_after(const struct cli_option *option, char *value)
+{
+    struct site_change *change = option->ctx;
+    int64_t ns = 0;
+
+    if (strcmp(value, "never") != 0 && (!cli_time_parse_duration(value, &ns) || ns < NS_PER_S))
+        return cli_option_refuse(option, value, "expected a duration such as 30m, or never");
+    change->settings.dead_after_ms = (uint64_t)(ns / NS_PER_MS);
+    change->flags |= SITE_HAS_DEAD_AFTER;
+    return CLI_OK;
+}
+
+static int parse_balance(const struct cli_option *option, char *value)
+{
+    struct site_change *change = option->ctx;
+
+    change->settings.balance = strcmp(value, "on") == 0;
+    change->flags |= SITE_HAS_BALANCE;
+    return change->settings.balance || strcmp(value, "off") == 0
+               ? CLI_OK
+               : cli_option_refuse(option, value, "expected on or off");
+}
+
+static int parse_move_rate(const struct cli_option *option, char *value)
+{
+    struct site_change *change = option->ctx;
+
+    change->settings.move_rate = 0;
+    change->flags |= SITE_HAS_MOVE_RATE;
+    return strcmp(value, "unlimited") == 0 || cli_size_parse(value, &change->settings.move_rate)
+               ? CLI_OK
+               : cli_option_refuse(option, value, "expected a size such as 32MiB, or unlimited");
+}
+
+int cli_cluster_change_set(int argc, char **argv)
+{
+    struct request request = {.change.verb = SITE_SET};
+    const struct cli_option options[] = {
+        CLI_CLUSTER_OPTIONS(&request.common),
+        {"dry-run", .flag = &request.dry_run},
+        {"replicas", .parse = parse_replicas, .ctx = &request.change},
+        {"dead-after", .parse = parse_dead_after, .ctx = &request.change},
+        {"balance", .parse = parse_balance, .ctx = &request.change},
+        {"move-rate", .parse = parse_move_rate, .ctx = &request.change},
+        {0},
+    };
+    int code = cli_cluster_parse(options, 0, &argc, &argv);
+
+    if (code == CLI_OK && request.change.flags == 0)
+        code =
+            cli_usage("cluster", "set requires --replicas, --dead-after, --balance or --move-rate; "
+                                 "millrace cluster nodes shows the current values");
+    return code == CLI_OK ? run(&request) : code;
+}

@@ -1,0 +1,180 @@
+/*
+ * cli_cluster_check.c - `millrace cluster check`: whether one node of the site may go down now.
+ *
+ * It may if every shard has a leader, and keeps a quorum of intact replicas without any one node.
+ */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include "client/cli/admin/cli_cluster.h"
+
+/* A replica with everything may lack so many entries, since more come all the time. */
+enum { LAG_MAX = 64, REASON_MAX = 160 };
+
+static const char *string(const json_t *object, const char *key)
+{
+    const char *value = json_string_value(json_object_get(object, key));
+
+    return value ? value : "-";
+}
+
+static void give_reason(json_t *reasons, const char *format, ...) PRINTF_LIKE(2, 3);
+
+static void give_reason(json_t *reasons, const char *format, ...)
+{
+    char text[REASON_MAX];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    json_array_append_new(reasons, json_string(text));
+}
+
+/* ---- Replicas ------------------------------------------------------------------------------ */
+
+/* What the shard's leader knows of the replica on that server. Version 0.1.0 does not know that of
+ * itself. */
+static bool leader_sees_all(const json_t *nodes, size_t shard, int64_t server)
+{
+    const json_t *node, *replica;
+    size_t at, i;
+
+    json_array_foreach(nodes, at, node)
+    {
+        const json_t *replicas =
+            json_object_get(json_array_get(json_object_get(node, "shards"), shard), "replicas");
+
+        json_array_foreach(replicas, i, replica)
+        {
+            if (cli_json_integer(replica, "server") == server)
+                return json_is_true(json_object_get(replica, "online")) &&
+                       !json_is_true(json_object_get(replica, "behind_log")) &&
+                       cli_json_integer(replica, "lag") <= LAG_MAX;
+        }
+    }
+    return false;
+}
+
+static bool is_damaged(const json_t *node, size_t shard)
+{
+    const json_t *file;
+    size_t at;
+
+    json_array_foreach(json_object_get(node, "damaged"), at, file)
+    {
+        if (cli_json_integer(file, "shard") == (int64_t)shard)
+            return true;
+    }
+    return false;
+}
+
+/* Whether the node could serve the shard if others went. */
+static bool is_good(const json_t *nodes, const json_t *node, size_t shard)
+{
+    const json_t *caught_up = json_object_get(node, "caught_up");
+
+    return !is_damaged(node, shard) &&
+           (caught_up ? json_is_true(caught_up)
+                      : leader_sees_all(nodes, shard, cli_json_integer(node, "server")));
+}
+
+static void check_shard(const json_t *nodes, size_t shard, json_t *reasons)
+{
+    size_t members = json_array_size(json_object_get(json_array_get(nodes, 0), "nodes"));
+    size_t good = 0, at;
+    bool led = false;
+    const json_t *node;
+
+    json_array_foreach(nodes, at, node)
+    {
+        good += is_good(nodes, node, shard);
+        if (cli_json_integer(json_array_get(json_object_get(node, "shards"), shard), "leader") != 0)
+            led = true;
+    }
+    if (!led)
+        give_reason(reasons, "shard %zu has no leader", shard);
+    if (good < members / 2 + 2)
+        give_reason(reasons, "shard %zu is whole on %zu of %zu nodes; %zu are needed", shard, good,
+                    members, members / 2 + 2);
+}
+
+/* ---- The site ------------------------------------------------------------------------------ */
+
+static json_t *describe(const json_t *node)
+{
+    const json_t *shard;
+    int leads = 0;
+    size_t at;
+
+    json_array_foreach(json_object_get(node, "shards"), at, shard) leads +=
+        cli_json_integer(shard, "leader") == cli_json_integer(node, "server");
+    return json_pack(
+        "{s:I, s:s, s:s, s:s, s:I, s:i, s:i, s:O?}", "server",
+        (json_int_t)cli_json_integer(node, "server"), "name", string(node, "name"), "state",
+        string(node, "state"), "version", string(node, "version"), "level",
+        /* The first release has level 1 and does not say so. */
+        (json_int_t)(cli_json_integer(node, "level") ? cli_json_integer(node, "level") : 1),
+        "leads", leads, "damaged", (int)json_array_size(json_object_get(node, "damaged")),
+        "caught_up", json_object_get(node, "caught_up"));
+}
+
+json_t *cli_cluster_check_site(const json_t *site)
+{
+    const json_t *nodes = json_object_get(site, "nodes"), *item;
+    json_t *reasons = json_array(), *described = json_array();
+    size_t shards = json_array_size(json_object_get(json_array_get(nodes, 0), "shards"));
+    size_t at;
+
+    json_array_foreach(nodes, at, item) json_array_append_new(described, describe(item));
+    json_array_foreach(json_object_get(site, "unreachable"), at, item)
+        json_array_append_new(described, json_pack("{s:I, s:s}", "server", json_integer_value(item),
+                                                   "state", "unreachable"));
+    for (size_t shard = 0; shard < shards; shard++)
+        check_shard(nodes, shard, reasons);
+    return json_pack("{s:b, s:o, s:o}", "ok", shards > 0 && json_array_size(reasons) == 0,
+                     "reasons", reasons, "nodes", described);
+}
+
+static void print(const json_t *result)
+{
+    const json_t *item;
+    size_t at;
+
+    printf("%-5s %-16s %-11s %-9s %5s %5s %7s\n", "node", "name", "state", "version", "level",
+           "leads", "damaged");
+    json_array_foreach(json_object_get(result, "nodes"), at, item)
+        printf("%-5" PRId64 " %-16s %-11s %-9s %5" PRId64 " %5" PRId64 " %7" PRId64 "\n",
+               cli_json_integer(item, "server"), string(item, "name"), string(item, "state"),
+               string(item, "version"), cli_json_integer(item, "level"),
+               cli_json_integer(item, "leads"), cli_json_integer(item, "damaged"));
+    json_array_foreach(json_object_get(result, "reasons"), at, item)
+        printf("%s\n", json_string_value(item));
+    puts(json_is_true(json_object_get(result, "ok")) ? "any one node may go down now"
+                                                     : "no node may go down now");
+}
+
+int cli_cluster_check(struct millrace *m, bool json)
+{
+    char *text = NULL;
+    enum millrace_code got = millrace_status(m, 1, &text);
+    json_t *site, *result;
+    bool ok;
+
+    if (got != MILLRACE_OK)
+        return cli_failed("cluster", m, got);
+    site = json_loads(text, 0, NULL);
+    free(text);
+    result = cli_cluster_check_site(site);
+    ok = json_is_true(json_object_get(result, "ok"));
+    if (json) {
+        json_dumpf(result, stdout, JSON_INDENT(2));
+        putchar('\n');
+    } else {
+        print(result);
+    }
+    json_decref(result);
+    json_decref(site);
+    return ok ? CLI_OK : CLI_FAILED;
+}

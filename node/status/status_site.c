@@ -1,0 +1,261 @@
+#include "node/status/status_site.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { META = 0, FIRST_SHARD = 1, GROUP_NAME_SIZE = 24 };
+
+struct site_view *status_site_view(const struct members *members, const struct reports *reports,
+                                   uint64_t now_ms)
+{
+    struct site_view *view = members_version(members) == 0 ? NULL : calloc(1, sizeof *view);
+
+    if (view == NULL)
+        return NULL;
+    members_map(members, &view->map);
+    reports_facts(reports, &view->map, now_ms, &view->facts);
+    for (uint32_t g = 0; g < view->map.group_count; g++) {
+        struct group_report report = reports_group(reports, g);
+
+        if (report.at_ms != 0 && now_ms < report.at_ms + REPORTS_VALID_MS)
+            view->groups[g] = report;
+    }
+    return view;
+}
+
+/* The id of the first node of a set; 0: the set is empty. */
+static uint64_t first_id(const struct site_map *map, uint32_t set)
+{
+    return set == 0 ? 0 : map->nodes[__builtin_ctz(set)].id;
+}
+
+/* ---- What the site waits for ----------------------------------------------------------------- */
+
+static bool unsettled(char *ret_text, const char *format, ...) PRINTF_LIKE(2, 3);
+
+static bool unsettled(char *ret_text, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(ret_text, STATUS_SITE_TEXT_SIZE, format, args);
+    va_end(args);
+    return false;
+}
+
+static const char *group_name(uint32_t g, char ret_name[GROUP_NAME_SIZE])
+{
+    if (g == META)
+        return "the meta group";
+    (void)snprintf(ret_name, GROUP_NAME_SIZE, "shard %" PRIu32, g - FIRST_SHARD);
+    return ret_name;
+}
+
+static bool explain_move(const struct site_view *view, uint32_t g, char *ret_text)
+{
+    const struct site_map *map = &view->map;
+    const struct site_group *group = &map->groups[g];
+    struct site_sets sets = site_map_sets(map);
+    uint32_t missing = site_map_holders(map, g) & ~group->voters & ~group->learners;
+    uint32_t to = (group->target & ~group->voters) | (missing & ~sets.dead & ~sets.leaving);
+    uint32_t from = (group->voters | (g == META ? 0 : group->learners)) & ~group->target;
+    char buffer[GROUP_NAME_SIZE];
+    const char *name = group_name(g, buffer);
+
+    if ((to & view->facts.down) != 0)
+        return unsettled(ret_text, "node %" PRIu64 " must join %s, but is down; start it",
+                         first_id(map, to & view->facts.down), name);
+    if (to != 0)
+        return unsettled(ret_text, "node %" PRIu64 " is joining %s", first_id(map, to), name);
+    if (from != 0)
+        return unsettled(ret_text, "node %" PRIu64 " is leaving %s", first_id(map, from), name);
+    if (sets.leaving != 0)
+        return unsettled(ret_text, "node %" PRIu64 " is leaving the site",
+                         first_id(map, sets.leaving));
+    return unsettled(ret_text, "%s is about to move", name);
+}
+
+/* The planner pauses whenever a node is down, whether or not there is anything to balance. */
+static bool has_nothing_to_balance(const struct site_view *view, char *ret_text)
+{
+    struct planner_facts all_up = view->facts;
+    uint32_t g;
+
+    all_up.down = 0;
+    return planner_waits_for(&view->map, &all_up, &g) == PLANNER_SETTLED ||
+           unsettled(ret_text,
+                     "balancing is paused while node %" PRIu64 " is down; start it or remove it",
+                     first_id(&view->map, view->facts.down & ~site_map_sets(&view->map).dead));
+}
+
+static bool is_planner_done(const struct site_view *view, char *ret_text)
+{
+    char name[GROUP_NAME_SIZE];
+    uint32_t g;
+
+    switch (planner_waits_for(&view->map, &view->facts, &g)) {
+    case PLANNER_SETTLED:
+        break;
+    case PLANNER_MOVING:
+        return explain_move(view, g, ret_text);
+    case PLANNER_QUORUM:
+        return unsettled(ret_text, "%s has no quorum; start its nodes", group_name(g, name));
+    case PLANNER_NODES:
+        return unsettled(ret_text,
+                         "no node is free to take a replica of %s; start the nodes that are down, "
+                         "or add one",
+                         group_name(g, name));
+    case PLANNER_SPACE:
+        return unsettled(ret_text,
+                         "no node has room for a replica of %s; free space, or add a node",
+                         group_name(g, name));
+    case PLANNER_PAUSED:
+        return has_nothing_to_balance(view, ret_text);
+    }
+    return true;
+}
+
+/* The map lags behind the groups, which change by themselves when a member has lost its log. */
+static bool do_leaders_agree(const struct site_view *view, char *ret_text)
+{
+    char name[GROUP_NAME_SIZE];
+
+    for (uint32_t g = 0; g < view->map.group_count; g++) {
+        const struct group_report *report = &view->groups[g];
+
+        if (report->leader == 0)
+            return unsettled(ret_text, "%s has no leader", group_name(g, name));
+        if (report->map_version != view->map.version)
+            return unsettled(ret_text, "the newest site map has not reached all nodes");
+        if (report->index == 0 || report->voters != view->map.groups[g].voters)
+            return unsettled(ret_text, "%s is changing its members", group_name(g, name));
+    }
+    return true;
+}
+
+/* A node that was added but never started votes nowhere, even if no shard is meant for it. */
+static bool have_all_started(const struct site_view *view, char *ret_text)
+{
+    uint32_t unseen = view->facts.down & ~site_map_sets(&view->map).dead;
+
+    for (uint32_t g = 0; g < view->map.group_count; g++)
+        unseen &= ~view->map.groups[g].voters;
+    return unseen == 0 || unsettled(ret_text, "node %" PRIu64 " is down; start it or remove it",
+                                    first_id(&view->map, unseen));
+}
+
+bool status_site_is_settled(const struct site_view *view, char ret_text[STATUS_SITE_TEXT_SIZE])
+{
+    ret_text[0] = '\0';
+    if (view->groups[META].leader == 0)
+        return unsettled(ret_text, "the meta group has no leader, or this node cannot reach it");
+    return have_all_started(view, ret_text) && is_planner_done(view, ret_text) &&
+           do_leaders_agree(view, ret_text);
+}
+
+/* ---- Members --------------------------------------------------------------------------------- */
+
+static const char *state_of(const struct site_view *view, uint32_t at)
+{
+    if (view->map.nodes[at].leaving)
+        return "leaving";
+    if (view->map.nodes[at].dead)
+        return "dead";
+    return (view->facts.down & site_bit(at)) != 0 ? "down" : "active";
+}
+
+/* The shards that a node stores as a voter. */
+static uint32_t count_replicas(const struct site_map *map, uint32_t at)
+{
+    uint32_t count = 0;
+
+    for (uint32_t g = FIRST_SHARD; g < map->group_count && !map->nodes[at].arbiter; g++)
+        count += (map->groups[g].voters & site_bit(at)) != 0;
+    return count;
+}
+
+static json_t *node_json(const struct site_view *view, uint32_t at)
+{
+    const struct site_node *node = &view->map.nodes[at];
+    int leaders = 0;
+
+    for (uint32_t g = FIRST_SHARD; g < view->map.group_count; g++)
+        leaders += view->groups[g].leader == node->id;
+    return json_pack("{s:I, s:s, s:i, s:i, s:i, s:s, s:b, s:s, s:b, s:i, s:i, s:I, s:I}", "id",
+                     (json_int_t)node->id, "host", node->host, "native_port", node->native_port,
+                     "http_port", node->http_port, "peer_port", node->peer_port, "zone", node->zone,
+                     "arbiter", node->arbiter, "state", state_of(view, at), "up",
+                     (view->facts.down & site_bit(at)) == 0, "replicas",
+                     (int)count_replicas(&view->map, at), "leaders", leaders, "disk_total_bytes",
+                     (json_int_t)view->facts.disks[at].total_bytes, "disk_free_bytes",
+                     (json_int_t)view->facts.disks[at].free_bytes);
+}
+
+/* ---- Groups and moves ------------------------------------------------------------------------ */
+
+static json_t *ids_json(const struct site_map *map, uint32_t set)
+{
+    json_t *ids = json_array();
+
+    SITE_EACH (at, set)
+        (void)json_array_append_new(ids, json_integer((json_int_t)map->nodes[at].id));
+    return ids;
+}
+
+static json_t *group_json(const struct site_view *view, uint32_t g)
+{
+    const struct site_map *map = &view->map;
+    const struct site_group *group = &map->groups[g];
+
+    return json_pack(
+        "{s:o*, s:o, s:o, s:o, s:I, s:I, s:I}", "shard",
+        g == META ? NULL : json_integer(g - FIRST_SHARD), "target", ids_json(map, group->target),
+        "voters", ids_json(map, group->voters), "learners", ids_json(map, group->learners),
+        "leader", (json_int_t)view->groups[g].leader, "preferred_leader",
+        (json_int_t)map->nodes[group->leader].id, "bytes", (json_int_t)view->facts.group_bytes[g]);
+}
+
+/* The map has only sets, so the nodes that join a shard are paired with those that leave it. */
+static void add_moves(const struct site_view *view, uint32_t g, json_t *moves)
+{
+    const struct site_map *map = &view->map;
+    const struct site_group *group = &map->groups[g];
+    uint32_t to = group->target & ~group->voters, from = group->voters & ~group->target;
+
+    for (; (to | from) != 0; to &= to - 1, from &= from - 1) {
+        bool copies = to != 0 && !map->nodes[__builtin_ctz(to)].arbiter;
+
+        (void)json_array_append_new(
+            moves, json_pack("{s:i, s:I, s:I, s:I}", "shard", (int)(g - FIRST_SHARD), "from",
+                             (json_int_t)first_id(map, from), "to", (json_int_t)first_id(map, to),
+                             "bytes", (json_int_t)(copies ? view->facts.group_bytes[g] : 0)));
+    }
+}
+
+json_t *status_site_json(const struct site_view *view)
+{
+    const struct site_map *map = &view->map;
+    json_t *nodes = json_array(), *retired = json_array();
+    json_t *shards = json_array(), *moves = json_array();
+    char id[sizeof "0123456789abcdef"], waits_for[STATUS_SITE_TEXT_SIZE];
+    bool settled = status_site_is_settled(view, waits_for);
+
+    (void)snprintf(id, sizeof id, "%016" PRIx64, map->site);
+    for (uint32_t at = 0; at < map->node_count; at++)
+        (void)json_array_append_new(nodes, node_json(view, at));
+    for (uint32_t i = 0; i < map->retired_count; i++)
+        (void)json_array_append_new(retired, json_integer((json_int_t)map->retired[i]));
+    for (uint32_t g = FIRST_SHARD; g < map->group_count; g++) {
+        (void)json_array_append_new(shards, group_json(view, g));
+        add_moves(view, g, moves);
+    }
+    return json_pack("{s:s, s:I, s:i, s:I, s:b, s:I, s:b, s:s, s:o, s:o, s:o, s:o, s:o}", "site_id",
+                     id, "version", (json_int_t)map->version, "replicas",
+                     (int)map->settings.replicas, "dead_after_ms",
+                     (json_int_t)map->settings.dead_after_ms, "balance", map->settings.balance,
+                     "move_rate", (json_int_t)map->settings.move_rate, "settled", settled,
+                     "waits_for", waits_for, "nodes", nodes, "retired", retired, "meta",
+                     group_json(view, META), "shards", shards, "moves", moves);
+}

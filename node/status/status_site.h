@@ -1,0 +1,41 @@
+/*
+ * status_site.h - the site as a whole, as this node sees it: members, replicas and moves.
+ *
+ * It is derived from this node's site map and the reports of its peers, so any node can describe
+ * shards that it does not store.
+ *
+ * SETTLED  Every group has a leader and the configuration that the map asks for, and the planner
+ *          has nothing left to do. A node that is merely down does not prevent that, as long as it
+ *          is a voter somewhere and no move depends on it. A node without a recent report from the
+ *          meta leader never calls the site settled, since its map may be stale.
+ * Memory   A view holds no pointers, and takes about 90 KiB.
+ * Thread   Any.
+ */
+#ifndef NODE_STATUS_STATUS_SITE_H
+#define NODE_STATUS_STATUS_SITE_H
+
+#include <jansson.h>
+
+#include "node/cluster/members.h"
+#include "node/cluster/reports.h"
+
+/** One consistent copy of all that the functions below need. */
+struct site_view {
+    struct site_map map;
+    struct planner_facts facts;
+    struct group_report groups[SITE_GROUPS_MAX]; /* Zeroed where no recent report is known. */
+};
+
+/** Take a view. The caller frees it. NULL: this node has no map, or there is no memory. */
+struct site_view *status_site_view(const struct members *members, const struct reports *reports,
+                                   uint64_t now_ms);
+
+enum { STATUS_SITE_TEXT_SIZE = 160 };
+
+/** Whether the site is settled. `ret_text` gets the reason if it is not, and is empty otherwise. */
+bool status_site_is_settled(const struct site_view *view, char ret_text[STATUS_SITE_TEXT_SIZE]);
+
+/** The member "site" of a node's status. The caller owns the result. */
+json_t *status_site_json(const struct site_view *view);
+
+#endif
