@@ -23,11 +23,14 @@ static struct peer_history_sent *last_sent(struct worker *worker, int slot)
 }
 
 /* Returns false if the peer needs the history, but it could not be sent. */
-static bool send_history(struct worker *worker, int slot)
+static bool send_history(struct worker *worker, int slot, uint64_t server)
 {
     struct node *node = worker->node;
-    uint64_t server = node->members.list[slot].id;
-    struct peer_history_sent now = {witness_shape(node->witness), worker->durable, clk_coarse_ms()};
+    struct peer_history_sent *last = last_sent(worker, slot);
+    struct peer_history_sent now = {.shape = witness_shape(node->witness),
+                                    .durable = worker->durable,
+                                    .at_ms = clk_coarse_ms(),
+                                    .full_ms = last->full_ms};
     uint32_t level = links_level(worker->links, server);
     bool sent = level != 0;
 
@@ -36,7 +39,12 @@ static bool send_history(struct worker *worker, int slot)
         struct buf *payload;
 
         note_position(node);
-        witness_say(node->witness, &bytes);
+        if (last->shape == now.shape && now.at_ms - last->full_ms < WITNESS_SAY_MS) {
+            witness_say_again(node->witness, last->shape, &bytes);
+        } else {
+            witness_say(node->witness, &bytes);
+            now.full_ms = now.at_ms;
+        }
         payload = buf_from(&bytes);
         sent = payload != NULL &&
                links_frame(worker->links, server, FRAME_WITNESS, 0, payload, true) == ERR_OK;
@@ -44,27 +52,31 @@ static bool send_history(struct worker *worker, int slot)
         bytes_fini(&bytes);
     }
     if (sent)
-        *last_sent(worker, slot) = now;
+        *last = now;
     return sent;
 }
 
 /* Send to the peers that lack the newest shape, or have been sent nothing for `ms`. */
 static void send_to_all(struct worker *worker, uint64_t ms)
 {
-    for (int slot = 0; slot < (int)worker->node->members.count; slot++) {
-        const struct peer_history_sent *last = last_sent(worker, slot);
+    MEMBERS_EACH (slot, server, &worker->node->members) {
+        const struct peer_history_sent *last = last_sent(worker, (int)slot);
 
-        if (last->shape != witness_shape(worker->node->witness) ||
-            clk_coarse_ms() - last->at_ms >= ms)
-            (void)send_history(worker, slot);
+        if (server != worker->node->server &&
+            (last->shape != witness_shape(worker->node->witness) ||
+             clk_coarse_ms() - last->at_ms >= ms))
+            (void)send_history(worker, (int)slot, server);
     }
 }
 
 void testify_link_up(struct worker *worker, uint64_t server)
 {
+    int slot = members_slot(&worker->node->members, server);
+
     if (links_level(worker->links, server) < level_of_frame(FRAME_WITNESS))
         witness_hear_none(worker->node->witness, server);
-    last_sent(worker, members_slot(&worker->node->members, server))->shape = 0;
+    if (slot >= 0)
+        last_sent(worker, slot)->shape = 0;
     send_to_all(worker, UINT64_MAX);
 }
 
@@ -85,15 +97,19 @@ bool testify_before(struct worker *worker, uint64_t to)
     int slot = members_slot(&worker->node->members, to);
     const struct peer_history_sent *last;
 
-    if (worker->node->witness == NULL)
-        return true;
     if (slot < 0 || !trust_has(worker->node, to))
         return false;
     last = last_sent(worker, slot);
     if (last->shape == witness_shape(worker->node->witness) &&
         (last->durable == worker->durable || clk_coarse_ms() - last->at_ms < TESTIFY_MS))
         return true;
-    return send_history(worker, slot);
+    return send_history(worker, slot, to);
+}
+
+/* An old copy may report that it leads a group of which it has the only replica. */
+static bool has_remote_leader(const struct node *node, uint32_t group)
+{
+    return trust_has(node, atomic_load_explicit(&node->leaders[group], memory_order_relaxed));
 }
 
 static struct witness_facts gather_facts(struct node *node, uint64_t now_ms)
@@ -109,6 +125,11 @@ static struct witness_facts gather_facts(struct node *node, uint64_t now_ms)
         uint64_t ms = (group->leading ? 0 : group->silent_ms) +
                       (now_ms > node->board[g].at_ms ? now_ms - node->board[g].at_ms : 0);
 
+        if (!node_hosts(node, g)) {
+            facts.led &= has_remote_leader(node, g);
+            continue;
+        }
+        facts.alone |= group->leading && group->voters == 1;
         facts.entries += group->last;
         facts.led &= group->leader != 0;
         whole &= group->commit > 0 && group->applied + group->behind <= group->last;
@@ -128,8 +149,9 @@ void testify_tick(struct worker *worker, uint64_t now_ms)
     struct node *node = worker->node;
     struct witness_facts facts;
 
-    if (worker->number != 0 || node->witness == NULL)
+    if (worker->number != 0)
         return;
+    trust_follow_map(node);
     facts = gather_facts(node, now_ms);
     note_position(node);
     send_to_all(worker, witness_tick(node->witness, &facts, now_ms) ? 0 : WITNESS_SAY_MS);

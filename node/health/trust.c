@@ -30,6 +30,34 @@ enum err trust_check(const struct node *node, uint64_t server)
     return err_set(ERR_UNAVAILABLE, "node %" PRIu64 " is unreachable or still starting", server);
 }
 
+void trust_follow_map(struct node *node)
+{
+    struct witness_member members[SITE_NODES_MAX];
+    const struct site_map *map;
+    uint32_t count;
+
+    if (members_version(&node->members) == node->witness_map_version)
+        return;
+    map = members_lock(&node->members);
+    count = map->node_count;
+    for (uint32_t at = 0; at < count; at++)
+        members[at] = (struct witness_member){map->nodes[at].id, map->nodes[at].dead};
+    node->witness_map_version = map->version;
+    members_unlock(&node->members);
+    witness_set_members(node->witness, members, count);
+}
+
+enum err trust_begin_life(struct node *node)
+{
+    return witness_lives(node->witness) ? ERR_OK : witness_live(node->witness, 0);
+}
+
+bool trust_map_is_applied(const struct node *node)
+{
+    return atomic_load(&node->applied_map_version) == members_version(&node->members) &&
+           trust_has(node, node->server);
+}
+
 uint32_t trust_era(const struct node *node)
 {
     return node->witness == NULL ? 0 : witness_view(node->witness, node->server).era.number;
@@ -39,10 +67,10 @@ uint32_t trust_refused(const struct node *node, bool begun)
 {
     uint32_t count = 0;
 
-    for (uint32_t slot = 0; node->book != NULL && slot < node->members.count; slot++) {
+    MEMBERS_EACH (slot, id, &node->members) {
         struct link_difference difference;
 
-        if (!link_book_differs(node->book, node->members.list[slot].id, &difference) ||
+        if (node->book == NULL || !link_book_differs(node->book, id, &difference) ||
             (begun && !difference.begun))
             continue;
         (void)err_set(ERR_INVALID, "%s", difference.text);

@@ -2,8 +2,7 @@
  * trust.h - whether a member may take part in the site.
  *
  * Its data directory must share this node's restart history (replication/witness/witness.h), and it
- * must have the same immutable cluster settings (client/wire/charter.h). A site of one node keeps
- * no restart history, and trusts itself.
+ * must have the same immutable cluster settings (client/wire/charter.h).
  *
  * Thread   Any.
  */
@@ -18,6 +17,18 @@ bool trust_has(const struct node *node, uint64_t server);
 
 /** The same, with a reason; `server` may be this node. ERR_UNAVAILABLE. */
 MUST_CHECK enum err trust_check(const struct node *node, uint64_t server);
+
+/** Tell the witness about the nodes of a new site map. For worker 0, or before the workers run. */
+void trust_follow_map(struct node *node);
+
+/** For a node that started with an empty log, before its first group starts: begin its restart
+ * history. It may be repeated, and blocks on the disk. Errors as witness_live(). */
+MUST_CHECK enum err trust_begin_life(struct node *node);
+
+/** Whether this node's meta group has applied the newest map that it knows. A map that has only
+ * come from a peer may be of another recovery generation, so it must not cause a replica to be
+ * deleted. */
+bool trust_map_is_applied(const struct node *node);
 
 /** The site's recovery generation, as far as this node knows. */
 uint32_t trust_era(const struct node *node);

@@ -51,6 +51,7 @@ enum err meta_open(struct replica *replica, bool absent, struct meta **ret_meta)
     meta->saved = meta->state.applied;
     meta_publish_level(meta, meta->state.level);
     (void)members_set_map(&node->members, &meta->state.site);
+    atomic_store(&node->applied_map_version, meta->state.site.version);
     *ret_meta = meta;
     return ERR_OK;
 }

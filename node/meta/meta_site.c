@@ -200,6 +200,7 @@ enum err meta_apply_site(struct meta *meta, uint64_t index, const void *body, si
             meta->site_added_ms = worker_now_ms();
         *known = map;
         (void)members_set_map(&node_of(meta)->members, known);
+        atomic_store(&node_of(meta)->applied_map_version, known->version);
         meta_save_again(meta);
     }
     if (request != NULL && follows)

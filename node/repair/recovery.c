@@ -88,15 +88,14 @@ enum err recovery_open(struct node *node)
     struct witness_options options = {.disk = node->disk,
                                       .dir = node->options.node.data_dir,
                                       .server = node->server,
-                                      .count = node->members.count,
+                                      .mapped = members_version(&node->members) > 0,
                                       .epoch = node->epoch};
     enum testimony_plan plan;
     enum err err;
 
-    if (options.count == 1)
-        return ERR_OK;
-    for (uint32_t i = 0; i < options.count; i++)
-        options.servers[i] = node->members.list[i].id;
+    MEMBERS_EACH (slot, id, &node->members)
+        options.servers[options.count++] = id;
+    options.mapped |= options.count > TESTIMONY_V1_SERVERS_MAX;
     if (node->options.log.writes_per_day > 0)
         options.save_ms = write_budget_file_interval_ms(node->options.log.writes_per_day);
     rand_entropy(&options.start, sizeof options.start);
@@ -110,7 +109,7 @@ enum err recovery_open(struct node *node)
 
 enum err recovery_check_fit(struct node *node)
 {
-    if (node->witness == NULL || node->replayed.records == 0)
+    if (node->members.count == 1 || node->replayed.records == 0)
         return ERR_OK;
     for (uint32_t g = 0; g < node->groups; g++) {
         const struct replica *replica = replica_of(node, g);
@@ -173,7 +172,7 @@ static bool any_starts(const struct node *node)
         if (node->rejoin->list.entries[g].state == REJOIN_READY)
             return true;
     }
-    return node->replayed.records > 0;
+    return node->replayed.records > 0 || node->members.count == 1;
 }
 
 enum err recovery_begin(struct node *node)
@@ -181,8 +180,7 @@ enum err recovery_begin(struct node *node)
     struct log_stats log;
     enum err err = ERR_OK;
 
-    if (node->witness == NULL)
-        return ERR_OK;
+    trust_follow_map(node);
     if (node->replayed.records == 0)
         witness_blank(node->witness);
     if (witness_plan(node->witness) == TESTIMONY_GO_ALONE)
@@ -202,8 +200,6 @@ enum err recovery_begin(struct node *node)
 
 void recovery_close(struct node *node)
 {
-    if (node->witness == NULL)
-        return;
     atomic_store(&node->recovery->stopping, true);
     witness_wake(node->witness);
     thread_join(&node->recovery->thread);
@@ -223,8 +219,7 @@ struct recovery_site recovery_look(struct node *node)
     uint32_t count = node->members.count, good = 0;
     uint64_t most = 0;
 
-    for (uint32_t i = 0; i < count; i++) {
-        uint64_t server = node->members.list[i].id;
+    MEMBERS_EACH (slot, server, &node->members) {
         struct witness_view view = witness_view(node->witness, server);
 
         good += view.standing == WITNESS_GOOD || view.standing == WITNESS_STARTS;
@@ -244,7 +239,7 @@ enum err recovery_order(struct node *node, bool force)
     struct recovery_site site;
     enum err err;
 
-    if (node->witness == NULL)
+    if (node->members.count == 1)
         return err_set(ERR_INVALID,
                        "this site has only one node, so there is no quorum to recover");
     err = check_has_all(node);

@@ -7,7 +7,7 @@
  *            recovery_begin()  the node becomes the only voter, if that is the plan; a new life
  *
  * A plan stays on the disk until it is carried out, so each step can be repeated after a crash.
- * What goes into set-aside-N is never removed. In a site of one node nothing here does anything.
+ * What goes into set-aside-N is never removed.
  *
  * Errors   ERR_IO, ERR_DISK_FULL, ERR_NO_MEMORY, and what each function says.
  * Thread   The main thread, unless a function says otherwise.
@@ -27,7 +27,7 @@ MUST_CHECK enum err recovery_begin(struct node *node);
 /** After the workers have ended: end the thread, save, and free node->witness. */
 void recovery_close(struct node *node);
 
-/** How the site is, as far as this node hears. Any thread; not in a site of one node. */
+/** How the site is, as far as this node hears. Any thread. */
 struct recovery_site {
     bool stuck;    /* A group has no leader, and no majority of the nodes has good data. */
     uint64_t most; /* The node that has the most entries; 0: all are empty. */

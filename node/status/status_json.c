@@ -260,7 +260,7 @@ static void add_notes(struct node *node, const struct witness_view *own,
                                                         voters, count));
 }
 
-/* Returns JSON's null in a site of one node. */
+/* Returns JSON's null in a site of one node that was never recovered. */
 static json_t *history_json(struct node *node)
 {
     static const char *const names[] = {
@@ -270,14 +270,13 @@ static json_t *history_json(struct node *node)
     struct witness_view own;
     json_t *nodes, *notes;
 
-    if (node->witness == NULL)
+    if (node->members.count == 1 && trust_era(node) == 0)
         return json_null();
     own = witness_view(node->witness, node->server);
     site = recovery_look(node);
     nodes = json_array();
     notes = json_array();
-    for (uint32_t i = 0; i < node->members.count; i++) {
-        uint64_t server = node->members.list[i].id;
+    MEMBERS_EACH (slot, server, &node->members) {
         struct witness_view view = witness_view(node->witness, server);
 
         (void)json_array_append_new(

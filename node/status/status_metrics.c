@@ -192,8 +192,8 @@ static void put_history(struct node *node, struct bytes *out)
 {
     uint32_t old = 0, parted = 0;
 
-    for (uint32_t i = 0; node->witness != NULL && i < node->members.count; i++) {
-        struct witness_view view = witness_view(node->witness, node->members.list[i].id);
+    MEMBERS_EACH (slot, id, &node->members) {
+        struct witness_view view = witness_view(node->witness, id);
 
         old += view.standing == WITNESS_OLD_COPY;
         parted += view.standing == WITNESS_PARTED;

@@ -100,7 +100,7 @@ struct node {
     struct scrub_list *scrub_list;       /* The damaged files. Owned by the scrub. */
     struct rejoin *rejoin;               /* Groups that have lost their log or state. */
     struct rejoin_thread *rejoin_thread; /* Gets the state of those groups from other nodes. */
-    struct witness *witness;             /* Whom to trust (trust.h); NULL: a site of one node. */
+    struct witness *witness;             /* Whom to trust (trust.h). */
     struct recovery *recovery;           /* Saves what the witness hears. */
     struct tls *tls;                     /* Our certificate; NULL: the ports do without TLS. */
 
@@ -111,6 +111,8 @@ struct node {
     struct founding founding;
     struct site_time time;
     struct reports reports;
+    _Atomic uint64_t applied_map_version; /* That of the map in the meta group's state. */
+    uint64_t witness_map_version;         /* That of the map that the witness knows. Worker 0's. */
     struct {
         atomic_bool due;               /* Worker 0 is to send a report in this turn. */
         uint64_t period_ms;            /* When the next periodic one is due. Worker 0's. */

@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "storage/base/check.h"
@@ -52,72 +53,107 @@ void lineage_add(struct lineage *lineage, uint64_t id, uint64_t position)
 
 #define MAGIC 0x3157524du /* "MRW1" */
 
-enum { VERSION = 1, CRC_AT = 4, SIZE_AT = 8, HEAD_SIZE = 16 };
-enum { FLAG_SURE = 1, FLAG_BLANK = 2, FLAG_LED = 4, FLAGS_ALL = 7 };
+enum { VERSION_1 = 1, VERSION = 2, CRC_AT = 4, SIZE_AT = 8, HEAD_SIZE = 16 };
+enum { FLAG_SURE = 1, FLAG_BLANK = 2, FLAG_LED = 4, FLAGS_V1 = 7 };
+enum { FLAG_BRIEF = 8, FLAG_UNIQUE = 16, FLAGS_ALL = 31 };
+enum { HALF_MAX = 28 * TESTIMONY_PAGE }; /* More than the largest testimony. */
 
 /* ---- Bytes --------------------------------------------------------------------------------- */
 
-static void put_era(const struct testimony_era *era, struct bytes *out)
+static void put_era(const struct testimony_era *era, bool mapped, struct bytes *out)
 {
     bytes_put_u32(out, era->number);
     bytes_put_u64(out, era->founder);
     bytes_put_u64(out, era->id);
+    if (mapped) {
+        bytes_put_u8(out, era->partial);
+        bytes_put_u64(out, era->parent);
+    }
 }
 
-static void get_era(struct reader *reader, struct testimony_era *era)
+static void get_era(struct reader *reader, bool mapped, struct testimony_era *era)
 {
     era->number = reader_u32(reader);
     era->founder = reader_u64(reader);
     era->id = reader_u64(reader);
+    if (mapped) {
+        uint8_t partial = reader_u8(reader);
+
+        reader->bad |= partial > 1;
+        era->partial = partial == 1;
+        era->parent = reader_u64(reader);
+    }
 }
 
-static void put_lineage(const struct lineage *lineage, struct bytes *out)
+static void put_lineage(const struct lineage *lineage, bool brief, struct bytes *out)
 {
     bytes_put_u32(out, lineage->birth);
     bytes_put_u32(out, lineage->length);
-    for (uint32_t i = 0; i < lineage->length && i < LINEAGE_LIVES; i++) {
+    for (uint32_t i = 0; i < lineage->length && i < (brief ? 1 : LINEAGE_LIVES); i++) {
         bytes_put_u64(out, lineage->lives[i].id);
         bytes_put_u64(out, lineage->lives[i].position);
     }
 }
 
-static void get_lineage(struct reader *reader, struct lineage *lineage)
+static void get_lineage(struct reader *reader, bool brief, struct lineage *lineage)
 {
     lineage->birth = reader_u32(reader);
     lineage->length = reader_u32(reader);
-    for (uint32_t i = 0; i < lineage->length && i < LINEAGE_LIVES; i++) {
+    for (uint32_t i = 0; i < lineage->length && i < (brief ? 1 : LINEAGE_LIVES); i++) {
         lineage->lives[i].id = reader_u64(reader);
         lineage->lives[i].position = reader_u64(reader);
     }
 }
 
+static void put_attached(struct slice attached, struct bytes *out)
+{
+    CHECK(attached.size <= TESTIMONY_ATTACHED_MAX);
+    bytes_put_u16(out, (uint16_t)attached.size);
+    bytes_put(out, attached.data, attached.size);
+}
+
+static struct slice get_attached(struct reader *reader)
+{
+    size_t size = reader_u16(reader);
+
+    reader->bad |= size > TESTIMONY_ATTACHED_MAX;
+    return (struct slice){(const char *)reader_take(reader, size), size};
+}
+
 void testimony_encode(const struct testimony *testimony, struct bytes *out)
 {
+    unsigned flags = testimony->sure * FLAG_SURE | testimony->blank * FLAG_BLANK |
+                     testimony->led * FLAG_LED | testimony->brief * FLAG_BRIEF |
+                     testimony->unique * FLAG_UNIQUE;
     uint32_t size, crc;
 
     CHECK(out->size == 0);
+    CHECK(testimony->mapped || (flags <= FLAGS_V1 && testimony->count <= TESTIMONY_V1_SERVERS_MAX));
     bytes_put_u32(out, MAGIC);
     bytes_put_u64(out, 0); /* Checksum and size. */
-    bytes_put_u32(out, VERSION);
+    bytes_put_u32(out, testimony->mapped ? VERSION : VERSION_1);
     bytes_put_u64(out, testimony->start);
     bytes_put_u64(out, testimony->serial);
     bytes_put_u32(out, testimony->epoch);
-    bytes_put_u8(out, (uint8_t)(testimony->sure * FLAG_SURE | testimony->blank * FLAG_BLANK |
-                                testimony->led * FLAG_LED));
+    bytes_put_u8(out, (uint8_t)flags);
     bytes_put_u8(out, (uint8_t)testimony->plan);
     bytes_put_u16(out, (uint16_t)testimony->count);
     bytes_put_u64(out, testimony->old_by);
     bytes_put_u64(out, testimony->entries);
     bytes_put_u64(out, testimony->whole_s);
-    put_era(&testimony->era, out);
-    put_era(&testimony->next_era, out);
+    put_era(&testimony->era, testimony->mapped, out);
+    put_era(&testimony->next_era, testimony->mapped, out);
     for (uint32_t i = 0; i < testimony->count; i++) {
         bytes_put_u64(out, testimony->servers[i]);
-        put_lineage(&testimony->lineages[i], out);
+        put_lineage(&testimony->lineages[i], testimony->brief, out);
+    }
+    if (testimony->mapped && !testimony->brief) {
+        put_attached(testimony->order, out);
+        put_attached(testimony->survey, out);
     }
     if (out->failed)
         return;
-    CHECK(out->size <= TESTIMONY_PAGE);
+    CHECK(out->size <= HALF_MAX);
     size = (uint32_t)out->size;
     memcpy(out->data + SIZE_AT, &size, sizeof size);
     crc = crc32c(0, out->data + SIZE_AT, size - SIZE_AT);
@@ -126,6 +162,7 @@ void testimony_encode(const struct testimony *testimony, struct bytes *out)
 
 static bool get_fields(struct reader *reader, struct testimony *testimony)
 {
+    bool mapped = testimony->mapped;
     uint8_t flags, plan;
 
     testimony->start = reader_u64(reader);
@@ -134,8 +171,12 @@ static bool get_fields(struct reader *reader, struct testimony *testimony)
     flags = reader_u8(reader);
     plan = reader_u8(reader);
     testimony->count = reader_u16(reader);
-    if (flags > FLAGS_ALL || plan > TESTIMONY_GO_ALONE || testimony->count > TESTIMONY_SERVERS_MAX)
+    if (flags > (mapped ? FLAGS_ALL : FLAGS_V1) ||
+        plan > (mapped ? TESTIMONY_FOLLOW : TESTIMONY_GO_ALONE) ||
+        testimony->count > (mapped ? TESTIMONY_SERVERS_MAX : TESTIMONY_V1_SERVERS_MAX))
         return false;
+    testimony->brief = (flags & FLAG_BRIEF) != 0;
+    testimony->unique = (flags & FLAG_UNIQUE) != 0;
     testimony->sure = (flags & FLAG_SURE) != 0;
     testimony->blank = (flags & FLAG_BLANK) != 0;
     testimony->led = (flags & FLAG_LED) != 0;
@@ -143,13 +184,17 @@ static bool get_fields(struct reader *reader, struct testimony *testimony)
     testimony->old_by = reader_u64(reader);
     testimony->entries = reader_u64(reader);
     testimony->whole_s = reader_u64(reader);
-    get_era(reader, &testimony->era);
-    get_era(reader, &testimony->next_era);
+    get_era(reader, mapped, &testimony->era);
+    get_era(reader, mapped, &testimony->next_era);
     for (uint32_t i = 0; i < testimony->count; i++) {
         testimony->servers[i] = reader_u64(reader);
         if (testimony->servers[i] <= (i == 0 ? 0 : testimony->servers[i - 1]))
             return false;
-        get_lineage(reader, &testimony->lineages[i]);
+        get_lineage(reader, testimony->brief, &testimony->lineages[i]);
+    }
+    if (mapped && !testimony->brief) {
+        testimony->order = get_attached(reader);
+        testimony->survey = get_attached(reader);
     }
     return reader_done(reader);
 }
@@ -166,10 +211,11 @@ enum err testimony_decode(const void *bytes, size_t size, struct testimony *ret)
     if (magic != MAGIC || used < HEAD_SIZE || used > size ||
         crc != crc32c(0, (const uint8_t *)bytes + SIZE_AT, used - SIZE_AT))
         return err_set(ERR_CORRUPT, "the restart history has a bad magic number, size or checksum");
-    if (version != VERSION)
+    if (version != VERSION_1 && version != VERSION)
         return err_set(ERR_VERSION,
                        "the restart history has format version %" PRIu32 ", expected %d", version,
                        VERSION);
+    testimony.mapped = version == VERSION;
     reader = reader_on((const uint8_t *)bytes + HEAD_SIZE, used - HEAD_SIZE);
     if (!get_fields(&reader, &testimony))
         return err_set(ERR_CORRUPT, "the restart history of %" PRIu32 " bytes is malformed", used);
@@ -188,56 +234,96 @@ static enum err open_file(const struct disk *disk, const char *dir, unsigned fla
     return disk->open(disk->ctx, path, flags, ret_file);
 }
 
-static enum err overwrite_first(const struct disk *disk, const char *dir, const uint8_t *page)
+static enum err overwrite_first(const struct disk *disk, const char *dir, const uint8_t *bytes,
+                                size_t half)
 {
     struct file *file;
+    uint64_t size = 0;
     enum err err = open_file(disk, dir, FILE_WRITE, &file);
 
     if (err != ERR_OK)
         return err;
-    err = disk->write(file, 0, page, TESTIMONY_PAGE);
+    err = disk->size(file, &size);
+    if (err == ERR_OK && half > TESTIMONY_PAGE && half > size / 2)
+        err = err_set(ERR_NOT_FOUND, "%s/" TESTIMONY_FILE " has no room for %zu bytes", dir, half);
+    if (err == ERR_OK)
+        err = disk->write(file, 0, bytes, half);
     if (err == ERR_OK)
         err = disk->sync(file);
     disk->close(file);
     return err;
 }
 
+static enum err replace(const struct disk *disk, const char *dir, const uint8_t *bytes, size_t half)
+{
+    enum err err = disk_replace(disk, dir, TESTIMONY_FILE, bytes, 2 * half);
+
+    if (err != ERR_DISK_FULL)
+        return err;
+    return err_set(err, "%s/" TESTIMONY_FILE ": the disk is full; %s copy was written", dir,
+                   overwrite_first(disk, dir, bytes, half) == ERR_OK ? "one" : "no");
+}
+
 enum err testimony_save(const struct testimony *testimony, const struct disk *disk, const char *dir,
                         bool both)
 {
-    uint8_t pages[2][TESTIMONY_PAGE] = {{0}};
     struct bytes bytes = {0};
+    size_t half;
+    uint8_t *halves;
     enum err err;
 
+    CHECK(!testimony->brief);
     testimony_encode(testimony, &bytes);
-    err = bytes.failed ? err_set(ERR_NO_MEMORY, "a testimony") : ERR_OK;
-    for (size_t i = 0; i < 2 && !bytes.failed; i++)
-        memcpy(pages[i], bytes.data, bytes.size);
+    half = (bytes.size + TESTIMONY_PAGE - 1) / TESTIMONY_PAGE * TESTIMONY_PAGE;
+    halves = bytes.failed ? NULL : calloc(2, half);
+    if (halves == NULL) {
+        err = err_set(ERR_NO_MEMORY, "the restart history");
+    } else {
+        memcpy(halves, bytes.data, bytes.size);
+        memcpy(halves + half, bytes.data, bytes.size);
+        err = both ? replace(disk, dir, halves, half) : overwrite_first(disk, dir, halves, half);
+    }
+    free(halves);
     bytes_fini(&bytes);
-    if (err != ERR_OK)
-        return err;
-    if (!both)
-        return overwrite_first(disk, dir, pages[0]);
-    err = disk_replace(disk, dir, TESTIMONY_FILE, pages, sizeof pages);
-    if (err != ERR_DISK_FULL)
-        return err;
-    return err_set(err, "%s/" TESTIMONY_FILE ": the disk is full; %s page was written", dir,
-                   overwrite_first(disk, dir, pages[0]) == ERR_OK ? "one" : "no");
+    return err;
 }
 
-enum err testimony_load(const struct disk *disk, const char *dir, struct testimony *ret)
+static enum err read_halves(const struct disk *disk, struct file *file, struct bytes *buffer,
+                            struct testimony *ret)
 {
-    uint8_t page[TESTIMONY_PAGE];
+    uint64_t size = 0;
+    enum err err = disk->size(file, &size);
+    size_t half = size / 2 > HALF_MAX ? HALF_MAX : (size_t)(size / 2);
+    struct testimony testimony;
+    uint8_t *bytes;
+
+    if (err != ERR_OK)
+        return err;
+    half = half < TESTIMONY_PAGE ? TESTIMONY_PAGE : half / TESTIMONY_PAGE * TESTIMONY_PAGE;
+    bytes = bytes_add(buffer, half);
+    if (bytes == NULL)
+        return err_set(ERR_NO_MEMORY, "the restart history");
+    err = ERR_CORRUPT;
+    for (size_t i = 0; i < 2 && err == ERR_CORRUPT; i++) {
+        if (disk->read(file, i * half, bytes, half) == ERR_OK)
+            err = testimony_decode(bytes, half, &testimony);
+    }
+    if (err == ERR_OK && testimony.brief)
+        err = err_set(ERR_CORRUPT, "the restart history is incomplete");
+    if (err == ERR_OK)
+        *ret = testimony;
+    return err;
+}
+
+enum err testimony_load(const struct disk *disk, const char *dir, struct bytes *buffer,
+                        struct testimony *ret)
+{
     struct file *file;
     enum err err = open_file(disk, dir, FILE_READ, &file);
 
     if (err != ERR_OK)
         return err;
-    err = ERR_CORRUPT;
-    for (size_t i = 0; i < 2 && err == ERR_CORRUPT; i++) {
-        if (disk->read(file, i * TESTIMONY_PAGE, page, sizeof page) == ERR_OK)
-            err = testimony_decode(page, sizeof page, ret);
-    }
+    err = read_halves(disk, file, buffer, ret);
     disk->close(file);
     return err == ERR_OK ? ERR_OK : err_wrap(err, "%s/" TESTIMONY_FILE, dir);
 }

@@ -2,8 +2,12 @@
  * testimony.h - what one node knows of the data directories of its site. The same bytes are sent to
  * other nodes and kept on the disk: docs/internals/shard-files.md.
  *
- * The file has two pages with a testimony each. The second one changes only when the file is
- * replaced, so no crash tears it. The first is also overwritten: that is cheap, and needs no space.
+ * The file has two halves of whole pages, with a testimony each. The second one changes only when
+ * the file is replaced, so no crash tears it. The first is also overwritten: that is cheap, and
+ * needs no space.
+ *
+ * Version 1 lists the nodes of cluster.nodes. Version 2 is for sites with a map, whose nodes
+ * change.
  *
  * Thread   Any; one at a time for the file, which blocks on the disk.
  */
@@ -26,8 +30,8 @@
  * started leaves it. A node that begins with an empty log is born again, which ends all before.
  */
 
-/* Lives that are remembered: the lineages of the largest site fill one page. Of two lineages that
- * are further apart, the longer one counts as the newer. */
+/* Lives that are remembered: the lineages of nine nodes fill one page. Of two lineages that are
+ * further apart, the longer one counts as the newer. */
 enum { LINEAGE_LIVES = 24 };
 
 struct lineage {
@@ -49,13 +53,22 @@ void lineage_add(struct lineage *lineage, uint64_t id, uint64_t position);
 
 #define TESTIMONY_FILE "witness.mrw"
 
-enum { TESTIMONY_SERVERS_MAX = 9, TESTIMONY_PAGE = 4096 };
+enum {
+    TESTIMONY_SERVERS_MAX = 33,   /* The largest site, and a node that is not in its map yet. */
+    TESTIMONY_V1_SERVERS_MAX = 9, /* In version 1. */
+    TESTIMONY_ATTACHED_MAX = 48 * 1024, /* Bytes of an order, and of a survey. */
+    TESTIMONY_PAGE = 4096,
+};
 
-/** A time of the site. It begins when an operator lets the site go on from one node. */
+/** A recovery generation. It begins when an operator recovers the site. */
 struct testimony_era {
     uint32_t number;  /* 0: that has never happened. */
     uint64_t founder; /* The node. */
     uint64_t id;      /* Random: two nodes that are cut off from each other choose one number. */
+    /* Version 2: only some groups were recovered. The others continue from the generation with the
+     * id `parent`. */
+    bool partial;
+    uint64_t parent;
 };
 
 /* What the next start does before anything else. These numbers are stored. */
@@ -64,9 +77,13 @@ enum testimony_plan {
     TESTIMONY_REJOIN = 1,    /* Give up the log: the others have all that it has. */
     TESTIMONY_SET_ASIDE = 2, /* Keep all data out of the way, and rejoin with none. */
     TESTIMONY_GO_ALONE = 3,  /* Become the only voter of all groups. */
+    TESTIMONY_FOLLOW = 4,    /* Version 2: do this node's part of the order. */
 };
 
 struct testimony {
+    bool mapped; /* Version 2. */
+    bool brief;  /* Version 2: it has only the newest life of each lineage, and nothing attached. */
+    bool unique; /* Version 2: this old copy may have rows that no other node has. */
     uint64_t start, serial; /* The random number of the node's start, and a count within it. */
     uint32_t epoch;         /* The node's count of starts. */
     bool sure;              /* Other nodes have had their time to call this one an old copy. */
@@ -80,17 +97,23 @@ struct testimony {
     uint32_t count;
     uint64_t servers[TESTIMONY_SERVERS_MAX]; /* Ascending. */
     struct lineage lineages[TESTIMONY_SERVERS_MAX];
+    /* Version 2. Borrowed, and opaque here. */
+    struct slice order;  /* What the last recovery consists of; with a plan, the next one. */
+    struct slice survey; /* How far the node's replicas have come. */
 };
 
 void testimony_encode(const struct testimony *testimony, struct bytes *out);
-/** Decode untrusted bytes; others may follow them. ERR_CORRUPT, ERR_VERSION. */
+/** Decode untrusted bytes; others may follow them. The result borrows from them. ERR_CORRUPT,
+ * ERR_VERSION. */
 MUST_CHECK enum err testimony_decode(const void *bytes, size_t size, struct testimony *ret);
 
-/** Write the first page, or both. ERR_IO, ERR_NO_MEMORY; ERR_DISK_FULL: one may be written;
- * ERR_NOT_FOUND: there is no first page. */
+/** Write the first half, or both. ERR_IO, ERR_NO_MEMORY; ERR_DISK_FULL: one may be written;
+ * ERR_NOT_FOUND: there is no first half of that size. */
 MUST_CHECK enum err testimony_save(const struct testimony *testimony, const struct disk *disk,
                                    const char *dir, bool both);
-/** Read the first page that is good. ERR_NOT_FOUND; ERR_CORRUPT: none is; ERR_VERSION, ERR_IO. */
-MUST_CHECK enum err testimony_load(const struct disk *disk, const char *dir, struct testimony *ret);
+/** Read the first half that is good. The result borrows from `buffer`, which the caller frees in
+ * any case. ERR_NOT_FOUND; ERR_CORRUPT: none is; ERR_VERSION, ERR_IO, ERR_NO_MEMORY. */
+MUST_CHECK enum err testimony_load(const struct disk *disk, const char *dir, struct bytes *buffer,
+                                   struct testimony *ret);
 
 #endif

@@ -12,15 +12,22 @@
  * GRACE      After a start all others have WITNESS_GRACE_MS to speak, before any is trusted.
  * FORK       Two nodes that know different histories of a third one do not trust each other: one of
  *            them has gone on with a copy, and the other may have the last of what that lacks.
- * LAST       An old copy gives up its log only when all others are there, agree, and have leaders.
- * ERA        A node that hears of a later era sets its data aside. Only its own era is trusted.
+ * LAST       An old copy gives up its log only when all others are there, agree, and have leaders
+ *            for all groups. So it never gives up the only replica. Dead nodes are not waited for.
+ * ERA        Only a node's own era is trusted. A node that hears of a later one sets its data
+ *            aside. If only some groups were recovered, it follows the order for those instead. If
+ *            it has missed more than that order, it is an old copy.
+ *
+ * The nodes are those of the options until the site has a map: until witness_set_members() is
+ * called, or a testimony of version 2 is read or heard. Before that, a site of one node writes no
+ * file.
  *
  * The caller sends witness_say() on each connection before Raft's messages, again before the next
  * one when witness_shape() has changed, and now and then.
  *
  * Errors     Those of testimony.h.
  * Thread     Any. Functions that return an error may block on the disk, but for witness_hear() and
- *            witness_plan_alone(); the others never wait for those that do.
+ *            those that make plans; the others never wait for those that do.
  */
 #ifndef REPLICATION_WITNESS_WITNESS_H
 #define REPLICATION_WITNESS_WITNESS_H
@@ -48,6 +55,7 @@ struct witness_options {
     uint64_t server;
     uint64_t servers[TESTIMONY_SERVERS_MAX]; /* All of the site, in any order. */
     uint32_t count;
+    bool mapped;        /* The site is known to have a map, so `servers` may be only some. */
     uint32_t epoch;     /* Counts the starts of all releases. */
     uint64_t start;     /* Random. */
     uint32_t save_ms;   /* Time between saves of positions, if longer than WITNESS_SAVE_MS. */
@@ -67,11 +75,20 @@ void witness_blank(struct witness *witness);
 /** Begin a life, before any group starts. `position`: where the log ended when it was opened. After
  * an error the node may run: a copy that is made during this start is not noticed. */
 MUST_CHECK enum err witness_live(struct witness *witness, uint64_t position);
+/** Whether that was done in this start. */
+bool witness_lives(struct witness *witness);
 /** NULL is allowed. */
 void witness_free(struct witness *witness);
 
 /* ---- While the node runs ------------------------------------------------------------------- */
 
+struct witness_member {
+    uint64_t id;
+    bool dead;
+};
+/** The nodes of the site's map, fewer than TESTIMONY_SERVERS_MAX. All others are forgotten. */
+void witness_set_members(struct witness *witness, const struct witness_member *members,
+                         uint32_t count);
 /** The log is synced up to here. */
 void witness_reach(struct witness *witness, uint64_t position);
 /** How the node is; as in struct testimony. */
@@ -79,6 +96,8 @@ struct witness_facts {
     uint64_t entries;
     uint64_t whole_s; /* 0: it is not whole now. */
     bool led;
+    bool alone;          /* It is the only voter of some group. */
+    struct slice survey; /* Borrowed during the call. */
 };
 /** Several times a second. True: there is news for the others since the last call. */
 bool witness_tick(struct witness *witness, const struct witness_facts *facts, uint64_t now_ms);
@@ -89,6 +108,8 @@ void witness_wait(struct witness *witness);
 void witness_wake(struct witness *witness);
 
 void witness_say(struct witness *witness, struct bytes *out);
+/** For a connection that has carried a full testimony of this shape: say less if it still holds. */
+void witness_say_again(struct witness *witness, uint64_t shape, struct bytes *out);
 /** Take another node's testimony. ERR_CORRUPT, ERR_VERSION; ERR_INVALID: it is of another site. */
 MUST_CHECK enum err witness_hear(struct witness *witness, uint64_t from, const void *bytes,
                                  size_t size);
@@ -102,6 +123,11 @@ uint64_t witness_shape(const struct witness *witness);
 
 /** Plan to go on alone, in a new era. ERR_INVALID: the node has no log, or another plan. */
 MUST_CHECK enum err witness_plan_alone(struct witness *witness);
+/** The same in a site with a map, with the order that all nodes are to know. `partial`: the plan is
+ * TESTIMONY_FOLLOW, here and on each node that hears of the era. Also ERR_NO_MEMORY. */
+MUST_CHECK enum err witness_plan_order(struct witness *witness, struct slice order, bool partial);
+/** Append the order of the plan, or else of the present era. There may be none. */
+void witness_order(struct witness *witness, struct bytes *out);
 
 /* ---- Looking ------------------------------------------------------------------------------- */
 
@@ -120,7 +146,9 @@ struct witness_view {
     bool led;
     struct testimony_era era;
 };
-/** What is known of a node of the site, which may be this one. */
+/** What is known of a node, which may be this one. An unknown one is away. */
 struct witness_view witness_view(struct witness *witness, uint64_t server);
+/** Append the last survey of that node. There may be none. */
+void witness_survey(struct witness *witness, uint64_t server, struct bytes *out);
 
 #endif

@@ -13,8 +13,8 @@ static const struct testimony sample = {
     .entries = 4,
     .whole_s = 5,
     .plan = TESTIMONY_GO_ALONE,
-    .era = {1, 9, 6},
-    .next_era = {2, 7, 8},
+    .era = {.number = 1, .founder = 9, .id = 6},
+    .next_era = {.number = 2, .founder = 7, .id = 8},
     .count = 2,
     .servers = {7, 9},
     .lineages = {{1, 2, {{10, 11}, {12, 13}}}, {3, 0, {{0}}}},
@@ -47,9 +47,9 @@ Test(testimony, the_golden_bytes_are_of_this_format)
     free(golden);
 }
 
-Test(testimony, of_the_largest_site_fits_a_page)
+Test(testimony, of_nine_nodes_fits_a_page)
 {
-    struct testimony full = {.count = TESTIMONY_SERVERS_MAX};
+    struct testimony full = {.count = TESTIMONY_V1_SERVERS_MAX};
     struct bytes bytes = {0};
 
     for (uint32_t i = 0; i < full.count; i++) {

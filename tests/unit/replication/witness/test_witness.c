@@ -173,8 +173,10 @@ Test(witness, a_disk_that_was_replaced_under_an_earlier_release_is_no_copy)
 static uint64_t saved_serial(uint64_t id)
 {
     struct testimony saved;
+    struct bytes buffer = {0};
 
-    cr_assert_eq(testimony_load(mem_disk_table(site[id].disk), "/data", &saved), ERR_OK);
+    cr_assert_eq(testimony_load(mem_disk_table(site[id].disk), "/data", &buffer, &saved), ERR_OK);
+    bytes_fini(&buffer);
     return saved.serial;
 }
 
