@@ -189,13 +189,15 @@ static int run_once(struct service *service, const struct options *options,
                     const struct arguments *arguments, bool rejoin, bool *ret_again)
 {
     static struct node *node; /* Static, since a failed start leaves it until the process ends. */
-    enum err err = node_start(options, rejoin, &node);
+    enum err err;
     int code;
 
+    node = NULL;
+    err = node_start(options, rejoin, &node);
     if (err != ERR_OK) {
         log_error("millraced " MILLRACE_VERSION_TEXT " failed to start: %s: %s", err_name(err),
                   err_detail());
-        return EXIT_FAILURE;
+        return node != NULL && atomic_load(&node->barred) ? EXIT_USAGE : EXIT_FAILURE;
     }
     log_info(
         "millraced " MILLRACE_VERSION_TEXT " started: node %llu of \"%s\", %u shards, %u workers, "
@@ -209,8 +211,8 @@ static int run_once(struct service *service, const struct options *options,
         service_starts(service);
     else
         service_stops(service);
-    /* systemd does not start it again after this code: a twin must not wait for its chance. */
-    code = atomic_load(&node->twin) ? EXIT_USAGE : EXIT_SUCCESS;
+    /* systemd does not start it again after this code: a duplicate must not wait for its chance. */
+    code = atomic_load(&node->barred) ? EXIT_USAGE : EXIT_SUCCESS;
     node_stop(node);
     log_info("stopped");
     return code;

@@ -17,12 +17,14 @@
 #include "node/repair/rejoin_thread.h"
 #include "node/repair/scrub.h"
 #include "node/repair/state/charter_file.h"
+#include "node/repair/state/map_file.h"
 #include "node/repair/state/rejoin.h"
 #include "node/replica/replica.h"
 #include "node/settings/change.h"
 #include "node/shard/shard.h"
 #include "node/worker/compactor.h"
 #include "node/worker/query_pool.h"
+#include "node/worker_peers.h"
 #include "node/worker_turn.h"
 #include "replication/log/log_pace.h"
 #include "storage/base/clk.h"
@@ -184,8 +186,17 @@ static enum err hold_to_charter(struct node *node)
     char dir[4096];
     struct log_options log = log_options_of(node, dir, sizeof dir);
     struct charter charter = members_charter(&node->members, &node->options);
-    enum err err = charter_file_hold(node->options.node.data_dir, &log, &charter);
+    struct site_map map;
+    enum err err = map_file_load(node->disk, node->options.node.data_dir, &map);
+    bool has_map = err == ERR_OK;
 
+    if (!has_map && err != ERR_NOT_FOUND)
+        return err;
+    charter.site = has_map ? map.site : 0;
+    err = charter_file_hold(node->options.node.data_dir, &log, &charter);
+    node->site_id = charter.site;
+    if (err == ERR_OK && has_map)
+        err = worker_peers_load_map(node, &map);
     return err == ERR_OK ? link_book_new(&charter, &node->book) : err;
 }
 
@@ -274,7 +285,7 @@ static enum err init_workers(struct node *node)
  * is known. */
 static void hold_groups(struct node *node)
 {
-    rejoin_hold(node->rejoin);
+    rejoin_hold(node->rejoin, meta_applied(node->meta) > 0);
     for (uint32_t i = 0; i < node->worker_count; i++) {
         struct worker *worker = &node->workers[i];
 
@@ -282,6 +293,14 @@ static void hold_groups(struct node *node)
         REPLICA_EACH (replica, worker)
             replica->starts_later = true;
     }
+}
+
+/* Without a map, a list of one node proves nothing if the node is to join a site or was in one. */
+static bool is_alone(const struct node *node)
+{
+    return node->members.count == 1 &&
+           (members_version(&node->members) > 0 || meta_applied(node->meta) > 0 ||
+            (!node->options.cluster.join && node->site_id == 0));
 }
 
 /* Open the stores and groups, and replay the log. */
@@ -298,7 +317,7 @@ static enum err open_all(struct node *node, bool rejoin)
         err = open_groups(node);
     if (err == ERR_OK)
         err = open_log(node);
-    if (err == ERR_OK && node->replayed.records == 0 && node->members.count > 1 &&
+    if (err == ERR_OK && node->replayed.records == 0 && !is_alone(node) &&
         !rejoin_next(node->rejoin, &group))
         hold_groups(node);
     if (err == ERR_OK)
@@ -331,11 +350,11 @@ enum err node_start(const struct options *options, bool rejoin, struct node **re
     if (err == ERR_OK)
         err = lock_directory(node);
     if (err == ERR_OK)
+        err = hold_to_charter(node);
+    if (err == ERR_OK)
         err = clock_watch_open(node);
     if (err == ERR_OK)
         err = keys_open(node);
-    if (err == ERR_OK)
-        err = hold_to_charter(node);
     if (err == ERR_OK)
         err = next_epoch(node);
     if (err == ERR_OK)
@@ -421,6 +440,7 @@ void node_stop(struct node *node)
         thread_hand_over(&node->workers[i].owner);
     for (uint32_t i = 0; i < node->worker_count; i++)
         worker_empty_mail(&node->workers[i]);
+    worker_peers_save_map(node);
     query_pool_stop(node);
     compactor_stop(node->compactor);
     scrub_free(node->scrub);

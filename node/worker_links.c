@@ -1,10 +1,8 @@
 /*
  * A worker's links: what other nodes send goes to the group, or the router, that it is for.
  */
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "node/health/clock_watch.h"
 #include "node/health/disk_watch.h"
@@ -19,6 +17,7 @@
 #include "node/status/status.h"
 #include "node/worker/memory.h"
 #include "node/worker/spill.h"
+#include "node/worker_peers.h"
 #include "node/worker_turn.h"
 #include "replication/raft/raft_wire.h"
 #include "storage/base/log_line.h"
@@ -85,11 +84,19 @@ static void link_message(void *ctx, uint64_t from, uint32_t group, struct group_
     worker_call(worker, &worker->node->workers[node_owner(worker->node, group)], run_message, mail);
 }
 
+/* Another thread may have taken a map without that node, which this worker has yet to follow. */
+static bool is_member(const struct worker *worker, uint64_t server)
+{
+    return members_slot(&worker->node->members, server) >= 0;
+}
+
 static void link_frame(void *ctx, uint64_t from, const struct frame_header *header,
                        struct buf *payload)
 {
     struct bytes json = {0};
 
+    if (!is_member(ctx, from))
+        return;
     if (header->type != FRAME_STATUS) {
         peer_dispatch(ctx, from, header, payload);
         return;
@@ -102,6 +109,8 @@ static void link_up(void *ctx, uint64_t server)
 {
     struct worker *worker = ctx;
 
+    if (!is_member(worker, server))
+        return;
     if (worker->number == 0)
         log_info("link to node %llu is up", (unsigned long long)server);
     founding_links_changed(worker);
@@ -132,19 +141,6 @@ static bool link_has_begun(void *ctx)
     return !rejoin_holds(worker->node->rejoin);
 }
 
-static void link_twin(void *ctx, uint64_t server, struct slice where)
-{
-    struct node *node = ((struct worker *)ctx)->node;
-
-    if (atomic_exchange(&node->twin, true))
-        return;
-    log_error(
-        "node.id %llu is already running at %.*s, according to node %llu; this process is exiting. "
-        "To move a node, stop it, move its data directory, and update cluster.nodes on all nodes",
-        (unsigned long long)node->server, (int)where.size, where.data, (unsigned long long)server);
-    (void)kill(getpid(), SIGTERM);
-}
-
 enum err worker_open_links(struct worker *worker)
 {
     const struct options *options = &worker->node->options;
@@ -166,21 +162,11 @@ enum err worker_open_links(struct worker *worker)
                                  .frame = link_frame,
                                  .up = link_up,
                                  .down = link_down,
-                                 .has_begun = link_has_begun,
-                                 .twin = link_twin};
+                                 .has_begun = link_has_begun};
+    enum err err;
 
     (void)snprintf(links.listen_host, sizeof links.listen_host, "%s", options->listen.host);
-    MEMBERS_EACH (slot, id, &worker->node->members) {
-        struct site_node member;
-        const struct site_node *other = &member;
-        struct link_peer *peer;
-
-        if (id == worker->node->server || !members_node(&worker->node->members, id, &member))
-            continue;
-        peer = &links.peers[links.peer_count++];
-        peer->server = other->id;
-        peer->port = other->peer_port;
-        (void)snprintf(peer->host, sizeof peer->host, "%s", other->host);
-    }
-    return links_new(&links, &events, &worker->links);
+    worker_peers_set_events(&events);
+    err = links_new(&links, &events, &worker->links);
+    return err == ERR_OK ? worker_peers_connect(worker) : err;
 }

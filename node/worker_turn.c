@@ -20,6 +20,7 @@
 #include "node/worker/compactor.h"
 #include "node/worker/memory.h"
 #include "node/worker/query_pool.h"
+#include "node/worker_peers.h"
 #include "replication/raft/group_idle.h"
 #include "replication/raft/group_paced.h"
 #include "storage/base/check.h"
@@ -127,6 +128,7 @@ static void tick(struct worker *worker, uint64_t now_ms)
 {
     schedule_tick(worker, now_ms);
     show_life(worker, now_ms);
+    worker_peers_tick(worker, now_ms);
     clock_watch_tick(worker, false);
     router_tick(worker, now_ms);
     disk_watch_tick(worker, now_ms);

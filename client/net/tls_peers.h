@@ -16,7 +16,7 @@
 
 #include "storage/base/err.h"
 
-enum { TLS_PEERS_MAX = 16, TLS_PEERS_NOTE_MS = 4000 };
+enum { TLS_PEERS_MAX = 33, TLS_PEERS_NOTE_MS = 4000 };
 
 enum tls_peer_problem { TLS_PEER_EXPIRED, TLS_PEER_NOT_YET_VALID, TLS_PEER_REJECTS_OURS };
 

@@ -32,11 +32,14 @@ static void print_ids(const struct charter *charter, char ret_text[IDS_TEXT_MAX]
 
 void charter_print(const struct charter *charter, char ret_text[CHARTER_TEXT_MAX])
 {
-    char ids[IDS_TEXT_MAX];
+    char ids[IDS_TEXT_MAX], site[32] = "";
 
     print_ids(charter, ids);
-    (void)snprintf(ret_text, CHARTER_TEXT_MAX, "shards=%" PRIu32 " producers=%" PRIu32 " nodes=%s",
-                   charter->shards, charter->producers_max, ids);
+    if (charter->site != 0)
+        (void)snprintf(site, sizeof site, " site_id=%" PRIu64, charter->site);
+    (void)snprintf(ret_text, CHARTER_TEXT_MAX,
+                   "shards=%" PRIu32 " producers=%" PRIu32 " nodes=%s%s", charter->shards,
+                   charter->producers_max, ids, site);
 }
 
 /* Take what stands before the next separator off the text, and that too. */
@@ -89,7 +92,8 @@ bool charter_parse(struct slice text, struct charter *ret_charter)
 {
     struct charter charter = {.shards = (uint32_t)number_of(value_of(text, "shards"), UINT32_MAX),
                               .producers_max =
-                                  (uint32_t)number_of(value_of(text, "producers"), UINT32_MAX)};
+                                  (uint32_t)number_of(value_of(text, "producers"), UINT32_MAX),
+                              .site = charter_number(text, "site_id")};
     struct slice ids = value_of(text, "nodes");
     uint64_t last = 0;
 
@@ -110,8 +114,12 @@ bool charter_parse(struct slice text, struct charter *ret_charter)
 
 enum err charter_compare(const struct charter *here, const struct charter *other, const char *where)
 {
-    if (here->node_count != other->node_count ||
-        memcmp(here->nodes, other->nodes, here->node_count * sizeof *here->nodes) != 0) {
+    if (here->site != 0 && other->site != 0 && here->site != other->site)
+        return err_set(ERR_INVALID, "the site id is %016" PRIx64 " here, but %016" PRIx64 " %s",
+                       here->site, other->site, where);
+    if (here->site == 0 && other->site == 0 &&
+        (here->node_count != other->node_count ||
+         memcmp(here->nodes, other->nodes, here->node_count * sizeof *here->nodes) != 0)) {
         char ours[IDS_TEXT_MAX], theirs[IDS_TEXT_MAX];
 
         print_ids(here, ours);

@@ -2,10 +2,13 @@
  * charter.h - the settings that decide what a replica applies, and so are the same on all nodes of
  * a site for all its life.
  *
- *     shards=4 producers=4096 nodes=1,2,3
+ *     shards=4 producers=4096 nodes=1,2,3 site_id=7146923405
  *
  * These words are in the data directory (charter_file.h), and in the agent of a node
  * that greets another one (replication/link/link.h). Other words may stand around them.
+ *
+ * A site gets its id with its first site map (client/membership/site_map.h). From then on the node
+ * ids only describe how it was founded, and are not compared.
  *
  * Thread   Any.
  */
@@ -19,13 +22,14 @@
 #include "storage/base/err.h"
 #include "storage/base/types.h"
 
-enum { CHARTER_NODES_MAX = 9, CHARTER_TEXT_MAX = 256 /* Bytes with the NUL. */ };
+enum { CHARTER_NODES_MAX = 32, CHARTER_TEXT_MAX = 768 /* Bytes with the NUL. */ };
 
 struct charter {
     uint32_t shards;        /* cluster.shards */
     uint32_t producers_max; /* storage.producers_max */
     uint32_t node_count;
     uint64_t nodes[CHARTER_NODES_MAX]; /* The ids of cluster.nodes, ascending. */
+    uint64_t site;                     /* The site's id; 0: this node has not seen a site map. */
 };
 
 /** Add an id at its place. There has to be room for it. */

@@ -76,8 +76,10 @@ MUST_CHECK enum err fetch_get_state(const void *bytes, size_t size, struct fetch
 
 /** The answer to a node whose log is empty. */
 struct fetch_known {
-    uint64_t start; /* The random number of the answering node's own start. */
-    bool knows;     /* The answering node may rely on something that the asker promised earlier. */
+    /* The random number of the answering node's own start. 0: it abstains, which
+     * fetch_get_known() of every release reports as an error, as if there were no response. */
+    uint64_t start;
+    bool knows; /* The answering node may rely on something that the asker promised earlier. */
     /* The answering node's log is empty too, or was when it found the asker's empty. */
     bool begins;
 };

@@ -96,7 +96,9 @@ enum frame_type {
     FRAME_RESOLVE_OK = 75,    /* its storage name */
 
     FRAME_CHANGE = 76, /* to add or remove nodes, or change the site's settings (site_change.h) */
-    FRAME_CHANGE_OK = 77, /* the moves that follow from it */
+    FRAME_CHANGE_OK = 77,  /* the moves that follow from it */
+    FRAME_MAP = 78,        /* Peers, in the handshake: the site map (site_map.h) */
+    FRAME_MAP_WANTED = 79, /* Peers: answers HELLO: send MAP, then HELLO again; empty */
 
     FRAME_REPORT = 82,     /* Peers: free space, and led groups (reports_wire.h); no response */
     FRAME_CUTOFFS = 83,    /* Peers: u32: a shard */

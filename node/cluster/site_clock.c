@@ -18,17 +18,34 @@ void site_clock_init(struct site_clock *clock, uint32_t count, uint32_t own, int
 {
     CHECK(own < count);
     CHECK(count <= SITE_CLOCK_NODES_MAX);
-    *clock = (struct site_clock){.count = count,
+    *clock = (struct site_clock){.polled = (UINT64_C(1) << count) - 1,
+                                 .count = count,
                                  .own = own,
                                  .looked_ns = steady_ns,
                                  .source = SITE_CLOCK_UNHEARD,
                                  .written_ns = bounded(written_ns)};
 }
 
+void site_clock_poll(struct site_clock *clock, uint64_t slots)
+{
+    uint64_t own = UINT64_C(1) << clock->own;
+
+    CHECK(slots != 0);
+    CHECK(slots >> SITE_CLOCK_NODES_MAX == 0);
+    /* A single other clock must not decide retention without any check. */
+    if ((slots & (slots - 1)) == 0)
+        slots |= own;
+    /* A site of one node keeps its time when it grows, even if the new node's clock is wrong. */
+    if (clock->polled == own && slots != own && clock->source == SITE_CLOCK_OWN)
+        clock->source = SITE_CLOCK_COUNTED;
+    clock->polled = slots;
+    clock->count = (uint32_t)__builtin_popcountll(slots);
+}
+
 void site_clock_hear(struct site_clock *clock, uint32_t slot, int64_t wall_ns, bool plausible,
                      int64_t asked_ns, int64_t steady_ns)
 {
-    CHECK(slot < clock->count);
+    CHECK(slot < SITE_CLOCK_NODES_MAX);
     if (asked_ns > steady_ns || asked_ns + SITE_CLOCK_FRESH_NS < clock->nodes[slot].until_ns)
         return; /* Another process has asked, or a later answer came first. */
     /* The time on the way makes the clock seem a little behind, which drops nothing early. */
@@ -41,7 +58,7 @@ void site_clock_hear(struct site_clock *clock, uint32_t slot, int64_t wall_ns, b
 
 static void decide_alone(struct site_clock *clock, int64_t wall_ns, bool vouched, int64_t ran_ns)
 {
-    const struct site_clock_node *own = &clock->nodes[0];
+    const struct site_clock_node *own = &clock->nodes[clock->own];
 
     if (own->plausible) {
         clock->source = SITE_CLOCK_OWN;
@@ -66,11 +83,13 @@ static struct poll take_poll(const struct site_clock *clock)
 {
     struct poll poll = {.plausible = 0};
 
-    for (uint32_t i = 0; i < clock->count; i++) {
+    for (uint32_t i = 0; i < SITE_CLOCK_NODES_MAX; i++) {
         const struct site_clock_node *node = &clock->nodes[i];
         bool fresh = clock->looked_ns < node->until_ns;
         uint32_t at = poll.plausible;
 
+        if ((clock->polled >> i & 1) == 0)
+            continue;
         poll.heard += fresh;
         poll.mute += !fresh && node->mute;
         if (!fresh || !node->plausible)

@@ -11,6 +11,8 @@
  *    nodes that cannot tell theirs complete a majority   its own clock         waits
  *    none of these                                       unknown               waits
  *
+ * Only the clocks of the POLLED nodes count; this node need not be among them.
+ *
  * A site of one node has its own clock while that is plausible. Retention goes by the time that it
  * has written down and the time that it ran since, until the clock is confirmed.
  *
@@ -34,7 +36,7 @@
 /* The year 2200. A later clock counts as this, so that no sum overflows. */
 #define SITE_CLOCK_LAST_NS (INT64_C(7258118400) * NS_PER_S)
 
-enum { SITE_CLOCK_NODES_MAX = 16 };
+enum { SITE_CLOCK_NODES_MAX = 33 };
 
 enum site_clock_source {
     SITE_CLOCK_OWN,
@@ -54,7 +56,8 @@ struct site_clock_node {
 };
 
 struct site_clock {
-    uint32_t count, own; /* The number of nodes, and this node's slot. */
+    uint64_t polled;     /* A bit for each slot whose clock counts. */
+    uint32_t count, own; /* The number of those, and this node's slot. */
     struct site_clock_node nodes[SITE_CLOCK_NODES_MAX];
     int64_t looked_ns; /* The steady time of the last look. */
     bool confirmed;    /* The operator vouches for our clock, until it jumps. */
@@ -65,9 +68,13 @@ struct site_clock {
     int64_t written_ns; /* The time to write down; 0: none yet. */
 };
 
-/** Begin with the time that was written down; 0: the node is new. */
+/** Begin with the time that was written down; 0: the node is new. The first `count` slots are
+ * polled. */
 void site_clock_init(struct site_clock *clock, uint32_t count, uint32_t own, int64_t written_ns,
                      int64_t steady_ns);
+
+/** Poll these slots from the next look on; at least one. */
+void site_clock_poll(struct site_clock *clock, uint64_t slots);
 
 /** The node at `slot`, which was asked at the steady time `asked_ns`, has told its clock. */
 void site_clock_hear(struct site_clock *clock, uint32_t slot, int64_t wall_ns, bool plausible,

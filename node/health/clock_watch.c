@@ -8,6 +8,7 @@
 
 #include "client/net/tls_time.h"
 #include "client/wire/level.h"
+#include "node/cluster/placement.h"
 #include "node/health/peer_reports.h"
 #include "storage/base/log_line.h"
 
@@ -17,10 +18,13 @@
 
 enum { TEXT_MAX = 32, PATH_SIZE = 4096 };
 
+static_assert((int)MEMBERS_MAX <= (int)SITE_CLOCK_NODES_MAX, "a clock for each slot");
+
 struct clock_watch {
     uv_mutex_t lock;
     /* Under the lock: */
     struct site_clock clock;
+    uint64_t ids[MEMBERS_MAX]; /* By slot: whose clock `clock` has. */
     bool synchronized;
     bool doubted; /* The log has said that this machine's clock is not trusted. */
     /* Worker 0's: */
@@ -129,6 +133,24 @@ static void tell_trust(struct clock_watch *watch)
                  state.skew_ns / NS_PER_S);
 }
 
+/* Poll the voters of the meta group: they are few, and a majority is up if the site is. */
+static void follow_members(struct node *node)
+{
+    struct clock_watch *watch = node->clock;
+    struct placement voters = placement_of(&node->members, META_GROUP);
+    uint64_t slots = 0;
+
+    MEMBERS_EACH (slot, id, &node->members) {
+        if (watch->ids[slot] != id)
+            watch->clock.nodes[slot] = (struct site_clock_node){0};
+        watch->ids[slot] = id;
+        if (placement_has(&voters, id))
+            slots |= UINT64_C(1) << slot;
+    }
+    if (slots != 0) /* Otherwise the map has just changed. */
+        site_clock_poll(&watch->clock, slots);
+}
+
 static void look(struct node *node)
 {
     struct clock_watch *watch = node->clock;
@@ -162,9 +184,10 @@ enum err clock_watch_open(struct node *node)
     if (watch == NULL)
         return err_set(ERR_NO_MEMORY, "the clock");
     (void)uv_mutex_init(&watch->lock);
-    site_clock_init(&watch->clock, node->members.count, node->members.self, load(node),
+    site_clock_init(&watch->clock, MEMBERS_MAX, node->members.self, load(node),
                     (int64_t)clk_boot_ns());
     node->clock = watch;
+    follow_members(node);
     look(node);
     /* Now, since the log is about to get the date of a clock that nobody has checked. */
     watch->saved_ns = watch->clock.written_ns;
@@ -192,9 +215,9 @@ void clock_watch_tick(struct worker *worker, bool at_once)
     if (worker->number != 0 || worker->phase == WORKER_CLOSING)
         return;
     uv_mutex_lock(&watch->lock);
-    for (uint32_t i = 0; i < watch->clock.count; i++)
-        watch->clock.nodes[i].mute =
-            links_level(worker->links, node->members.list[i].id) == LEVEL_FIRST;
+    follow_members(node);
+    MEMBERS_EACH (slot, id, &node->members)
+        watch->clock.nodes[slot].mute = links_level(worker->links, id) == LEVEL_FIRST;
     look(node);
     written_ns = watch->clock.written_ns;
     uv_mutex_unlock(&watch->lock);

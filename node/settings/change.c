@@ -11,6 +11,7 @@ static const struct {
     enum change change;
 } special[] = {
     {"log_level", CHANGE_RELOAD},
+    {"cluster.join", CHANGE_RELOAD}, /* It matters only at a start without data. */
     {"node.id", CHANGE_NEVER},
     {"cluster.id", CHANGE_NEVER},
     {"cluster.shards", CHANGE_NEVER},
@@ -35,18 +36,29 @@ static bool differs(const struct setting *setting, const void *a, const void *b)
     return strcmp(one, other) != 0;
 }
 
-static bool nodes_differ(const struct options *a, const struct options *b)
+static const struct options_node *find_node(const struct options *options, uint64_t id)
+{
+    for (uint32_t i = 0; i < options->cluster.node_count; i++) {
+        if (options->cluster.nodes[i].id == id)
+            return &options->cluster.nodes[i];
+    }
+    return NULL;
+}
+
+/* Whether a node that both list has another address. */
+static bool addresses_differ(const struct options *a, const struct options *b)
 {
     for (uint32_t i = 0; i < a->cluster.node_count; i++) {
-        for (size_t s = 0; s < setting_of_nodes_count; s++) {
-            if (differs(&setting_of_nodes[s], &a->cluster.nodes[i], &b->cluster.nodes[i]))
+        const struct options_node *other = find_node(b, a->cluster.nodes[i].id);
+
+        for (size_t s = 0; other != NULL && s < setting_of_nodes_count; s++) {
+            if (differs(&setting_of_nodes[s], &a->cluster.nodes[i], other))
                 return true;
         }
     }
     return false;
 }
 
-/* The log names the nodes by their ids. Where they are reached may change. */
 static bool ids_differ(const struct options *a, const struct options *b)
 {
     if (a->cluster.node_count != b->cluster.node_count)
@@ -56,6 +68,15 @@ static bool ids_differ(const struct options *a, const struct options *b)
             return true;
     }
     return false;
+}
+
+/* Without a site map the ids are the members. With one they are seeds, which a node that runs does
+ * not need. */
+static enum change change_of_nodes(const struct options *from, const struct options *to)
+{
+    if (ids_differ(from, to) && !to->cluster.has_map)
+        return CHANGE_NEVER;
+    return addresses_differ(from, to) ? CHANGE_RESTART : CHANGE_RELOAD;
 }
 
 unsigned change_each(const struct options *from, const struct options *to,
@@ -69,8 +90,8 @@ unsigned change_each(const struct options *from, const struct options *to,
         each(arg, settings[i].path, change_of(settings[i].path));
         count++;
     }
-    if (ids_differ(from, to) || nodes_differ(from, to)) {
-        each(arg, "cluster.nodes", ids_differ(from, to) ? CHANGE_NEVER : CHANGE_RESTART);
+    if (ids_differ(from, to) || addresses_differ(from, to)) {
+        each(arg, "cluster.nodes", change_of_nodes(from, to));
         count++;
     }
     return count;

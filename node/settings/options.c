@@ -216,9 +216,11 @@ static enum err check_nodes(const struct options *options)
 {
     uint32_t count = options->cluster.node_count;
 
-    if (count % 2 == 0 || count > 9)
+    if (!options->cluster.join && !options->cluster.has_map &&
+        (count % 2 == 0 || count > OPTIONS_FOUNDERS_MAX))
         return err_set(ERR_INVALID,
-                       "%s: the number of nodes must be odd (1, 3, 5, 7 or 9), not %" PRIu32,
+                       "%s: the number of nodes must be odd (1, 3, 5, 7 or 9), not %" PRIu32
+                       ", to found a site. To join a site, set cluster.join: true",
                        nodes_path, count);
     for (uint32_t i = 0; i < count; i++) {
         const struct options_node *a = &options->cluster.nodes[i];
@@ -420,6 +422,14 @@ static void publish_dev_ports(struct options *options)
     own->peer_port = options->listen.peer_port;
 }
 
+static bool has_map(const struct options *options)
+{
+    char path[OPTIONS_PATH_MAX + sizeof "/" OPTIONS_MAP_FILE];
+
+    (void)snprintf(path, sizeof path, "%s/" OPTIONS_MAP_FILE, options->node.data_dir);
+    return access(path, F_OK) == 0;
+}
+
 enum err options_load(struct options *ret_options, const char *file, const char *dev,
                       const char *const *sets, size_t set_count)
 {
@@ -436,6 +446,7 @@ enum err options_load(struct options *ret_options, const char *file, const char 
         err = read_environment(&source);
     if (err == ERR_OK)
         err = read_sets(&source, sets, set_count);
+    ret_options->cluster.has_map = err == ERR_OK && has_map(ret_options);
     if (err == ERR_OK)
         err = finish(&source);
     if (err == ERR_OK && dev != NULL && ret_options->cluster.node_count == 1)
@@ -494,7 +505,9 @@ static void print_nodes(const struct options *options, FILE *out)
 {
     (void)fprintf(
         out,
-        "  # The nodes of the site: 1, 3, 5, 7 or 9. All nodes list the same ids, in any order.\n"
+        "  # The nodes that found the site: 1, 3, 5, 7 or 9, with the same ids on all of them.\n"
+        "  # With cluster.join, and once the site has a map: this node and any others, as seeds.\n"
+        "  # An address listed here overrides the one in the site map.\n"
         "  # Ports are optional and default to native_port 7400, http_port 7401, peer_port 7402.\n"
         "  nodes:\n");
     for (uint32_t i = 0; i < options->cluster.node_count; i++) {

@@ -31,8 +31,11 @@
 #include "storage/base/err.h"
 #include "storage/base/log_line.h"
 
+#define OPTIONS_MAP_FILE "sitemap" /* node/repair/state/map_file.h */
+
 enum {
     OPTIONS_NODES_MAX = 32,
+    OPTIONS_FOUNDERS_MAX = 9,
     OPTIONS_NAME_MAX = 64, /* Limit for names and hosts, in bytes with the NUL. */
     OPTIONS_PATH_MAX = 1024,
     OPTIONS_FILE_MAX = 1024 * 1024, /* Limit for the configuration file, in bytes. */
@@ -76,6 +79,9 @@ struct options {
     struct {
         char id[OPTIONS_NAME_MAX];
         uint32_t shards;
+        bool join;
+        /* Not a setting: options_load() found OPTIONS_MAP_FILE in the data directory. */
+        bool has_map;
         uint32_t node_count;
         struct options_node nodes[OPTIONS_NODES_MAX];
     } cluster;

@@ -171,10 +171,8 @@ static enum err check_ready(const struct node *node)
     if (trust_refused(node, false) >
         (rejoin_holds(node->rejoin) ? 0 : (node->members.count - 1) / 2))
         return err_wrap(ERR_UNAVAILABLE, "connections to other nodes are refused");
-    if (rejoin_holds(node->rejoin))
-        return err_set(
-            ERR_UNAVAILABLE,
-            "the log is empty; checking with the other nodes whether this node has run before");
+    if (rejoin_check_held(node->rejoin) != ERR_OK)
+        return ERR_UNAVAILABLE;
     if (trust_check(node, node->server) != ERR_OK)
         return ERR_UNAVAILABLE;
     if (rejoin_next(node->rejoin, &group))

@@ -15,6 +15,7 @@ enum {
     FOR_WORKER = 12,     /* Its loop, its ports, and a connection that it refuses. */
     FOR_PEER = 4,        /* For each worker: a link each way, and one that replaces it. */
     FOR_POOL_THREAD = 3, /* With the thread that scans beside it. */
+    GROWTH_SHARE = 16,   /* Nodes that may be added get up to this part of the limit. */
     SHARED_MIN = 16,
     SEGMENTS_MAX = 4096, /* Each open file takes memory of the kernel. */
 
@@ -85,6 +86,14 @@ static uint64_t raise_limit(void)
     return limit.rlim_cur;
 }
 
+/* A site grows while its nodes run, so links get room for its largest size where that is cheap. */
+static uint64_t peers_of(const struct options *options, uint64_t workers, uint64_t limit)
+{
+    uint64_t cheap = smaller(OPTIONS_NODES_MAX - 1, limit / GROWTH_SHARE / (workers * FOR_PEER));
+
+    return cheap > options->cluster.node_count - 1 ? cheap : options->cluster.node_count - 1;
+}
+
 static uint64_t reserve_of(const struct options *options, uint64_t limit)
 {
     uint64_t workers = smaller(options->workers, options->cluster.shards + 1);
@@ -96,7 +105,7 @@ static uint64_t reserve_of(const struct options *options, uint64_t limit)
                  ": raise LimitNOFILE or log.file_bytes",
                  log_files, limit);
     return FOR_PROCESS + smaller(log_files, limit / 2) +
-           workers * (FOR_WORKER + FOR_PEER * (options->cluster.node_count - 1)) +
+           workers * (FOR_WORKER + FOR_PEER * peers_of(options, workers, limit)) +
            (uint64_t)FOR_POOL_THREAD * options->pool_threads;
 }
 

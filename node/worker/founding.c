@@ -84,9 +84,7 @@ void founding_links_changed(struct worker *worker)
      * acknowledge an entry of an existing site. */
     if (worker->number != 0 || !atomic_load(&node->founding.active))
         return;
-    for (uint32_t i = 0; i < node->members.count; i++) {
-        uint64_t server = node->members.list[i].id;
-
+    MEMBERS_EACH (slot, server, &node->members) {
         if (server == node->server)
             continue;
         if (!links_is_up(worker->links, server)) {
@@ -102,8 +100,12 @@ void founding_links_changed(struct worker *worker)
 
 enum err founding_check_ready(const struct node *node)
 {
-    if (node_level(node) < LEVEL && atomic_load(&node->founding.active) &&
-        worker_now_ms() < atomic_load(&node->founding.wait_until_ms))
+    if (!atomic_load(&node->founding.active) ||
+        worker_now_ms() >= atomic_load(&node->founding.wait_until_ms))
+        return ERR_OK;
+    if (node_level(node) < LEVEL)
         return err_set(ERR_UNAVAILABLE, "the new site is moving to feature level %d", (int)LEVEL);
+    if (members_version(&node->members) == 0)
+        return err_set(ERR_UNAVAILABLE, "the new site is creating its site map");
     return ERR_OK;
 }

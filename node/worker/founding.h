@@ -31,7 +31,7 @@ struct worker;
 /** Zeroed, the node is not founding. Only worker 0 writes it while the workers run. */
 struct founding {
     atomic_bool active;
-    /* While all nodes are connected: until when readiness waits for the level. Otherwise 0. */
+    /* While all nodes are connected: until when readiness waits for level and map, or 0. */
     _Atomic uint64_t wait_until_ms;
 };
 
@@ -40,8 +40,8 @@ struct founding {
 void founding_open(struct node *node, bool blank);
 /** A link of this worker came up or went down. Blocks on the disk if that ends the founding. */
 void founding_links_changed(struct worker *worker);
-/** ERR_UNAVAILABLE: all nodes of a new site have met, but this node has not saved the new level
- * yet. Any thread. */
+/** ERR_UNAVAILABLE: all nodes of a new site have met, but this node has not saved the new level,
+ * or has no site map yet. Any thread. */
 MUST_CHECK enum err founding_check_ready(const struct node *node);
 
 #endif

@@ -30,7 +30,7 @@ static uint32_t most_workers(const struct node *node)
 {
     uint32_t most = node->worker_count;
 
-    for (uint32_t slot = 0; slot < node->members.count; slot++) {
+    MEMBERS_EACH (slot, id, &node->members) {
         uint32_t workers = atomic_load(&node->members.list[slot].health.workers);
 
         if (workers > most)

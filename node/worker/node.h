@@ -63,6 +63,7 @@ struct node {
     int lock_fd;      /* Keeps other processes away from the data directory. */
     uint64_t server;  /* The id of this node. */
     uint64_t cluster; /* Hash of the cluster's name. */
+    uint64_t site_id; /* From the data directory at the start; 0: it had seen no site map. */
     struct members members;
     uint32_t shards;
     uint32_t groups; /* One for each shard, and the meta group, which is number 0. */
@@ -80,10 +81,10 @@ struct node {
     atomic_bool draining; /* An administrator wants the node to lead nothing. */
     /* Workers that started with a dropped database, and do not know yet if it is made again. */
     atomic_uint workers_unsure;
-    atomic_bool stopping;        /* No new work is taken. */
-    atomic_bool closing;         /* Queries that still run are canceled. */
-    atomic_bool again;           /* When the node has stopped, it starts in the same process. */
-    atomic_bool twin;            /* It stops, since another process runs with its id. */
+    atomic_bool stopping; /* No new work is taken. */
+    atomic_bool closing;  /* Queries that still run are canceled. */
+    atomic_bool again;    /* When the node has stopped, it starts in the same process. */
+    atomic_bool barred;   /* It stops for good, as a duplicate or retired node (worker_peers.h). */
     atomic_uint workers_through; /* Workers that stop, and have nothing left to answer. */
     atomic_uint workers_idle;    /* Workers that have stopped, and wait for the others. */
 
@@ -109,6 +110,11 @@ struct node {
     /* The level of the site, as this node has saved it (node/meta/meta_level.c). */
     _Atomic uint32_t level;
     struct founding founding;
+    struct {
+        uint64_t version;  /* Of the last map that was saved, or did not need to be. */
+        uint32_t digest;   /* map_file_digest() of the saved one; 0: there is none. */
+        uint64_t retry_ms; /* After a failure: when to try again. */
+    } saved_map;           /* Worker 0's. */
     struct site_time time;
     struct reports reports;
     _Atomic uint64_t applied_map_version; /* That of the map in the meta group's state. */

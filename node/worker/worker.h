@@ -85,6 +85,7 @@ struct worker {
     uint64_t durable; /* Up to where the worker's stream of the log is on the disk. */
     struct pacing pacing;
     struct links *links;
+    uint64_t peers_version; /* The version of the site map that the links follow. */
 
     /* ---- Mail and the pool (worker.c) ---- */
 

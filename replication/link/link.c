@@ -14,12 +14,49 @@ enum { TICK_MS = 1000 };
 
 struct link_out *links_find(const struct links *links, uint64_t server)
 {
-    for (uint32_t i = 0; i < links->options.peer_count; i++) {
-        if (links->out[i].peer.server == server)
-            return (struct link_out *)&links->out[i];
+    for (uint32_t i = 0; i < links->peer_count; i++) {
+        if (links->out[i]->peer.server == server)
+            return links->out[i];
     }
     return NULL;
 }
+
+static bool is_among(uint64_t server, const struct link_peer *peers, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (peers[i].server == server)
+            return true;
+    }
+    return false;
+}
+
+enum err links_set_peers(struct links *links, const struct link_peer *peers, uint32_t count)
+{
+    CHECK(count <= LINK_PEERS_MAX);
+    CHECK(!links->closing);
+    for (uint32_t i = links->peer_count; i-- > 0;) {
+        struct link_out *out = links->out[i];
+
+        if (is_among(out->peer.server, peers, count))
+            continue;
+        links->out[i] = links->out[--links->peer_count]; /* Before `down` looks for it. */
+        link_in_close_all(links, out->peer.server);
+        link_out_close(out);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        struct link_out *out = links_find(links, peers[i].server);
+
+        if (out != NULL)
+            link_out_update(out, &peers[i]);
+        else if ((out = link_out_new(links, &peers[i])) != NULL)
+            links->out[links->peer_count++] = out;
+        else
+            return err_set(ERR_NO_MEMORY, "the link to node %" PRIu64, peers[i].server);
+    }
+    return ERR_OK;
+}
+
+/* ---- The handshake ------------------------------------------------------------------------- */
 
 enum err links_check_identity(const struct conn *conn, uint64_t server)
 {
@@ -32,18 +69,34 @@ enum err links_check_identity(const struct conn *conn, uint64_t server)
                    (unsigned long long)server, identity->uri);
 }
 
-struct slice links_agent(const struct links *links, char room[LINK_AGENT_MAX])
+static struct charter own_charter(const struct links *links)
+{
+    struct charter charter = *link_book_charter(links->options.book);
+
+    charter.site = links->events.site(links->events.ctx).id;
+    return charter;
+}
+
+struct slice links_agent(const struct links *links, const struct link_peer *to,
+                         char room[LINK_AGENT_MAX])
 {
     const atomic_bool *founding = links->options.founding;
-    char charter[CHARTER_TEXT_MAX];
+    /* The version first: a map that arrives meanwhile must not be announced without its site. */
+    uint64_t version = links->events.site(links->events.ctx).version;
+    struct charter charter = own_charter(links);
+    char words[CHARTER_TEXT_MAX], map[32] = "", callee[32] = "";
     int size;
 
-    charter_print(link_book_charter(links->options.book), charter);
-    size =
-        snprintf(room, LINK_AGENT_MAX,
-                 "millrace " MILLRACE_VERSION_TEXT " start=%" PRIu64 " begun=%d%s %s" LEVEL_SAID,
-                 link_book_start(links->options.book), links->events.has_begun(links->events.ctx),
-                 founding != NULL && atomic_load(founding) ? " founding=1" : "", charter);
+    charter_print(&charter, words);
+    if (version != 0)
+        (void)snprintf(map, sizeof map, " map=%" PRIu64, version);
+    if (to != NULL && to->mapped)
+        (void)snprintf(callee, sizeof callee, " to=%" PRIu64, to->server);
+    size = snprintf(
+        room, LINK_AGENT_MAX,
+        "millrace " MILLRACE_VERSION_TEXT " start=%" PRIu64 " begun=%d%s %s%s%s" LEVEL_SAID,
+        link_book_start(links->options.book), links->events.has_begun(links->events.ctx),
+        founding != NULL && atomic_load(founding) ? " founding=1" : "", words, map, callee);
     CHECK(size < LINK_AGENT_MAX);
     return (struct slice){room, (size_t)size};
 }
@@ -51,18 +104,19 @@ struct slice links_agent(const struct links *links, char room[LINK_AGENT_MAX])
 bool links_differ(const struct links *links, uint64_t server, struct slice agent,
                   struct link_difference *ret_difference)
 {
-    struct charter other;
+    struct charter own = own_charter(links), other;
     char where[32];
 
     (void)snprintf(where, sizeof where, "on node %" PRIu64, server);
-    if (!charter_parse(agent, &other) ||
-        charter_compare(link_book_charter(links->options.book), &other, where) == ERR_OK)
+    if (!charter_parse(agent, &other) || charter_compare(&own, &other, where) == ERR_OK)
         return false;
     ret_difference->begun = charter_number(agent, "begun") != 0;
-    (void)snprintf(ret_difference->text, sizeof ret_difference->text,
-                   "%s. Give all nodes the site's original value. To change it, use millrace "
-                   "export and import with a new site",
-                   err_detail());
+    (void)snprintf(ret_difference->text, sizeof ret_difference->text, "%s. %s", err_detail(),
+                   own.site != 0 && other.site != 0 && own.site != other.site
+                       ? "These are two sites with the same cluster.id. A node joins a site only "
+                         "with an empty data directory and cluster.join: true"
+                       : "Give all nodes the site's original value. To change it, use millrace "
+                         "export and import with a new site");
     return true;
 }
 
@@ -78,6 +132,27 @@ void links_put_frame(struct bytes *out, uint16_t type, const struct bytes *paylo
     bytes_put(out, &header, sizeof header);
     bytes_put(out, payload->data, payload->size);
 }
+
+void links_put_map(const struct links *links, struct bytes *out)
+{
+    struct bytes map = {0};
+
+    links->events.put_map(links->events.ctx, &map);
+    links_put_frame(out, FRAME_MAP, &map);
+    bytes_fini(&map);
+}
+
+enum err links_take_map(struct links *links, uint64_t from, struct slice map)
+{
+    enum err err = links->events.take_map(links->events.ctx, from, map);
+
+    if (err != ERR_OK)
+        return err_wrap(err, "the site map of node %" PRIu64, from);
+    links->events.update_peers(links->events.ctx);
+    return ERR_OK;
+}
+
+/* ---- Sending ------------------------------------------------------------------------------- */
 
 void links_message(struct links *links, uint64_t to, uint32_t group, struct group_message *message,
                    bool urgent)
@@ -144,8 +219,8 @@ bool links_is_founding(const struct links *links, uint64_t server)
 void links_flush(struct links *links)
 {
     THREAD_OWNED(&links->owner);
-    for (uint32_t i = 0; i < links->options.peer_count; i++)
-        link_out_flush(&links->out[i]);
+    for (uint32_t i = 0; i < links->peer_count; i++)
+        link_out_flush(links->out[i]);
 }
 
 void links_stats(const struct links *links, struct link_stats *ret_stats)
@@ -230,8 +305,8 @@ void links_close(struct links *links, void (*closed)(void *ctx))
         next = in->next;
         link_in_close(in);
     }
-    for (uint32_t i = 0; i < links->options.peer_count; i++)
-        link_out_close(&links->out[i]);
+    while (links->peer_count > 0)
+        link_out_close(links->out[--links->peer_count]);
 }
 
 enum err links_new(const struct link_options *options, const struct link_events *events,
@@ -240,7 +315,6 @@ enum err links_new(const struct link_options *options, const struct link_events 
     struct links *links = calloc(1, sizeof *links);
     enum err err;
 
-    CHECK(options->peer_count <= GROUP_SERVERS_MAX);
     /* libuv uses write(). With SIGPIPE a peer that dies would end this process. */
     (void)signal(SIGPIPE, SIG_IGN);
 
@@ -250,18 +324,12 @@ enum err links_new(const struct link_options *options, const struct link_events 
     }
     links->options = *options;
     links->events = *events;
-    /* Counts the peers that were started, so that only these are closed after an error. */
-    links->options.peer_count = 0;
     rand_init(&links->rand, options->server * 1000003 + options->worker);
     (void)uv_timer_init(options->loop, &links->tick);
     links->tick.data = links;
     links->open = 1;
 
     err = start_listening(links);
-    for (uint32_t i = 0; i < options->peer_count && err == ERR_OK; i++) {
-        link_out_start(&links->out[i], links, &options->peers[i]);
-        links->options.peer_count++;
-    }
     if (err != ERR_OK) {
         links_close(links, NULL); /* The memory is freed when the loop has closed the handles. */
         return err;

@@ -23,6 +23,15 @@
  *          our own connection reaches. If another one greets with its id, it waits while the first
  *          is asked whether it lives. An answer proves that both run: the second is refused.
  *          Without one our connection is dead, as after a power cut, and the second is let in.
+ * MAP      From feature level 6 on, the handshake carries the site's id and the version of the
+ *          node's site map. The side with the newer map sends it before the link comes up:
+ *
+ *              the listener has it:   HELLO -->  <-- MAP, then HELLO_OK or ERROR
+ *              the caller has it:     HELLO -->  <-- MAP_WANTED   MAP, HELLO -->  <-- HELLO_OK
+ *
+ *          So a node that joins or was retired learns the map although it is refused, and a node
+ *          that was away learns of new peers from them. With `tls` set, a caller that is not a
+ *          known peer must present its node certificate to send or receive a map.
  */
 #ifndef REPLICATION_LINK_LINK_H
 #define REPLICATION_LINK_LINK_H
@@ -37,20 +46,30 @@
 struct links;
 struct tls;
 
+enum {
+    LINK_PEERS_MAX = 32, /* All nodes of a full site, for a node that waits to join it. */
+    LINK_MAP_BYTES_MAX = 32 * 1024, /* The payload of FRAME_MAP. */
+};
+
 struct link_peer {
     uint64_t server;
     char host[64]; /* Name or address, IPv4 or IPv6. */
     uint16_t port;
+    bool mapped; /* The site map lists both this node and the peer. */
+};
+
+/** What a node knows of its site. */
+struct link_site {
+    uint64_t id;      /* 0: it has never seen a site map. */
+    uint64_t version; /* That of its map; 0: it has none. */
 };
 
 struct link_options {
     uv_loop_t *loop;
-    struct link_book *book; /* Borrowed until the links are closed. Its charter has all peers. */
+    struct link_book *book; /* Borrowed until the links are closed. */
     uint64_t server;        /* The server id of this node. */
     uint64_t cluster;
-    uint32_t worker; /* The number of this worker. */
-    struct link_peer peers[GROUP_SERVERS_MAX];
-    uint32_t peer_count;
+    uint32_t worker;          /* The number of this worker. */
     uint64_t queue_bytes_max; /* Limit for each queue of each peer. One frame may be larger. */
     char listen_host[64];
     uint16_t listen_port; /* All workers listen on it (SO_REUSEPORT). */
@@ -74,17 +93,32 @@ struct link_events {
     bool (*has_begun)(void *ctx); /* Whether this node has a log that is not empty. */
     /* That server knows another living process with our id, at `where`. This one has to stop. */
     void (*twin)(void *ctx, uint64_t server, struct slice where);
+
+    struct link_site (*site)(void *ctx);
+    /* Call links_set_peers() now if the peers have changed: a handshake depends on them. */
+    void (*update_peers)(void *ctx);
+    bool (*is_retired)(void *ctx, uint64_t server);
+    /* Append the site map. Called only if this node has one. */
+    void (*put_map)(void *ctx, struct bytes *out);
+    /* A peer sent its map, which is untrusted and borrowed. An error ends the handshake. */
+    enum err (*take_map)(void *ctx, uint64_t from, struct slice map);
+    /* A caller that is not a known peer has this node in its map, and may be refused next. */
+    void (*claimed)(void *ctx, uint64_t from, struct link_site theirs);
 };
 
 /**
- * Listen, and start to connect to all peers, for ever: 20 ms to 1 s after each failure. A peer of
- * another cluster or id is not talked to. SIGPIPE is ignored from now on, by the whole process.
+ * Listen, as yet without peers. SIGPIPE is ignored from now on, by the whole process.
  *
  * Errors  ERR_IO: the address cannot be listened on. ERR_NO_MEMORY. After an error the loop still
  *         has to run once for the memory to be freed.
  */
 MUST_CHECK enum err links_new(const struct link_options *options, const struct link_events *events,
                               struct links **ret_links);
+/** Replace the peers. Each is connected to for ever, 20 ms to 1 s after each failure, and anew if
+ * its address has changed. The connections of a former peer are closed, which calls `down`.
+ * ERR_NO_MEMORY: some new peers are missing; call it again. */
+MUST_CHECK enum err links_set_peers(struct links *links, const struct link_peer *peers,
+                                    uint32_t count);
 /** Close everything. `closed` is called when all handles are closed. No other callback is
  * called. */
 void links_close(struct links *links, void (*closed)(void *ctx));

@@ -17,7 +17,9 @@ struct addresses {
 
 /* One peer. */
 struct page {
-    struct link_book *book;
+    struct link_book *book; /* NULL: the page was never used. */
+    uint64_t server;
+    uint64_t used;          /* The book's `uses` when it was last locked. */
     struct link_peer asked; /* What is looked up. Does not change while `looking`. */
     bool looking;
     int status;                   /* What the last getaddrinfo() returned. */
@@ -33,9 +35,10 @@ struct page {
 struct link_book {
     struct charter charter;
     uint64_t start;
-    pthread_mutex_t lock;                 /* Guards what follows. */
-    uint32_t users;                       /* The owner, and each lookup. */
-    struct page pages[CHARTER_NODES_MAX]; /* By place in the charter. */
+    pthread_mutex_t lock; /* Guards what follows. */
+    uint32_t users;       /* The owner, and each lookup. */
+    uint64_t uses;
+    struct page pages[LINK_BOOK_PAGES];
 };
 
 enum err link_book_new(const struct charter *charter, struct link_book **ret_book)
@@ -49,8 +52,6 @@ enum err link_book_new(const struct charter *charter, struct link_book **ret_boo
         rand_entropy(&book->start, sizeof book->start);
     (void)pthread_mutex_init(&book->lock, NULL);
     book->users = 1;
-    for (uint32_t i = 0; i < charter->node_count; i++)
-        book->pages[i].book = book;
     *ret_book = book;
     return ERR_OK;
 }
@@ -78,15 +79,25 @@ uint64_t link_book_start(const struct link_book *book)
     return book->start;
 }
 
+/* The page of a lookup that runs is not reused. start_lookup() leaves at least one other. */
 static struct page *lock_page(struct link_book *book, uint64_t server)
 {
-    uint32_t at = 0;
+    struct page *page = NULL;
 
-    while (at < book->charter.node_count && book->charter.nodes[at] != server)
-        at++;
-    CHECK(at < book->charter.node_count);
     (void)pthread_mutex_lock(&book->lock);
-    return &book->pages[at];
+    for (struct page *at = book->pages; at < book->pages + LINK_BOOK_PAGES; at++) {
+        if (at->server == server && at->book != NULL) {
+            page = at;
+            break;
+        }
+        if (!at->looking && (page == NULL || at->used < page->used))
+            page = at;
+    }
+    CHECK(page != NULL);
+    if (page->server != server || page->book == NULL)
+        *page = (struct page){.book = book, .server = server};
+    page->used = ++book->uses;
+    return page;
 }
 
 static void unlock_page(struct page *page)
@@ -128,6 +139,7 @@ static void *look_up(void *arg)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct page *page = arg;
+    struct link_book *book = page->book; /* The page may be reused once the lookup has ended. */
     struct addresses found = {0};
     struct addrinfo *answer = NULL;
     int status = getaddrinfo(page->asked.host, NULL, &hints, &answer);
@@ -140,7 +152,7 @@ static void *look_up(void *arg)
     }
     if (status == 0)
         freeaddrinfo(answer);
-    (void)pthread_mutex_lock(&page->book->lock);
+    (void)pthread_mutex_lock(&book->lock);
     for (uint32_t i = 0; i < found.count; i++)
         page->news += !has(&page->found, &found.list[i]);
     if (found.count > 0) {
@@ -151,7 +163,7 @@ static void *look_up(void *arg)
     page->status = status;
     page->looking = false;
     unlock_page(page);
-    link_book_free(page->book);
+    link_book_free(book);
     return NULL;
 }
 
@@ -161,7 +173,7 @@ static void start_lookup(struct page *page, const struct link_peer *peer)
     pthread_t thread;
 
     page->asked = *peer;
-    if (pthread_create(&thread, NULL, look_up, page) != 0) {
+    if (page->book->users >= LINK_BOOK_PAGES || pthread_create(&thread, NULL, look_up, page) != 0) {
         page->status = EAI_AGAIN;
         return;
     }
@@ -183,6 +195,11 @@ enum err link_book_address(struct link_book *book, const struct link_peer *peer,
         uv_ip6_addr(peer->host, peer->port, v6) == 0)
         return ERR_OK;
     page = lock_page(book, peer->server);
+    if (strcmp(page->asked.host, peer->host) != 0) { /* What was found is for a former name. */
+        page->found.count = 0;
+        page->good.ss_family = AF_UNSPEC;
+        page->status = 0;
+    }
     status = page->status;
     add(&all, &page->good);
     for (uint32_t i = 0; i < page->found.count; i++)

@@ -9,7 +9,8 @@
  * NEWS     A count for each peer. It grows when the peer has started again, or its name has a new
  *          address: then a link that is not up tries again at once.
  *
- * Limits   LINK_BOOK_ADDRESSES_MAX addresses of a name; others are left out.
+ * Limits   LINK_BOOK_ADDRESSES_MAX addresses of a name; others are left out. Of more than
+ *          LINK_BOOK_PAGES peers, the one that was not asked about for longest is forgotten.
  * Thread   Any. No call blocks.
  */
 #ifndef REPLICATION_LINK_LINK_BOOK_H
@@ -21,6 +22,7 @@
 
 enum {
     LINK_BOOK_ADDRESSES_MAX = 8,
+    LINK_BOOK_PAGES = 48, /* The peers of a full site, and some former ones. */
     /* A difference that was not seen again for so long is over: that peer has stopped. */
     LINK_BOOK_DIFFERENCE_MS = 4000,
 };
@@ -28,23 +30,25 @@ enum {
 struct link_book;
 struct link_peer;
 
-/** A book for the nodes of this charter, with a random number for this start. ERR_NO_MEMORY. */
+/** A book for a node with this charter, with a random number for this start. ERR_NO_MEMORY. */
 MUST_CHECK enum err link_book_new(const struct charter *charter, struct link_book **ret_book);
 /** After all links are closed. A lookup that still runs frees the memory when it ends. */
 void link_book_free(struct link_book *book);
+
+/** The charter that the node started with. */
+const struct charter *link_book_charter(const struct link_book *book);
 
 /** A peer with another charter. */
 struct link_difference {
     bool begun;                /* Its log is not empty: it may have rows. */
     char text[ERR_DETAIL_MAX]; /* The setting, both values, and what to do. */
 };
-/** False: that node of the charter is not known to have another one. */
+/** False: that node is not known to have another one. */
 bool link_book_differs(struct link_book *book, uint64_t server,
                        struct link_difference *ret_difference);
 
 /* ---- For link*.c ---------------------------------------------------------------------------- */
 
-const struct charter *link_book_charter(const struct link_book *book);
 /** The number of this start; never 0. */
 uint64_t link_book_start(const struct link_book *book);
 

@@ -47,6 +47,14 @@ void link_in_close(struct link_in *in)
         in->links->events.down(in->links->events.ctx, server);
 }
 
+void link_in_close_all(struct links *links, uint64_t server)
+{
+    for (struct link_in *in = links->incoming; in != NULL; in = in->next) {
+        if (in->server == server || in->claim == server)
+            link_in_close(in);
+    }
+}
+
 static void refuse(struct link_in *in, const char *why)
 {
     if (!in->conn.closing && !in->links->closing)
@@ -155,12 +163,21 @@ static void send_hello_ok(struct link_in *in)
                                             .cluster = in->links->options.cluster,
                                             .server = in->links->options.server,
                                             .frame_max = FRAME_PAYLOAD_MAX,
-                                            .agent = links_agent(in->links, agent)};
+                                            .agent = links_agent(in->links, NULL, agent)};
     struct bytes payload = {0};
 
     message_put_hello_ok(&answer, &payload);
     send_answer(in, FRAME_HELLO_OK, &payload);
     bytes_fini(&payload);
+}
+
+/* It leaves with the response that follows. */
+static void offer_map(struct link_in *in)
+{
+    const struct link_events *events = &in->links->events;
+
+    if (in->knows_maps && events->site(events->ctx).version > in->map)
+        links_put_map(in->links, &in->answer);
 }
 
 static void let_in(struct link_in *in, struct link_out *out)
@@ -172,6 +189,7 @@ static void let_in(struct link_in *in, struct link_out *out)
     in->reader.payload_max = FRAME_PAYLOAD_MAX;
     link_book_greeted(in->links->options.book, in->server, in->start, &from);
     link_out_hurry(out);
+    offer_map(in);
     send_hello_ok(in);
 }
 
@@ -224,31 +242,92 @@ void link_in_judge(struct link_out *out)
     }
 }
 
-static void greet(struct link_in *in, const struct frame_header *header, const uint8_t *bytes)
+/* A retired node gets the map whatever its own version, since its history may have diverged. */
+static void turn_retired_away(struct link_in *in, uint64_t server)
 {
-    struct message_hello hello = {0};
-    struct link_difference difference;
-    enum err err =
-        header->type == FRAME_HELLO
-            ? check_hello(in, bytes, header->size, &hello)
-            : err_set(ERR_INVALID, "the first frame has unexpected type %u", header->type);
-    struct link_out *out = links_find(in->links, hello.server);
+    in->map = 0;
+    offer_map(in);
+    turn_away(in, err_set(ERR_INVALID, "node %" PRIu64 " was removed from the site", server));
+}
 
-    if (err != ERR_OK) {
-        turn_away(in, err);
-    } else if (links_differ(in->links, hello.server, hello.agent, &difference)) {
+static void turn_unknown_away(struct link_in *in, uint64_t server, struct link_site site)
+{
+    offer_map(in);
+    turn_away(in, site.version != 0
+                      ? err_set(ERR_INVALID,
+                                "node %" PRIu64 " is not a member of the site; add it with "
+                                "millrace cluster add",
+                                server)
+                      : err_set(ERR_INVALID,
+                                "node %" PRIu64 " is not in cluster.nodes of node %" PRIu64, server,
+                                in->links->options.server));
+}
+
+static void ask_for_map(struct link_in *in, uint64_t server)
+{
+    in->map_step = LINK_MAP_ASKED;
+    in->map_from = server;
+    in->reader.payload_max = LINK_MAP_BYTES_MAX;
+    send_answer(in, FRAME_MAP_WANTED, &(struct bytes){0});
+}
+
+static void admit(struct link_in *in, const struct message_hello *hello)
+{
+    struct links *links = in->links;
+    const struct link_events *events = &links->events;
+    struct link_out *out = links_find(links, hello->server);
+    bool authentic = out != NULL || links->options.tls == NULL || conn_identity(&in->conn) != NULL;
+    struct link_site site = events->site(events->ctx);
+    struct link_difference difference;
+
+    in->knows_maps = level_of(hello->agent) >= LEVEL_SITE_MAP;
+    in->map = charter_number(hello->agent, "map");
+    if (out == NULL && authentic && charter_number(hello->agent, "to") == links->options.server)
+        events->claimed(events->ctx, hello->server,
+                        (struct link_site){charter_number(hello->agent, "site_id"), in->map});
+    if (links_differ(links, hello->server, hello->agent, &difference)) {
         begin_leaving(in, difference.text);
         send_hello_ok(in); /* With our charter it sees the difference itself. */
+    } else if (!authentic) {
+        turn_away(in, err_set(ERR_INVALID,
+                              "node %" PRIu64 " is unknown to node %" PRIu64
+                              ", and must connect with TLS and its node certificate",
+                              hello->server, links->options.server));
+    } else if (events->is_retired(events->ctx, hello->server)) {
+        turn_retired_away(in, hello->server);
+    } else if (in->map > site.version && in->map_step == LINK_MAP_UNASKED) {
+        ask_for_map(in, hello->server);
     } else if (out == NULL) {
-        turn_away(in,
-                  err_set(ERR_INVALID, "node %" PRIu64 " is not in cluster.nodes of node %" PRIu64,
-                          hello.server, in->links->options.server));
+        turn_unknown_away(in, hello->server, site);
     } else {
-        in->start = charter_number(hello.agent, "start");
-        in->claim = hello.server;
+        in->start = charter_number(hello->agent, "start");
+        in->claim = hello->server;
         in->probe = out->probes + 1;
         judge_claim(in, out);
     }
+}
+
+static enum err greet(struct link_in *in, const struct frame_header *header, const uint8_t *bytes)
+{
+    struct links *links = in->links;
+    struct message_hello hello = {0};
+    enum err err;
+
+    if (in->answer.size > 0)
+        return err_set(ERR_INVALID, "the peer did not wait for the response to its handshake");
+    if (header->type == FRAME_MAP && in->map_step == LINK_MAP_ASKED) {
+        in->map_step = LINK_MAP_RECEIVED;
+        err =
+            links_take_map(links, in->map_from, (struct slice){(const char *)bytes, header->size});
+    } else if (header->type != FRAME_HELLO) {
+        err = err_set(ERR_INVALID, "the first frame has unexpected type %u", header->type);
+    } else if ((err = check_hello(in, bytes, header->size, &hello)) == ERR_OK) {
+        links->events.update_peers(links->events.ctx);
+        admit(in, &hello);
+    }
+    if (err != ERR_OK)
+        turn_away(in, err);
+    return ERR_OK;
 }
 
 /* ---- Reading ------------------------------------------------------------------------------- */
@@ -292,10 +371,8 @@ static enum err frame(void *arg, const struct frame_header *header, const uint8_
         return ERR_OK;
     if (in->claim != 0)
         return err_set(ERR_INVALID, "the peer sent data before the handshake was complete");
-    if (in->server == 0) {
-        greet(in, header, bytes);
-        return ERR_OK;
-    }
+    if (in->server == 0)
+        return greet(in, header, bytes);
     if (header->type == FRAME_RAFT)
         return raft_messages(in, bytes, header->size);
     if (header->type == FRAME_ALIVE) {
@@ -347,6 +424,7 @@ void link_in_accept(struct links *links)
                                               .probe_after_s = LINK_SILENCE_S_MAX,
                                               .silence_ms_max = LINK_SILENCE_S_MAX * 1000};
     struct link_in *in = calloc(1, sizeof *in);
+    uint32_t limit = (links->peer_count + 1) * LINK_INCOMING_PER_PEER;
     enum err err;
 
     links_start_tick(links);
@@ -365,9 +443,11 @@ void link_in_accept(struct links *links)
 
     conn_init(&in->conn, links->options.loop, &events);
     err = conn_accept(&in->conn, &links->listener);
-    if (err == ERR_OK && links->incoming_count > LINK_INCOMING_MAX)
-        err = err_set(ERR_LIMIT, "the limit of %d incoming connections was reached",
-                      LINK_INCOMING_MAX);
+    if (limit < LINK_INCOMING_MIN)
+        limit = LINK_INCOMING_MIN;
+    if (err == ERR_OK && links->incoming_count > limit)
+        err =
+            err_set(ERR_LIMIT, "the limit of %" PRIu32 " incoming connections was reached", limit);
     if (err == ERR_OK)
         conn_read(&in->conn, true);
     else

@@ -22,15 +22,16 @@
 enum {
     /* Bytes read at a time, into memory that all connections of a worker share. */
     LINK_READ_BYTES = 256 * 1024,
-    /* Limit for the connections that peers make: 8 peers with 32 workers each. */
-    LINK_INCOMING_MAX = 256,
+    /* The connections that peers make are limited to one for each worker that they may have. */
+    LINK_INCOMING_PER_PEER = 64,
+    LINK_INCOMING_MIN = 256,     /* The lowest such limit, which leaves room for unknown peers. */
     LINK_HELLO_BYTES_MAX = 4096, /* Limit for the payload of a frame before the greeting. */
     LINK_GREETING_MS_MAX = 5000, /* Time from the connection to the end of the greeting. */
     LINK_SILENCE_S_MAX = 5,      /* Time after which a peer that confirms nothing is given up. */
     /* Pause between attempts to connect. It doubles up to LINK_RETRY_MS_MAX. */
     LINK_RETRY_MS_MIN = 20,
     LINK_RETRY_MS_MAX = 1000,
-    LINK_AGENT_MAX = CHARTER_TEXT_MAX + 128, /* Bytes of what this node says of itself. */
+    LINK_AGENT_MAX = CHARTER_TEXT_MAX + 192, /* Bytes of what this node says of itself. */
 };
 
 struct link_out {
@@ -56,8 +57,11 @@ struct link_out {
     struct link_batch batch; /* The write under way. There is only one at a time. */
     bool writing;
     struct conn_write hello_write;
-    struct bytes hello; /* Owned: the header and payload of our HELLO. */
-    bool plain;         /* This attempt does without TLS: the peer did not understand it. */
+    struct bytes hello; /* Owned: the frames of our handshake that are being written. */
+    bool hello_in_flight;
+    bool closing;  /* For good: the links close, or this is no peer any more. */
+    uint32_t open; /* Its handles that are not closed yet. It is freed after the last one. */
+    bool plain;    /* This attempt does without TLS: the peer did not understand it. */
 };
 
 struct link_in {
@@ -68,6 +72,10 @@ struct link_in {
     uint64_t start;  /* The number of its start; 0: it says none. */
     uint64_t claim;  /* The id that it has said, while it waits for a probe; otherwise 0. */
     uint64_t probe;  /* The number of the first probe that was sent after its greeting. */
+    uint64_t map;    /* The version of its site map. */
+    enum { LINK_MAP_UNASKED, LINK_MAP_ASKED, LINK_MAP_RECEIVED } map_step;
+    uint64_t map_from; /* The id that it had said when it was asked for its map. */
+    bool knows_maps;   /* It supports LEVEL_SITE_MAP. */
     uint64_t deadline_ms;
     struct conn_write write;
     struct bytes answer; /* Owned: the frame that is being written; empty: none is. */
@@ -81,7 +89,8 @@ struct links {
     struct thread_owner owner; /* The loop's thread. */
     struct link_options options;
     struct link_events events;
-    struct link_out out[GROUP_SERVERS_MAX];
+    struct link_out *out[LINK_PEERS_MAX]; /* Each frees itself after link_out_close(). */
+    uint32_t peer_count;
     struct link_in *incoming;
     uint32_t incoming_count;
     struct listener listener;
@@ -100,8 +109,15 @@ struct links {
 /** Append one frame of a greeting to `out`: its header, then its payload. */
 void links_put_frame(struct bytes *out, uint16_t type, const struct bytes *payload);
 
-/** What this node says of itself in a greeting. The slice borrows `room`. */
-struct slice links_agent(const struct links *links, char room[LINK_AGENT_MAX]);
+/** Append a FRAME_MAP with this node's site map. */
+void links_put_map(const struct links *links, struct bytes *out);
+/** Pass a peer's FRAME_MAP to the node, and follow the peers that result. */
+MUST_CHECK enum err links_take_map(struct links *links, uint64_t from, struct slice map);
+
+/** What this node says of itself in a handshake. `to` is the peer that it calls, or NULL in a
+ * response. The slice borrows `room`. */
+struct slice links_agent(const struct links *links, const struct link_peer *to,
+                         char room[LINK_AGENT_MAX]);
 
 /** Whether the agent of that server says another charter than ours. */
 bool links_differ(const struct links *links, uint64_t server, struct slice agent,
@@ -120,7 +136,10 @@ MUST_CHECK enum err links_check_identity(const struct conn *conn, uint64_t serve
 
 /* ---- link_out.c ---------------------------------------------------------------------------- */
 
-void link_out_start(struct link_out *out, struct links *links, const struct link_peer *peer);
+/** Start to connect. NULL: there is no memory. */
+struct link_out *link_out_new(struct links *links, const struct link_peer *peer);
+/** Take the peer's new description, and reconnect if its address has changed. */
+void link_out_update(struct link_out *out, const struct link_peer *peer);
 void link_out_close(struct link_out *out);
 /** The peer has just connected to us, so it runs. Connect now, without waiting any longer. */
 void link_out_hurry(struct link_out *out);
@@ -133,6 +152,8 @@ void link_out_flush(struct link_out *out);
 
 void link_in_accept(struct links *links);
 void link_in_close(struct link_in *in);
+/** Close the connections of a server that is no peer any more. */
+void link_in_close_all(struct links *links, uint64_t server);
 /** The link came up or went down, or its probe was answered: judge who has greeted with its id. */
 void link_in_judge(struct link_out *out);
 /** Close the connections that have not greeted in time. Returns whether others still have to. */

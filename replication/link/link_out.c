@@ -1,4 +1,6 @@
 #include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "client/net/conn.h"
 #include "replication/link/link_internal.h"
@@ -18,7 +20,7 @@ enum {
  *        |                                 v             v                   v
  *        '------------ closed ---------- CLOSING <-- error, end, deadline ---'
  *                                          |
- *     links_close(), anywhere -------------'--> CLOSED
+ *     link_out_close(), anywhere ----------'--> CLOSED
  *
  * WAITING for the timer, CONNECTING for the socket, GREETING for the peer's HELLO_OK (both have a
  * deadline), UP for its end, CLOSING for the socket to be closed.
@@ -44,12 +46,22 @@ bool link_out_is_up(const struct link_out *out)
 
 /* ---- Leaving ------------------------------------------------------------------------------- */
 
+static void handle_closed(struct link_out *out)
+{
+    struct links *links = out->links;
+
+    if (--out->open > 0)
+        return;
+    free(out);
+    links_handle_closed(links);
+}
+
 static void closed_for_good(struct link_out *out)
 {
     sm_move(&out->state, CLOSED);
     link_queue_fini(&out->queue);
     bytes_fini(&out->hello);
-    links_handle_closed(out->links);
+    handle_closed(out);
 }
 
 /* Wait before the next attempt: longer each time, and with a random part, so that nodes do not try
@@ -92,7 +104,7 @@ static void closed(struct conn *conn)
     struct link_out *out = CONTAINER_OF(conn, struct link_out, conn);
 
     frame_reader_fini(&out->reader);
-    if (out->links->closing) {
+    if (out->closing) {
         closed_for_good(out);
         return;
     }
@@ -103,7 +115,7 @@ static void closed(struct conn *conn)
 
 /* ---- Greeting ------------------------------------------------------------------------------ */
 
-static enum err make_hello(struct link_out *out)
+static enum err make_hello(struct link_out *out, bool with_map)
 {
     const struct link_options *options = &out->links->options;
     char agent[LINK_AGENT_MAX];
@@ -112,14 +124,50 @@ static enum err make_hello(struct link_out *out)
                                         .cluster = options->cluster,
                                         .server = options->server,
                                         .worker = options->worker,
-                                        .agent = links_agent(out->links, agent)};
+                                        .agent = links_agent(out->links, &out->peer, agent)};
     struct bytes payload = {0};
 
     bytes_clear(&out->hello);
+    if (with_map)
+        links_put_map(out->links, &out->hello);
     message_put_hello(&hello, &payload);
     links_put_frame(&out->hello, FRAME_HELLO, &payload);
     bytes_fini(&payload);
     return out->hello.failed ? err_set(ERR_NO_MEMORY, "link: greeting") : ERR_OK;
+}
+
+static void hello_done(struct conn_write *write, enum err err)
+{
+    struct link_out *out = CONTAINER_OF(write, struct link_out, hello_write);
+
+    out->hello_in_flight = false;
+    if (err != ERR_OK && err != ERR_CANCELED)
+        leave(out, err_detail());
+}
+
+static enum err send_hello(struct link_out *out)
+{
+    uv_buf_t part = uv_buf_init((char *)out->hello.data, (unsigned)out->hello.size);
+    enum err err = conn_write(&out->conn, &out->hello_write, &part, 1, hello_done);
+
+    out->hello_in_flight = err == ERR_OK;
+    return err;
+}
+
+/* A map is exchanged before HELLO_OK, so the certificate is checked here too. */
+static enum err exchange_map(struct link_out *out, uint16_t type, struct slice payload)
+{
+    struct links *links = out->links;
+    enum err err = links_check_identity(&out->conn, out->peer.server);
+
+    if (err != ERR_OK)
+        return err;
+    if (type == FRAME_MAP)
+        return links_take_map(links, out->peer.server, payload);
+    if (out->hello_in_flight || links->events.site(links->events.ctx).version == 0)
+        return err_set(ERR_INVALID, "the peer requested a site map that was not offered");
+    err = make_hello(out, true);
+    return err == ERR_OK ? send_hello(out) : err;
 }
 
 static enum err take_hello_ok(struct link_out *out, const uint8_t *bytes, uint32_t size)
@@ -208,6 +256,9 @@ static enum err frame(void *arg, const struct frame_header *header, const uint8_
         link_in_judge(out);
         return ERR_OK;
     }
+    if ((header->type == FRAME_MAP || header->type == FRAME_MAP_WANTED) &&
+        out->state.now == GREETING)
+        return exchange_map(out, header->type, (struct slice){(const char *)bytes, header->size});
     if (header->type == FRAME_TWIN && out->state.now == GREETING)
         return refusal_as_twin(out, bytes, header->size);
     if (header->type == FRAME_ERROR && out->state.now == GREETING)
@@ -242,21 +293,12 @@ static void end(struct conn *conn, enum err err)
     leave(CONTAINER_OF(conn, struct link_out, conn), err_detail());
 }
 
-static void hello_done(struct conn_write *write, enum err err)
-{
-    struct link_out *out = CONTAINER_OF(write, struct link_out, hello_write);
-
-    if (err != ERR_OK && err != ERR_CANCELED)
-        leave(out, err_detail());
-}
-
 static void connected(struct conn *conn, enum err err)
 {
     struct link_out *out = CONTAINER_OF(conn, struct link_out, conn);
-    uv_buf_t part = uv_buf_init((char *)out->hello.data, (unsigned)out->hello.size);
 
     if (err == ERR_OK)
-        err = conn_write(&out->conn, &out->hello_write, &part, 1, hello_done);
+        err = send_hello(out);
     if (err != ERR_OK) {
         /* ERR_VERSION: it does not understand TLS. After an attempt without it, that may have
          * changed. */
@@ -288,7 +330,7 @@ static void connect_to(struct link_out *out, const struct sockaddr *address)
     const struct link_options *options = &out->links->options;
 
     sm_move(&out->state, CONNECTING);
-    out->reader = (struct frame_reader){.payload_max = LINK_HELLO_BYTES_MAX};
+    out->reader = (struct frame_reader){.payload_max = LINK_MAP_BYTES_MAX};
     (void)uv_timer_start(&out->timer, deadline_cb, LINK_GREETING_MS_MAX, 0);
     conn_init(&out->conn, options->loop, &events);
     if (conn_encrypt(&out->conn, out->plain ? NULL : options->tls) != ERR_OK ||
@@ -314,7 +356,7 @@ static void attempt_cb(uv_timer_t *timer)
     }
     err = link_book_address(book, &out->peer, out->attempts++, &out->address);
     if (err == ERR_OK)
-        err = make_hello(out);
+        err = make_hello(out, false);
     if (err == ERR_OK) {
         connect_to(out, (const struct sockaddr *)&out->address);
         return;
@@ -403,35 +445,53 @@ void link_out_flush(struct link_out *out)
 
 /* ---- Starting and stopping ----------------------------------------------------------------- */
 
-void link_out_start(struct link_out *out, struct links *links, const struct link_peer *peer)
+struct link_out *link_out_new(struct links *links, const struct link_peer *peer)
 {
+    struct link_out *out = malloc(sizeof *out);
+
+    if (out == NULL)
+        return NULL;
     *out = (struct link_out){.links = links, .peer = *peer, .retry_ms = LINK_RETRY_MS_MIN};
     sm_init(&out->state, states, STATE_COUNT, WAITING);
     link_queue_init(&out->queue, links->options.queue_bytes_max);
     (void)uv_timer_init(links->options.loop, &out->timer);
     out->timer.data = out;
     (void)uv_timer_start(&out->timer, attempt_cb, 0, 0);
-    links->open += 2; /* The timer and the connection, whatever state it is in. */
+    out->open = 2; /* The timer and the connection, whatever state it is in. */
+    links->open++;
+    return out;
+}
+
+void link_out_update(struct link_out *out, const struct link_peer *peer)
+{
+    bool moved = out->peer.port != peer->port || strcmp(out->peer.host, peer->host) != 0;
+
+    out->peer = *peer;
+    if (!moved)
+        return;
+    out->attempts = 0;
+    out->retry_ms = LINK_RETRY_MS_MIN;
+    if (out->state.now == WAITING)
+        link_out_hurry(out);
+    else
+        leave(out, NULL);
 }
 
 void link_out_hurry(struct link_out *out)
 {
-    if (out->state.now == WAITING && !out->links->closing)
+    if (out->state.now == WAITING && !out->closing)
         (void)uv_timer_start(&out->timer, attempt_cb, 0, 0);
 }
 
 static void timer_closed_cb(uv_handle_t *handle)
 {
-    struct link_out *out = handle->data;
-
-    links_handle_closed(out->links);
+    handle_closed(handle->data);
 }
 
 void link_out_close(struct link_out *out)
 {
-    uint32_t state = out->state.now;
-
-    if (state == WAITING)
+    out->closing = true;
+    if (out->state.now == WAITING)
         closed_for_good(out);
     else
         leave(out, NULL);

@@ -17,18 +17,32 @@ from .waiting import TIMEOUT, past_elections, wait_until
 
 
 class Node:
-    def __init__(self, cluster, number):
+    def __init__(self, cluster, number, base):
         self.cluster = cluster
         self.number = number  # From 1: the server id.
         self.dir = cluster.dir / f"node{number}"
         self.config = cluster.dir / f"node{number}.yaml"
         self.log = cluster.dir / f"node{number}.log"
-        self.native, self.http, self.peer, self.admin = (
-            cluster.base + (number - 1) * 10 + i for i in range(4))
+        self.native, self.http, self.peer, self.admin = range(base, base + 4)
         self.bin = cluster.bin  # The programs that it runs.
         self.context = None  # For HTTPS; None: HTTP.
         self.process = None
         self.killed = None  # The last process that kill() ended.
+
+    def configure(self, nodes, join=False, settings=None):
+        """Write its file, with `nodes` as cluster.nodes. `settings` replaces the cluster's YAML."""
+        cluster = self.cluster
+        members = "".join(
+            f"    - {{id: {n.number}, host: 127.0.0.1, native_port: {n.native}, "
+            f"http_port: {n.http}, peer_port: {n.peer}}}\n" for n in nodes)
+        self.config.write_text(
+            f"node: {{id: {self.number}, data_dir: {self.dir}}}\n"
+            f"cluster:\n  id: test\n  shards: {cluster.shards}\n" + ("  join: true\n" if join else "")
+            + f"  nodes:\n{members}"
+            f"listen: {{host: 127.0.0.1, native_port: {self.native}, http_port: {self.http}, "
+            f"peer_port: {self.peer}, admin_port: {self.admin}}}\n"
+            + (f"workers: {cluster.workers}\n" if cluster.workers else "")
+            + (cluster.settings if settings is None else settings))
 
     def start(self, *arguments, environment=None):
         assert self.process is None or self.process.poll() is not None
@@ -121,6 +135,8 @@ class Cluster:
 
     With upgraded=True the nodes seem to have run before, so the site stays at feature level 1 until it is finalized.
 
+    `nodes` has the members, and the new nodes that wait to be added. remove_node() moves a node to `retired`.
+
     As a context manager it closes itself, and checks that every node exited cleanly.
     """
 
@@ -130,17 +146,12 @@ class Cluster:
         self.dir = pathlib.Path(directory)
         self.dir.mkdir(parents=True, exist_ok=True)
         self.base = reserve_ports(nodes * 10)
-        self.nodes = [Node(self, i + 1) for i in range(nodes)]
-        members = "".join(
-            f"    - {{id: {n.number}, host: 127.0.0.1, native_port: {n.native}, "
-            f"http_port: {n.http}, peer_port: {n.peer}}}\n" for n in self.nodes)
+        self.blocks = [self.base]
+        self.shards, self.workers, self.settings = shards, workers, settings
+        self.nodes = [Node(self, i + 1, self.base + i * 10) for i in range(nodes)]
+        self.retired = []
         for node in self.nodes:
-            node.config.write_text(
-                f"node: {{id: {node.number}, data_dir: {node.dir}}}\n"
-                f"cluster:\n  id: test\n  shards: {shards}\n  nodes:\n{members}"
-                f"listen: {{host: 127.0.0.1, native_port: {node.native}, http_port: {node.http}, "
-                f"peer_port: {node.peer}, admin_port: {node.admin}}}\n"
-                + (f"workers: {workers}\n" if workers else "") + settings)
+            node.configure(self.nodes)
             if upgraded:
                 node.dir.mkdir()
                 (node.dir / "epoch").write_text("1\n")
@@ -166,13 +177,16 @@ class Cluster:
             wait_until(lambda: not node.is_up() or node.readiness(), lambda: f"not ready: {node.tail()}")
             assert not node.process or node.process.poll() in (None, -signal.SIGKILL), node.tail()
 
+    def node(self, number):
+        return next(node for node in self.nodes + self.retired if node.number == number)
+
     def leader(self, shard=0):
         """The node that leads, as the others say."""
         for node in self.nodes:
             if node.is_up():
                 server = node.status()["shards"][shard]["leader"]
                 if server:
-                    return self.nodes[server - 1]
+                    return self.node(server)
         return None
 
     def wait_leader(self, shard=0):
@@ -212,6 +226,68 @@ class Cluster:
         wait_until(lambda: all(status["level"] == status["speaks"] for status in map(Node.status, self.nodes)),
                    "a node stays at the old level")
 
+    def new_node(self, seeds=None, settings=None):
+        """A node with the next id and cluster.join, neither started nor added. By default all members are seeds."""
+        self.blocks.append(reserve_ports(10))
+        node = Node(self, max(n.number for n in self.nodes + self.retired) + 1, self.blocks[-1])
+        node.configure([*(self.nodes if seeds is None else seeds), node], join=True, settings=settings)
+        self.nodes.append(node)
+        return node
+
+    def start_new_node(self, seeds=None, settings=None):
+        """Start a new node without adding it. It is not ready until add_node(node=...)."""
+        node = self.new_node(seeds, settings)
+        node.start()
+        return node
+
+    def ask_members(self, *arguments):
+        """The JSON of a `millrace cluster` command, through the admin socket of the first node that can answer."""
+        errors = []
+
+        def answer():
+            for node in filter(Node.is_up, self.nodes):
+                result = node.run("cluster", *arguments, "--json")
+                if result.returncode == 0:
+                    return json.loads(result.stdout)
+                errors.append(f"node {node.number}: {result.stderr}")
+            return None
+
+        return wait_until(answer, lambda: errors[-len(self.nodes):])
+
+    def add_node(self, zone=None, arbiter=False, wait=True, node=None):
+        """Add `node`, or start and add a new one. With `wait`, until the site has settled and the node is ready."""
+        node = node or self.start_new_node()
+        self.ask_members("add", node.number, "127.0.0.1", "--native-port", node.native, "--http-port", node.http,
+                         "--peer-port", node.peer, *(["--zone", zone] if zone else []),
+                         *(["--arbiter"] if arbiter else []))
+        if wait:
+            wait_until(lambda: node.number in [n["id"] for n in self.site_map()["nodes"]], "the node is not listed")
+            self.wait_settled()
+            node.wait_ready()
+        return node
+
+    def remove_node(self, *nodes, fewer_copies=False, wait=True):
+        """Remove nodes. With `wait`, until they are retired and those that run have exited; else see wait_retired()."""
+        self.ask_members("remove", *(node.number for node in nodes), *(["--fewer-copies"] if fewer_copies else []))
+        self.nodes = [node for node in self.nodes if node not in nodes]
+        self.retired += nodes
+        if wait:
+            self.wait_retired(*nodes)
+
+    def wait_retired(self, *nodes):
+        wait_until(lambda: {node.number for node in nodes} <= set(self.site_map()["retired"]), self.site_map)
+        for node in filter(Node.is_up, nodes):
+            assert node.wait_exit() == 2, node.tail()
+        self.wait_settled()
+
+    def site_map(self):
+        """The output of `millrace cluster nodes --json`."""
+        return self.ask_members("nodes")
+
+    def wait_settled(self):
+        """Until all replicas are where the site map wants them; returns site_map()."""
+        return wait_until(lambda: (found := self.site_map())["settled"] and found, self.site_map)
+
     def natives(self):
         return ",".join(f"127.0.0.1:{n.native}" for n in self.nodes)
 
@@ -231,6 +307,8 @@ class Cluster:
             with load:
                 load.kill()
         codes = []
+        for node in filter(Node.is_up, self.retired):
+            node.kill()
         for node in self.nodes:
             if node.is_up():
                 node.process.send_signal(signal.SIGTERM)
@@ -241,7 +319,8 @@ class Cluster:
                 except subprocess.TimeoutExpired:
                     node.process.kill()
                     codes.append(f"hung: {node.process.wait()}")
-        release_ports(self.base)
+        for base in self.blocks:
+            release_ports(base)
         return codes
 
 

@@ -48,7 +48,7 @@ static void run_start(bool empty, void (*during)(void))
 
     CHECK(rejoin_open(&node, false, &rejoin) == ERR_OK);
     if (empty)
-        rejoin_hold(rejoin);
+        rejoin_hold(rejoin, false);
     start_thread();
     atomic_store(&over, false);
     for (int i = 0; i < 2; i++)

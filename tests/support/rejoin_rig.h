@@ -172,8 +172,9 @@ static inline void rejoin_rig_init(void)
     ops.progress = progress;
     node.members.count = NODES;
     node.members.self = OWN - 1;
+    node.options.cluster.node_count = NODES;
     for (unsigned i = 0; i < NODES; i++)
-        node.members.list[i].id = i + 1;
+        node.members.list[i].id = node.options.cluster.nodes[i].id = i + 1;
     (void)uv_mutex_init(&node.board_lock);
     node.board = calloc(1, sizeof *node.board);
     CHECK(configuration_encode(voters, NODES, &configuration) == ERR_OK);

@@ -15,7 +15,13 @@
 #include "storage/disk/dry_disk.h"
 #include "storage/disk/twin.h"
 
-enum { VERSION = 1, FILE_SIZE_MAX = 4096, PATH_SIZE = 4096, SUM_SIZE = 14 };
+enum {
+    VERSION_WITHOUT_SITE = 1,
+    VERSION = 2,
+    FILE_SIZE_MAX = 4096,
+    PATH_SIZE = 4096,
+    SUM_SIZE = 14
+};
 
 /* ---- The file ------------------------------------------------------------------------------ */
 
@@ -27,16 +33,17 @@ static void put_sum(const void *text, size_t size, char ret_sum[SUM_SIZE + 1])
 static enum err decode(const char *bytes, size_t size, struct charter *ret_charter)
 {
     struct slice text = {bytes, size < SUM_SIZE ? 0 : size - SUM_SIZE};
+    uint64_t version = charter_number(text, "version");
     char sum[SUM_SIZE + 1];
 
     put_sum(text.data, text.size, sum);
     if (size < SUM_SIZE || memcmp(sum, bytes + text.size, SUM_SIZE) != 0)
         return err_set(ERR_CORRUPT, "bad checksum");
-    if (charter_number(text, "version") != VERSION)
+    if (version != VERSION_WITHOUT_SITE && version != VERSION)
         return err_set(ERR_VERSION,
                        "unsupported format version %" PRIu64 "; this release reads version %d",
-                       charter_number(text, "version"), VERSION);
-    return charter_parse(text, ret_charter)
+                       version, VERSION);
+    return charter_parse(text, ret_charter) && (ret_charter->site != 0) == (version == VERSION)
                ? ERR_OK
                : err_set(ERR_CORRUPT, "not a file of immutable cluster settings");
 }
@@ -61,13 +68,14 @@ static enum err load(const struct disk *disk, const char *dir, struct charter *r
     return ERR_NOT_FOUND;
 }
 
-static enum err save(const struct disk *disk, const char *dir, const struct charter *charter)
+enum err charter_file_save(const struct disk *disk, const char *dir, const struct charter *charter)
 {
     char words[CHARTER_TEXT_MAX], text[FILE_SIZE_MAX];
     size_t size;
 
     charter_print(charter, words);
-    size = (size_t)snprintf(text, sizeof text, "version=%d %s", VERSION, words);
+    size = (size_t)snprintf(text, sizeof text, "version=%d %s",
+                            charter->site != 0 ? VERSION : VERSION_WITHOUT_SITE, words);
     put_sum(text, size, text + size);
     return disk_replace(disk, dir, CHARTER_FILE, text, size + SUM_SIZE);
 }
@@ -178,10 +186,10 @@ static enum err trace(const char *dir, struct log_options log, struct traces *tr
 /* Of all charters that may have left these traces, the one nearest to the configured one. */
 static struct charter nearest(const struct traces *traces, struct charter charter)
 {
-    /* All folders are made before the first record is written. */
+    /* Without a site map, all folders are made before the first record is written. */
     uint32_t shards_max = larger(traces->shards, traces->folders);
 
-    if (charter.shards > shards_max && shards_max > 0 && !traces->rejoins)
+    if (charter.shards > shards_max && shards_max > 0 && !traces->rejoins && charter.site == 0)
         charter.shards = shards_max;
     charter.shards = larger(charter.shards, traces->shards);
     charter.producers_max = larger(charter.producers_max, traces->producers);
@@ -244,27 +252,33 @@ static enum err compare(const struct charter *configured, const struct charter *
                    note.detail);
 }
 
-enum err charter_file_hold(const char *dir, const struct log_options *log,
-                           const struct charter *configured)
+enum err charter_file_hold(const char *dir, const struct log_options *log, struct charter *charter)
 {
     struct traces traces = {0};
     struct charter kept = {0};
     enum err err = load(log->disk, dir, &kept);
     bool found = err == ERR_OK;
 
-    if (found ? compare(configured, &kept) == ERR_OK : err != ERR_NOT_FOUND)
+    if (!found && err != ERR_NOT_FOUND)
         return err;
+    if (found && charter->site == 0)
+        charter->site = kept.site;
+    if (found && charter->site == kept.site && compare(charter, &kept) == ERR_OK) {
+        *charter = kept;
+        return ERR_OK;
+    }
     err = trace(dir, *log, &traces);
     if (err != ERR_OK)
         return err;
     if (!found)
-        kept = nearest(&traces, *configured);
+        kept = nearest(&traces, *charter);
+    kept.site = charter->site; /* The map is saved first, so a crash may have come in between. */
     if (traces.used)
-        err = compare(configured, &kept);
-    else if (kept.shards != configured->shards)
-        err = refit(log->disk, dir, &traces, configured->shards);
+        err = compare(charter, &kept);
+    else if (kept.shards != charter->shards)
+        err = refit(log->disk, dir, &traces, charter->shards);
     if (err == ERR_OK)
-        err = save(log->disk, dir, configured);
+        err = charter_file_save(log->disk, dir, charter);
     if (err != ERR_DISK_FULL || !traces.used)
         return err;
     log_warn("%s/" CHARTER_FILE " could not be written; retrying at the next start: %s", dir,

@@ -33,8 +33,8 @@ MUST_CHECK enum err rejoin_lose_log(struct rejoin *rejoin);
 /** The state of a group cannot be read, its log can. ERR_IO, ERR_DISK_FULL. */
 MUST_CHECK enum err rejoin_lose_state(struct rejoin *rejoin, uint32_t group);
 /** The log was replayed, and it is empty: no group starts before other nodes have said whether this
- * node ran before. (rejoin_heard.c) */
-void rejoin_hold(struct rejoin *rejoin);
+ * node ran before. `has_state`: the meta group has a saved state. (rejoin_heard.c) */
+void rejoin_hold(struct rejoin *rejoin, bool has_state);
 /** After all threads that use it have ended. NULL is allowed. */
 void rejoin_free(struct rejoin *rejoin);
 
@@ -43,10 +43,13 @@ void rejoin_free(struct rejoin *rejoin);
 /** No group may start yet: other nodes are asked whether this one ran before. When that ends, the
  * workers' bells ring. */
 bool rejoin_holds(const struct rejoin *rejoin);
+/** ERR_UNAVAILABLE while rejoin_holds(), with what the node waits for. */
+MUST_CHECK enum err rejoin_check_held(struct rejoin *rejoin);
 /** A message of Raft came from that server: write down that it was heard, before the message
  * counts. False: that is not on disk, so the message must not count. */
 bool rejoin_hear(struct rejoin *rejoin, uint64_t server);
-/** What to tell a server whose log is empty. `start`: the random number of that server's start. */
+/** What to tell a server whose log is empty. `start`: the random number of that server's start.
+ * A node that waits to join a site abstains, so that it helps to found none. */
 struct fetch_known rejoin_known(struct rejoin *rejoin, uint64_t server, uint64_t start);
 
 /** The group is not started: its state is being staged. */

@@ -5,7 +5,8 @@
  * votes and acknowledgements that it has forgotten, and the nodes that got them know of it. So a
  * node that starts for the first time writes down, before its groups start, which others it has
  * never heard of. It takes one off that list, durably, before the first message from that one
- * counts. Without the file all others were heard. rejoin_first.c in node/repair asks them.
+ * counts. Without the file all others were heard. So were all that cluster.nodes does not list,
+ * since only founders start without being added. rejoin_first.c in node/repair asks them.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -24,12 +25,23 @@
 enum {
     /* Pause between two lines in the log about a file that cannot be written. */
     TELL_MS = 60000,
-    UNHEARD_SIZE_MAX = 256, /* Bytes of the file: a line for each node, and the checksum. */
-    SUM_SIZE = 10,          /* Bytes of the checksum's line. */
+    UNHEARD_SIZE_MAX = 1024, /* Bytes of the file: a line for each node, and the checksum. */
+    SUM_SIZE = 10,           /* Bytes of the checksum's line. */
     PATH_SIZE = 4096,
 };
 
-static_assert(MEMBERS_MAX <= 64, "a bit for each");
+static_assert(OPTIONS_NODES_MAX < 64, "a bit for each");
+
+/* Unlike a slot, it never passes to another node while this one runs. */
+int rejoin_heard_index(const struct rejoin *rejoin, uint64_t server)
+{
+    const struct options *options = &rejoin->node->options;
+
+    for (uint32_t i = 0; i < options->cluster.node_count; i++)
+        if (options->cluster.nodes[i].id == server)
+            return (int)i;
+    return -1;
+}
 
 /* ---- The file ------------------------------------------------------------------------------ */
 
@@ -40,7 +52,7 @@ static void put_sum(const char *text, size_t size, char ret_sum[SUM_SIZE + 1])
 }
 
 /* If the file is damaged, assume that all other nodes were heard: that is the safe side. */
-static uint64_t bits_of(const struct node *node, const char *text, size_t size)
+static uint64_t bits_of(const struct rejoin *rejoin, const char *text, size_t size)
 {
     char sum[SUM_SIZE + 1];
     const char *at = text;
@@ -53,10 +65,10 @@ static uint64_t bits_of(const struct node *node, const char *text, size_t size)
         return 0;
     while (at < text + size - SUM_SIZE) {
         char *end;
-        int slot = members_slot(&node->members, strtoull(at, &end, 10));
+        int index = rejoin_heard_index(rejoin, strtoull(at, &end, 10));
 
-        if (slot >= 0)
-            bits |= UINT64_C(1) << slot;
+        if (index >= 0)
+            bits |= UINT64_C(1) << index;
         at = end + 1;
     }
     return bits;
@@ -76,7 +88,7 @@ enum err rejoin_heard_open(struct rejoin *rejoin)
     (void)snprintf(path, sizeof path, "%s/" UNHEARD_FILE, node->options.node.data_dir);
     err = disk_read_all(node->disk, path, UNHEARD_SIZE_MAX, &bytes, &size);
     if (err == ERR_OK) {
-        atomic_store(&rejoin->first.unheard, bits_of(node, (const char *)bytes, size));
+        atomic_store(&rejoin->first.unheard, bits_of(rejoin, (const char *)bytes, size));
         free(bytes);
     } else if (err != ERR_NO_MEMORY && err != ERR_NO_FILES) {
         if (err != ERR_NOT_FOUND)
@@ -102,10 +114,10 @@ static enum err save_unheard(const struct node *node, uint64_t bits)
         /* An attempt before may have removed it, and failed to sync. */
         return err == ERR_OK || err == ERR_NOT_FOUND ? disk->sync_dir(disk->ctx, dir) : err;
     }
-    for (uint32_t i = 0; i < node->members.count; i++)
+    for (uint32_t i = 0; i < node->options.cluster.node_count; i++)
         if ((bits >> i & 1) != 0)
             used += (size_t)snprintf(text + used, sizeof text - used, "%" PRIu64 "\n",
-                                     node->members.list[i].id);
+                                     node->options.cluster.nodes[i].id);
     put_sum(text, used, text + used);
     return disk_replace(disk, dir, UNHEARD_FILE, text, used + SUM_SIZE);
 }
@@ -123,7 +135,7 @@ bool rejoin_hear(struct rejoin *rejoin, uint64_t server)
 
     if (atomic_load_explicit(&rejoin->first.unheard, memory_order_relaxed) == 0)
         return true;
-    at = members_slot(&rejoin->node->members, server);
+    at = rejoin_heard_index(rejoin, server);
     if (!is_unheard(rejoin, at))
         return true;
     (void)pthread_mutex_lock(&rejoin->lock);
@@ -145,9 +157,11 @@ bool rejoin_hear(struct rejoin *rejoin, uint64_t server)
 
 struct fetch_known rejoin_known(struct rejoin *rejoin, uint64_t server, uint64_t start)
 {
-    int at = members_slot(&rejoin->node->members, server);
+    int at = rejoin_heard_index(rejoin, server);
     struct fetch_known known = {.start = rejoin->first.start};
 
+    if (atomic_load(&rejoin->first.abstains))
+        return (struct fetch_known){0};
     (void)pthread_mutex_lock(&rejoin->lock);
     known.begins =
         rejoin_holds(rejoin) || (at >= 0 && start != 0 && rejoin->first.with[at] == start);
@@ -158,8 +172,13 @@ struct fetch_known rejoin_known(struct rejoin *rejoin, uint64_t server, uint64_t
 
 /* ---- The first start ------------------------------------------------------------------------- */
 
-void rejoin_hold(struct rejoin *rejoin)
+void rejoin_hold(struct rejoin *rejoin, bool has_state)
 {
+    const struct node *node = rejoin->node;
+
+    rejoin->first.has_state = has_state;
+    rejoin->first.joins = !has_state && (node->options.cluster.join || node->site_id != 0);
+    atomic_store(&rejoin->first.abstains, rejoin->first.joins);
     atomic_store(&rejoin->first.holds, true);
     rejoin->first.begin_ms = worker_now_ms();
     (void)snprintf(rejoin->first.what, sizeof rejoin->first.what, "the log is empty");
@@ -170,11 +189,26 @@ bool rejoin_holds(const struct rejoin *rejoin)
     return atomic_load(&rejoin->first.holds);
 }
 
-enum err rejoin_heard_begin(struct rejoin *rejoin, const uint64_t with[MEMBERS_MAX])
+enum err rejoin_check_held(struct rejoin *rejoin)
+{
+    enum err err;
+
+    if (!rejoin_holds(rejoin))
+        return ERR_OK;
+    (void)pthread_mutex_lock(&rejoin->lock);
+    err = err_set(ERR_UNAVAILABLE, "%s",
+                  rejoin->first.joins ? rejoin->first.what
+                                      : "the log is empty; checking with the other nodes whether "
+                                        "this node has run before");
+    (void)pthread_mutex_unlock(&rejoin->lock);
+    return err;
+}
+
+enum err rejoin_heard_begin(struct rejoin *rejoin, const uint64_t with[OPTIONS_NODES_MAX])
 {
     const struct node *node = rejoin->node;
-    uint64_t all = (UINT64_C(1) << node->members.count) - 1;
-    uint64_t others = all & ~(UINT64_C(1) << node->members.self);
+    uint64_t all = (UINT64_C(1) << node->options.cluster.node_count) - 1;
+    uint64_t others = all & ~(UINT64_C(1) << rejoin_heard_index(rejoin, node->server));
     enum err err;
 
     (void)pthread_mutex_lock(&rejoin->lock);

@@ -23,13 +23,17 @@ struct rejoin_group {
 
 /** Whether this node is new (rejoin_heard.c). */
 struct rejoin_first {
-    atomic_bool holds;        /* It is not known yet whether the node is new, so no group starts. */
-    _Atomic uint64_t unheard; /* Nodes never heard of: a bit for each slot. */
+    atomic_bool holds; /* It is not known yet whether the node is new, so no group starts. */
+    bool joins; /* The directory is blank, and cluster.join or a site id forbids founding a site. */
+    /* It joins and has found no site yet, so it must not count toward another node's founding. */
+    atomic_bool abstains;
+    bool has_state;           /* The meta group has a saved state, as after a restore. */
+    _Atomic uint64_t unheard; /* Nodes never heard of: a bit for each entry of cluster.nodes. */
     uint64_t start;           /* The random number of this start; not 0. */
     uint64_t begin_ms;        /* When the question came up. */
     /* Under the lock: */
-    /* By slot: the start with which that node first began, as this one did; 0: none. */
-    uint64_t with[MEMBERS_MAX];
+    /* By entry of cluster.nodes: the start with which that node first began, as this one did. */
+    uint64_t with[OPTIONS_NODES_MAX];
     char what[ERR_DETAIL_MAX]; /* What is waited for, for status. */
 };
 
@@ -63,10 +67,13 @@ bool rejoin_is_stopping(struct rejoin *rejoin);
 /** Wait until the node stops, something is told, or the time is over. */
 void rejoin_sleep(struct rejoin *rejoin, uint64_t ms);
 
+/** The index of a node in cluster.nodes; -1: it is not listed. */
+int rejoin_heard_index(const struct rejoin *rejoin, uint64_t server);
 /** Read which nodes were never heard of. ERR_IO, ERR_NO_MEMORY. */
 MUST_CHECK enum err rejoin_heard_open(struct rejoin *rejoin);
 /** This node is new: write down that it has heard of nobody, then its groups may start. `with`: as
  * in rejoin_first. ERR_IO, ERR_DISK_FULL. */
-MUST_CHECK enum err rejoin_heard_begin(struct rejoin *rejoin, const uint64_t with[MEMBERS_MAX]);
+MUST_CHECK enum err rejoin_heard_begin(struct rejoin *rejoin,
+                                       const uint64_t with[OPTIONS_NODES_MAX]);
 
 #endif

@@ -10,7 +10,7 @@ TestSuite(rejoin_first, .init = rejoin_rig_init, .fini = rejoin_rig_fini, .timeo
 static void hold(void)
 {
     cr_assert_eq(rejoin_open(&node, false, &rejoin), ERR_OK);
-    rejoin_hold(rejoin);
+    rejoin_hold(rejoin, false);
     cr_assert(rejoin_holds(rejoin));
     cr_assert(rejoin_is_lost(rejoin, 0), "nobody may count on it yet");
     start_thread();
@@ -92,7 +92,7 @@ Test(rejoin_first, does_not_begin_before_that_is_written_down)
 {
     cr_assert_eq(rejoin_open(&node, false, &rejoin), ERR_OK);
     mem_disk_fail(memory, MEM_DISK_ANY, 1, ERR_DISK_FULL, true);
-    rejoin_hold(rejoin);
+    rejoin_hold(rejoin, false);
     start_thread();
     wait_said("unheard");
     cr_assert(rejoin_holds(rejoin));

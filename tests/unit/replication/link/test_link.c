@@ -44,6 +44,14 @@ struct node {
     uint64_t frame_bytes;
     uint64_t last_request;
     uint32_t heartbeats_before_entries;
+
+    /* Its site map, which is sent as these bytes. With version 0 all nodes are members. */
+    struct map {
+        uint64_t site, version;
+        uint64_t members, retired; /* A bit for each id. */
+    } map;
+    uint32_t maps_taken;
+    uint64_t claimed_by;
 };
 
 struct site {
@@ -120,6 +128,78 @@ static void twin_cb(void *ctx, uint64_t server, struct slice where)
     ((struct node *)ctx)->twin++;
 }
 
+static struct link_site site_cb(void *ctx)
+{
+    const struct node *node = ctx;
+
+    return (struct link_site){node->map.site, node->map.version};
+}
+
+static bool is_member(const struct node *node, uint64_t server)
+{
+    return node->map.version == 0 || (node->map.members >> server & 1) != 0;
+}
+
+static void update_peers(void *ctx)
+{
+    struct node *node = ctx;
+    const struct site *site = node->site;
+    struct link_peer peers[NODES_MAX];
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < site->count; i++) {
+        const struct node *other = &site->nodes[i];
+
+        if (other->server == node->server || !is_member(node, other->server))
+            continue;
+        peers[count] =
+            (struct link_peer){.server = other->server,
+                               .port = other->port,
+                               .mapped = node->map.version != 0 && is_member(node, node->server)};
+        (void)snprintf(peers[count].host, sizeof peers[count].host, "%s",
+                       other->name != NULL ? other->name
+                       : i % 2 == 0        ? "127.0.0.1"
+                                           : "localhost");
+        count++;
+    }
+    cr_assert_eq(links_set_peers(node->links, peers, count), ERR_OK);
+}
+
+static bool is_retired_cb(void *ctx, uint64_t server)
+{
+    return server < 64 && (((struct node *)ctx)->map.retired >> server & 1) != 0;
+}
+
+static void put_map_cb(void *ctx, struct bytes *out)
+{
+    bytes_put(out, &((struct node *)ctx)->map, sizeof(struct map));
+}
+
+static enum err take_map_cb(void *ctx, uint64_t from, struct slice bytes)
+{
+    struct node *node = ctx;
+
+    cr_assert_neq(from, node->server);
+    if (bytes.size != sizeof node->map)
+        return err_set(ERR_CORRUPT, "not a map");
+    memcpy(&node->map, bytes.data, bytes.size);
+    node->maps_taken++;
+    return ERR_OK;
+}
+
+static void claimed_cb(void *ctx, uint64_t from, struct link_site theirs)
+{
+    cr_assert_neq(theirs.id, 0);
+    ((struct node *)ctx)->claimed_by = from;
+}
+
+/* Only after a map has changed, as a node does: tests move nodes without telling the others. */
+static void update_peers_cb(void *ctx)
+{
+    if (((struct node *)ctx)->map.version != 0)
+        update_peers(ctx);
+}
+
 static void start_node(struct node *node, uint64_t queue_bytes_max)
 {
     struct site *site = node->site;
@@ -137,28 +217,23 @@ static void start_node(struct node *node, uint64_t queue_bytes_max)
                                        .up = up_cb,
                                        .down = down_cb,
                                        .has_begun = has_begun_cb,
-                                       .twin = twin_cb};
+                                       .twin = twin_cb,
+                                       .site = site_cb,
+                                       .update_peers = update_peers_cb,
+                                       .is_retired = is_retired_cb,
+                                       .put_map = put_map_cb,
+                                       .take_map = take_map_cb,
+                                       .claimed = claimed_cb};
     struct charter charter = {.shards = 4 + node->more_shards, .producers_max = 64};
 
-    for (uint32_t i = 0; i < site->count; i++) {
-        struct link_peer *peer = &options.peers[options.peer_count];
-
+    for (uint32_t i = 0; i < site->count; i++)
         charter_add_node(&charter, site->nodes[i].server);
-        if (site->nodes[i].server == node->server)
-            continue;
-        *peer = (struct link_peer){
-            .server = site->nodes[i].server, .port = site->nodes[i].port, .host = "localhost"};
-        if (i % 2 == 0)
-            (void)snprintf(peer->host, sizeof peer->host, "127.0.0.1");
-        if (site->nodes[i].name != NULL)
-            (void)snprintf(peer->host, sizeof peer->host, "%s", site->nodes[i].name);
-        options.peer_count++;
-    }
     if (node->address != NULL)
         (void)snprintf(options.listen_host, sizeof options.listen_host, "%s", node->address);
     cr_assert_eq(link_book_new(&charter, &node->book), ERR_OK);
     options.book = node->book;
     cr_assert_eq(links_new(&options, &events, &node->links), ERR_OK, "%s", err_detail());
+    update_peers(node);
 }
 
 /* Also bounds each turn(), since links that are up have no timer of their own. */

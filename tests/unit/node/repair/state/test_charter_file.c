@@ -20,7 +20,8 @@ static enum err hold(uint32_t shards, uint32_t producers_max)
 {
     const struct log_options log = {.disk = disk, .dir = "data/log"};
 
-    return charter_file_hold("data", &log, &(struct charter){shards, producers_max, 3, {1, 2, 3}});
+    return charter_file_hold("data", &log,
+                             &(struct charter){shards, producers_max, 3, {1, 2, 3}, 0});
 }
 
 static void open_disk(void)

@@ -1,0 +1,259 @@
+#include "node/worker_peers.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "node/cluster/peer_map.h"
+#include "node/repair/state/charter_file.h"
+#include "node/repair/state/map_file.h"
+#include "node/repair/state/rejoin.h"
+#include "storage/base/log_line.h"
+
+enum { RETRY_MS = 2000, LINE_MS = 60000 };
+
+static_assert((int)SITE_MAP_SIZE_MAX <= (int)LINK_MAP_BYTES_MAX, "a map fits into its frame");
+static_assert(MEMBERS_MAX - 1 <= (int)LINK_PEERS_MAX, "a link for each other member");
+
+/* ---- Stopping for good --------------------------------------------------------------------- */
+
+/* err_detail() has the reason. */
+static void bar(struct node *node)
+{
+    if (atomic_exchange(&node->barred, true))
+        return;
+    log_error("%s", err_detail());
+    (void)kill(getpid(), SIGTERM);
+}
+
+static enum err retired_error(const struct node *node)
+{
+    return err_set(ERR_INVALID,
+                   "node %" PRIu64 " was removed from the site; this process is exiting. To use "
+                   "this machine again, give it a new node.id, an empty data directory and "
+                   "cluster.join: true",
+                   node->server);
+}
+
+static void on_twin(void *ctx, uint64_t server, struct slice where)
+{
+    struct node *node = ((struct worker *)ctx)->node;
+
+    (void)err_set(ERR_INVALID,
+                  "node.id %" PRIu64 " is already running at %.*s, according to node %" PRIu64
+                  "; this process is exiting. To move a node, stop it, move its data directory, "
+                  "and update its address on all nodes",
+                  node->server, (int)where.size, where.data, server);
+    bar(node);
+}
+
+/* ---- The data directory -------------------------------------------------------------------- */
+
+enum err worker_peers_load_map(struct node *node, const struct site_map *map)
+{
+    if (map->group_count != node->groups)
+        return err_set(ERR_INVALID,
+                       "cluster.shards is %" PRIu32 " here, but %" PRIu32
+                       " in the data directory's site map. Revert it, or move the directory away",
+                       node->shards, map->group_count - 1);
+    if (site_map_is_retired(map, node->server)) {
+        atomic_store(&node->barred, true);
+        return retired_error(node);
+    }
+    (void)members_set_map(&node->members, map);
+    node->saved_map.digest = map_file_digest(map);
+    return ERR_OK;
+}
+
+static enum err save_map(struct node *node, const struct site_map *map)
+{
+    const char *dir = node->options.node.data_dir;
+    struct charter charter = *link_book_charter(node->book);
+    enum err err = map_file_save(node->disk, dir, map);
+
+    if (err != ERR_OK || charter.site == map->site || node->saved_map.digest != 0)
+        return err;
+    charter.site = map->site;
+    return charter_file_save(node->disk, dir, &charter);
+}
+
+void worker_peers_save_map(struct node *node)
+{
+    struct site_map map;
+    uint32_t digest;
+
+    if (members_version(&node->members) == node->saved_map.version)
+        return;
+    members_map(&node->members, &map);
+    digest = map_file_digest(&map);
+    /* A node that was never added stays blank, so that wrong seeds are easy to correct. */
+    if (digest != node->saved_map.digest &&
+        (node->saved_map.digest != 0 || site_map_node(&map, node->server) != NULL)) {
+        if (save_map(node, &map) != ERR_OK) {
+            log_every(LINE_MS, LOG_WARN, "failed to save the site map, and will retry: %s",
+                      err_detail());
+            node->saved_map.retry_ms = worker_now_ms() + RETRY_MS;
+            return;
+        }
+        node->saved_map.digest = digest;
+    }
+    node->saved_map.version = map.version;
+}
+
+/* ---- Peers --------------------------------------------------------------------------------- */
+
+static bool is_retired(void *ctx, uint64_t server)
+{
+    const struct members *members = &((struct worker *)ctx)->node->members;
+    bool retired = site_map_is_retired(members_lock(members), server);
+
+    members_unlock(members);
+    return retired;
+}
+
+static bool are_both_mapped(const struct node *node, uint64_t server)
+{
+    const struct site_map *map = members_lock(&node->members);
+    bool mapped = map->version != 0 && site_map_node(map, server) != NULL &&
+                  site_map_node(map, node->server) != NULL;
+
+    members_unlock(&node->members);
+    return mapped;
+}
+
+enum err worker_peers_connect(struct worker *worker)
+{
+    const struct node *node = worker->node;
+    /* Read first: if the members change during the loop, the next tick sees another version. */
+    uint64_t version = members_version(&node->members);
+    struct link_peer peers[LINK_PEERS_MAX];
+    uint32_t count = 0;
+    enum err err;
+
+    MEMBERS_EACH (slot, id, &node->members) {
+        struct site_node member;
+
+        if (id == node->server || !members_node(&node->members, id, &member))
+            continue;
+        peers[count] = (struct link_peer){
+            .server = id, .port = member.peer_port, .mapped = are_both_mapped(node, id)};
+        (void)snprintf(peers[count].host, sizeof peers[count].host, "%s", member.host);
+        count++;
+    }
+    err = links_set_peers(worker->links, peers, count);
+    if (err == ERR_OK)
+        worker->peers_version = version;
+    return err;
+}
+
+static void update_peers(void *ctx)
+{
+    struct worker *worker = ctx;
+    struct node *node = worker->node;
+
+    if (worker->peers_version == members_version(&node->members))
+        return;
+    if (worker_peers_connect(worker) != ERR_OK)
+        log_every(LINE_MS, LOG_WARN, "failed to connect to a new node, and will retry: %s",
+                  err_detail());
+    if (is_retired(worker, node->server)) {
+        (void)retired_error(node);
+        bar(node);
+    }
+}
+
+void worker_peers_tick(struct worker *worker, uint64_t now_ms)
+{
+    update_peers(worker);
+    if (worker->number == 0 && now_ms >= worker->node->saved_map.retry_ms)
+        worker_peers_save_map(worker->node);
+}
+
+/* ---- The handshake ------------------------------------------------------------------------- */
+
+static uint64_t site_of(const struct node *node, const struct site_map *map)
+{
+    return map->version != 0 ? map->site : node->site_id;
+}
+
+static struct link_site own_site(void *ctx)
+{
+    const struct node *node = ((struct worker *)ctx)->node;
+    const struct site_map *map = members_lock(&node->members);
+    struct link_site site = {.id = site_of(node, map), .version = map->version};
+
+    members_unlock(&node->members);
+    return site;
+}
+
+static void put_map(void *ctx, struct bytes *out)
+{
+    const struct members *members = &((struct worker *)ctx)->node->members;
+
+    site_map_encode(members_lock(members), out);
+    members_unlock(members);
+}
+
+/* Locks the members. */
+static struct peer_map_own lock_own(const struct node *node)
+{
+    struct peer_map_own own = {.server = node->server,
+                               .has_data = !rejoin_is_lost(node->rejoin, META_GROUP),
+                               .founding = atomic_load(&node->founding.active)};
+
+    own.map = members_lock(&node->members);
+    own.site = site_of(node, own.map);
+    return own;
+}
+
+static enum err take_map(void *ctx, uint64_t from, struct slice bytes)
+{
+    struct node *node = ((struct worker *)ctx)->node;
+    enum peer_map_verdict verdict;
+    struct peer_map_own own;
+    struct site_map map;
+    enum err err = site_map_decode(bytes.data, bytes.size, &map);
+
+    if (err != ERR_OK)
+        return err;
+    own = lock_own(node);
+    err = peer_map_judge(&own, &map, &verdict);
+    members_unlock(&node->members);
+    if (err != ERR_OK)
+        return err;
+    if (verdict == PEER_MAP_TAKE || verdict == PEER_MAP_RETIRED)
+        (void)members_set_map(&node->members, &map);
+    if (verdict == PEER_MAP_DIVERGED)
+        log_every(LINE_MS, LOG_WARN,
+                  "ignored version %" PRIu64 " of the site map from node %" PRIu64
+                  ", which does not descend from this node's: one of the two has stale data",
+                  map.version, from);
+    if (verdict != PEER_MAP_RETIRED)
+        return ERR_OK;
+    err = retired_error(node);
+    bar(node);
+    return err;
+}
+
+static void on_claimed(void *ctx, uint64_t from, struct link_site theirs)
+{
+    struct node *node = ((struct worker *)ctx)->node;
+    struct peer_map_own own = lock_own(node);
+    enum err err = peer_map_check_claim(&own, from, theirs.id, theirs.version);
+
+    members_unlock(&node->members);
+    if (err != ERR_OK)
+        bar(node);
+}
+
+void worker_peers_set_events(struct link_events *events)
+{
+    events->twin = on_twin;
+    events->site = own_site;
+    events->update_peers = update_peers;
+    events->is_retired = is_retired;
+    events->put_map = put_map;
+    events->take_map = take_map;
+    events->claimed = on_claimed;
+}

@@ -1,0 +1,33 @@
+/*
+ * worker_peers.h - keeps a worker's links, and the data directory, in step with the site map.
+ *
+ *    the meta group ----.                      .--> each worker: links_set_peers()
+ *    a peer's handshake -+--> node->members --+
+ *    the file "sitemap" -'                     '--> worker 0: the files "sitemap" and "charter"
+ *
+ * BARRED   A node stops for good, with exit code 2, if it was retired, if another process has its
+ *          id, or if it runs alone in place of a member of a larger site (node/cluster/peer_map.h).
+ * Thread   The worker's, unless a function says otherwise.
+ */
+#ifndef NODE_WORKER_PEERS_H
+#define NODE_WORKER_PEERS_H
+
+#include "node/worker/worker.h"
+#include "replication/link/link.h"
+
+/** Take the map that the data directory has. Main thread, before anything uses the members.
+ * ERR_INVALID: it has another number of shards, or it has retired this node, which bars it. */
+MUST_CHECK enum err worker_peers_load_map(struct node *node, const struct site_map *map);
+
+/** Fill in the events that concern the site map and the node's identity. `ctx` is the worker. */
+void worker_peers_set_events(struct link_events *events);
+/** Give the worker's links the members as peers. ERR_NO_MEMORY. */
+MUST_CHECK enum err worker_peers_connect(struct worker *worker);
+
+/** Follow a new map. Worker 0 blocks on the disk if the nodes have changed. */
+void worker_peers_tick(struct worker *worker, uint64_t now_ms);
+/** Save the map if its nodes have changed; a failure is logged. Worker 0, or the main thread after
+ * the workers have ended. */
+void worker_peers_save_map(struct node *node);
+
+#endif
