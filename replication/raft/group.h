@@ -56,7 +56,7 @@ struct group_options {
     uint64_t backlog_bytes_max; /* A follower with more to apply takes no entries; 0: no limit. */
     uint32_t lag_max;    /* Sealed entries that are kept for servers that lack them; 0: the default.
                             Each takes 48 bytes of memory. */
-    uint64_t guards_off; /* Tests only: guards to switch off, bits of enum guard. */
+    uint64_t guards_off; /* Tests only: guards to switch off, see guards.h. */
 };
 
 struct group_io {
@@ -200,8 +200,8 @@ enum group_change { GROUP_ADD_LEARNER, GROUP_PROMOTE, GROUP_DEMOTE, GROUP_REMOVE
 MUST_CHECK enum err group_change(struct group *group, enum group_change change, uint64_t server);
 
 /** From now on the owner decides all changes. Until then a leader promotes each learner that has
- * caught up (group_alone.h), and hands over if a peer has lost entries. While the servers in `dead`
- * are offline, no entries are kept for them. Each call replaces that list. */
+ * caught up (group_alone.h), and hands over if a peer has lost entries. While the learners in
+ * `dead` are offline, no entries are kept for them. Each call replaces that list. */
 void group_manage(struct group *group, const uint64_t *dead, uint32_t dead_count);
 
 /* ---- Pruning ------------------------------------------------------------------------------- */

@@ -105,15 +105,6 @@ void group_manage(struct group *group, const uint64_t *dead, uint32_t dead_count
         group->dead_servers[i] = dead[i];
 }
 
-bool group_gave_up_on(const struct group *group, uint64_t server)
-{
-    for (uint32_t i = 0; i < group->dead_count; i++) {
-        if (group->dead_servers[i] == server)
-            return !group_is_online(group, group_find_peer(group, server));
-    }
-    return false;
-}
-
 /* ---- Changes ------------------------------------------------------------------------------- */
 
 /* A configuration: its servers in order, and a bit for each place that votes. */

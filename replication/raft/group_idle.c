@@ -41,8 +41,13 @@ static bool needs_nothing(struct group *group, const struct raft_server *server)
     uint64_t last = group->mirror.last;
     raft_index match;
 
+    if (peer != NULL && guard_dead(group, server))
+        return true;
+    /* group_take_in() promotes on the core's timeouts, which an idle leader skips. */
+    if (server->role != RAFT_VOTER && !group->managed)
+        return false;
     return peer != NULL && peer->empty_commit == last && peer->empty_prev == last &&
-           peer->heard_ms >= recent_ms(group) && peer->forgot == 0 && server->role == RAFT_VOTER &&
+           peer->heard_ms >= recent_ms(group) && peer->forgot == 0 &&
            raft_match_index(&group->raft, server->id, &match) == 0 && match == last;
 }
 

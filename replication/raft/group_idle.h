@@ -5,9 +5,9 @@
  * groups send only on the beat, so their messages share one write to each peer, and one wake-up
  * there, however many groups there are.
  *
- * LEADER    It is idle while every server votes, has all entries, was told that they are committed,
- *           and keeps responding. It then sends a heartbeat on each beat, without the core.
- *           Otherwise the core sends one every group_options.heartbeat_ms.
+ * LEADER    It is idle while every server but a dead learner has all entries, was told that they
+ *           are committed, and keeps responding. It then sends a heartbeat on each beat, without
+ *           the core. Otherwise the core sends one every group_options.heartbeat_ms.
  * FOLLOWER  It holds its response to an idle leader's heartbeat until its own next beat, or until
  *           any other message comes or goes. It recognizes such a heartbeat by the pause before it,
  *           so a leader that never idles gets its responses at once.

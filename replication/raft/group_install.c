@@ -66,20 +66,6 @@ static enum err check_install(const struct group *group, const struct group_inst
     return group_check_install(install);
 }
 
-/* Refuse if there is no other server, since the state cannot have come from one. */
-static enum err check_not_alone(const struct group *group, const struct buf *encoded)
-{
-    struct raft_configuration configuration;
-    bool alone;
-    enum err err = configuration_decode(encoded, &configuration);
-
-    if (err != ERR_OK)
-        return err;
-    alone = configuration.n == 1 && guard_sole(group, &configuration);
-    raft_configuration_close(&configuration);
-    return alone ? err_set(ERR_INVALID, "a sole voter has no other node to rejoin from") : ERR_OK;
-}
-
 /* Takes over the configuration. */
 static void write_install(struct group *group, const struct group_install *install,
                           struct buf *configuration)
@@ -118,18 +104,12 @@ static void adopt_term(struct group *group, uint64_t term)
 static enum err rejoin(struct group *group, const struct group_install *install)
 {
     struct buf *configuration = buf_new(install->configuration_size);
-    enum err err;
 
     if (configuration == NULL)
         return err_set(ERR_NO_MEMORY, "configuration of %" PRIu32 " bytes",
                        install->configuration_size);
     memcpy(configuration->bytes, install->configuration, install->configuration_size);
     configuration->size = install->configuration_size;
-    err = check_not_alone(group, configuration);
-    if (err != ERR_OK) {
-        buf_unref(configuration);
-        return err;
-    }
     adopt_term(group, install->term > install->until_term ? install->term : install->until_term);
     write_install(group, install, configuration);
     return ERR_OK;

@@ -218,8 +218,6 @@ struct group_peer *group_peer(struct group *group, uint64_t server);
 /** As `online` and `caught_up` in struct group_member. `peer` may be NULL. */
 bool group_is_online(const struct group *group, const struct group_peer *peer);
 bool group_has_caught_up(const struct group *group, uint64_t server);
-/** Whether the owner says that the server is dead, and it is offline. */
-bool group_gave_up_on(const struct group *group, uint64_t server);
 /** The index of the newest configuration. */
 uint64_t group_configuration_index(const struct group *group);
 

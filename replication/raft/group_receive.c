@@ -108,8 +108,7 @@ static void step_appends(struct group *group, struct raft_message *core,
 
     group->leader_heard_ms = group_clock(group);
     group->leader_commit = append->commit;
-    if (append->all_have > group->all_have)
-        group->all_have = append->all_have;
+    group->all_have = guard_retain_told(group, append->all_have);
     core->type = RAFT_APPEND_ENTRIES;
     core->append_entries.term = message->term;
     at = guard_pruned(group, append);

@@ -9,7 +9,10 @@
 /* The newest configuration in the log at or below `index`, else the snapshot's. */
 struct buf *group_configuration_at(const struct group *group, uint64_t index, uint64_t *ret_index)
 {
-    for (uint64_t at = index; at >= group->mirror.first; at--) {
+    /* The snapshot stands in for the entries that are only kept for other servers. */
+    uint64_t known = index >= group->snapshot.index ? group->snapshot.index : 0;
+
+    for (uint64_t at = index; at >= group->mirror.first && at > known; at--) {
         const struct mirror_slot *slot = mirror_at(&group->mirror, at);
 
         if (slot != NULL && slot->type == GROUP_CHANGE) {
@@ -65,13 +68,16 @@ uint64_t group_all_have(struct group *group)
     if (!group_is_leader(group))
         return group->all_have;
     for (unsigned i = 0; i < configuration->n; i++) {
-        raft_index match = 0; /* Stays 0 until the server has answered. */
+        const struct raft_server *server = &configuration->servers[i];
+        raft_index match = 0; /* Stays 0 until the server has responded. */
 
-        if (configuration->servers[i].id == group->options.server)
+        if (server->id == group->options.server || guard_dead(group, server))
             continue;
-        (void)raft_match_index(&group->raft, configuration->servers[i].id, &match);
+        (void)raft_match_index(&group->raft, server->id, &match);
         if (match < all)
             all = match;
+        if (guard_retain(group, server, match) < group->all_have)
+            group->all_have = guard_retain(group, server, match);
     }
     if (all > group->all_have)
         group->all_have = all;

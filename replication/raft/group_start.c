@@ -200,48 +200,56 @@ static enum err keep_snapshot_term(struct group *group)
     return mirror_put_first(&group->mirror, &slot);
 }
 
-/* The newest configuration in the log or in its snapshot. */
-static const struct buf *newest_configuration(const struct group *group)
-{
-    for (uint64_t index = group->mirror.last; index >= group->mirror.first; index--) {
-        const struct mirror_slot *slot = mirror_at(&group->mirror, index);
-
-        if (slot->type == GROUP_CHANGE)
-            return slot->payload;
-    }
-    return group->snapshot.configuration;
-}
-
 /* The term and vote to start with. A term is written before its entries, so it is not older than
  * the last entry's. Only bootstrap() writes an entry first. */
-static enum err choose_term(struct group *group, uint64_t *ret_term, uint64_t *ret_vote,
-                            bool *ret_all_vote)
+static void choose_term(struct group *group, bool sole, uint64_t *ret_term, uint64_t *ret_vote)
 {
-    struct raft_configuration configuration;
     uint64_t term = group->raft.current_term, vote = group->raft.voted_for;
     uint64_t last_term = group_term_at(group, group->mirror.last);
-    enum err err = configuration_decode(newest_configuration(group), &configuration);
 
-    if (err != ERR_OK)
-        return err_wrap(err, "group %u", group->options.number);
     if (term < last_term) {
         term = last_term;
         vote = 0;
     }
-    *ret_all_vote = guard_alone(group, &configuration);
-    if (!*ret_all_vote && guard_sole(group, &configuration)) {
+    if (sole) {
         term++;
         vote = group->options.server;
     }
-    raft_configuration_close(&configuration);
     if (term != group->raft.current_term || vote != group->raft.voted_for)
         group_write_term(group, term, vote);
     *ret_term = term;
     *ret_vote = vote;
-    return ERR_OK;
 }
 
-static struct raft_entry *list_entries(const struct group *group, struct buf *instead)
+/* The configuration that the core starts with. */
+struct newest {
+    uint64_t index;
+    struct buf *encoded; /* Counted. It need not be what the log has at `index`: guard ALONE. */
+    bool sole;           /* The core will elect this server at once. */
+};
+
+static enum err choose_configuration(const struct group *group, struct newest *ret_newest)
+{
+    struct buf *encoded = group_configuration_at(group, group->mirror.last, &ret_newest->index);
+    struct raft_configuration configuration;
+    uint64_t servers[GROUP_SERVERS_MAX];
+    enum err err = configuration_decode(encoded, &configuration);
+
+    if (err != ERR_OK)
+        return err_wrap(err, "group %u", group->options.number);
+    if (guard_alone(group, &configuration)) {
+        for (unsigned i = 0; i < configuration.n; i++)
+            servers[i] = configuration.servers[i].id;
+        err = configuration_encode_some(servers, configuration.n, 0, &ret_newest->encoded);
+    } else {
+        ret_newest->encoded = buf_ref(encoded);
+        ret_newest->sole = guard_sole(group, &configuration);
+    }
+    raft_configuration_close(&configuration);
+    return err;
+}
+
+static struct raft_entry *list_entries(const struct group *group, const struct newest *newest)
 {
     uint64_t count = mirror_count(&group->mirror);
     struct raft_entry *entries = calloc((size_t)count, sizeof *entries);
@@ -249,24 +257,24 @@ static struct raft_entry *list_entries(const struct group *group, struct buf *in
     if (entries == NULL)
         return NULL;
     for (uint64_t i = 0; i < count; i++) {
-        const struct mirror_slot *slot = mirror_at(&group->mirror, group->mirror.first + i);
+        uint64_t index = group->mirror.first + i;
+        const struct mirror_slot *slot = mirror_at(&group->mirror, index);
+        struct buf *payload = index == newest->index ? newest->encoded : slot->payload;
 
         entries[i].term = slot->term;
         entries[i].type = (enum raft_entry_type)slot->type;
         if (slot->type == GROUP_CHANGE) /* The core only looks into configurations. */
-            entries[i].buf = instead != NULL
-                                 ? (struct raft_buffer){instead->bytes, instead->size}
-                                 : (struct raft_buffer){slot->payload->bytes, slot->size};
+            entries[i].buf = (struct raft_buffer){payload->bytes, payload->size};
     }
     return entries;
 }
 
-/* `instead` stands for every configuration of the log; NULL: they count. */
-static enum err step_start(struct group *group, uint64_t term, uint64_t vote, struct buf *instead)
+static enum err step_start(struct group *group, uint64_t term, uint64_t vote,
+                           const struct newest *newest)
 {
     struct raft_event event = {.type = RAFT_START};
     struct raft_snapshot_metadata metadata = {0};
-    struct raft_entry *entries = list_entries(group, instead);
+    struct raft_entry *entries = list_entries(group, newest);
     enum err err = ERR_OK;
     int rv;
 
@@ -277,7 +285,9 @@ static enum err step_start(struct group *group, uint64_t term, uint64_t vote, st
         metadata.index = group->snapshot.index;
         metadata.term = group->snapshot.term;
         metadata.configuration_index = group->snapshot.configuration_index;
-        err = configuration_decode(instead != NULL ? instead : group->snapshot.configuration,
+        err = configuration_decode(metadata.configuration_index == newest->index
+                                       ? newest->encoded
+                                       : group->snapshot.configuration,
                                    &metadata.configuration);
         event.start.metadata = &metadata; /* The core takes over the configuration. */
     }
@@ -301,8 +311,7 @@ static enum err step_start(struct group *group, uint64_t term, uint64_t vote, st
 enum err group_start(struct group *group, uint64_t applied)
 {
     uint64_t term = 0, vote = 0;
-    struct buf *instead = NULL;
-    bool all_vote = false;
+    struct newest newest = {0};
     enum err err = ERR_OK;
 
     THREAD_OWNED(&group->owner);
@@ -316,19 +325,18 @@ enum err group_start(struct group *group, uint64_t applied)
     if (err == ERR_OK)
         err = keep_snapshot_term(group);
     if (err == ERR_OK)
-        err = choose_term(group, &term, &vote, &all_vote);
-    if (err == ERR_OK && all_vote)
-        err = configuration_encode(group->options.voters, group->options.voter_count, &instead);
+        err = choose_configuration(group, &newest);
     if (err != ERR_OK)
         return err;
 
+    choose_term(group, newest.sole, &term, &vote);
     group->applied = applied;
     for (uint64_t index = group->mirror.first; index <= group->mirror.last; index++)
         group->uncommitted_bytes += mirror_at(&group->mirror, index)->size;
     group->commit = group->mirror.first - 1;
     mirror_evict(&group->mirror, applied, GROUP_CHANGE);
-    err = step_start(group, term, vote, instead);
-    buf_unref(instead);
+    err = step_start(group, term, vote, &newest);
+    buf_unref(newest.encoded);
     if (err != ERR_OK)
         return err;
     CHECK(group->applied >= group->snapshot.index);

@@ -53,28 +53,49 @@ void group_peer_lost(struct group *group, uint64_t server)
     struct raft *raft = &group->raft;
 
     THREAD_OWNED(&group->owner);
-    if (group->dead || !group->started || group->non_voting || raft->state != RAFT_FOLLOWER ||
-        server == 0 || raft->follower_state.current_leader.id != server)
+    if (group->dead || !group->started || raft->state != RAFT_FOLLOWER || server == 0 ||
+        raft->follower_state.current_leader.id != server)
         return;
     forget_leader(raft);
-    if (raft_role(raft) != RAFT_VOTER || group->shy)
+    if (raft_role(raft) != RAFT_VOTER || group->non_voting || group->shy)
         return;
     group->lost_at_ms = group_clock(group) + turn_ms(group, server);
     group->lost_term = raft->current_term;
     group->lost_tries = LOST_TRIES;
 }
 
+/* Whether the core would campaign on a timeout now. */
+static bool would_campaign(struct group *group)
+{
+    const struct raft *raft = &group->raft;
+
+    return raft->state == RAFT_FOLLOWER && raft->last_stored == group->mirror.last &&
+           group_clock(group) >= raft_timeout(raft);
+}
+
+static void step_timeout(struct group *group)
+{
+    struct raft_event event = {.type = RAFT_TIMEOUT};
+    struct raft *raft = &group->raft;
+
+    if (would_campaign(group) && guard_sole(group, &raft->configuration)) {
+        raft->current_term++;
+        raft->voted_for = group->options.server;
+        group_write_term(group, raft->current_term, raft->voted_for);
+    }
+    guard_candidate(group);
+    (void)group_step(group, &event);
+}
+
 /* Let the core's election timer expire now, by moving this group's clock on to it. */
 static void time_out_now(struct group *group)
 {
-    struct raft_event event = {.type = RAFT_TIMEOUT};
     uint64_t now_ms = group_clock(group);
     uint64_t timeout_ms = raft_timeout(&group->raft);
 
     if (timeout_ms > now_ms)
         group->ahead_ms += timeout_ms - now_ms;
-    guard_candidate(group);
-    (void)group_step(group, &event);
+    step_timeout(group);
 }
 
 static void ask_for_votes(struct group *group)
@@ -133,9 +154,12 @@ static void let_others_try(struct group *group)
 static uint64_t next_ms(const struct group *group)
 {
     uint64_t next = group->non_voting ? UINT64_MAX : group->timeout_ms;
+    uint64_t expiry_ms = guard_expiry_ms(group);
 
     if (group->beat_ms != 0)
         return group->beat_ms;
+    if (expiry_ms < next)
+        next = expiry_ms;
     if (group->held_until_ms != 0 && group->held_until_ms < next)
         next = group->held_until_ms;
     if (group->lost_at_ms != 0 && group->lost_at_ms < next)
@@ -161,13 +185,13 @@ uint64_t group_deadline(const struct group *group)
 
 void group_tick(struct group *group)
 {
-    struct raft_event event = {.type = RAFT_TIMEOUT};
-
     THREAD_OWNED(&group->owner);
     if (group->dead || !group->started)
         return;
     if (group->lost_at_ms != 0 && group_clock(group) >= group->lost_at_ms)
         ask_for_votes(group);
+    if (group_clock(group) >= guard_expiry_ms(group))
+        forget_leader(&group->raft);
     if (group->shy)
         let_others_try(group);
     if (group_clock(group) >= group->held_until_ms)
@@ -175,8 +199,7 @@ void group_tick(struct group *group)
     group_idle_tick(group);
     /* All that a follower does on a timeout is to campaign: not while it is non-voting. */
     if (!group->non_voting && group->beat_ms == 0 && group_clock(group) >= group->timeout_ms) {
-        guard_candidate(group);
-        (void)group_step(group, &event);
+        step_timeout(group);
         group_read_repeat(group);
         group_take_in(group);
     }
@@ -220,13 +243,9 @@ static uint64_t best_target(struct group *group, uint64_t except)
 
 static bool is_other_voter(const struct group *group, uint64_t server)
 {
-    const struct raft_configuration *configuration = &group->raft.configuration;
+    const struct raft_server *member = group_server(group, server);
 
-    for (unsigned i = 0; i < configuration->n; i++) {
-        if (configuration->servers[i].id == server)
-            return configuration->servers[i].role == RAFT_VOTER && server != group->options.server;
-    }
-    return false;
+    return member != NULL && member->role == RAFT_VOTER && server != group->options.server;
 }
 
 bool group_is_moving(const struct group *group)

@@ -1,6 +1,6 @@
 #include "replication/raft/guards.h"
 
-static bool on(const struct group *group, enum guard guard)
+static bool on(const struct group *group, uint64_t guard)
 {
     return (group->options.guards_off & guard) == 0;
 }
@@ -72,8 +72,7 @@ uint64_t guard_stack(const struct group *group, const struct group_append *appen
     if (!on(group, GUARD_STACK) || at >= append->count || slot == NULL ||
         append->entries[at].type != GROUP_CHANGE || uncommitted > append->prev_index)
         return 0;
-    if (group_term_at(group, append->prev_index) != append->prev_term ||
-        mirror_at(&group->mirror, append->prev_index + 1) != NULL || slot->type != GROUP_CHANGE)
+    if (group_term_at(group, append->prev_index) != append->prev_term || slot->type != GROUP_CHANGE)
         return 0;
     return uncommitted;
 }
@@ -326,6 +325,55 @@ bool guard_founder(const struct group *group)
            (on(group, GUARD_FOUNDER) && (!founder || group->raft.current_term != 0));
 }
 
+/* EXPIRE, S1. The core forgets a leader only by becoming a candidate. So a learner names its last
+ * leader forever: its node stays ready, and forwards requests there.
+ * Rule: a follower that cannot campaign forgets its leader after an election timeout of silence. */
+uint64_t guard_expiry_ms(const struct group *group)
+{
+    const struct raft_server *self;
+
+    if (!on(group, GUARD_EXPIRE) || group->raft.state != RAFT_FOLLOWER ||
+        group->raft.follower_state.current_leader.id == 0)
+        return UINT64_MAX;
+    self = group_server(group, group->options.server);
+    if (!group->non_voting && self != NULL && self->role == RAFT_VOTER)
+        return UINT64_MAX;
+    return group->leader_heard_ms + group->options.election_ms;
+}
+
+/* RETAIN, S1: ours. A new learner copies a snapshot that is older than what all other servers have.
+ * If the next seal trims the entries in between, the copy is useless, and so may every later one
+ * be.
+ * Rule: until a learner responds, `all_have` is at most the snapshot that the leader had when it
+ * met the learner. Followers adopt the lower value, since one of them may lead by then. */
+uint64_t guard_retain(const struct group *group, const struct raft_server *server, uint64_t match)
+{
+    return on(group, GUARD_RETAIN) && group->managed && server->role != RAFT_VOTER && match == 0
+               ? group->snapshot.index
+               : UINT64_MAX;
+}
+
+uint64_t guard_retain_told(const struct group *group, uint64_t all_have)
+{
+    return (on(group, GUARD_RETAIN) && group->managed) || all_have > group->all_have
+               ? all_have
+               : group->all_have;
+}
+
+/* DEAD, S2: ours. A dead node stays a learner of the meta group until it is retired. Meanwhile
+ * every log would stay at its size limit, and the group would never be idle.
+ * Rule: a learner that the owner calls dead counts for nothing while it is offline. */
+bool guard_dead(const struct group *group, const struct raft_server *server)
+{
+    if (!on(group, GUARD_DEAD) || server->role == RAFT_VOTER)
+        return false;
+    for (uint32_t i = 0; i < group->dead_count; i++) {
+        if (group->dead_servers[i] == server->id)
+            return !group_is_online(group, group_find_peer(group, server->id));
+    }
+    return false;
+}
+
 /* ---- Start, disk, time --------------------------------------------------------------------- */
 
 /* MUTE, S0: ours. A server that lost its log forgot what it acknowledged. With its vote, a
@@ -370,8 +418,8 @@ static bool is_sole(const struct group *group, const struct raft_configuration *
     return voters == 1 && self == 1;
 }
 
-/* ALONE, S0: ours. A server that once went on alone, and rejoins later, comes by the configuration
- * in which it was the only voter. If it starts there, the core elects it beside the real leader.
+/* ALONE, S0: ours. A server that once was the only voter, and rejoins later, comes by the
+ * configuration of that time. If it starts there, the core elects it beside the real leader.
  * Rule: who may not vote is never the only voter. The leader's log has a later configuration. */
 bool guard_alone(const struct group *group, const struct raft_configuration *configuration)
 {
@@ -380,8 +428,9 @@ bool guard_alone(const struct group *group, const struct raft_configuration *con
 
 /* N8 SOLE, S0. A sole voter elects itself at START, in the stored term. If it had sent entries to a
  * stand-by and then lost them with its unsynced tail, it now makes others with the same index and
- * term. Seen: 43 of 6000 simulated clusters forked.
- * Rule: the only voter writes a new term first and starts with it. */
+ * term. Seen: 43 of 6000 simulated clusters forked. It does the same on a timeout, in a term that
+ * it has only heard of, and that another server may lead.
+ * Rule: the only voter writes a new term first, and leads that one. */
 bool guard_sole(const struct group *group, const struct raft_configuration *configuration)
 {
     return on(group, GUARD_SOLE) && is_sole(group, configuration);

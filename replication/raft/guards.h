@@ -6,7 +6,7 @@
  * rule; its comment names the defect and how it was seen. tests/unit/replication/raft/test_guards.c
  * reproduces each one, and docs/internals/testing.md tells what the simulator finds without it.
  *
- * Tests can switch guards off: group_options.guards_off has bits of enum guard.
+ * Tests can switch guards off: group_options.guards_off has the bits of GUARD_TABLE.
  *
  *     S0  data lost, forked, or memory overwritten      S1  stuck for ever      S2  slow
  *
@@ -55,10 +55,14 @@
     X(SELF, 27)        \
     X(QUORUM, 28)      \
     X(SLOT, 29)        \
-    X(FOUNDER, 30)
+    X(FOUNDER, 30)     \
+    X(EXPIRE, 31)      \
+    X(RETAIN, 32)      \
+    X(DEAD, 33)
 
-#define GUARD_BIT(name, bit) GUARD_##name = 1u << (bit),
-enum guard { GUARD_TABLE(GUARD_BIT) };
+/* There are more bits than an enum holds. */
+#define GUARD_BIT(name, bit) static const uint64_t GUARD_##name = UINT64_C(1) << (bit);
+GUARD_TABLE(GUARD_BIT)
 
 /* ---- Messages coming in -------------------------------------------------------------------- */
 
@@ -121,6 +125,14 @@ bool guard_quorum(const struct group *group, bool caught_up);
 bool guard_slot(const struct group *group, const struct group_peer *peer);
 /** FOUNDER: this empty group must not begin with options.voters. */
 bool guard_founder(const struct group *group);
+/** EXPIRE: when a follower that cannot campaign forgets its leader; UINT64_MAX: it does not. */
+uint64_t guard_expiry_ms(const struct group *group);
+/** RETAIN: as leader, `all_have` may not exceed this because of a server with this match index. */
+uint64_t guard_retain(const struct group *group, const struct raft_server *server, uint64_t match);
+/** RETAIN: as follower, our `all_have` after the leader has told us its own. */
+uint64_t guard_retain_told(const struct group *group, uint64_t all_have);
+/** DEAD: the leader neither keeps entries for this server nor waits for its responses. */
+bool guard_dead(const struct group *group, const struct raft_server *server);
 
 /* ---- Start, disk, time --------------------------------------------------------------------- */
 
@@ -130,9 +142,9 @@ bool guard_mute(const struct group *group);
 uint64_t guard_keep(const struct group *group);
 /** GAP: entries are missing after the snapshot, so an install at `index` makes the rest void. */
 bool guard_gap(const struct group *group, uint64_t index);
-/** ALONE: the core must not start with this configuration, but with all servers as voters. */
+/** ALONE: the core must not start with this configuration, but with this server as a learner. */
 bool guard_alone(const struct group *group, const struct raft_configuration *configuration);
-/** SOLE: start in a new term. */
+/** SOLE: begin a new term before the core elects this server, at a start or on a timeout. */
 bool guard_sole(const struct group *group, const struct raft_configuration *configuration);
 /** OWNTERM: an entry of the term that we lead is committed. */
 bool guard_ownterm(const struct group *group);

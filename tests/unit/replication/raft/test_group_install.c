@@ -211,7 +211,7 @@ static enum err try_install(struct rig *rig, uint64_t own_term, const struct gro
 
 Test(group_install, refuses_what_cannot_be_right)
 {
-    struct buf *configuration = configuration_of(3), *alone = configuration_of(1);
+    struct buf *configuration = configuration_of(3);
     struct rig *rig = rig_new(3, 3, 0);
 
 #define REFUSED(own_term, change)                                                           \
@@ -229,7 +229,6 @@ Test(group_install, refuses_what_cannot_be_right)
     REFUSED(0, install.configuration_index = 0);
     REFUSED(0, install.configuration_index = INDEX + 1);
     REFUSED(0, install.configuration_size--);
-    REFUSED(0, (install.configuration = alone->bytes, install.configuration_size = alone->size));
     REFUSED(UNTIL_TERM + 1, (void)0);
 #undef REFUSED
     {
@@ -237,7 +236,6 @@ Test(group_install, refuses_what_cannot_be_right)
 
         cr_assert_eq(try_install(rig, UNTIL_TERM, &install), ERR_OK, "%s", err_detail());
     }
-    buf_unref(alone);
     buf_unref(configuration);
     rig_free(rig);
 }
