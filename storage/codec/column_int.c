@@ -262,7 +262,8 @@ static struct plan guess_width(const uint64_t *values, uint32_t count, unsigned 
     return best;
 }
 
-/* The exact cost of the patches. */
+/* The cost of the patches, with one byte for each place although a long gap takes two. Do not
+ * refine it: replicas of different releases must choose the same form. */
 static uint64_t patches_bits(const struct patched *patched)
 {
     uint64_t bits = 0;
@@ -272,7 +273,7 @@ static uint64_t patches_bits(const struct patched *patched)
     return bits;
 }
 
-/* Find the patches of a plan among all values, and set the plan's exact cost. */
+/* Find the patches of a plan among all values, and set the plan's cost from them. */
 static void find_patches(const uint64_t *values, uint32_t count, struct plan *plan,
                          struct patched *ret_patched)
 {

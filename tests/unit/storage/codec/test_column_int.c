@@ -75,12 +75,14 @@ static size_t check_form(const uint64_t *values, uint32_t count, bool dense)
     return size;
 }
 
-/* Returns the bytes without dense chunks, which are never longer. */
+/* Returns the bytes without dense chunks. The encoder chooses a form by an estimate that counts one
+ * byte for the place of each patch, but a gap of 128 values or more takes two. So dense chunks are
+ * longer by at most one byte for every 128 values. */
 static size_t check_round_trip(const uint64_t *values, uint32_t count)
 {
     size_t size = check_form(values, count, false);
 
-    cr_assert_leq(check_form(values, count, true), size);
+    cr_assert_leq(check_form(values, count, true), size + count / 128);
     return size;
 }
 
