@@ -68,6 +68,8 @@ static uint32_t renumber(uint32_t set, uint32_t gone)
 
 void site_map_retire(struct site_map *map, uint32_t at)
 {
+    uint32_t arbiters = renumber(site_map_sets(map).arbiters, at);
+
     CHECK(at < map->node_count);
     if (map->retired_count == SITE_RETIRED_MAX)
         memmove(map->retired, map->retired + 1, --map->retired_count * sizeof *map->retired);
@@ -80,9 +82,9 @@ void site_map_retire(struct site_map *map, uint32_t at)
         group->target = renumber(group->target, at);
         group->voters = renumber(group->voters, at);
         group->learners = renumber(group->learners, at);
-        CHECK(group->target != 0);
+        CHECK((group->target & ~arbiters) != 0);
         if (group->leader == at)
-            group->leader = (uint8_t)__builtin_ctz(group->target);
+            group->leader = (uint8_t)__builtin_ctz(group->target & ~arbiters);
         else if (group->leader > at)
             group->leader--;
     }
@@ -193,10 +195,11 @@ static bool get_retired(struct reader *reader, struct site_map *map)
 
 static bool get_groups(struct reader *reader, struct site_map *map)
 {
-    uint32_t all = site_map_sets(map).all;
+    struct site_sets sets = site_map_sets(map);
 
     map->group_count = reader_u16(reader);
-    if (map->group_count < 2 || map->group_count > SITE_GROUPS_MAX)
+    if (map->group_count < 2 || map->group_count > SITE_GROUPS_MAX ||
+        (sets.all & ~sets.arbiters & ~sets.leaving) == 0)
         return false;
     for (uint32_t g = 0; g < map->group_count; g++) {
         struct site_group *group = &map->groups[g];
@@ -206,9 +209,9 @@ static bool get_groups(struct reader *reader, struct site_map *map)
         group->learners = reader_u32(reader);
         group->leader = reader_u8(reader);
         group->index = reader_u64(reader);
-        if (((group->target | group->voters | group->learners) & ~all) != 0 ||
+        if (((group->target | group->voters | group->learners) & ~sets.all) != 0 ||
             (group->voters & group->learners) != 0 || group->leader >= map->node_count ||
-            (group->target & site_bit(group->leader)) == 0)
+            (group->target & ~sets.arbiters & site_bit(group->leader)) == 0)
             return false;
     }
     return true;

@@ -51,7 +51,7 @@ struct site_group {
     uint32_t target;
     /* The last committed configuration that a leader has reported, and its log index. */
     uint32_t voters, learners;
-    uint8_t leader; /* The preferred leader, as an index into `nodes`. It is in `target`. */
+    uint8_t leader; /* The preferred leader, as an index into `nodes`. A data node of `target`. */
     uint64_t index;
 };
 
@@ -107,7 +107,7 @@ uint32_t site_map_holders(const struct site_map *map, uint32_t group);
 bool site_map_group_is_settled(const struct site_map *map, uint32_t group);
 
 /** Take the node at `at` out of the map and all its sets, and remember its id. Each group's target
- * must have another node. */
+ * must have another data node. */
 void site_map_retire(struct site_map *map, uint32_t at);
 
 /** Check settings that come from a user, a peer or a disk. ERR_INVALID says which one is wrong. */

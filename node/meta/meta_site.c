@@ -123,6 +123,15 @@ static enum err check_can_change(const struct meta *meta)
     return ERR_OK;
 }
 
+/* Nodes only seem to be down if they have had no time to report to this leader, or on this map. */
+static bool awaits_reports(const struct meta *meta, const struct planner_facts *facts)
+{
+    uint64_t led_ms = meta->replica->led_since_ms;
+    uint64_t since_ms = led_ms > meta->site_added_ms ? led_ms : meta->site_added_ms;
+
+    return facts->down != 0 && worker_now_ms() < since_ms + REPORTS_VALID_MS;
+}
+
 /* Sets the request's wait_index if the change was proposed. */
 static enum err change_map(struct meta *meta, const struct site_change *change,
                            struct order_request *request)
@@ -134,6 +143,8 @@ static enum err change_map(struct meta *meta, const struct site_change *change,
 
     reports_facts(&node_of(meta)->reports, &map, worker_now_ms(), &facts);
     err = site_edit_apply(&map, &facts, change, &outcome);
+    if (err == ERR_LIMIT && awaits_reports(meta, &facts))
+        err = err_set(ERR_BUSY, "not all nodes have reported to the meta leader yet; retry");
     if (err == ERR_OK && outcome.changed && (change->flags & SITE_DRY_RUN) == 0) {
         err = propose(meta, &map);
         request->wait_index = meta->site_proposed;

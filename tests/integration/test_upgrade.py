@@ -14,7 +14,7 @@ from harness import wait_success
 REFUSED = 1  # Exit code of a program that cannot run with these files.
 LEVEL = 6
 # What it says then, by the level that it speaks.
-REFUSALS = {level: f"meta.mrc: written in version 4, this program reads {2 if level == 1 else 3}"
+REFUSALS = {level: f"meta.mrc: written in version 5, this program reads {2 if level == 1 else 3}"
             for level in range(1, LEVEL)}
 
 
