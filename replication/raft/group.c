@@ -170,6 +170,15 @@ uint64_t group_term_at(const struct group *group, uint64_t index)
     return index != 0 && index == group->snapshot.index ? group->snapshot.term : 0;
 }
 
+bool group_log_is_as_new(const struct group *group, const struct group_vote *vote)
+{
+    uint64_t last = group->mirror.last;
+    uint64_t last_term = group_term_at(group, last);
+
+    return vote->last_term > last_term ||
+           (vote->last_term == last_term && vote->last_index >= last);
+}
+
 uint64_t group_append(struct group *group, const struct log_record *record)
 {
     group->appended = group->io.append(group->io.ctx, group, record);
@@ -467,6 +476,11 @@ void group_settle(struct group *group)
 {
     group_regain_vote(group);
     note_leadership(group);
+    if (group->arbiter) {
+        group_push_transfer(group); /* It may have to step down if that has failed. */
+        group_arbiter_settle(group);
+        note_leadership(group);
+    }
     report_configurations(group);
     apply_committed(group);
     if (group->dead)

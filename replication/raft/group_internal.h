@@ -9,6 +9,7 @@
  *     group_install.c  rejoining with another server's state
  *     group_receive.c  messages from peers, through the guards into the core
  *     group_time.c     deadlines, early elections, leadership handed over
+ *     group_arbiter.c  a voter that leads only to pass its log on
  *     group_idle.c     heartbeats and responses while there is nothing to replicate
  *     group_paced.c    keeps a write budget from delaying Raft itself
  *     group_seal.c     snapshots, trimming, eviction
@@ -154,6 +155,10 @@ struct group {
     bool shy;                 /* group_set_shy(). */
     uint64_t lacks_term; /* The leader of this term said that its log begins after ours; 0: none. */
 
+    /* group_arbiter.h: */
+    bool arbiter;
+    uint64_t handed_term; /* The last term in which it began to hand over. */
+
     /* With a write budget (group_paced.h): */
     bool paced;              /* group_set_paced(). */
     uint64_t hurry_until_ms; /* Until when a peer has asked for entries to be written at once. */
@@ -194,6 +199,8 @@ void group_settle(struct group *group);
 struct raft_entry *group_entries(struct group *group, uint32_t count);
 /** The term of an entry in the log or at the snapshot's index; 0: not known. */
 uint64_t group_term_at(const struct group *group, uint64_t index);
+/** Whether the candidate's log is at least as new as ours: Raft's rule 5.4.1. */
+bool group_log_is_as_new(const struct group *group, const struct group_vote *vote);
 /** Append a record to the log, as io.append. */
 uint64_t group_append(struct group *group, const struct log_record *record);
 /** Write a term and vote. Messages wait until they are durable. */
@@ -233,13 +240,26 @@ void group_forget_log(struct group *group);
 
 /* ---- group_time.c -------------------------------------------------------------------------- */
 
+/** Of the voters that may lead and are online, the one with most entries; 0: none. */
+uint64_t group_best_successor(struct group *group, uint64_t except);
+/** Start to hand leadership to another voter. group_settle() has to follow. */
+void group_begin_transfer(struct group *group, uint64_t to);
 /** Hand leadership over if the target is ready, or give up if that has taken too long. */
 void group_push_transfer(struct group *group);
 void group_end_transfer(struct group *group);
 /** Hand leadership to another voter, but not to `except`. */
 void group_hand_over(struct group *group, uint64_t except);
+/** As a voter without a leader: ask for votes then, without waiting for the election timeout. */
+void group_campaign_at(struct group *group, uint64_t at_ms);
 /** Another server got our vote or pre-vote: do not ask for votes at the same time. */
 void group_yield(struct group *group);
+
+/* ---- group_arbiter.c ----------------------------------------------------------------------- */
+
+/** After a request for our vote was answered. */
+void group_arbiter_hear_vote(struct group *group, const struct group_vote *vote);
+/** After any event: as leader, hand over or step down. */
+void group_arbiter_settle(struct group *group);
 
 /* ---- group_idle.c -------------------------------------------------------------------------- */
 

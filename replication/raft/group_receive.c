@@ -289,7 +289,7 @@ static void receive(struct group *group, uint64_t from, struct group_message *me
 
     if (group->non_voting && (message->kind == GROUP_VOTE || message->kind == GROUP_TIMEOUT_NOW))
         return;
-    if (group->shy && message->kind == GROUP_TIMEOUT_NOW)
+    if ((group->shy || group->arbiter) && message->kind == GROUP_TIMEOUT_NOW)
         return;
     configuration_address(from, address);
     if (message->kind == GROUP_PING) {
@@ -309,6 +309,8 @@ static void receive(struct group *group, uint64_t from, struct group_message *me
         event.receive.message = &core;
         (void)group_step(group, &event);
     }
+    if (message->kind == GROUP_VOTE)
+        group_arbiter_hear_vote(group, &message->vote);
 }
 
 void group_receive(struct group *group, uint64_t from, struct group_message *message)

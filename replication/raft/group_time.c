@@ -1,7 +1,7 @@
 #include <inttypes.h>
 
 #include "replication/raft/group_alone.h"
-#include "replication/raft/group_disk.h"
+#include "replication/raft/group_arbiter.h"
 #include "replication/raft/group_internal.h"
 #include "replication/raft/guards.h"
 
@@ -48,6 +48,15 @@ static void forget_leader(struct raft *raft)
     raft->follower_state.current_leader.id = 0;
 }
 
+void group_campaign_at(struct group *group, uint64_t at_ms)
+{
+    if (raft_role(&group->raft) != RAFT_VOTER || group->non_voting)
+        return;
+    group->lost_at_ms = at_ms;
+    group->lost_term = group->raft.current_term;
+    group->lost_tries = LOST_TRIES;
+}
+
 void group_peer_lost(struct group *group, uint64_t server)
 {
     struct raft *raft = &group->raft;
@@ -57,11 +66,8 @@ void group_peer_lost(struct group *group, uint64_t server)
         raft->follower_state.current_leader.id != server)
         return;
     forget_leader(raft);
-    if (raft_role(raft) != RAFT_VOTER || group->non_voting || group->shy)
-        return;
-    group->lost_at_ms = group_clock(group) + turn_ms(group, server);
-    group->lost_term = raft->current_term;
-    group->lost_tries = LOST_TRIES;
+    if (!group->shy && !group->arbiter)
+        group_campaign_at(group, group_clock(group) + turn_ms(group, server));
 }
 
 /* Whether the core would campaign on a timeout now. */
@@ -139,10 +145,10 @@ static void let_others_try(struct group *group)
 {
     struct raft *raft = &group->raft;
     uint64_t now_ms = group_clock(group);
+    uint64_t elections = group->arbiter ? GROUP_ARBITER_ELECTIONS : GROUP_SHY_ELECTIONS;
 
     if (raft->state != RAFT_FOLLOWER || now_ms < group->timeout_ms ||
-        now_ms - group->leader_heard_ms >=
-            (uint64_t)GROUP_SHY_ELECTIONS * group->options.election_ms)
+        now_ms - group->leader_heard_ms >= elections * group->options.election_ms)
         return;
     forget_leader(raft);
     raft->election_timer_start = now_ms;
@@ -192,7 +198,7 @@ void group_tick(struct group *group)
         ask_for_votes(group);
     if (group_clock(group) >= guard_expiry_ms(group))
         forget_leader(&group->raft);
-    if (group->shy)
+    if (group->shy || group->arbiter)
         let_others_try(group);
     if (group_clock(group) >= group->held_until_ms)
         group->held_until_ms = 0;
@@ -208,14 +214,20 @@ void group_tick(struct group *group)
 
 /* ---- Leadership handed over ---------------------------------------------------------------- */
 
+void group_begin_transfer(struct group *group, uint64_t to)
+{
+    group->transfer_to = to;
+    group->transfer_sent = false;
+    group->transfer_until_ms = group_clock(group) + group->options.election_ms;
+}
+
 void group_end_transfer(struct group *group)
 {
     group->transfer_to = 0;
     group->transfer_sent = false;
 }
 
-/* Of the voters that may lead and were heard lately, the one that has most entries; 0: none. */
-static uint64_t best_target(struct group *group, uint64_t except)
+uint64_t group_best_successor(struct group *group, uint64_t except)
 {
     const struct raft_configuration *configuration = &group->raft.configuration;
     uint64_t now_ms = group_clock(group), best = 0, best_match = 0;
@@ -264,23 +276,21 @@ enum err group_transfer(struct group *group, uint64_t to)
                        "group %u: leadership is already being transferred to node %" PRIu64,
                        group->options.number, group->transfer_to);
     if (to == 0)
-        to = best_target(group, 0);
+        to = group_best_successor(group, 0);
     if (to == 0)
         return err_set(ERR_BUSY, "group %u: no other eligible voter is responding",
                        group->options.number);
     if (!is_other_voter(group, to))
         return err_set(ERR_INVALID, "group %u: node %" PRIu64 " is not one of the other voters",
                        group->options.number, to);
-    group->transfer_to = to;
-    group->transfer_sent = false;
-    group->transfer_until_ms = group_clock(group) + group->options.election_ms;
+    group_begin_transfer(group, to);
     group_settle(group);
     return ERR_OK;
 }
 
 void group_hand_over(struct group *group, uint64_t except)
 {
-    uint64_t to = best_target(group, except);
+    uint64_t to = group_best_successor(group, except);
     enum err err = to == 0 ? ERR_BUSY : group_transfer(group, to);
 
     /* There is no such voter, or a transfer is under way. If one is still needed, this is called

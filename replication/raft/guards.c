@@ -144,16 +144,6 @@ bool guard_vote_result(const struct group *group, uint64_t term,
            (result->granted && term != raft->current_term + 1);
 }
 
-/* Whether the candidate's log is at least as new as ours: Raft's rule 5.4.1. */
-static bool log_is_as_new(const struct group *group, const struct group_vote *vote)
-{
-    uint64_t last = group->mirror.last;
-    uint64_t last_term = group_term_at(group, last);
-
-    return vote->last_term > last_term ||
-           (vote->last_term == last_term && vote->last_index >= last);
-}
-
 /* N9 VOTE, S1. The core votes only if its own configuration calls it a voter, and a server that is
  * no voter keeps its leader for ever. So a server that does not know of its promotion yet refuses
  * the vote that a restarted leader needs. Seen: no leader for ever in 26 % of the clusters that
@@ -181,7 +171,7 @@ bool guard_vote(struct group *group, uint64_t from, uint64_t term, const struct 
         *ret_vote = 0;
     }
     *ret_granted =
-        (vote->pre_vote || *ret_vote == 0 || *ret_vote == from) && log_is_as_new(group, vote);
+        (vote->pre_vote || *ret_vote == 0 || *ret_vote == from) && group_log_is_as_new(group, vote);
     if (*ret_granted && !vote->pre_vote)
         *ret_vote = from;
     return true;
@@ -327,7 +317,8 @@ bool guard_founder(const struct group *group)
 
 /* EXPIRE, S1. The core forgets a leader only by becoming a candidate. So a learner names its last
  * leader forever: its node stays ready, and forwards requests there.
- * Rule: a follower that cannot campaign forgets its leader after an election timeout of silence. */
+ * Rule: a follower that does not campaign forgets its leader after an election timeout of
+ * silence. */
 uint64_t guard_expiry_ms(const struct group *group)
 {
     const struct raft_server *self;
@@ -336,7 +327,7 @@ uint64_t guard_expiry_ms(const struct group *group)
         group->raft.follower_state.current_leader.id == 0)
         return UINT64_MAX;
     self = group_server(group, group->options.server);
-    if (!group->non_voting && self != NULL && self->role == RAFT_VOTER)
+    if (!group->non_voting && !group->arbiter && self != NULL && self->role == RAFT_VOTER)
         return UINT64_MAX;
     return group->leader_heard_ms + group->options.election_ms;
 }

@@ -125,7 +125,7 @@ bool guard_quorum(const struct group *group, bool caught_up);
 bool guard_slot(const struct group *group, const struct group_peer *peer);
 /** FOUNDER: this empty group must not begin with options.voters. */
 bool guard_founder(const struct group *group);
-/** EXPIRE: when a follower that cannot campaign forgets its leader; UINT64_MAX: it does not. */
+/** EXPIRE: when a follower that does not campaign forgets its leader; UINT64_MAX: it does not. */
 uint64_t guard_expiry_ms(const struct group *group);
 /** RETAIN: as leader, `all_have` may not exceed this because of a server with this match index. */
 uint64_t guard_retain(const struct group *group, const struct raft_server *server, uint64_t match);

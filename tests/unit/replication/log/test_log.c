@@ -196,6 +196,78 @@ Test(log, keeps_no_file_for_entries_that_were_cut)
         release_after_cut(i & 1 ? LOG_INSTALL : LOG_ENTRY, i & 2, i & 4);
 }
 
+static uint32_t first_file_kept(struct fixture *fixture)
+{
+    uint32_t first, current;
+
+    cr_assert_eq(log_prepare(fixture->log), ERR_OK);
+    log_range(fixture->log, &first, &current);
+    return first;
+}
+
+/* Group 2 has a term, a snapshot and entries 1 to 10, and is then dropped. Returns the last entry
+ * of group 1. */
+static uint64_t write_and_drop(struct fixture *fixture, uint32_t files_between)
+{
+    uint64_t last;
+
+    cr_assert_eq(fixture_open(fixture), ERR_OK);
+    for (size_t i = 0; i < 10; i++)
+        fixture_add_entry(fixture, i, 2, i + 1, 10);
+    fixture_add(fixture, 10, LOG_TERM, 2, 0, 7, 0);
+    fixture_add(fixture, 11, LOG_SNAPSHOT, 2, 8, 1, 40);
+    cr_assert_eq(fixture_write(fixture, 12), ERR_OK);
+    log_keep_after(fixture->log, 2, 8);
+    last = fill_files(fixture, 1, 0, 1 + files_between);
+    fixture_add(fixture, 0, LOG_DROP, 2, 0, 0, 0);
+    cr_assert_eq(fixture_write(fixture, 1), ERR_OK);
+    return last;
+}
+
+Test(log, a_dropped_group_keeps_its_term_and_vote_but_no_file)
+{
+    for (uint32_t i = 0; i < 4; i++) {
+        struct fixture *fixture = fixture_new(FILE_BYTES);
+        uint64_t last = fill_files(fixture, 1, write_and_drop(fixture, i & 2), 3);
+        int found = 0;
+
+        if (i & 1) {
+            fixture_close(fixture);
+            cr_assert_eq(fixture_open(fixture), ERR_OK, "%s", err_detail());
+        }
+        log_keep_after(fixture->log, 1, last);
+        cr_assert_gt(first_file_kept(fixture), 1 + (i & 2));
+        fixture_close(fixture);
+
+        cr_assert_eq(fixture_open(fixture), ERR_OK, "%s", err_detail());
+        for (size_t k = 0; k < fixture->replayed_count; k++) {
+            const struct log_record *record = &fixture->replayed[k].record;
+
+            if (record->group != 2)
+                continue;
+            found++;
+            cr_assert(record->kind == LOG_TERM && record->term == 7 && record->aux == 2);
+        }
+        cr_assert_eq(found, 1);
+        fixture_free(fixture);
+    }
+}
+
+Test(log, keeps_entries_of_a_new_replica_that_the_dropped_one_had_released)
+{
+    struct fixture *fixture = fixture_new(FILE_BYTES);
+    uint64_t last = write_and_drop(fixture, 2);
+
+    fixture_add(fixture, 0, LOG_INSTALL, 2, 4, 1, 40);
+    fixture_add_entry(fixture, 1, 2, 5, 10);
+    cr_assert_eq(fixture_write(fixture, 2), ERR_OK);
+    log_keep_after(fixture->log, 1, fill_files(fixture, 1, last, 3));
+    cr_assert_eq(first_file_kept(fixture), 3);
+    log_keep_after(fixture->log, 2, 5);
+    cr_assert_gt(first_file_kept(fixture), 3);
+    fixture_free(fixture);
+}
+
 /* Not before the states in the next file are on the disk, and so is a record which says that. */
 Test(log, keeps_a_file_until_the_next_one_can_stand_for_it)
 {

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "replication/raft/group.h"
+#include "replication/raft/group_arbiter.h"
 #include "replication/raft/group_message.h"
 #include "replication/raft/guards.h"
 #include "replication/raft/raft_wire.h"
@@ -35,7 +36,8 @@ struct rig_node {
     uint32_t applied_count;
     uint64_t sealed;                     /* What the store holds at a start. */
     const struct group_install *install; /* To rejoin with at a start; borrowed. */
-    bool waiting;                        /* It is not started. */
+    bool arbiter;
+    bool waiting; /* It is not started. */
     uint32_t leader_calls, loads;
     uint32_t wake_ups; /* Milliseconds in which it got a message or a tick. */
     uint64_t woken_ms; /* The last of them. */
@@ -69,6 +71,7 @@ struct rig {
     uint64_t guards_off;
     uint32_t lag_max;
     uint32_t idle_ms;
+    bool managed; /* Servers start with group_manage(). */
     uint64_t inflight_max;
     struct rig_node nodes[RIG_SERVERS + 1]; /* By server id. */
     bool cut[RIG_SERVERS + 1][RIG_SERVERS + 1];
@@ -236,6 +239,10 @@ static inline void rig_start(struct rig *rig, uint64_t server)
         if (node->records[i].kind != 0)
             cr_assert_eq(group_replay(node->group, &node->records[i]), ERR_OK, "%s", err_detail());
     }
+    if (rig->managed)
+        group_manage(node->group, NULL, 0);
+    if (node->arbiter)
+        group_set_arbiter(node->group, rig->lag_max);
     if (node->waiting)
         return;
     if (node->install != NULL)
@@ -475,6 +482,27 @@ static inline enum err rig_propose(struct rig *rig, uint64_t server, const char 
 
     buf_unref(payload);
     return err;
+}
+
+/* Propose `count` entries, one in each millisecond, and give them time to be applied. */
+static inline void rig_fill(struct rig *rig, uint64_t leader, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        cr_assert_eq(rig_propose(rig, leader, "fill"), ERR_OK, "%s", err_detail());
+        rig_run(rig, 1);
+        rig_forget_lost(rig);
+    }
+    rig_run(rig, 2 * HEARTBEAT_MS);
+}
+
+/* The server's store now holds all that it has applied. */
+static inline void rig_seal(struct rig *rig, uint64_t server)
+{
+    struct rig_node *node = &rig->nodes[server];
+
+    node->sealed = rig_state(rig, server).applied;
+    cr_assert_eq(group_sealed(node->group, node->sealed), ERR_OK);
+    rig_run(rig, 3);
 }
 
 /* How often this server applied that text. */

@@ -132,6 +132,21 @@ Test(guards, stack_rolls_back_to_the_configuration_before)
     }
 }
 
+Test(guards, stack_also_counts_a_configuration_that_replaces_entries)
+{
+    for (int off = 1; off >= 0; off--) {
+        struct solo solo = solo_new(2, 1, 3, "1", off ? GUARD_STACK : 0);
+
+        append(&solo, 1, 1, 2, 1, 1, "11", 0); /* Two servers, and a command. */
+        append(&solo, 3, 2, 3, 1, 3, "2", 0);  /* The next configuration replaces the command. */
+        wait_ms(&solo, 3);
+        append(&solo, 1, 3, 3, 1, 3, "3", -1); /* And is cut itself. */
+        wait_ms(&solo, 3);
+        cr_assert_eq(solo.group->raft.configuration.n, off ? 3 : 2);
+        solo_free(&solo);
+    }
+}
+
 Test(guards, commit_does_not_go_back_with_an_old_message)
 {
     for (int off = 1; off >= 0; off--) {
