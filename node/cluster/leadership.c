@@ -2,7 +2,16 @@
 
 #include "node/cluster/placement.h"
 
+enum { META = 0 };
+
 enum standing { INELIGIBLE, ELIGIBLE, HEALTHY };
+
+static bool has_store(const struct members *members, uint32_t group, uint64_t id)
+{
+    struct site_node node;
+
+    return group == META || !members_node(members, id, &node) || !node.arbiter;
+}
 
 static enum standing standing_of(const struct members *members, const struct group_state *state,
                                  uint32_t at, uint64_t now_ms)
@@ -11,7 +20,7 @@ static enum standing standing_of(const struct members *members, const struct gro
     uint64_t seal_request;
 
     if (health == NULL || state->peers[at].server == state->server || !state->peers[at].online ||
-        state->peers[at].non_voting)
+        state->peers[at].non_voting || !has_store(members, state->number, state->peers[at].server))
         return INELIGIBLE;
     seal_request = peer_health_seal_request(health, state->number, now_ms);
     if (seal_request == PEER_HEALTH_DECLINES)

@@ -1,9 +1,9 @@
 /*
  * leadership.h - to which replica the leader of a group should transfer leadership.
  *
- * A peer is ELIGIBLE if it is online, votes, and does not decline to lead, as a node does that is
- * drained, is stopping or has a failing disk. It is HEALTHY if it also has nearly all entries and
- * has reported no corruption in this group's files or in its log.
+ * A peer is ELIGIBLE if it is online, votes, is not a shard's arbiter, and does not decline to
+ * lead, as a node does that is drained, is stopping or has a failing disk. It is HEALTHY if it also
+ * has nearly all entries and has reported no corruption in this group's files or in its log.
  *
  * The caller decides when to transfer, and does so. Each function takes the state of a group that
  * this node leads, and returns the id of another member, or 0 to keep leading.

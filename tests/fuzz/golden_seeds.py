@@ -44,7 +44,7 @@ def seeds(golden):
     yield "site_map", "map", b"\0" + (golden / "site_map_v1.bin").read_bytes()
     yield "retire_order", "entry", (golden / "entry_retire_v1.bin").read_bytes()
     yield "rejoin", "list", (golden / "rejoin_v1.bin").read_bytes()
-    for name in ("log_v1", "log_v1_install"):
+    for name in ("log_v1", "log_v1_install", "log_v1_drop"):
         yield "log", name, b"\0" + (golden / f"{name}.bin").read_bytes()[LOG_ALIGN:]
 
 

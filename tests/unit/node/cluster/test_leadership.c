@@ -93,3 +93,14 @@ Test(leadership, never_chooses_a_server_that_is_not_a_member)
     state.peers[1].server = 9;
     cr_assert_eq(leadership_any_successor(&members, &state, NOW_MS), 0);
 }
+
+Test(leadership, gives_an_arbiter_the_meta_group_but_no_shard)
+{
+    members.map.node_count = 1;
+    members.map.nodes[0] = (struct site_node){.id = 2, .arbiter = true};
+    for (uint32_t group = 0; group <= 1; group++) {
+        struct group_state state = state_of(group, (unsigned[]){0, 0, 0, OFFLINE});
+
+        cr_assert_eq(leadership_any_successor(&members, &state, NOW_MS), group == 0 ? 2 : 0);
+    }
+}

@@ -87,7 +87,7 @@ Test(log_format, an_end_comes_back_and_no_flipped_bit_does)
 /* ---- Golden -------------------------------------------------------------------------------- */
 
 /* What the golden files hold. GOLDEN_WRITE=1 writes them: only when the version changes. The
- * second one has the kind of record that came later. */
+ * others have the kinds of record that came later. */
 static void put_installed_records(struct fixture *fixture)
 {
     fixture_add(fixture, 0, LOG_TERM, 1, 0, 5, 0);
@@ -95,6 +95,14 @@ static void put_installed_records(struct fixture *fixture)
     cr_assert_eq(fixture_write(fixture, 2), ERR_OK);
     cr_assert_eq(fixture_sync(fixture), ERR_OK);
     fixture_add_entry(fixture, 0, 1, 71, 8);
+    cr_assert_eq(fixture_write(fixture, 1), ERR_OK);
+    cr_assert_eq(fixture_sync(fixture), ERR_OK);
+}
+
+static void put_dropped_records(struct fixture *fixture)
+{
+    put_installed_records(fixture);
+    fixture_add(fixture, 0, LOG_DROP, 1, 0, 0, 0);
     cr_assert_eq(fixture_write(fixture, 1), ERR_OK);
     cr_assert_eq(fixture_sync(fixture), ERR_OK);
 }
@@ -175,6 +183,11 @@ Test(log_format, reads_the_file_that_version_1_wrote)
 Test(log_format, reads_the_file_with_an_install)
 {
     read_golden("log_v1_install.bin", put_installed_records);
+}
+
+Test(log_format, reads_the_file_with_a_drop)
+{
+    read_golden("log_v1_drop.bin", put_dropped_records);
 }
 
 Test(log_format, reads_the_end_that_version_1_wrote)
