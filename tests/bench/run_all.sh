@@ -35,6 +35,8 @@ run trickle tests/bench/peers/trickle.py $bin --only site budget victoria-metric
 run floors tests/bench/peers/floors.py $bin --seconds 2
 run singles tests/bench/bench_singles.py $bin --rows 40000
 run failover tests/bench/bench_failover.py $bin
+run growth tests/bench/bench_growth.py $bin
+run scale tests/bench/bench_scale.py $bin
 run compare tests/bench/peers/compare.py $bin --seconds 1.5 --rounds 1
 run soak tests/bench/bench_soak.py $bin --minutes 2 --retention 1GiB --svg "$results/soak.svg"
 run queries tests/bench/peers/queries.py $bin

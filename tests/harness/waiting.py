@@ -18,14 +18,15 @@ CLOSE_TIMEOUT = 50
 Result = TypeVar("Result")
 
 
-def wait_until(condition: Callable[[], Optional[Result]], what: object, timeout: float = TIMEOUT) -> Result:
+def wait_until(condition: Callable[[], Optional[Result]], what: object, timeout: float = TIMEOUT,
+               pause_max: float = 0.1) -> Result:
     """Return the first true result of `condition`. At the deadline, fail with `what`, which may be a function."""
     deadline, pause = time.monotonic() + timeout, 0.01
     while not (result := condition()):
         if time.monotonic() > deadline:
             raise AssertionError(f"after {timeout:.0f} s: {what() if callable(what) else what}")
         time.sleep(pause)
-        pause = min(pause * 1.5, 0.1)
+        pause = min(pause * 1.5, pause_max)
     return result
 
 

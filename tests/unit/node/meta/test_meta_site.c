@@ -1,4 +1,4 @@
-/* The meta leader and the site map: the first map, changes, reports, dead nodes and the saved state. */
+/* The meta leader and the site map: the first map, changes, reports, dead nodes and saving. */
 #include "client/membership/site_change.h"
 #include "client/wire/level.h"
 #include "tests/unit/node/meta/meta_fake.h"
