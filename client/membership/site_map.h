@@ -116,7 +116,7 @@ MUST_CHECK enum err site_map_check_settings(const struct site_settings *settings
 void site_map_encode(const struct site_map *map, struct bytes *out);
 /** Decode untrusted bytes. On failure `ret_map` is undefined. ERR_CORRUPT, ERR_VERSION. */
 MUST_CHECK enum err site_map_decode(const void *bytes, size_t size, struct site_map *ret_map);
-/** Read a string into `size` bytes, with a NUL. One that is longer or has a NUL sets reader->bad. */
+/** Read a string into `size` bytes, with a NUL. One that is longer or has a NUL is bad. */
 void site_map_get_text(struct reader *reader, char *ret_text, size_t size);
 
 #endif

@@ -2,8 +2,8 @@
  * members.h - the nodes of the site as this node knows them: the newest site map that it has seen,
  * and one health record for each node.
  *
- * At startup the map is derived from cluster.nodes, and has version 0. From feature level 6 on it is
- * replaced by each newer map, whether the meta group applies it here or a peer sends it.
+ * At startup the map is derived from cluster.nodes, and has version 0. From feature level 6 on it
+ * is replaced by each newer map, whether the meta group applies it here or a peer sends it.
  *
  * IDS      A member is identified by its id: in frames, in files and in every decision that two
  *          nodes must agree on.

@@ -248,7 +248,7 @@ static bool find_spread(const struct survey *survey, struct planner_move *ret_mo
 
 /* ---- Steps 4 and 5: balance ---------------------------------------------------------------- */
 
-/* via[a][b] is a shard that can pass a replica, or its leadership, from node a to node b. 0: none. */
+/* via[a][b] is a shard that can pass a replica or its leadership from node a to b. 0: none. */
 struct routes {
     uint16_t via[SITE_NODES_MAX][SITE_NODES_MAX];
 };

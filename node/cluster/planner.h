@@ -9,9 +9,9 @@
  *    4. Even out the replicas per node, without spreading any group over fewer zones.
  *    5. Even out the preferred leaders per node.
  *
- * Every step improves that ordered score, so the planner comes to rest. Steps 3 to 5 need `balance`,
- * and pause while a node is down but not yet dead. Counts stand in for sizes, since hashing makes
- * the shards alike.
+ * Every step improves that ordered score, so the planner comes to rest. Steps 3 to 5 need
+ * `balance`, and pause while a node is down but not yet dead. Counts stand in for sizes, since
+ * hashing makes the shards alike.
  *
  * INVARIANTS  A node receives one shard at a time, and none that would fill its disk past 80 %.
  *             A replica on a dead node stays in the target until another node can take it.

@@ -2,8 +2,8 @@
  * site_edit.h - applies an operator's change to the site map, after checking that it can be done.
  *
  * A change edits only the nodes or the settings. The planner then moves the replicas. To refuse an
- * impossible change before anything moves, and to predict the moves, the planner is first run to its
- * end on a copy of the map, as if every move succeeded at once.
+ * impossible change before anything moves, and to predict the moves, the planner is first run to
+ * its end on a copy of the map, as if every move succeeded at once.
  *
  * Thread   Any. Nothing here does I/O or reads a clock.
  */
