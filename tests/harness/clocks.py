@@ -14,13 +14,13 @@ class Clocks:
         source = ROOT / "tests/support/clock_shift.c"
         subprocess.run(["cc", "-shared", "-fPIC", "-o", self.dir / "clock.so", source], check=True)
         for node in cluster.nodes:
-            self.file(node).touch()
             self.set(node, 0)
 
     def file(self, node):
         return self.dir / f"node{node.number}.clock"
 
     def set(self, node, ahead_s, slept_s=0, synchronized=False):
+        self.file(node).touch()
         with open(self.file(node), "r+b") as file:
             file.write(struct.pack("=qqq", int(ahead_s), slept_s, synchronized))
 

@@ -18,13 +18,13 @@ class Disks:
         source = ROOT / "tests/support/disk_trouble.c"
         subprocess.run(["cc", "-shared", "-fPIC", "-o", self.dir / "disk.so", source], check=True)
         for node in cluster.nodes:
-            self.file(node).touch()
             self.set(node)
 
     def file(self, node):
         return self.dir / f"node{node.number}.disk"
 
     def set(self, node, sync_ms=0, full=False, seals_fail=False):
+        self.file(node).touch()
         with open(self.file(node), "r+b") as file:
             file.write(struct.pack("=qqq", sync_ms, full, seals_fail))
 

@@ -31,6 +31,8 @@ class Growth(Chaos):
 
     def add(self):
         node = self.cluster.new_node()
+        self.clocks.set(node, 0)
+        self.disks.set(node)
         self.start(node)
         self.cluster.add_node(node=node, wait=False)
 
