@@ -42,6 +42,7 @@ def seeds(golden):
     for name in ("meta_v2", "meta_v3", "meta_v3_clients", "meta_v4", "meta_v5"):
         yield "meta", name, (golden / f"{name}.bin").read_bytes()
     yield "site_map", "map", b"\0" + (golden / "site_map_v1.bin").read_bytes()
+    yield "map_file", "map", (golden / "site_map_v1.bin").read_bytes()
     yield "retire_order", "entry", (golden / "entry_retire_v1.bin").read_bytes()
     yield "rejoin", "list", (golden / "rejoin_v1.bin").read_bytes()
     for name in ("log_v1", "log_v1_install", "log_v1_drop"):

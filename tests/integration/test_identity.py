@@ -85,8 +85,8 @@ def test_a_directory_refuses_other_values_and_keeps_its_rows(make_cluster, progr
 
 
 @pytest.mark.parametrize("before, after", [(1, 3), (3, 5)])
-def test_growing_is_refused_with_a_way_that_works(make_cluster, before, after):
-    small, large = make_cluster(nodes=before, **SMALL), make_cluster(nodes=after, **SMALL)
+def test_without_a_site_map_other_node_ids_are_refused_with_a_way_that_works(make_cluster, before, after):
+    small, large = make_cluster(nodes=before, upgraded=True, **SMALL), make_cluster(nodes=after, **SMALL)
     small.start()
     write(small)
     exported = small.dir / "plant.jsonl"

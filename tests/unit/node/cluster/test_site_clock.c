@@ -62,3 +62,42 @@ Test(site_clock, no_time_overflows)
     site_clock_look(&site, INT64_MIN, false, 1);
     cr_assert_eq(site.source, SITE_CLOCK_UNKNOWN);
 }
+
+Test(site_clock, only_polled_clocks_count_and_ours_need_not_be_one)
+{
+    site_clock_init(&site, SITE_CLOCK_NODES_MAX, 0, 0, 0);
+    site_clock_poll(&site, UINT64_C(1) << 32 | 1 << 5 | 1 << 4);
+    for (uint32_t slot = 1; slot <= 4; slot++)
+        site_clock_hear(&site, slot, NOW_NS + (slot == 4 ? 0 : HOUR_NS), true, 0, 0);
+    site_clock_look(&site, NOW_NS + HOUR_NS, true, 0);
+    cr_assert_eq(site.source, SITE_CLOCK_UNHEARD);
+    site_clock_hear(&site, 32, NOW_NS, true, 0, 0);
+    site_clock_look(&site, NOW_NS + HOUR_NS, true, 0);
+    cr_assert_eq(site.source, SITE_CLOCK_AGREED);
+    cr_assert_eq(site.passed_ns, NOW_NS);
+}
+
+Test(site_clock, a_site_of_one_keeps_its_time_when_a_node_with_a_wrong_clock_joins)
+{
+    site_clock_init(&site, 3, 2, NOW_NS, 0);
+    site_clock_poll(&site, 1 << 2);
+    site_clock_look(&site, NOW_NS, true, 0);
+    cr_assert_eq(site.source, SITE_CLOCK_OWN);
+    site_clock_poll(&site, 1 << 2 | 1 << 0);
+    site_clock_hear(&site, 0, NOW_NS + HOUR_NS, true, 0, 0);
+    site_clock_look(&site, NOW_NS, true, 0);
+    cr_assert_eq(site.source, SITE_CLOCK_COUNTED);
+    cr_assert_eq(site.offset_ns, NOW_NS);
+    cr_assert_eq(site.passed_ns, 0);
+}
+
+Test(site_clock, the_clock_of_a_sole_other_voter_must_agree_with_ours)
+{
+    site_clock_init(&site, 2, 1, NOW_NS, 0);
+    site_clock_poll(&site, 1 << 0);
+    site_clock_hear(&site, 0, NOW_NS + HOUR_NS, true, 0, 0);
+    site_clock_look(&site, NOW_NS, true, 0);
+    cr_assert_eq(site.passed_ns, 0);
+    site_clock_look(&site, NOW_NS + HOUR_NS, true, 0);
+    cr_assert_eq(site.passed_ns, NOW_NS + HOUR_NS);
+}

@@ -56,3 +56,17 @@ Test(change, prints_what_it_takes_and_returns_the_most)
     (void)fclose(out);
     cr_assert_str_eq(text, "reload   log_level: info -> debug\nnever    cluster.nodes\n");
 }
+
+Test(change, with_a_site_map_only_a_new_address_needs_a_restart)
+{
+    struct options from = parse(NODE "cluster: {id: s, nodes: " NODES "}\n");
+    struct options to =
+        parse(NODE "cluster: {id: s, join: true, nodes: [{id: 4, host: d}, {id: 1, host: a}]}\n");
+
+    to.cluster.has_map = true;
+    cr_assert_eq(change_each(&from, &to, note, NULL), 2);
+    to.cluster.nodes[1].peer_port++;
+    cr_assert_eq(change_each(&from, &to, note, NULL), 2);
+    cr_assert_str_eq(said, "cluster.join reload;cluster.nodes reload;"
+                           "cluster.join reload;cluster.nodes restart;");
+}

@@ -245,10 +245,6 @@ static const struct {
     {"cluster: {nodes: [{id: 1, host: 'a b'}]}\n", "n:1: host: \"a b\" is not an address or host"},
     {"cluster: {nodes: [{id: 1, port: 5}]}\n", "n:1: cluster.nodes: a node has the keys id, host"},
     {"cluster: {nodes: [{id: 1, host: a, peer_port: 0}]}\n", "n:1: peer_port: 0 is out of range"},
-    {"cluster: {nodes: [{id: 1, host: a}, {id: 2, host: b}, {id: 3, host: c}, {id: 4, host: d}, "
-     "{id: 5, host: e}, {id: 6, host: f}, {id: 7, host: g}, {id: 8, host: h}, {id: 9, host: i}, "
-     "{id: 10, host: j}]}\n",
-     "n:1: cluster.nodes: more than 9 nodes"},
 };
 
 Test(options, says_what_is_missing)
@@ -261,6 +257,20 @@ Test(options, says_what_is_missing)
         cr_assert_eq(strncmp(err_detail(), incomplete[i].says, strlen(incomplete[i].says)), 0,
                      "%s\n  says      %s\n  expected  %s", text, err_detail(), incomplete[i].says);
     }
+}
+
+Test(options, a_node_that_joins_lists_any_number_of_nodes_up_to_the_limit)
+{
+    char text[2000] = "node: {id: 1, data_dir: /d}\ncluster:\n id: s\n join: true\n nodes:\n";
+    struct options options;
+
+    for (unsigned id = 1; id <= OPTIONS_NODES_MAX + 1; id++) {
+        (void)snprintf(text + strlen(text), sizeof text - strlen(text), " - {id: %u, host: h%u}\n",
+                       id, id);
+        cr_assert_eq(options_parse(&options, "n", text, strlen(text)),
+                     id <= OPTIONS_NODES_MAX ? ERR_OK : ERR_INVALID, "%u: %s", id, err_detail());
+    }
+    cr_assert_not_null(strstr(err_detail(), "more than 32 nodes"), "%s", err_detail());
 }
 
 Test(options, refuses_clusters_that_cannot_work)

@@ -54,19 +54,22 @@ static void seal(void)
     manifest_fini(&manifest);
 }
 
-static size_t expect_golden(void)
+static size_t expect_file(const char *path)
 {
     size_t size, golden_size;
     uint8_t *bytes = mem_disk_get(mem, PATH, &size), *golden;
 
-    cr_assert_eq(
-        disk_read_all(disk_system(), GOLDEN_DIR "/charter_v1.bin", 4096, &golden, &golden_size),
-        ERR_OK);
+    cr_assert_eq(disk_read_all(disk_system(), path, 4096, &golden, &golden_size), ERR_OK);
     cr_assert_eq(size, golden_size);
     cr_assert_arr_eq(bytes, golden, size);
     free(bytes);
     free(golden);
     return size;
+}
+
+static size_t expect_golden(void)
+{
+    return expect_file(GOLDEN_DIR "/charter_v1.bin");
 }
 
 Test(charter_file, changes_while_the_directory_is_blank_and_never_after)
@@ -107,4 +110,28 @@ Test(charter_file, keeps_no_node_from_starting_on_a_full_disk)
     mem_disk_fail(mem, MEM_DISK_WRITE, 1, ERR_DISK_FULL, true);
     cr_assert_eq(hold(4, 4096), ERR_OK);
     cr_assert_not(mem_disk_exists(mem, PATH));
+}
+
+Test(charter_file, with_a_site_id_takes_any_nodes_and_remembers_it_without_the_map)
+{
+    const struct log_options log = {.disk = disk, .dir = "data/log"};
+    struct charter mapped = {4, 4096, 3, {1, 2, 3}, 7146923405}, grown = {4, 4096, 2, {1, 9}, 0};
+
+    seal();
+    cr_assert_eq(hold(4, 4096), ERR_OK);
+    cr_assert_eq(charter_file_hold("data", &log, &grown), ERR_INVALID);
+    cr_assert_eq(charter_file_hold("data", &log, &mapped), ERR_OK);
+    (void)expect_file(GOLDEN_DIR "/charter_v2.bin");
+    cr_assert_eq(charter_file_hold("data", &log, &grown), ERR_OK);
+    cr_assert_eq(grown.site, mapped.site);
+    cr_assert_eq(hold(8, 4096), ERR_INVALID);
+    (void)expect_file(GOLDEN_DIR "/charter_v2.bin");
+}
+
+Test(charter_file, is_learned_again_on_a_node_that_lacks_the_last_shards)
+{
+    const struct log_options log = {.disk = disk, .dir = "data/log"};
+
+    seal();
+    cr_assert_eq(charter_file_hold("data", &log, &(struct charter){12, 4096, 1, {1}, 5}), ERR_OK);
 }
