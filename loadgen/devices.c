@@ -29,7 +29,7 @@
 #define RETRY_NS   (100 * NS_PER_US) /* Between attempts of all devices that no node has taken. */
 
 enum {
-    ADDRESSES_MAX = 4 * PLAN_NODES_MAX,
+    ADDRESSES_MAX = 4 * ROSTER_NODES_MAX,
     GREETINGS_MAX = 128, /* At a time: more would overflow the nodes' backlogs. */
     EVENTS_MAX = 256,
     TURN_WRITES = 64, /* Then answers are read again. */
@@ -59,9 +59,10 @@ struct devices {
     struct run_writer *writer;
     const struct run *run;
     int epoll;
-    struct addrinfo *found[PLAN_NODES_MAX]; /* Owned. */
+    struct addrinfo *found[ROSTER_NODES_MAX]; /* Owned. */
     const struct addrinfo *addresses[ADDRESSES_MAX];
-    uint32_t address_count;
+    uint8_t node_of[ADDRESSES_MAX];    /* By address: the index of its node in the roster. */
+    uint32_t address_count, resolved;  /* The first `resolved` nodes have been looked up. */
     struct device *all;                /* Owned. */
     uint32_t count, greeting, settled; /* Numbers of devices. */
     struct device *first[QUEUES], *last[QUEUES];
@@ -113,6 +114,41 @@ static void offer(struct devices *devices, struct device *device)
 
 /* ---- Connections --------------------------------------------------------------------------- */
 
+/* Look up the nodes that have been added to the roster since the last call. */
+static void resolve(struct devices *devices)
+{
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+
+    for (; devices->resolved < devices->run->roster.count; devices->resolved++) {
+        const struct roster_node *node = &devices->run->roster.nodes[devices->resolved];
+        struct addrinfo **found = &devices->found[devices->resolved];
+        char port[8];
+
+        (void)snprintf(port, sizeof port, "%u", node->native_port);
+        if (getaddrinfo(node->host, port, &hints, found) != 0)
+            continue;
+        for (const struct addrinfo *at = *found;
+             at != NULL && devices->address_count < ADDRESSES_MAX; at = at->ai_next) {
+            devices->node_of[devices->address_count] = (uint8_t)devices->resolved;
+            devices->addresses[devices->address_count++] = at;
+        }
+    }
+}
+
+static bool is_avoided(const struct devices *devices, uint32_t address)
+{
+    return roster_should_leave(&devices->run->roster, devices->node_of[address]);
+}
+
+/* The first address from `at` on, wrapping around, whose node takes writes. */
+static uint32_t pick_address(const struct devices *devices, uint32_t at)
+{
+    for (uint32_t i = 0; i < devices->address_count; i++)
+        if (!is_avoided(devices, (at + i) % devices->address_count))
+            return (at + i) % devices->address_count;
+    return at % devices->address_count;
+}
+
 static void settle(struct devices *devices, struct device *device)
 {
     devices->settled += !device->settled;
@@ -137,7 +173,8 @@ static void drop(struct devices *devices, struct device *device, enum err err)
     bytes_clear(&device->rest);
     device->state = CLOSED;
     device->leaving = false;
-    device->address = (device->address + 1) % devices->address_count;
+    resolve(devices);
+    device->address = pick_address(devices, device->address + 1);
     if (hopeless) {
         settle(devices, device);
         device->until_ns = devices->now_ns + devices->run->plan.connections * (uint64_t)RETRY_NS;
@@ -218,7 +255,10 @@ static void sweep(struct devices *devices, struct device *device)
         drop(devices, device, err_set(ERR_TIMEOUT, "a node did not respond for 10 s"));
     if (devices->now_ns < device->until_ns)
         return;
-    if (device->state == CLOSED) {
+    if (device->state == READY && is_avoided(devices, device->address)) {
+        device->state = PAUSED;
+        device->leaving = true;
+    } else if (device->state == CLOSED) {
         push(devices, TO_OPEN, device);
     } else if (device->state == PAUSED && !device->leaving) {
         device->state = READY;
@@ -484,19 +524,6 @@ static void play(struct devices *devices)
                   "a message was still unacknowledged 30 s after the end of the run");
 }
 
-static void resolve(struct devices *devices, uint32_t node)
-{
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *at;
-    char port[8];
-
-    (void)snprintf(port, sizeof port, "%u", devices->run->nodes[node].native_port);
-    if (getaddrinfo(devices->run->nodes[node].host, port, &hints, &devices->found[node]) != 0)
-        return;
-    for (at = devices->found[node]; at != NULL && devices->address_count < ADDRESSES_MAX;
-         at = at->ai_next)
-        devices->addresses[devices->address_count++] = at;
-}
-
 static enum err prepare(struct devices *devices)
 {
     const struct run *run = devices->run;
@@ -506,10 +533,9 @@ static enum err prepare(struct devices *devices)
     devices->epoll = epoll_create1(EPOLL_CLOEXEC);
     if (devices->epoll < 0)
         return err_set(ERR_IO, "epoll: %s", strerror(errno));
-    for (uint32_t n = 0; n < run->node_count; n++)
-        resolve(devices, n);
+    resolve(devices);
     if (devices->address_count == 0)
-        return err_set(ERR_IO, "%s has no address", run->nodes[0].host);
+        return err_set(ERR_IO, "%s has no address", run->roster.nodes[0].host);
     devices->all = calloc(count, sizeof *devices->all);
     devices->again = calloc((size_t)count * run->plan.in_flight, sizeof *devices->again);
     if (devices->all == NULL || devices->again == NULL ||
@@ -520,7 +546,7 @@ static enum err prepare(struct devices *devices)
 
         if (!flight_init(&device->flight, run->plan.in_flight, GREETING_NUMBER + 1))
             return err_set(ERR_NO_MEMORY, "%u connections", count);
-        device->address = number_of(devices, device) % devices->address_count;
+        device->address = pick_address(devices, number_of(devices, device));
         push(devices, TO_OPEN, device);
     }
     devices->end_row = workload_rows(&run->workload, number);
@@ -542,7 +568,7 @@ void devices_writer(struct run_writer *writer)
         flight_fini(&devices.all[i].flight);
         bytes_fini(&devices.all[i].rest);
     }
-    for (uint32_t n = 0; n < PLAN_NODES_MAX; n++) {
+    for (uint32_t n = 0; n < ROSTER_NODES_MAX; n++) {
         if (devices.found[n] != NULL)
             freeaddrinfo(devices.found[n]);
     }

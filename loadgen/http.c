@@ -232,7 +232,7 @@ struct http {
 static void disconnect(struct http *http)
 {
     channel_close(&http->channel);
-    http->node = (http->node + 1) % http->writer->run->node_count;
+    http->node = roster_pick(&http->writer->run->roster, http->node + 1);
 }
 
 /* Read one whole answer. Returns its status, or -1. The body is at *ret_body, NUL-terminated. */
@@ -321,10 +321,12 @@ static bool post(struct http *http)
     /* Right after an answer, that has said whether the connection goes on. */
     if (clk_now_ns() - http->answered_ns > RUN_TICK_NS && channel_has_ended(&http->channel))
         disconnect(http);
+    if (roster_should_leave(&writer->run->roster, http->node))
+        disconnect(http);
     if (channel_is_outdated(&http->channel, writer->run->tls))
         channel_close(&http->channel);
-    for (uint32_t tries = 0; !http->channel.open && tries < writer->run->node_count; tries++) {
-        const struct run_node *node = &writer->run->nodes[http->node];
+    for (uint32_t tries = 0; !http->channel.open && tries < writer->run->roster.count; tries++) {
+        const struct roster_node *node = &writer->run->roster.nodes[http->node];
 
         if (channel_open(&http->channel, node->host, node->http_port, writer->run->tls) != ERR_OK)
             disconnect(http); /* The next node may be up. */
@@ -337,7 +339,7 @@ static bool post(struct http *http)
     size = snprintf(head, sizeof head,
                     "POST /write?db=%s&precision=ns HTTP/1.1\r\nHost: %s%s%s\r\n"
                     "User-Agent: millrace-loadgen\r\nContent-Length: %zu\r\n\r\n",
-                    writer->run->plan.database, writer->run->nodes[http->node].host,
+                    writer->run->plan.database, writer->run->roster.nodes[http->node].host,
                     token != NULL ? "\r\nAuthorization: Token " : "", token != NULL ? token : "",
                     body_size);
     if (size < 0 || (size_t)size >= sizeof head ||
@@ -476,7 +478,7 @@ void http_writer(struct run_writer *writer)
         return;
     }
     http->writer = writer;
-    http->node = writer->number % writer->run->node_count;
+    http->node = roster_pick(&writer->run->roster, writer->number);
     run_begin(writer);
     if (writer->run->plan.workload == WORKLOAD_REPLAY)
         replay(http);

@@ -34,10 +34,8 @@ static void stop_run(int signal)
 
 static bool find_nodes(struct run *run)
 {
-    const json_t *node;
     char *text = NULL;
     json_t *root;
-    size_t at;
 
     if (millrace_status(run->client, 0, &text) != MILLRACE_OK) {
         fprintf(stderr, "millrace-loadgen: status: %s\n", millrace_last_error(run->client));
@@ -45,21 +43,9 @@ static bool find_nodes(struct run *run)
     }
     root = json_loads(text, 0, NULL);
     free(text);
-    json_array_foreach(json_object_get(root, "nodes"), at, node)
-    {
-        struct run_node *known = &run->nodes[run->node_count];
-
-        if (run->node_count == PLAN_NODES_MAX)
-            break;
-        (void)snprintf(known->host, sizeof known->host, "%s",
-                       json_string_value(json_object_get(node, "host")));
-        known->http_port = (uint16_t)json_integer_value(json_object_get(node, "http_port"));
-        known->native_port = (uint16_t)json_integer_value(json_object_get(node, "native_port"));
-        known->server = (uint64_t)json_integer_value(json_object_get(node, "server"));
-        run->node_count++;
-    }
+    roster_update(&run->roster, root);
     json_decref(root);
-    return run->node_count > 0;
+    return run->roster.count > 0;
 }
 
 static bool map_replay(struct run *run)
@@ -88,9 +74,9 @@ static bool reach(struct run *run)
 
     /* The site's token and certificate are not for other servers. */
     if (plan->target_port != 0) {
-        memcpy(run->nodes[0].host, plan->target, sizeof plan->target);
-        run->nodes[0].native_port = run->nodes[0].http_port = plan->target_port;
-        run->node_count = 1;
+        memcpy(run->roster.nodes[0].host, plan->target, sizeof plan->target);
+        run->roster.nodes[0].native_port = run->roster.nodes[0].http_port = plan->target_port;
+        run->roster.count = 1;
         return true;
     }
     if (millrace_open(&options, &run->client) != MILLRACE_OK) {

@@ -24,7 +24,7 @@
  * The lines are SVG that stretches with the page. Labels are HTML, so they keep their size.
  */
 
-enum { CHART_POINTS_MAX = 300, CHART_LINES_MAX = 10 };
+enum { CHART_POINTS_MAX = 300, CHART_LINES_MAX = ROSTER_NODES_MAX + 1 };
 
 struct chart_line {
     const char *name;                /* Any text. */
@@ -197,12 +197,15 @@ static void chart_write(FILE *out, const struct chart *chart)
 
 static_assert((int)TIMELINE_STEPS_MAX <= CHART_POINTS_MAX, "a point for each step");
 static_assert((int)USAGE_SAMPLES_MAX <= CHART_POINTS_MAX, "a point for each sample");
-static_assert((int)PLAN_NODES_MAX < CHART_LINES_MAX, "a line for each node, and the generator's");
 
 enum { MIB = 1 << 20 };
 
-static const char *const colors[PLAN_NODES_MAX] = {"c0", "c1", "c2", "c3", "c4",
-                                                   "c5", "c6", "c7", "c8"};
+static const char *color_of(uint32_t node)
+{
+    static const char *const colors[] = {"c0", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8"};
+
+    return colors[node % (sizeof colors / sizeof *colors)];
+}
 
 /* ---- At a glance --------------------------------------------------------------------------- */
 
@@ -368,7 +371,7 @@ static void write_cpu(FILE *out, const struct result *result)
 
     begin_chart(&chart, result, "CPU", "% of one core");
     for (uint32_t n = 0; n < usage->node_count; n++)
-        add_line(&chart, usage->nodes[n].name, colors[n]);
+        add_line(&chart, usage->nodes[n].name, color_of(n));
     add_line(&chart, "generator", "soft");
     chart.wide = usage->node_count == 0;
     for (uint32_t i = 0; i + 1 < usage->count; i++) {
@@ -391,7 +394,7 @@ static void write_memory(FILE *out, const struct result *result)
 
     begin_chart(&chart, result, "Memory", "MiB resident");
     for (uint32_t n = 0; n < usage->node_count; n++)
-        add_line(&chart, usage->nodes[n].name, colors[n]);
+        add_line(&chart, usage->nodes[n].name, color_of(n));
     for (uint32_t i = 0; i < usage->count; i++) {
         chart.at_s[chart.count++] = usage->samples[i].at_s;
         for (uint32_t n = 0; n < usage->node_count; n++)
@@ -461,7 +464,7 @@ static void write_nodes(FILE *out, const struct usage *usage)
             cpu_s += i + 1 < usage->count ? fmax(0, used_s(&usage->samples[i], n)) : 0;
         }
         fputs("\n<tr><td>", out);
-        chart_label(out, colors[n], node->name);
+        chart_label(out, color_of(n), node->name);
         write_cell(out, isnan(most) ? NAN : cpu_s, "s");
         write_cell(out, most / MIB, "MiB");
         write_cell(out, isnan(most) ? NAN : (double)node->workers, "");

@@ -29,7 +29,6 @@ enum {
     PLAN_UNDER_WAY_MAX = 10000000, /* Messages of all connections; each takes memory. */
     PLAN_RATE_MAX = 1000000000,
     PLAN_FIELDS_MAX = 256,
-    PLAN_NODES_MAX = 9,
     PLAN_HOST_MAX = 256,
 };
 

@@ -246,8 +246,8 @@ void run_writers(struct run *run, struct result *result)
     start_writers(run);
     cpu_s = usage_own_cpu_s();
     (void)pthread_mutex_unlock(&run->gate);
-    if (run->plan.html != NULL)
-        usage_start(&result->usage, run, 2 * result->timeline.every_s);
+    /* Without a page, the samples only have to notice nodes that join or leave. */
+    usage_start(&result->usage, run, run->plan.html != NULL ? 2 * result->timeline.every_s : 1);
     until_ns = watch(run, result, &warm) + 1;
     for (uint32_t w = 0; w < run->plan.writers; w++) {
         if (run->writers[w].started)

@@ -23,6 +23,7 @@
 #include "loadgen/ledger.h"
 #include "loadgen/plan.h"
 #include "loadgen/result.h"
+#include "loadgen/roster.h"
 #include "loadgen/workload.h"
 
 /* A writer wakes up for rows that are due at most this often. Each time costs the nodes' cores. */
@@ -50,20 +51,13 @@ struct run_writer {
     char text[RUN_TEXT_MAX];   /* The last error, for people; "": none. */
 };
 
-struct run_node {
-    char host[PLAN_HOST_MAX];
-    uint64_t server;
-    uint16_t native_port, http_port;
-};
-
 struct run {
     struct plan plan;
     struct workload workload;
-    struct millrace *client; /* For status and reading back; NULL with a target. */
-    struct login login;      /* For own sockets; libmillrace finds the same by itself. */
-    struct tls *tls;         /* Owned, for own sockets; NULL: no TLS. */
-    struct run_node nodes[PLAN_NODES_MAX];
-    uint32_t node_count;
+    struct millrace *client;     /* For status and reading back; NULL with a target. */
+    struct login login;          /* For own sockets; libmillrace finds the same by itself. */
+    struct tls *tls;             /* Owned, for own sockets; NULL: no TLS. */
+    struct roster roster;        /* While the writers run, the thread of usage.h updates it. */
     uint64_t start_ns, end_ns;   /* When the writers start and stop. Monotonic. */
     pthread_mutex_t gate;        /* The main thread holds it until these times are set. */
     atomic_uint begun;           /* Writers that wait for that, or have. */
@@ -104,7 +98,7 @@ size_t run_replay(struct run *run, const char **ret_text);
 
 /** Read everything back. False if that failed; ret_verdict->first says why. */
 bool verify_run(struct run *run, struct run_verdict *ret_verdict);
-/** Rows that all shards have applied, and CPU time of all nodes, from the site's status. */
+/** Rows that all shards have applied, and the CPU time of all nodes since they were first seen. */
 bool verify_status(struct run *run, uint64_t *ret_rows, uint64_t *ret_cpu_ms);
 
 #endif

@@ -20,29 +20,43 @@ static double now_s(const struct usage *usage)
     return (double)(clk_now_ns() - usage->run->start_ns) / 1e9;
 }
 
+static void add_new_nodes(struct usage *usage)
+{
+    for (; usage->node_count < usage->run->roster.count; usage->node_count++) {
+        const struct roster_node *known = &usage->run->roster.nodes[usage->node_count];
+        struct usage_node *node = &usage->nodes[usage->node_count];
+
+        (void)snprintf(node->name, sizeof node->name, "node %llu",
+                       (unsigned long long)known->server);
+        (void)snprintf(node->address, sizeof node->address, "%s:%u", known->host,
+                       known->native_port);
+    }
+}
+
 static void take_node(struct usage *usage, json_t *status, struct usage_sample *sample)
 {
     const char *name, *version;
     double cpu_s, memory_bytes;
+    struct usage_node *node;
     json_int_t server;
-    int workers;
+    int workers, n;
 
     if (json_unpack(status, "{s:I, s:s, s:s, s:i, s:F, s:F}", "server", &server, "name", &name,
                     "version", &version, "workers", &workers, "cpu_s", &cpu_s, "memory_bytes",
                     &memory_bytes) != 0)
         return;
-    for (uint32_t n = 0; n < usage->node_count; n++) {
-        struct usage_node *node = &usage->nodes[n];
-
-        if (usage->run->nodes[n].server != (uint64_t)server)
-            continue;
-        if (name[0] != '\0')
-            (void)snprintf(node->name, sizeof node->name, "%s", name);
-        (void)snprintf(node->version, sizeof node->version, "%s", version);
-        node->workers = (uint32_t)workers;
-        sample->cpu_s[n] = cpu_s;
-        sample->memory_bytes[n] = memory_bytes;
-    }
+    roster_update(&usage->run->roster, status);
+    add_new_nodes(usage);
+    n = roster_find(&usage->run->roster, (uint64_t)server);
+    if (n < 0)
+        return;
+    node = &usage->nodes[n];
+    if (name[0] != '\0')
+        (void)snprintf(node->name, sizeof node->name, "%s", name);
+    (void)snprintf(node->version, sizeof node->version, "%s", version);
+    node->workers = (uint32_t)workers;
+    sample->cpu_s[n] = cpu_s;
+    sample->memory_bytes[n] = memory_bytes;
 }
 
 static void take_sample(struct usage *usage)
@@ -54,7 +68,7 @@ static void take_sample(struct usage *usage)
 
     sample->at_s = now_s(usage);
     sample->own_cpu_s = usage_own_cpu_s();
-    for (uint32_t n = 0; n < usage->node_count; n++)
+    for (uint32_t n = 0; n < ROSTER_NODES_MAX; n++)
         sample->cpu_s[n] = sample->memory_bytes[n] = NAN;
     if (usage->node_count == 0 || millrace_status(usage->run->client, 1, &text) != MILLRACE_OK)
         return;
@@ -107,15 +121,8 @@ void usage_start(struct usage *usage, struct run *run, double every_s)
 {
     usage->run = run;
     usage->every_s = every_s;
-    usage->node_count = run->client == NULL ? 0 : run->node_count;
-    for (uint32_t n = 0; n < usage->node_count; n++) {
-        struct usage_node *node = &usage->nodes[n];
-
-        (void)snprintf(node->name, sizeof node->name, "node %llu",
-                       (unsigned long long)run->nodes[n].server);
-        (void)snprintf(node->address, sizeof node->address, "%s:%u", run->nodes[n].host,
-                       run->nodes[n].native_port);
-    }
+    if (run->client != NULL)
+        add_new_nodes(usage);
     if (pthread_create(&usage->thread, NULL, usage_main, usage) != 0)
         usage->run = NULL;
 }

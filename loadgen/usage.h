@@ -1,6 +1,8 @@
 /*
  * usage.h - CPU time and memory of each node while a run goes on, from the site's status.
  *
+ * The same samples keep the run's roster up to date. Nodes have the index that they have there.
+ *
  * LIMITS   When it is full, every other sample goes and they are taken half as often.
  * Thread   One of its own, since a node that hangs delays the status. From usage_start() to
  *          usage_stop() it alone uses this structure and the run's client.
@@ -13,7 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "loadgen/plan.h"
+#include "loadgen/roster.h"
 
 enum { USAGE_SAMPLES_MAX = 300 };
 
@@ -22,8 +24,8 @@ struct run;
 struct usage_sample {
     double at_s; /* From the start of the run. */
     double own_cpu_s;
-    double cpu_s[PLAN_NODES_MAX];        /* Since the node started; NAN: it did not answer. */
-    double memory_bytes[PLAN_NODES_MAX]; /* Resident; NAN likewise. */
+    double cpu_s[ROSTER_NODES_MAX];        /* Since the node started; NAN: it did not answer. */
+    double memory_bytes[ROSTER_NODES_MAX]; /* Resident; NAN likewise. */
 };
 
 struct usage_node {
@@ -39,7 +41,7 @@ struct usage {
     atomic_bool stop;
     double every_s;
     uint32_t node_count, count;
-    struct usage_node nodes[PLAN_NODES_MAX];
+    struct usage_node nodes[ROSTER_NODES_MAX];
     struct usage_sample samples[USAGE_SAMPLES_MAX];
 };
 

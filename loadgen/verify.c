@@ -44,17 +44,17 @@ static bool read_status(struct run *run, uint64_t *ret_rows, uint64_t *ret_cpu_m
     root = json_loads(text, 0, NULL);
     free(text);
     *ret_rows = 0;
-    *ret_cpu_ms = 0;
     *ret_missing = 0;
     json_array_foreach(json_object_get(root, "nodes"), at, node)
     {
         const json_t *list = json_object_get(node, "shards");
 
-        *ret_cpu_ms += (uint64_t)(json_real_value(json_object_get(node, "cpu_s")) * 1000);
+        roster_update(&run->roster, node);
         shards = json_array_size(list) > shards ? json_array_size(list) : shards;
         add_ready_shards(list, leaders, ret_rows);
     }
     json_decref(root);
+    *ret_cpu_ms = (uint64_t)(run->roster.cpu_s * 1000);
     for (size_t i = 0; i < shards && i < SHARDS_MAX; i++)
         *ret_missing += leaders[i] != 1;
     return shards > 0;

@@ -1,0 +1,52 @@
+/*
+ * roster.h - the nodes that a run has seen, while members join and leave the site.
+ *
+ * Nodes are only appended, so an index stays valid. One that writers should not use is marked: it
+ * has left or is leaving, is an arbiter, or is new and stores nothing yet.
+ *
+ * Limits   Nodes after the first ROSTER_NODES_MAX are ignored.
+ * Thread   One thread at a time updates it. Any thread may read the first `count` nodes' id and
+ *          address, and call the const functions.
+ */
+#ifndef LOADGEN_ROSTER_H
+#define LOADGEN_ROSTER_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "loadgen/plan.h"
+
+struct json_t;
+
+enum { ROSTER_NODES_MAX = 64 }; /* Enough to replace each node of the largest site once. */
+
+struct roster_node {
+    char host[PLAN_HOST_MAX];
+    uint64_t server;
+    uint16_t native_port, http_port;
+    atomic_bool avoided;
+    double
+        cpu_s; /* In its last status. Negative: it was there from the start, and has sent none. */
+};
+
+/** Valid when zeroed. */
+struct roster {
+    _Atomic uint32_t count;
+    struct roster_node nodes[ROSTER_NODES_MAX];
+    int64_t version; /* Of the newest site map that was seen. */
+    double cpu_s;    /* What all nodes have used since they were first seen. */
+};
+
+/** Take the status of one node: its list of members, unless that is stale, and its CPU time. */
+void roster_update(struct roster *roster, const struct json_t *status);
+
+/** The index of a node; -1 if it is not known. */
+int roster_find(const struct roster *roster, uint64_t server);
+/** The first node from `at` on, wrapping around, that is not avoided; if all are, the one at `at`.
+ * The roster must not be empty. */
+uint32_t roster_pick(const struct roster *roster, uint32_t at);
+/** Whether a writer should move from this node to another. */
+bool roster_should_leave(const struct roster *roster, uint32_t at);
+
+#endif
