@@ -1,5 +1,6 @@
 /*
- * cli_local.c - `millrace local`: bring a site on this machine up and down, kill and start nodes.
+ * cli_local.c - `millrace local`: bring a site on this machine up and down; add, kill and start
+ * nodes.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -10,14 +11,17 @@
 #include <string.h>
 
 #include "client/cli/admin/cli_admin.h"
+#include "client/cli/admin/cli_cluster.h"
 #include "client/cli/admin/cli_site.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_time.h"
 #include "client/cli/output/cli_print.h"
+#include "storage/base/clk.h"
 
 static const char usage[] =
     "millrace local up      start a site on localhost and wait until it accepts writes\n"
     "millrace local status  show which nodes are running, and their addresses\n"
+    "millrace local add     start one more node, add it to the site and wait for its replicas\n"
     "millrace local kill N  kill node N to simulate a crash (SIGKILL)\n"
     "millrace local start N restart node N\n"
     "millrace local down    stop all nodes gracefully (SIGTERM) and wait until they have exited\n"
@@ -29,16 +33,20 @@ static const char usage[] =
     "  --shards S         up: number of shards of a new site (default: 4)\n"
     "  --workers W        up: worker threads per node (default: 1)\n"
     "  --foreground       up: stay in the foreground, and stop the nodes on Ctrl-C\n"
-    "  --timeout SECONDS  up, start, down: maximum time to wait (default: 30)\n"
+    "  --zone NAME        add: the zone of the new node\n"
+    "  --arbiter          add: the new node is an arbiter beside two data nodes\n"
+    "  --timeout SECONDS  up, add, start, down: maximum time to wait (default: 30)\n"
     "  --json             print the resulting state as JSON on standard output\n"
     "\n"
     "Nodes are numbered from 0. Node N has the ID N + 1 in millrace status, logs and metrics.\n"
+    "To remove it, run millrace cluster remove with that ID. A site has at most 32 nodes.\n"
     "The nodes run $MILLRACED, or else the millraced in the directory of this program.\n"
     "\n"
     "Examples\n"
     "  millrace local up --nodes 3 --dir /tmp/site\n"
     "  millrace local kill 1 --dir /tmp/site && millrace status\n"
     "  millrace local start 1 --dir /tmp/site\n"
+    "  millrace local add --dir /tmp/site\n"
     "  millrace local down --dir /tmp/site\n"
     "\n" CLI_EXIT_HELP;
 
@@ -50,7 +58,8 @@ struct arguments {
     uint64_t nodes, shards, workers, base_port; /* Values of the options; 0: not given. */
     uint64_t timeout_s;
     uint64_t node; /* The node to kill or start. */
-    bool foreground, json;
+    const char *zone;
+    bool arbiter, foreground, json;
 };
 
 static volatile sig_atomic_t interrupted;
@@ -74,13 +83,14 @@ static void print_json(const struct cli_site *site, const char *addresses)
     char *text;
 
     for (uint32_t i = 0; i < site->nodes; i++) {
-        int port = site->base_port + 10 * (int)i;
+        int port = (int)cli_site_port(site, i);
         pid_t pid = cli_site_pid(site, i);
 
         json_array_append_new(
-            nodes, json_pack("{s:i, s:i, s:b, s:i, s:i, s:i, s:i, s:i}", "node", (int)i, "server",
-                             (int)i + 1, "running", pid != 0, "pid", (int)pid, "native_port", port,
-                             "http_port", port + 1, "peer_port", port + 2, "admin_port", port + 3));
+            nodes, json_pack("{s:i, s:i, s:b, s:i, s:i, s:i, s:i, s:i, s:b}", "node", (int)i,
+                             "server", (int)i + 1, "running", pid != 0, "pid", (int)pid,
+                             "native_port", port, "http_port", port + 1, "peer_port", port + 2,
+                             "admin_port", port + 3, "removed", site->removed[i]));
     }
     json =
         json_pack("{s:o, s:s, s:i, s:o}", "dir", cli_print_json_text(site->dir, strlen(site->dir)),
@@ -95,16 +105,18 @@ static void print_status(const struct cli_site *site, bool json)
 {
     char addresses[CLI_SITE_PATH_MAX];
 
-    cli_site_addresses(site, addresses);
+    cli_site_addresses(site, false, addresses);
     if (json) {
         print_json(site, addresses);
         return;
     }
     for (uint32_t i = 0; i < site->nodes; i++) {
-        unsigned port = site->base_port + 10 * i;
+        unsigned port = cli_site_port(site, i);
         pid_t pid = cli_site_pid(site, i);
 
-        if (pid)
+        if (site->removed[i])
+            printf("node %u  removed\n", (unsigned)i);
+        else if (pid)
             printf("node %u  running, pid %-8d native 127.0.0.1:%u  http 127.0.0.1:%u  admin "
                    "127.0.0.1:%u\n",
                    (unsigned)i, (int)pid, port, port + 1, port + 3);
@@ -112,6 +124,49 @@ static void print_status(const struct cli_site *site, bool json)
             printf("node %u  stopped\n", (unsigned)i);
     }
     printf("--node %s\n", addresses);
+}
+
+/* ---- Asking the nodes ---------------------------------------------------------------------- */
+
+/* The result of millrace_status(), which the caller owns. NULL: no node has responded. */
+static json_t *ask(const struct cli_site *site, bool all)
+{
+    char addresses[CLI_SITE_PATH_MAX], *text;
+    struct millrace_options options = {.nodes = addresses, .timeout_ms = 1000};
+    json_t *status = NULL;
+    struct millrace *m;
+
+    cli_site_addresses(site, true, addresses);
+    if (addresses[0] == '\0' || millrace_open_as(&options, NULL, &m) != MILLRACE_OK)
+        return NULL;
+    if (millrace_status(m, all, &text) == MILLRACE_OK) {
+        status = json_loads(text, 0, NULL);
+        free(text);
+    }
+    millrace_close(m);
+    return status;
+}
+
+/* `millrace cluster remove` does not know this directory, so each action asks what has happened. */
+static void note_removed(struct cli_site *site, const json_t *status)
+{
+    const json_t *retired = json_object_get(json_object_get(status, "site"), "retired");
+    bool changed = false;
+
+    for (uint32_t i = 0; i < site->nodes; i++) {
+        if (!site->removed[i] && cli_json_has(retired, i + 1))
+            changed = site->removed[i] = true;
+    }
+    if (changed && cli_site_save(site) != ERR_OK)
+        cli_error("local", 0, "warning: %s", err_detail());
+}
+
+static void refresh(struct cli_site *site)
+{
+    json_t *status = ask(site, false);
+
+    note_removed(site, status);
+    json_decref(status);
 }
 
 /* ---- Is it ready? -------------------------------------------------------------------------- */
@@ -136,36 +191,36 @@ static bool has_all_leaders(const json_t *nodes)
     return count > 0 && led >= count;
 }
 
-/* Whether all `want` nodes answer and are ready, and each shard has a leader. */
-static bool is_ready(const struct cli_site *site, uint32_t want)
+/* Whether the `running` members respond and are ready, and each shard has a leader. */
+static bool is_ready(struct cli_site *site, const bool running[CLI_SITE_NODES_MAX],
+                     const json_t *statuses)
 {
-    char addresses[CLI_SITE_PATH_MAX];
-    struct millrace_options options = {.nodes = addresses, .timeout_ms = 1000};
-    const struct millrace_login plain = {
-        .size = sizeof plain, .tls_ca = "", .tls_cert = "", .tls_key = ""};
-    bool ready = false;
-    struct millrace *m;
-    char *text;
+    bool ready = has_all_leaders(statuses);
 
-    cli_site_addresses(site, addresses);
-    if (millrace_open_as(&options, &plain, &m) != MILLRACE_OK)
-        return false;
-    if (millrace_status(m, 1, &text) == MILLRACE_OK) {
-        json_t *status = json_loads(text, 0, NULL);
-        const json_t *nodes = json_object_get(status, "nodes"), *node;
-        size_t at;
-
-        ready = json_array_size(nodes) >= want && has_all_leaders(nodes);
-        json_array_foreach(nodes, at, node)
-        {
-            if (json_is_false(json_object_get(node, "ready")))
-                ready = false;
-        }
-        json_decref(status);
-        free(text);
+    for (size_t at = 0; at < json_array_size(statuses); at++)
+        note_removed(site, json_array_get(statuses, at));
+    for (uint32_t i = 0; i < site->nodes; i++) {
+        if (running[i] && !site->removed[i])
+            ready &= cli_json_flag(cli_json_find(statuses, "server", i + 1), "ready");
     }
-    millrace_close(m);
     return ready;
+}
+
+/* A member that should run but has exited; -1 if there is none. A removed node exits too, which is
+ * known only once another node has responded. */
+static int find_exited(const struct cli_site *site, const bool running[CLI_SITE_NODES_MAX],
+                       bool responded)
+{
+    bool any_runs = false;
+    int exited = -1;
+
+    for (uint32_t i = site->nodes; i-- > 0;) {
+        if (cli_site_pid(site, i) != 0)
+            any_runs = true;
+        else if (running[i] && !site->removed[i])
+            exited = (int)i;
+    }
+    return responded || !any_runs ? exited : -1;
 }
 
 static void show_log_tail(const struct cli_site *site, uint32_t node)
@@ -187,29 +242,33 @@ static void show_log_tail(const struct cli_site *site, uint32_t node)
 }
 
 /* Wait until the `running` nodes are ready. If a node ends meanwhile, print the end of its log. */
-static int wait_ready(const struct cli_site *site, const bool running[CLI_SITE_NODES_MAX],
+static int wait_ready(struct cli_site *site, const bool running[CLI_SITE_NODES_MAX],
                       uint64_t timeout_s)
 {
     int64_t start_ns = cli_time_now_ns();
     uint64_t waited_s = 0;
-    uint32_t want = 0;
     bool progress = cli_colours(stderr);
 
-    for (uint32_t i = 0; i < site->nodes; i++)
-        want += running[i];
-    while (!is_ready(site, want)) {
-        for (uint32_t i = 0; i < site->nodes; i++) {
-            if (running[i] && cli_site_pid(site, i) == 0) {
-                show_log_tail(site, i);
-                return cli_error("local", CLI_FAILED, "node %u exited", (unsigned)i);
-            }
+    for (;;) {
+        json_t *all = ask(site, true);
+        const json_t *statuses = json_object_get(all, "nodes");
+        bool ready = is_ready(site, running, statuses);
+        int exited = find_exited(site, running, json_array_size(statuses) > 0);
+
+        json_decref(all);
+        if (ready)
+            break;
+        if (exited >= 0) {
+            show_log_tail(site, (uint32_t)exited);
+            return cli_error("local", CLI_FAILED, "node %d exited", exited);
         }
         if (interrupted)
             return cli_error("local", CLI_FAILED, "interrupted; the nodes are still running");
         waited_s = (uint64_t)(cli_time_now_ns() - start_ns) / 1000000000;
         if (waited_s >= timeout_s) {
             for (uint32_t i = 0; i < site->nodes; i++)
-                show_log_tail(site, i);
+                if (!site->removed[i])
+                    show_log_tail(site, i);
             return cli_error("local", CLI_FAILED,
                              "not all shards have a leader after %" PRIu64
                              " s; the nodes are still running",
@@ -258,10 +317,10 @@ static int stay(const struct cli_site *site, uint64_t timeout_s)
 /* Another site on these ports would be mistaken for this one, and reported as ready. */
 static int check_ports(const struct cli_site *site, uint32_t node)
 {
-    if (cli_site_pid(site, node) != 0)
+    if (site->removed[node] || cli_site_pid(site, node) != 0)
         return CLI_OK;
     for (uint32_t i = 0; i < NODE_PORTS; i++) {
-        uint16_t port = (uint16_t)(site->base_port + 10 * node + i);
+        uint16_t port = (uint16_t)(cli_site_port(site, node) + i);
 
         if (!cli_port_is_free(INADDR_LOOPBACK, port))
             return cli_error("local", CLI_FAILED,
@@ -270,6 +329,15 @@ static int check_ports(const struct cli_site *site, uint32_t node)
                              (unsigned)node, (unsigned)port, strerror(errno));
     }
     return CLI_OK;
+}
+
+static uint32_t count_members(const struct cli_site *site)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < site->nodes; i++)
+        count += !site->removed[i];
+    return count;
 }
 
 /* Put the site's settings together: from options, else from the directory, else defaults. */
@@ -284,18 +352,19 @@ static int settle(struct cli_site *site, const struct arguments *arguments)
         site->workers = 1;
     } else if (err != ERR_OK) {
         return fail();
-    } else if ((arguments->nodes && arguments->nodes != site->nodes) ||
+    } else if ((arguments->nodes && arguments->nodes != site->nodes - site->added &&
+                arguments->nodes != count_members(site)) ||
                (arguments->shards && arguments->shards != site->shards) ||
                (arguments->base_port && arguments->base_port != site->base_port)) {
         return cli_error("local", CLI_FAILED,
                          "the site in %s has %u nodes, %u shards and base port %u: remove the "
                          "directory to create a different site",
-                         site->dir, (unsigned)site->nodes, (unsigned)site->shards,
+                         site->dir, (unsigned)count_members(site), (unsigned)site->shards,
                          (unsigned)site->base_port);
     }
     if (arguments->workers)
         site->workers = (uint32_t)arguments->workers;
-    if (site->base_port + 10 * site->nodes > UINT16_MAX)
+    if (cli_site_port(site, site->nodes) > UINT16_MAX)
         return cli_error("local", CLI_USAGE, "--base-port %u leaves no room for %u nodes",
                          (unsigned)site->base_port, (unsigned)site->nodes);
     for (uint32_t i = 0; i < site->nodes; i++)
@@ -310,7 +379,7 @@ static int up(struct cli_site *site, const struct arguments *arguments)
     int code = settle(site, arguments);
 
     for (uint32_t i = 0; code == CLI_OK && i < site->nodes; i++) {
-        enum err err = cli_site_start(site, i);
+        enum err err = site->removed[i] ? ERR_OK : cli_site_start(site, i);
 
         running[i] = true;
         if (err != ERR_OK && err != ERR_BUSY)
@@ -321,18 +390,110 @@ static int up(struct cli_site *site, const struct arguments *arguments)
     if (code != CLI_OK)
         return code;
     if (!arguments->json)
-        printf("%u nodes are up, all %u shards have a leader\n", (unsigned)site->nodes,
+        printf("%u nodes are up, all %u shards have a leader\n", (unsigned)count_members(site),
                (unsigned)site->shards);
     print_status(site, arguments->json);
     fflush(stdout);
     return arguments->foreground ? stay(site, arguments->timeout_s) : CLI_OK;
 }
 
-static int start_one(const struct cli_site *site, const struct arguments *arguments)
+/* Take the next number whose ID the site has not seen, unless with this node's address: then an
+ * earlier `add` was interrupted. */
+static int choose_number(struct cli_site *site, const struct millrace_options *connect)
+{
+    json_t *map = NULL;
+    struct millrace *m;
+    int code = cli_open("local", connect, &m);
+
+    if (code != CLI_OK)
+        return code;
+    code = cli_cluster_nodes_fetch("local", m, &map);
+    millrace_close(m);
+    for (bool taken = true; code == CLI_OK && taken; site->nodes++, site->added++) {
+        const json_t *member = cli_json_find(json_object_get(map, "nodes"), "id", site->nodes + 1);
+
+        if (site->nodes == CLI_SITE_NODES_MAX ||
+            cli_site_port(site, site->nodes + 1) > UINT16_MAX) {
+            code = cli_error("local", CLI_FAILED, "this site has no more node numbers or ports");
+            break;
+        }
+        taken = member != NULL
+                    ? cli_json_integer(member, "native_port") != cli_site_port(site, site->nodes)
+                    : cli_json_has(json_object_get(map, "retired"), site->nodes + 1);
+        site->removed[site->nodes] = taken;
+    }
+    json_decref(map);
+    return code;
+}
+
+static int add_to_map(const struct cli_site *site, const struct arguments *arguments,
+                      const struct millrace_options *connect)
+{
+    uint16_t port = (uint16_t)cli_site_port(site, site->nodes - 1);
+    struct site_change change = {.verb = SITE_ADD,
+                                 .flags = SITE_HAS_ZONE | (arguments->arbiter ? SITE_ARBITER : 0u),
+                                 .node = {.id = site->nodes,
+                                          .host = "127.0.0.1",
+                                          .native_port = port,
+                                          .http_port = (uint16_t)(port + 1),
+                                          .peer_port = (uint16_t)(port + 2)}};
+    struct site_outcome outcome;
+    int code;
+
+    snprintf(change.node.zone, sizeof change.node.zone, "%s", arguments->zone);
+    code = cli_cluster_change_send("local", connect, &change, &outcome);
+    if (code == CLI_OK && outcome.warning[0] != '\0')
+        cli_error("local", 0, "warning: %s", outcome.warning);
+    return code;
+}
+
+/* The map is changed first, so that a refusal leaves nothing behind. */
+static int add(struct cli_site *site, const struct arguments *arguments)
+{
+    char addresses[CLI_SITE_PATH_MAX];
+    struct millrace_options connect = {.nodes = addresses,
+                                       .timeout_ms = (uint32_t)arguments->timeout_s * 1000};
+    json_t *map = NULL;
+    int code;
+
+    cli_site_addresses(site, true, addresses);
+    if (addresses[0] == '\0')
+        return cli_error("local", CLI_FAILED, "the site is down: start it with millrace local up");
+    code = choose_number(site, &connect);
+    if (code == CLI_OK)
+        code = check_ports(site, site->nodes - 1);
+    if (code == CLI_OK)
+        code = add_to_map(site, arguments, &connect);
+    if (code != CLI_OK)
+        return code;
+    if (cli_site_save(site) != ERR_OK || cli_site_start(site, site->nodes - 1) != ERR_OK)
+        return fail();
+    code =
+        cli_cluster_wait_settled("local", &connect, (int64_t)arguments->timeout_s * NS_PER_S, &map);
+    json_decref(map);
+    if (code != CLI_OK && cli_site_pid(site, site->nodes - 1) == 0) {
+        show_log_tail(site, site->nodes - 1);
+        return cli_error("local", code, "node %u exited", (unsigned)site->nodes - 1);
+    }
+    if (code != CLI_OK)
+        return cli_error("local", code, "node %u was added; to keep waiting: millrace cluster wait",
+                         (unsigned)site->nodes - 1);
+    if (!arguments->json)
+        printf("node %u was added with the ID %u\n", (unsigned)site->nodes - 1,
+               (unsigned)site->nodes);
+    print_status(site, arguments->json);
+    return CLI_OK;
+}
+
+static int start_one(struct cli_site *site, const struct arguments *arguments)
 {
     bool running[CLI_SITE_NODES_MAX] = {false};
     int code;
 
+    if (site->removed[arguments->node])
+        return cli_error("local", CLI_FAILED,
+                         "node %u was removed from the site; add a new one with millrace local add",
+                         (unsigned)arguments->node);
     if (check_ports(site, (uint32_t)arguments->node) != CLI_OK)
         return CLI_FAILED;
     if (cli_site_start(site, (uint32_t)arguments->node) != ERR_OK)
@@ -371,6 +532,9 @@ static int run(struct cli_site *site, const struct arguments *arguments)
                          arguments->node, (unsigned)site->nodes - 1);
     if (strcmp(arguments->action, "kill") == 0)
         return kill_one(site, arguments);
+    refresh(site);
+    if (strcmp(arguments->action, "add") == 0)
+        return add(site, arguments);
     if (strcmp(arguments->action, "start") == 0)
         return start_one(site, arguments);
     if (strcmp(arguments->action, "down") == 0) {
@@ -387,17 +551,17 @@ static int run(struct cli_site *site, const struct arguments *arguments)
 /* Parse what follows the options: an action, and for two of them a node. */
 static int parse_action(int argc, char **argv, struct arguments *arguments)
 {
-    static const char *const actions[] = {"up", "down", "status", "kill", "start"};
+    static const char *const actions[] = {"up", "down", "status", "add", "kill", "start"};
     bool known = false;
     int at = 1;
 
     if (argc == 0)
-        return cli_usage("local", "expected up, down, status, kill N or start N");
+        return cli_usage("local", "expected up, down, status, add, kill N or start N");
     arguments->action = argv[0];
     for (size_t i = 0; i < sizeof actions / sizeof *actions; i++)
         known |= strcmp(arguments->action, actions[i]) == 0;
     if (!known)
-        return cli_usage("local", "\"%s\": expected up, down, status, kill N or start N",
+        return cli_usage("local", "\"%s\": expected up, down, status, add, kill N or start N",
                          arguments->action);
     if (strcmp(arguments->action, "kill") == 0 || strcmp(arguments->action, "start") == 0) {
         if (at >= argc || !cli_number(argv[at], 0, CLI_SITE_NODES_MAX, &arguments->node))
@@ -407,6 +571,10 @@ static int parse_action(int argc, char **argv, struct arguments *arguments)
     }
     if (at < argc)
         return cli_usage("local", "unexpected argument \"%s\"", argv[at]);
+    if (strcmp(arguments->action, "add") != 0)
+        cli_option_ignore("local", "zone arbiter ", "it applies only to millrace local add");
+    else if (strlen(arguments->zone) >= SITE_ZONE_MAX)
+        return cli_usage("local", "--zone: at most %d bytes are allowed", SITE_ZONE_MAX - 1);
     if (strcmp(arguments->action, "up") != 0)
         cli_option_ignore("local", "nodes base-port shards workers foreground ",
                           "it applies only to millrace local up");
@@ -420,17 +588,19 @@ int cli_local(int argc, char **argv)
 {
     static const char range[] = "out of range";
     struct sigaction action = {.sa_handler = on_signal};
-    struct arguments arguments = {.dir = "millrace-local", .timeout_s = 30};
+    struct arguments arguments = {.dir = "millrace-local", .zone = "", .timeout_s = 30};
     struct cli_site site = {0};
     const struct cli_option options[] = {
         {"dir", .text = &arguments.dir},
-        {"nodes", .number = &arguments.nodes, .min = 1, .max = CLI_SITE_NODES_MAX,
+        {"nodes", .number = &arguments.nodes, .min = 1, .max = CLI_SITE_FOUNDERS_MAX,
          .complaint = range},
         {"base-port", .number = &arguments.base_port, .min = 1024, .max = UINT16_MAX,
          .complaint = range},
         {"shards", .number = &arguments.shards, .min = 1, .max = 1024, .complaint = range},
         {"workers", .number = &arguments.workers, .min = 1, .max = 64, .complaint = range},
         {"timeout", .number = &arguments.timeout_s, .min = 1, .max = 3600, .complaint = range},
+        {"zone", .text = &arguments.zone},
+        {"arbiter", .flag = &arguments.arbiter},
         {"foreground", .flag = &arguments.foreground},
         {"json", .flag = &arguments.json},
         {0},
@@ -443,7 +613,13 @@ int cli_local(int argc, char **argv)
         return code;
     if (cli_site_init(&site, arguments.dir) != ERR_OK)
         return fail();
-    sigaction(SIGINT, &action, NULL);
-    sigaction(SIGTERM, &action, NULL);
+    /* A local site has no TLS, whatever the environment says for other sites. */
+    unsetenv("MILLRACE_TLS_CA");
+    unsetenv("MILLRACE_TLS_CERT");
+    unsetenv("MILLRACE_TLS_KEY");
+    if (strcmp(arguments.action, "add") != 0) {
+        sigaction(SIGINT, &action, NULL);
+        sigaction(SIGTERM, &action, NULL);
+    }
     return run(&site, &arguments);
 }

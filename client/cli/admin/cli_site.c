@@ -14,7 +14,9 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { PORTS_A_NODE = 10, POLL_MS = 10, NAMES_MAX = 64 };
+#include "client/cli/admin/cli_json.h"
+
+enum { SEEDS_MAX = 16, POLL_MS = 10, NAMES_MAX = 64 };
 
 /* ---- Paths --------------------------------------------------------------------------------- */
 
@@ -51,13 +53,15 @@ void cli_site_path(const struct cli_site *site, uint32_t node, const char *name,
     snprintf(out, CLI_SITE_PATH_MAX, "%.900s/node%u/%.32s", site->dir, (unsigned)node, name);
 }
 
-void cli_site_addresses(const struct cli_site *site, char out[CLI_SITE_PATH_MAX])
+void cli_site_addresses(const struct cli_site *site, bool only_running, char out[CLI_SITE_PATH_MAX])
 {
     size_t used = 0;
 
-    for (uint32_t i = 0; i < site->nodes; i++)
-        used += (size_t)snprintf(out + used, CLI_SITE_PATH_MAX - used, "%s127.0.0.1:%u",
-                                 i ? "," : "", (unsigned)(site->base_port + PORTS_A_NODE * i));
+    out[0] = '\0';
+    for (uint32_t i = 0, count = 0; i < site->nodes && count < SEEDS_MAX; i++)
+        if (!site->removed[i] && (!only_running || cli_site_pid(site, i) != 0))
+            used += (size_t)snprintf(out + used, CLI_SITE_PATH_MAX - used, "%s127.0.0.1:%u",
+                                     count++ ? "," : "", cli_site_port(site, i));
 }
 
 /* ---- site.json ----------------------------------------------------------------------------- */
@@ -67,16 +71,23 @@ static void describe_path(const struct cli_site *site, char out[CLI_SITE_PATH_MA
     snprintf(out, CLI_SITE_PATH_MAX, "%.900s/site.json", site->dir);
 }
 
+/* "nodes" counts the founders. */
 enum err cli_site_save(const struct cli_site *site)
 {
-    char path[CLI_SITE_PATH_MAX];
-    json_t *json =
-        json_pack("{s:i, s:i, s:i, s:i}", "nodes", (int)site->nodes, "base_port",
-                  (int)site->base_port, "shards", (int)site->shards, "workers", (int)site->workers);
+    char path[CLI_SITE_PATH_MAX], temporary[CLI_SITE_PATH_MAX + NAMES_MAX];
+    json_t *removed = json_array(), *json;
     int failed;
 
+    for (uint32_t i = 0; i < site->nodes; i++)
+        if (site->removed[i])
+            json_array_append_new(removed, json_integer(i));
+    json = json_pack("{s:i, s:i, s:i, s:i, s:i, s:o}", "nodes", (int)(site->nodes - site->added),
+                     "base_port", (int)site->base_port, "shards", (int)site->shards, "workers",
+                     (int)site->workers, "added", (int)site->added, "removed", removed);
     describe_path(site, path);
-    failed = !json || json_dump_file(json, path, JSON_INDENT(2)) != 0;
+    snprintf(temporary, sizeof temporary, "%s.%d", path, (int)getpid());
+    failed = !json || json_dump_file(json, temporary, JSON_INDENT(2)) != 0 ||
+             rename(temporary, path) != 0;
     json_decref(json);
     return failed ? err_set(ERR_IO, "cannot write %s: %s", path, strerror(errno)) : ERR_OK;
 }
@@ -84,9 +95,9 @@ enum err cli_site_save(const struct cli_site *site)
 enum err cli_site_load(struct cli_site *site)
 {
     char path[CLI_SITE_PATH_MAX];
-    int nodes, base_port, shards, workers;
+    int nodes, base_port, shards, workers, added = 0;
+    json_t *json, *removed = NULL;
     json_error_t error;
-    json_t *json;
     int bad;
 
     describe_path(site, path);
@@ -94,13 +105,18 @@ enum err cli_site_load(struct cli_site *site)
         return err_set(ERR_NOT_FOUND, "there is no site in %s: create one with millrace local up",
                        site->dir);
     json = json_load_file(path, 0, &error);
-    bad = json_unpack(json, "{s:i, s:i, s:i, s:i}", "nodes", &nodes, "base_port", &base_port,
-                      "shards", &shards, "workers", &workers);
+    bad = json_unpack(json, "{s:i, s:i, s:i, s:i, s?i, s?o}", "nodes", &nodes, "base_port",
+                      &base_port, "shards", &shards, "workers", &workers, "added", &added,
+                      "removed", &removed);
+    for (int i = 0; i < CLI_SITE_NODES_MAX; i++)
+        site->removed[i] = cli_json_has(removed, i);
     json_decref(json);
-    if (bad || nodes < 1 || nodes > CLI_SITE_NODES_MAX || base_port < 1 || base_port > UINT16_MAX ||
+    if (bad || nodes < 1 || nodes > CLI_SITE_FOUNDERS_MAX || added < 0 ||
+        added > CLI_SITE_NODES_MAX - nodes || base_port < 1 || base_port > UINT16_MAX ||
         shards < 1 || workers < 1)
         return err_set(ERR_INVALID, "%s is invalid: remove it and run millrace local up", path);
-    site->nodes = (uint32_t)nodes;
+    site->nodes = (uint32_t)(nodes + added);
+    site->added = (uint32_t)added;
     site->base_port = (uint16_t)base_port;
     site->shards = (uint32_t)shards;
     site->workers = (uint32_t)workers;
@@ -210,9 +226,31 @@ bool cli_site_wait_gone(const struct cli_site *site, uint32_t node, uint32_t tim
 
 /* ---- Starting ------------------------------------------------------------------------------ */
 
+/* Once the members have changed, the list is only seeds, and no node may found a site again. */
+static void write_members(const struct cli_site *site, uint32_t node, FILE *file)
+{
+    bool changed = site->added > 0;
+    uint32_t others = 0;
+
+    fputs("  nodes:\n", file);
+    for (uint32_t i = 0; i < site->nodes; i++) {
+        unsigned port = cli_site_port(site, i);
+
+        changed |= site->removed[i];
+        if (i != node && (site->removed[i] || others == SEEDS_MAX))
+            continue;
+        others += i != node;
+        fprintf(file,
+                "    - {id: %u, host: 127.0.0.1, native_port: %u, http_port: %u, peer_port: %u}\n",
+                (unsigned)i + 1, port, port + 1, port + 2);
+    }
+    if (changed && others > 0)
+        fputs("  join: true\n", file);
+}
+
 static enum err write_config(const struct cli_site *site, uint32_t node, const char *path)
 {
-    unsigned port = site->base_port + PORTS_A_NODE * node;
+    unsigned port = cli_site_port(site, node);
     FILE *file = fopen(path, "we");
     bool failed;
 
@@ -225,16 +263,9 @@ static enum err write_config(const struct cli_site *site, uint32_t node, const c
             "  data_dir: \"%s/node%u/data\"\n"
             "cluster:\n"
             "  id: local\n"
-            "  shards: %u\n"
-            "  nodes:\n",
+            "  shards: %u\n",
             (unsigned)node + 1, site->dir, (unsigned)node, (unsigned)site->shards);
-    for (uint32_t i = 0; i < site->nodes; i++) {
-        unsigned other = site->base_port + PORTS_A_NODE * i;
-
-        fprintf(file,
-                "    - {id: %u, host: 127.0.0.1, native_port: %u, http_port: %u, peer_port: %u}\n",
-                (unsigned)i + 1, other, other + 1, other + 2);
-    }
+    write_members(site, node, file);
     fprintf(file,
             "listen:\n"
             "  host: 127.0.0.1\n"

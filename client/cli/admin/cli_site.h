@@ -1,14 +1,14 @@
 /*
  * cli_site.h - a site of real nodes on this machine, kept in one directory.
  *
- *     DIR/site.json               what `millrace local up` was asked for
+ *     DIR/site.json               the options of `millrace local up`, and the nodes added since
  *     DIR/nodeN/millraced.yaml    written at each start
  *     DIR/nodeN/millraced.log     what the node wrote to standard error
  *     DIR/nodeN/pid               process id, and when that process started
  *     DIR/nodeN/data/             the node's data
  *
  * Node N, from 0, has server id N + 1 and listens on loopback: base + 10 N native, + 1 HTTP,
- * + 2 peers, + 3 admin.
+ * + 2 peers, + 3 admin. A node that was removed from the site keeps its number and its directory.
  *
  * PIDS    A pid file outlives its process, and the number may be given to another one. So the file
  *         has the process' start time too (field 22 of /proc/PID/stat), and a process is signalled
@@ -24,14 +24,27 @@
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 
-enum { CLI_SITE_NODES_MAX = 9, CLI_SITE_PATH_MAX = 1024 };
+enum {
+    CLI_SITE_FOUNDERS_MAX = 9,
+    CLI_SITE_NODES_MAX = 100, /* Numbers that can be used, by members and by removed nodes. */
+    CLI_SITE_PATH_MAX = 1024,
+};
 
 struct cli_site {
     char dir[CLI_SITE_PATH_MAX];     /* Absolute path of the site's directory. */
     char program[CLI_SITE_PATH_MAX]; /* Path of millraced. */
-    uint32_t nodes, shards, workers;
+    uint32_t nodes;                  /* All that were created, with the removed ones. */
+    uint32_t added;                  /* Those of them that came after the founding. */
+    uint32_t shards, workers;
     uint16_t base_port;
+    bool removed[CLI_SITE_NODES_MAX];
 };
+
+/** A node's native port. Its HTTP, peer and admin ports follow. */
+static inline unsigned cli_site_port(const struct cli_site *site, uint32_t node)
+{
+    return site->base_port + 10 * node;
+}
 
 /** Make `dir` absolute and find millraced: from $MILLRACED, else next to this program.
  * ERR_NOT_FOUND. */
@@ -40,8 +53,10 @@ MUST_CHECK enum err cli_site_init(struct cli_site *site, const char *dir);
 MUST_CHECK enum err cli_site_save(const struct cli_site *site);
 MUST_CHECK enum err cli_site_load(struct cli_site *site);
 
-/** Format the nodes' addresses: "127.0.0.1:7400,127.0.0.1:7410,...". */
-void cli_site_addresses(const struct cli_site *site, char out[CLI_SITE_PATH_MAX]);
+/** Format the addresses of as many members as a client accepts: "127.0.0.1:7400,127.0.0.1:7410".
+ * The text is empty if `only_running` leaves none. */
+void cli_site_addresses(const struct cli_site *site, bool only_running,
+                        char out[CLI_SITE_PATH_MAX]);
 
 /** Start a node. ERR_BUSY: it runs already; ERR_IO. */
 MUST_CHECK enum err cli_site_start(const struct cli_site *site, uint32_t node);
