@@ -17,10 +17,18 @@
 
 enum { REPORTS_VALID_MS = 3000 }; /* A node that has not reported for this long is down. */
 
+/** What a node says about its own replicas. Only status reads it. */
+struct replicas_report {
+    bool intact;         /* All that vote have caught up, and have no corrupt file. */
+    uint32_t copy_group; /* The shard's group that the node is copying; 0: none. */
+    uint64_t copied_bytes, copy_bytes;
+};
+
 struct node_report {
     uint64_t id;    /* 0: there is no report. */
     uint64_t at_ms; /* When it was received (worker_now_ms()). */
     uint64_t disk_total_bytes, disk_free_bytes;
+    struct replicas_report replicas;
 };
 
 struct group_report {

@@ -4,6 +4,10 @@ void reports_wire_put_node(const struct node_report *report, struct bytes *out)
 {
     bytes_put_u64(out, report->disk_total_bytes);
     bytes_put_u64(out, report->disk_free_bytes);
+    bytes_put_u8(out, report->replicas.intact);
+    bytes_put_u16(out, (uint16_t)report->replicas.copy_group);
+    bytes_put_u64(out, report->replicas.copied_bytes);
+    bytes_put_u64(out, report->replicas.copy_bytes);
 }
 
 void reports_wire_put_group(uint32_t group, const struct group_report *report, struct bytes *out)
@@ -54,6 +58,10 @@ enum err reports_wire_open(struct reader payload, uint32_t groups, struct node_r
 
     node.disk_total_bytes = reader_u64(&payload);
     node.disk_free_bytes = reader_u64(&payload);
+    node.replicas.intact = reader_u8(&payload) != 0;
+    node.replicas.copy_group = reader_u16(&payload);
+    node.replicas.copied_bytes = reader_u64(&payload);
+    node.replicas.copy_bytes = reader_u64(&payload);
     rest = payload;
     for (uint32_t group, lowest = 0; reports_wire_next_group(&payload, &group, &report);
          lowest = group + 1) {

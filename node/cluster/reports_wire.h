@@ -1,9 +1,11 @@
 /*
  * reports_wire.h - the payloads in which nodes exchange their reports (reports.h).
  *
- *    FRAME_REPORT       u64 disk size, u64 free bytes, then for each group that the sender leads,
- *                       by ascending number: u16 group, u64 term, u64 map version, u64 index,
- *                       u32 voters, u32 learners, u64 bytes, u32 series, u64 drop, u64 cutoffs
+ *    FRAME_REPORT       u64 disk size, u64 free bytes, u8 intact, u16 the group being copied,
+ *                       u64 bytes copied, u64 bytes to copy; then for each group that the sender
+ *                       leads, by ascending number: u16 group, u64 term, u64 map version,
+ *                       u64 index, u32 voters, u32 learners, u64 bytes, u32 series, u64 drop,
+ *                       u64 cutoffs
  *    FRAME_CUTOFFS_OK   u32 shard, then for each database that has a cutoff in it:
  *                       string name, u64 drop, i64 cutoff
  *

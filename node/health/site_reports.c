@@ -105,7 +105,8 @@ void site_reports_watch(struct worker *worker, uint32_t number, const struct gro
 
 static void note_node(struct node *node, uint64_t now_ms)
 {
-    struct node_report report = {.id = node->server, .at_ms = now_ms};
+    struct node_report report = {
+        .id = node->server, .at_ms = now_ms, .replicas = node->reporting.replicas};
 
     if (node->disk->free_bytes(node->disk->ctx, node->options.node.data_dir,
                                &report.disk_free_bytes, &report.disk_total_bytes) != ERR_OK)

@@ -9,7 +9,7 @@ _millrace() {
     elif ((COMP_CWORD == 1)); then
         words=$(sed -nE 's/^  millrace ([a-z]+) .*/\1/p' <<<"$help")
     elif ((COMP_CWORD == 2)); then
-        words=$(sed -nE "s/^(millrace $command| ) ([a-z]+) .*/\\2/p" <<<"$help")
+        words=$(sed -nE "s/^(millrace $command| ) ([a-z][a-z-]*) .*/\\2/p" <<<"$help")
     fi
     mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }

@@ -10,6 +10,6 @@ if [[ $words[CURRENT] == -* ]]; then
 elif ((CURRENT == 2)); then
     found=($(sed -nE 's/^  millrace ([a-z]+) .*/\1/p' <<<$help))
 elif ((CURRENT == 3)); then
-    found=($(sed -nE "s/^(millrace $command| ) ([a-z]+) .*/\\2/p" <<<$help))
+    found=($(sed -nE "s/^(millrace $command| ) ([a-z][a-z-]*) .*/\\2/p" <<<$help))
 fi
 if (($#found)); then compadd -- $found; else _files; fi

@@ -6,7 +6,9 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "node/cluster/placement.h"
 #include "node/health/trust.h"
+#include "node/repair/scrub.h"
 #include "node/repair/state/rejoin.h"
 #include "node/status/status_internal.h"
 #include "node/status/wear.h"
@@ -16,6 +18,8 @@
 
 enum {
     RATE_MS = 1000,
+    /* New entries arrive all the time, so a replica that has caught up may lag by this many. */
+    CAUGHT_UP_LAG = 64,
     RUSAGE_BLOCK_BYTES = 512,
 };
 
@@ -57,12 +61,44 @@ struct board_group status_board(struct node *node, uint32_t group)
     uv_mutex_lock(&node->board_lock);
     board = node->board[group];
     uv_mutex_unlock(&node->board_lock);
+    if (!node_hosts(node, group)) {
+        board.store = (struct store_stats){0};
+        board.group.ready = false;
+    }
     return board;
 }
 
 uint64_t status_leader(const struct node *node, uint32_t group)
 {
-    return atomic_load_explicit(&node->leaders[group], memory_order_relaxed);
+    return node_leader(node, group);
+}
+
+bool status_is_member_of(const struct node *node, uint32_t group)
+{
+    struct placement voters;
+
+    if (node_hosts(node, group) || group == META_GROUP)
+        return true;
+    voters = placement_with(&node->members, group, PLACEMENT_VOTERS | PLACEMENT_ARBITERS);
+    return placement_has(&voters, node->server);
+}
+
+bool status_has_caught_up(struct node *node, uint32_t group)
+{
+    struct board_group board = status_board(node, group);
+
+    return status_is_member_of(node, group) && !rejoin_holds(node->rejoin) &&
+           !rejoin_is_staging(node->rejoin, group) && board.group.leader != 0 &&
+           status_leader(node, group) != 0 && board.at_ms != 0 && !board.group.lacks &&
+           !board.group.non_voting && board.group.behind <= CAUGHT_UP_LAG;
+}
+
+bool status_all_caught_up(struct node *node)
+{
+    for (uint32_t g = 0; g < node->groups; g++)
+        if (status_is_member_of(node, g) && !status_has_caught_up(node, g))
+            return false;
+    return true;
 }
 
 uint64_t status_points(struct node *node)
@@ -82,7 +118,7 @@ uint32_t status_voters(struct node *node)
     for (uint32_t g = 0; g < node->groups; g++) {
         const struct group_state *group = &node->board[g].group;
 
-        if (group->voters > 0 && group->voters < fewest)
+        if (node_hosts(node, g) && group->voters > 0 && group->voters < fewest)
             fewest = group->voters;
     }
     uv_mutex_unlock(&node->board_lock);
@@ -140,21 +176,48 @@ static void measure_written(const struct node *node)
                  wear_update(&wear, bytes, (clk_now_ns() - node->start_ns) / NS_PER_MS));
 }
 
+/* A replica arrives with all its points, which must not count as written now. */
+static uint64_t count_new_points(struct node *node)
+{
+    static struct {
+        uint64_t points;
+        bool known;
+    } before[NODE_GROUPS_MAX]; /* For worker 0 alone. */
+    uint64_t count = 0;
+
+    for (uint32_t g = 1; g < node->groups; g++) {
+        struct board_group board = status_board(node, g);
+
+        if (before[g].known && board.store.points > before[g].points)
+            count += board.store.points - before[g].points;
+        before[g].points = board.store.points;
+        before[g].known = node_hosts(node, g) && board.group.applied > 0;
+    }
+    return count;
+}
+
+static void describe_replicas(struct node *node)
+{
+    struct replicas_report report = {0};
+    struct scrub_status scrub;
+
+    scrub_status(node->scrub, &scrub);
+    report.intact = scrub.damaged == 0 && status_all_caught_up(node);
+    node->reporting.replicas = report;
+}
+
 void status_tick(struct worker *worker, uint64_t now_ms)
 {
-    static uint64_t points_before, ms_before; /* For worker 0 alone. */
+    static uint64_t ms_before; /* For worker 0 alone. */
     uint64_t points;
 
     if (worker->number != 0 || now_ms - ms_before < RATE_MS)
         return;
     measure_written(worker->node);
-    points = status_points(worker->node);
-    atomic_store_explicit(&worker->node->points_per_s,
-                          ms_before == 0 || points < points_before
-                              ? 0
-                              : (points - points_before) * 1000 / (now_ms - ms_before),
+    describe_replicas(worker->node);
+    points = count_new_points(worker->node);
+    atomic_store_explicit(&worker->node->points_per_s, points * 1000 / (now_ms - ms_before),
                           memory_order_relaxed);
-    points_before = points;
     ms_before = now_ms;
 }
 
@@ -182,7 +245,7 @@ static enum err check_ready(const struct node *node)
         uint64_t leader = /* Acquire: pairs with the release of replica.c's publish(). */
             atomic_load_explicit(&node->leaders[g], memory_order_acquire);
 
-        if (leader == 0)
+        if (leader == 0 && node_leader(node, g) == 0)
             return err_set(ERR_UNAVAILABLE, "group %u has no leader known to this node", g);
         if (leader == node->server &&
             !atomic_load_explicit(&node->takes_writes[g], memory_order_relaxed))

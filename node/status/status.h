@@ -4,6 +4,7 @@
  *     status.c           readiness, topology, and the figures that both reports share
  *     status_json.c      the JSON object behind `millrace status` and GET /status
  *     status_metrics.c   the Prometheus text behind GET /metrics
+ *     status_site.c      the members, replicas and moves of the whole site, in both
  *     status_tls.c       the certificates in all of these
  *
  * A report never waits for another worker. Figures about Raft groups come from the node's board,

@@ -19,10 +19,16 @@ struct status_resident status_resident(void);
 double status_cpu_seconds(void);
 double status_uptime_seconds(const struct node *node);
 
-/** A copy of a group's row on the board. */
+/** A copy of a group's row on the board. Without a replica here, the store's figures are zero. */
 struct board_group status_board(struct node *node, uint32_t group);
 /** The ID of the node that leads a group, or 0 if it is unknown. */
 uint64_t status_leader(const struct node *node, uint32_t group);
+/** Whether this node has a replica of a group, or votes in it without one, as an arbiter does. */
+bool status_is_member_of(const struct node *node, uint32_t group);
+/** Whether it is such a member, and has all but the newest entries. */
+bool status_has_caught_up(struct node *node, uint32_t group);
+/** Whether it has caught up in every group of which it is a member. */
+bool status_all_caught_up(struct node *node);
 /** The points applied to all replicas on this node. */
 uint64_t status_points(struct node *node);
 /** The number of voters in the group that has the fewest. */

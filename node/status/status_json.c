@@ -22,11 +22,7 @@
 #include "replication/log/log_pace.h"
 #include "storage/text/number_text.h"
 
-enum {
-    DAMAGE_SHOWN = 100,
-    /* New entries arrive all the time, so a replica that has caught up may lag by this many. */
-    CAUGHT_UP_LACKS = 64,
-};
+enum { DAMAGE_SHOWN = 100 };
 
 static json_t *json_number(uint64_t number)
 {
@@ -71,9 +67,10 @@ static json_t *replicas_json(const struct group_state *group)
 
         (void)json_array_append_new(
             list,
-            json_pack("{s:o, s:o, s:b, s:b}", "server", json_number(group->peers[i].server), "lag",
-                      json_number(group->last > match ? group->last - match : 0), "online",
-                      self || group->peers[i].online, "behind_log", group->peers[i].behind));
+            json_pack("{s:o, s:o, s:b, s:b, s:b}", "server", json_number(group->peers[i].server),
+                      "lag", json_number(group->last > match ? group->last - match : 0), "online",
+                      self || group->peers[i].online, "behind_log", group->peers[i].behind,
+                      "learner", group->peers[i].learner));
     }
     return list;
 }
@@ -92,6 +89,8 @@ static json_t *shard_json(struct node *node, uint32_t group)
                   json_number(board.group.term), "commit", json_number(board.group.commit),
                   "applied", json_number(board.group.applied), "last",
                   json_number(board.group.last), "replicas", replicas_json(&board.group));
+    (void)json_object_set_new(shard, "hosted", json_boolean(node_hosts(node, group)));
+    (void)json_object_set_new(shard, "caught_up", json_boolean(status_has_caught_up(node, group)));
     (void)json_object_set_new(shard, "behind", json_number(board.group.behind));
     (void)json_object_set_new(shard, "ready", json_boolean(board.group.ready));
     (void)json_object_set_new(shard, "age_ms", json_number(worker_now_ms() - board.at_ms));
@@ -301,16 +300,19 @@ static bool is_caught_up(struct node *node)
 {
     uint32_t group;
 
-    if (rejoin_holds(node->rejoin) || rejoin_next(node->rejoin, &group))
-        return false;
-    for (uint32_t g = 0; g < node->groups; g++) {
-        struct board_group board = status_board(node, g);
+    return !rejoin_next(node->rejoin, &group) && status_all_caught_up(node);
+}
 
-        if (status_leader(node, g) == 0 || board.at_ms == 0 || board.group.lacks ||
-            board.group.non_voting || board.group.behind > CAUGHT_UP_LACKS)
-            return false;
-    }
-    return true;
+static void add_meta(struct node *node, json_t *root)
+{
+    struct board_group meta = status_board(node, META_GROUP);
+
+    (void)json_object_set_new(root, "meta_leader", json_number(status_leader(node, META_GROUP)));
+    (void)json_object_set_new(root, "meta_applied", json_number(meta.group.applied));
+    (void)json_object_set_new(root, "meta_term", json_number(meta.group.term));
+    (void)json_object_set_new(root, "meta_ready", json_boolean(meta.group.ready));
+    (void)json_object_set_new(root, "meta_caught_up",
+                              json_boolean(status_has_caught_up(node, META_GROUP)));
 }
 
 static const char *state_of(const struct node *node, bool ready)
@@ -332,7 +334,6 @@ void status_json(struct worker *worker, struct bytes *out)
 {
     struct node *node = worker->node;
     enum err ready = status_ready(node);
-    struct board_group meta = status_board(node, 0);
     struct status_resident memory = status_resident();
     json_t *shards = json_array();
     json_t *root;
@@ -360,10 +361,7 @@ void status_json(struct worker *worker, struct bytes *out)
     (void)json_object_set_new(root, "speaks", json_number(LEVEL));
     (void)json_object_set_new(root, "default_retention_ms",
                               json_number(node->options.databases.retention_ms));
-    (void)json_object_set_new(root, "meta_leader", json_number(status_leader(node, 0)));
-    (void)json_object_set_new(root, "meta_applied", json_number(meta.group.applied));
-    (void)json_object_set_new(root, "meta_term", json_number(meta.group.term));
-    (void)json_object_set_new(root, "meta_ready", json_boolean(meta.group.ready));
+    add_meta(node, root);
     (void)json_object_set_new(root, "connections_max", json_number(node_connections_max(node)));
     (void)json_object_set_new(root, "lacks_descriptors",
                               json_boolean(descriptors_lack(&node->descriptors)));

@@ -3,6 +3,7 @@
  * follow the counters of storage/base/metric.h.
  */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "node/health/clock_watch.h"
@@ -11,6 +12,7 @@
 #include "node/repair/state/rejoin.h"
 #include "node/status/line_source.h"
 #include "node/status/status_internal.h"
+#include "node/status/status_site.h"
 #include "node/worker/memory.h"
 #include "node/worker/names_budget.h"
 #include "replication/log/log_pace.h"
@@ -250,6 +252,8 @@ static void put_shards(struct node *node, struct bytes *out)
         for (uint32_t g = 1; g < node->groups; g++) {
             uint64_t value;
 
+            if (!node_hosts(node, g))
+                continue;
             board = status_board(node, g);
             memcpy(&value, (const char *)&board + shard_metrics[m].offset, sizeof value);
             metric_put_sample(out, "%s{shard=\"%u\"} %" PRIu64 "\n", shard_metrics[m].name,
@@ -261,6 +265,19 @@ static void put_shards(struct node *node, struct bytes *out)
     for (uint32_t g = 1; g < node->groups; g++)
         metric_put_sample(out, "millrace_raft_leader{shard=\"%u\"} %d\n", shard_of_group(g),
                           status_leader(node, g) == node->server);
+}
+
+static void put_site(const struct node *node, struct bytes *out)
+{
+    struct site_view *view = status_site_view(&node->members, &node->reports, worker_now_ms());
+    uint32_t replicas = 0;
+
+    for (uint32_t g = 1; g < node->groups; g++)
+        replicas += node_hosts(node, g);
+    metric_put_gauge(out, "millrace_replicas", "Shards of which this node stores a replica",
+                     replicas);
+    status_site_metrics(view, out);
+    free(view);
 }
 
 /* ---- The report ------------------------------------------------------------------------------ */
@@ -298,5 +315,6 @@ void status_metrics(struct worker *worker, struct bytes *out)
     put_write_budget(node, out);
     put_repair(node, out);
     put_history(node, out);
+    put_site(node, out);
     put_shards(node, out);
 }

@@ -4,6 +4,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+
+#include "storage/base/metric.h"
 
 enum { META = 0, FIRST_SHARD = 1, GROUP_NAME_SIZE = 24 };
 
@@ -16,10 +19,14 @@ struct site_view *status_site_view(const struct members *members, const struct r
         return NULL;
     members_map(members, &view->map);
     reports_facts(reports, &view->map, now_ms, &view->facts);
+    /* This node reports only a moment after it has got its first map. */
+    view->facts.down &= ~site_map_bit(&view->map, members->list[members->self].id);
+    SITE_EACH (at, site_map_sets(&view->map).all & ~view->facts.down)
+        view->nodes[at] = reports_node(reports, view->map.nodes[at].id).replicas;
     for (uint32_t g = 0; g < view->map.group_count; g++) {
         struct group_report report = reports_group(reports, g);
 
-        if (report.at_ms != 0 && now_ms < report.at_ms + REPORTS_VALID_MS)
+        if (reports_is_valid(report.at_ms, now_ms))
             view->groups[g] = report;
     }
     return view;
@@ -217,21 +224,41 @@ static json_t *group_json(const struct site_view *view, uint32_t g)
         (json_int_t)map->nodes[group->leader].id, "bytes", (json_int_t)view->facts.group_bytes[g]);
 }
 
+/* The size of a move is the leader's estimate until the receiver has begun to copy. */
+static json_t *move_json(const struct site_view *view, uint32_t g, uint32_t from, uint32_t to)
+{
+    const struct site_map *map = &view->map;
+    uint64_t bytes = 0, copied = 0;
+
+    if (to != 0 && !map->nodes[__builtin_ctz(to)].arbiter) {
+        const struct replicas_report *receiver = &view->nodes[__builtin_ctz(to)];
+        bool copying = receiver->copy_group == g && receiver->copy_bytes > 0;
+
+        bytes = copying ? receiver->copy_bytes : view->facts.group_bytes[g];
+        copied = copying ? receiver->copied_bytes : 0;
+    }
+    return json_pack("{s:i, s:I, s:I, s:I, s:I}", "shard", (int)(g - FIRST_SHARD), "from",
+                     (json_int_t)first_id(map, from), "to", (json_int_t)first_id(map, to), "bytes",
+                     (json_int_t)bytes, "copied_bytes", (json_int_t)copied);
+}
+
 /* The map has only sets, so the nodes that join a shard are paired with those that leave it. */
 static void add_moves(const struct site_view *view, uint32_t g, json_t *moves)
 {
-    const struct site_map *map = &view->map;
-    const struct site_group *group = &map->groups[g];
+    const struct site_group *group = &view->map.groups[g];
     uint32_t to = group->target & ~group->voters, from = group->voters & ~group->target;
 
-    for (; (to | from) != 0; to &= to - 1, from &= from - 1) {
-        bool copies = to != 0 && !map->nodes[__builtin_ctz(to)].arbiter;
+    for (; (to | from) != 0; to &= to - 1, from &= from - 1)
+        (void)json_array_append_new(moves, move_json(view, g, from, to));
+}
 
-        (void)json_array_append_new(
-            moves, json_pack("{s:i, s:I, s:I, s:I}", "shard", (int)(g - FIRST_SHARD), "from",
-                             (json_int_t)first_id(map, from), "to", (json_int_t)first_id(map, to),
-                             "bytes", (json_int_t)(copies ? view->facts.group_bytes[g] : 0)));
-    }
+static uint64_t count_under_replicated(const struct site_view *view)
+{
+    uint32_t wanted = planner_wanted(&view->map, FIRST_SHARD), count = 0;
+
+    for (uint32_t g = FIRST_SHARD; g < view->map.group_count; g++)
+        count += site_count(view->map.groups[g].voters & ~view->facts.down) < wanted;
+    return count;
 }
 
 json_t *status_site_json(const struct site_view *view)
@@ -251,11 +278,101 @@ json_t *status_site_json(const struct site_view *view)
         (void)json_array_append_new(shards, group_json(view, g));
         add_moves(view, g, moves);
     }
-    return json_pack("{s:s, s:I, s:i, s:I, s:b, s:I, s:b, s:s, s:o, s:o, s:o, s:o, s:o}", "site_id",
-                     id, "version", (json_int_t)map->version, "replicas",
-                     (int)map->settings.replicas, "dead_after_ms",
-                     (json_int_t)map->settings.dead_after_ms, "balance", map->settings.balance,
-                     "move_rate", (json_int_t)map->settings.move_rate, "settled", settled,
-                     "waits_for", waits_for, "nodes", nodes, "retired", retired, "meta",
-                     group_json(view, META), "shards", shards, "moves", moves);
+    return json_pack(
+        "{s:s, s:I, s:i, s:I, s:b, s:I, s:b, s:s, s:i, s:o, s:o, s:o, s:o, s:o}", "site_id", id,
+        "version", (json_int_t)map->version, "replicas", (int)map->settings.replicas,
+        "dead_after_ms", (json_int_t)map->settings.dead_after_ms, "balance", map->settings.balance,
+        "move_rate", (json_int_t)map->settings.move_rate, "settled", settled, "waits_for",
+        waits_for, "under_replicated", (int)count_under_replicated(view), "nodes", nodes, "retired",
+        retired, "meta", group_json(view, META), "shards", shards, "moves", moves);
+}
+
+bool status_site_can_spare_a_node(const struct site_view *view)
+{
+    uint32_t intact = 0;
+
+    for (uint32_t at = 0; at < view->map.node_count; at++)
+        intact |= view->nodes[at].intact ? site_bit(at) : 0;
+    for (uint32_t g = 0; g < view->map.group_count; g++) {
+        uint32_t voters = view->map.groups[g].voters;
+
+        if (site_count(voters & intact) < site_count(voters) / 2 + 2)
+            return false;
+    }
+    return true;
+}
+
+/* ---- Metrics --------------------------------------------------------------------------------- */
+
+static uint64_t version_of(const struct site_view *view)
+{
+    return view->map.version;
+}
+
+static uint64_t replication_factor(const struct site_view *view)
+{
+    return view->map.settings.replicas;
+}
+
+static uint64_t one_if_settled(const struct site_view *view)
+{
+    char text[STATUS_SITE_TEXT_SIZE];
+
+    return status_site_is_settled(view, text);
+}
+
+static uint64_t moving_shards(const struct site_view *view)
+{
+    uint64_t count = 0;
+
+    for (uint32_t g = FIRST_SHARD; g < view->map.group_count; g++)
+        count += view->map.groups[g].voters != view->map.groups[g].target;
+    return count;
+}
+
+static uint64_t copied_bytes(const struct site_view *view)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t at = 0; at < view->map.node_count; at++)
+        bytes += view->nodes[at].copied_bytes;
+    return bytes;
+}
+
+static const struct {
+    const char *name, *help;
+    uint64_t (*value)(const struct site_view *view);
+} gauges[] = {
+    {"millrace_site_map_version", "Version of the site map, which rises with each step of a move",
+     version_of},
+    {"millrace_site_replication_factor", "Replicas that each shard should have, given enough nodes",
+     replication_factor},
+    {"millrace_site_settled", "1 if all replicas are in place", one_if_settled},
+    {"millrace_site_under_replicated_shards", "Shards with fewer live voters than they should have",
+     count_under_replicated},
+    {"millrace_site_moving_shards", "Shards that are gaining or losing a replica", moving_shards},
+    {"millrace_site_copied_bytes", "Bytes received so far by the replica copies in flight",
+     copied_bytes},
+};
+
+/* A node that is cut off sees all others as down, which would raise false alerts. */
+void status_site_metrics(const struct site_view *view, struct bytes *out)
+{
+    static const char *const states[] = {"active", "down", "dead", "leaving"};
+    bool current = view != NULL && view->groups[META].leader != 0;
+
+    metric_put_header(out, "millrace_site_nodes", "gauge",
+                      "Members of the site, by state: active, down, dead or leaving");
+    for (size_t i = 0; current && i < sizeof states / sizeof *states; i++) {
+        unsigned count = 0;
+
+        for (uint32_t at = 0; at < view->map.node_count; at++)
+            count += strcmp(state_of(view, at), states[i]) == 0;
+        metric_put_sample(out, "millrace_site_nodes{state=\"%s\"} %u\n", states[i], count);
+    }
+    for (size_t i = 0; i < sizeof gauges / sizeof *gauges; i++) {
+        metric_put_header(out, gauges[i].name, "gauge", gauges[i].help);
+        if (current)
+            metric_put_sample(out, "%s %" PRIu64 "\n", gauges[i].name, gauges[i].value(view));
+    }
 }

@@ -23,7 +23,8 @@
 struct site_view {
     struct site_map map;
     struct planner_facts facts;
-    struct group_report groups[SITE_GROUPS_MAX]; /* Zeroed where no recent report is known. */
+    struct replicas_report nodes[SITE_NODES_MAX]; /* By index in the map; zeroed if it is down. */
+    struct group_report groups[SITE_GROUPS_MAX];  /* Zeroed where no recent report is known. */
 };
 
 /** Take a view. The caller frees it. NULL: this node has no map, or there is no memory. */
@@ -37,5 +38,10 @@ bool status_site_is_settled(const struct site_view *view, char ret_text[STATUS_S
 
 /** The member "site" of a node's status. The caller owns the result. */
 json_t *status_site_json(const struct site_view *view);
+/** Append the gauges of the site. They have no samples if `view` is NULL or may be stale. */
+void status_site_metrics(const struct site_view *view, struct bytes *out);
+
+/** Whether every group keeps a quorum of intact replicas without any one node. */
+bool status_site_can_spare_a_node(const struct site_view *view);
 
 #endif

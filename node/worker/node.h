@@ -120,10 +120,11 @@ struct node {
     _Atomic uint64_t applied_map_version; /* That of the map in the meta group's state. */
     uint64_t witness_map_version;         /* That of the map that the witness knows. Worker 0's. */
     struct {
-        atomic_bool due;               /* Worker 0 is to send a report in this turn. */
-        uint64_t period_ms;            /* When the next periodic one is due. Worker 0's. */
-        bool leading[NODE_GROUPS_MAX]; /* By group, for its worker: its leadership is reported. */
-    } reporting;                       /* See node/health/site_reports.h. */
+        atomic_bool due;                 /* Worker 0 is to send a report in this turn. */
+        uint64_t period_ms;              /* When the next periodic one is due. Worker 0's. */
+        bool leading[NODE_GROUPS_MAX];   /* By group, for its worker: its leadership is reported. */
+        struct replicas_report replicas; /* For the next report. Worker 0's (status_tick()). */
+    } reporting;                         /* See node/health/site_reports.h. */
     /* By group: the reported leader, if this node has no vote or no replica in it; otherwise 0. */
     _Atomic uint64_t remote_leaders[NODE_GROUPS_MAX];
     /* By group: this node has no replica that could serve a query. Its worker writes it. */

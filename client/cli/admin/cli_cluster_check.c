@@ -2,6 +2,7 @@
  * cli_cluster_check.c - `millrace cluster check`: whether one node of the site may go down now.
  *
  * It may if every shard has a leader, and keeps a quorum of intact replicas without any one node.
+ * With a site map, each group is judged by its own voters; without one, every node has every shard.
  */
 #include <inttypes.h>
 #include <stdarg.h>
@@ -100,6 +101,69 @@ static void check_shard(const json_t *nodes, size_t shard, json_t *reasons)
                     members, members / 2 + 2);
 }
 
+/* ---- Groups of a site map ------------------------------------------------------------------ */
+
+static const json_t *newest_map(const json_t *nodes)
+{
+    const json_t *node, *newest = NULL;
+    size_t at;
+
+    json_array_foreach(nodes, at, node)
+    {
+        const json_t *site = json_object_get(node, "site");
+
+        if (cli_json_integer(site, "version") > cli_json_integer(newest, "version"))
+            newest = site;
+    }
+    return newest;
+}
+
+/* A node that copies one shard still counts for its others. `shard` is -1 for the meta group. */
+static bool is_intact(const json_t *node, int64_t shard)
+{
+    if (shard < 0)
+        return cli_json_flag(node, "meta_caught_up");
+    return !is_damaged(node, (size_t)shard) &&
+           cli_json_flag(json_array_get(json_object_get(node, "shards"), (size_t)shard),
+                         "caught_up");
+}
+
+static void check_group(const json_t *nodes, const json_t *group, int64_t shard, json_t *reasons)
+{
+    const json_t *voters = json_object_get(group, "voters"), *voter;
+    size_t at, good = 0, needed = json_array_size(voters) / 2 + 2;
+    char name[32] = "the meta group";
+    bool led = false;
+
+    if (shard >= 0)
+        snprintf(name, sizeof name, "shard %" PRId64, shard);
+    json_array_foreach(voters, at, voter)
+    {
+        const json_t *node = cli_json_find(nodes, "server", json_integer_value(voter));
+        const json_t *row = json_array_get(json_object_get(node, "shards"), (size_t)shard);
+
+        good += is_intact(node, shard);
+        led |= shard < 0 ? cli_json_integer(node, "meta_leader") != 0
+                         : cli_json_integer(row, "leader") != 0;
+    }
+    if (!led)
+        give_reason(reasons, "%s has no leader", name);
+    if (good < needed)
+        give_reason(reasons, "%s is whole on %zu of %zu nodes; %zu are needed", name, good,
+                    json_array_size(voters), needed);
+}
+
+static void check_map(const json_t *nodes, const json_t *map, json_t *reasons)
+{
+    const json_t *group;
+    size_t at;
+
+    json_array_foreach(json_object_get(map, "shards"), at, group)
+        check_group(nodes, group, (int64_t)at, reasons);
+    if (json_array_size(reasons) == 0)
+        check_group(nodes, json_object_get(map, "meta"), -1, reasons);
+}
+
 /* ---- The site ------------------------------------------------------------------------------ */
 
 static json_t *describe(const json_t *node)
@@ -122,7 +186,7 @@ static json_t *describe(const json_t *node)
 
 json_t *cli_cluster_check_site(const json_t *site)
 {
-    const json_t *nodes = json_object_get(site, "nodes"), *item;
+    const json_t *nodes = json_object_get(site, "nodes"), *item, *map = newest_map(nodes);
     json_t *reasons = json_array(), *described = json_array();
     size_t shards = json_array_size(json_object_get(json_array_get(nodes, 0), "shards"));
     size_t at;
@@ -131,7 +195,9 @@ json_t *cli_cluster_check_site(const json_t *site)
     json_array_foreach(json_object_get(site, "unreachable"), at, item)
         json_array_append_new(described, json_pack("{s:I, s:s}", "server", json_integer_value(item),
                                                    "state", "unreachable"));
-    for (size_t shard = 0; shard < shards; shard++)
+    if (map != NULL)
+        check_map(nodes, map, reasons);
+    for (size_t shard = 0; map == NULL && shard < shards; shard++)
         check_shard(nodes, shard, reasons);
     return json_pack("{s:b, s:o, s:o}", "ok", shards > 0 && json_array_size(reasons) == 0,
                      "reasons", reasons, "nodes", described);

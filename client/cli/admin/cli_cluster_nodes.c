@@ -32,6 +32,14 @@ static int explain_no_map(const char *command, const json_t *status)
                      (int)LEVEL_SITE_MAP, level > LEVEL_FIRST ? level : LEVEL_FIRST);
 }
 
+static bool may_get_map(const json_t *status)
+{
+    return cli_json_integer(status, "speaks") >= LEVEL_SITE_MAP &&
+           (cli_json_integer(status, "level") >= LEVEL_SITE_MAP ||
+            !cli_json_flag(status, "ready") ||
+            json_number_value(json_object_get(status, "uptime_s")) < POLLS_MAX * POLL_MS / 1000.0);
+}
+
 int cli_cluster_nodes_fetch(const char *command, struct millrace *m, json_t **ret_site)
 {
     for (unsigned poll = 1;; poll++) {
@@ -48,7 +56,7 @@ int cli_cluster_nodes_fetch(const char *command, struct millrace *m, json_t **re
         if (json_is_object(site)) {
             *ret_site = json_incref(site);
             code = CLI_OK;
-        } else if (site == NULL || poll == POLLS_MAX) {
+        } else if (!may_get_map(status) || poll == POLLS_MAX) {
             code = explain_no_map(command, status);
         }
         json_decref(status);

@@ -162,7 +162,9 @@ static enum poll check_node(struct waiter *waiter, const json_t *member, const j
     const json_t *status = cli_json_find(statuses, "server", id);
 
     if (!cli_json_flag(member, "up"))
-        return POLL_DONE;
+        return cli_json_flag(status, "ready")
+                   ? give_reason(waiter, POLL_AGAIN, "node %" PRId64 " has not reported yet", id)
+                   : POLL_DONE;
     if (status == NULL) /* A new connection also gets the newest list of nodes. */
         return give_reason(
             waiter, POLL_RECONNECT, "node %" PRId64 " does not respond at %s, port %" PRId64, id,

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "client/cli/admin/cli_admin.h"
+#include "client/cli/admin/cli_json.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_size.h"
 #include "client/cli/output/cli_table.h"
@@ -20,7 +21,7 @@ static const char usage[] =
     "The written column shows write amplification: the bytes written to files since the node\n"
     "started, per byte of log entries received. It shows - while there is so little data that\n"
     "headers dominate. A line below the table gives the bytes that each node writes per day,\n"
-    "once it has run for a minute.\n"
+    "once it has run for a minute. millrace cluster nodes shows zones, placement and moves.\n"
     "\n"
     "The exit code is 1 if a node is unreachable or a shard has no leader.\n"
     "\n"
@@ -34,11 +35,6 @@ static const char usage[] =
 
 enum { TEXT_SIZE = 32, WRITTEN_POINTS_MIN = 100000 };
 
-static int64_t integer(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 static const char *string(const json_t *object, const char *key)
 {
     const char *value = json_string_value(json_object_get(object, key));
@@ -48,7 +44,7 @@ static const char *string(const json_t *object, const char *key)
 
 static void put_integer(struct cli_table *table, const json_t *object, const char *key)
 {
-    cli_table_cell(table, "%" PRId64, integer(object, key));
+    cli_table_cell(table, "%" PRId64, cli_json_integer(object, key));
 }
 
 /* Format a duration in its two largest units: "5d 3h", "12m 5s". */
@@ -74,8 +70,8 @@ static void note_damaged(struct cli_table *table, const json_t *damaged)
     json_array_foreach(damaged, at, file)
     {
         cli_table_note(table, "      damaged: ");
-        if (integer(file, "shard") >= 0) /* A file without a shard belongs to the log. */
-            cli_table_note(table, "shard-%" PRId64 "/", integer(file, "shard"));
+        if (cli_json_integer(file, "shard") >= 0) /* A file without a shard belongs to the log. */
+            cli_table_note(table, "shard-%" PRId64 "/", cli_json_integer(file, "shard"));
         cli_table_note(table, "%s, since %.0f s: %s; %s\n", string(file, "file"),
                        json_number_value(json_object_get(file, "since_s")), string(file, "damage"),
                        string(file, "state"));
@@ -91,8 +87,9 @@ static void note_rejoining(struct cli_table *table, const json_t *groups)
     {
         const char *what = string(group, "what");
 
-        cli_table_note(table, "      rejoins: group %" PRId64 " %s%s%s\n", integer(group, "group"),
-                       string(group, "state"), what[0] != '\0' ? ": " : "", what);
+        cli_table_note(table, "      rejoins: group %" PRId64 " %s%s%s\n",
+                       cli_json_integer(group, "group"), string(group, "state"),
+                       what[0] != '\0' ? ": " : "", what);
     }
 }
 
@@ -115,37 +112,37 @@ static void note_disk(struct cli_table *table, const json_t *disk)
     if (strcmp(speed, "slow") == 0 || strcmp(speed, "hangs") == 0)
         cli_table_note(
             table, "      disk: %s, a write takes %" PRId64 " ms; others lead until it is well\n",
-            speed, integer(disk, "delay_us") / 1000);
+            speed, cli_json_integer(disk, "delay_us") / 1000);
     if (json_is_true(json_object_get(disk, "site_full")))
         cli_table_note(
             table, "      disk: no majority has space; free some, drop a database, or shorten a "
                    "retention\n");
-    if (integer(disk, "seals_failing") > 0)
+    if (cli_json_integer(disk, "seals_failing") > 0)
         cli_table_note(table,
                        "      disk: seals of %" PRId64 " shards fail; the node's log says why\n",
-                       integer(disk, "seals_failing"));
+                       cli_json_integer(disk, "seals_failing"));
 }
 
 static void note_write_budget(struct cli_table *table, const json_t *budget)
 {
     char left[TEXT_SIZE];
 
-    if (integer(budget, "bytes_per_day") == 0)
+    if (cli_json_integer(budget, "bytes_per_day") == 0)
         return;
-    cli_size_format((uint64_t)integer(budget, "left_bytes"), left);
+    cli_size_format((uint64_t)cli_json_integer(budget, "left_bytes"), left);
     if (json_is_true(json_object_get(budget, "paced")))
         cli_table_note(table,
                        "      write budget: used up; small commits share one write every %" PRId64
                        " ms\n",
-                       integer(budget, "interval_ms"));
+                       cli_json_integer(budget, "interval_ms"));
     else
         cli_table_note(table, "      write budget: %s left before commits are paced\n", left);
 }
 
 static void note_clock(struct cli_table *table, const json_t *clock)
 {
-    int64_t skew_s = integer(clock, "skew_ms") / 1000;
-    int64_t late_min = integer(clock, "retention_late_s") / 60;
+    int64_t skew_s = cli_json_integer(clock, "skew_ms") / 1000;
+    int64_t late_min = cli_json_integer(clock, "retention_late_s") / 60;
 
     if (strcmp(string(clock, "site_time"), "unknown") == 0)
         cli_table_note(table,
@@ -187,7 +184,7 @@ static void note_unsynchronized(struct cli_table *table, const json_t *nodes)
         if (json_is_false(json_object_get(json_object_get(node, "clock"), "synchronized")))
             cli_table_note(table, "%s%" PRId64,
                            count++ ? ", " : "      clock: not synchronized on node ",
-                           integer(node, "server"));
+                           cli_json_integer(node, "server"));
     }
     if (count > 0)
         cli_table_note(table, "\n");
@@ -201,12 +198,12 @@ static void note_written(struct cli_table *table, const json_t *nodes)
 
     json_array_foreach(nodes, at, node)
     {
-        int64_t bytes = integer(json_object_get(node, "disk"), "written_bytes_per_day");
+        int64_t bytes = cli_json_integer(json_object_get(node, "disk"), "written_bytes_per_day");
 
         if (bytes > 0)
             cli_table_note(table, "%s%.2f GB on node %" PRId64,
                            count++ ? ", " : "      written per day: ", (double)bytes / 1e9,
-                           integer(node, "server"));
+                           cli_json_integer(node, "server"));
     }
     if (count > 0)
         cli_table_note(table, "\n");
@@ -224,6 +221,17 @@ static void note_history(struct cli_table *table, const json_t *history)
     }
 }
 
+static void note_member(struct cli_table *table, const json_t *node)
+{
+    const json_t *member = cli_json_find(json_object_get(json_object_get(node, "site"), "nodes"),
+                                         "id", cli_json_integer(node, "server"));
+
+    if (cli_json_flag(member, "arbiter"))
+        cli_table_note(table, "      arbiter: it votes, but stores no shard\n");
+    if (strcmp(cli_json_string(member, "state"), "leaving") == 0)
+        cli_table_note(table, "      leaving: it exits when its replicas have moved\n");
+}
+
 static void put_node(struct cli_table *table, const json_t *node, bool ready)
 {
     const json_t *other, *shard;
@@ -233,18 +241,18 @@ static void put_node(struct cli_table *table, const json_t *node, bool ready)
 
     json_array_foreach(json_object_get(node, "nodes"), i, other)
     {
-        if (integer(other, "server") == integer(node, "server"))
+        if (cli_json_integer(other, "server") == cli_json_integer(node, "server"))
             snprintf(address, sizeof address, "%s:%d", string(other, "host"),
-                     (int)integer(other, "native_port"));
+                     (int)cli_json_integer(other, "native_port"));
     }
     json_array_foreach(json_object_get(node, "shards"), i, shard)
     {
-        if (integer(shard, "leader") == integer(node, "server"))
+        if (cli_json_integer(shard, "leader") == cli_json_integer(node, "server"))
             leads++;
     }
     format_uptime(json_number_value(json_object_get(node, "uptime_s")), uptime);
-    cli_size_format((uint64_t)integer(node, "memory_bytes"), memory);
-    if (integer(node, "points_total") >= WRITTEN_POINTS_MIN)
+    cli_size_format((uint64_t)cli_json_integer(node, "memory_bytes"), memory);
+    if (cli_json_integer(node, "points_total") >= WRITTEN_POINTS_MIN)
         snprintf(written, sizeof written, "%.2fx",
                  json_real_value(json_object_get(node, "write_amplification")));
     cli_table_row(table);
@@ -287,6 +295,7 @@ static bool print_nodes(struct cli_table *table, const json_t *nodes, const json
         put_node(table, node, ready);
         if (!ready)
             cli_table_note(table, "      not ready: %s\n", string(node, "ready_detail"));
+        note_member(table, node);
         note_tls(table, node);
         note_disk(table, json_object_get(node, "disk"));
         note_write_budget(table, json_object_get(node, "write_budget"));
@@ -334,9 +343,9 @@ static const json_t *find_led(const json_t *nodes, int64_t number)
 
         json_array_foreach(shards, i, shard)
         {
-            if (integer(shard, "shard") == number &&
-                integer(shard, "leader") == integer(node, "server") &&
-                (!found || integer(shard, "term") > integer(found, "term")))
+            if (cli_json_integer(shard, "shard") == number &&
+                cli_json_integer(shard, "leader") == cli_json_integer(node, "server") &&
+                (!found || cli_json_integer(shard, "term") > cli_json_integer(found, "term")))
                 found = shard;
         }
     }
@@ -357,10 +366,12 @@ static void format_replicas(const json_t *shard, char *out, size_t room)
 
         if (json_is_false(json_object_get(replica, "online")))
             snprintf(lag, sizeof lag, " (away)");
-        else if (integer(replica, "lag") > 0)
-            snprintf(lag, sizeof lag, " (-%" PRId64 ")", integer(replica, "lag"));
+        else if (cli_json_flag(replica, "learner"))
+            snprintf(lag, sizeof lag, " (learner)");
+        else if (cli_json_integer(replica, "lag") > 0)
+            snprintf(lag, sizeof lag, " (-%" PRId64 ")", cli_json_integer(replica, "lag"));
         size = snprintf(out + used, room - used, "%s%" PRId64 "%s", at ? " " : "",
-                        integer(replica, "server"), lag);
+                        cli_json_integer(replica, "server"), lag);
         if (size < 0 || (size_t)size >= room - used)
             return;
         used += (size_t)size;
@@ -388,7 +399,7 @@ static bool print_shards(struct cli_table *table, const json_t *nodes)
     cli_table_init(table, columns, sizeof columns / sizeof *columns);
     json_array_foreach(shards, at, shard)
     {
-        const json_t *led = find_led(nodes, integer(shard, "shard"));
+        const json_t *led = find_led(nodes, cli_json_integer(shard, "shard"));
         char head[TEXT_SIZE], disk[TEXT_SIZE], replicas[160];
 
         cli_table_row(table);
@@ -398,8 +409,8 @@ static bool print_shards(struct cli_table *table, const json_t *nodes)
             cli_table_colour(table, RED);
             continue;
         }
-        cli_size_format((uint64_t)integer(led, "head_bytes"), head);
-        cli_size_format((uint64_t)integer(led, "segment_bytes"), disk);
+        cli_size_format((uint64_t)cli_json_integer(led, "head_bytes"), head);
+        cli_size_format((uint64_t)cli_json_integer(led, "segment_bytes"), disk);
         format_replicas(led, replicas, sizeof replicas);
         put_integer(table, led, "leader");
         put_integer(table, led, "term");
@@ -414,6 +425,20 @@ static bool print_shards(struct cli_table *table, const json_t *nodes)
     return cli_table_print(table);
 }
 
+/* Only changes of placement are shown, since the tables already show missing nodes and leaders. */
+static void print_moves(const json_t *nodes)
+{
+    const json_t *site = json_object_get(json_array_get(nodes, 0), "site");
+    size_t moves = json_array_size(json_object_get(site, "moves"));
+    char text[512];
+
+    if (moves == 0)
+        return;
+    snprintf(text, sizeof text, "\n%zu move%s in flight: %s\n", moves, moves == 1 ? "" : "s",
+             cli_json_string(site, "waits_for"));
+    cli_table_print_lines(text);
+}
+
 static bool is_healthy(const json_t *nodes, const json_t *unreachable)
 {
     const json_t *shards = json_object_get(json_array_get(nodes, 0), "shards"), *shard;
@@ -422,7 +447,7 @@ static bool is_healthy(const json_t *nodes, const json_t *unreachable)
 
     json_array_foreach(shards, at, shard)
     {
-        if (!find_led(nodes, integer(shard, "shard")))
+        if (!find_led(nodes, cli_json_integer(shard, "shard")))
             healthy = false;
     }
     return healthy;
@@ -438,7 +463,8 @@ static void print_title(const json_t *nodes, size_t away)
 
     json_array_foreach(nodes, at, node)
     {
-        int64_t its_level = integer(node, "level"), its_speaks = integer(node, "speaks");
+        int64_t its_level = cli_json_integer(node, "level"),
+                its_speaks = cli_json_integer(node, "speaks");
 
         level = its_level < level ? its_level : level;
         speaks = its_speaks < speaks ? its_speaks : speaks;
@@ -468,6 +494,7 @@ static int print_site(const char *text, bool as_json)
         print_title(nodes, json_array_size(unreachable));
         if (!print_nodes(&table, nodes, unreachable) || !print_shards(&table, nodes))
             code = cli_error("status", CLI_FAILED, "out of memory for the tables");
+        print_moves(nodes);
     }
     json_decref(site);
     return code;

@@ -204,32 +204,54 @@ function start(work) {
 
 // ---- The site ----
 
+const alarm = text => make('b', {class: 'error'}, text);
+
+function showNodes(status, map, leads) {
+  put('nodes', table(['node', 'address', 'zone', 'state', 'replicas', 'leads'], status.nodes.map(node => {
+    const member = map?.nodes.find(one => one.id == node.server) ?? {replicas: status.shards.length};
+    const state = /dead|leaving/.test(member.state) ? member.state : node.up ? 'up' : 'down';
+    return [node.server, `${node.host}:${node.http_port}`, member.zone,
+      !node.up ? alarm(state) : state == 'up' && node.server == status.server ? 'this node' : state,
+      member.arbiter ? 'arbiter' : member.replicas, leads(node.server)];
+  }), at => at > 3));
+}
+
+function showMoves(map) {
+  $('placement').hidden = !map || map.settled;
+  put('waits', map?.waits_for ?? '');
+  put('moves', ...map?.moves.length ? [table(['shard', 'from', 'to', 'progress', 'copied'], map.moves.map(move => [
+    move.shard, move.from || '', move.to || '',
+    make('progress', move.bytes ? {max: move.bytes, value: move.copied_bytes} : {}),
+    `${bytes(move.copied_bytes)} of ${bytes(move.bytes)}`]), at => at > 3)] : []);
+}
+
 function showSite(site) {
-  const sum = of => site.shards.reduce((total, shard) => total + of(shard), 0);
-  // A node that starts again counts anew.
-  const rate = what => shard => before?.uptime_s <= site.uptime_s
+  const map = site.site, sum = of => site.shards.reduce((total, shard) => total + of(shard), 0);
+  // A node that starts again counts anew, and a replica that has just arrived brings all its rows.
+  const rate = what => shard => before?.uptime_s <= site.uptime_s && before.shards[shard.shard].hosted
     ? Math.max(0, shard[what] - before.shards[shard.shard][what]) * 1000 / (site.at - before.at) : 0;
-  const budget = site.write_budget;
+  // A node counts only the shards that it stores.
+  const budget = site.write_budget, here = site.shards.every(shard => shard.hosted) ? '' : ' here';
   document.title = `${site.cluster} · node ${site.server} · Millrace`;
   put('who', `site ${site.cluster} · node ${site.server} · ${site.version}`);
   put('rates', ...Object.entries({
-    'Points/s': short(before ? sum(rate('points')) : site.points_per_s),
-    'Rows/s': before ? short(sum(rate('rows'))) : '…',
-    Series: short(sum(shard => shard.series)),
-    Stored: bytes(sum(shard => shard.segment_bytes + shard.head_bytes)),
+    ['Points/s' + here]: short(before ? sum(rate('points')) : site.points_per_s),
+    ['Rows/s' + here]: before ? short(sum(rate('rows'))) : '…',
+    ['Series' + here]: short(sum(shard => shard.series)),
+    ['Stored' + here]: bytes(sum(shard => shard.segment_bytes + shard.head_bytes)),
     Memory: bytes(site.memory_bytes),
     'Written/day': site.disk.written_bytes_per_day ? bytes(site.disk.written_bytes_per_day) : '…',
     ...budget.bytes_per_day && {
       'Write budget': budget.paced ? `paced, ${budget.interval_ms} ms` : `${bytes(budget.left_bytes)} left`},
     'Nodes up': `${site.nodes.filter(node => node.up).length} of ${site.nodes.length}`,
   }).map(([name, value]) => make('div', {class: 'card'}, make('dt', {}, name), make('dd', {}, value))));
-  put('nodes', table(['node', 'address', 'state', 'leads'], site.nodes.map(node => [
-    node.server, `${node.host}:${node.http_port}`,
-    node.server == site.server ? 'this node' : node.up ? 'up' : make('b', {class: 'error'}, 'down'),
-    sum(shard => shard.leader == node.server)]), at => at > 2));
-  put('shards', table(['shard', 'leader', 'series', 'rows/s', 'behind'], site.shards.map(shard => [
-    shard.shard, shard.leader || make('b', {class: 'error'}, 'none'), short(shard.series),
-    before ? short(rate('rows')(shard)) : '…', shard.behind]), at => at > 1));
+  showNodes(site, map, id => sum(shard => shard.leader == id));
+  put('shards', table(['shard', 'leader', 'replicas', 'series', 'rows/s', 'behind'], site.shards.map(shard => [
+    shard.shard, shard.leader || alarm('none'),
+    (map?.shards[shard.shard].voters ?? site.nodes.map(node => node.server)).join(' '),
+    ...shard.hosted ? [short(shard.series), before ? short(rate('rows')(shard)) : '…', shard.behind] : ['–', '–', '–'],
+  ]), at => at > 2));
+  showMoves(map);
   before = site;
 }
 
