@@ -59,10 +59,14 @@ static void restart(struct io *io, struct call *call, enum err code, uint32_t at
 static struct session *choose_session(struct io *io, const struct call *call)
 {
     uint64_t server = call->server ? call->server : call->hint;
-    struct session *session = call->over ? call->over
-                              : server   ? site_session_of(io, server)
-                                         : site_session_any(io);
+    struct session *session = call->over;
 
+    if (!session || session_server(session) != server) /* It may have been reassigned. */
+        session = server ? site_session_of(io, server) : site_session_any(io);
+    if (!session && server) { /* The node was added since the last topology, or removed. */
+        site_ask_topology(io);
+        session = call->server ? NULL : site_session_any(io);
+    }
     if (session && !session_is_ready(session)) {
         session_open(session, io->now_ns);
         return NULL;

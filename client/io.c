@@ -7,6 +7,7 @@
 
 #define BACKOFF_FIRST_NS UINT64_C(5000000)
 #define BACKOFF_MAX_NS   UINT64_C(500000000)
+#define TOPOLOGY_WAIT_NS UINT64_C(250000000) /* A status must not wait long for a stalled node. */
 
 /* ---- What senders and calls ask for -------------------------------------------------------- */
 
@@ -118,8 +119,24 @@ uint32_t io_shards(struct io *io)
     return shards;
 }
 
+/* The thread has taken the topology by now. */
+static enum err on_topology(void *ctx, uint16_t type, const uint8_t *payload, size_t size)
+{
+    (void)ctx;
+    (void)type;
+    (void)payload;
+    (void)size;
+    return ERR_END;
+}
+
 void io_topology(struct io *io, struct message_topology *ret_topology)
 {
+    struct call call = {.type = FRAME_TOPOLOGY,
+                        .once = true,
+                        .timeout_ns = TOPOLOGY_WAIT_NS,
+                        .on_answer = on_topology};
+
+    (void)(io_call(io, &call, 1) == ERR_OK);
     pthread_mutex_lock(&io->mutex);
     *ret_topology = io->topology;
     pthread_mutex_unlock(&io->mutex);

@@ -112,12 +112,13 @@ struct io {
     uint32_t session_count;
     struct batch_sender *senders; /* Owned: one for each shard. */
     struct call *calls;
-    uint64_t requests;   /* The number of the last request. */
-    uint64_t asked_ns;   /* When the topology was last asked for. */
-    uint64_t watched_ns; /* When the default policy was last asked for. */
-    uint32_t turn;       /* Place of the node to ask next, so that all are asked in turn. */
-    uint64_t cluster;    /* Id of the site, from the first node that answered. */
-    bool has_ids;        /* A write was stored, so series may be named by their ids. */
+    uint64_t requests;    /* The number of the last request. */
+    uint64_t asked_ns;    /* When the topology was last asked for. */
+    uint64_t topology_ns; /* When it was last received or renewed; 0: it may be outdated. */
+    uint64_t watched_ns;  /* When the default policy was last asked for. */
+    uint32_t turn;        /* Place of the node to ask next, so that all are asked in turn. */
+    uint64_t cluster;     /* Id of the site, from the first node that answered. */
+    bool has_ids;         /* A write was stored, so series may be named by their ids. */
     uint32_t era; /* The era in which that was. In another one the ids are those of other series. */
     bool outlived; /* The node that greeted last is of another era. */
     uint64_t random;
@@ -132,7 +133,7 @@ bool io_wait_changed(struct io *io, uint64_t until_ns);
 /** Number of shards of the site. It is known after the start and never changes. */
 uint32_t io_shards(struct io *io);
 
-/** Copy the newest topology. */
+/** Request the topology, and copy it. If no node responds in time, copy the last one. */
 void io_topology(struct io *io, struct message_topology *ret_topology);
 
 /** Let the thread call rows_linger() for `rows` from now on. NULL: stop that, and return when the

@@ -45,6 +45,7 @@ static enum err take_topology(struct io *io, const uint8_t *payload, size_t size
     io->topology = topology;
     pthread_cond_broadcast(&io->changed);
     pthread_mutex_unlock(&io->mutex);
+    io->topology_ns = io->now_ns;
     for (uint32_t i = 0; i < topology.shards; i++)
         batch_sender_set_leader(io, &io->senders[i], topology.leader[i]);
     return ERR_OK;
@@ -167,6 +168,12 @@ static enum err frame_cb(void *ctx, struct session *session, const struct frame_
                                                  : take_no_topology(io, header, payload);
     if (header->request == SITE_REQUEST_POLICY && header->type == FRAME_RESOLVE_OK)
         site_take_policy(io, (struct slice){(const char *)payload, header->size});
+    if (header->type == FRAME_TOPOLOGY_OK) { /* A caller waits for it: io_topology(). */
+        enum err err = take_topology(io, payload, header->size);
+
+        if (err != ERR_OK)
+            return err;
+    }
     return call_take(io, session, header, payload);
 }
 
@@ -175,9 +182,12 @@ static void closed_cb(void *ctx, struct session *session)
     struct io *io = ctx;
 
     io->now_ns = uv_hrtime();
-    io->asked_ns = 0; /* Its node may have led shards. So ask at once who does now. */
-    if (session_failures(session) == 1)
+    /* Its node may have led shards, or have left the site. So ask at once. */
+    io->asked_ns = 0;
+    if (session_failures(session) == 1) {
+        io->topology_ns = 0;
         atomic_fetch_add_explicit(&io->counts.reconnects, 1, memory_order_relaxed);
+    }
     for (uint32_t i = 0; i < io->shards; i++)
         batch_sender_lost(io, &io->senders[i], session);
     call_lost(io, session);
@@ -200,6 +210,7 @@ static void tick_cb(uv_timer_t *tick)
     if (busy)
         (void)site_session_any(io);
     site_ask_policy(io);
+    site_tick(io);
     for (uint32_t i = 0; i < io->shards; i++) {
         if (batch_sender_tick(io, &io->senders[i]))
             busy = true;

@@ -171,6 +171,15 @@ struct session *session_new(uv_loop_t *loop, const struct session_address *addre
     return session;
 }
 
+void session_reassign(struct session *session, const struct session_address *address)
+{
+    CHECK(session->sm.now == SESSION_CLOSED);
+    session->address = *address;
+    session->server = session->retry_ns = 0;
+    session->failures = session->era = session->level = session->site_level = 0;
+    session->why[0] = '\0';
+}
+
 void session_set_token(struct session *session, const char *token)
 {
     session->token = token;
@@ -180,6 +189,11 @@ void session_free(struct session *session)
 {
     CHECK(session->sm.now == SESSION_CLOSED);
     free(session);
+}
+
+bool session_is_closed(const struct session *session)
+{
+    return session->sm.now == SESSION_CLOSED;
 }
 
 bool session_is_ready(const struct session *session)

@@ -1,7 +1,7 @@
 /*
  * session.h - one connection to one node: it connects, greets, and carries frames both ways.
  *
- * A session belongs to one address for the client's life. It is opened when it is needed; after
+ * A session belongs to one address until it is reassigned. It is opened when it is needed; after
  * each failure in a row it waits twice as long, up to a second. Requests that are not answered when
  * it closes are lost: on_closed tells the callers, which ask again.
  *
@@ -63,6 +63,8 @@ void session_address_format(const struct session_address *address, char *out, si
  * spoken. NULL: there is no memory. */
 struct session *session_new(uv_loop_t *loop, const struct session_address *address, struct tls *tls,
                             const struct session_events *events);
+/** Use a closed session for another address, as if it were new. */
+void session_reassign(struct session *session, const struct session_address *address);
 /** Show this token after each HELLO. Borrowed for the session's life; NULL: none. */
 void session_set_token(struct session *session, const char *token);
 /** Free a session, which has to be closed. */
@@ -73,6 +75,7 @@ void session_open(struct session *session, uint64_t now_ns);
 /** Close now. on_closed follows. `why` is kept for session_why(). */
 void session_close(struct session *session, const char *why);
 
+bool session_is_closed(const struct session *session);
 bool session_is_ready(const struct session *session);
 /** The id of the server, as the node or session_expect() told it; 0: not known yet. */
 uint64_t session_server(const struct session *session);

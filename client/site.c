@@ -7,14 +7,55 @@
 /* How often to ask for the topology while a leader is missing. Its successor is found this
  * quickly. */
 #define TOPOLOGY_EVERY_NS UINT64_C(50000000)
+#define TOPOLOGY_OLD_NS   UINT64_C(10000000000)
 #define POLICY_EVERY_NS   UINT64_C(1000000000)
+
+/* After so many failures in a row, a seed's node is also tried at its address in the topology. */
+enum { SEED_FAILURES_MAX = 3 };
 
 /* ---- Sessions and the topology ------------------------------------------------------------- */
 
+/* The address of a server in the topology. False: it is not listed. */
+static bool find_address(const struct io *io, uint64_t server, struct session_address *ret_address)
+{
+    for (uint32_t i = 0; i < io->topology.nodes; i++) {
+        if (io->topology.node[i].server != server)
+            continue;
+        snprintf(ret_address->host, sizeof ret_address->host, "%s", io->topology.node[i].host);
+        ret_address->port = io->topology.node[i].native_port;
+        return true;
+    }
+    return false;
+}
+
+static bool has_address(const struct session *session, const struct session_address *address)
+{
+    const struct session_address *own = session_address(session);
+
+    return own->port == address->port && strcmp(own->host, address->host) == 0;
+}
+
+/* Whether a session is closed, and its node has left the site or moved to another address. */
+static bool is_spare(const struct io *io, uint32_t at)
+{
+    const struct session *session = io->sessions[at];
+    struct session_address address;
+
+    return at >= io->options.seed_count && session_is_closed(session) &&
+           !(find_address(io, session_server(session), &address) && has_address(session, &address));
+}
+
+/* A session is never freed before the client, since a caller may still point to it. */
 static struct session *add_session(struct io *io, const struct session_address *address)
 {
     struct session *session;
 
+    for (uint32_t i = 0; i < io->session_count; i++) {
+        if (is_spare(io, i)) {
+            session_reassign(io->sessions[i], address);
+            return io->sessions[i];
+        }
+    }
     if (io->session_count == IO_SESSIONS_MAX)
         return NULL;
     session = session_new(&io->loop, address, io->options.tls, &io->events);
@@ -34,26 +75,43 @@ static struct session *find_session(struct io *io, uint64_t server)
     for (uint32_t i = 0; i < io->session_count; i++) {
         struct session *session = io->sessions[i];
 
-        if (session_server(session) == server && (!found || session_is_ready(session)))
+        if (session_server(session) == server && !is_spare(io, i) &&
+            (!found || session_is_ready(session)))
             found = session;
     }
     return found;
 }
 
+/* The session for a server's address in the topology. NULL: it is not listed. */
+static struct session *listed_session(struct io *io, uint64_t server)
+{
+    struct session_address address;
+    struct session *session;
+
+    if (!find_address(io, server, &address))
+        return NULL;
+    for (uint32_t i = 0; i < io->session_count; i++)
+        if (session_server(io->sessions[i]) == server && has_address(io->sessions[i], &address))
+            return io->sessions[i];
+    session = add_session(io, &address);
+    if (session)
+        session_expect(session, server);
+    return session;
+}
+
 struct session *site_session_of(struct io *io, uint64_t server)
 {
-    struct session *session = find_session(io, server);
-    struct session_address address = {0};
+    struct session *session = find_session(io, server), *listed;
 
-    for (uint32_t i = 0; i < io->topology.nodes && !session; i++) {
-        if (io->topology.node[i].server != server)
-            continue;
-        snprintf(address.host, sizeof address.host, "%s", io->topology.node[i].host);
-        address.port = io->topology.node[i].native_port;
-        session = add_session(io, &address);
-        if (session)
-            session_expect(session, server);
-    }
+    if (!session)
+        return listed_session(io, server);
+    if (session_is_ready(session) || session_failures(session) < SEED_FAILURES_MAX ||
+        io_is_local(&io->options))
+        return session;
+    /* Either the node has moved, or only the seed's address reaches it from here. */
+    listed = listed_session(io, server);
+    if (listed && listed != session)
+        session_open(listed, io->now_ns);
     return session;
 }
 
@@ -74,7 +132,8 @@ struct session *site_session_any(struct io *io)
     for (uint32_t i = 0; i < io->topology.nodes; i++)
         (void)site_session_of(io, io->topology.node[i].server);
     for (uint32_t i = 0; i < io->session_count; i++)
-        session_open(io->sessions[i], io->now_ns);
+        if (!is_spare(io, i))
+            session_open(io->sessions[i], io->now_ns);
     return NULL;
 }
 
@@ -115,6 +174,17 @@ void site_ask_topology(struct io *io)
     session = site_session_any(io);
     if (session && session_send(session, FRAME_TOPOLOGY, SITE_REQUEST_TOPOLOGY, NULL) == ERR_OK)
         io->asked_ns = io->now_ns;
+}
+
+void site_tick(struct io *io)
+{
+    uint64_t asked_ns = io->asked_ns;
+
+    if (io->shards == 0 || (io->topology_ns != 0 && io->now_ns - io->topology_ns < TOPOLOGY_OLD_NS))
+        return;
+    site_ask_topology(io);
+    if (io->asked_ns != asked_ns)
+        io->topology_ns = io->now_ns; /* A node that rejects the request is not asked each tick. */
 }
 
 /* ---- Start --------------------------------------------------------------------------------- */

@@ -4,6 +4,8 @@
  * A node may be known by the address of a seed and by the one in the topology. Its server id, which
  * comes with HELLO_OK, shows that both are the same node. Sessions are opened when they are needed.
  *
+ * The topology is requested when a leader or a node is missing, when a connection closes, and every few seconds while the client has work. A session whose address it no longer lists is not opened again, and is reused for the next new address. Seeds stay.
+ *
  * Thread   The I/O thread's.
  */
 #ifndef CLIENT_SITE_H
@@ -24,6 +26,8 @@ struct session *site_session_of(struct io *io, uint64_t server);
 struct session *site_session_any(struct io *io);
 /** Ask any node which server leads which shard, unless that was done a moment ago. */
 void site_ask_topology(struct io *io);
+/** Each tick: ask for the topology if the last one is old. */
+void site_tick(struct io *io);
 
 /** Ask a node where the rows of io->watch belong now, at most once a second. */
 void site_ask_policy(struct io *io);

@@ -85,7 +85,11 @@ struct message_error {
 void message_put_error(const struct message_error *message, struct bytes *out);
 MUST_CHECK enum err message_get_error(const void *bytes, size_t size, struct message_error *ret);
 
-enum { TOPOLOGY_NODES_MAX = 9, TOPOLOGY_SHARDS_MAX = 1024 };
+enum {
+    TOPOLOGY_NODES_MAX = 32,
+    TOPOLOGY_NODES_LEVEL_5_MAX = 9, /* Clients up to that feature level reject more. */
+    TOPOLOGY_SHARDS_MAX = 1024,
+};
 struct message_topology {
     uint32_t nodes;
     struct {
