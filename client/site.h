@@ -4,7 +4,9 @@
  * A node may be known by the address of a seed and by the one in the topology. Its server id, which
  * comes with HELLO_OK, shows that both are the same node. Sessions are opened when they are needed.
  *
- * The topology is requested when a leader or a node is missing, when a connection closes, and every few seconds while the client has work. A session whose address it no longer lists is not opened again, and is reused for the next new address. Seeds stay.
+ * The topology is requested when a leader or a node is missing, when a connection closes, and every
+ * few seconds while the client has work. A session whose address it no longer lists is not opened
+ * again, and is reused for the next new address. Seeds stay.
  *
  * Thread   The I/O thread's.
  */

@@ -31,7 +31,7 @@ struct message_mail {
 static void receive(struct worker *worker, uint64_t from, uint32_t group,
                     struct group_message *message)
 {
-    disk_watch_fit(worker, message);
+    disk_watch_fit(worker, group, message);
     group_receive(worker->replicas[group]->group, from, message);
 }
 

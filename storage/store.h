@@ -106,6 +106,8 @@ struct store_limit {
 struct store_limit store_limit(const struct store *store);
 /** Change store_options.series_max and catalog_max, which only admission reads. */
 void store_set_series_limits(struct store *store, uint32_t series_max, uint64_t catalog_max);
+/** Change store_options.head_bytes_max and seal_bytes, which decide nothing that is replicated. */
+void store_set_head_limits(struct store *store, uint64_t head_bytes_max, uint64_t seal_bytes);
 /** How many series the shard has, with those of admitted entries. */
 uint32_t store_series(const struct store *store);
 

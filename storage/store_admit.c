@@ -373,6 +373,12 @@ void store_set_series_limits(struct store *store, uint32_t series_max, uint64_t 
     store->options.catalog_max = catalog_max;
 }
 
+void store_set_head_limits(struct store *store, uint64_t head_bytes_max, uint64_t seal_bytes)
+{
+    store->options.head_bytes_max = head_bytes_max;
+    store->options.seal_bytes = seal_bytes;
+}
+
 struct store_limit store_limit(const struct store *store)
 {
     return store->limit;

@@ -1,4 +1,5 @@
 #include "node/exec/query_task.h"
+#include "node/cluster/placement.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -650,7 +651,7 @@ static struct job_env env_of(const struct node *node)
     return (struct job_env){
         .now_ns = now_ns > SITE_TIME_UNKNOWN ? now_ns : clk_wall_ns(),
         .shards = node->shards,
-        .replicas = node->members.count,
+        .replicas = placement_of(&node->members, group_of_shard(0)).count,
         .memory = memory,
         .slack = memory.limit >= AMPLE_BYTES ? 3 * JOB_PIECE : 0,
     };

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/wire/level.h"
+#include "node/cluster/placement.h"
 #include "node/health/peer_reports.h"
 #include "replication/raft/group_disk.h"
 #include "storage/base/log_line.h"
@@ -34,13 +35,24 @@ void disk_watch_reserve(const struct node *node, struct log_options *options)
     options->ballast_bytes[LOG_BALLAST_DROPS] = bytes / BALLAST_DROPS_PART;
 }
 
+static_assert((int)FITNESS_PLACES >= (int)MEMBERS_MAX, "each slot is a place");
+
+/* The estimator, with the members that the node has now. */
 static struct fitness *fitness_of(struct node *node, uint64_t now_ms)
 {
-    struct fitness *fitness = &node->disk_state.fitness;
+    struct disk_state *state = &node->disk_state;
 
-    if (fitness->nodes == 0)
-        fitness_init(fitness, node->members.count, node->members.self, now_ms);
-    return fitness;
+    state->fitness.self = node->members.self;
+    for (uint32_t slot = 0; slot < MEMBERS_MAX; slot++) {
+        uint64_t id = atomic_load(&node->members.list[slot].id);
+
+        if (id == 0)
+            fitness_remove(&state->fitness, slot);
+        else if (id != state->ids[slot])
+            fitness_add(&state->fitness, slot, now_ms);
+        state->ids[slot] = id;
+    }
+    return &state->fitness;
 }
 
 /* ---- Assessing ----------------------------------------------------------------------------- */
@@ -68,8 +80,31 @@ static void publish(struct disk_state *state, const struct fitness_verdict *verd
         log_info("disk latency returned to normal");
     atomic_store(&state->delay_us, verdict->own.delay_us);
     atomic_store(&state->full, verdict->own.full);
-    atomic_store(&state->site_full, verdict->site_full);
-    atomic_store(&state->shy, verdict->shy);
+}
+
+static uint64_t voter_slots(const struct members *members, uint32_t group)
+{
+    struct placement voters = placement_with(members, group, PLACEMENT_VOTERS | PLACEMENT_ARBITERS);
+    uint64_t slots = 0;
+
+    MEMBERS_EACH (slot, id, members)
+        slots |= (uint64_t)placement_has(&voters, id) << slot;
+    return slots;
+}
+
+static void publish_groups(struct node *node, struct fitness_room room)
+{
+    bool any = false;
+
+    if (room.full == 0 && !atomic_load(&node->disk_state.site_full))
+        return;
+    for (uint32_t group = 0; group < node->groups; group++) {
+        bool full = fitness_group_is_full(room, voter_slots(&node->members, group));
+
+        atomic_store(&node->disk_state.group_full[group], full);
+        any |= full;
+    }
+    atomic_store(&node->disk_state.site_full, any);
 }
 
 static void report(struct worker *worker, const struct fitness_report *own, uint64_t now_ms)
@@ -81,8 +116,8 @@ static void report(struct worker *worker, const struct fitness_report *own, uint
     peer_reports_broadcast(worker, FRAME_DISK, 0, buf_from(&bytes));
     bytes_fini(&bytes);
     /* A peer that is too old to report counts as healthy while it is connected. */
-    for (uint32_t slot = 0; slot < node->members.count; slot++)
-        if (links_level(worker->links, node->members.list[slot].id) == LEVEL_FIRST)
+    MEMBERS_EACH (slot, id, &node->members)
+        if (links_level(worker->links, id) == LEVEL_FIRST)
             fitness_hear(fitness_of(node, now_ms), slot, (struct fitness_report){0}, now_ms);
 }
 
@@ -99,6 +134,7 @@ void disk_watch_tick(struct worker *worker, uint64_t now_ms)
     look = (struct fitness_look){log_writer_is_short(node->writer), to_us(delay.last_ns),
                                  to_us(delay.running_ns)};
     verdict = fitness_judge(fitness_of(node, now_ms), look, now_ms);
+    publish_groups(node, verdict.room);
     publish(&node->disk_state, &verdict);
     if (verdict.probe)
         log_writer_probe(node->writer);
@@ -108,7 +144,7 @@ void disk_watch_tick(struct worker *worker, uint64_t now_ms)
 /* ---- Receiving ----------------------------------------------------------------------------- */
 
 struct report_mail {
-    uint32_t slot; /* The sender's. */
+    uint64_t from;
     struct fitness_report report;
 };
 
@@ -116,15 +152,16 @@ static void run_report(struct worker *worker, void *arg)
 {
     struct report_mail *mail = arg;
     uint64_t now_ms = worker_now_ms();
+    int slot = members_slot(&worker->node->members, mail->from);
 
-    fitness_hear(fitness_of(worker->node, now_ms), mail->slot, mail->report, now_ms);
+    if (slot >= 0)
+        fitness_hear(fitness_of(worker->node, now_ms), (uint32_t)slot, mail->report, now_ms);
     free(mail);
 }
 
 void disk_watch_receive(struct worker *worker, uint64_t from, const struct frame_header *header,
                         struct buf *payload)
 {
-    int slot = members_slot(&worker->node->members, from);
     struct fitness_report heard;
     struct report_mail *mail;
 
@@ -134,16 +171,16 @@ void disk_watch_receive(struct worker *worker, uint64_t from, const struct frame
                   err_detail());
         return;
     }
-    mail = slot < 0 ? NULL : malloc(sizeof *mail);
+    mail = malloc(sizeof *mail);
     if (mail == NULL)
         return;
-    *mail = (struct report_mail){(uint32_t)slot, heard};
+    *mail = (struct report_mail){from, heard};
     worker_call(worker, &worker->node->workers[0], run_report, mail);
 }
 
 /* ---- Acting -------------------------------------------------------------------------------- */
 
-void disk_watch_fit(const struct worker *worker, struct group_message *message)
+void disk_watch_fit(const struct worker *worker, uint32_t group, struct group_message *message)
 {
     const struct node *node = worker->node;
     uint64_t room, queued, file_bytes;
@@ -157,6 +194,6 @@ void disk_watch_fit(const struct worker *worker, struct group_message *message)
         file_bytes = node->options.log.file_bytes;
     room = log_room_bytes(node->log);
     queued = log_port_pending(worker->log) * node->worker_count; /* The others may have as much. */
-    group_message_fit(message, fitness_row_bytes(atomic_load(&node->disk_state.site_full),
+    group_message_fit(message, fitness_row_bytes(atomic_load(&node->disk_state.group_full[group]),
                                                  room > queued ? room - queued : 0, file_bytes));
 }

@@ -20,12 +20,15 @@ void disk_watch_tick(struct worker *worker, uint64_t now_ms);
 void disk_watch_receive(struct worker *worker, uint64_t from, const struct frame_header *header,
                         struct buf *payload);
 /** Remove the entries of a Raft message for which the disk has no room. */
-void disk_watch_fit(const struct worker *worker, struct group_message *message);
+void disk_watch_fit(const struct worker *worker, uint32_t group, struct group_message *message);
 
 /** Whether another node should lead the group because of this node's disk. Any thread. */
 static inline bool disk_watch_is_unfit(const struct node *node, uint32_t group)
 {
-    return atomic_load(&node->disk_state.shy) || atomic_load(&node->seals_fail[group]);
+    const struct disk_state *disk = &node->disk_state;
+
+    return atomic_load(&disk->speed) != FITNESS_WELL || atomic_load(&node->seals_fail[group]) ||
+           (atomic_load(&disk->full) && !atomic_load(&disk->group_full[group]));
 }
 
 #endif

@@ -42,20 +42,51 @@ void peer_reports_link_up(struct worker *worker, uint64_t peer)
     bytes_fini(&bytes);
 }
 
-/* Runs on worker 0 alone, so that an older minimum cannot overwrite a newer one. */
+/* Runs on worker 0 alone, so that an older minimum cannot overwrite a newer one. An arbiter applies
+ * no rows, and a dead node's replicas are given up. */
 static void publish_memory_limit(struct worker *worker, void *arg)
 {
     const struct members *members = &worker->node->members;
     uint64_t lowest = UINT64_MAX;
 
     (void)arg;
-    for (uint32_t slot = 0; slot < members->count; slot++) {
+    MEMBERS_EACH (slot, id, members) {
         uint64_t limit = atomic_load(&members->list[slot].health.memory_limit);
+        struct site_node member;
 
+        if (members_node(members, id, &member) && (member.arbiter || member.dead))
+            continue;
         if (limit != 0 && limit < lowest)
             lowest = limit;
     }
     memory_set_peer_limit(lowest);
+}
+
+/* A replica counts on both nodes while it moves. */
+static uint32_t most_replicas(const struct site_map *map)
+{
+    uint32_t counts[SITE_NODES_MAX] = {0}, most = 0, arbiters = site_map_sets(map).arbiters;
+
+    for (uint32_t g = group_of_shard(0); g < map->group_count; g++) {
+        const struct site_group *group = &map->groups[g];
+
+        SITE_EACH (at, (group->target | group->voters | group->learners) & ~arbiters)
+            most = ++counts[at] > most ? counts[at] : most;
+    }
+    return most;
+}
+
+static void follow_map(struct worker *worker)
+{
+    struct node *node = worker->node;
+    uint64_t version = members_version(&node->members);
+
+    if (version == node->limits_version)
+        return;
+    node->limits_version = version;
+    atomic_store(&node->replicas_max, most_replicas(members_lock(&node->members)));
+    members_unlock(&node->members);
+    publish_memory_limit(worker, NULL);
 }
 
 void peer_reports_receive_memory(struct worker *worker, uint64_t from,
@@ -83,7 +114,8 @@ static void describe_replicas(struct node *node, struct fetch_damaged *report)
     const struct peer_health *own = members_own_health(&node->members);
 
     for (uint32_t shard = 0; shard < node->shards; shard++)
-        if (atomic_load(&own->corrupt[group_of_shard(shard)]))
+        if (node_hosts(node, group_of_shard(shard)) &&
+            atomic_load(&own->corrupt[group_of_shard(shard)]))
             report->shards[report->count++] = shard;
     for (uint32_t group = 0; group < node->groups; group++) {
         uint64_t index = atomic_load(&own->seal_request[group]);
@@ -122,6 +154,7 @@ void peer_reports_tick(struct worker *worker, uint64_t now_ms, bool at_once)
 
     if (worker->number != 0)
         return;
+    follow_map(worker);
     MEMBERS_EACH (slot, peer, members)
         if (slot != members->self)
             atomic_store(&members->list[slot].health.level, links_level(worker->links, peer));

@@ -20,8 +20,8 @@
 void peer_reports_broadcast(struct worker *worker, uint16_t type, uint64_t request,
                             struct buf *payload);
 
-/** Every 100 ms: record the peers' feature levels, and report on this node's replicas if that is
- * due, or `at_once`. Only worker 0 does anything. */
+/** Every 100 ms: record the peers' feature levels, adapt the memory budgets to a new map, and
+ * report on this node's replicas if that is due, or `at_once`. Only worker 0 does anything. */
 void peer_reports_tick(struct worker *worker, uint64_t now_ms, bool at_once);
 void peer_reports_link_up(struct worker *worker, uint64_t peer);
 

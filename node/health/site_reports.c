@@ -119,13 +119,15 @@ void site_reports_flush(struct worker *worker, uint64_t now_ms)
     struct node *node = worker->node;
     struct bytes bytes = {0};
     struct node_report own;
+    bool trusted;
 
     if (worker->number != 0 || !atomic_load_explicit(&node->reporting.due, memory_order_relaxed) ||
         !atomic_exchange(&node->reporting.due, false) || members_version(&node->members) == 0)
         return;
+    trusted = trust_has(node, node->server);
     own = reports_node(&node->reports, node->server);
     reports_wire_put_node(&own, &bytes);
-    for (uint32_t group = 0; group < node->groups; group++) {
+    for (uint32_t group = 0; trusted && group < node->groups; group++) {
         struct group_report report;
 
         if (!leads(node, group))

@@ -11,6 +11,8 @@
  *          comes up, this node becomes a leader, or the configuration of a group that it leads, the
  *          last applied drop or the map is seen to have changed.
  * LEADERS  A remote leader is forgotten when the link to it breaks, or its report expires.
+ * TRUST    A node that is not trusted (trust.h) may lead a group on its own, so it reports no
+ *          group, and its peers ignore its reports.
  * Errors   Reports have no response. A lost one is replaced by the next, and a malformed one is
  *          ignored.
  * Thread   The worker that is passed. Payloads are borrowed.

@@ -2,6 +2,7 @@
  * native_internal.h - the server of the native protocol (docs/internals/protocol.md).
  *
  *    native_server.c     listeners, connections, writes, declarations and administration
+ *    native_topology.c   the nodes and leaders that a client is told of
  *    native_rows.c       single-row messages
  *    native_query.c      queries
  *    native_influxql.c   InfluxQL statements
@@ -29,6 +30,7 @@ enum { NATIVE_RETRY_MS = 100, NATIVE_RETRY_MS_MAX = 2000 };
 enum { NATIVE_STRANGER_PAYLOAD = 4096, NATIVE_STRANGER_OUT = 64 * 1024 };
 
 struct ingest;
+struct message_topology;
 struct native_query;
 struct native_run;
 
@@ -94,6 +96,16 @@ MUST_CHECK enum err native_check_inflight(const struct node *node);
 void native_request_begins(struct native_conn *conn, uint32_t size);
 /** It has ended. The connection may be gone afterwards. */
 void native_request_ends(struct native_conn *conn, uint32_t size);
+
+/* ---- native_topology.c ---------------------------------------------------------------------- */
+
+/** The nodes of the site and the leader of each shard, as far as this client can take them. */
+void native_topology(const struct native_conn *conn, struct message_topology *ret_topology);
+/** Whether this node passes the client's writes on to the leader of a shard, instead of naming
+ * it. */
+bool native_topology_forwards(const struct native_conn *conn, uint32_t shard);
+/** The node to name in an error in place of `leader`; 0: none. */
+uint64_t native_topology_hint(const struct native_conn *conn, uint64_t leader, bool is_write);
 
 /* ---- native_rows.c ------------------------------------------------------------------------- */
 

@@ -32,13 +32,18 @@ enum {
 
 /* ---- Answers ------------------------------------------------------------------------------- */
 
+/* `write` is the request that failed; NULL: it is of another kind. */
 static void send_error(struct native_conn *conn, uint64_t number, const struct answer *answer,
-                       const uint32_t *ids, uint32_t id_count)
+                       const struct write_request *write)
 {
     uint32_t level = node_level(conn->server->worker->node);
+    struct answer told = *answer;
     struct bytes bytes = {0};
 
-    peer_encode_answer(answer, conn->level < level ? conn->level : level, ids, id_count, &bytes);
+    told.leader = native_topology_hint(conn, answer->leader, write != NULL);
+    peer_encode_answer(&told, conn->level < level ? conn->level : level,
+                       write != NULL ? write->ids : NULL, write != NULL ? write->id_count : 0,
+                       &bytes);
     frame_conn_send_bytes(&conn->frames, FRAME_ERROR, number, &bytes);
 }
 
@@ -47,7 +52,7 @@ void native_refuse(struct native_conn *conn, uint64_t number, enum err code, uin
     struct answer answer = {.code = code, .retry_ms = retry_ms};
 
     memcpy(answer.text, err_detail(), sizeof answer.text);
-    send_error(conn, number, &answer, NULL, 0);
+    send_error(conn, number, &answer, NULL);
 }
 
 static void leave_due(struct native_conn *conn)
@@ -235,7 +240,7 @@ static void topology(struct native_conn *conn, uint64_t number)
         native_refuse(conn, number, err_set(ERR_NO_MEMORY, "the topology"), NATIVE_RETRY_MS);
         return;
     }
-    status_topology(conn->server->worker, message);
+    native_topology(conn, message);
     message_put_topology(message, &bytes);
     free(message);
     frame_conn_send_bytes(&conn->frames, FRAME_TOPOLOGY_OK, number, &bytes);
@@ -273,7 +278,7 @@ static void write_done(struct route *route)
         message_put_write_ok(&message, &bytes);
         frame_conn_send_bytes(&conn->frames, FRAME_WRITE_OK, write->number, &bytes);
     } else if (!conn->gone) {
-        send_error(conn, write->number, &route->answer, request->ids, request->id_count);
+        send_error(conn, write->number, &route->answer, request);
     }
     router_free_write(request);
     native_request_ends(conn, size);
@@ -312,7 +317,7 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
         (struct route){.kind = ROUTE_WRITE, .origin = worker, .done = write_done};
     write->request.shard = entry.shard;
     write->request.entry = buf_ref(payload);
-    write->request.local_only = !conn->admin; /* Other clients find the leader by themselves. */
+    write->request.local_only = !native_topology_forwards(conn, entry.shard);
     write->request.allowance = conn->seat;
     if (limits != NULL) {
         write->request.limited = true;
@@ -343,7 +348,7 @@ static void declare_done(struct route *route)
         router_encode_types(&declare->request, &bytes);
         frame_conn_send_bytes(&conn->frames, FRAME_DECLARE_OK, declare->number, &bytes);
     } else if (!conn->gone) {
-        send_error(conn, declare->number, &route->answer, NULL, 0);
+        send_error(conn, declare->number, &route->answer, NULL);
     }
     router_free_declare(&declare->request);
     native_request_ends(conn, size);
@@ -396,7 +401,7 @@ static void order_done(struct route *route)
         order->request.answer = (struct bytes){0};
         frame_conn_send_bytes(&conn->frames, order->answer, order->number, &bytes);
     } else if (!conn->gone) {
-        send_error(conn, order->number, &route->answer, NULL, 0);
+        send_error(conn, order->number, &route->answer, NULL);
     }
     router_free_order(&order->request);
     native_request_ends(conn, size);

@@ -27,19 +27,94 @@ enum {
 /* The rate of a pass that somebody waits for. Even slow disks reach it easily. */
 #define FAST_BYTES_PER_S (UINT64_C(256) * 1024 * 1024)
 
-/* Find an item that may be tried now. It stays on the list until scrub_mend() removes it. */
-static struct scrub_item *due_item(struct scrub *scrub)
+/* ---- Holding stores ------------------------------------------------------------------------ */
+
+/* Under the lock. */
+static bool is_lent(const struct scrub *scrub, uint32_t shard)
 {
-    uint64_t now_ms = worker_now_ms();
-    struct scrub_item *item, *found = NULL;
+    const struct scrub_shard *state = &scrub->list.shards[shard];
+
+    return state->store != NULL && !atomic_load(&state->leaving);
+}
+
+/* Keep a lent store, and the shard's items, from being released. Under the lock. */
+static void hold_locked(struct scrub *scrub, uint32_t shard)
+{
+    struct scrub_shard *state = &scrub->list.shards[shard];
+
+    state->holds++;
+    scrub->sources[shard] = (struct scrub_source){state->store, state->waits};
+    scrub->reading = state;
+}
+
+/* False: this node has no replica of the shard to read. */
+static bool hold(struct scrub *scrub, uint32_t shard)
+{
+    bool lent;
 
     (void)pthread_mutex_lock(&scrub->list.lock);
-    for (item = scrub->list.items; item != NULL; item = item->next)
-        if (!item->mended && item->retry_ms <= now_ms &&
+    lent = is_lent(scrub, shard);
+    if (lent)
+        hold_locked(scrub, shard);
+    (void)pthread_mutex_unlock(&scrub->list.lock);
+    return lent;
+}
+
+static void let_go(struct scrub *scrub, uint32_t shard)
+{
+    (void)pthread_mutex_lock(&scrub->list.lock);
+    scrub->list.shards[shard].holds--;
+    (void)pthread_mutex_unlock(&scrub->list.lock);
+    scrub->reading = NULL;
+}
+
+static bool is_leaving(const struct scrub *scrub)
+{
+    return scrub->reading != NULL && atomic_load(&scrub->reading->leaving);
+}
+
+/* Find an item that may be tried now. Under the lock. */
+static struct scrub_item *due_item(const struct scrub *scrub)
+{
+    uint64_t now_ms = worker_now_ms();
+    struct scrub_item *found = NULL;
+
+    for (struct scrub_item *item = scrub->list.items; item != NULL; item = item->next)
+        if (!item->mended && item->retry_ms <= now_ms && is_lent(scrub, item->shard) &&
             (found == NULL || item->retry_ms < found->retry_ms))
             found = item;
+    return found;
+}
+
+static bool has_due_item(struct scrub *scrub)
+{
+    bool found;
+
+    (void)pthread_mutex_lock(&scrub->list.lock);
+    found = due_item(scrub) != NULL;
     (void)pthread_mutex_unlock(&scrub->list.lock);
     return found;
+}
+
+/* Try to repair one file, perhaps in the middle of another shard. False: none is due. */
+static bool repair_due_item(struct scrub *scrub)
+{
+    const struct scrub_shard *interrupted = scrub->reading;
+    struct scrub_item *item;
+    uint32_t shard;
+
+    (void)pthread_mutex_lock(&scrub->list.lock);
+    item = due_item(scrub);
+    if (item != NULL)
+        hold_locked(scrub, item->shard);
+    (void)pthread_mutex_unlock(&scrub->list.lock);
+    if (item == NULL)
+        return false;
+    shard = item->shard;
+    scrub_mend(scrub, item);
+    let_go(scrub, shard);
+    scrub->reading = interrupted;
+    return true;
 }
 
 /* ---- Reading ------------------------------------------------------------------------------- */
@@ -64,8 +139,8 @@ static enum err wait_turn(void *arg, size_t size)
     scrub->status.bytes += scrub->hurry ? 0 : size;
     (void)pthread_mutex_unlock(&scrub->list.lock);
     metric_add(METRIC_SCRUB_BYTES, size);
-    while (!scrub->hurry && rate > 0 && scrub->due_ns > now_ns && due_item(scrub) == NULL &&
-           !atomic_load(&scrub->stopping)) {
+    while (!scrub->hurry && rate > 0 && scrub->due_ns > now_ns && !has_due_item(scrub) &&
+           !atomic_load(&scrub->stopping) && !is_leaving(scrub)) {
         uint64_t left_ms = (scrub->due_ns - now_ns) / 1000000 + 1;
 
         sleep_a_while(scrub, left_ms < SLEEP_MS ? left_ms : SLEEP_MS);
@@ -73,6 +148,8 @@ static enum err wait_turn(void *arg, size_t size)
     }
     if (atomic_load(&scrub->stopping))
         return err_set(ERR_CANCELED, "the node is shutting down");
+    if (is_leaving(scrub))
+        return err_set(ERR_CANCELED, "the replica is being closed");
     if (rate > 0)
         scrub->due_ns = (scrub->due_ns > now_ns ? scrub->due_ns : now_ns) +
                         (uint64_t)((double)size / (double)rate * 1e9);
@@ -167,12 +244,9 @@ static enum err check_shard(struct scrub *scrub, uint32_t shard, bool catalog_on
         if (catalog_only && files[i].kind != STORE_FILE_CATALOG)
             continue;
         err = check_file(scrub, shard, &files[i]);
-        for (struct scrub_item *item; err == ERR_OK && !catalog_only;) {
-            item = due_item(scrub);
-            if (item == NULL || atomic_load(&scrub->stopping))
-                break;
-            scrub_mend(scrub, item);
-        }
+        while (err == ERR_OK && !catalog_only && !atomic_load(&scrub->stopping) &&
+               !is_leaving(scrub) && repair_due_item(scrub))
+            continue;
         (void)pthread_mutex_lock(&scrub->list.lock);
         scrub->status.files += !catalog_only;
         /* A new pass was asked for. It has to begin with the first file. */
@@ -204,10 +278,9 @@ static void open_waiting(struct scrub *scrub, uint32_t number)
     }
     log_info("shard=%u the catalog was repaired; starting the shard", number);
     (void)pthread_mutex_lock(&scrub->list.lock);
-    scrub->list.shards[number].reopened = store;
+    scrub->list.shards[number].store = scrub->list.shards[number].reopened = store;
+    scrub->list.shards[number].waits = false;
     (void)pthread_mutex_unlock(&scrub->list.lock);
-    scrub->sources[number].store = store;
-    scrub->sources[number].waits = false;
 }
 
 /* ---- The thread ---------------------------------------------------------------------------- */
@@ -236,9 +309,14 @@ static void run_pass(struct scrub *scrub)
 
     check_meta(scrub);
     err = scrub_check_log(scrub);
-    for (uint32_t i = 0; i < scrub->node->shards && err == ERR_OK; i++)
-        if (!scrub->sources[i].rejoins)
-            err = check_shard(scrub, i, false);
+    for (uint32_t i = 0; i < scrub->node->shards && err == ERR_OK; i++) {
+        if (!hold(scrub, i))
+            continue;
+        err = check_shard(scrub, i, false);
+        if (is_leaving(scrub) && !atomic_load(&scrub->stopping))
+            err = ERR_OK; /* Its files no longer matter. */
+        let_go(scrub, i);
+    }
     (void)pthread_mutex_lock(&scrub->list.lock);
     scrub->status.running = false;
     scrub->fast = false;
@@ -259,12 +337,16 @@ static void look_at_suspects(struct scrub *scrub)
 {
     scrub->hurry = true;
     for (uint32_t i = 0; i < scrub->node->shards && !atomic_load(&scrub->stopping); i++) {
-        if (atomic_exchange(&scrub->list.shards[i].suspect, false))
-            /* An error means that the node stops, which ends the loop. */
+        bool suspect = atomic_exchange(&scrub->list.shards[i].suspect, false);
+
+        if (!hold(scrub, i))
+            continue;
+        if (suspect) /* An error means that the node stops, or the replica is being closed. */
             (void)(check_shard(scrub, i, true) == ERR_OK);
         if (scrub->sources[i].waits && scrub_count(&scrub->list, i) == 0 &&
-            !atomic_load(&scrub->stopping))
+            !atomic_load(&scrub->stopping) && !is_leaving(scrub))
             open_waiting(scrub, i);
+        let_go(scrub, i);
     }
     scrub->hurry = false;
 }
@@ -273,7 +355,7 @@ static void look_at_suspects(struct scrub *scrub)
 static bool is_idle(const struct scrub *scrub)
 {
     for (uint32_t i = 0; i < scrub->node->shards; i++)
-        if (atomic_load(&scrub->list.shards[i].suspect) || scrub->sources[i].waits)
+        if (atomic_load(&scrub->list.shards[i].suspect) || scrub->list.shards[i].waits)
             return false;
     return !scrub->asked && scrub->list.items == NULL && scrub->list.log_files == NULL;
 }
@@ -291,14 +373,11 @@ static void run(void *arg)
     struct scrub *scrub = arg;
 
     while (!atomic_load(&scrub->stopping)) {
-        struct scrub_item *item;
-
         look_at_suspects(scrub);
         scrub_look_at_log(scrub);
-        item = due_item(scrub);
-        if (item != NULL) {
+        if (has_due_item(scrub)) {
             scrub->hurry = true;
-            scrub_mend(scrub, item);
+            (void)repair_due_item(scrub);
             scrub->hurry = false;
         } else if (begin_pass(scrub)) {
             run_pass(scrub);
@@ -314,15 +393,10 @@ static void take_stores(struct scrub *scrub)
 {
     struct node *node = scrub->node;
 
-    for (uint32_t i = 0; i < node->shards; i++) {
-        struct scrub_source *source = &scrub->sources[i];
-
-        source->store = shard_of(scrub->node, i)->store;
-        source->rejoins = rejoin_is_staging(node->rejoin, group_of_shard(i));
-        source->waits = !source->rejoins && store_is_waiting(source->store);
-        if (source->waits)
-            scrub_suspect(&scrub->list, i);
-    }
+    for (uint32_t i = 0; i < node->shards; i++)
+        if (node_hosts(node, group_of_shard(i)) &&
+            !rejoin_is_staging(node->rejoin, group_of_shard(i)))
+            scrub_lend(&scrub->list, i, shard_of(node, i)->store);
 }
 
 enum err scrub_start(struct node *node, struct scrub **ret_scrub)

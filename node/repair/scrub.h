@@ -1,7 +1,7 @@
 /*
  * scrub.h - the thread that reads this node's files for damage, and mends them from other nodes.
  *
- *     pass:  meta.mrc -> log -> shard 0: manifest, catalog, segments -> shard 1 ...
+ *     pass:  meta.mrc -> log -> each replica here: manifest, catalog, segments
  *                 |                                      every 24 h, or when it is asked for
  *                 v
  *     list of damaged files (node/repair/state/scrub_list.h)  <--- a scan or a merge met one

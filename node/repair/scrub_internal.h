@@ -18,12 +18,10 @@
 
 enum { SCRUB_PATH_SIZE = 4096 };
 
-/** What the thread knows of a shard. */
+/** A shard's store and state, copied from the list. Valid while the thread holds the shard. */
 struct scrub_source {
     struct store *store; /* Borrowed, for those calls of a store that any thread may make. */
     bool waits;          /* The shard cannot be opened before its catalog is mended. */
-    /* The shard rejoins, so its files are about to be replaced (rejoin.h). They are not checked. */
-    bool rejoins;
 };
 
 struct scrub {
@@ -39,7 +37,8 @@ struct scrub {
     uint64_t due_ns;         /* When the next window of a file may be read (clk_now_ns()). */
     /* Somebody waits for what is read, so there is no pace to keep. */
     bool hurry;
-    struct scrub_source *sources; /* Owned: one for each shard. */
+    struct scrub_source *sources;      /* Owned: one for each shard. */
+    const struct scrub_shard *reading; /* The shard whose files are read; NULL: none. */
 
     /* ---- Under the lock of the list ---- */
     bool asked; /* A pass is to begin now. */

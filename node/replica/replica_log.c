@@ -29,6 +29,15 @@ static _Atomic uint64_t *own_request(const struct replica *replica, uint32_t gro
     return &members_own_health(&replica->worker->node->members)->seal_request[group];
 }
 
+/* The first shard that this node stores, or else the meta group. */
+static uint32_t first_hosted(const struct node *node)
+{
+    for (uint32_t group = group_of_shard(0); group < node->groups; group++)
+        if (node_hosts(node, group))
+            return group;
+    return META_GROUP;
+}
+
 /* No group needs the file, and the log keeps it all the same: the next file starts with states that
  * are in this one, too, and this one goes when a later record says that those are on disk. If the
  * next file was begun late, and nothing is written any more, there is no later record. */
@@ -37,7 +46,7 @@ static bool lacks_a_record(const struct replica *replica, uint32_t number)
     const struct node *node = replica->worker->node;
     uint32_t first, current;
 
-    if (replica->number != group_of_shard(0)) /* It is enough if one group writes a record. */
+    if (replica->number != first_hosted(node)) /* It is enough if one group writes a record. */
         return false;
     log_range(node->log, &first, &current);
     if (current != number + 1)
@@ -95,11 +104,11 @@ bool replica_wants_save(struct replica *replica, const struct group_state *state
     const struct node *node = replica->worker->node;
     uint64_t most = 0;
 
-    for (uint32_t slot = 0; slot < node->members.count; slot++) {
-        const struct member *member = &node->members.list[slot];
-        uint64_t index = atomic_load(&member->health.seal_request[replica->number]);
+    MEMBERS_EACH (slot, id, &node->members) {
+        uint64_t index =
+            atomic_load(&node->members.list[slot].health.seal_request[replica->number]);
 
-        if (index > most && believe(replica, state, member->id, index))
+        if (index > most && believe(replica, state, id, index))
             most = index;
     }
     if (most <= saved || now_ms - replica->asked_ms < AGAIN_MS)

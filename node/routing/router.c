@@ -332,6 +332,7 @@ static struct worker *owner(struct worker *worker, uint32_t group)
 void router_write(struct worker *worker, struct write_request *request)
 {
     uint64_t server;
+    enum err err;
 
     if (!begin(worker, &request->route))
         return;
@@ -342,6 +343,9 @@ void router_write(struct worker *worker, struct write_request *request)
     server = request->local_only ? 0 : elsewhere(worker, group_of_shard(request->shard));
     if (server == 0)
         worker_call(worker, owner(worker, group_of_shard(request->shard)), run_write, request);
+    else if ((err = shard_check_forwarded(worker, request)) != ERR_OK)
+        router_fail(worker, &request->route, err,
+                    err == ERR_NO_MEMORY ? RETRY_MS : request->route.answer.retry_ms);
     else
         ask_peer(worker, &request->route, server, FRAME_WRITE, buf_ref(request->entry), EXPIRES_MS,
                  false);
@@ -518,6 +522,8 @@ static void take_answer(struct worker *worker, uint64_t from, const struct frame
     if (err == ERR_END)
         return;
     free_slot(&worker->router, slot);
+    if (err == ERR_OK && header->type == FRAME_WRITE_OK)
+        shard_charge_forwarded(worker, (struct write_request *)route);
     if (err == ERR_OK)
         router_answer(worker, route);
     /* The answer makes no sense, so it is unknown whether the request was carried out. */

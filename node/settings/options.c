@@ -206,8 +206,10 @@ static void derive(const struct options_source *source, const struct options_nod
     if (!is_given(source, &options->limits.line_bytes))
         options->limits.line_bytes =
             (uint32_t)(options->limits.body_bytes < MIB ? options->limits.body_bytes : MIB);
-    if (!is_given(source, &options->storage.seal_bytes))
-        options->storage.seal_bytes = part / 2 < 64 * MIB ? part / 2 : 64 * MIB;
+    options->storage.seal_bytes_derived = !is_given(source, &options->storage.seal_bytes);
+    if (options->storage.seal_bytes_derived)
+        options->storage.seal_bytes =
+            part / 2 < OPTIONS_SEAL_BYTES_DERIVED_MAX ? part / 2 : OPTIONS_SEAL_BYTES_DERIVED_MAX;
 }
 
 /* ---- Checks over several settings ---------------------------------------------------------- */

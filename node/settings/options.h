@@ -41,6 +41,8 @@ enum {
     OPTIONS_FILE_MAX = 1024 * 1024, /* Limit for the configuration file, in bytes. */
 };
 
+enum { OPTIONS_SEAL_BYTES_DERIVED_MAX = 64 * 1024 * 1024 };
+
 /** A node of the cluster, as other nodes reach it. */
 struct options_node {
     uint64_t id;
@@ -128,7 +130,8 @@ struct options {
     } log;
     struct {
         uint64_t seal_bytes;
-        uint64_t head_bytes_max; /* For the whole node. Each shard has an equal part. */
+        bool seal_bytes_derived; /* It was not given, so it follows a shard's part of the heads. */
+        uint64_t head_bytes_max; /* For the whole node. Each replica has an equal part. */
         uint32_t series_max;     /* For one shard. */
         uint32_t producers_max;  /* For one shard. */
         uint64_t scrub_rate;     /* In bytes per second; 0: scrub only on request. */

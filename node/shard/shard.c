@@ -122,13 +122,13 @@ static uint32_t busy_ms(const struct write_request *request)
     return answer->reason == REASON_CLIENT_LIMIT ? answer->retry_ms : RETRY_BUSY_MS;
 }
 
-static enum err check_disks(const struct node *node)
+static enum err check_disks(const struct node *node, uint32_t group)
 {
     if (log_writer_is_short(node->writer))
         return err_set(ERR_DISK_FULL,
                        "node %" PRIu64 ": the log's disk is full; free up space on it",
                        node->server);
-    if (atomic_load_explicit(&node->disk_state.site_full, memory_order_relaxed))
+    if (atomic_load_explicit(&node->disk_state.group_full[group], memory_order_relaxed))
         return err_set(ERR_DISK_FULL,
                        "too few nodes have disk space to form a quorum; free up space");
     return ERR_OK;
@@ -142,7 +142,7 @@ static void admit(struct shard *shard, struct write_request *request, struct blo
     uint32_t series = store_series(shard->store);
     enum err err;
 
-    err = check_disks(node);
+    err = check_disks(node, group_of_shard(shard->id));
     if (err != ERR_OK) {
         router_fail(shard->worker, &request->route, err, RETRY_FULL_MS);
         return;
@@ -244,23 +244,6 @@ static void declared(struct route *route)
     }
     router_free_declare(ask);
     resume(shard);
-}
-
-/* Open the block of a write once, for all checks. */
-static enum err open_block(const struct shard *shard, const struct write_request *request,
-                           struct block_view *ret_view, struct block **ret_block)
-{
-    enum err err = block_view(request->entry->bytes + sizeof(struct entry_header),
-                              request->entry->size - sizeof(struct entry_header), true, ret_view);
-
-    if (err == ERR_OK && shard_memory_check_block(ret_view) != ERR_OK)
-        return ERR_TOO_LARGE;
-    if (err == ERR_OK)
-        err = block_load(ret_view, ret_block);
-    if (err != ERR_OK)
-        return err_wrap(err == ERR_NO_MEMORY ? err : ERR_INVALID, "shard %u: write of %u bytes",
-                        shard->id, request->entry->size);
-    return ERR_OK;
 }
 
 /* Check the types of all fields. ERR_OK: they are known and agree; ERR_END: some were asked for, so
@@ -372,9 +355,9 @@ static void resume(struct shard *shard)
         if (err == ERR_OK)
             err = shard_memory_admit(shard, request->entry->size);
         if (err == ERR_OK)
-            err = open_block(shard, request, &view, &block);
+            err = shard_open_block(request, &view, &block);
         if (err == ERR_OK)
-            err = shard_check_access(shard, request, &view, block);
+            err = shard_check_access(shard->worker, request, &view, block);
         if (err == ERR_OK)
             err = shard_check_keys(shard, &view);
         if (err == ERR_OK)

@@ -103,6 +103,14 @@ void shard_delete(struct shard *shard, struct order_request *request);
 /** Read a piece of a file, or the manifest's record of a segment, for another node. */
 void shard_piece(struct shard *shard, struct piece_request *request);
 
+/** Before a write is forwarded, on any worker: check its client's permissions and limits, which the
+ * leader cannot. With ERR_BUSY, the request's response has the reason, and when to retry.
+ * ERR_DENIED, ERR_INVALID, ERR_TOO_LARGE, ERR_NO_MEMORY. */
+MUST_CHECK enum err shard_check_forwarded(const struct worker *worker,
+                                          struct write_request *request);
+/** Charge the client for a forwarded write that the leader has stored. */
+void shard_charge_forwarded(const struct worker *worker, struct write_request *request);
+
 /** Every 100 ms: start the scans that can run now, and end those that were canceled. */
 void shard_scan_tick(struct worker *worker);
 /** Every 100 ms, before the worker's replicas tick: decide whose turn it is to seal. */

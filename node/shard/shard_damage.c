@@ -41,6 +41,9 @@ bool shard_check_damage(struct shard *shard, const struct group_state *state, ui
     struct scrub_list *list = node->scrub_list;
     bool corrupt;
 
+    if (!node_hosts(node, shard->replica->number))
+        return false; /* The replica is being closed, and its store taken from the scrub. */
+    scrub_lend(list, shard->id, shard->store);
     report(shard);
     if (shard_take_repairs(shard, list))
         shard_teach_cutoffs(shard, NULL);

@@ -58,8 +58,12 @@ bool shard_take_repairs(struct shard *shard, struct scrub_list *list);
 
 /* ---- shard_access.c ------------------------------------------------------------------------- */
 
+/** Open the block of a write once, for all checks. With `ret_block` NULL it is not decompressed.
+ * ERR_INVALID, ERR_TOO_LARGE, ERR_NO_MEMORY. */
+MUST_CHECK enum err shard_open_block(const struct write_request *request,
+                                     struct block_view *ret_view, struct block **ret_block);
 /** Whether the writer has permission for all databases of the block. ERR_DENIED. */
-MUST_CHECK enum err shard_check_access(const struct shard *shard,
+MUST_CHECK enum err shard_check_access(const struct worker *worker,
                                        const struct write_request *request,
                                        const struct block_view *view, const struct block *block);
 /** ERR_BUSY: a new series has a tag value that replicas below LEVEL_LONG_TAGS could not apply.

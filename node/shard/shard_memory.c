@@ -15,12 +15,22 @@ uint64_t shard_head_bytes_max(const struct shard *shard)
 {
     const struct node *node = shard->worker->node;
 
-    return node->options.storage.head_bytes_max / node->shards;
+    return node->options.storage.head_bytes_max / node_shares(node);
+}
+
+uint64_t shard_memory_seal_bytes(const struct node *node)
+{
+    const struct options *options = &node->options;
+    uint64_t bytes = options->storage.seal_bytes * node->shards / node_shares(node);
+
+    if (!options->storage.seal_bytes_derived)
+        return options->storage.seal_bytes;
+    return bytes < OPTIONS_SEAL_BYTES_DERIVED_MAX ? bytes : OPTIONS_SEAL_BYTES_DERIVED_MAX;
 }
 
 static uint64_t room_of(const struct shard *shard, uint64_t limit)
 {
-    return budget_part(limit, BUDGET_HEADS, shard->worker->node->shards, UINT64_MAX);
+    return budget_part(limit, BUDGET_HEADS, node_shares(shard->worker->node), UINT64_MAX);
 }
 
 enum err shard_memory_check_block(const struct block_view *view)
@@ -91,6 +101,8 @@ bool shard_memory_tick(const struct shard *shard, const struct board_group *boar
     static _Atomic uint64_t applied; /* By the shard that has the turn, at its last tick. */
     bool applies;
 
+    store_set_head_limits(shard->store, shard_head_bytes_max(shard),
+                          shard_memory_seal_bytes(shard->worker->node));
     if (atomic_load(&turn) != shard)
         return needs_turn(shard);
     applies = atomic_exchange(&applied, board->group.applied) != board->group.applied &&

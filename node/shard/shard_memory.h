@@ -6,8 +6,9 @@
  *     from 1                 it takes none
  *     from 5/4               a replica applies no more until its seal is done
  *
- * A leader goes by the lowest limit of the site, since every replica holds what it admits. It seals
- * between two writes: a small part fills in less than a tick.
+ * A leader goes by the lowest limit of the site, divided by the most replicas on any node, since
+ * every replica holds what it admits. It seals between two writes: a small part fills in less than
+ * a tick.
  *
  * A log that was written with more memory can have far more between two seals. Its entries go to
  * files (node/worker/spill.h), but new series cannot. So shards whose new series exceed their part
@@ -22,6 +23,9 @@
 
 /** This shard's part of the node's budget for heads, in bytes. */
 uint64_t shard_head_bytes_max(const struct shard *shard);
+/** The size of a head that is due to be sealed. Unless it is configured, it grows with that
+ * part. */
+uint64_t shard_memory_seal_bytes(const struct node *node);
 
 /** Whether the smallest node can open this block. ERR_TOO_LARGE. */
 MUST_CHECK enum err shard_memory_check_block(const struct block_view *view);
@@ -35,8 +39,8 @@ bool shard_memory_is_over(const struct shard *shard);
 bool shard_memory_take_turn(const struct shard *shard);
 /** Give the turn up, if the shard has it. Any thread. */
 void shard_memory_pass_turn(const struct shard *shard);
-/** Every 100 ms, after seals were ordered: pass the turn on. True: the shard may be waiting for it,
- * and should try again. */
+/** Every 100 ms, after seals were ordered: update the store's limits, and pass the turn on. True:
+ * the shard may be waiting for it, and should try again. */
 bool shard_memory_tick(const struct shard *shard, const struct board_group *board);
 
 #endif

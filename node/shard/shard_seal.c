@@ -97,7 +97,7 @@ void shard_seal_schedule(struct worker *worker)
         turns[count++] = (struct seal_turn){store->head_bytes, store->sealing};
     }
     uv_mutex_unlock(&node->board_lock);
-    next = shard_seal_turn(turns, count, node->options.storage.seal_bytes);
+    next = shard_seal_turn(turns, count, shard_memory_seal_bytes(node));
     for (uint32_t i = 0; i < count; i++)
         if (node_owner(node, group_of_shard(ids[i])) == worker->number)
             shard_of(node, ids[i])->seals_next = i == next;

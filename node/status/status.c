@@ -271,31 +271,3 @@ enum err status_ready(const struct node *node)
         return err_set(why.code, "%s; %s", err_detail(), why.detail);
     return err_restore(&why);
 }
-
-/* ---- Topology -------------------------------------------------------------------------------- */
-
-void status_topology(struct worker *worker, struct message_topology *ret_topology)
-{
-    struct node *node = worker->node;
-
-    memset(ret_topology, 0, sizeof *ret_topology);
-    MEMBERS_EACH (slot, id, &node->members) {
-        struct site_node member;
-        const struct site_node *other = &member;
-        uint32_t i = ret_topology->nodes;
-
-        if (i == TOPOLOGY_NODES_MAX || !members_node(&node->members, id, &member))
-            continue;
-        ret_topology->nodes++;
-        ret_topology->node[i].server = other->id;
-        ret_topology->node[i].native_port = other->native_port;
-        ret_topology->node[i].http_port = other->http_port;
-        ret_topology->node[i].up =
-            other->id == node->server || links_is_up(worker->links, other->id);
-        (void)snprintf(ret_topology->node[i].host, sizeof ret_topology->node[i].host, "%s",
-                       other->host);
-    }
-    ret_topology->shards = node->shards;
-    for (uint32_t s = 0; s < node->shards && s < TOPOLOGY_SHARDS_MAX; s++)
-        ret_topology->leader[s] = status_leader(node, s + 1);
-}

@@ -1,7 +1,7 @@
 /*
- * status.h - what a node reports about itself: readiness, topology, status and metrics.
+ * status.h - what a node reports about itself: readiness, status and metrics.
  *
- *     status.c           readiness, topology, and the figures that both reports share
+ *     status.c           readiness, and the figures that both reports share
  *     status_json.c      the JSON object behind `millrace status` and GET /status
  *     status_metrics.c   the Prometheus text behind GET /metrics
  *     status_site.c      the members, replicas and moves of the whole site, in both
@@ -29,8 +29,6 @@ bool status_tls_has_problem(const struct node *node);
 void status_json(struct worker *worker, struct bytes *out);
 /** Append the counters of all threads, and the gauges of the process and of each shard. */
 void status_metrics(struct worker *worker, struct bytes *out);
-/** Fill in the nodes of the site and the leader of each shard. */
-void status_topology(struct worker *worker, struct message_topology *ret_topology);
 
 /** Measure the ingest rate and the bytes written, on worker 0. Call this every 100 ms. */
 void status_tick(struct worker *worker, uint64_t now_ms);

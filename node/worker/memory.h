@@ -7,7 +7,8 @@
  * SHORT    Budgets do not see everything, so memory_watch.h measures the process. While it is near
  *          its limit nothing fits, until seals and clients have given memory back.
  * SITE     Every replica holds what a leader admits until the leader orders a seal. So nodes tell
- *          each other their limits, and leaders go by the lowest.
+ *          each other their limits, and leaders go by the lowest of a data node
+ *          that is not dead.
  * RACES    Asking and counting are two steps: each thread may exceed a budget by one piece.
  * Owner    There is one for the process. Until memory_open() it has no limit.
  * Thread   Any. The atomics are relaxed, since they publish nothing else.

@@ -49,10 +49,13 @@ struct board_group {
 
 /** The state of this node's disk (node/health/disk_watch.h). Zeroed, it reports no problem. */
 struct disk_state {
-    struct fitness fitness; /* Worker 0's; zeroed until its first use. */
+    struct fitness fitness;    /* Worker 0's; zeroed until its first use. Places are slots. */
+    uint64_t ids[MEMBERS_MAX]; /* Worker 0's, by slot: the member that `fitness` knows there. */
 
     /* The last struct fitness_verdict. Worker 0 writes it, and any thread reads it. */
-    atomic_bool full, site_full, shy;
+    atomic_bool full;
+    atomic_bool group_full[NODE_GROUPS_MAX]; /* By group: fitness_group_is_full(). */
+    atomic_bool site_full;                   /* That holds for some group. */
     _Atomic uint32_t speed, delay_us;
 };
 
@@ -116,6 +119,9 @@ struct node {
         uint64_t retry_ms; /* After a failure: when to try again. */
     } saved_map;           /* Worker 0's. */
     struct site_time time;
+    /* The most shards that any node has or is to get; 0: all of them. Worker 0 writes it. */
+    _Atomic uint32_t replicas_max;
+    uint64_t limits_version; /* The map that it and the site's memory limit go by. Worker 0's. */
     struct reports reports;
     _Atomic uint64_t applied_map_version; /* That of the map in the meta group's state. */
     uint64_t witness_map_version;         /* That of the map that the witness knows. Worker 0's. */
@@ -140,6 +146,8 @@ struct node {
     struct allowance allowances[ACCESS_CLIENTS_MAX]; /* By the slot of a client. */
     /* By shard: how many series it has, here or as reported. Ids from there on are new ones. */
     _Atomic uint32_t series[NODE_GROUPS_MAX];
+    /* By shard: clients of this node have paid for the series below, in forwarded writes. */
+    _Atomic uint32_t series_charged[NODE_GROUPS_MAX];
     struct disk_state disk_state;
     atomic_bool seals_fail[NODE_GROUPS_MAX]; /* By group: its last seal here has failed. */
     struct {
@@ -178,6 +186,15 @@ static inline uint64_t node_leader(const struct node *node, uint32_t group)
     uint64_t remote = atomic_load_explicit(&node->remote_leaders[group], memory_order_relaxed);
 
     return remote == 0 || own == node->server ? own : remote;
+}
+
+/** Into how many parts the budgets of shards are divided. It is the same on all nodes, so that
+ * every follower can hold what a leader admits. Any thread. */
+static inline uint32_t node_shares(const struct node *node)
+{
+    uint32_t most = atomic_load_explicit(&node->replicas_max, memory_order_relaxed);
+
+    return most == 0 ? node->shards : most;
 }
 
 /** How many connections of clients the node takes. */

@@ -74,7 +74,8 @@ struct write_request {
     bool local_only;   /* Answer ERR_NOT_LEADER instead of asking the node that leads. */
     bool limited;      /* Rows are only for databases to which `key` has a right. */
     struct access_key key;
-    struct allowance *allowance; /* Charged by the shard; NULL: none. Only with `local_only`. */
+    struct allowance *allowance; /* Charged by the shard, or when forwarded; NULL: none. */
+    uint32_t new_from;           /* Set when it is forwarded: series ids from here on are new. */
     /* The result. */
     bool duplicate;    /* The block had been stored before, under the same sequence. */
     uint64_t index;    /* Index of the log entry; 0: the block is a duplicate. */

@@ -15,13 +15,33 @@ enum {
     ORDERS_PART = 8,  /* Of a file. In the smallest one that is a thousand writes. */
 };
 
+static uint64_t place(uint32_t at)
+{
+    return UINT64_C(1) << at;
+}
+
+static uint32_t count_of(uint64_t set)
+{
+    return (uint32_t)__builtin_popcountll(set);
+}
+
 void fitness_init(struct fitness *fitness, uint32_t nodes, uint32_t self, uint64_t now_ms)
 {
-    CHECK(nodes <= GROUP_SERVERS_MAX);
     CHECK(self < nodes);
-    *fitness = (struct fitness){.nodes = nodes, .self = self};
+    *fitness = (struct fitness){.self = self};
     for (uint32_t i = 0; i < nodes; i++)
-        fitness->heard_ms[i] = now_ms;
+        fitness_add(fitness, i, now_ms);
+}
+
+void fitness_add(struct fitness *fitness, uint32_t at, uint64_t now_ms)
+{
+    fitness_hear(fitness, at, (struct fitness_report){0}, now_ms);
+    fitness->nodes |= place(at);
+}
+
+void fitness_remove(struct fitness *fitness, uint32_t at)
+{
+    fitness->nodes &= ~place(at);
 }
 
 /* ---- The others ---------------------------------------------------------------------------- */
@@ -29,23 +49,23 @@ void fitness_init(struct fitness *fitness, uint32_t nodes, uint32_t self, uint64
 void fitness_hear(struct fitness *fitness, uint32_t at, struct fitness_report report,
                   uint64_t now_ms)
 {
-    CHECK(at < fitness->nodes);
+    CHECK(at < FITNESS_PLACES);
     fitness->reports[at] = report;
     fitness->heard_ms[at] = now_ms;
 }
 
 static bool is_there(const struct fitness *fitness, uint32_t at, uint64_t now_ms)
 {
-    return now_ms < fitness->heard_ms[at] + FITNESS_HEARD_MS;
+    return (fitness->nodes & place(at)) != 0 && now_ms < fitness->heard_ms[at] + FITNESS_HEARD_MS;
 }
 
 /* If too few have reported, the slowest of them; 0: none has. */
 static uint64_t pace_us(const struct fitness *fitness, uint64_t now_ms)
 {
-    uint32_t delays_us[GROUP_SERVERS_MAX];
-    uint32_t count = 0, majority = fitness->nodes / 2 + 1;
+    uint32_t delays_us[FITNESS_PLACES];
+    uint32_t count = 0, majority = count_of(fitness->nodes) / 2 + 1;
 
-    for (uint32_t i = 0; i < fitness->nodes; i++)
+    for (uint32_t i = 0; i < FITNESS_PLACES; i++)
         if (i != fitness->self && is_there(fitness, i, now_ms) && fitness->reports[i].delay_us > 0)
             delays_us[count++] = fitness->reports[i].delay_us;
     if (count == 0)
@@ -54,17 +74,19 @@ static uint64_t pace_us(const struct fitness *fitness, uint64_t now_ms)
     return delays_us[(count < majority ? count : majority) - 1];
 }
 
-static bool site_is_full(const struct fitness *fitness, uint64_t now_ms)
+static struct fitness_room room_of(const struct fitness *fitness, uint64_t now_ms)
 {
-    uint32_t full = 0, writing = 0;
+    struct fitness_room room = {0};
 
-    for (uint32_t i = 0; i < fitness->nodes; i++) {
+    for (uint32_t i = 0; i < FITNESS_PLACES; i++) {
         if (!is_there(fitness, i, now_ms))
             continue;
-        full += fitness->reports[i].full;
-        writing += !fitness->reports[i].full && fitness->reports[i].speed != FITNESS_HANGS;
+        if (fitness->reports[i].full)
+            room.full |= place(i);
+        else if (fitness->reports[i].speed != FITNESS_HANGS)
+            room.writing |= place(i);
     }
-    return full > 0 && writing <= fitness->nodes / 2;
+    return room;
 }
 
 /* ---- This disk ----------------------------------------------------------------------------- */
@@ -129,7 +151,8 @@ struct fitness_verdict fitness_judge(struct fitness *fitness, struct fitness_loo
     verdict.own = (struct fitness_report){look.full, fitness->speed,
                                           longer(sorted_us[MEDIAN_AT], look.running_us)};
     fitness_hear(fitness, fitness->self, verdict.own, now_ms);
-    verdict.site_full = site_is_full(fitness, now_ms);
+    verdict.room = room_of(fitness, now_ms);
+    verdict.site_full = fitness_group_is_full(verdict.room, fitness->nodes);
     verdict.shy = fitness->speed != FITNESS_WELL || (look.full && !verdict.site_full);
     /* On an idle node one slow write would otherwise stay the last one for ever. */
     verdict.probe = fitness->speed == FITNESS_WELL ? is_slow(look.last_us, others_us)
@@ -139,21 +162,28 @@ struct fitness_verdict fitness_judge(struct fitness *fitness, struct fitness_loo
 
 /* ---- What follows from it ------------------------------------------------------------------ */
 
-uint64_t fitness_row_bytes(bool site_full, uint64_t room_bytes, uint64_t file_bytes)
+bool fitness_group_is_full(struct fitness_room room, uint64_t voters)
+{
+    return (room.full & voters) != 0 && count_of(room.writing & voters) <= count_of(voters) / 2;
+}
+
+uint64_t fitness_row_bytes(bool group_full, uint64_t room_bytes, uint64_t file_bytes)
 {
     uint64_t kept_bytes = file_bytes / ORDERS_PART;
 
-    return site_full && room_bytes > kept_bytes ? room_bytes - kept_bytes : 0;
+    return group_full && room_bytes > kept_bytes ? room_bytes - kept_bytes : 0;
 }
 
 bool fitness_can_be_spared(const struct group_state *state)
 {
-    uint32_t others = 0;
+    uint32_t others = 0, voters = 0;
 
-    for (uint32_t i = 0; i < state->servers; i++)
+    for (uint32_t i = 0; i < state->servers; i++) {
+        voters += !state->peers[i].learner;
         others += state->peers[i].server != state->server && state->peers[i].online &&
                   !state->peers[i].non_voting;
-    return state->leading && others > state->servers / 2;
+    }
+    return state->leading && others > voters / 2;
 }
 
 /* ---- Reports as bytes ---------------------------------------------------------------------- */

@@ -13,9 +13,11 @@
  *          disks at once makes none of them slow.
  * HANGS    A write is under way for FITNESS_HANG_US, and four times the pace.
  * WELL     Again after FITNESS_HOLD_MS below half of those limits. Each relapse doubles that time.
- * FULL     While a majority has room, a full node takes no rows and leads nothing. Otherwise the
- *          *site* is full: leaders refuse rows, and full nodes take from their reserve those that
- *          are in a log already, since the orders that free space come after them.
+ * FULL     While a quorum of a group has room, a full node takes no rows of it and does not lead
+ *          it. Otherwise the *group* is full: its leader rejects rows, and full nodes take from
+ *          their reserve those that are in a log already, since the orders that free space follow
+ *          them.
+ * PLACES   A node is known by its place, and a set of nodes is a bit mask of places.
  *
  *     report:  u8 1 if full | u8 enum fitness_speed | u16 0 | u32 delay in microseconds
  *
@@ -28,6 +30,7 @@
 #include "storage/base/bytes.h"
 
 enum {
+    FITNESS_PLACES = GROUP_SERVERS_MAX + 1, /* A site, and a node that is about to join it. */
     FITNESS_TICK_MS = 100,
     FITNESS_LOOKS = 12,
     FITNESS_HEARD_MS = 2000,     /* A node that has not reported for so long is away. */
@@ -54,7 +57,15 @@ struct fitness_look {
     uint32_t running_us; /* For how long one is under way; 0: none is. */
 };
 
+/** Two sets of the nodes that have reported lately. */
+struct fitness_room {
+    uint64_t full;
+    uint64_t writing; /* Neither full nor stalled. */
+};
+
+/** `site_full` and `shy` are for a group in which all nodes vote. */
 struct fitness_verdict {
+    struct fitness_room room;
     struct fitness_report own; /* For the other nodes. */
     bool site_full;            /* Some disk is full, and no majority can write. */
     bool shy;                  /* Other nodes should lead. */
@@ -62,18 +73,23 @@ struct fitness_verdict {
 };
 
 struct fitness {
-    uint32_t nodes, self; /* The number of nodes, and this one's place among them. */
-    struct fitness_report reports[GROUP_SERVERS_MAX]; /* By place: what that node said last. */
-    uint64_t heard_ms[GROUP_SERVERS_MAX];             /* By place: when it said so. */
-    uint32_t delays_us[FITNESS_LOOKS];                /* Of the last looks, as a ring. */
-    uint64_t looks;                                   /* Number of looks so far. */
+    uint64_t nodes; /* The set of all nodes. */
+    uint32_t self;
+    struct fitness_report reports[FITNESS_PLACES]; /* By place: what that node said last. */
+    uint64_t heard_ms[FITNESS_PLACES];             /* By place: when it said so. */
+    uint32_t delays_us[FITNESS_LOOKS];             /* Of the last looks, as a ring. */
+    uint64_t looks;                                /* Number of looks so far. */
     enum fitness_speed speed;
     uint64_t bad_ms;  /* When the disk was last seen to be bad. */
     uint64_t hold_ms; /* For how long it has to be good after that; 0: it was never bad. */
 };
 
-/** Until the others have had the time to report, they count as well. */
+/** Begin with the first `nodes` places. Until they have had the time to report, all count as
+ * well. */
 void fitness_init(struct fitness *fitness, uint32_t nodes, uint32_t self, uint64_t now_ms);
+/** Another node has taken that place, and counts as well until it has had the time to report. */
+void fitness_add(struct fitness *fitness, uint32_t at, uint64_t now_ms);
+void fitness_remove(struct fitness *fitness, uint32_t at);
 /** The node at that place has reported. For one that is there but cannot, pass a zeroed report. */
 void fitness_hear(struct fitness *fitness, uint32_t at, struct fitness_report report,
                   uint64_t now_ms);
@@ -81,11 +97,13 @@ void fitness_hear(struct fitness *fitness, uint32_t at, struct fitness_report re
 struct fitness_verdict fitness_judge(struct fitness *fitness, struct fitness_look look,
                                      uint64_t now_ms);
 
+/** Whether one of these voters is full, and no quorum of them can write. */
+bool fitness_group_is_full(struct fitness_room room, uint64_t voters);
 /** Bytes of rows that a full follower may take, if its log has `room_bytes` left in files of
  * `file_bytes`. The rest is for orders, votes and the first entries of leaders. */
-uint64_t fitness_row_bytes(bool site_full, uint64_t room_bytes, uint64_t file_bytes);
-/** Whether this server leads, and the others are a majority without it. If they are not, it is of
- * no use to hand over: the election and every write would still wait for this disk. */
+uint64_t fitness_row_bytes(bool group_full, uint64_t room_bytes, uint64_t file_bytes);
+/** Whether this server leads, and the other voters are a quorum without it. If they are not, it is
+ * of no use to hand over: the election and every write would still wait for this disk. */
 bool fitness_can_be_spared(const struct group_state *state);
 
 void fitness_put_report(const struct fitness_report *report, struct bytes *out);

@@ -43,6 +43,8 @@ def seeds(golden):
         yield "meta", name, (golden / f"{name}.bin").read_bytes()
     yield "site_map", "map", b"\0" + (golden / "site_map_v1.bin").read_bytes()
     yield "map_file", "map", (golden / "site_map_v1.bin").read_bytes()
+    for name in ("report_v1", "cutoffs_v1"):
+        yield "reports", name, (golden / f"{name}.bin").read_bytes()
     yield "retire_order", "entry", (golden / "entry_retire_v1.bin").read_bytes()
     yield "rejoin", "list", (golden / "rejoin_v1.bin").read_bytes()
     for name in ("log_v1", "log_v1_install", "log_v1_drop"):

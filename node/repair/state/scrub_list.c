@@ -42,6 +42,52 @@ void scrub_list_fini(struct scrub_list *list)
     free(list->shards);
 }
 
+/* ---- Stores -------------------------------------------------------------------------------- */
+
+void scrub_lend(struct scrub_list *list, uint32_t shard, struct store *store)
+{
+    struct scrub_shard *state = &list->shards[shard];
+
+    (void)pthread_mutex_lock(&list->lock);
+    atomic_store(&state->leaving, false);
+    if (state->store == NULL) {
+        state->store = store;
+        state->waits = store_is_waiting(store);
+        if (state->waits)
+            scrub_suspect(list, shard);
+    }
+    (void)pthread_mutex_unlock(&list->lock);
+}
+
+static void forget_shard(struct scrub_list *list, uint32_t shard)
+{
+    struct scrub_shard *state = &list->shards[shard];
+
+    for (struct scrub_item *item = list->items, *next; item != NULL; item = next) {
+        next = item->next;
+        if (item->shard == shard)
+            scrub_remove(list, item);
+    }
+    if (state->reopened != NULL)
+        store_close(state->reopened);
+    state->store = state->reopened = NULL;
+    state->waits = false;
+}
+
+bool scrub_release(struct scrub_list *list, uint32_t shard)
+{
+    struct scrub_shard *state = &list->shards[shard];
+    bool released;
+
+    (void)pthread_mutex_lock(&list->lock);
+    released = state->holds == 0;
+    atomic_store(&state->leaving, !released);
+    if (released)
+        forget_shard(list, shard);
+    (void)pthread_mutex_unlock(&list->lock);
+    return released;
+}
+
 /* ---- Damage -------------------------------------------------------------------------------- */
 
 static bool has(const struct scrub_list *list, uint32_t shard, const struct store_file *file)

@@ -10,6 +10,8 @@
  * The scrub's thread (node/repair/scrub.h) works on the list. It never gives a file up: what no
  * node has in a good state stays here and is asked for again.
  *
+ * STORES   The scrub reads only a store that was lent to it. Before a replica is closed, its worker
+ *          takes the store back with scrub_release(), which cancels the reading.
  * Thread   Any, unless a function says otherwise. Only the scrub and shard_repair.c use the fields.
  */
 #ifndef NODE_REPAIR_STATE_SCRUB_LIST_H
@@ -58,6 +60,11 @@ struct scrub_shard {
     /* A shard whose catalog was damaged when the node started: its store, opened now that the
      * catalog is mended, for the shard's worker. Under the lock. */
     struct store *reopened;
+    /* Under the lock, too: */
+    struct store *store; /* Borrowed until scrub_release(); NULL: the shard is skipped. */
+    bool waits;          /* The shard cannot be opened before its catalog is repaired. */
+    uint32_t holds;      /* How many steps of the scrub's thread use the store now. */
+    atomic_bool leaving; /* scrub_release() waits for those. Read without the lock. */
 };
 
 struct scrub_list {
@@ -77,6 +84,12 @@ struct scrub_list {
 MUST_CHECK enum err scrub_list_init(struct scrub_list *list, uint32_t shard_count);
 /** Free the list, when no thread uses it any more. */
 void scrub_list_fini(struct scrub_list *list);
+
+/** Let the scrub read a shard's store, unless it has one already. The shard's worker. */
+void scrub_lend(struct scrub_list *list, uint32_t shard, struct store *store);
+/** Take the store back, and forget the shard's corrupt files. False: the scrub still uses the store
+ * or its folder; call it again later. The shard's worker. */
+bool scrub_release(struct scrub_list *list, uint32_t shard);
 
 /** A file of the shard is damaged. Nothing happens if that is known already. */
 void scrub_report(struct scrub_list *list, uint32_t shard, const struct store_file *file,

@@ -8,6 +8,7 @@
 #include "node/health/peer_reports.h"
 #include "node/worker/memory.h"
 #include "node/worker/names_budget.h"
+#include "tests/support/partial_site.h"
 
 enum { HERE = 1, THERE = 2, OLD = 3, NOBODY = 9, PEERS = 2, LIMIT = 256 << 20 };
 
@@ -116,6 +117,42 @@ Test(peer_reports, the_lowest_valid_memory_limit_counts)
     cr_assert_eq(receive_limit(THERE, LIMIT / 2, 8), LIMIT / 2);
     cr_assert_eq(receive_limit(OLD, LIMIT, 8), LIMIT / 2);
     cr_assert_eq(receive_limit(THERE, UINT64_MAX, 8), LIMIT);
+}
+
+Test(peer_reports, an_arbiter_or_a_dead_node_does_not_lower_the_memory_limit)
+{
+    partial_site(&node, 3, 7);
+    partial_map.nodes[THERE - 1].arbiter = true;
+    partial_site_apply(&node);
+    cr_assert_eq(receive_limit(THERE, LIMIT / 4, 8), LIMIT);
+    cr_assert_eq(receive_limit(OLD, LIMIT / 2, 8), LIMIT / 2);
+    for (int dead = 1; dead >= 0; dead--) {
+        partial_map.nodes[OLD - 1].dead = dead;
+        partial_site_apply(&node);
+        peer_reports_tick(&worker, now_ms, false);
+        cr_assert_eq(memory_site_limit(), dead ? LIMIT : LIMIT / 2);
+    }
+}
+
+static uint32_t shares(void)
+{
+    partial_site_apply(&node);
+    peer_reports_tick(&worker, now_ms, false);
+    return node_shares(&node);
+}
+
+Test(peer_reports, budgets_are_divided_by_the_most_replicas_that_any_node_has_or_is_to_get)
+{
+    cr_assert_eq(node_shares(&node), node.shards);
+    partial_site(&node, 3, 7);
+    for (uint32_t shard = 0; shard < node.shards; shard++)
+        partial_map.groups[group_of_shard(shard)] =
+            (struct site_group){.target = site_bit(shard), .voters = site_bit(shard)};
+    cr_assert_eq(shares(), 1);
+    partial_map.groups[group_of_shard(0)].target = site_bit(2);
+    cr_assert_eq(shares(), 2);
+    partial_map.nodes[2].arbiter = true;
+    cr_assert_eq(shares(), 1);
 }
 
 Test(peer_reports, names_cost_what_they_do_on_the_node_with_the_most_workers)

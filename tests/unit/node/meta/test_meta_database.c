@@ -196,6 +196,26 @@ Test(meta_database, says_when_a_dropped_name_can_be_had_again)
     close_meta();
 }
 
+Test(meta_database, with_a_map_a_dropped_name_waits_for_the_report_of_every_shard)
+{
+    struct group_report report = {.leader = 2, .drop = 1};
+
+    open_meta();
+    change(DATABASE_CREATE, "db", 0);
+    change(DATABASE_DROP, "db", 0);
+    now_ms += 3600000;
+    node.members.version = 1;
+    cr_assert(reports_put_group(&node.reports, group_of_shard(0), &report));
+    change(DATABASE_CREATE, "db", 0);
+    cr_assert_eq(last_code, ERR_UNAVAILABLE);
+    cr_assert_not_null(strstr(last_text, "shard 0 has not confirmed"), "%s", last_text);
+    report.drop = known("db")->drop;
+    cr_assert(reports_put_group(&node.reports, group_of_shard(0), &report));
+    change(DATABASE_CREATE, "db", 0);
+    cr_assert_eq(last_code, ERR_OK, "%s", last_text);
+    close_meta();
+}
+
 /* ---- What the log decides ------------------------------------------------------------------ */
 
 Test(meta_database, of_two_that_make_the_same_the_first_in_the_log_does)

@@ -158,10 +158,11 @@ void status_json(struct worker *worker, struct bytes *out)
     bytes_put(out, "{}", 2);
 }
 
-void status_topology(struct worker *worker, struct message_topology *ret_topology)
+bool links_is_up(const struct links *links, uint64_t to)
 {
-    (void)worker;
-    memset(ret_topology, 0, sizeof *ret_topology);
+    (void)links;
+    (void)to;
+    return true;
 }
 
 uint64_t scrub_ask(struct scrub *scrub)
@@ -187,7 +188,8 @@ void peer_encode_answer(const struct answer *answer, uint32_t level, const uint3
 
 /* ---- Both ends ----------------------------------------------------------------------------- */
 
-static struct node node = {.server = 1, .shards = 2};
+static _Atomic uint64_t leaders[3];
+static struct node node = {.server = 1, .shards = 2, .leaders = leaders};
 static struct worker worker = {.node = &node};
 static int client = -1;
 

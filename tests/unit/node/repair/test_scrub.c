@@ -378,3 +378,29 @@ Test(scrub, ends_while_it_waits_for_an_answer)
     rig_stop(); /* Nobody has answered; the answer comes late, or never. */
     cr_assert(is_damaged(&files[1]));
 }
+
+Test(scrub, releases_a_store_only_after_its_repair_and_skips_it_until_it_is_lent_again)
+{
+    struct scrub_list *list;
+
+    rig.meta_saves = 1;
+    rig_start(2);
+    list = rig.node.scrub_list;
+    mem_disk_free(rig.others[1]);
+    rig.others[1] = NULL;
+    damage(rig.replica.disk, &files[1]);
+    (void)scrub_ask(rig.scrub);
+    while (scrub_count(list, 0) == 0)
+        (void)sched_yield();
+    cr_assert_not(scrub_release(list, 0), "the pass waits for a piece of the file");
+    while (!scrub_release(list, 0))
+        rig_turn();
+    cr_assert_eq(scrub_count(list, 0), 0);
+    while (status().passes == 0) /* The pass that was interrupted counts. */
+        rig_turn();
+    rig_pass();
+    cr_assert_eq(status().files, 1, "only the log");
+    scrub_lend(list, 0, rig.shard.store);
+    rig_pass();
+    cr_assert_eq(scrub_count(list, 0), 1);
+}

@@ -90,8 +90,8 @@ static void write_rows(const char *host, int64_t from)
 static void set_nodes(uint32_t count)
 {
     node.members.count = count;
-    for (uint32_t i = 0; i < count; i++)
-        node.members.list[i].id = i + 1;
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+        node.members.list[i].id = i < count ? i + 1 : 0;
 }
 
 static void set_up(void)

@@ -86,6 +86,23 @@ void shard_write(struct shard *shard, struct write_request *request)
     answer_here(&request->route);
 }
 
+static enum err forwarding_says;
+static unsigned charged_count;
+
+enum err shard_check_forwarded(const struct worker *of, struct write_request *request)
+{
+    (void)of;
+    (void)request;
+    return forwarding_says == ERR_OK ? ERR_OK : err_set(forwarding_says, "told to");
+}
+
+void shard_charge_forwarded(const struct worker *of, struct write_request *request)
+{
+    (void)of;
+    (void)request;
+    charged_count++;
+}
+
 void meta_declare(struct meta *meta, struct declare_request *request)
 {
     (void)meta;

@@ -16,6 +16,7 @@
 #include "storage/aggregate/aggregate.h"
 #include "storage/base/buf.h"
 #include "storage/query/columns.h"
+#include "tests/support/partial_site.h"
 
 enum { SHARDS = 3, HERE = 2, HELD_MAX = 64, QUERY_MS = 5000 };
 
@@ -30,6 +31,14 @@ static enum err at_once_how; /* with that. */
 uint64_t worker_now_ms(void)
 {
     return now_ms;
+}
+
+static uint64_t link_down;
+
+bool links_is_up(const struct links *links, uint64_t to)
+{
+    (void)links;
+    return to != link_down;
 }
 
 static struct pool_job *pooled; /* Given to the pool, and not run. */
@@ -98,7 +107,9 @@ void router_cancel(struct worker *worker, struct query_request *request)
 
 /* ---- The asker ----------------------------------------------------------------------------- */
 
-static struct node node = {.server = HERE, .shards = SHARDS, .groups = SHARDS + 1};
+static _Atomic uint64_t leaders[SHARDS + 1];
+static struct node node = {
+    .server = HERE, .shards = SHARDS, .groups = SHARDS + 1, .leaders = leaders};
 static struct worker worker = {.node = &node};
 static unsigned end_count, batch_count;
 static uint64_t batch_rows;
@@ -360,6 +371,7 @@ Test(query, one_node_alone_has_nobody_to_ask_instead)
 {
     node.members.count = 1;
     node.members.list[0].id = HERE;
+    node.members.list[1].id = node.members.list[2].id = 0;
     start_good(plain());
     answer(0, ERR_CORRUPT);
     cr_assert_eq(end.code, ERR_CORRUPT);
@@ -382,6 +394,39 @@ Test(query, any_replica_will_do_the_own_one_first)
     }
     answer(0, ERR_OK);
     cr_assert_eq(end.code, ERR_OK);
+}
+
+/* The nodes that a page of shard 0 is requested from, one digit for each attempt. */
+static unsigned tried_for_any(unsigned attempts)
+{
+    struct message_query message = plain();
+    unsigned digits = 0;
+
+    message.query.consistency = QUERY_ANY;
+    message.query.page.on = true;
+    start_good(message);
+    for (unsigned i = 0; i < attempts; i++) {
+        digits = digits * 10 + (unsigned)held[0]->at;
+        answer(0, i + 1 < attempts ? ERR_NOT_LEADER : ERR_OK);
+        tick(50);
+    }
+    cr_assert_eq(end.code, ERR_OK);
+    return digits;
+}
+
+Test(query, without_a_replica_any_goes_to_the_voters_that_respond_and_then_to_the_leader)
+{
+    partial_site(&node, 6, site_bit(2) | site_bit(3) | site_bit(4));
+    for (uint64_t id = 1; id <= 6; id++)
+        reports_put_node(&node.reports, &(struct node_report){.id = id, .at_ms = now_ms});
+    cr_assert_eq(tried_for_any(4), 5345);
+    node.absent[group_of_shard(0)] = false;
+    cr_assert_eq(tried_for_any(4), 5345, "a learner here may be far behind");
+    link_down = 3;
+    leaders[group_of_shard(0)] = 6;
+    cr_assert_eq(tried_for_any(4), 4564);
+    reports_put_node(&node.reports, &(struct node_report){.id = 4});
+    cr_assert_eq(tried_for_any(2), 56);
 }
 
 /* ---- Failing ------------------------------------------------------------------------------- */

@@ -145,6 +145,76 @@ Test(router, a_rejoin_is_served_by_the_replica_and_a_file_by_the_shard)
     close_router();
 }
 
+static void ask_any(uint64_t at, struct query_request *request)
+{
+    static const struct query query = {.database = "d", .table = "t", .consistency = QUERY_ANY};
+
+    *request = (struct query_request){
+        .route = {.kind = ROUTE_QUERY, .origin = &worker, .done = piece_done},
+        .query = &query,
+        .local = true,
+        .at = at};
+    router_query(&worker, request);
+}
+
+Test(router, nothing_but_a_rejoin_runs_on_an_absent_shard)
+{
+    struct order_request order = {
+        .route = {.kind = ROUTE_ORDER, .origin = &worker, .done = piece_done},
+        .frame = FRAME_DELETE,
+        .group = 1};
+    struct query_request query;
+
+    open_router();
+    node.absent[1] = true;
+    for (uint64_t leader = 0; leader <= HERE; leader++) { /* An arbiter may lead. */
+        leaders[1] = leader;
+        ask_write(0);
+        cr_assert(last.code == ERR_UNAVAILABLE && last.retry_ms > 0);
+        router_order(&worker, &order);
+    }
+    node.remote_leaders[1] = ELSEWHERE;
+    leaders[1] = 0;
+    ask_any(0, &query);
+    cr_assert(last.code == ERR_NOT_LEADER && last.leader == ELSEWHERE);
+    ask_piece(0, FETCH_KIND_FACTS);
+    cr_assert(done_count == 6 && local_count == 0);
+    ask_piece(0, FETCH_KIND_STATE);
+    cr_assert_eq(rejoin_count, 1);
+    ask_write(0);
+    cr_assert_eq(frame_to, ELSEWHERE);
+    answer_write(ELSEWHERE, numbers[0]);
+    close_router();
+}
+
+Test(router, a_write_is_checked_before_it_is_forwarded_and_charged_when_it_is_stored)
+{
+    open_router();
+    forwarding_says = ERR_DENIED;
+    ask_write(0);
+    cr_assert(last.code == ERR_DENIED && last.retry_ms == 0 && frame_count == 0);
+    forwarding_says = ERR_OK;
+    ask_write(0);
+    cr_assert_eq(charged_count, 0);
+    answer_write(THERE, numbers[0]);
+    cr_assert_eq(charged_count, 1);
+    close_router();
+}
+
+Test(router, a_query_for_any_replica_gives_up_on_one_that_stops_reporting)
+{
+    struct query_request query;
+
+    open_router();
+    reports_put_node(&node.reports, &(struct node_report){.id = ELSEWHERE, .at_ms = now_ms});
+    ask_any(ELSEWHERE, &query);
+    router_tick(&worker, now_ms + REPORTS_VALID_MS - 1);
+    cr_assert_eq(done_count, 0);
+    router_tick(&worker, now_ms + REPORTS_VALID_MS);
+    cr_assert(last.code == ERR_UNAVAILABLE && frame_type == FRAME_CANCEL);
+    close_router();
+}
+
 /* ---- Answers ------------------------------------------------------------------------------- */
 
 Test(router, every_request_ends_once_whatever_comes)

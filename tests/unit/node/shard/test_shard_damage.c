@@ -21,6 +21,13 @@ static uint32_t damaged_files[SHARDS]; /* Here, as the scrub counts them. */
 static unsigned suspects, pokes, taught;
 static bool store_was_replaced;
 
+void scrub_lend(struct scrub_list *list, uint32_t shard, struct store *store)
+{
+    (void)list;
+    (void)shard;
+    (void)store;
+}
+
 void scrub_suspect(struct scrub_list *list, uint32_t shard)
 {
     (void)list;
