@@ -194,14 +194,20 @@ static void list_move(const struct site_map *map, const struct planner_facts *fa
     outcome->move_bytes += listed.bytes;
 }
 
-/* Pretend that a group has reached its target, unless it has no quorum to get there. */
+static bool has_quorum(uint32_t voters, uint32_t live)
+{
+    return site_count(voters & live) > site_count(voters) / 2;
+}
+
+/* Pretend that a group has reached its target. Its leader gets there only if the voters have a
+ * quorum both before and after. */
 static void finish_move(struct site_map *map, struct planner_facts *facts, uint32_t g)
 {
     struct site_group *group = &map->groups[g];
-    uint32_t live = group->voters & ~facts->down & ~site_map_sets(map).dead;
+    uint32_t live = ~facts->down & ~site_map_sets(map).dead;
     uint64_t bytes = g == META ? 0 : facts->group_bytes[g];
 
-    if (site_count(live) <= site_count(group->voters) / 2)
+    if (!has_quorum(group->voters, live) || !has_quorum(group->target, live))
         return;
     SITE_EACH (at, group->target & ~group->voters)
         facts->disks[at].free_bytes -=

@@ -66,6 +66,20 @@ Test(site_edit, adding_a_node_cancels_its_removal_until_it_is_retired)
     EXPECT_REFUSED(add(3, "", 0), ERR_INVALID, "never reused");
 }
 
+Test(site_edit, removes_a_node_that_has_failed_while_another_was_leaving)
+{
+    struct planner_move move;
+
+    found(3, 1);
+    cr_assert_eq(remove_node(3, SITE_FEWER_COPIES), ERR_OK);
+    while (planner_step(&map, &facts, &move))
+        cr_assert_eq(move.from, site_map_bit(&map, 3));
+    facts.down = site_map_bit(&map, 1);
+    cr_assert_eq(remove_node(1, SITE_FEWER_COPIES), ERR_OK, "%s", err_detail());
+    (void)settle();
+    cr_assert_eq(map.node_count, 1);
+}
+
 Test(site_edit, refuses_to_lose_copies_unless_told_to)
 {
     found(3, 4);
