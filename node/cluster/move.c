@@ -89,11 +89,19 @@ static bool find_addition(const struct view *view, struct move *ret_move)
                   view->map->nodes[__builtin_ctz(first != 0 ? first : view->missing)].id);
 }
 
+/* An older map may name a node that has since been retired. It cannot have been if the map has this
+ * configuration, with the node as a learner. The meta leader always has the newest map. */
+static bool map_has_configuration(const struct view *view)
+{
+    return view->state->number == META ||
+           view->map->groups[view->state->number].index >= view->state->configuration_index;
+}
+
 static bool find_promotion(const struct view *view, struct move *ret_move)
 {
     uint32_t ready = view->target & view->caught_up & ~view->voters;
 
-    if (ready == 0)
+    if (ready == 0 || !map_has_configuration(view))
         return false;
     if (find_removal(view, view->voters & ~view->target & view->offline, ret_move))
         return true;

@@ -16,6 +16,8 @@
  *             new leader continues a move.
  *             After each step a quorum of the voters is online and caught up.
  *             The leader never removes itself, and hands over only to a data node.
+ *             In a shard, step 3 waits until the map has recorded the present configuration. So a
+ *             leader with a stale map never promotes a node that has been retired.
  *             An arbiter that leads changes nothing.
  * LOST        A node that has lost its log stays silent in the group, and tells the leader.
  *             Removing it voids what it has promised. It may start again after move_admits().

@@ -102,8 +102,9 @@ bool reports_update_map(const struct reports *reports, struct site_map *map, uin
             *ret_confirmed = false;
             continue;
         }
-        /* The first map has index 0, and needs no new version to confirm what it already says. */
-        if (voters == group->voters && learners == group->learners)
+        /* A new index alone matters only to a learner, whose promotion waits for it (move.h). */
+        if (voters == group->voters && learners == group->learners &&
+            (report.index == group->index || (learners & group->target) == 0))
             continue;
         group->voters = voters;
         group->learners = learners;

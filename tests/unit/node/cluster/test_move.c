@@ -101,6 +101,21 @@ Test(move, waits_for_a_ready_leader_a_committed_configuration_and_a_map)
     cr_assert_str_eq(next(SHARD, "LVV-", 0), "");
 }
 
+Test(move, a_shard_promotes_only_once_the_map_has_its_configuration)
+{
+    struct group_state state = state_of(SHARD, "LVR");
+
+    aim(SHARD, "TTT");
+    state.configuration_index = 20;
+    map.groups[SHARD].index = 19;
+    cr_assert_str_eq(text_of(move_next(&map, &state, NULL, 0)), "");
+    map.groups[SHARD].index = 20;
+    cr_assert_str_eq(text_of(move_next(&map, &state, NULL, 0)), "promote 3");
+    aim(META, "TTT");
+    state.number = META;
+    cr_assert_str_eq(text_of(move_next(&map, &state, NULL, 0)), "promote 3");
+}
+
 Test(move, a_leader_outside_the_target_goes_last_and_hands_over)
 {
     aim(SHARD, "--TTT");
