@@ -2,7 +2,8 @@
 # faults.
 add_executable(millrace-sim
     sim_check.c sim_client.c sim_clock.c sim_copies.c sim_disk.c sim_files.c sim_leaders.c
-    sim_main.c sim_net.c sim_node.c sim_order.c sim_rejoin.c sim_run.c sim_settings.c
+    sim_main.c sim_members.c sim_members_check.c sim_members_replica.c sim_members_site.c
+    sim_net.c sim_node.c sim_order.c sim_rejoin.c sim_run.c sim_settings.c
     sim_store.c sim_sweep.c)
 target_link_libraries(millrace-sim PRIVATE node_core replication storage test_support warnings)
 add_dependencies(quick millrace-sim)
@@ -30,6 +31,7 @@ sim_test(settings 200 --settings)
 sim_test(files 100 --files --rejoin)
 sim_test(copies 300 --copies)
 sim_test(leaders 200 --leaders)
+sim_test(members 500 --members)
 
 # The simulator itself: without RULE, `seeds` from SEED on have to find it. Takes RULE:SEED...
 function(sim_finds kind seeds finding)

@@ -8,6 +8,7 @@
  *     sim_store.c    its state machines: a running hash, or the product's store
  *     sim_rejoin.c   nodes that lose their log or fall behind, and rejoin
  *     sim_copies.c   disks that are put back from copies; sites that go on from one node
+ *     sim_members.c  sites whose nodes change
  *     sim_settings.c nodes that are started with other settings than the site has
  *     sim_client.c   clients of the product's store, which repeat a batch until it is answered
  *     sim_order.c    deletes, cutoffs and compactions in the product's store
@@ -37,8 +38,8 @@
 #include "tests/support/mem_disk.h"
 
 enum {
-    SIM_NODES_MAX = 5,
-    SIM_GROUPS_MAX = 2,
+    SIM_NODES_MAX = 20, /* Over a run of --members. Other modes have up to 5. */
+    SIM_GROUPS_MAX = 4,
     SIM_CLIENTS = 3,     /* Of each group. */
     SIM_SERIES = 4,      /* Of each client. */
     SIM_CALENDAR = 4096, /* A message takes less, in ms. */
@@ -69,6 +70,8 @@ struct sim_options {
     enum sim_disk_rule disks_off;
     bool settings;        /* Nodes are started with wrong settings. */
     uint32_t charter_off; /* A rule of sim_settings.c; 0: none. */
+    bool members;         /* Nodes are added and removed. */
+    uint32_t members_off; /* A rule of sim_members.h; 0: none. */
     bool verbose;
 };
 
@@ -82,6 +85,7 @@ struct sim_options {
     X(retire_orders)                                                                         \
     X(disks_full) X(disks_slow) X(disks_hung) X(disk_trials)                                 \
     X(refused_starts) X(refused_mails)                                                       \
+    X(maps) X(configurations) X(staged) X(dropped) X(retired) X(died) X(stranded)            \
     X(wiped) X(fell_behind) X(rejoined) X(no_descriptor) X(bare) X(put_back) X(eras) X(clock_jumps)
 /* clang-format on */
 
@@ -103,6 +107,9 @@ struct sim_load {
 struct sim_read {
     uint64_t token;
     uint64_t seen; /* The last index that any client knew to be stored when the read came in. */
+    /* If it confirms the leader for a node that needs a snapshot (--members): */
+    uint64_t requester, attempt;
+    bool empty;
     struct sim_read *next;
 };
 
@@ -213,6 +220,7 @@ struct sim_mail {
     uint64_t from, to;
     uint32_t group;
     bool urgent;
+    bool note; /* It holds a struct sim_note, instead of a Raft message. */
     uint32_t size;
     uint32_t testimony_size;    /* With --copies: so many bytes follow the message. */
     uint32_t to_start;          /* The start of `to` that the connection goes to. */
@@ -224,6 +232,7 @@ struct sim_chain {
     uint64_t *hash; /* By index: the hash of the first replica that applied it; 0: none has. */
     uint64_t capacity;
     uint64_t last;         /* The last entry that any replica has applied. */
+    uint64_t last_term;    /* The term of that entry. */
     uint64_t acknowledged; /* The last entry that the leader which proposed it has applied. */
     uint64_t *leader;      /* By term: the server that leads; 0: none. */
     uint64_t leader_capacity;
@@ -262,6 +271,7 @@ struct sim {
     uint32_t strike_group;
     uint64_t leaderless_ms[SIM_GROUPS_MAX]; /* When its leader died in the calm; 0: it did not. */
     struct sim_copies *copies;              /* NULL: there are none. */
+    struct sim_members *members;            /* NULL without --members. */
     struct sim_counters *counters;
     char finding[SIM_FINDING_MAX]; /* The first one; "": none. */
 };
@@ -281,6 +291,12 @@ static inline bool sim_chance(struct sim *sim, uint32_t chance, uint32_t of)
 /** Run one seed. Returns the finding, or "". */
 void sim_run(uint64_t seed, const struct sim_options *options, struct sim_counters *counters,
              char finding[SIM_FINDING_MAX]);
+/** Start the node if it is time to, or give it a turn if it runs. */
+void sim_run_node(struct sim_node *node);
+/** Propose a few entries, if the replica leads. It may be NULL. */
+void sim_run_propose(struct sim *sim, struct sim_replica *replica);
+/** Perhaps cause a fault. */
+void sim_run_break(struct sim *sim);
 
 /* ---- sim_node.c ---------------------------------------------------------------------------- */
 
@@ -358,6 +374,8 @@ void sim_client_fini(struct sim *sim);
 /** `message` NULL: only a testimony. */
 void sim_net_send(struct sim *sim, const struct sim_replica *from, uint64_t to,
                   struct group_message *message, bool urgent);
+void sim_net_send_note(struct sim *sim, const struct sim_replica *from, uint64_t to,
+                       const void *note, size_t size);
 bool sim_net_queued(const struct sim *sim, const struct sim_replica *from, uint64_t to);
 /** Deliver the messages that arrive in this ms. */
 void sim_net_turn(struct sim *sim);
@@ -370,8 +388,10 @@ void sim_found(struct sim *sim, const struct sim_replica *replica, const char *w
     __attribute__((nonnull(1, 3)));
 void sim_check_applied(struct sim_replica *replica, uint64_t term);
 void sim_check_leader(struct sim_replica *replica);
+/** Begin a linearizable read, if the replica leads. This sets `token`, `seen` and `next`. */
+void sim_check_begin_read(struct sim_replica *replica, struct sim_read read);
 void sim_check_read(struct sim_replica *replica, uint64_t token, bool ok);
-void sim_check_state(struct sim_replica *replica);
+void sim_check_state(struct sim_replica *replica, const struct group_state *state);
 /** After the calm: check that all replicas have everything. */
 void sim_check_end(struct sim *sim);
 void sim_check_fini(struct sim *sim);

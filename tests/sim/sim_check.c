@@ -6,6 +6,7 @@
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_copies.h"
+#include "tests/sim/sim_members.h"
 
 static void show(const struct sim_replica *replica)
 {
@@ -19,6 +20,8 @@ static void show(const struct sim_replica *replica)
         return;
     }
     group_state(replica->group, &state);
+    if (replica->node->sim->members != NULL && group_is_empty(replica->group))
+        return;
     voting = state.non_voting ? " mute" : "";
     (void)printf("    server %" PRIu64 " group %u%s%s: leader %" PRIu64 " term %" PRIu64
                  ", first %" PRIu64 " last %" PRIu64 " durable %" PRIu64 " commit %" PRIu64
@@ -27,8 +30,9 @@ static void show(const struct sim_replica *replica)
                  state.term, state.first, state.last, state.durable, state.commit, state.applied,
                  replica->store.sealed_index);
     for (uint32_t i = 0; state.leading && i < state.servers; i++)
-        (void)printf("      server %" PRIu64 ": match %" PRIu64 "%s%s\n", state.peers[i].server,
-                     state.peers[i].match, state.peers[i].online ? "" : ", not heard",
+        (void)printf("      server %" PRIu64 ": match %" PRIu64 "%s%s%s\n", state.peers[i].server,
+                     state.peers[i].match, state.peers[i].learner ? ", learner" : "",
+                     state.peers[i].online ? "" : ", not heard",
                      state.peers[i].behind ? ", behind" : "");
 }
 
@@ -70,7 +74,7 @@ struct sim_replica *sim_leader(struct sim *sim, uint32_t number)
         struct sim_replica *replica = &sim->nodes[i].replicas[number];
         struct group_state state;
 
-        if (!sim->nodes[i].up || sim->nodes[i].ghost)
+        if (!sim->nodes[i].up || sim->nodes[i].ghost || group_leader(replica->group) != i + 1)
             continue;
         group_state(replica->group, &state);
         if (state.leading && state.term > term) {
@@ -101,10 +105,14 @@ void sim_check_applied(struct sim_replica *replica, uint64_t term)
         return;
     }
     *hash = replica->store.hash;
-    if (replica->store.index > chain->last)
+    if (replica->store.index > chain->last) {
         chain->last = replica->store.index;
+        chain->last_term = term;
+    }
+    if (replica->store.index <= chain->acknowledged)
+        return;
     group_state(replica->group, &state);
-    if (state.leading && state.term == term && replica->store.index > chain->acknowledged) {
+    if (state.leading && state.term == term) {
         chain->acknowledged = replica->store.index;
         sim->counters->acknowledged++;
     }
@@ -124,6 +132,8 @@ void sim_check_leader(struct sim_replica *replica)
     if (*leader != 0 && *leader != replica->node->server)
         sim_found(sim, replica, "two leaders in one term");
     *leader = replica->node->server;
+    if (sim->members != NULL && state.term >= chain->last_term && state.last < chain->last)
+        sim_found(sim, replica, "LOSS: a new leader lacks applied entries");
     sim->counters->elections++;
     if (sim->options.rejoin)
         sim_rejoin_elected(replica);
@@ -135,6 +145,24 @@ void sim_check_leader(struct sim_replica *replica)
         sim->counters->failovers_slow += took_ms > SIM_ELECTION_MS;
         sim->leaderless_ms[replica->number] = 0;
     }
+}
+
+void sim_check_begin_read(struct sim_replica *replica, struct sim_read read)
+{
+    struct sim *sim = replica->node->sim;
+    struct sim_read *kept = malloc(sizeof *kept);
+
+    CHECK(kept != NULL);
+    read.token = ++sim->serial;
+    read.seen = sim->chains[replica->number].acknowledged;
+    read.next = replica->reads;
+    *kept = read;
+    replica->reads = kept; /* Before the call, which may respond at once. */
+    if (group_read(replica->group, read.token) == ERR_OK)
+        return;
+    CHECK(replica->reads == kept);
+    replica->reads = read.next;
+    free(kept);
 }
 
 void sim_check_read(struct sim_replica *replica, uint64_t token, bool ok)
@@ -150,24 +178,23 @@ void sim_check_read(struct sim_replica *replica, uint64_t token, bool ok)
         if (ok && replica->store.index < read->seen)
             sim_found(sim, replica, "STALE READ: what was acknowledged before it is missing");
         *link = read->next;
+        if (ok && read->requester != 0)
+            sim_members_respond(replica, read);
         free(read);
         return;
     }
     sim_found(sim, replica, "a read was answered twice");
 }
 
-void sim_check_state(struct sim_replica *replica)
+void sim_check_state(struct sim_replica *replica, const struct group_state *state)
 {
-    struct group_state state;
-
-    group_state(replica->group, &state);
-    if (state.commit < replica->commit_seen)
+    if (state->commit < replica->commit_seen)
         sim_found(replica->node->sim, replica, "the commit index went back");
-    replica->commit_seen = state.commit;
-    if (state.commit == state.last && state.inflight_bytes > 0)
+    replica->commit_seen = state->commit;
+    if (state->commit == state->last && state->inflight_bytes > 0)
         sim_found(replica->node->sim, replica, "bytes count as in flight, but all is committed");
-    if (state.durable > state.last || state.applied > state.durable ||
-        (state.applied > state.commit && state.applied > replica->store.sealed_index))
+    if (state->durable > state->last || state->applied > state->durable ||
+        (state->applied > state->commit && state->applied > replica->store.sealed_index))
         sim_found(replica->node->sim, replica, "durable, applied and commit do not fit together");
 }
 

@@ -115,6 +115,8 @@ void sim_disk_start(struct sim_node *node)
 {
     struct sim_disk *disk = &node->trouble;
 
+    if (!node->sim->options.disks)
+        return;
     fitness_init(&disk->fitness, node->sim->node_count, (uint32_t)node->server - 1,
                  node->sim->now_ms);
     disk->verdict = (struct fitness_verdict){0};

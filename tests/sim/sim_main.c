@@ -21,6 +21,7 @@
 #include "tests/sim/sim_clock.h"
 #include "tests/sim/sim_files.h"
 #include "tests/sim/sim_leaders.h"
+#include "tests/sim/sim_members.h"
 #include "tests/sim/sim_settings.h"
 
 enum { JOBS_MAX = 64, KINDS_MAX = 32, SHOWN_MAX = 3 };
@@ -97,6 +98,8 @@ static void usage(FILE *out)
              "  --disks-off     and without this rule of tests/sim/sim_disk.h\n"
              "  --leaders       member lists differ in order, and nodes are drained or upgraded\n"
              "  --leaders-off   and without this rule of tests/sim/sim_leaders.h\n"
+             "  --members       up to 12 nodes are added and removed, and replicas move\n"
+             "  --members-off   and without this rule of tests/sim/sim_members.h\n"
              "  --settings      as --store, with nodes that are started with wrong settings\n"
              "  --charter-off   and without NODES, SHARDS, PRODUCERS, START, LEARN or PEERS\n"
              "  --clock-off     leave this rule of tests/sim/sim_clock.h out\n"
@@ -150,6 +153,8 @@ static const struct option longs[] = {{"seeds", required_argument, NULL, 's'},
                                       {"disks-off", required_argument, NULL, 'D'},
                                       {"leaders", no_argument, NULL, 'L'},
                                       {"leaders-off", required_argument, NULL, 'L'},
+                                      {"members", no_argument, NULL, 'M'},
+                                      {"members-off", required_argument, NULL, 'M'},
                                       {"settings", no_argument, NULL, 'T'},
                                       {"charter-off", required_argument, NULL, 'T'},
                                       {"clock-off", required_argument, NULL, 'k'},
@@ -214,6 +219,9 @@ static bool parse(int argc, char **argv)
             break;
         case 'L':
             good = sim_leaders_choose(optarg);
+            break;
+        case 'M':
+            good = sim_members_choose(&options, optarg);
             break;
         case 'T':
             good = sim_settings_take(&options, optarg);

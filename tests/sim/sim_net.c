@@ -5,6 +5,7 @@
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_copies.h"
+#include "tests/sim/sim_members.h"
 #include "tests/sim/sim_settings.h"
 
 /* Messages are encoded and decoded as in the product. In between they wait in a calendar: one list
@@ -49,6 +50,21 @@ static struct sim_mail *copy(const struct sim_mail *mail)
     return copied;
 }
 
+static void transmit(struct sim *sim, struct sim_mail *mail)
+{
+    if (sim->cut[mail->from - 1][mail->to - 1] ||
+        (!sim->calm && sim_chance(sim, sim->p_lose, 1000))) {
+        sim->counters->lost++;
+        free(mail);
+        return;
+    }
+    if (!sim->calm && sim_chance(sim, sim->p_double, 1000)) {
+        sim->counters->doubled++;
+        post(sim, copy(mail), delay_ms(sim));
+    }
+    post(sim, mail, delay_ms(sim));
+}
+
 void sim_net_send(struct sim *sim, const struct sim_replica *from, uint64_t to,
                   struct group_message *message, bool urgent)
 {
@@ -77,18 +93,23 @@ void sim_net_send(struct sim *sim, const struct sim_replica *from, uint64_t to,
     if (bytes.size > 0)
         memcpy(mail->bytes, bytes.data, bytes.size);
     bytes_fini(&bytes);
-    mail = sim_copies_attach(sim, mail);
+    transmit(sim, sim_copies_attach(sim, mail));
+}
 
-    if (sim->cut[mail->from - 1][to - 1] || (!sim->calm && sim_chance(sim, sim->p_lose, 1000))) {
-        sim->counters->lost++;
-        free(mail);
-        return;
-    }
-    if (!sim->calm && sim_chance(sim, sim->p_double, 1000)) {
-        sim->counters->doubled++;
-        post(sim, copy(mail), delay_ms(sim));
-    }
-    post(sim, mail, delay_ms(sim));
+void sim_net_send_note(struct sim *sim, const struct sim_replica *from, uint64_t to,
+                       const void *note, size_t size)
+{
+    struct sim_mail *mail = malloc(sizeof *mail + size);
+
+    CHECK(mail != NULL);
+    *mail = (struct sim_mail){.from = from->node->server,
+                              .to = to,
+                              .group = from->number,
+                              .urgent = true,
+                              .note = true,
+                              .size = (uint32_t)size};
+    memcpy(mail->bytes, note, size);
+    transmit(sim, mail);
 }
 
 bool sim_net_queued(const struct sim *sim, const struct sim_replica *from, uint64_t to)
@@ -130,7 +151,7 @@ void sim_net_turn(struct sim *sim)
             continue;
         }
         if (node->up && sim->finding[0] == '\0' && sim_settings_admit(sim, mail) &&
-            sim_copies_admit(sim, mail))
+            sim_copies_admit(sim, mail) && (sim->members == NULL || sim_members_receive(sim, mail)))
             deliver(sim, mail);
         free(mail);
         mail = next;

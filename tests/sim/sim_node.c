@@ -9,6 +9,7 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_copies.h"
 #include "tests/sim/sim_files.h"
+#include "tests/sim/sim_members.h"
 #include "tests/sim/sim_settings.h"
 
 /* ---- What a group asks for ----------------------------------------------------------------- */
@@ -41,6 +42,8 @@ static void io_send(void *ctx, struct group *group, uint64_t to, struct group_me
     const struct sim_replica *replica = ctx;
 
     (void)group;
+    if (replica->node->sim->members != NULL)
+        sim_members_check_sent(replica, to, message);
     sim_net_send(replica->node->sim, replica, to, message, urgent);
 }
 
@@ -67,6 +70,8 @@ static enum err io_apply(void *ctx, struct group *group, uint64_t index, uint64_
         return ERR_CORRUPT;
     }
     err = sim_store_apply(replica, index, term, payload);
+    if (err == ERR_OK && sim->members != NULL && replica->number == 0)
+        sim_members_applied(replica, payload);
     if (err == ERR_OK)
         sim_check_applied(replica, term);
     return sim->finding[0] == '\0' ? err : ERR_CORRUPT;
@@ -241,7 +246,7 @@ void sim_node_start(struct sim_node *node)
 
     if (node->disk == NULL)
         node->disk = mem_disk_new();
-    if (!sim_settings_start(node))
+    if (sim->members == NULL && !sim_settings_start(node))
         return;
     sim_copies_open(node);
     node->appended = node->written = node->durable = 0;
@@ -265,6 +270,8 @@ void sim_node_start(struct sim_node *node)
     if (!open_log(node))
         return;
     sim_copies_live(node);
+    if (sim->members != NULL)
+        sim_members_open(node);
     for (uint32_t i = 0; i < sim->group_count; i++) {
         struct sim_replica *replica = &node->replicas[i];
 
@@ -464,8 +471,12 @@ void sim_node_turn(struct sim_node *node)
             return;
         if (group_deadline(replica->group) <= sim->now_ms)
             group_tick(replica->group);
-        if (sim->now_ms % 32 == 0)
-            sim_check_state(replica);
+        if (sim->now_ms % 32 == 0) {
+            struct group_state state;
+
+            group_state(replica->group, &state);
+            sim_check_state(replica, &state);
+        }
     }
     if (sim->finding[0] == '\0' && node->pending_count > 0 && node->sync_at_ms == 0 &&
         budget_allows_write(node))

@@ -9,6 +9,7 @@
 #include "tests/sim/sim_clock.h"
 #include "tests/sim/sim_copies.h"
 #include "tests/sim/sim_leaders.h"
+#include "tests/sim/sim_members.h"
 #include "tests/sim/sim_settings.h"
 
 enum {
@@ -29,7 +30,7 @@ static void choose_faults(struct sim *sim)
     bool hot = sim->options.hot;
 
     sim->node_count = sizes[sim_rand(sim, hot ? 5 : 7)];
-    sim->group_count = 1 + sim_rand(sim, SIM_GROUPS_MAX);
+    sim->group_count = 1 + sim_rand(sim, 2);
     sim->ordered = sim_chance(sim, 1, 3);
     sim->p_lose = sim_rand(sim, 3) ? sim_rand(sim, 30) : sim_rand(sim, 250);
     sim->p_double = sim_rand(sim, hot ? 150 : 60);
@@ -63,9 +64,8 @@ static struct sim_replica *any_replica(struct sim *sim)
     return sim_node_runs(node) ? &node->replicas[sim_rand(sim, sim->group_count)] : NULL;
 }
 
-static void propose(struct sim *sim)
+void sim_run_propose(struct sim *sim, struct sim_replica *replica)
 {
-    struct sim_replica *replica = any_replica(sim);
     struct buf *entries[3];
     uint32_t count = 1 + sim_rand(sim, 3);
     uint64_t first;
@@ -91,23 +91,9 @@ static void propose(struct sim *sim)
 static void ask(struct sim *sim)
 {
     struct sim_replica *replica = any_replica(sim);
-    struct sim_read *read;
-    enum err err;
 
-    if (replica == NULL)
-        return;
-    read = malloc(sizeof *read);
-    CHECK(read != NULL);
-    *read = (struct sim_read){.token = ++sim->serial,
-                              .seen = sim->chains[replica->number].acknowledged,
-                              .next = replica->reads};
-    replica->reads = read; /* Before the call, which may answer at once. */
-    err = group_read(replica->group, read->token);
-    if (err == ERR_OK)
-        return;
-    CHECK(replica->reads == read);
-    replica->reads = read->next;
-    free(read);
+    if (replica != NULL)
+        sim_check_begin_read(replica, (struct sim_read){0});
 }
 
 static void transfer(struct sim *sim)
@@ -176,7 +162,7 @@ static void kill_a_leader(struct sim *sim)
     sim_node_crash(leader->node, MEM_DISK_PROCESS);
 }
 
-static void break_something(struct sim *sim)
+void sim_run_break(struct sim *sim)
 {
     struct sim_node *node = &sim->nodes[sim_rand(sim, sim->node_count)];
 
@@ -204,7 +190,21 @@ static void load(struct sim *sim, uint32_t chance)
     if (sim->options.idle && !sim->calm && sim->now_ms % BURST_EVERY_MS >= BURST_MS)
         return;
     if (!sim->options.store && sim_chance(sim, chance, 1000))
-        propose(sim);
+        sim_run_propose(sim, any_replica(sim));
+}
+
+void sim_run_node(struct sim_node *node)
+{
+    struct sim *sim = node->sim;
+
+    if (node->news_at_ms != 0 && node->news_at_ms <= sim->now_ms) {
+        node->news_at_ms = 0;
+        sim_node_spread_news(node);
+    }
+    if (!node->up && node->start_at_ms <= sim->now_ms)
+        sim_node_start(node);
+    else if (sim_node_runs(node))
+        sim_node_turn(node);
 }
 
 static void turn(struct sim *sim)
@@ -213,18 +213,8 @@ static void turn(struct sim *sim)
     sim_copies_turn(sim);
     sim_clock_turn(sim);
     sim_leaders_turn(sim);
-    for (uint32_t i = 0; i < sim->node_count && sim->finding[0] == '\0'; i++) {
-        struct sim_node *node = &sim->nodes[i];
-
-        if (node->news_at_ms != 0 && node->news_at_ms <= sim->now_ms) {
-            node->news_at_ms = 0;
-            sim_node_spread_news(node);
-        }
-        if (!node->up && node->start_at_ms <= sim->now_ms)
-            sim_node_start(node);
-        else if (sim_node_runs(node))
-            sim_node_turn(node);
-    }
+    for (uint32_t i = 0; i < sim->node_count && sim->finding[0] == '\0'; i++)
+        sim_run_node(&sim->nodes[i]);
     if (sim->options.store && sim->finding[0] == '\0')
         sim_client_turn(sim);
 }
@@ -235,6 +225,20 @@ static void calm_step(struct sim *sim, uint32_t chance)
     if (sim->finding[0] == '\0')
         load(sim, chance);
     sim->now_ms++;
+}
+
+static void begin(struct sim *sim)
+{
+    sim_copies_begin(sim);
+    sim_clock_begin(sim);
+    sim_leaders_begin(sim);
+    if (sim->options.store)
+        sim_client_begin(sim);
+    for (uint32_t i = 0; i < sim->node_count; i++) {
+        sim->nodes[i].sim = sim;
+        sim->nodes[i].server = i + 1;
+        sim_node_start(&sim->nodes[i]);
+    }
 }
 
 static void live(struct sim *sim)
@@ -249,7 +253,7 @@ static void live(struct sim *sim)
         load(sim, sim->p_load);
         if (sim_chance(sim, sim->p_read, 10000))
             ask(sim);
-        break_something(sim);
+        sim_run_break(sim);
     }
     heal_network(sim);
     sim->calm = true;
@@ -282,17 +286,12 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_counte
     sim->now_ms = START_MS;
     rand_init(&sim->rand, seed);
     choose_faults(sim);
-    sim_copies_begin(sim);
-    sim_clock_begin(sim);
-    sim_leaders_begin(sim);
-    if (options->store)
-        sim_client_begin(sim);
-    for (uint32_t i = 0; i < sim->node_count; i++) {
-        sim->nodes[i].sim = sim;
-        sim->nodes[i].server = i + 1;
-        sim_node_start(&sim->nodes[i]);
+    if (options->members) {
+        sim_members_run(sim);
+    } else {
+        begin(sim);
+        live(sim);
     }
-    live(sim);
     for (uint32_t i = 0; i < sim->node_count; i++)
         sim_node_end(&sim->nodes[i]);
     sim_net_end(sim);

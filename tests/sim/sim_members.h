@@ -1,0 +1,50 @@
+/*
+ * sim_members.h - sites whose nodes change (--members).
+ *
+ *     operator --> meta leader --the map, in its log--> nodes --> leaders move replicas
+ *                      ^                                                   |
+ *                      '--------------------- reports ---------------------'
+ *
+ * Group 0 is the meta group. The product's planner, site_edit, reports and move (node/cluster) make
+ * the decisions. Maps, reports and requests for snapshots cross the simulated network.
+ *
+ * An operator adds and removes nodes, and changes zones and settings. Besides the usual faults,
+ * nodes lose their disks or die for good. Afterwards the site has to settle, unless a group has
+ * lost its quorum that way; the invariants hold even then.
+ */
+#ifndef TESTS_SIM_SIM_MEMBERS_H
+#define TESTS_SIM_SIM_MEMBERS_H
+
+#include "tests/sim/sim.h"
+
+/**
+ * Enable the mode. `rule` is NULL, or names a rule to leave out; false: there is no such rule.
+ *
+ * ADMIT    A node without a log starts only as a learner that has acknowledged nothing.
+ * LOST     The leader removes a member that says that it has no log.
+ * DROP     A replica is deleted only after its removal is committed.
+ * REPORT   The leader's report supersedes a configuration that the map has never seen.
+ * SYNC     The store is deleted only after LOG_DROP is durable.
+ * CONFIRM  A node is retired only after all leaders have confirmed the map.
+ * FENCE    A learner is promoted only under a map that has recorded it.
+ * MANAGE   Once there is a map, a leader promotes nobody by itself.
+ */
+bool sim_members_choose(struct sim_options *options, const char *rule);
+
+/** Run one seed, in place of the fixed cluster. Its faults have been chosen. */
+void sim_members_run(struct sim *sim);
+
+/** The node has replayed its log. Decide which of its groups start. */
+void sim_members_open(struct sim_node *node);
+/** The meta group has applied an entry on this node. */
+void sim_members_applied(struct sim_replica *replica, const struct buf *payload);
+/** The leader is confirmed, and may respond to the request for a snapshot in `read`. */
+void sim_members_respond(struct sim_replica *replica, const struct sim_read *read);
+
+/** Check a Raft message that a replica sends. */
+void sim_members_check_sent(const struct sim_replica *from, uint64_t to,
+                            const struct group_message *message);
+/** A mail has arrived. Returns whether it is a Raft message that the group should get. */
+bool sim_members_receive(struct sim *sim, const struct sim_mail *mail);
+
+#endif
