@@ -89,6 +89,7 @@ void meta_answer_orders(struct meta *meta, uint64_t now_ms)
 
 void meta_lose_orders(struct meta *meta)
 {
+    replica_fail_reads(meta->replica);
     meta_answer_orders(meta, UINT64_MAX);
     while (meta->orders != NULL) {
         struct order_request *request = meta->orders;

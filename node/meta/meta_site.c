@@ -156,6 +156,13 @@ static enum err change_map(struct meta *meta, const struct site_change *change,
     return ERR_OK;
 }
 
+static void read_done(void *meta, void *request, bool confirmed)
+{
+    meta_order_end(meta, request,
+                   confirmed ? ERR_OK
+                             : err_set(ERR_UNAVAILABLE, "the meta group's leader changed; retry"));
+}
+
 void meta_change_site(struct meta *meta, struct order_request *request)
 {
     struct site_change change;
@@ -170,16 +177,29 @@ void meta_change_site(struct meta *meta, struct order_request *request)
         err = check_can_change(meta);
     if (err == ERR_OK)
         err = change_map(meta, &change, request);
+    /* A deposed leader must not respond from its stale map, so a quorum confirms each response. */
     if (err == ERR_OK && request->wait_index != 0)
         meta_order_wait(meta, request);
-    else
+    else if (err == ERR_OK)
+        err = replica_read(meta->replica, read_done, request);
+    if (err != ERR_OK)
         meta_order_end(meta, request, err);
 }
 
 /* ---- Applying ------------------------------------------------------------------------------ */
 
+static void log_settings(const struct site_settings *was, const struct site_settings *is)
+{
+    if (was->replicas != is->replicas || was->balance != is->balance ||
+        was->dead_after_ms != is->dead_after_ms || was->move_rate != is->move_rate)
+        log_info("the site's settings were changed: replicas=%" PRIu32
+                 " balance=%s dead_after_ms=%" PRIu64 " move_rate=%" PRIu64,
+                 is->replicas, is->balance ? "on" : "off", is->dead_after_ms, is->move_rate);
+}
+
 static void log_changes(const struct site_map *before, const struct site_map *after)
 {
+    log_settings(&before->settings, &after->settings);
     for (uint32_t at = 0; at < after->node_count; at++) {
         const struct site_node *is = &after->nodes[at], *was = site_map_node(before, is->id);
 

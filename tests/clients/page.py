@@ -164,6 +164,22 @@ def failures(browser: Browser, site: Cluster) -> None:
     browser.see("#state", "serving")
 
 
+def moves(browser: Browser, site: Cluster) -> None:
+    browser.open(site.nodes[0])
+    output_of(BIN / "millrace", "cluster", "set", "--move-rate", "1MiB", "--node", site.natives())
+    site.load("--duration", "4", "--rate", "100000", "--series", "1000").output()
+    site.add_node(zone="hall-b", wait=False)
+    browser.see("#nodes", "hall-b")
+    browser.see("#waits", "node 4 is joining")
+    browser.see("#moves", " of ")
+    browser.shoot("move")
+    browser.shoot("move-telephone", "dark", 360)
+    site.wait_settled()
+    browser.see("dt", "Series here")
+    wait_until(lambda: not browser.texts("#placement"), "the panel of moves stays")
+    browser.shoot("partial")
+
+
 def tokens(browser: Browser, site: Cluster) -> None:
     node, pki = site.nodes[0], Pki(site.dir / "pki")
     socket = ("--node", node.dir / "admin.sock")
@@ -199,7 +215,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(Browser(shots)) as browser:
         with contextlib.closing(Cluster(f"{folder}/open")) as site:
             site.start()
-            for part in (first_visit, odd_answers, foreign_page, failures):
+            for part in (first_visit, odd_answers, foreign_page, failures, moves):
                 part(browser, site)
         with contextlib.closing(Cluster(f"{folder}/closed", nodes=1, shards=1)) as site:
             tokens(browser, site)

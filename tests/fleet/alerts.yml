@@ -162,3 +162,37 @@ tests:
           - {labels: '{alertname="MillraceRetentionWaits", site="troubled"}', value: 1}
           - {labels: '{alertname="MillraceSealsFail", site="troubled"}', value: 1}
           - {labels: '{alertname="MillraceOldCopy", site="troubled"}', value: 1}
+
+  - name: members and moves
+    interval: 1m
+    input_series:
+      - {series: 'millrace_site_nodes{job="millrace", site="steady", node="1", state="active"}', values: '3x90'}
+      - {series: 'millrace_site_nodes{job="millrace", site="steady", node="1", state="dead"}', values: '0x90'}
+      - {series: 'millrace_site_nodes{job="millrace", site="steady", node="1", state="leaving"}', values: '0x90'}
+      - {series: 'millrace_site_under_replicated_shards{job="millrace", site="steady", node="1"}', values: '0x50 4x40'}
+      - {series: 'millrace_site_moving_shards{job="millrace", site="steady", node="1"}', values: '0x90'}
+      - {series: 'millrace_arbiter_single_copy_shards{job="millrace", site="steady"}', values: '0x86 1x4'}
+      - {series: 'millrace_site_under_replicated_shards{job="millrace", site="one-view", node="1"}', values: '4x90'}
+      - {series: 'millrace_site_under_replicated_shards{job="millrace", site="one-view", node="2"}', values: '0x90'}
+      - {series: 'millrace_site_nodes{job="millrace", site="bereaved", node="1", state="dead"}', values: '1x90'}
+      - {series: 'millrace_site_nodes{job="millrace", site="bereaved", node="2", state="dead"}', values: '1x90'}
+      - {series: 'millrace_site_under_replicated_shards{job="millrace", site="bereaved", node="1"}', values: '4x90'}
+      - {series: 'millrace_site_moving_shards{job="millrace", site="copying", node="1"}', values: '1x90'}
+      - {series: 'millrace_site_copied_bytes{job="millrace", site="copying", node="1"}', values: '0+1000x90'}
+      - {series: 'millrace_rejoining_groups{job="millrace", site="copying", node="1"}', values: '1x90'}
+      - {series: 'millrace_site_moving_shards{job="millrace", site="small-steps", node="1"}', values: '1x90'}
+      - {series: 'millrace_site_map_version{job="millrace", site="small-steps", node="1"}', values: '1+1x90'}
+      - {series: 'millrace_site_moving_shards{job="millrace", site="stalled", node="1"}', values: '1x90'}
+      - {series: 'millrace_site_copied_bytes{job="millrace", site="stalled", node="1"}', values: '0+1000x40 40000x50'}
+      - {series: 'millrace_site_map_version{job="millrace", site="stalled", node="1"}', values: '7x90'}
+      - {series: 'millrace_site_nodes{job="millrace", site="no-room", node="1", state="leaving"}', values: '1x90'}
+      - {series: 'millrace_arbiter_single_copy_shards{job="millrace", site="pair"}', values: '2x90'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="MillraceNodeDead", site="bereaved"}', value: 1}
+          - {labels: '{alertname="MillraceUnderReplicated", site="bereaved"}', value: 1}
+          - {labels: '{alertname="MillraceMoveStuck", site="stalled"}', value: 1}
+          - {labels: '{alertname="MillraceMoveStuck", site="no-room"}', value: 1}
+          - {labels: '{alertname="MillraceSingleCopy", site="pair"}', value: 1}

@@ -27,6 +27,42 @@ groups:
           summary: "{{ $labels.node }} of site {{ $labels.site }} does not accept writes for all shards"
           action: "GET /ready on this node reports the cause."
 
+      - alert: MillraceNodeDead
+        expr: min by (site) (millrace_site_nodes{job="millrace", state="dead"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Site {{ $labels.site }} has declared {{ $value }} of its nodes dead"
+          action: "'millrace cluster nodes' names them. Start them again, or run 'millrace cluster remove'."
+
+      - alert: MillraceUnderReplicated
+        expr: min by (site) (millrace_site_under_replicated_shards{job="millrace"}) > 0
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} shards of site {{ $labels.site }} have had too few replicas for an hour"
+          action: "'millrace cluster nodes' says what the site waits for. Start the nodes that are down, or add one."
+
+      - alert: MillraceMoveStuck
+        expr: >-
+          max by (site) (millrace_site_moving_shards{job="millrace"} > 0
+            or millrace_site_nodes{job="millrace", state="leaving"} > 0)
+          unless max by (site) (changes(millrace_site_copied_bytes{job="millrace"}[10m])) > 0
+          unless max by (site) (changes(millrace_site_map_version{job="millrace"}[10m])) > 0
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replicas of site {{ $labels.site }} should move, but have made no progress for half an hour"
+          action: "'millrace cluster nodes' says what the site waits for. Check the log of the receiving node."
+
+      - alert: MillraceSingleCopy
+        expr: millrace_arbiter_single_copy_shards{job="millrace"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} shards of site {{ $labels.site }} have acknowledged rows on only one node"
+          action: "The arbiter no longer has what the other data node lacks. Bring that node back, or replace it."
+
       - alert: MillraceDiskAlmostFull
         expr: millrace_disk_free_bytes{job="millrace"} / millrace_disk_size_bytes{job="millrace"} < 0.05
         for: 2m
@@ -105,11 +141,13 @@ groups:
           action: "Drop unused tables, or raise memory.limit. See 'Table and field names' in the manual."
 
       - alert: MillraceRejoinHangs
-        expr: millrace_rejoining_groups{job="millrace"} > 0
+        expr: >-
+          millrace_rejoining_groups{job="millrace"} > 0
+          unless changes(millrace_site_copied_bytes{job="millrace"}[10m]) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} of site {{ $labels.site }} has been copying its data from other nodes for an hour"
+          summary: "{{ $labels.node }} of site {{ $labels.site }} has made no progress in copying its data for an hour"
           action: "Until it finishes, the site has one replica fewer. Check this node's log and the network."
 
       - alert: MillraceWritesRefused

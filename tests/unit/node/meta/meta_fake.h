@@ -89,6 +89,20 @@ enum err replica_propose(struct replica *replica, struct buf *entry, uint64_t *r
     return ERR_OK;
 }
 
+static bool deposed; /* The node thinks that it leads, but no quorum confirms it. */
+
+enum err replica_read(struct replica *replica,
+                      void (*done)(void *machine, void *arg, bool confirmed), void *arg)
+{
+    done(replica->machine, arg, !deposed);
+    return ERR_OK;
+}
+
+void replica_fail_reads(struct replica *replica)
+{
+    (void)replica;
+}
+
 /* What the program of each node of the site speaks, by its number; 0: it is away. */
 static uint32_t spoken[4] = {0, 2, 2, 2};
 
@@ -146,6 +160,7 @@ static inline void open_meta(void)
     node.disk = disk_system();
     workers[0].node = workers[1].node = &node;
     cr_assert_eq(meta_open(&replica, false, &meta), ERR_OK, "%s", err_detail());
+    replica.machine = meta;
 }
 
 static inline void remove_files(void)

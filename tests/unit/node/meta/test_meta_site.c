@@ -106,6 +106,14 @@ Test(meta_site, a_dry_run_proposes_nothing_and_changes_take_turns)
     cr_assert(last_code == ERR_OK && outcome.version == 2 && site->nodes[2].leaving);
 }
 
+Test(meta_site, a_deposed_leader_does_not_respond_from_its_map)
+{
+    pass_ms(100, 7);
+    deposed = true;
+    remove_third(SITE_DRY_RUN);
+    cr_assert_eq(last_code, ERR_UNAVAILABLE);
+}
+
 Test(meta_site, a_new_leader_refuses_a_change_only_after_the_nodes_had_time_to_report)
 {
     pass_ms(100, 1);

@@ -52,3 +52,20 @@ Test(cli_cluster_check, asks_the_leader_about_nodes_of_the_first_release)
     expect(NODE(1, "") "," OLD_LEADER(3) "," NODE(3, ""), true, NULL);
     expect(NODE(1, "") "," OLD_LEADER(300) "," NODE(3, ""), false, "2 of 3");
 }
+
+/* A node of a site of five, whose only shard is on nodes 1 to 3. */
+#define MEMBER(number, meta_voters, shard, meta)                                                   \
+    "{\"server\": " #number ", \"meta_leader\": 1, \"meta_caught_up\": " #meta                     \
+    ", \"caught_up\": false, \"shards\": [{\"leader\": 2, \"caught_up\": " #shard "}], \"site\": " \
+    "{\"version\": " #number ", \"meta\": {\"voters\": [" meta_voters "]}, \"shards\": "           \
+    "[{\"voters\": [1, 2, 3]}]}}"
+#define WHOLE(number) MEMBER(number, "1, 2, 3", true, true)
+
+Test(cli_cluster_check, judges_each_group_by_its_own_voters_in_the_newest_map)
+{
+    expect(WHOLE(1) "," WHOLE(2) "," WHOLE(3), true, NULL);
+    expect(WHOLE(1) "," WHOLE(2) "," WHOLE(4) "," WHOLE(5), false, "shard 0 is whole on 2 of 3");
+    expect(WHOLE(1) "," WHOLE(2) "," MEMBER(3, "1, 2, 3", false, true), false, "shard 0 is whole");
+    expect(WHOLE(1) "," WHOLE(2) "," MEMBER(3, "1, 2, 3", true, false), false, "the meta group");
+    expect(WHOLE(1) "," WHOLE(2) "," MEMBER(3, "1, 2, 5", true, true), false, "the meta group");
+}

@@ -149,7 +149,29 @@ Test(cli_site, remembers_what_it_was_made_of)
     cr_assert_eq(cli_site_load(&loaded), ERR_OK, "%s", err_detail());
     cr_assert_eq(loaded.shards, 16);
     cr_assert_eq(loaded.base_port, 7400);
-    cli_site_addresses(&loaded, addresses);
+    cli_site_addresses(&loaded, false, addresses);
     cr_assert_str_eq(addresses, "127.0.0.1:7400,127.0.0.1:7410,127.0.0.1:7420");
+    remove_site(&site);
+}
+
+Test(cli_site, remembers_added_and_removed_nodes_and_lists_at_most_16_addresses)
+{
+    char addresses[CLI_SITE_PATH_MAX];
+    struct cli_site site, loaded = {0};
+
+    make_site(&site);
+    site.nodes = 40;
+    site.added = 37;
+    site.removed[0] = site.removed[39] = true;
+    cr_assert_eq(cli_site_save(&site), ERR_OK);
+    cr_assert_eq(cli_site_init(&loaded, site.dir), ERR_OK);
+    cr_assert_eq(cli_site_load(&loaded), ERR_OK, "%s", err_detail());
+    cr_assert(loaded.nodes == 40 && loaded.added == 37);
+    cr_assert_arr_eq(loaded.removed, site.removed, sizeof site.removed);
+    cli_site_addresses(&loaded, false, addresses);
+    cr_assert_eq(strlen(addresses), 16 * sizeof "127.0.0.1:7410" - 1);
+    cr_assert_eq(strncmp(addresses, "127.0.0.1:7410,", 15), 0);
+    cli_site_addresses(&loaded, true, addresses);
+    cr_assert_str_empty(addresses);
     remove_site(&site);
 }
