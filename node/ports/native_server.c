@@ -433,6 +433,18 @@ static void serve_order(struct native_conn *conn, const struct frame_header *hea
 
 /* ---- Orders to this node ------------------------------------------------------------------- */
 
+static void own_status(struct native_conn *conn, uint64_t number)
+{
+    struct message_topology topology;
+    bool is_old = conn->level < LEVEL_SITE_MAP;
+    struct bytes bytes = {0};
+
+    if (is_old)
+        native_topology(conn, &topology);
+    status_json_for(conn->server->worker, is_old ? &topology : NULL, &bytes);
+    frame_conn_send_bytes(&conn->frames, FRAME_STATUS_OK, number, &bytes);
+}
+
 /* Users of the admin socket have no identity to show to other nodes, so this one asks for them. */
 static void serve_status(struct native_conn *conn, const struct frame_header *header,
                          const struct buf *payload)
@@ -440,11 +452,9 @@ static void serve_status(struct native_conn *conn, const struct frame_header *he
     struct worker *worker = conn->server->worker;
     struct reader reader = reader_on(payload->bytes, payload->size);
     uint64_t server = reader_u64(&reader);
-    struct bytes bytes = {0};
 
     if (!conn->admin || !reader_done(&reader) || server == worker->node->server) {
-        status_json(worker, &bytes);
-        frame_conn_send_bytes(&conn->frames, FRAME_STATUS_OK, header->request, &bytes);
+        own_status(conn, header->request);
     } else if (members_slot(&worker->node->members, server) < 0) {
         native_refuse(conn, header->request, err_set(ERR_NOT_FOUND, "no such node"), 0);
     } else {

@@ -16,7 +16,7 @@
 #include "node/repair/state/rejoin.h"
 #include "node/repair/state/scrub_list.h"
 #include "node/status/status_internal.h"
-#include "node/status/status_site.h"
+#include "node/status/status_old.h"
 #include "node/worker/memory.h"
 #include "node/worker/names_budget.h"
 #include "replication/log/log_pace.h"
@@ -111,16 +111,6 @@ static json_t *shard_json(struct node *node, uint32_t group)
     (void)json_object_set_new(shard, "sealing", json_boolean(store->sealing));
     (void)json_object_set_new(shard, "chain", json_string(chain));
     return shard;
-}
-
-/* Returns JSON's null while this node has no site map. */
-static json_t *site_json(const struct node *node)
-{
-    struct site_view *view = status_site_view(&node->members, &node->reports, worker_now_ms());
-    json_t *site = view == NULL ? json_null() : status_site_json(view);
-
-    free(view);
-    return site;
 }
 
 /* ---- Clock, disk and memory ------------------------------------------------------------------ */
@@ -330,14 +320,13 @@ static const char *state_of(const struct node *node, bool ready)
     return atomic_load_explicit(&node->draining, memory_order_relaxed) ? "drained" : "serving";
 }
 
-void status_json(struct worker *worker, struct bytes *out)
+static json_t *node_json(struct worker *worker, const struct site_view *view)
 {
     struct node *node = worker->node;
     enum err ready = status_ready(node);
     struct status_resident memory = status_resident();
     json_t *shards = json_array();
     json_t *root;
-    char *text;
 
     for (uint32_t g = 1; g < node->groups; g++)
         (void)json_array_append_new(shards, shard_json(node, g));
@@ -371,13 +360,27 @@ void status_json(struct worker *worker, struct bytes *out)
     (void)json_object_set_new(root, "tls", status_tls_json(node));
     (void)json_object_set_new(root, "nodes", nodes_json(worker));
     (void)json_object_set_new(root, "shards", shards);
-    (void)json_object_set_new(root, "site", site_json(node));
+    (void)json_object_set_new(root, "site", view == NULL ? json_null() : status_site_json(view));
     (void)json_object_set_new(root, "refuses",
                               json_detail(trust_refused(node, false) > 0 ? err_detail() : ""));
     add_memory(root);
     add_scrub(node, root);
     add_rejoining(node, root);
     (void)json_object_set_new(root, "history", history_json(node));
+    return root;
+}
+
+void status_json_for(struct worker *worker, const struct message_topology *old_topology,
+                     struct bytes *out)
+{
+    struct node *node = worker->node;
+    struct site_view *view = status_site_view(&node->members, &node->reports, worker_now_ms());
+    json_t *root = node_json(worker, view);
+    char *text;
+
+    if (view != NULL && old_topology != NULL)
+        status_old_adapt(root, node->server, view, old_topology);
+    free(view);
     text = json_dumps(root, JSON_REAL_PRECISION(6));
     json_decref(root);
     if (text == NULL)
@@ -385,4 +388,9 @@ void status_json(struct worker *worker, struct bytes *out)
     else
         bytes_put(out, text, strlen(text));
     free(text);
+}
+
+void status_json(struct worker *worker, struct bytes *out)
+{
+    status_json_for(worker, NULL, out);
 }

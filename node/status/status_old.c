@@ -42,7 +42,10 @@ void status_old_adapt(json_t *status, uint64_t self, const struct site_view *vie
                       const struct message_topology *topology)
 {
     json_t *nodes = json_object_get(status, "nodes"), *rows = json_object_get(status, "shards");
+    uint32_t unlinked = 0; /* A broken link is known seconds before the last report expires. */
 
+    for (uint32_t i = 0; i < topology->nodes; i++)
+        unlinked |= topology->node[i].up ? 0 : site_map_bit(&view->map, topology->node[i].server);
     for (size_t at = json_array_size(nodes); at-- > 0;)
         if (!is_shown(topology, number_of(json_array_get(nodes, at), "server")))
             (void)json_array_remove(nodes, at);
@@ -56,6 +59,6 @@ void status_old_adapt(json_t *status, uint64_t self, const struct site_view *vie
         if (topology->leader[shard] == self)
             stand_in(row, &view->groups[shard + FIRST_SHARD]);
     }
-    if (!all_vote_everywhere(&view->map) && !status_site_can_spare_a_node(view))
+    if (!all_vote_everywhere(&view->map) && !status_site_can_spare_a_node(view, unlinked))
         (void)json_object_set_new(status, "caught_up", json_false());
 }

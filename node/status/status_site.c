@@ -287,7 +287,7 @@ json_t *status_site_json(const struct site_view *view)
         retired, "meta", group_json(view, META), "shards", shards, "moves", moves);
 }
 
-bool status_site_can_spare_a_node(const struct site_view *view)
+bool status_site_can_spare_a_node(const struct site_view *view, uint32_t lost)
 {
     uint32_t intact = 0;
 
@@ -296,7 +296,7 @@ bool status_site_can_spare_a_node(const struct site_view *view)
     for (uint32_t g = 0; g < view->map.group_count; g++) {
         uint32_t voters = view->map.groups[g].voters;
 
-        if (site_count(voters & intact) < site_count(voters) / 2 + 2)
+        if (site_count(voters & intact & ~lost) < site_count(voters) / 2 + 2)
             return false;
     }
     return true;

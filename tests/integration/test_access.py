@@ -174,7 +174,8 @@ OPERATIONS = {
         site.get(who, path) for path in ("/ping", "/health", "/ready", "/settings")],
     "`/metrics`, `/status`, `millrace status`": lambda site, who: [
         site.get(who, "/page/status"),
-        site.get(who, "/metrics"), site.get(who, "/status", port=site.node.admin), site.run(who, "status")],
+        site.get(who, "/metrics"), site.get(who, "/status", port=site.node.admin), site.run(who, "status"),
+        site.run(who, "cluster", "nodes")],
     "Queries, exports, `millrace db list`": lambda site, who: [
         site.get(who, "/api/v1/read", data=b"\0"), site.get(who, "/federate?db=plant&match[]=pump_v"),
         site.run(who, "query", "--db", "plant", "--table", "pump"), site.run(who, "db", "list"),
@@ -184,7 +185,7 @@ OPERATIONS = {
         site.run(who, "write", "-", "--db", "plant", data=ROW),
         site.message(who, "plant"), site.get(who, "/api/v1/write", data=b"\0"),
         *(site.get(who, path, data=ROW) for path in ("/write?db=plant", "/api/v2/write", "/api/v3/write_lp"))],
-    "Deletes, scrubs, and changes to databases, the feature level, roles and tokens": lambda site, who: [
+    "Deletes, scrubs, and changes to databases, members, the feature level, roles and tokens": lambda site, who: [
         site.run(who, "db", "create", f"of-{who}"),
         site.run(who, "db", "alter", f"of-{who}", "--retention", "1d"),
         site.run(who, "query", 'DROP DATABASE "none"'),
@@ -192,6 +193,7 @@ OPERATIONS = {
         site.run(who, "delete", "--db", "plant", "--table", "nothing", "--all"),
         site.run(who, "scrub", "--no-wait"),
         site.run(who, "cluster", "finalize"),
+        site.run(who, "cluster", "set", "--balance", "on"), site.run(who, "cluster", "wait"),
         site.run(who, "role", "list"),
         site.run(who, "role", "set", f"made-by-{who}", "reader"),
         site.run(who, "token", "add", f"made-by-{who}")],

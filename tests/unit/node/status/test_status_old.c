@@ -3,9 +3,9 @@
 #include "tests/unit/node/status/site_view_fake.h"
 
 /* Node 4 is hidden, and node 1 stands in for it in shard 3. */
-static const struct message_topology topology = {
+static struct message_topology topology = {
     .nodes = 3,
-    .node = {{.server = 1}, {.server = 2}, {.server = 3}},
+    .node = {{.server = 1, .up = true}, {.server = 2, .up = true}, {.server = 3, .up = true}},
     .shards = 4,
     .leader = {1, 2, 3, 1}};
 
@@ -41,4 +41,7 @@ Test(status_old, no_node_has_caught_up_while_a_partial_site_can_spare_none)
     make_view(3); /* Counting nodes is right here. */
     view.nodes[2].intact = false;
     expect_member(1, "caught_up", "true");
+    make_view(4);
+    topology.node[1].up = false;
+    expect_member(1, "caught_up", "false");
 }
