@@ -46,13 +46,21 @@ enum millrace_code millrace_drain(struct millrace *m, int on)
     return order(m, FRAME_DRAIN, &bytes);
 }
 
-enum millrace_code millrace_recover(struct millrace *m, uint32_t era, int force)
+enum millrace_code client_order_recover(struct millrace *m, uint32_t era, bool force,
+                                        const uint64_t *lost, uint32_t lost_count)
 {
     struct bytes bytes = {0};
 
     bytes_put_u32(&bytes, era);
-    bytes_put_u8(&bytes, force != 0);
+    bytes_put_u8(&bytes, force);
+    for (uint32_t i = 0; i < lost_count; i++)
+        bytes_put_u64(&bytes, lost[i]);
     return order(m, FRAME_RECOVER, &bytes);
+}
+
+enum millrace_code millrace_recover(struct millrace *m, uint32_t era, int force)
+{
+    return client_order_recover(m, era, force != 0, NULL, 0);
 }
 
 enum millrace_code millrace_confirm_clock(struct millrace *m)

@@ -306,11 +306,13 @@ static bool is_alone(const struct node *node)
 /* Open the stores and groups, and replay the log. */
 static enum err open_all(struct node *node, bool rejoin)
 {
+    char dir[4096];
+    struct log_options log = log_options_of(node, dir, sizeof dir);
     uint32_t group;
     enum err err = rejoin_open(node, rejoin, &node->rejoin);
 
     if (err == ERR_OK)
-        err = recovery_open(node);
+        err = recovery_open(node, &log);
     if (err == ERR_OK)
         err = init_workers(node);
     if (err == ERR_OK)

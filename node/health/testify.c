@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "client/membership/site_recovery.h"
 #include "client/wire/level.h"
 #include "node/health/trust.h"
 #include "storage/base/clk.h"
@@ -112,7 +113,16 @@ static bool has_remote_leader(const struct node *node, uint32_t group)
     return trust_has(node, atomic_load_explicit(&node->leaders[group], memory_order_relaxed));
 }
 
-static struct witness_facts gather_facts(struct node *node, uint64_t now_ms)
+static bool leads_with_quorum(const struct group_state *group)
+{
+    uint32_t online = 0;
+
+    for (uint32_t i = 0; i < group->servers; i++)
+        online += group->peers[i].online && !group->peers[i].learner;
+    return group->leading && online > group->voters / 2;
+}
+
+static struct witness_facts gather_facts(struct node *node, uint64_t now_ms, struct bytes *survey)
 {
     struct witness_facts facts = {.led = true};
     uint64_t age_ms = 0;
@@ -129,6 +139,9 @@ static struct witness_facts gather_facts(struct node *node, uint64_t now_ms)
             facts.led &= has_remote_leader(node, g);
             continue;
         }
+        if (group->last > 0 && group->servers > 0)
+            site_recovery_put_replica(g, leads_with_quorum(group),
+                                      (struct site_log_end){group->last_term, group->last}, survey);
         facts.alone |= group->leading && group->voters == 1;
         facts.entries += group->last;
         facts.led &= group->leader != 0;
@@ -147,12 +160,16 @@ static struct witness_facts gather_facts(struct node *node, uint64_t now_ms)
 void testify_tick(struct worker *worker, uint64_t now_ms)
 {
     struct node *node = worker->node;
+    struct bytes survey = {0};
     struct witness_facts facts;
 
     if (worker->number != 0)
         return;
     trust_follow_map(node);
-    facts = gather_facts(node, now_ms);
+    facts = gather_facts(node, now_ms, &survey);
+    facts.survey = (struct slice){(const char *)survey.data, survey.size};
     note_position(node);
-    send_to_all(worker, witness_tick(node->witness, &facts, now_ms) ? 0 : WITNESS_SAY_MS);
+    if (!survey.failed)
+        send_to_all(worker, witness_tick(node->witness, &facts, now_ms) ? 0 : WITNESS_SAY_MS);
+    bytes_fini(&survey);
 }

@@ -6,13 +6,15 @@
  *    reported configurations -+
  *    the planner's steps -----'
  *
- * An entry holds a whole map, and takes effect only if its version is the next one. The leader has
- * one such entry in flight at a time. It stores no procedure, so any new leader can carry on.
+ * An entry holds a whole map, and takes effect only if its version is the next one, or that of a
+ * recovery. The leader has one such entry in flight at a time. It stores no procedure, so any new
+ * leader can carry on.
  */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/random.h>
 
+#include "client/membership/site_recovery.h"
 #include "client/wire/level.h"
 #include "node/cluster/site_edit.h"
 #include "node/meta/meta_internal.h"
@@ -92,6 +94,14 @@ static bool make_next_map(const struct meta *meta, uint64_t now_ms, struct site_
     return changed || (confirmed && planner_retire(ret_map));
 }
 
+/* The map of a recovery that the meta group does not have yet; NULL: there is none. */
+static const struct site_map *recovered_map(const struct meta *meta)
+{
+    const struct site_map *map = node_of(meta)->recovered_map;
+
+    return map != NULL && map->version > meta->state.site.version ? map : NULL;
+}
+
 void meta_site_tick(struct meta *meta, uint64_t now_ms)
 {
     struct site_map map;
@@ -100,9 +110,13 @@ void meta_site_tick(struct meta *meta, uint64_t now_ms)
     if (meta->state.level < LEVEL_SITE_MAP || is_in_flight(meta) ||
         !replica_can_propose(meta->replica, &answer))
         return;
-    if (meta->state.site.version == 0 ? !make_first_map(meta, &map)
-                                      : !make_next_map(meta, now_ms, &map))
+    if (recovered_map(meta) != NULL) {
+        map = *recovered_map(meta);
+        map.version--;
+    } else if (meta->state.site.version == 0 ? !make_first_map(meta, &map)
+                                             : !make_next_map(meta, now_ms, &map)) {
         return;
+    }
     if (propose(meta, &map) != ERR_OK)
         log_every(10000, LOG_WARN, "failed to update the site map, and will retry: %s",
                   err_detail());
@@ -118,7 +132,7 @@ static enum err check_can_change(const struct meta *meta)
             "changing the nodes needs feature level %d, but the site is at level %" PRIu32
             "; upgrade all nodes, then run millrace cluster finalize",
             (int)LEVEL_SITE_MAP, meta->state.level);
-    if (meta->state.site.version == 0 || is_in_flight(meta))
+    if (meta->state.site.version == 0 || is_in_flight(meta) || recovered_map(meta) != NULL)
         return err_set(ERR_BUSY, "another change to the site map is in flight; retry");
     return ERR_OK;
 }
@@ -222,7 +236,8 @@ enum err meta_apply_site(struct meta *meta, uint64_t index, const void *body, si
     struct order_request *request = meta_order_applied(meta, index);
     struct site_map *known = &meta->state.site, map;
     enum err err = site_map_decode(body, size, &map);
-    bool follows = err == ERR_OK && map.version == known->version + 1;
+    bool follows = err == ERR_OK && map.version > known->version &&
+                   (map.version == known->version + 1 || map.version % SITE_RECOVERY_STEP == 0);
 
     if (follows) {
         if (known->version != 0)

@@ -504,8 +504,11 @@ static void recover(struct native_conn *conn, uint64_t number, const struct buf 
     struct reader reader = reader_on(payload->bytes, payload->size);
     uint32_t era = reader_u32(&reader);
     uint8_t force = reader_u8(&reader);
+    struct recovery_request request = {.force = force == 1};
     enum err err;
 
+    while (reader_left(&reader) > 0 && request.lost_count < SITE_NODES_MAX)
+        request.lost[request.lost_count++] = reader_u64(&reader);
     if (!conn->admin)
         err = err_set(ERR_INVALID, "this command requires the admin socket of the node");
     else if (!reader_done(&reader) || force > 1)
@@ -514,7 +517,7 @@ static void recover(struct native_conn *conn, uint64_t number, const struct buf 
         err = err_set(ERR_INVALID, "the site is in recovery generation (era) %u, not %u",
                       trust_era(node), era);
     else
-        err = recovery_order(node, force == 1);
+        err = recovery_order(node, &request);
     if (err == ERR_OK)
         frame_conn_send(&conn->frames, FRAME_RECOVER_OK, number, NULL);
     else

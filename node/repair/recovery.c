@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "node/health/trust.h"
+#include "node/repair/recovery_follow.h"
 #include "node/repair/state/rejoin_state.h"
 #include "node/replica/replica.h"
 #include "replication/log/write_budget.h"
@@ -29,6 +30,7 @@ static void start_again(struct node *node, enum testimony_plan plan)
         [TESTIMONY_REJOIN] = "its data directory is stale, and the other nodes have all the data",
         [TESTIMONY_SET_ASIDE] = "the site was recovered without its data",
         [TESTIMONY_GO_ALONE] = "the site is being recovered from this node",
+        [TESTIMONY_FOLLOW] = "the site is being recovered",
     };
 
     if (atomic_exchange(&node->again, true))
@@ -83,7 +85,80 @@ static enum err give_up_data(struct node *node, enum testimony_plan plan)
     return err == ERR_OK ? end_plan(node) : err;
 }
 
-enum err recovery_open(struct node *node)
+/* A restore knows only the ids of the new nodes. */
+static enum err fill_addresses(const struct node *node, struct site_map *map)
+{
+    for (uint32_t at = 0; at < map->node_count; at++) {
+        struct site_node *member = &map->nodes[at];
+
+        if (member->host[0] == '\0' && !members_node(&node->members, member->id, member))
+            return err_set(ERR_INVALID,
+                           "the site was restored with node %" PRIu64
+                           " in --nodes, so cluster.nodes must list it",
+                           member->id);
+    }
+    return ERR_OK;
+}
+
+static enum err follow(struct node *node, const struct log_options *log,
+                       const struct site_recovery *order)
+{
+    bool stale = witness_view(node->witness, node->server).old_by != 0;
+    enum err err = recovery_follow(node, log, order, stale);
+
+    if (err == ERR_OK)
+        err = end_plan(node);
+    if (err == ERR_OK)
+        log_warn("%s the site; the recovery generation is now %" PRIu32,
+                 order->restored ? "restored" : "recovered", trust_era(node));
+    return err;
+}
+
+/* Follow the order if that is the plan, and take its map. The meta group may not have that yet. */
+static enum err take_order(struct node *node, const struct log_options *log,
+                           struct site_recovery *order)
+{
+    bool planned = witness_plan(node->witness) != TESTIMONY_NO_PLAN;
+    enum err err;
+
+    if (order->map.group_count != node->groups)
+        return err_set(ERR_INVALID, "cluster.shards is %" PRIu32 ", but the site has %" PRIu32,
+                       node->shards, order->map.group_count - 1);
+    err = fill_addresses(node, &order->map);
+    if (err != ERR_OK && !planned)
+        return ERR_OK; /* It has joined since, and gets the map from its peers. */
+    if (err == ERR_OK && planned)
+        err = follow(node, log, order);
+    if (err == ERR_CORRUPT || err == ERR_NOT_FOUND)
+        return ERR_OK; /* The node loses its log, and with it the plan. */
+    if (err != ERR_OK)
+        return err;
+    node->recovered_map = malloc(sizeof *node->recovered_map);
+    if (node->recovered_map == NULL)
+        return err_set(ERR_NO_MEMORY, "the recovered site map");
+    *node->recovered_map = order->map;
+    (void)members_set_map(&node->members, &order->map);
+    return ERR_OK;
+}
+
+static enum err open_order(struct node *node, const struct log_options *log)
+{
+    struct site_recovery *order = malloc(sizeof *order);
+    struct bytes bytes = {0};
+    enum err err = ERR_OK;
+
+    witness_order(node->witness, &bytes);
+    if (order == NULL || bytes.failed)
+        err = err_set(ERR_NO_MEMORY, "the order to recover");
+    else if (bytes.size > 0 &&
+             (err = site_recovery_decode(bytes.data, bytes.size, order)) == ERR_OK)
+        err = take_order(node, log, order);
+    bytes_fini(&bytes);
+    free(order);
+    return err;
+}
+
+enum err recovery_open(struct node *node, const struct log_options *log)
 {
     struct witness_options options = {.disk = node->disk,
                                       .dir = node->options.node.data_dir,
@@ -95,7 +170,7 @@ enum err recovery_open(struct node *node)
 
     MEMBERS_EACH (slot, id, &node->members)
         options.servers[options.count++] = id;
-    options.mapped |= options.count > TESTIMONY_V1_SERVERS_MAX;
+    options.mapped |= node->options.cluster.join || options.count > TESTIMONY_V1_SERVERS_MAX;
     if (node->options.log.writes_per_day > 0)
         options.save_ms = write_budget_file_interval_ms(node->options.log.writes_per_day);
     rand_entropy(&options.start, sizeof options.start);
@@ -103,8 +178,9 @@ enum err recovery_open(struct node *node)
     if (err != ERR_OK)
         return err;
     plan = witness_plan(node->witness);
-    return plan == TESTIMONY_REJOIN || plan == TESTIMONY_SET_ASIDE ? give_up_data(node, plan)
-                                                                   : ERR_OK;
+    if (plan == TESTIMONY_REJOIN || plan == TESTIMONY_SET_ASIDE)
+        err = give_up_data(node, plan);
+    return err == ERR_OK ? open_order(node, log) : err;
 }
 
 enum err recovery_check_fit(struct node *node)
@@ -130,22 +206,10 @@ enum err recovery_check_fit(struct node *node)
     return ERR_OK;
 }
 
-static enum err check_has_all(const struct node *node)
-{
-    for (uint32_t g = 0; g < node->groups; g++) {
-        if (rejoin_is_staging(node->rejoin, g))
-            return err_set(
-                ERR_INVALID,
-                "cannot recover the site from this node: it lacks the data of group %" PRIu32
-                "; use another node, or restore a backup",
-                g);
-    }
-    return ERR_OK;
-}
-
+/* In a site without a map. */
 static enum err go_alone(struct node *node)
 {
-    enum err err = check_has_all(node);
+    enum err err = recovery_check_has_all(node);
 
     if (err == ERR_OK)
         err = rejoin_keep_aside(node, REJOIN_KEEP_DAMAGED);
@@ -172,7 +236,7 @@ static bool any_starts(const struct node *node)
         if (node->rejoin->list.entries[g].state == REJOIN_READY)
             return true;
     }
-    return node->replayed.records > 0 || node->members.count == 1;
+    return node->replayed.records > 0 || (node->members.count == 1 && !node->options.cluster.join);
 }
 
 enum err recovery_begin(struct node *node)
@@ -206,54 +270,7 @@ void recovery_close(struct node *node)
     if (witness_save(node->witness, true) != ERR_OK)
         log_warn("failed to save the latest restart history of the other nodes: %s", err_detail());
     free(node->recovery);
+    free(node->recovered_map);
     witness_free(node->witness);
     node->witness = NULL;
-}
-
-/* ---- The operator -------------------------------------------------------------------------- */
-
-struct recovery_site recovery_look(struct node *node)
-{
-    struct recovery_site site = {0};
-    struct witness_view own = witness_view(node->witness, node->server);
-    uint32_t count = node->members.count, good = 0;
-    uint64_t most = 0;
-
-    MEMBERS_EACH (slot, server, &node->members) {
-        struct witness_view view = witness_view(node->witness, server);
-
-        good += view.standing == WITNESS_GOOD || view.standing == WITNESS_STARTS;
-        if (view.standing == WITNESS_AWAY || view.standing == WITNESS_EMPTY)
-            continue;
-        if (view.entries > most || (view.entries == most && server == node->server)) {
-            most = view.entries;
-            site.most = server;
-        }
-    }
-    site.stuck = own.standing != WITNESS_STARTS && good <= count / 2 && !own.led;
-    return site;
-}
-
-enum err recovery_order(struct node *node, bool force)
-{
-    struct recovery_site site;
-    enum err err;
-
-    if (node->members.count == 1)
-        return err_set(ERR_INVALID,
-                       "this site has only one node, so there is no quorum to recover");
-    err = check_has_all(node);
-    if (err != ERR_OK)
-        return err;
-    site = recovery_look(node);
-    if (!force && !site.stuck)
-        return err_set(ERR_INVALID,
-                       "the site has leaders, or a majority of its nodes is reachable: see "
-                       "millrace status, or use --force to recover anyway");
-    if (!force && site.most != 0 && site.most != node->server)
-        return err_set(ERR_INVALID,
-                       "node %" PRIu64
-                       " has more data than this node: recover from that node, or use --force",
-                       site.most);
-    return witness_plan_alone(node->witness);
 }

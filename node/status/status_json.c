@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/membership/site_recovery.h"
 #include "client/wire/encoding.h"
 #include "client/wire/level.h"
 #include "node/health/clock_watch.h"
@@ -227,6 +228,20 @@ static json_t *tell_missing(const struct witness_view *own)
                         own->entries, text);
 }
 
+static json_t *tell_recovery(const struct node *node, const struct recovery_site *site)
+{
+    bool may_retire = members_version(&node->members) > 0 && site->away[0] != '\0';
+
+    if (site->by_group)
+        return json_sprintf("a group has lost its quorum; if no majority comes back with its data, "
+                            "run here: millrace node recover%s%s",
+                            may_retire ? " --lost " : "", site->away);
+    return json_sprintf("has the most of the nodes that are up; if no majority comes back with its "
+                        "data, run here: millrace node recover%s%s%s",
+                        may_retire ? " (with --lost " : "", may_retire ? site->away : "",
+                        may_retire ? ", if they will not be replaced)" : "");
+}
+
 static void add_notes(struct node *node, const struct witness_view *own,
                       const struct recovery_site *site, json_t *notes)
 {
@@ -238,15 +253,39 @@ static void add_notes(struct node *node, const struct witness_view *own,
             json_string("keeps its data, and begins again when all others are up and serve"));
     if (own->standing == WITNESS_OLD_COPY || (site->stuck && own->standing != WITNESS_EMPTY))
         (void)json_array_append_new(notes, tell_missing(own));
-    if (site->stuck && site->most == node->server)
-        (void)json_array_append_new(
-            notes, json_string("has the most of the nodes that are up; if no majority comes back "
-                               "with its data, run here: millrace node recover"));
-    if (voters < count)
+    if (site->stuck &&
+        (site->by_group ? own->standing != WITNESS_EMPTY : site->most == node->server))
+        (void)json_array_append_new(notes, tell_recovery(node, site));
+    /* With a map, a group also has fewer voters than nodes by design, and while nodes are added. */
+    if (voters < count && !site->by_group &&
+        (members_version(&node->members) == 0 || (own->era.number > 0 && site->away[0] != '\0')))
         (void)json_array_append_new(notes, json_sprintf("only %" PRIu32 " of %" PRIu32
                                                         " nodes hold the data: start the "
                                                         "others, with empty directories",
                                                         voters, count));
+}
+
+/* The shards of which no replica has survived a recovery. */
+static json_t *lost_shards_json(const struct node *node, json_t *notes)
+{
+    json_t *shards = json_array();
+
+    for (uint32_t shard = 0; shard < node->shards; shard++) {
+        uint64_t restorer =
+            site_recovery_restorer(members_lock(&node->members), group_of_shard(shard));
+
+        members_unlock(&node->members);
+        if (restorer == 0)
+            continue;
+        (void)json_array_append_new(shards, json_integer(shard));
+        (void)json_array_append_new(
+            notes,
+            json_sprintf("shard %" PRIu32 " is down, since no replica has survived: stop node "
+                         "%" PRIu64 ", run millrace restore --shards %" PRIu32
+                         " BACKUP DATA_DIR there, and start it",
+                         shard, restorer, shard));
+    }
+    return shards;
 }
 
 /* Returns JSON's null in a site of one node that was never recovered. */
@@ -278,10 +317,10 @@ static json_t *history_json(struct node *node)
                                     server));
     }
     add_notes(node, &own, &site, notes);
-    return json_pack("{s:s, s:I, s:i, s:b, s:I, s:o, s:o}", "state", names[own.standing], "era",
-                     (json_int_t)own.era.number, "voters", (int)status_voters(node), "stuck",
-                     site.stuck, "whole_unix_s", (json_int_t)own.whole_s, "nodes", nodes, "notes",
-                     notes);
+    return json_pack("{s:s, s:I, s:i, s:b, s:I, s:o, s:o, s:o}", "state", names[own.standing],
+                     "era", (json_int_t)own.era.number, "voters", (int)status_voters(node), "stuck",
+                     site.stuck, "whole_unix_s", (json_int_t)own.whole_s, "nodes", nodes,
+                     "lost_shards", lost_shards_json(node, notes), "notes", notes);
 }
 
 /* ---- The report ------------------------------------------------------------------------------ */

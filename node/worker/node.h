@@ -106,6 +106,7 @@ struct node {
     struct rejoin_thread *rejoin_thread; /* Gets the state of those groups from other nodes. */
     struct witness *witness;             /* Whom to trust (trust.h). */
     struct recovery *recovery;           /* Saves what the witness hears. */
+    struct site_map *recovered_map;      /* That of the last recovery; NULL: there is none. */
     struct tls *tls;                     /* Our certificate; NULL: the ports do without TLS. */
 
     /* ---- What workers tell everybody ---- */

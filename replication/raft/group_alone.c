@@ -6,12 +6,18 @@
 
 enum err group_go_alone(struct group *group, struct log *log)
 {
+    return group_go_alone_after(group, log, 0);
+}
+
+enum err group_go_alone_after(struct group *group, struct log *log, uint64_t other_term)
+{
     const struct group_options *options = &group->options;
     uint64_t last = mirror_count(&group->mirror) > 0 ? group->mirror.last : group->snapshot.index;
+    uint64_t own_term = group->raft.current_term;
     /* The first entry has term 1, even if a crash kept that term from being written. */
     struct log_record term = {.group = options->number,
                               .kind = LOG_TERM,
-                              .term = group->raft.current_term + 2,
+                              .term = (other_term > own_term ? other_term : own_term) + 2,
                               .aux = options->server};
     struct log_record entry = {.group = options->number,
                                .kind = LOG_ENTRY,
@@ -19,13 +25,14 @@ enum err group_go_alone(struct group *group, struct log *log)
                                .index = last + 1,
                                .term = term.term};
     struct log_record *const records[] = {&term, &entry};
-    uint32_t voting = 0;
+    const uint64_t *servers = options->voter_count > 0 ? options->voters : &options->server;
+    uint32_t count = options->voter_count > 0 ? options->voter_count : 1, voting = 0;
     enum err err;
 
     CHECK(!group->started);
-    for (uint32_t i = 0; i < options->voter_count; i++)
-        voting |= (uint32_t)(options->voters[i] == options->server) << i;
-    err = configuration_encode_some(options->voters, options->voter_count, voting, &entry.payload);
+    for (uint32_t i = 0; i < count; i++)
+        voting |= (uint32_t)(servers[i] == options->server) << i;
+    err = configuration_encode_some(servers, count, voting, &entry.payload);
     if (err == ERR_OK)
         err = log_write(log, records, 2);
     if (err == ERR_OK)
@@ -34,6 +41,30 @@ enum err group_go_alone(struct group *group, struct log *log)
         err = group_replay(group, &entry);
     buf_unref(entry.payload);
     return err;
+}
+
+struct group_remains group_remains(const struct group *group)
+{
+    const struct mirror *mirror = &group->mirror;
+    const struct buf *newest = group->snapshot.configuration;
+    struct group_remains remains = {.last = mirror_count(mirror) > 0 ? mirror->last
+                                                                     : group->snapshot.index};
+    struct raft_configuration configuration;
+
+    CHECK(!group->started);
+    remains.last_term = group_term_at(group, remains.last);
+    for (uint64_t index = mirror->first; index <= mirror->last; index++) {
+        if (index > group->snapshot.index && mirror_at(mirror, index)->type == GROUP_CHANGE)
+            newest = mirror_at(mirror, index)->payload;
+    }
+    if (newest == NULL || configuration_decode(newest, &configuration) != ERR_OK)
+        return remains;
+    for (unsigned i = 0; i < configuration.n; i++) {
+        if (configuration.servers[i].role == RAFT_VOTER)
+            remains.voters[remains.voter_count++] = configuration.servers[i].id;
+    }
+    raft_configuration_close(&configuration);
+    return remains;
 }
 
 bool group_stands_by(const struct group *group, uint64_t server)

@@ -15,11 +15,23 @@
 
 /**
  * Between group_replay() and group_start(): write a new term and a configuration in which only this
- * server votes. The caller syncs the log before the group starts. After a crash it may be repeated.
+ * server votes, and the others of options.voters are learners. The caller syncs the log before the
+ * group starts. After a crash it may be repeated.
  *
  * Errors  ERR_NO_MEMORY, and those of log_write()
  */
 MUST_CHECK enum err group_go_alone(struct group *group, struct log *log);
+/** The same, in a term that is also higher than one that other servers may have reached. */
+MUST_CHECK enum err group_go_alone_after(struct group *group, struct log *log, uint64_t other_term);
+
+/** What a replayed group has: its last entry, and the voters of its newest configuration. */
+struct group_remains {
+    uint64_t last, last_term;
+    uint32_t voter_count; /* 0: they are not known. */
+    uint64_t voters[GROUP_SERVERS_MAX];
+};
+/** Between group_replay() and group_start(). */
+struct group_remains group_remains(const struct group *group);
 
 /** Whether the server is no voter yet, by the newest configuration that this one has. */
 bool group_stands_by(const struct group *group, uint64_t server);

@@ -845,7 +845,9 @@ enum err witness_plan_order(struct witness *witness, struct slice order, bool pa
     enum err err = ERR_OK;
 
     (void)pthread_mutex_lock(&witness->lock);
-    CHECK(witness->own.mapped || (order.size == 0 && !partial));
+    CHECK(order.size > 0 || !partial);
+    if (order.size > 0)
+        become_mapped(witness);
     era.partial = partial;
     era.parent = partial ? witness->own.era.id : 0;
     era.number = witness->own.era.number + 1;

@@ -496,3 +496,39 @@ close_file:
     disk->close(file);
     return err;
 }
+
+static enum err copy_bytes(const struct disk *disk, struct file *from, struct file *to)
+{
+    enum { PIECE = 1 << 20 };
+    uint8_t *piece = malloc(PIECE);
+    uint64_t size = 0;
+    enum err err = piece == NULL ? err_set(ERR_NO_MEMORY, "a piece of a file") : ERR_OK;
+
+    if (err == ERR_OK)
+        err = disk->size(from, &size);
+    for (uint64_t at = 0; at < size && err == ERR_OK; at += PIECE) {
+        size_t count = size - at < PIECE ? (size_t)(size - at) : PIECE;
+
+        err = disk->read(from, at, piece, count);
+        if (err == ERR_OK)
+            err = disk->write(to, at, piece, count);
+    }
+    free(piece);
+    return err == ERR_OK ? disk->sync(to) : err;
+}
+
+enum err disk_copy(const struct disk *disk, const char *from, const char *to)
+{
+    struct file *source, *target;
+    enum err err = disk->open(disk->ctx, from, FILE_READ | FILE_ONCE, &source);
+
+    if (err != ERR_OK)
+        return err;
+    err = disk->open(disk->ctx, to, FILE_WRITE | FILE_CREATE | FILE_TRUNCATE | FILE_ONCE, &target);
+    if (err == ERR_OK) {
+        err = copy_bytes(disk, source, target);
+        disk->close(target);
+    }
+    disk->close(source);
+    return err;
+}

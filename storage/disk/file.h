@@ -99,4 +99,8 @@ MUST_CHECK enum err disk_settle(const struct disk *disk, const char *path);
 MUST_CHECK enum err disk_read_all(const struct disk *disk, const char *path, size_t max,
                                   uint8_t **ret_bytes, size_t *ret_size);
 
+/** Copy a file and sync the copy, but not its name. A file of that name is overwritten. Errors:
+ * ERR_NO_MEMORY, and those of open, read and write. */
+MUST_CHECK enum err disk_copy(const struct disk *disk, const char *from, const char *to);
+
 #endif

@@ -7,6 +7,9 @@
 
 #include "client/cli/admin/cli_admin.h"
 #include "client/cli/common/cli.h"
+#include "client/cli/common/cli_numbers.h"
+#include "client/client.h"
+#include "client/membership/site_map.h"
 #include "storage/base/clk.h"
 
 #define SOCKET "/run/millrace/admin.sock"
@@ -16,7 +19,7 @@ static const char usage[] =
     "millrace node wait [options]           wait for the given state\n"
     "millrace node drain [options]          give up all shard leadership until the next restart\n"
     "millrace node undrain [options]        allow the node to lead shards again\n"
-    "millrace node recover [options]        recover from this node after permanent quorum loss\n"
+    "millrace node recover [options]        continue after a permanent loss of quorum\n"
     "\n"
     "  --socket PATH           the node's listen.admin_socket (default: $MILLRACE_NODE if it is a\n"
     "                          path, otherwise " SOCKET ")\n"
@@ -26,6 +29,7 @@ static const char usage[] =
     "                          (default: serving)\n"
     "  --version VERSION       wait: until the node runs this release\n"
     "  --caught-up             wait: until the node has caught up with the other nodes\n"
+    "  --lost ID,...           recover: remove these nodes, which are gone for good\n"
     "  --force                 recover: even if the site is up or another node has more data\n"
     "\n"
     "A serving node accepts writes or knows which node does. A waiting node does not, and status\n"
@@ -35,11 +39,17 @@ static const char usage[] =
     "It serves requests immediately. The other nodes rejoin as they start; their old data is\n"
     "moved aside, not deleted.\n"
     "\n"
+    "With --lost, or if the nodes hold different shards, all other nodes must be up. Each shard\n"
+    "without a quorum continues from its best replica, on whichever node, and the others keep "
+    "their\n"
+    "data. A shard without a replica stays down until millrace restore --shards brings it back.\n"
+    "\n"
     "The exit code is 1 if the wait times out or the node rejects the request.\n"
     "\n"
     "Examples\n"
     "  millrace node drain && systemctl restart millraced\n"
     "  millrace node wait --state serving --version 0.2.0 --caught-up --timeout 5m\n"
+    "  millrace node recover --lost 2\n"
     "\n" CLI_EXIT_HELP;
 
 enum { POLL_MS = 50 };
@@ -57,6 +67,7 @@ struct request {
     struct millrace_options connect;
     struct goal goal;
     bool json, force;
+    struct cli_numbers lost;
 };
 
 /* ---- How the node is ----------------------------------------------------------------------- */
@@ -141,8 +152,27 @@ static json_int_t era_of(const json_t *node)
     return json_integer_value(json_object_get(json_object_get(node, "history"), "era"));
 }
 
+static bool has_lost_shards(const json_t *node)
+{
+    return json_array_size(json_object_get(json_object_get(node, "history"), "lost_shards")) > 0;
+}
+
+static void print_notes(const json_t *node)
+{
+    const json_t *note;
+    size_t at;
+
+    json_array_foreach(json_object_get(json_object_get(node, "history"), "notes"), at, note)
+    {
+        (void)cli_error("node", 0, "%s", json_is_string(note) ? json_string_value(note) : "");
+    }
+}
+
 static bool is_reached(const struct goal *goal, const json_t *node)
 {
+    /* A recovery that leaves a shard down has done all that it can. */
+    if (goal->era > 0 && era_of(node) >= goal->era && has_lost_shards(node))
+        return json_integer_value(json_object_get(node, "meta_leader")) != 0;
     return strcmp(string(node, "state"), goal->state) == 0 && era_of(node) >= goal->era &&
            (!goal->version || strcmp(string(node, "version"), goal->version) == 0) &&
            (!goal->caught_up || json_is_true(json_object_get(node, "caught_up")));
@@ -173,6 +203,8 @@ static int wait_for(const struct request *request)
         print(node, request->json);
     else if (!reached)
         (void)cli_error("node", 0, "%s", millrace_last_error(NULL));
+    if (request->goal.era > 0 && has_lost_shards(node))
+        print_notes(node);
     json_decref(node);
     return reached ? CLI_OK : cli_error("node", CLI_FAILED, "timed out");
 }
@@ -241,7 +273,8 @@ static int recover(const struct request *request)
         return code;
     got = ask(m, &node);
     if (got == MILLRACE_OK)
-        got = millrace_recover(m, (uint32_t)era_of(node), request->force);
+        got = client_order_recover(m, (uint32_t)era_of(node), request->force, request->lost.list,
+                                   request->lost.count);
     if (got != MILLRACE_OK)
         code = cli_failed("node", m, got);
     wait.goal = (struct goal){
@@ -273,6 +306,10 @@ static int run(struct request *request)
                           "it applies only to millrace node wait");
     if (strcmp(request->verb, "recover") != 0)
         cli_option_ignore("node", "force ", "it applies only to millrace node recover");
+    if (strcmp(request->verb, "recover") != 0 && request->lost.count > 0)
+        return cli_usage("node", "--lost applies only to millrace node recover");
+    if (request->lost.count > SITE_NODES_MAX)
+        return cli_usage("node", "--lost: a site has at most %d nodes", SITE_NODES_MAX);
     for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++) {
         if (strcmp(request->verb, verbs[i].name) == 0)
             return verbs[i].run(request);
@@ -311,6 +348,7 @@ int cli_node(int argc, char **argv)
         {"state", .parse = parse_state, .ctx = &request.goal},
         {"version", .text = &request.goal.version},
         {"caught-up", .flag = &request.goal.caught_up},
+        {"lost", .parse = cli_numbers_parse_ids, .ctx = &request.lost},
         {"force", .flag = &request.force},
         {0},
     };

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "client/cli/common/cli.h"
+#include "replication/log/log.h"
 #include "storage/base/bytes.h"
 #include "storage/disk/meta_format.h"
 #include "storage/disk/twin.h"
@@ -17,9 +17,7 @@
 
 enum {
     PATH_SIZE = 4096,
-    SHARDS_MAX = 4096,
     VERSION_TRIES = 20,
-    PIECE = 1 << 20, /* Bytes that are copied at a time. */
 };
 
 /* Copies of the files of one directory. */
@@ -30,40 +28,9 @@ struct folder {
 
 /* ---- Files --------------------------------------------------------------------------------- */
 
-static enum err copy_bytes(const struct disk *disk, struct file *from, struct file *to)
-{
-    uint8_t *piece = malloc(PIECE);
-    uint64_t size = 0;
-    enum err err = piece == NULL ? err_set(ERR_NO_MEMORY, "a piece of a file") : ERR_OK;
-
-    if (err == ERR_OK)
-        err = disk->size(from, &size);
-    for (uint64_t at = 0; at < size && err == ERR_OK; at += PIECE) {
-        size_t count = size - at < PIECE ? (size_t)(size - at) : PIECE;
-
-        err = disk->read(from, at, piece, count);
-        if (err == ERR_OK)
-            err = disk->write(to, at, piece, count);
-    }
-    free(piece);
-    return err == ERR_OK ? disk->sync(to) : err;
-}
-
 static enum err copy_file(const char *from, const char *to)
 {
-    const struct disk *disk = disk_system();
-    struct file *source, *target;
-    enum err err = disk->open(disk->ctx, from, FILE_READ | FILE_ONCE, &source);
-
-    if (err != ERR_OK)
-        return err;
-    err = disk->open(disk->ctx, to, FILE_WRITE | FILE_CREATE | FILE_ONCE, &target);
-    if (err == ERR_OK) {
-        err = copy_bytes(disk, source, target);
-        disk->close(target);
-    }
-    disk->close(source);
-    return err;
+    return disk_copy(disk_system(), from, to);
 }
 
 /* Another file system, or one without hard links, gets a copy. */
@@ -80,15 +47,15 @@ static enum err copy_name(void *arg, const char *name)
     return copy_file(from, to);
 }
 
-static enum err open_folder(const struct cli_copy *copy, const char *name,
-                            struct folder *ret_folder)
+static enum err open_folder(const struct cli_copy *copy, const char *from, const char *to,
+                            const char *name, struct folder *ret_folder)
 {
     const struct disk *disk = disk_system();
 
     ret_folder->copy = copy;
-    if (snprintf(ret_folder->from, PATH_SIZE, "%s/%s", copy->from, name) >= PATH_SIZE ||
-        snprintf(ret_folder->to, PATH_SIZE, "%s/%s", copy->to, name) >= PATH_SIZE)
-        return err_set(ERR_INVALID, "the path %.64s... is too long", copy->to);
+    if (snprintf(ret_folder->from, PATH_SIZE, "%s/%s", from, name) >= PATH_SIZE ||
+        snprintf(ret_folder->to, PATH_SIZE, "%s/%s", to, name) >= PATH_SIZE)
+        return err_set(ERR_INVALID, "the path %.64s... is too long", to);
     return disk->make_dir(disk->ctx, ret_folder->to);
 }
 
@@ -129,7 +96,8 @@ static enum err copy_twin(const struct folder *folder, const char *name)
 
 /* ---- Groups -------------------------------------------------------------------------------- */
 
-static enum err copy_shard(const struct cli_copy *copy, uint32_t shard, uint64_t *ret_stored)
+static enum err copy_shard(const struct cli_copy *copy, const char *to, uint32_t shard,
+                           uint64_t *ret_stored)
 {
     const struct disk *disk = disk_system();
     struct folder folder;
@@ -137,7 +105,7 @@ static enum err copy_shard(const struct cli_copy *copy, uint32_t shard, uint64_t
     enum err err;
 
     (void)snprintf(name, sizeof name, "shard-%" PRIu32, shard);
-    err = open_folder(copy, name, &folder);
+    err = open_folder(copy, copy->from[shard + 1], to, name, &folder);
     if (err == ERR_OK)
         err = copy_twin(&folder, SHARD_FILES_MANIFEST);
     if (err == ERR_NOT_FOUND)
@@ -149,7 +117,7 @@ static enum err copy_shard(const struct cli_copy *copy, uint32_t shard, uint64_t
     return err == ERR_OK ? disk->sync_dir(disk->ctx, folder.to) : err;
 }
 
-static enum err copy_meta(const struct cli_copy *copy, uint64_t *ret_stored)
+static enum err copy_meta(const struct cli_copy *copy, const char *to, uint64_t *ret_stored)
 {
     const struct disk *disk = disk_system();
     uint8_t head[META_HEADER_SIZE];
@@ -157,13 +125,13 @@ static enum err copy_meta(const struct cli_copy *copy, uint64_t *ret_stored)
     struct reader reader = reader_on(head + META_INDEX_AT, sizeof(uint64_t));
     char path[PATH_SIZE + 64];
     struct file *file;
-    enum err err = open_folder(copy, ".", &folder);
+    enum err err = open_folder(copy, copy->from[0], to, ".", &folder);
 
     if (err == ERR_OK)
         err = copy_twin(&folder, META_FILE);
     if (err != ERR_OK)
         return err == ERR_NOT_FOUND ? ERR_OK : err; /* The log has all. */
-    (void)snprintf(path, sizeof path, "%s/" META_FILE, copy->to);
+    (void)snprintf(path, sizeof path, "%s/" META_FILE, to);
     err = disk->open(disk->ctx, path, FILE_READ, &file);
     if (err != ERR_OK)
         return err;
@@ -177,56 +145,68 @@ static enum err copy_meta(const struct cli_copy *copy, uint64_t *ret_stored)
 /* ---- The directory ------------------------------------------------------------------------- */
 
 /* A directory of level 1 may have none: a node learns it from log and shards. */
-static enum err copy_charter(const struct cli_copy *copy)
+static enum err copy_charter(const struct cli_copy *copy, const char *from, const char *to)
 {
     struct folder folder;
-    enum err err = open_folder(copy, ".", &folder);
+    enum err err = open_folder(copy, from, to, ".", &folder);
 
     if (err == ERR_OK)
         err = copy_name(&folder, CHARTER_FILE);
     return err == ERR_NOT_FOUND ? ERR_OK : err;
 }
 
-static void find_shard(void *arg, const char *name)
+static enum err copy_groups(const struct cli_copy *copy, const char *to, struct log *log)
 {
-    static const char prefix[] = "shard-";
-    uint32_t *groups = arg;
-    uint64_t number;
+    struct cli_copy_group groups[SITE_GROUPS_MAX] = {0};
+    enum err err = ERR_OK;
 
-    if (strncmp(name, prefix, strlen(prefix)) == 0 &&
-        cli_number(name + strlen(prefix), 0, SHARDS_MAX - 1, &number) && number + 2 > *groups)
-        *groups = (uint32_t)number + 2;
+    for (uint32_t g = 1; g < copy->group_count && err == ERR_OK; g++) {
+        if (copy->from[g] != NULL)
+            err = copy_shard(copy, to, g - 1, &groups[g].stored);
+    }
+    if (err == ERR_OK)
+        err = cli_copy_log(copy, groups, 1, copy->group_count - 1, log);
+    if (err != ERR_OK || copy->from[0] == NULL)
+        return err;
+    if (copy->before_meta != NULL)
+        err = copy->before_meta(copy->arg);
+    if (err == ERR_OK)
+        err = copy_meta(copy, to, &groups[0].stored);
+    return err == ERR_OK ? cli_copy_log(copy, groups, 0, 0, log) : err;
 }
 
-static enum err copy_groups(const struct cli_copy *copy, struct cli_copy_group *groups,
-                            uint32_t count)
+/* A new log says which groups are absent. In an old one, the copied groups begin afresh. */
+static enum err copy_into(const struct cli_copy *copy, const char *to, const char *dir, bool is_new)
 {
-    enum err err = copy_meta(copy, &groups[0].stored);
+    struct log *log;
+    enum err err = cli_copy_log_open(copy, dir, &log);
 
-    for (uint32_t i = 1; i < count && err == ERR_OK; i++)
-        err = copy_shard(copy, i - 1, &groups[i].stored);
-    return err == ERR_OK ? cli_copy_log(copy, groups, count) : err;
-}
-
-enum err cli_copy_run(const struct cli_copy *copy)
-{
-    const struct disk *disk = disk_system();
-    struct cli_copy_group *groups;
-    uint32_t count = copy->need != NULL ? copy->need->count : 0;
-    enum err err = disk->list(disk->ctx, copy->from, find_shard, &count);
-
-    if (err == ERR_OK && count == 0)
-        err = err_set(ERR_NOT_FOUND, "%s: is this the data directory of a node?", copy->from);
     if (err != ERR_OK)
         return err;
-    groups = calloc(count, sizeof *groups);
-    if (groups == NULL)
-        return err_set(ERR_NO_MEMORY, "%" PRIu32 " groups", count);
-    err = copy_groups(copy, groups, count);
-    free(groups);
+    for (uint32_t g = 0; g < copy->group_count && err == ERR_OK; g++) {
+        if ((copy->from[g] == NULL) == is_new)
+            err = cli_copy_log_drop(log, g);
+    }
     if (err == ERR_OK)
-        err = copy_charter(copy);
-    if (err == ERR_OK) /* fsck and a node lock it. */
-        err = disk_replace(disk, copy->to, "lock", "", 0);
+        err = copy_groups(copy, to, log);
+    if (err == ERR_OK)
+        err = log_finish(log);
+    log_close(log);
     return err;
+}
+
+enum err cli_copy_run(const struct cli_copy *copy, const char *like, const char *to)
+{
+    enum err err = copy_into(copy, to, to, true);
+
+    if (err == ERR_OK)
+        err = copy_charter(copy, like, to);
+    if (err == ERR_OK) /* fsck and a node lock it. */
+        err = disk_replace(disk_system(), to, "lock", "", 0);
+    return err;
+}
+
+enum err cli_copy_shards(const struct cli_copy *copy, const char *to, const char *dir)
+{
+    return copy_into(copy, to, dir, false);
 }

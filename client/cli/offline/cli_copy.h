@@ -1,10 +1,10 @@
 /*
- * cli_copy.h - copy the data directory of a node, which may run meanwhile, into a new one.
+ * cli_copy.h - copy groups from data directories, whose node may run meanwhile, into a new one.
  *
  *     shard-S/manifest.mrm   copied first: it says what the shard is at log index N
  *     shard-S/ the rest      segments and catalog, as that manifest names them: they never change
- *     meta.mrc               databases and fields, at log index M
- *     log/                   written anew, with all entries after N and M that the old log has
+ *     log/                   written anew, with all entries after N that the old log has
+ *     meta.mrc               last: databases and fields at log index M, then the entries after M
  *
  * So the copy is what a crash would have left: a node starts with it as after one. The log is read
  * record by record, as a start does, and written by the product's own writer. It may become another
@@ -21,6 +21,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "client/membership/site_map.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 
@@ -31,19 +32,22 @@ struct cli_acked_group {
 
 /** How far the site has acknowledged writes, as log indexes (see cli_backup.c). */
 struct cli_acked {
-    uint64_t cluster; /* key_hash() of the site's cluster.id. */
-    uint32_t count;
-    struct cli_acked_group *groups; /* Owned. 0: databases and fields; 1 + S: shard S. */
+    struct cli_acked_group groups[SITE_GROUPS_MAX]; /* 0: the meta group; 1 + S: shard S. */
 };
 
 struct cli_copy {
-    const char *from, *to; /* `to` is an empty directory. */
-    bool link;             /* Hard links in place of copies, where the file system has them. */
-    uint64_t node;         /* Whose directory it becomes; 0: the same node's. */
-    uint64_t cluster;      /* Hash of the cluster's name; 0: the same site's. */
+    uint32_t group_count;
+    /* By group: the directory to copy it from, borrowed. NULL: it is absent in the copy. */
+    const char *from[SITE_GROUPS_MAX];
+    bool link;        /* Hard links in place of copies, where the file system has them. */
+    uint64_t node;    /* Whose directory it becomes. */
+    uint64_t cluster; /* Hash of the cluster's name. */
     /* What the copy must have; then the log is read no further. NULL: the node does not run, and
      * all that it has is copied. */
     const struct cli_acked *need;
+    /* Called between the shards and the meta group, and may raise `need`. May be NULL. */
+    enum err (*before_meta)(void *arg);
+    void *arg;
 };
 
 /** What the logs of groups have to begin with, and what they have. */
@@ -54,12 +58,26 @@ struct cli_copy_group {
     uint64_t term;           /* Of entry `last`. */
 };
 
-/** Copy everything. ERR_UNAVAILABLE: begin anew, in a new directory; ERR_CORRUPT names a damaged
- * file; ERR_NOT_FOUND, ERR_IO, ERR_DISK_FULL, ERR_NO_MEMORY. */
-MUST_CHECK enum err cli_copy_run(const struct cli_copy *copy);
+/** Fill the empty directory `to`, with the immutable settings of the directory `like`.
+ * ERR_UNAVAILABLE: begin anew, in a new directory; ERR_CORRUPT names a damaged file; ERR_NOT_FOUND,
+ * ERR_IO, ERR_DISK_FULL, ERR_NO_MEMORY. */
+MUST_CHECK enum err cli_copy_run(const struct cli_copy *copy, const char *like, const char *to);
 
-/** The log: cli_copy_log.c. `stored` is set in all groups. */
+/** Copy shards only: their files into `to`, and their records into the log of the stopped node in
+ * `dir`, where they replace any of the same groups. Errors as above. */
+MUST_CHECK enum err cli_copy_shards(const struct cli_copy *copy, const char *to, const char *dir);
+
+/* ---- The log: cli_copy_log.c ----------------------------------------------------------------- */
+
+struct log;
+
+/** Open the log of `dir` for writing, or create it. The caller closes it. */
+MUST_CHECK enum err cli_copy_log_open(const struct cli_copy *copy, const char *dir,
+                                      struct log **ret_log);
+/** Record that the directory has no replica of a group. */
+MUST_CHECK enum err cli_copy_log_drop(struct log *log, uint32_t group);
+/** Copy the records of the groups from `first` to `last`, whose `stored` is set. */
 MUST_CHECK enum err cli_copy_log(const struct cli_copy *copy, struct cli_copy_group *groups,
-                                 uint32_t count);
+                                 uint32_t first, uint32_t last, struct log *log);
 
 #endif

@@ -25,7 +25,8 @@ enum {
 struct log_copy {
     const struct cli_copy *copy;
     struct cli_copy_group *groups;
-    uint32_t count;
+    const char *from;     /* The directory that is read. */
+    uint32_t first, last; /* The groups that are copied, if they come from there. */
     struct log *log;
     struct log_record records[RECORDS_MAX]; /* Not written yet. They own their payloads. */
     uint32_t pending;
@@ -47,6 +48,11 @@ static enum err write_pending(struct log_copy *copy)
     return err;
 }
 
+static bool is_copied(const struct log_copy *copy, uint32_t group)
+{
+    return group >= copy->first && group <= copy->last && copy->copy->from[group] == copy->from;
+}
+
 /* Keep account of what the copied log has. False: the record is left out. */
 static bool takes(struct cli_copy_group *group, const struct log_record *record)
 {
@@ -60,8 +66,8 @@ static bool takes(struct cli_copy_group *group, const struct log_record *record)
     case LOG_SNAPSHOT:
     case LOG_INSTALL:
         /* It speaks of files that are newer than the copied ones. They have no need of it, if the
-         * entries are still there. */
-        if (record->index > group->stored)
+         * entries are still there. No file holds entry 1, the first configuration. */
+        if (record->index > group->stored && record->index > 1)
             return false;
         group->snapshot = record->index;
         if (group->last < record->index || record->kind == LOG_INSTALL) {
@@ -69,6 +75,9 @@ static bool takes(struct cli_copy_group *group, const struct log_record *record)
             group->first = record->index + 1;
             group->term = record->term;
         }
+        return true;
+    case LOG_DROP:
+        *group = (struct cli_copy_group){.stored = group->stored};
         return true;
     default:
         return true;
@@ -79,12 +88,12 @@ static bool has_enough(const struct log_copy *copy)
 {
     const struct cli_acked *need = copy->copy->need;
 
-    for (uint32_t i = 0; i < copy->count; i++) {
+    for (uint32_t i = copy->first; i <= copy->last; i++) {
         const struct cli_copy_group *group = &copy->groups[i];
 
-        if (group->last < group->stored ||
-            (i < need->count &&
-             (group->last < need->groups[i].index || group->term < need->groups[i].term)))
+        if (is_copied(copy, i) &&
+            (group->last < group->stored || group->last < need->groups[i].index ||
+             group->term < need->groups[i].term))
             return false;
     }
     return true;
@@ -96,11 +105,11 @@ static enum err take_record(void *arg, const struct log_record *record)
     struct log_record *own = &copy->records[copy->pending];
     enum err err;
 
-    if (record->group >= copy->count)
+    if (record->group >= copy->copy->group_count)
         return err_set(ERR_CORRUPT,
                        "the log has records of group %" PRIu32 ", but shard %" PRIu32 " is missing",
                        record->group, record->group - 1);
-    if (!takes(&copy->groups[record->group], record))
+    if (!is_copied(copy, record->group) || !takes(&copy->groups[record->group], record))
         return ERR_OK;
     *own = *record;
     if (own->payload != NULL) {
@@ -124,10 +133,11 @@ static enum err ignore(void *arg, const struct log_record *record)
 /* Whether a node could start with it. */
 static enum err check(const struct log_copy *copy)
 {
-    for (uint32_t i = 0; i < copy->count; i++) {
+    for (uint32_t i = copy->first; i <= copy->last; i++) {
         const struct cli_copy_group *group = &copy->groups[i];
 
-        if (group->last < group->stored || group->first > group->snapshot + 1)
+        if (is_copied(copy, i) &&
+            (group->last == 0 || group->last < group->stored || group->first > group->snapshot + 1))
             return err_set(ERR_UNAVAILABLE,
                            "the log has entries %" PRIu64 " to %" PRIu64 " of group %" PRIu32
                            ", but the files cover entries up to %" PRIu64,
@@ -151,34 +161,60 @@ static enum err replay(struct log_copy *copy, const struct log_options *from)
     return err == ERR_OK ? check(copy) : err;
 }
 
-enum err cli_copy_log(const struct cli_copy *copy, struct cli_copy_group *groups, uint32_t count)
+static enum err copy_from(struct log_copy *copy)
 {
-    struct log_copy state = {.copy = copy, .groups = groups, .count = count};
-    char from_dir[PATH_SIZE], to_dir[PATH_SIZE];
+    char dir[PATH_SIZE];
     struct dry_disk dry;
     struct log_options from = {.disk = dry_disk_init(&dry, disk_system()),
-                               .dir = from_dir,
-                               .groups = count,
+                               .dir = dir,
+                               .groups = SITE_GROUPS_MAX,
                                .file_bytes = FILE_BYTES};
-    struct log_options to = {
-        .disk = disk_system(), .dir = to_dir, .groups = count, .file_bytes = FILE_BYTES};
     enum err err;
 
-    (void)snprintf(from_dir, sizeof from_dir, "%s/log", copy->from);
-    (void)snprintf(to_dir, sizeof to_dir, "%s/log", copy->to);
-    err = cli_fsck_log_owner(from.disk, from_dir, &from.node, &from.cluster);
-    if (err != ERR_OK)
-        return err;
-    to.node = copy->node != 0 ? copy->node : from.node;
-    to.cluster = copy->cluster != 0 ? copy->cluster : from.cluster;
-    err = log_open(&to, ignore, NULL, &state.log);
-    if (err != ERR_OK)
-        return err;
-    err = replay(&state, &from);
+    (void)snprintf(dir, sizeof dir, "%s/log", copy->from);
+    err = cli_fsck_log_owner(from.disk, dir, &from.node, &from.cluster);
     if (err == ERR_OK)
-        err = log_finish(state.log);
-    for (uint32_t i = 0; i < state.pending; i++)
-        buf_unref(state.records[i].payload);
-    log_close(state.log);
+        err = replay(copy, &from);
+    for (uint32_t i = 0; i < copy->pending; i++)
+        buf_unref(copy->records[i].payload);
     return err;
+}
+
+enum err cli_copy_log(const struct cli_copy *copy, struct cli_copy_group *groups, uint32_t first,
+                      uint32_t last, struct log *log)
+{
+    enum err err = ERR_OK;
+
+    /* One pass over a directory's log copies all its groups, and none of them stays empty. */
+    for (uint32_t g = first; g <= last && err == ERR_OK; g++) {
+        if (copy->from[g] != NULL && groups[g].last == 0)
+            err = copy_from(&(struct log_copy){.copy = copy,
+                                               .groups = groups,
+                                               .from = copy->from[g],
+                                               .first = g,
+                                               .last = last,
+                                               .log = log});
+    }
+    return err;
+}
+
+enum err cli_copy_log_open(const struct cli_copy *copy, const char *dir, struct log **ret_log)
+{
+    char path[PATH_SIZE];
+    struct log_options options = {.disk = disk_system(),
+                                  .dir = path,
+                                  .node = copy->node,
+                                  .cluster = copy->cluster,
+                                  .groups = copy->group_count,
+                                  .file_bytes = FILE_BYTES};
+
+    (void)snprintf(path, sizeof path, "%s/log", dir);
+    return log_open(&options, ignore, NULL, ret_log);
+}
+
+enum err cli_copy_log_drop(struct log *log, uint32_t group)
+{
+    struct log_record record = {.group = group, .kind = LOG_DROP};
+
+    return log_write(log, (struct log_record *const[]){&record}, 1);
 }

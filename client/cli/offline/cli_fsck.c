@@ -19,9 +19,9 @@
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/offline/cli_damage.h"
 #include "client/cli/offline/cli_offline.h"
+#include "client/cli/offline/cli_part.h"
 #include "client/cli/output/cli_print.h"
 #include "storage/base/bytes.h"
-#include "storage/base/crc32c.h"
 #include "storage/disk/dry_disk.h"
 #include "storage/disk/meta_format.h"
 #include "storage/disk/twin.h"
@@ -64,6 +64,7 @@ struct fsck {
     struct shard_check found[SHARDS_MAX];
     uint64_t schema_index; /* The last log index that the saved schema covers. */
     bool schema_damaged;
+    struct site_map map; /* Version 0: there is none, so the node has every shard. */
     struct cli_fsck_log log;
     _Atomic uint64_t bytes_read; /* The log is read ahead by a thread of its own. */
 };
@@ -121,29 +122,13 @@ static void check_epoch(void)
             "invalid start counter: replace it with a number larger than any previous value");
 }
 
-static enum err check_meta(const void *bytes, size_t size)
-{
-    struct reader reader = reader_on(bytes, size);
-    uint32_t magic = reader_u32(&reader), crc = reader_u32(&reader);
-    uint32_t version = reader_u32(&reader);
-
-    if (size < META_HEADER_SIZE || magic != META_MAGIC ||
-        crc != crc32c(0, (const uint8_t *)bytes + 8, size - 8))
-        return err_set(ERR_CORRUPT, "%zu bytes with a wrong checksum", size);
-    if (version < META_VERSION_1 || version > META_VERSION)
-        return err_set(ERR_VERSION,
-                       "format version %" PRIu32 " is not supported; this program reads version %d",
-                       version, (int)META_VERSION);
-    return ERR_OK;
-}
-
 static void check_schema(void)
 {
     struct reader reader;
     uint8_t *bytes;
     size_t size;
-    enum err err =
-        twin_load(fsck.disk, fsck.dir, META_FILE, META_FILE_MAX, check_meta, &bytes, &size);
+    enum err err = twin_load(fsck.disk, fsck.dir, META_FILE, META_FILE_MAX, cli_part_check_meta,
+                             &bytes, &size);
 
     if (err == ERR_NOT_FOUND)
         return; /* Nothing was saved yet, so the log has everything. */
@@ -155,9 +140,13 @@ static void check_schema(void)
     reader = reader_on(bytes, size);
     (void)reader_take(&reader, META_INDEX_AT);
     fsck.schema_index = reader_u64(&reader);
+    if (cli_part_get_map(bytes, size, &fsck.map) != ERR_OK) {
+        damage_report_error(&fsck.printer.sink, NULL);
+        fsck.map.version = 0;
+    }
     free(bytes);
     /* The next start would mend one bad copy. It is reported all the same. */
-    if (twin_verify(fsck.disk, fsck.dir, META_FILE, META_FILE_MAX, check_meta) != ERR_OK)
+    if (twin_verify(fsck.disk, fsck.dir, META_FILE, META_FILE_MAX, cli_part_check_meta) != ERR_OK)
         damage_report_error(&fsck.printer.sink, NULL);
 }
 
@@ -177,6 +166,18 @@ static void find_shard(void *arg, const char *name)
         fsck.shards = (uint32_t)number + 1;
 }
 
+/* Whether the node should have no store of a shard, or is only receiving or deleting one. */
+static bool is_absent(uint32_t shard)
+{
+    const struct site_node *node = site_map_node(&fsck.map, fsck.log.node);
+    const struct cli_fsck_group *group = fsck.log.good ? &fsck.log.groups[shard + 1] : NULL;
+
+    if (group == NULL)
+        return fsck.map.version != 0;
+    return (node != NULL && node->arbiter) ||
+           (group->last == 0 && (group->dropped || fsck.map.version != 0));
+}
+
 static enum err check_shards(void)
 {
     enum err err = fsck.disk->list(fsck.disk->ctx, fsck.dir, find_shard, NULL);
@@ -190,7 +191,7 @@ static enum err check_shards(void)
         path_of(name, path);
         if (fsck.has_shard[i])
             err = shard_check_run(fsck.disk, path, i, &fsck.printer.sink, &fsck.found[i]);
-        else
+        else if (!is_absent(i))
             damage_report(&fsck.printer.sink, path, DAMAGE_NOWHERE,
                           "the shard's directory is missing");
     }
@@ -207,7 +208,8 @@ static void check_join(const char *name, uint32_t group, uint64_t index)
     char path[PATH_SIZE];
 
     path_of(name, path);
-    if (index < own->snapshot || index > own->last)
+    /* No file holds entry 1, the first configuration. */
+    if ((index < own->snapshot && own->snapshot > 1) || index > own->last)
         damage_report(&fsck.printer.sink, path, DAMAGE_NOWHERE,
                       "it covers the log up to index %" PRIu64 ", but the log has %" PRIu64
                       " to %" PRIu64 " of group %" PRIu32 ": one of the two is a stale copy",
@@ -232,39 +234,65 @@ static void check_joins(void)
         char name[64];
 
         (void)snprintf(name, sizeof name, "shard-%" PRIu32 "/manifest.mrm", i);
-        if (fsck.found[i].knows_sealed)
+        if (fsck.found[i].knows_sealed && !is_absent(i))
             check_join(name, i + 1, fsck.found[i].sealed_index);
     }
 }
 
 /* ---- The command --------------------------------------------------------------------------- */
 
+static bool is_held(uint32_t shard)
+{
+    return !is_absent(shard) || (fsck.has_shard[shard] && !fsck.log.good);
+}
+
+static void print_shard_ids(void)
+{
+    const char *separator = "";
+
+    printf(", \"shard_ids\": [");
+    for (uint32_t i = 0; i < fsck.shards; i++) {
+        if (is_held(i)) {
+            printf("%s%" PRIu32, separator, i);
+            separator = ", ";
+        }
+    }
+    printf("], \"site_shards\": %" PRIu32,
+           fsck.map.version != 0 ? fsck.map.group_count - 1 : fsck.shards);
+}
+
 static void print_summary(bool json)
 {
     const struct damage_sink *sink = &fsck.printer.sink;
     struct shard_check all = {0};
     uint64_t series = 0;
+    uint32_t shards = 0;
+    char of[32] = "";
 
     for (uint32_t i = 0; i < fsck.shards; i++) {
+        shards += is_held(i);
         all.segments += fsck.found[i].segments;
         all.segment_bytes += fsck.found[i].segment_bytes;
         all.rows += fsck.found[i].rows;
         all.points += fsck.found[i].points;
         series += fsck.found[i].series;
     }
+    if (fsck.map.version != 0 && shards + 1 < fsck.map.group_count)
+        (void)snprintf(of, sizeof of, " of %" PRIu32, fsck.map.group_count - 1);
     if (json) {
         printf("%s],\n \"dir\": ", sink->count + sink->notes > 0 ? "\n" : "");
         cli_print_json_string(stdout, fsck.dir, strlen(fsck.dir));
+        print_shard_ids();
         printf(", \"shards\": %" PRIu32 ", \"segments\": %" PRIu32 ", \"segment_bytes\": %" PRIu64
                ", \"rows\": %" PRIu64 ", \"values\": %" PRIu64 ", \"series\": %" PRIu64
                ", \"log_records\": %" PRIu64 ", \"good\": %s}\n",
-               fsck.shards, all.segments, all.segment_bytes, all.rows, all.points, series,
+               shards, all.segments, all.segment_bytes, all.rows, all.points, series,
                fsck.log.records, sink->count == 0 ? "true" : "false");
     } else {
-        printf("%s: %" PRIu32 " shards, %" PRIu32 " segments of %" PRIu64 " bytes with %" PRIu64
+        printf("%s: %" PRIu32 "%s shards, %" PRIu32 " segments of %" PRIu64 " bytes with %" PRIu64
                " rows and %" PRIu64 " values, %" PRIu64 " series, %" PRIu64
                " records in the log: %s\n",
-               fsck.dir, fsck.shards, all.segments, all.segment_bytes, all.rows, all.points, series,
+               fsck.dir, shards, of, all.segments, all.segment_bytes, all.rows, all.points, series,
                fsck.log.records, sink->count == 0 ? "good" : "damaged");
     }
     if (!json && sink->count > 0)

@@ -74,14 +74,18 @@ static enum err replay(void *arg, const struct log_record *record)
     log->records++;
     if (record->group >= log->group_count)
         log->group_count = record->group + 1;
-    if (record->kind == LOG_INSTALL) {
+    if (record->kind == LOG_DROP) {
+        *group = (struct cli_fsck_group){.dropped = true};
+    } else if (record->kind == LOG_INSTALL ||
+               (record->kind == LOG_SNAPSHOT && record->index > group->snapshot)) {
         group->snapshot = record->index;
-        group->last = record->index;
-    } else if (record->kind == LOG_SNAPSHOT && record->index > group->snapshot) {
-        group->snapshot = record->index;
-        group->last = group->last > record->index ? group->last : record->index;
+        if (record->kind == LOG_INSTALL || group->last < record->index) {
+            group->last = record->index;
+            group->term = record->term;
+        }
     } else if (record->kind == LOG_ENTRY && record->index > group->snapshot) {
         group->last = record->index;
+        group->term = record->term;
     }
     return ERR_OK;
 }

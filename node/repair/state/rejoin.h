@@ -83,6 +83,8 @@ void rejoin_each(struct rejoin *rejoin,
 MUST_CHECK enum err rejoin_check_no_log(const struct node *node);
 /** Rename the damaged log, to log.damaged-EPOCH. ERR_IO. */
 MUST_CHECK enum err rejoin_set_log_aside(const struct node *node);
+/* Where rejoin_keep_aside() collects what it moves, before the directory gets its name. */
+#define REJOIN_ASIDE_PARTIAL "set-aside-partial"
 enum rejoin_keep {
     REJOIN_KEEP_DAMAGED, /* Damaged logs. */
     REJOIN_KEEP_STATE,   /* Also the states of all groups. */

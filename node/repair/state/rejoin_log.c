@@ -187,7 +187,7 @@ enum err rejoin_keep_aside(const struct node *node, enum rejoin_keep keep)
     struct names names;
     enum err err = list_names(node, data, "", "", &names);
 
-    (void)snprintf(partial, sizeof partial, "%s/" ASIDE_DIR "partial", data);
+    (void)snprintf(partial, sizeof partial, "%s/" REJOIN_ASIDE_PARTIAL, data);
     (void)snprintf(whole, sizeof whole, "%s/" ASIDE_DIR "%" PRIu32, data, node->epoch);
     for (uint32_t i = 0; err == ERR_OK && i < names.count; i++) {
         if (is_kept(names.found[i], keep) &&

@@ -49,10 +49,10 @@ void clock_watch_confirm(struct worker *of)
     (void)of;
 }
 
-enum err recovery_order(struct node *of, bool force)
+enum err recovery_order(struct node *of, const struct recovery_request *request)
 {
     (void)of;
-    return force ? ERR_OK : err_set(ERR_INVALID, "the site works");
+    return request->force ? ERR_OK : err_set(ERR_INVALID, "the site works");
 }
 
 uint64_t worker_now_ms(void)

@@ -1,0 +1,143 @@
+#include "client/cli/offline/cli_part.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/common/cli.h"
+#include "client/cli/offline/cli_damage.h"
+#include "client/cli/offline/cli_fsck.h"
+#include "storage/base/crc32c.h"
+#include "storage/disk/dry_disk.h"
+#include "storage/disk/meta_format.h"
+#include "storage/disk/twin.h"
+
+/* ---- The map ------------------------------------------------------------------------------- */
+
+enum err cli_part_check_meta(const void *bytes, size_t size)
+{
+    struct reader reader = reader_on(bytes, size);
+    uint32_t magic = reader_u32(&reader), crc = reader_u32(&reader);
+    uint32_t version = reader_u32(&reader);
+
+    if (size < META_HEADER_SIZE || magic != META_MAGIC ||
+        crc != crc32c(0, (const uint8_t *)bytes + 8, size - 8))
+        return err_set(ERR_CORRUPT, "%zu bytes with a wrong checksum", size);
+    if (version < META_VERSION_1 || version > META_VERSION)
+        return err_set(ERR_VERSION,
+                       "format version %" PRIu32 " is not supported; this program reads version %d",
+                       version, (int)META_VERSION);
+    return ERR_OK;
+}
+
+enum err cli_part_get_map(const void *bytes, size_t size, struct site_map *ret_map)
+{
+    struct reader reader = reader_on(bytes, size);
+    struct slice map;
+
+    memset(ret_map, 0, sizeof *ret_map);
+    (void)reader_u64(&reader); /* The magic number and the checksum. */
+    if (reader_u32(&reader) <= META_VERSION_5)
+        return ERR_OK;
+    (void)reader_u64(&reader); /* The log index. */
+    (void)reader_u32(&reader); /* The feature level. */
+    map = reader_slice(&reader, SITE_MAP_SIZE_MAX);
+    if (reader.bad)
+        return err_set(ERR_CORRUPT, "the site map in " META_FILE " is cut off");
+    return map.size == 0 ? ERR_OK : site_map_decode(map.data, map.size, ret_map);
+}
+
+static enum err load_map(const struct disk *disk, struct cli_part *part)
+{
+    uint8_t *bytes;
+    size_t size;
+    enum err err =
+        twin_load(disk, part->dir, META_FILE, META_FILE_MAX, cli_part_check_meta, &bytes, &size);
+
+    if (err != ERR_OK)
+        return err == ERR_NOT_FOUND ? ERR_OK : err; /* The log has everything. */
+    err = cli_part_get_map(bytes, size, &part->map);
+    free(bytes);
+    return err;
+}
+
+/* ---- The groups ---------------------------------------------------------------------------- */
+
+static void count_shard(void *arg, const char *name)
+{
+    static const char prefix[] = "shard-";
+    uint32_t *groups = arg;
+    uint64_t number;
+
+    if (strncmp(name, prefix, strlen(prefix)) == 0 &&
+        cli_number(name + strlen(prefix), 0, SITE_GROUPS_MAX - 2, &number) && number + 2 > *groups)
+        *groups = (uint32_t)number + 2;
+}
+
+enum err cli_part_open(const char *dir, struct cli_part *ret_part)
+{
+    struct dry_disk dry;
+    const struct disk *disk = dry_disk_init(&dry, disk_system());
+    char log[PATH_MAX];
+    enum err err;
+
+    memset(ret_part, 0, sizeof *ret_part);
+    ret_part->dir = dir;
+    (void)snprintf(log, sizeof log, "%s/log", dir);
+    err = cli_fsck_log_owner(disk, log, &ret_part->node, &ret_part->cluster);
+    if (err == ERR_OK)
+        err = load_map(disk, ret_part);
+    ret_part->group_count = ret_part->map.group_count;
+    if (err == ERR_OK && ret_part->group_count == 0)
+        err = disk->list(disk->ctx, dir, count_shard, &ret_part->group_count);
+    if (err == ERR_OK && ret_part->group_count == 0)
+        err = err_set(ERR_NOT_FOUND, "%s: is this the data directory of a node?", dir);
+    return err;
+}
+
+bool cli_part_has_name(const char *dir, const char *name)
+{
+    char path[PATH_MAX];
+
+    (void)snprintf(path, sizeof path, "%s/%s", dir, name);
+    return access(path, F_OK) == 0;
+}
+
+static bool has_store(const struct cli_part *part, uint32_t group)
+{
+    char name[32];
+
+    (void)snprintf(name, sizeof name, "shard-%" PRIu32, group - 1);
+    return cli_part_has_name(part->dir, name);
+}
+
+bool cli_part_votes(const struct cli_part *part, uint32_t group)
+{
+    return (part->map.groups[group].voters & site_map_bit(&part->map, part->node)) != 0 &&
+           has_store(part, group);
+}
+
+enum err cli_part_scan(struct cli_part *part)
+{
+    struct dry_disk dry;
+    struct cli_damage printer;
+    struct cli_fsck_log log = {0};
+    char path[PATH_MAX];
+    enum err err;
+
+    (void)snprintf(path, sizeof path, "%s/log", part->dir);
+    cli_damage_init(&printer, stderr, false);
+    err = cli_fsck_log_check(dry_disk_init(&dry, disk_system()), path, SITE_GROUPS_MAX,
+                             &printer.sink, &log);
+    if (err == ERR_OK && !log.good)
+        err = err_set(ERR_CORRUPT, "%s cannot be read", path);
+    for (uint32_t g = 0; g < part->group_count && err == ERR_OK; g++) {
+        if (g == 0 || has_store(part, g))
+            part->ends[g] = (struct site_log_end){log.groups[g].term, log.groups[g].last};
+    }
+    cli_fsck_log_fini(&log);
+    return err;
+}

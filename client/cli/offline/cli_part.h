@@ -1,0 +1,42 @@
+/*
+ * cli_part.h - what a data directory or a backup holds: whose it is, its site map, and its groups.
+ *
+ * In a site with a map, a node has only some of the shards, so a backup of it is a *part*. Groups
+ * are numbered as in the log: 0 is the meta group, and 1 + S is shard S. Nothing here changes a
+ * file.
+ *
+ * Memory   A part holds no pointers but `dir`. It takes about 50 KiB.
+ */
+#ifndef CLIENT_CLI_OFFLINE_CLI_PART_H
+#define CLIENT_CLI_OFFLINE_CLI_PART_H
+
+#include "client/membership/site_recovery.h"
+
+struct cli_part {
+    const char *dir; /* Borrowed. */
+    uint64_t node;
+    uint64_t cluster;     /* key_hash() of the site's cluster.id. */
+    struct site_map map;  /* The one in meta.mrc. Version 0: there is none. */
+    uint32_t group_count; /* By the map, or else by the shards' directories. */
+    /* After cli_part_scan(): the last entry of each group. Index 0: the part lacks the group. */
+    struct site_log_end ends[SITE_GROUPS_MAX];
+};
+
+/** Read the owner and the map. The node may be running. ERR_NOT_FOUND: `dir` has no log, or no map
+ * and no shard; ERR_CORRUPT, ERR_VERSION, ERR_IO, ERR_NO_MEMORY. */
+MUST_CHECK enum err cli_part_open(const char *dir, struct cli_part *ret_part);
+/** Read the log of a directory in which no node runs. ERR_CORRUPT, ERR_NO_MEMORY. */
+MUST_CHECK enum err cli_part_scan(struct cli_part *part);
+
+/** Whether the part's node has a store for a shard's group, and votes in it according to the
+ * map. */
+bool cli_part_votes(const struct cli_part *part, uint32_t group);
+/** Whether a directory has a file or directory of this name. */
+bool cli_part_has_name(const char *dir, const char *name);
+
+/** Check the bytes of meta.mrc, for twin_load(). ERR_CORRUPT, ERR_VERSION. */
+MUST_CHECK enum err cli_part_check_meta(const void *bytes, size_t size);
+/** The map in bytes that have passed that check. Errors as site_map_decode(). */
+MUST_CHECK enum err cli_part_get_map(const void *bytes, size_t size, struct site_map *ret_map);
+
+#endif

@@ -1,0 +1,433 @@
+/*
+ * cli_restore.c - `millrace restore`: from backups to the data directory of a node. It has three
+ * forms:
+ *
+ *    a whole site, as it was   each node gets all of one backup, and the groups carry on
+ *    --nodes                   each group goes to one node, which becomes its only voter
+ *    --shards                  shards without a replica go to a stopped node of the site
+ *
+ * The last two leave an order (client/membership/site_recovery.h) in the restart history, which the
+ * node follows at its next start.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "client/cli/common/cli.h"
+#include "client/cli/common/cli_numbers.h"
+#include "client/cli/offline/cli_copy.h"
+#include "client/cli/offline/cli_offline.h"
+#include "client/cli/offline/cli_part.h"
+#include "client/cli/offline/cli_target.h"
+#include "replication/witness/testimony.h"
+#include "storage/base/rand.h"
+#include "storage/base/types.h"
+
+static const char usage[] =
+    "millrace restore --id ID --cluster NAME BACKUP DATA_DIR\n"
+    "millrace restore --id ID --cluster NAME --nodes ID,... BACKUP... DATA_DIR\n"
+    "millrace restore --shards N,... BACKUP... DATA_DIR\n"
+    "\n"
+    "The first two forms restore a site. Run the command for every node of the new site, with the\n"
+    "same backups, before starting any of them. DATA_DIR must be empty or not exist. The first "
+    "form\n"
+    "needs a backup with every shard, and keeps the old node IDs. The second form restores onto "
+    "any\n"
+    "nodes: each shard goes to one of them, and the site then copies it to the others.\n"
+    "\n"
+    "The third form brings back shards of which no replica survived millrace node recover. "
+    "DATA_DIR\n"
+    "is that of the node that millrace status names, which must be stopped.\n"
+    "\n"
+    "  --id ID         node.id of the node\n"
+    "  --cluster NAME  cluster.id of the new site; it must differ from the old one, so that\n"
+    "                  nodes of the old site can never join it\n"
+    "  --nodes ID,...  all nodes of the new site. The lowest ID gets the metadata and shard 0, "
+    "the\n"
+    "                  next one shard 1, and so on in turn\n"
+    "  --own-shards    with --nodes: the backups need to have only the shards of this node\n"
+    "  --shards N,...  the lost shards\n"
+    "  --empty         with --shards, in place of BACKUP: continue without their rows\n"
+    "  --json          print the result of the verification as JSON\n"
+    "\n"
+    "Examples\n"
+    "  millrace restore --id 1 --cluster plant-7b /var/backups/millrace-monday /var/lib/millrace\n"
+    "  millrace restore --id 2 --cluster plant-7b --nodes 1,2,3 /mnt/monday/* /var/lib/millrace\n"
+    "  millrace restore --shards 5 /mnt/monday/* /var/lib/millrace\n"
+    "\n"
+    "Exit codes: 0 success, 1 failure, 2 usage error\n";
+
+enum { NODE_ID_MAX = 65535 };
+
+struct restore {
+    uint64_t node;
+    const char *cluster;
+    struct cli_numbers nodes, shards;
+    bool own_shards, empty, json;
+    const char *to;
+
+    uint32_t part_count;
+    struct cli_part *parts; /* Owned. */
+    struct cli_part own;    /* With --shards: the node's directory. */
+    struct cli_copy copy;
+    struct site_recovery order;
+    struct testimony history;
+};
+
+/* ---- The backups --------------------------------------------------------------------------- */
+
+static enum err open_parts(struct restore *restore, char **dirs)
+{
+    enum err err = ERR_OK;
+
+    restore->parts = calloc(restore->part_count + 1, sizeof *restore->parts);
+    if (restore->parts == NULL)
+        return err_set(ERR_NO_MEMORY, "%" PRIu32 " backups", restore->part_count);
+    for (uint32_t i = 0; i < restore->part_count && err == ERR_OK; i++) {
+        struct cli_part *part = &restore->parts[i], *first = &restore->parts[0];
+
+        err = cli_part_open(dirs[i], part);
+        if (err == ERR_OK &&
+            (part->cluster != first->cluster || part->map.site != first->map.site ||
+             part->group_count != first->group_count))
+            err = err_set(ERR_INVALID, "%s and %s are backups of different sites", first->dir,
+                          part->dir);
+        if (err == ERR_OK && part->map.version != 0)
+            err = cli_part_scan(part);
+    }
+    return err;
+}
+
+/* The backup with the most recent state of a group; NULL: none has the group. */
+static const struct cli_part *best_part(const struct restore *restore, uint32_t group)
+{
+    const struct cli_part *best = NULL;
+
+    for (uint32_t i = 0; i < restore->part_count; i++) {
+        const struct cli_part *part = &restore->parts[i];
+
+        if (part->ends[group].index > 0 &&
+            (best == NULL || site_recovery_is_ahead(part->ends[group], best->ends[group])))
+            best = part;
+    }
+    return best;
+}
+
+static enum err find_group(const struct restore *restore, uint32_t group, const char **ret_dir)
+{
+    const struct cli_part *part = best_part(restore, group);
+
+    if (part == NULL && group == 0)
+        return err_set(ERR_NOT_FOUND, "no backup has the site's metadata");
+    if (part == NULL)
+        return err_set(ERR_NOT_FOUND,
+                       "no backup has shard %" PRIu32 ": add the backup of a node that held it",
+                       group - 1);
+    *ret_dir = part->dir;
+    return ERR_OK;
+}
+
+/* Have the node in `dir` follow the order at its next start, in the generation
+ * `history.next_era`. */
+static enum err leave_order(struct restore *restore, const char *dir)
+{
+    struct bytes order = {0};
+    enum err err;
+
+    site_recovery_encode(&restore->order, &order);
+    restore->history.mapped = true;
+    restore->history.plan = TESTIMONY_FOLLOW;
+    restore->history.order = (struct slice){(const char *)order.data, order.size};
+    err = order.failed ? err_set(ERR_NO_MEMORY, "the order to restore")
+                       : testimony_save(&restore->history, disk_system(), dir, true);
+    bytes_fini(&order);
+    return err;
+}
+
+/* ---- A site -------------------------------------------------------------------------------- */
+
+static enum err choose_all(struct restore *restore)
+{
+    const struct cli_part *part = &restore->parts[0];
+
+    if (part->map.version != 0 && site_map_node(&part->map, restore->node) == NULL)
+        return err_set(ERR_INVALID,
+                       "the old site has no node %" PRIu64 ": name the new nodes with --nodes",
+                       restore->node);
+    for (uint32_t g = 0; g < part->group_count; g++) {
+        if (part->map.version != 0 && g > 0 && part->ends[g].index == 0)
+            return err_set(ERR_NOT_FOUND,
+                           "%s lacks shard %" PRIu32
+                           ": pass backups that have every shard between them, with --nodes",
+                           part->dir, g - 1);
+        restore->copy.from[g] = part->dir;
+    }
+    return ERR_OK;
+}
+
+static enum err choose_share(struct restore *restore)
+{
+    const struct cli_numbers *nodes = &restore->nodes;
+    const struct cli_part *newest = best_part(restore, 0);
+    enum err err = ERR_OK;
+
+    if (newest == NULL)
+        return err_set(ERR_INVALID,
+                       "--nodes needs backups of a site at feature level 6: restore this one with "
+                       "its old node IDs, finalize the upgrade, then add or remove nodes");
+    site_recovery_found(&newest->map, nodes->list, nodes->count, &restore->order);
+    for (uint32_t g = 0; g < newest->group_count && err == ERR_OK; g++) {
+        const char *elsewhere;
+
+        if (site_recovery_keeper(&restore->order, g) == restore->node)
+            err = find_group(restore, g, &restore->copy.from[g]);
+        else if (!restore->own_shards)
+            err = find_group(restore, g, &elsewhere);
+    }
+    /* Nodes that were restored with different lists do not trust each other. */
+    restore->history.next_era = (struct testimony_era){
+        .number = 1,
+        .founder = nodes->list[0],
+        .id = key_hash(nodes->list, nodes->count * sizeof *nodes->list) ^ restore->copy.cluster,
+        .partial = true};
+    return err;
+}
+
+/* A directory that a node has set aside lacks the file of immutable settings. */
+static const char *find_charter(const struct restore *restore)
+{
+    uint32_t at = 0;
+
+    while (at + 1 < restore->part_count && !cli_part_has_name(restore->parts[at].dir, "charter"))
+        at++;
+    return restore->parts[at].dir;
+}
+
+static enum err restore_site(struct restore *restore)
+{
+    bool shares = restore->nodes.count > 0;
+    struct cli_target target;
+    enum err err;
+
+    restore->copy.group_count = restore->parts[0].group_count;
+    err = shares ? choose_share(restore) : choose_all(restore);
+    if (err == ERR_OK)
+        err = cli_target_begin(restore->to, &target);
+    if (err != ERR_OK)
+        return err;
+    err = cli_copy_run(&restore->copy, find_charter(restore), target.partial);
+    if (err == ERR_OK && shares)
+        err = leave_order(restore, target.partial);
+    return cli_target_end(&target, err, false);
+}
+
+/* ---- Lost shards --------------------------------------------------------------------------- */
+
+static enum err choose_lost(struct restore *restore)
+{
+    const struct cli_part *own = &restore->own;
+    enum err err = ERR_OK;
+
+    if (restore->part_count > 0 && restore->parts[0].map.site != own->map.site)
+        return err_set(ERR_INVALID, "%s is not a backup of the site of %s", restore->parts[0].dir,
+                       own->dir);
+    site_recovery_init(&restore->order, &own->map);
+    restore->order.restored = true;
+    for (uint32_t i = 0; i < restore->shards.count && err == ERR_OK; i++) {
+        uint32_t shard = (uint32_t)restore->shards.list[i], group = shard + 1;
+        uint64_t restorer = group < own->group_count ? site_recovery_restorer(&own->map, group) : 0;
+
+        if (restorer == 0)
+            return err_set(ERR_INVALID,
+                           "shard %" PRIu32
+                           " is not lost; if its nodes are gone, run millrace node "
+                           "recover --lost first",
+                           shard);
+        if (restorer != own->node)
+            return err_set(ERR_INVALID,
+                           "shard %" PRIu32 " must be restored on node %" PRIu64
+                           ", but %s belongs to node %" PRIu64,
+                           shard, restorer, own->dir, own->node);
+        site_recovery_keep(&restore->order, group, own->node);
+        if (!restore->empty)
+            err = find_group(restore, group, &restore->copy.from[group]);
+    }
+    restore->copy.group_count = own->group_count;
+    restore->copy.node = own->node;
+    restore->copy.cluster = own->cluster;
+    return err;
+}
+
+static enum err begin_generation(struct restore *restore)
+{
+    struct testimony *history = &restore->history;
+    struct bytes buffer = {0};
+    enum err err = testimony_load(disk_system(), restore->to, &buffer, history);
+
+    bytes_fini(&buffer);
+    history->order = history->survey = (struct slice){0};
+    if (err == ERR_OK && (history->plan != TESTIMONY_NO_PLAN || history->old_by != 0))
+        return err_set(ERR_INVALID,
+                       "the node in %s has not finished a recovery or a restore: start it first",
+                       restore->to);
+    history->next_era = (struct testimony_era){.number = history->era.number + 1,
+                                               .founder = restore->own.node,
+                                               .partial = true,
+                                               .parent = history->era.id};
+    rand_entropy(&history->next_era.id, sizeof history->next_era.id);
+    return err;
+}
+
+/* The node has no replica of these shards, so a directory of theirs is left over from a copy. */
+static enum err move_shards(const struct restore *restore, const char *partial)
+{
+    const struct disk *disk = disk_system();
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < restore->shards.count && err == ERR_OK; i++) {
+        char from[PATH_MAX + 32], to[PATH_MAX];
+
+        (void)snprintf(from, sizeof from, "%s/shard-%" PRIu64, partial, restore->shards.list[i]);
+        (void)snprintf(to, sizeof to, "%s/shard-%" PRIu64, restore->to, restore->shards.list[i]);
+        if (restore->empty)
+            err = disk->make_dir(disk->ctx, from);
+        if (err == ERR_OK && rename(from, to) != 0)
+            err = err_set(ERR_IO, "%s: %s; move it away, and retry", to, strerror(errno));
+    }
+    return err == ERR_OK ? disk->sync_dir(disk->ctx, restore->to) : err;
+}
+
+static enum err add_shards(struct restore *restore)
+{
+    char partial[PATH_MAX];
+    enum err err = ERR_OK;
+
+    (void)snprintf(partial, sizeof partial, "%s/partial", restore->to);
+    cli_target_remove(partial);
+    if (mkdir(partial, 0700) != 0)
+        return err_set(ERR_IO, "%s: %s", partial, strerror(errno));
+    if (!restore->empty)
+        err = cli_copy_shards(&restore->copy, partial, restore->to);
+    if (err == ERR_OK)
+        err = move_shards(restore, partial);
+    cli_target_remove(partial);
+    if (err == ERR_OK)
+        err = leave_order(restore, restore->to);
+    return err;
+}
+
+static enum err restore_shards(struct restore *restore)
+{
+    char path[PATH_MAX];
+    enum err err;
+    int fd;
+
+    (void)snprintf(path, sizeof path, "%s/lock", restore->to);
+    fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return err_set(ERR_NOT_FOUND, "%s: %s: is this the data directory of a node?", path,
+                       strerror(errno));
+    err = flock(fd, LOCK_EX | LOCK_NB) == 0
+              ? cli_part_open(restore->to, &restore->own)
+              : err_set(ERR_BUSY, "%s is in use by a running node: stop it first", restore->to);
+    if (err == ERR_OK)
+        err = choose_lost(restore);
+    if (err == ERR_OK)
+        err = begin_generation(restore);
+    if (err == ERR_OK) {
+        struct err_note added;
+
+        /* Also after a failure, the node must be able to open what was written. */
+        err_save(&added, add_shards(restore));
+        err = cli_target_give(restore->to, restore->to);
+        err = added.code != ERR_OK ? err_restore(&added) : err;
+    }
+    (void)close(fd);
+    return err;
+}
+
+/* ---- The command --------------------------------------------------------------------------- */
+
+static int check_usage(const struct restore *restore, int argc)
+{
+    const struct cli_numbers *nodes = &restore->nodes;
+
+    if (restore->shards.count > 0) {
+        if (restore->node != 0 || restore->cluster[0] != '\0' || nodes->count > 0 ||
+            restore->own_shards)
+            return cli_usage("restore", "--shards restores into an existing node, and takes "
+                                        "neither --id, --cluster nor --nodes");
+        if (restore->empty ? argc != 1 : argc < 2)
+            return cli_usage("restore", "expected BACKUP or --empty, and DATA_DIR");
+        return CLI_OK;
+    }
+    if (argc < 2 || restore->node == 0 || restore->cluster[0] == '\0')
+        return cli_usage("restore", "expected --id, --cluster, BACKUP and DATA_DIR");
+    if (restore->empty)
+        return cli_usage("restore", "--empty needs --shards");
+    if (nodes->count == 0 && (argc > 2 || restore->own_shards))
+        return cli_usage("restore", "several backups, and --own-shards, need --nodes");
+    if (nodes->count > SITE_NODES_MAX)
+        return cli_usage("restore", "--nodes: a site has at most %d nodes", SITE_NODES_MAX);
+    if (nodes->count > 0 && !cli_numbers_has(nodes, restore->node))
+        return cli_usage("restore", "--nodes must include the node of --id");
+    return CLI_OK;
+}
+
+static int run(struct restore *restore, char **dirs)
+{
+    enum err err = open_parts(restore, dirs);
+
+    restore->copy.node = restore->node;
+    restore->copy.cluster = key_hash(restore->cluster, strlen(restore->cluster));
+    if (err == ERR_OK && restore->shards.count > 0)
+        err = restore_shards(restore);
+    else if (err == ERR_OK && restore->copy.cluster == restore->parts[0].cluster)
+        return cli_usage("restore",
+                         "the old site is also named \"%s\": choose another name, so that its "
+                         "nodes cannot join the new site",
+                         restore->cluster);
+    else if (err == ERR_OK)
+        err = restore_site(restore);
+    return cli_target_verify("restore", err, restore->to, restore->json);
+}
+
+static int parse_id(const struct cli_option *option, char *value)
+{
+    if (!cli_number(value, 1, NODE_ID_MAX, option->ctx))
+        return cli_usage("restore", "--id: \"%s\" is not a number from 1 to 65535", value);
+    return CLI_OK;
+}
+
+int cli_restore(int argc, char **argv)
+{
+    static struct restore restore; /* It is large, and there is only one in a process. */
+    const struct cli_option options[] = {
+        {"id", .parse = parse_id, .ctx = &restore.node},
+        {"cluster", .text = &restore.cluster},
+        {"nodes", .parse = cli_numbers_parse_ids, .ctx = &restore.nodes},
+        {"own-shards", .flag = &restore.own_shards},
+        {"shards", .parse = cli_numbers_parse_shards, .ctx = &restore.shards},
+        {"empty", .flag = &restore.empty},
+        {"json", .flag = &restore.json},
+        {0},
+    };
+    int code;
+
+    restore.cluster = "";
+    code = cli_option_parse("restore", usage, options, &argc, &argv);
+    if (code == CLI_OK)
+        code = check_usage(&restore, argc);
+    if (code != CLI_OK)
+        return code;
+    restore.part_count = (uint32_t)argc - 1;
+    restore.to = argv[argc - 1];
+    code = run(&restore, argv);
+    free(restore.parts);
+    return code;
+}
