@@ -21,6 +21,7 @@ struct fake_node {
     uint64_t server;
     int listener; /* -1: dead. */
     uint16_t port;
+    bool unlisted;
 };
 
 struct fake_conn {
@@ -142,14 +143,19 @@ static void reply_hello(struct fake_site *site, struct fake_conn *conn, uint64_t
 
 static void reply_topology(struct fake_site *site, struct fake_conn *conn, uint64_t request)
 {
-    struct message_topology topology = {.nodes = site->node_count, .shards = site->shard_count};
+    struct message_topology topology = {.shards = site->shard_count};
     struct bytes payload = {0};
 
     for (uint32_t i = 0; i < site->node_count; i++) {
-        topology.node[i].server = site->nodes[i].server;
-        snprintf(topology.node[i].host, sizeof topology.node[i].host, "127.0.0.1");
-        topology.node[i].native_port = site->nodes[i].port;
-        topology.node[i].up = site->nodes[i].listener >= 0;
+        uint32_t at = topology.nodes;
+
+        if (site->nodes[i].unlisted)
+            continue;
+        topology.nodes++;
+        topology.node[at].server = site->nodes[i].server;
+        snprintf(topology.node[at].host, sizeof topology.node[at].host, "127.0.0.1");
+        topology.node[at].native_port = site->nodes[i].port;
+        topology.node[at].up = site->nodes[i].listener >= 0;
     }
     for (uint32_t i = 0; i < site->shard_count; i++)
         topology.leader[i] = site->leaders[i];
@@ -552,6 +558,13 @@ void fake_site_set_leader(struct fake_site *site, uint32_t shard, uint64_t serve
 {
     pthread_mutex_lock(&site->mutex);
     site->leaders[shard] = server;
+    pthread_mutex_unlock(&site->mutex);
+}
+
+void fake_site_list(struct fake_site *site, uint64_t server, bool listed)
+{
+    pthread_mutex_lock(&site->mutex);
+    site->nodes[server - 1].unlisted = !listed;
     pthread_mutex_unlock(&site->mutex);
 }
 

@@ -66,6 +66,8 @@ void fake_site_stop(struct fake_site *site);
 const char *fake_site_nodes(const struct fake_site *site);
 
 void fake_site_set_leader(struct fake_site *site, uint32_t shard, uint64_t server);
+/** Show a node in the topology, or not. At first all are shown. */
+void fake_site_list(struct fake_site *site, uint64_t server, bool listed);
 /** Close all connections of a node and refuse new ones; and take them again. */
 void fake_site_kill(struct fake_site *site, uint64_t server);
 void fake_site_revive(struct fake_site *site, uint64_t server);

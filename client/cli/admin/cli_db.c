@@ -25,7 +25,7 @@ static const char usage[] =
     "\n"
     "  --node HOST:PORT[,...]    nodes to connect to (default: $MILLRACE_NODE, 127.0.0.1:7400)\n"
     "  --retention DURATION      how long to keep rows, by their timestamps; 0: forever\n"
-    "  --retention-bytes SIZE    disk space per node; the newest rows are kept; 0: no limit\n"
+    "  --retention-bytes SIZE    size of one copy; the newest rows are kept; 0: no limit\n"
     "  --series-max N            reject new series above this number; 0: no limit\n"
     "  --if-not-exists           create: succeed if it exists, and leave its limits unchanged\n"
     "  --yes                     alter, drop: do not ask for confirmation\n"

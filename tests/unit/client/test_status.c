@@ -37,3 +37,23 @@ Test(status, joins_what_the_nodes_say_and_names_the_silent_ones)
     cr_assert_eq(millrace_close(m), MILLRACE_OK);
     fake_site_stop(site);
 }
+
+Test(status, covers_the_nodes_that_the_site_has_now)
+{
+    struct fake_site *site = fake_site_start(3, 1, NULL);
+    struct millrace *m;
+    char *json = NULL;
+
+    fake_site_list(site, 3, false);
+    m = open_client(site);
+    fake_site_list(site, 3, true);
+    fake_site_list(site, 2, false);
+    for (unsigned tries = 0; tries < 100 && (json == NULL || strstr(json, ":2}")); tries++) {
+        free(json); /* On a busy machine, the last topology may have to do. */
+        cr_assert_eq(millrace_status(m, 1, &json), MILLRACE_OK, "%s", millrace_last_error(m));
+    }
+    cr_assert_str_eq(json, "{\"nodes\":[{\"server\":1},{\"server\":3}],\"unreachable\":[]}");
+    free(json);
+    cr_assert_eq(millrace_close(m), MILLRACE_OK);
+    fake_site_stop(site);
+}
