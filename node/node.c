@@ -120,8 +120,8 @@ static void open_some(void *arg)
     enum err err = ERR_OK;
 
     for (uint32_t g = worker->number; g < node->groups && err == ERR_OK; g += node->worker_count)
-        err = replica_new(worker, g, g == META_GROUP ? &meta_replica_ops : &shard_replica_ops,
-                          &worker->replicas[g]);
+        if (g != META_GROUP)
+            err = replica_new(worker, g, &shard_replica_ops, &worker->replicas[g]);
     err_save(&opening->how, err);
 }
 
@@ -130,6 +130,9 @@ static enum err open_groups(struct node *node)
     struct opening *openings = calloc(node->worker_count, sizeof *openings);
     enum err err = openings == NULL ? err_set(ERR_NO_MEMORY, "%u groups", node->groups) : ERR_OK;
 
+    if (err == ERR_OK) /* First, since it has the site map. */
+        err = replica_new(&node->workers[0], META_GROUP, &meta_replica_ops,
+                          &node->workers[0].replicas[META_GROUP]);
     for (uint32_t i = 0; i < node->worker_count && err == ERR_OK; i++) {
         openings[i].worker = &node->workers[i];
         openings[i].running = uv_thread_create(&openings[i].thread, open_some, &openings[i]) == 0;
@@ -200,14 +203,22 @@ static enum err hold_to_charter(struct node *node)
     return err == ERR_OK ? link_book_new(&charter, &node->book) : err;
 }
 
-/* Replay the log into the groups. */
+/* Replay the log into the groups, and decide which of them run. */
 static enum err read_log(struct node *node)
 {
     char dir[4096];
     struct log_options options = log_options_of(node, dir, sizeof dir);
+    enum err err;
 
     disk_watch_reserve(node, &options);
-    return log_open(&options, replay, node, &node->log);
+    err = log_open(&options, replay, node, &node->log);
+    if (err != ERR_OK)
+        return err;
+    for (uint32_t g = 0; g < node->groups && err == ERR_OK; g++)
+        err = replica_decide(replica_of(node, g), node->replayed.records == 0);
+    if (err != ERR_OK)
+        log_close(node->log);
+    return err;
 }
 
 /* If the log is damaged, start all the same: other nodes can give back what was in it. */
@@ -291,7 +302,7 @@ static void hold_groups(struct node *node)
 
         worker->starts_later = true;
         REPLICA_EACH (replica, worker)
-            replica->starts_later = true;
+            replica_hold(replica);
     }
 }
 

@@ -65,7 +65,7 @@ static void collect_log(struct worker *worker)
 
 /* ---- A turn of the loop -------------------------------------------------------------------- */
 
-/* The node has turned out to be new. So start its groups now, as a start would have done. */
+/* It is known now whether the node is new. If so, start its groups as a start would have done. */
 static void start_held(struct worker *worker)
 {
     enum err err = ERR_OK;
@@ -75,8 +75,7 @@ static void start_held(struct worker *worker)
         return;
     worker->starts_later = false;
     REPLICA_EACH (replica, worker) {
-        replica->starts_later = false;
-        err = replica_start(replica);
+        err = replica_end_hold(replica);
         if (err != ERR_OK)
             break;
     }
@@ -94,6 +93,7 @@ static void bell_cb(uv_async_t *bell)
     worker_take_mail(worker);
     collect_log(worker);
     start_held(worker);
+    replica_take_order(worker);
     if (worker->phase != WORKER_CLOSING)
         parts_bell(&worker->parts);
     query_pool_collect(worker);

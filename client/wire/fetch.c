@@ -89,14 +89,15 @@ void fetch_put_state(const struct fetch_state *state, struct bytes *out)
     bytes_put_u8(out, state->leads);
     bytes_put_u8(out, state->lost_log);
     bytes_put_u16(out, state->standing_by);
-    put_zeros(out, 4);
+    bytes_put_u8(out, state->has_map);
+    put_zeros(out, 3);
 }
 
 enum err fetch_get_state(const void *bytes, size_t size, struct fetch_state *ret)
 {
     struct reader reader = reader_on(bytes, size);
     struct fetch_state state = {.term = reader_u64(&reader)};
-    uint8_t leads, lost_log;
+    uint8_t leads, lost_log, has_map;
 
     state.first = reader_u64(&reader);
     state.last = reader_u64(&reader);
@@ -105,13 +106,15 @@ enum err fetch_get_state(const void *bytes, size_t size, struct fetch_state *ret
     leads = reader_u8(&reader);
     lost_log = reader_u8(&reader);
     state.standing_by = reader_u16(&reader);
-    if (!zeros_follow(&reader, 4) || (leads == 0 && state.standing_by != 0) || leads > 1 ||
-        lost_log > 1 || (leads == 1 && lost_log == 1))
+    has_map = reader_u8(&reader);
+    if (!zeros_follow(&reader, 3) || has_map > 1 || (leads == 0 && state.standing_by != 0) ||
+        leads > 1 || lost_log > 1 || (leads == 1 && lost_log == 1))
         return err_set(ERR_INVALID,
                        "FETCH_OK: a state that leads %u, has lost its log %u, in %zu bytes", leads,
                        lost_log, size);
     state.leads = leads == 1;
     state.lost_log = lost_log == 1;
+    state.has_map = has_map == 1;
     *ret = state;
     return ERR_OK;
 }

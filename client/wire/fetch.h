@@ -4,8 +4,8 @@
  *
  *     FETCH      u32 shard | u8 kind | u64 number, size, hash | u64 offset | u32 length
  *     FETCH_OK   the bytes; of kind 4: u64 term, first, last, snapshot size, snapshot hash
- *                | u8 leads | u8 lost log | u16 standing by | 4 zeros; of kind 6: u64 start
- *                | u8 knows | u8 begins | 6 zeros
+ *                | u8 leads | u8 lost log | u16 standing by | u8 has map | 3 zeros;
+ *                of kind 6: u64 start | u8 knows | u8 begins | 6 zeros
  *     DAMAGED    u32 count | u32 shard, ascending, for each
  *                u32 count | u32 group, ascending, u64 log index, for each
  *
@@ -34,7 +34,7 @@ enum {
      * manifest says of the segment. A segment with 0 rows has no file. */
     FETCH_KIND_FACTS = 3,
     FETCH_FACTS_SIZE = 112,
-    /* Answered with what the node's group knows. number: 1 if the node is to prepare a snapshot;
+    /* Answered with what the node's group knows. number: an enum fetch_wants;
      * size and length: FETCH_STATE_SIZE; hash: 0. */
     FETCH_KIND_STATE = 4,
     FETCH_STATE_SIZE = 48,
@@ -45,6 +45,15 @@ enum {
     FETCH_KIND_KNOWN = 6,
     FETCH_KNOWN_SIZE = 16,
     FETCH_CONFIGURATION_MAX = 64 * 1024, /* Limit for the bytes of a configuration in a snapshot. */
+};
+
+/** What a request of FETCH_KIND_STATE wants of a leader. */
+enum fetch_wants {
+    FETCH_WANTS_STATE = 0,
+    FETCH_WANTS_SNAPSHOT = 1, /* It also prepares a snapshot. */
+    /* In a site with a map: the asker has no log of the group. It gets a snapshot once it is a new
+     * learner, and until then ERR_BUSY. */
+    FETCH_WANTS_ADMISSION = 2,
 };
 
 /* Stands for the meta group instead of a shard. It has only states and snapshots. */
@@ -70,6 +79,7 @@ struct fetch_state {
     bool leads;
     bool lost_log;        /* The group has lost its log, so it does not know what it promised. */
     uint16_t standing_by; /* Of a leader: a bit for each node that is no voter, by ascending id. */
+    bool has_map;         /* The site has a map, which `standing_by` is not used with. */
 };
 void fetch_put_state(const struct fetch_state *state, struct bytes *out);
 MUST_CHECK enum err fetch_get_state(const void *bytes, size_t size, struct fetch_state *ret);

@@ -19,6 +19,19 @@ static uint64_t names_used(const struct meta *meta)
     return names_budget_cost(meta->replica->worker->node, &meta->state.map.fields.totals);
 }
 
+void meta_loaded(struct meta *meta)
+{
+    struct node *node = meta->replica->worker->node;
+
+    /* The time of a drop is not saved. Take the present instead, which is certainly late enough. */
+    for (uint32_t i = 0; i < meta->state.map.database_count; i++)
+        meta->state.map.databases[i].dropped_ms = worker_now_ms();
+    meta->saved = meta->state.applied;
+    meta_publish_level(meta, meta->state.level);
+    (void)members_set_map(&node->members, &meta->state.site);
+    atomic_store(&node->applied_map_version, meta->state.site.version);
+}
+
 enum err meta_open(struct replica *replica, bool absent, struct meta **ret_meta)
 {
     struct node *node = replica->worker->node;
@@ -45,13 +58,7 @@ enum err meta_open(struct replica *replica, bool absent, struct meta **ret_meta)
         free(meta);
         return err;
     }
-    /* The time of a drop is not saved. Take the present instead, which is certainly late enough. */
-    for (uint32_t i = 0; i < meta->state.map.database_count; i++)
-        meta->state.map.databases[i].dropped_ms = worker_now_ms();
-    meta->saved = meta->state.applied;
-    meta_publish_level(meta, meta->state.level);
-    (void)members_set_map(&node->members, &meta->state.site);
-    atomic_store(&node->applied_map_version, meta->state.site.version);
+    meta_loaded(meta);
     *ret_meta = meta;
     return ERR_OK;
 }

@@ -88,8 +88,8 @@ MUST_CHECK enum err meta_verify(const struct disk *disk, const char *dir);
 /** Save the current state, since the saved one is damaged. Any thread. */
 void meta_save_again(struct meta *meta);
 
-/** Save another node's state, which covers the entries up to `index`, for the next start. Any
- * thread, while the group is not started. ERR_CORRUPT; ERR_INVALID: it covers another index;
+/** Save another node's state, which covers the entries up to `index`. Any
+ * thread, while the replica is stopped. ERR_CORRUPT; ERR_INVALID: it covers another index;
  * ERR_IO, ERR_DISK_FULL, ERR_NO_MEMORY. */
 MUST_CHECK enum err meta_install(const struct node *node, struct slice state, uint64_t index);
 

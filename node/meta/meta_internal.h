@@ -26,6 +26,7 @@ enum { META_RETRY_MS = 50 };
 struct meta {
     struct replica *replica; /* Borrowed. */
     struct meta_state state;
+    struct meta_state *loaded; /* Owned. Read by the rejoin thread, and not taken yet. */
     uint64_t saved;
     /* When the state first changed since it was saved; 0: there is nothing to save. */
     uint64_t changed_ms;
@@ -45,6 +46,9 @@ struct meta {
     /* Orders that are applied and not answered yet, by ascending due_ms. */
     struct order_request *decided, **decided_end;
 };
+
+/** The state has just been read from the disk: publish its level and its site map. */
+void meta_loaded(struct meta *meta);
 
 /* ---- What is saved (meta_file.c) ------------------------------------------------------------ */
 

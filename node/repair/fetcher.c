@@ -192,6 +192,8 @@ static enum err fetch_into(struct fetcher *fetcher, uint64_t server, struct fetc
         if (err == ERR_OK)
             err = disk->write(file, piece->offset, bytes->bytes, piece->length);
         buf_unref(bytes);
+        if (err == ERR_OK && fetcher->received != NULL)
+            err = fetcher->received(fetcher, piece->length);
         piece->offset += piece->length;
     }
     return err == ERR_OK ? disk->sync(file) : err;

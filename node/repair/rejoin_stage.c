@@ -1,5 +1,9 @@
 /*
- * rejoin_stage.c - get one group's state from the other nodes.
+ * One round of a copy: find the group's leader, and fetch its snapshot.
+ *
+ * A replica without a log has forgotten its votes and acknowledgments. In a site with a map the
+ * leader voids them, by removing this node and adding it as a learner. In a site without one, all
+ * other voters have to report their terms (docs/adr/0027).
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,15 +15,14 @@
 #include "node/health/trust.h"
 #include "node/meta/meta.h"
 #include "node/repair/rejoin_internal.h"
-#include "node/shard/shard.h"
 #include "node/worker/worker.h"
 #include "storage/base/buf.h"
-#include "storage/base/fault.h"
 #include "storage/base/log_line.h"
 #include "storage/compaction/manifest.h"
 
 enum {
-    PATH_SIZE = 4096,
+    /* After a round that took longer, another one follows, since the leader has moved on. */
+    ROUND_MS = 5000,
     /* Limit in bytes, since another node decides how much is allocated. */
     SNAPSHOT_MAX = 512 * 1024 * 1024,
 };
@@ -40,11 +43,11 @@ static uint32_t fetch_id_of(uint32_t group)
 }
 
 static enum err ask_state(struct rejoin_thread *thread, uint32_t group, uint64_t server,
-                          struct fetch_state *ret_state)
+                          enum fetch_wants wants, struct fetch_state *ret_state)
 {
     struct fetch_piece piece = {.shard = fetch_id_of(group),
                                 .kind = FETCH_KIND_STATE,
-                                .number = 1,
+                                .number = wants,
                                 .size = FETCH_STATE_SIZE,
                                 .length = FETCH_STATE_SIZE};
     struct buf *bytes = NULL;
@@ -54,16 +57,23 @@ static enum err ask_state(struct rejoin_thread *thread, uint32_t group, uint64_t
     if (err == ERR_OK)
         err = fetch_get_state(bytes->bytes, bytes->size, ret_state);
     buf_unref(bytes);
+    if (err == ERR_OK)
+        err = trust_check(thread->node, server);
+    if (err == ERR_OK && ret_state->has_map)
+        thread->has_map = true;
     return err;
 }
 
-/* Ask all other nodes about the group. A node that has forgotten its own promises does not
- * count. One that the leader has not made a voter yet need not answer: it got no promise. */
-static enum err poll(struct rejoin_thread *thread, uint32_t group, struct poll *ret_poll)
+/* Without a map: ask all other nodes about the group. A node that has forgotten its own promises
+ * does not count. One that the leader has not made a voter yet need not respond: it got no promise.
+ * Sets thread->has_map, and fails, if the site turns out to have a map. */
+static enum err poll_all(struct rejoin_thread *thread, uint32_t group, enum fetch_wants wants,
+                         struct poll *ret_poll)
 {
     const struct node *node = thread->node;
-    bool lost = thread->rejoin->groups[group].began == REJOIN_LOST;
-    uint64_t highest = thread->groups[group].own_term;
+    enum rejoin_state listed = rejoin_state_of(thread, group);
+    bool lost = listed == REJOIN_LOST || listed == REJOIN_JOINING;
+    uint64_t highest = thread->groups[group].own.term;
     struct placement placement = placement_of(&node->members, group);
     struct poll poll = {0};
     struct err_note silent[MEMBERS_MAX] = {0};
@@ -75,11 +85,11 @@ static enum err poll(struct rejoin_thread *thread, uint32_t group, struct poll *
 
         if (server == node->server)
             continue;
-        err = ask_state(thread, group, server, &state);
+        err = ask_state(thread, group, server, wants, &state);
         if (err == ERR_CANCELED)
             return err;
-        if (err == ERR_OK)
-            err = trust_check(node, server);
+        if (thread->has_map)
+            return err_set(ERR_BUSY, "the site has a map");
         if (err == ERR_OK && state.lost_log)
             err = err_set(ERR_UNAVAILABLE, "it has also lost its log");
         if (err != ERR_OK && lost)
@@ -106,10 +116,65 @@ static enum err poll(struct rejoin_thread *thread, uint32_t group, struct poll *
     return ERR_OK;
 }
 
+static bool has_no_log(const struct rejoin_thread *thread, uint32_t group)
+{
+    enum rejoin_state state = rejoin_state_of(thread, group);
+
+    return state == REJOIN_LOST || state == REJOIN_JOINING || thread->groups[group].own.last == 0;
+}
+
+/* With a map: ask the node that is known to lead, then the group's other members, until one leads.
+ * ERR_BUSY: the leader is not ready to admit this node. */
+static enum err find_leader(struct rejoin_thread *thread, uint32_t group, enum fetch_wants wants,
+                            struct poll *ret_poll)
+{
+    const struct node *node = thread->node;
+    struct placement members = placement_with(
+        &node->members, group, PLACEMENT_VOTERS | PLACEMENT_LEARNERS | PLACEMENT_TARGET);
+    uint64_t known = node_leader(node, group);
+    uint32_t responded = 0;
+
+    for (uint32_t i = 0; i <= members.count; i++) {
+        uint64_t server = i == 0 ? known : members.replicas[i - 1];
+        struct fetch_state state;
+        enum err err;
+
+        if (server == 0 || server == node->server || (i > 0 && server == known))
+            continue;
+        err = ask_state(thread, group, server, wants, &state);
+        if (err == ERR_CANCELED || err == ERR_BUSY)
+            return err;
+        responded += err == ERR_OK && !state.lost_log && state.last > 0;
+        /* A replica that has kept its log may have voted in a later term than this leader's. */
+        if (err == ERR_OK && state.leads &&
+            (wants == FETCH_WANTS_ADMISSION || state.term >= thread->groups[group].own.term)) {
+            *ret_poll = (struct poll){server, state};
+            return ERR_OK;
+        }
+    }
+    return err_set(ERR_UNAVAILABLE,
+                   "waiting for a leader; %" PRIu32 " of the other replicas responded. If a quorum "
+                   "is lost for good, see millrace node recover",
+                   responded);
+}
+
+static enum err poll(struct rejoin_thread *thread, uint32_t group, bool for_snapshot,
+                     struct poll *ret_poll)
+{
+    enum fetch_wants wants = for_snapshot ? FETCH_WANTS_SNAPSHOT : FETCH_WANTS_STATE;
+    enum err err = thread->has_map ? ERR_OK : poll_all(thread, group, wants, ret_poll);
+
+    if (!thread->has_map || err == ERR_CANCELED)
+        return err;
+    if (for_snapshot && has_no_log(thread, group))
+        wants = FETCH_WANTS_ADMISSION;
+    return find_leader(thread, group, wants, ret_poll);
+}
+
 bool rejoin_is_behind(struct rejoin_thread *thread, uint32_t group, uint64_t last)
 {
     struct poll who = {0};
-    bool behind = poll(thread, group, &who) == ERR_OK && last + 1 < who.state.first;
+    bool behind = poll(thread, group, false, &who) == ERR_OK && last + 1 < who.state.first;
 
     if (behind)
         log_warn("group=%" PRIu32 " this replica ends at entry %" PRIu64
@@ -118,136 +183,12 @@ bool rejoin_is_behind(struct rejoin_thread *thread, uint32_t group, uint64_t las
     return behind;
 }
 
-/* ---- A shard's files ------------------------------------------------------------------------ */
-
-static enum err rename_to(const struct node *node, const char *from, const char *to)
-{
-    return FAULT("rejoin.file") ? err_set(ERR_IO, "injected before %s", to)
-                                : node->disk->rename(node->disk->ctx, from, to);
-}
-
-/* Fetch a file from the leader, or from any other node that has it. */
-static enum err fetch_file(struct rejoin_thread *thread, uint32_t shard, struct store_file *file,
-                           uint64_t leader, const char *path)
-{
-    const struct node *node = thread->node;
-    uint32_t tries = thread->groups[group_of_shard(shard)].tries;
-    struct placement placement = placement_of(&node->members, group_of_shard(shard));
-    char aside[PATH_SIZE + 16];
-    enum err err;
-
-    (void)snprintf(aside, sizeof aside, "%s.mend.tmp", path);
-    err = fetcher_file(&thread->fetcher, leader, shard, file, tries, node->disk, aside);
-    for (uint32_t i = 0; i < placement.count && err != ERR_OK; i++) {
-        uint64_t server = placement.replicas[i];
-
-        if (err == ERR_CANCELED || err == ERR_DISK_FULL)
-            break;
-        if (server != node->server && server != leader)
-            err = fetcher_file(&thread->fetcher, server, shard, file, tries, node->disk, aside);
-    }
-    return err == ERR_OK ? rename_to(node, aside, path) : err;
-}
-
-static bool was_staged(const struct rejoin_work *group, struct store_file *file)
-{
-    for (uint32_t i = 0; i < group->file_count; i++)
-        if (store_file_is(&group->files[i], file)) {
-            store_file_resize(file, group->files[i].size);
-            return true;
-        }
-    return false;
-}
-
-/* Whether a file need not be fetched: the node's own manifest names it, or an earlier round has
- * fetched it. A file that an earlier start has fetched is verified first. The scrub verifies the
- * node's own. */
-static bool is_here(const struct rejoin_thread *thread, uint32_t shard, struct store *store,
-                    struct store_file *file, const char *path)
-{
-    return was_staged(&thread->groups[group_of_shard(shard)], file) ||
-           store_has_file(store, file) ||
-           store_verify_contents(thread->node->disk, path, shard, file) == ERR_OK;
-}
-
-static enum err fetch_files(struct rejoin_thread *thread, uint32_t shard, struct store *store,
-                            struct store_file *files, uint32_t count, uint64_t leader)
-{
-    uint32_t fetched = 0;
-    enum err err = ERR_OK;
-
-    for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
-        char name[STORE_FILE_NAME_SIZE], path[PATH_SIZE];
-
-        store_file_name(&files[i], name);
-        (void)snprintf(path, sizeof path, "%s/%s", store_dir(store), name);
-        if (is_here(thread, shard, store, &files[i], path))
-            continue;
-        rejoin_say(thread->rejoin, group_of_shard(shard),
-                   "file %" PRIu32 " of %" PRIu32 ": %s, %" PRIu64 " bytes", i + 1, count, name,
-                   files[i].size);
-        err = fetch_file(thread, shard, &files[i], leader, path);
-        fetched++;
-    }
-    if (err == ERR_OK && fetched > 0)
-        log_info("shard=%" PRIu32 " fetched %" PRIu32 " of %" PRIu32 " files", shard, fetched,
-                 count);
-    return err;
-}
-
-/* The state on the disk is about to change. It may no longer fit what was staged, nor the log. */
-static void touch(struct rejoin_work *group)
-{
-    bytes_fini(&group->staged.configuration);
-    group->staged = (struct rejoin_entry){0};
-    group->touched = true;
-}
-
-/* Fetch all files that the manifest names, then save the manifest. */
-static enum err fetch_state(struct rejoin_thread *thread, uint32_t shard, struct store *store,
-                            struct manifest *manifest, uint64_t leader)
-{
-    const struct disk *disk = thread->node->disk;
-    struct rejoin_work *group = &thread->groups[group_of_shard(shard)];
-    struct store_file *files = NULL;
-    uint32_t count = 0;
-    enum err err = store_files_of(manifest, &files, &count);
-
-    if (err == ERR_OK)
-        err = fetch_files(thread, shard, store, files, count, leader);
-    /* Segments from here or from a third node may be compressed to other sizes. */
-    for (uint32_t i = 0; i < manifest->segment_count && err == ERR_OK; i++)
-        manifest->segments[i].size = files[manifest->catalog.count + i].size;
-    if (err == ERR_OK) /* Make the files' names durable before the manifest refers to them. */
-        err = disk->sync_dir(disk->ctx, store_dir(store));
-    if (err == ERR_OK && FAULT("rejoin.manifest"))
-        err = err_set(ERR_IO, "injected before the manifest");
-    if (err == ERR_OK) {
-        touch(group);
-        err = manifest_save(manifest, disk, store_dir(store));
-    }
-    if (err != ERR_OK) {
-        free(files);
-        return err;
-    }
-    free(group->files);
-    group->files = files;
-    group->file_count = count;
-    return ERR_OK;
-}
-
-static enum err make_dir(const struct node *node, const char *dir)
-{
-    enum err err = node->disk->make_dir(node->disk->ctx, dir);
-
-    return err == ERR_OK ? node->disk->sync_dir(node->disk->ctx, node->options.node.data_dir) : err;
-}
+/* ---- The state ------------------------------------------------------------------------------ */
 
 static enum err install_shard(struct rejoin_thread *thread, uint32_t shard, struct slice state,
                               uint64_t index, uint64_t leader)
 {
-    struct node *node = thread->node;
-    struct store *store = shard_of(node, shard)->store;
+    uint64_t began_ms = worker_now_ms();
     struct manifest manifest = {0};
     enum err err = manifest_decode(state.data, state.size, &manifest);
 
@@ -261,17 +202,25 @@ static enum err install_shard(struct rejoin_thread *thread, uint32_t shard, stru
                       ", expected shard %" PRIu32 " up to %" PRIu64,
                       manifest.shard, manifest.sealed_index, shard, index);
     if (err == ERR_OK)
-        err = make_dir(node, store_dir(store));
+        err = rejoin_files_fetch(thread, &manifest, leader);
+    if (err == ERR_OK && thread->groups[group_of_shard(shard)].gained &&
+        worker_now_ms() - began_ms > ROUND_MS)
+        err = err_set(ERR_BUSY, "fetching what was sealed during the last round");
     if (err == ERR_OK)
-        err = fetch_state(thread, shard, store, &manifest, leader);
+        err = rejoin_files_commit(thread, &manifest);
     manifest_fini(&manifest);
     return err;
 }
 
-static enum err install_meta(struct rejoin_thread *thread, struct slice state, uint64_t index)
+/* Put a snapshot's state on the disk, where the state machine loads it from. */
+static enum err install_state(struct rejoin_thread *thread, uint32_t group,
+                              const struct fetch_snapshot *snapshot, uint64_t leader)
 {
-    touch(&thread->groups[META_GROUP]);
-    return meta_install(thread->node, state, index);
+    if (group != META_GROUP)
+        return install_shard(thread, shard_of_group(group), snapshot->state, snapshot->index,
+                             leader);
+    thread->groups[META_GROUP].touched = true;
+    return meta_install(thread->node, snapshot->state, snapshot->index);
 }
 
 /* ---- A group -------------------------------------------------------------------------------- */
@@ -285,13 +234,16 @@ static enum err check_entry(const struct rejoin_entry *entry)
                                        : group_check_install(&install);
 }
 
-/* The last entry that others may count on us for. A group that has kept its log knows it. Waiting
- * for more could be for ever: the leader may need our vote before it can send anything. */
+/* The last entry that others may count on us for. A new learner has promised nothing, and a group
+ * that has kept its log knows it. Waiting for more could be for ever: the leader may need our vote
+ * before it can send anything. */
 static uint64_t promised(const struct rejoin_thread *thread, uint32_t number, uint64_t leader_last)
 {
-    uint64_t own_last = thread->groups[number].own_last;
+    uint64_t own_last = thread->groups[number].own.last;
 
-    if (thread->rejoin->groups[number].began != REJOIN_BEHIND || own_last > leader_last)
+    if (thread->has_map && has_no_log(thread, number))
+        return 1;
+    if (rejoin_state_of(thread, number) != REJOIN_BEHIND || own_last > leader_last)
         return leader_last;
     return own_last > 0 ? own_last : 1;
 }
@@ -299,32 +251,34 @@ static uint64_t promised(const struct rejoin_thread *thread, uint32_t number, ui
 static enum err take_snapshot(struct rejoin_thread *thread, uint32_t number,
                               const struct poll *poll, const uint8_t *bytes)
 {
+    /* A replica that was dropped has kept its term, which may be above the leader's. */
+    uint64_t own_term = thread->groups[number].own.term;
     struct rejoin_entry entry = {.state = REJOIN_READY,
                                  .until = promised(thread, number, poll->state.last),
-                                 .until_term = poll->state.term};
+                                 .until_term =
+                                     own_term > poll->state.term ? own_term : poll->state.term};
     struct fetch_snapshot snapshot;
     enum err err = fetch_get_snapshot(bytes, (size_t)poll->state.snapshot_size, &snapshot);
 
     if (err != ERR_OK)
         return err;
-    if (snapshot.index < thread->groups[number].own_snapshot)
+    if (snapshot.index < thread->groups[number].own.snapshot)
         return err_set(ERR_UNAVAILABLE,
                        "its snapshot ends at entry %" PRIu64
                        ", but the local log begins after %" PRIu64 ": waiting for it to seal",
-                       snapshot.index, thread->groups[number].own_snapshot);
+                       snapshot.index, thread->groups[number].own.snapshot);
     entry.index = snapshot.index;
     entry.term = snapshot.term;
     entry.configuration_index = snapshot.configuration_index;
     bytes_put(&entry.configuration, snapshot.configuration.data, snapshot.configuration.size);
     err = check_entry(&entry);
     if (err == ERR_OK)
-        err = number == 0 ? install_meta(thread, snapshot.state, snapshot.index)
-                          : install_shard(thread, shard_of_group(number), snapshot.state,
-                                          snapshot.index, poll->leader);
+        err = install_state(thread, number, &snapshot, poll->leader);
     if (err != ERR_OK) {
         bytes_fini(&entry.configuration);
         return err;
     }
+    bytes_fini(&thread->groups[number].staged.configuration);
     thread->groups[number].staged = entry;
     return ERR_OK;
 }
@@ -334,13 +288,13 @@ enum err rejoin_stage(struct rejoin_thread *thread, uint32_t group)
     struct fetch_piece whole = {.shard = fetch_id_of(group), .kind = FETCH_KIND_SNAPSHOT};
     struct poll who = {0};
     uint8_t *bytes;
-    enum err err = poll(thread, group, &who);
+    enum err err = poll(thread, group, true, &who);
 
     if (err != ERR_OK)
         return err;
     atomic_store_explicit(&thread->rejoin->groups[group].leader, who.leader, memory_order_relaxed);
     thread->groups[group].leader_ms = worker_now_ms();
-    if (rejoin_may_go_on(thread, group) && thread->groups[group].own_last + 1 >= who.state.first)
+    if (rejoin_may_go_on(thread, group) && thread->groups[group].own.last + 1 >= who.state.first)
         return err_set(ERR_END, "node %" PRIu64 " has the entries from %" PRIu64 " onward",
                        who.leader, who.state.first);
     whole.size = who.state.snapshot_size;
@@ -359,5 +313,5 @@ enum err rejoin_stage(struct rejoin_thread *thread, uint32_t group)
     if (err == ERR_OK)
         err = take_snapshot(thread, group, &who, bytes);
     free(bytes);
-    return err == ERR_OK ? ERR_OK : err_wrap(err, "from node %" PRIu64, who.leader);
+    return err == ERR_OK || err == ERR_BUSY ? err : err_wrap(err, "from node %" PRIu64, who.leader);
 }

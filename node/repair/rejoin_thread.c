@@ -1,304 +1,483 @@
 #include "node/repair/rejoin_thread.h"
 
 #include <inttypes.h>
-#include <signal.h>
 #include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
 
+#include "node/cluster/move.h"
 #include "node/health/trust.h"
 #include "node/repair/rejoin_internal.h"
 #include "node/replica/replica.h"
-#include "node/worker/worker.h"
-#include "storage/base/check.h"
+#include "node/shard/shard.h"
+#include "storage/base/clk.h"
 #include "storage/base/fault.h"
 #include "storage/base/log_line.h"
+#include "storage/base/metric.h"
 
 enum {
     NICE = 10,
-    /* Pause after a round in which something failed. It doubles with each further failure. */
+    PREPARING_MS = 100, /* The pause while a leader prepares. It takes one step in each tick. */
+    /* The pause after a round that failed. It doubles with each further failure. */
     RETRY_MS = 300,
     RETRY_DOUBLED_MAX = 4, /* How often the pause doubles at most. */
     /* Without a leader for this long, the group goes on with its own state: its vote may be what
      * the others lack. */
     GIVE_UP_MS = 10000,
-    /* After a round that took longer, another one follows, since the other nodes have moved on. */
-    ROUND_MS = 5000,
-    TELL_MS = 60000, /* Pause between two lines in the log about what is waited for. */
+    TELL_MS = 60000, /* The pause between two lines in the log about what is waited for. */
 };
 
-/* ---- Rounds -------------------------------------------------------------------------------- */
+#define NEVER     UINT64_MAX
+#define CREDIT_NS (UINT64_C(50) * 1000 * 1000)
 
-static bool any_staging(const struct rejoin *rejoin)
+static bool is_staging(const struct rejoin_thread *thread, uint32_t group)
 {
-    for (uint32_t i = 0; i < rejoin->list.count; i++)
-        if (rejoin_is_staging(rejoin, i))
-            return true;
-    return false;
+    enum rejoin_state state = rejoin_state_of(thread, group);
+
+    return state != REJOIN_NOT && state != REJOIN_READY;
 }
 
-static void tell(struct rejoin_thread *thread, uint32_t group)
+static enum err set_state(struct rejoin_thread *thread, uint32_t group, enum rejoin_state state)
 {
+    return rejoin_set(thread->rejoin, group, (struct rejoin_entry){.state = state});
+}
+
+/* Change the list in memory only. */
+static void relist(struct rejoin *rejoin, uint32_t group, enum rejoin_state state)
+{
+    (void)pthread_mutex_lock(&rejoin->lock);
+    rejoin_list_set(&rejoin->list, group, state);
+    (void)pthread_mutex_unlock(&rejoin->lock);
+}
+
+/* Whether this node should have a replica. Without the meta group it could not tell. */
+static bool is_wanted(const struct rejoin_thread *thread, uint32_t group)
+{
+    const struct site_map *map = &thread->map;
+
+    return group == META_GROUP || map->version == 0 ||
+           (site_map_holders(map, group) & site_map_bit(map, thread->node->server)) != 0;
+}
+
+/* Shards wait for the meta group, which brings the current map. */
+static bool waits_for_meta(const struct rejoin_thread *thread, uint32_t group)
+{
+    return group != META_GROUP && thread->has_map && is_staging(thread, META_GROUP);
+}
+
+/* Whether the replica has stopped, so that its folder is this thread's. If so, update `own`. */
+static bool is_stopped(struct rejoin_thread *thread, uint32_t group)
+{
+    struct rejoin *rejoin = thread->rejoin;
+    bool stopped;
+
+    (void)pthread_mutex_lock(&rejoin->lock);
+    stopped = rejoin->groups[group].stopped;
+    if (stopped)
+        thread->groups[group].own = rejoin->groups[group].own;
+    (void)pthread_mutex_unlock(&rejoin->lock);
+    return stopped;
+}
+
+static void forget_work(struct rejoin_work *work)
+{
+    bytes_fini(&work->staged.configuration);
+    free(work->files);
+    *work = (struct rejoin_work){0};
+}
+
+/* Show the error that this thread has set, and put the group's next attempt off. */
+static void put_off(struct rejoin_thread *thread, uint32_t group)
+{
+    struct rejoin_work *work = &thread->groups[group];
     uint64_t now_ms = worker_now_ms();
 
+    work->retry_ms =
+        now_ms +
+        ((uint64_t)RETRY_MS << (work->tries < RETRY_DOUBLED_MAX ? work->tries : RETRY_DOUBLED_MAX));
+    work->tries++;
+    rejoin_say(thread->rejoin, group, "%s", err_detail());
     if (thread->told_ms != 0 && now_ms - thread->told_ms < TELL_MS)
         return;
     thread->told_ms = now_ms;
-    log_warn("group=%" PRIu32 " this replica cannot rejoin yet: %s", group, err_detail());
+    log_warn("group=%" PRIu32 " this replica cannot %s yet: %s", group,
+             is_wanted(thread, group) ? "rejoin" : "be deleted", err_detail());
+}
+
+/* Take a group off the list. */
+static enum err unlist(struct rejoin_thread *thread, uint32_t group)
+{
+    struct rejoin *rejoin = thread->rejoin;
+    struct rejoin_group *shown = &rejoin->groups[group];
+    enum err err = set_state(thread, group, REJOIN_NOT);
+
+    if (err != ERR_OK)
+        return err;
+    (void)pthread_mutex_lock(&rejoin->lock);
+    shown->what[0] = '\0';
+    shown->source = shown->bytes_done = shown->bytes_total = 0;
+    (void)pthread_mutex_unlock(&rejoin->lock);
+    forget_work(&thread->groups[group]);
+    if (rejoin_list_is_empty(&rejoin->list))
+        rejoin_remove_logs(thread->node);
+    return ERR_OK;
+}
+
+/* ---- Deleting a replica --------------------------------------------------------------------- */
+
+/* Whether a replica that has not run since its log or state was lost is known to be removed. */
+static bool may_delete(const struct rejoin_thread *thread, uint32_t group)
+{
+    const struct node *node = thread->node;
+    const struct rejoin_own *own = &thread->groups[group].own;
+    struct group_report report = reports_group(&node->reports, group);
+    struct group_state state = {.number = group,
+                                .server = node->server,
+                                .term = own->term,
+                                .configuration_index = own->configuration_index};
+
+    /* A lost log may have had any configuration, and the folder may be the only copy. So the map is
+     * not enough: another node has to report that it leads the group without this one. */
+    if ((rejoin_state_of(thread, group) == REJOIN_LOST || own->last == 0) &&
+        shard_has_dir(node, shard_of_group(group))) {
+        state.configuration_index = UINT64_MAX;
+        state.term = 0;
+    }
+    return trust_map_is_applied(node) &&
+           move_may_drop(&thread->map, trust_has(node, report.leader) ? &report : NULL, &state);
+}
+
+/* The list already says that folder and log are void. The folder goes first, since the log may need
+ * its space. */
+static enum err delete_replica(struct rejoin_thread *thread, uint32_t group)
+{
+    bool had_log = thread->groups[group].own.last != 0;
+    enum err err = rejoin_files_delete(thread->node, shard_of_group(group));
+
+    if (err == ERR_OK && FAULT("rejoin.drop"))
+        err = err_set(ERR_IO, "injected before the log's record");
+    if (err == ERR_OK)
+        err = rejoin_give_order(thread->rejoin, group, REJOIN_DROP);
+    if (err == ERR_OK && FAULT("rejoin.dropped"))
+        err = err_set(ERR_IO, "injected before the list");
+    if (err == ERR_OK)
+        err = unlist(thread, group);
+    if (err == ERR_OK && had_log) {
+        metric_add(METRIC_REPLICA_DROPPED, 1);
+        log_info("group=%" PRIu32 " deleted this replica, which was removed from its group", group);
+    }
+    return err;
+}
+
+/* For a stopped replica on the list that this node should not have. */
+static enum err discard(struct rejoin_thread *thread, uint32_t group)
+{
+    enum err err = ERR_OK;
+
+    if (rejoin_state_of(thread, group) != REJOIN_JOINING) {
+        if (!may_delete(thread, group))
+            return err_set(ERR_BUSY, "waiting for a leader to confirm that it was removed");
+        err = set_state(thread, group, REJOIN_JOINING);
+    }
+    return err == ERR_OK ? delete_replica(thread, group) : err;
+}
+
+/* ---- What workers and the map say ----------------------------------------------------------- */
+
+/* Act on a worker's reports. After an error they stay for the next attempt. */
+static enum err take_reports(struct rejoin_thread *thread, uint32_t group)
+{
+    struct rejoin *rejoin = thread->rejoin;
+    struct rejoin_group *told = &rejoin->groups[group];
+    enum rejoin_state state = rejoin_state_of(thread, group);
+    bool done, removed;
+    uint64_t behind;
+    enum err err = ERR_OK;
+
+    (void)pthread_mutex_lock(&rejoin->lock);
+    done = told->done;
+    removed = told->removed && told->stopped;
+    behind = told->behind;
+    told->behind = 0; /* The worker repeats this one. */
+    (void)pthread_mutex_unlock(&rejoin->lock);
+
+    if (removed) {
+        err = set_state(thread, group, REJOIN_JOINING);
+    } else if (done && state == REJOIN_READY) {
+        err = FAULT("rejoin.done") ? err_set(ERR_IO, "injected before the list")
+                                   : unlist(thread, group);
+        if (err == ERR_OK)
+            log_info("group=%" PRIu32 " this replica has caught up", group);
+    } else if (behind != 0 && !is_staging(thread, group) &&
+               rejoin_is_behind(thread, group, behind)) {
+        err = set_state(thread, group, state == REJOIN_NOT ? REJOIN_BEHIND : REJOIN_BARE);
+    }
+    if (err != ERR_OK)
+        return err;
+    (void)pthread_mutex_lock(&rejoin->lock);
+    told->removed &= !removed;
+    told->done &= !done;
+    (void)pthread_mutex_unlock(&rejoin->lock);
+    return ERR_OK;
+}
+
+/* Bring a group's place on the list up to date, and delete its replica if that is due. */
+static enum err tend_group(struct rejoin_thread *thread, uint32_t group)
+{
+    enum err err = take_reports(thread, group);
+
+    if (err != ERR_OK || waits_for_meta(thread, group) || !is_stopped(thread, group))
+        return err;
+    if (!is_wanted(thread, group))
+        return is_staging(thread, group) ? discard(thread, group) : ERR_OK;
+    if (rejoin_state_of(thread, group) != REJOIN_NOT || thread->groups[group].own.last != 0)
+        return ERR_OK;
+    return set_state(thread, group, REJOIN_JOINING);
+}
+
+/* Everything but copying. It also runs during a copy. Returns when it is due again. */
+static uint64_t tend(struct rejoin_thread *thread)
+{
+    const struct members *members = &thread->node->members;
+    uint64_t due_ms = NEVER;
+
+    if (thread->map.version != members_version(members))
+        members_map(members, &thread->map);
+    thread->has_map |= thread->map.version != 0;
+    for (uint32_t group = 0; group < thread->node->groups; group++) {
+        enum err err = group == thread->copying ? ERR_OK : tend_group(thread, group);
+
+        if (err == ERR_CANCELED)
+            break;
+        if (err == ERR_BUSY)
+            rejoin_say(thread->rejoin, group, "%s", err_detail());
+        else if (err != ERR_OK)
+            put_off(thread, group);
+        if (err != ERR_OK)
+            due_ms = worker_now_ms() + RETRY_MS;
+    }
+    return due_ms;
+}
+
+/* Whether a worker has reported anything since the last call. */
+static bool take_told(struct rejoin *rejoin)
+{
+    bool told;
+
+    (void)pthread_mutex_lock(&rejoin->lock);
+    told = rejoin->told;
+    rejoin->told = false;
+    (void)pthread_mutex_unlock(&rejoin->lock);
+    return told;
+}
+
+/* ---- Copying a replica ---------------------------------------------------------------------- */
+
+static void count_piece(struct rejoin_thread *thread, uint32_t size)
+{
+    struct rejoin_group *shown = &thread->rejoin->groups[thread->copying];
+
+    metric_add(METRIC_REPLICA_COPIED_BYTES, size);
+    (void)pthread_mutex_lock(&thread->rejoin->lock);
+    if (shown->bytes_done + size <= shown->bytes_total)
+        shown->bytes_done += size;
+    (void)pthread_mutex_unlock(&thread->rejoin->lock);
+}
+
+/* Bytes per second; 0: no limit. */
+static double rate_of(const struct rejoin_thread *thread)
+{
+    if (thread->map.version == 0)
+        return 0;
+    return (double)thread->map.settings.move_rate *
+           (double)(UINT32_C(1) << thread->groups[thread->copying].doubled);
+}
+
+/* After each piece of a file: keep to the rate, and end the round if the copy has to give way. */
+static enum err after_piece(struct fetcher *fetcher, uint32_t size)
+{
+    struct rejoin_thread *thread = CONTAINER_OF(fetcher, struct rejoin_thread, fetcher);
+
+    count_piece(thread, size);
+    for (;;) {
+        uint64_t now_ns, due_ns = thread->paced_ns;
+
+        if (take_told(thread->rejoin))
+            (void)tend(thread);
+        if (rejoin_is_stopping(thread->rejoin) || !is_wanted(thread, thread->copying) ||
+            waits_for_meta(thread, thread->copying))
+            return err_set(ERR_CANCELED, "the copy was interrupted");
+        if (rate_of(thread) > 0)
+            due_ns += (uint64_t)(size / rate_of(thread) * 1e9);
+        now_ns = clk_now_ns();
+        if (due_ns <= now_ns) {
+            /* A little credit makes up for sleeping too long, and for syncing a file. */
+            thread->paced_ns = now_ns - due_ns > CREDIT_NS ? now_ns - CREDIT_NS : due_ns;
+            return ERR_OK;
+        }
+        rejoin_sleep(thread->rejoin, (due_ns - now_ns) / (uint64_t)NS_PER_MS + 1);
+    }
+}
+
+/* Load the state on the disk, put `entry` on the list, and have the worker start the replica. Takes
+ * over the entry. The state has to end at an entry from `low` to `high`. */
+static enum err start(struct rejoin_thread *thread, uint32_t group, struct rejoin_entry entry,
+                      uint64_t low, uint64_t high)
+{
+    enum rejoin_state before = rejoin_state_of(thread, group);
+    struct err_note note;
+    /* No store holds entry 1, the first configuration. */
+    enum err err = replica_load(replica_of(thread->node, group), low > 1 ? low : 0, high);
+
+    if (err == ERR_OK)
+        err = trust_begin_life(thread->node);
+    if (err == ERR_OK && FAULT("rejoin.ready"))
+        err = err_set(ERR_IO, "injected before the list");
+    if (err != ERR_OK) {
+        bytes_fini(&entry.configuration);
+        return err;
+    }
+    err = rejoin_set(thread->rejoin, group, entry);
+    if (err != ERR_OK)
+        return err;
+    err = FAULT("rejoin.again") ? err_set(ERR_IO, "injected after the list")
+                                : rejoin_give_order(thread->rejoin, group, REJOIN_START);
+    if (err == ERR_OK || err == ERR_CANCELED)
+        return err;
+    /* The replica has not run, so nothing was promised. The file follows with the next change. */
+    err_save(&note, err);
+    relist(thread->rejoin, group, before);
+    (void)(rejoin_save(thread->rejoin) == ERR_OK);
+    return err_restore(&note);
+}
+
+static enum err start_staged(struct rejoin_thread *thread, uint32_t group)
+{
+    struct rejoin_work *work = &thread->groups[group];
+    struct rejoin_entry entry = work->staged;
+    enum err err;
+
+    work->staged = (struct rejoin_entry){0};
+    err = start(thread, group, entry, entry.index, entry.index);
+    if (err != ERR_OK)
+        return err;
+    metric_add(METRIC_REPLICA_ADDED, 1);
+    rejoin_say(thread->rejoin, group, "started from a snapshot at entry %" PRIu64, entry.index);
+    log_info("group=%" PRIu32 " this replica started from a snapshot at entry %" PRIu64, group,
+             entry.index);
+    return ERR_OK;
 }
 
 /* Let the group start with its own state. It has forgotten nothing. If it is still behind, it will
  * notice that again. */
-static void give_up(struct rejoin_thread *thread, uint32_t group)
+static enum err give_up(struct rejoin_thread *thread, uint32_t group)
 {
-    thread->groups[group].given_up = true;
-    rejoin_say(thread->rejoin, group, "goes on with what it has: %s", err_detail());
-    log_info("group=%" PRIu32 " rejoin canceled; continuing with the local data: %s", group,
-             err_detail());
-}
-
-static bool may_give_up(const struct rejoin_thread *thread, uint32_t group, enum err err)
-{
-    return rejoin_may_go_on(thread, group) &&
-           (err == ERR_END || worker_now_ms() - thread->groups[group].leader_ms > GIVE_UP_MS);
-}
-
-/* Stage all groups that are not started. False: at least one of them failed. */
-static bool run_round(struct rejoin_thread *thread)
-{
-    struct rejoin *rejoin = thread->rejoin;
-    bool all = true;
-
-    for (uint32_t i = 0; i < rejoin->list.count && !rejoin_is_stopping(rejoin); i++) {
-        struct rejoin_work *group = &thread->groups[i];
-        enum err err;
-
-        if (!rejoin_is_staging(rejoin, i) || group->given_up)
-            continue;
-        err = rejoin_stage(thread, i);
-        if (err == ERR_OK) {
-            group->tries = 0;
-            rejoin_say(rejoin, i, "staged up to entry %" PRIu64, group->staged.index);
-            continue;
-        }
-        if (err == ERR_CANCELED)
-            return false;
-        if (group->staged.state == REJOIN_READY)
-            continue; /* The result of an earlier round is still good. */
-        if (may_give_up(thread, i, err)) {
-            give_up(thread, i);
-            continue;
-        }
-        all = false;
-        group->tries++;
-        rejoin_say(rejoin, i, "%s", err_detail());
-        tell(thread, i);
-    }
-    return all && !rejoin_is_stopping(rejoin);
-}
-
-/* Stop the node and start it again. main.c waits for this signal. */
-static void restart(struct node *node, const char *why)
-{
-    log_info("the node is restarting: %s", why);
-    atomic_store(&node->again, true);
-    (void)kill(getpid(), SIGUSR1);
-}
-
-/* All groups are staged. Write that into the list, so that they start with it. False: that failed,
- * and all have to be staged again. */
-static bool finish(struct rejoin_thread *thread)
-{
-    struct rejoin *rejoin = thread->rejoin;
+    struct rejoin_work *work = &thread->groups[group];
+    struct err_note why;
     enum err err;
 
-    /* The next start has to know which births of this node the others have heard of. */
-    if (thread->node->witness != NULL && witness_save(thread->node->witness, true) != ERR_OK) {
-        log_every(TELL_MS, LOG_ERROR, "groups cannot rejoin: %s", err_detail());
-        return false;
-    }
-    (void)pthread_mutex_lock(&rejoin->lock);
-    for (uint32_t i = 0; i < rejoin->list.count; i++) {
-        if (!rejoin_is_staging(rejoin, i))
-            continue;
-        /* The next start takes this entry as the state to begin with. */
-        CHECK(thread->groups[i].given_up || thread->groups[i].staged.state == REJOIN_READY);
-        bytes_fini(&rejoin->list.entries[i].configuration);
-        rejoin->list.entries[i] = thread->groups[i].staged;
-        thread->groups[i].staged = (struct rejoin_entry){0};
-    }
-    err = FAULT("rejoin.ready") ? err_set(ERR_IO, "injected before the list") : rejoin_save(rejoin);
-    (void)pthread_mutex_unlock(&rejoin->lock);
-    if (err == ERR_OK && FAULT("rejoin.again"))
-        err = err_set(ERR_IO, "injected after the list");
+    err_save(&why, ERR_END);
+    err = start(thread, group, (struct rejoin_entry){0}, work->own.snapshot, work->own.last);
     if (err == ERR_OK)
-        restart(rejoin->node, "the rejoining groups have fetched their snapshots");
-    else
-        log_every(TELL_MS, LOG_ERROR,
-                  "groups cannot rejoin: %s; free up space on the disk of %s, and they will retry",
-                  err_detail(), rejoin->node->options.node.data_dir);
-    return err == ERR_OK;
+        log_info("group=%" PRIu32 " rejoin canceled; continuing with the local data: %s", group,
+                 why.detail);
+    /* An earlier start of the node has replaced the state. */
+    work->touched |= err == ERR_CORRUPT;
+    return err;
 }
 
-static void run_rounds(struct rejoin_thread *thread)
+/* Run one round, and start the replica if that completes its copy. */
+static void copy(struct rejoin_thread *thread, uint32_t group)
 {
-    struct rejoin *rejoin = thread->rejoin;
-    unsigned failed = 0; /* Number of rounds in a row that failed. */
-
-    for (;;) {
-        uint64_t began_ms = worker_now_ms();
-        bool all;
-
-        all = run_round(thread);
-        if (rejoin_is_stopping(rejoin))
-            return;
-        if (all && worker_now_ms() - began_ms <= ROUND_MS) {
-            if (finish(thread))
-                return;
-            all = false;
-        }
-        if (!all)
-            rejoin_sleep(rejoin, (uint64_t)RETRY_MS << failed);
-        failed = all ? 0 : failed < RETRY_DOUBLED_MAX ? failed + 1 : failed;
-    }
-}
-
-/* ---- Groups that run ------------------------------------------------------------------------ */
-
-/* Take groups that have caught up off the list. Under the lock. */
-static bool take_done(struct rejoin *rejoin)
-{
-    bool changed = false;
-
-    for (uint32_t i = 0; i < rejoin->list.count; i++) {
-        if (!rejoin->groups[i].done)
-            continue;
-        rejoin->groups[i].done = false;
-        rejoin_list_set(&rejoin->list, i, REJOIN_NOT);
-        log_info("group=%" PRIu32 " this replica has caught up and is voting again", i);
-        changed = true;
-    }
-    return changed;
-}
-
-static void look_at_done(struct rejoin *rejoin)
-{
-    bool changed, empty;
-    enum err err = ERR_OK;
-
-    (void)pthread_mutex_lock(&rejoin->lock);
-    changed = take_done(rejoin);
-    empty = rejoin_list_is_empty(&rejoin->list);
-    if (changed)
-        err = FAULT("rejoin.done") ? err_set(ERR_IO, "injected before the list")
-                                   : rejoin_save(rejoin);
-    (void)pthread_mutex_unlock(&rejoin->lock);
-    /* The only harm is that the groups cannot vote for a moment after the next start. */
-    if (err != ERR_OK)
-        log_warn("failed to save the list of rejoining groups: %s", err_detail());
-    else if (changed && empty)
-        rejoin_remove_logs(rejoin->node);
-}
-
-/* The last entry of a group that may be behind, according to its worker. With `any`, that of each
- * group that runs. 0: there is nothing to ask about. */
-static uint64_t take_behind(struct rejoin *rejoin, uint32_t group, bool any)
-{
-    struct node *node = rejoin->node;
-    uint64_t last = 0;
-
-    if (any) {
-        uv_mutex_lock(&node->board_lock);
-        last = node->board[group].group.last;
-        uv_mutex_unlock(&node->board_lock);
-    }
-    (void)pthread_mutex_lock(&rejoin->lock);
-    if (rejoin->groups[group].behind != 0)
-        last = rejoin->groups[group].behind;
-    rejoin->groups[group].behind = 0;
-    (void)pthread_mutex_unlock(&rejoin->lock);
-    return last;
-}
-
-/* Whether to ask about the group. There is no need to if it is not started, or if the list names it
- * already. */
-static bool may_be_behind(struct rejoin *rejoin, uint32_t group)
-{
-    enum rejoin_state state;
-
-    (void)pthread_mutex_lock(&rejoin->lock);
-    state = rejoin->list.entries[group].state;
-    (void)pthread_mutex_unlock(&rejoin->lock);
-    return !rejoin_is_staging(rejoin, group) && (state == REJOIN_NOT || state == REJOIN_READY);
-}
-
-/* Ask the leaders about groups, and put those that are behind on the list. Returns how many there
- * are. */
-static uint32_t list_behind(struct rejoin_thread *thread, bool any)
-{
-    struct rejoin *rejoin = thread->rejoin;
-    uint32_t count = 0;
-
-    for (uint32_t i = 0; i < rejoin->list.count && !rejoin_is_stopping(rejoin); i++) {
-        uint64_t last = take_behind(rejoin, i, any);
-
-        if (last == 0 || !may_be_behind(rejoin, i) || !rejoin_is_behind(thread, i, last))
-            continue;
-        (void)pthread_mutex_lock(&rejoin->lock);
-        rejoin_list_set(&rejoin->list, i,
-                        rejoin->list.entries[i].state == REJOIN_NOT ? REJOIN_BEHIND : REJOIN_BARE);
-        (void)pthread_mutex_unlock(&rejoin->lock);
-        count++;
-    }
-    return count;
-}
-
-/* If one group is behind, others probably are too, since the node was away. So look at all before
- * the node starts again. */
-static void look_at_behind(struct rejoin_thread *thread)
-{
-    struct rejoin *rejoin = thread->rejoin;
+    struct rejoin_work *work = &thread->groups[group];
+    uint32_t files = work->fetched;
     enum err err;
 
-    if (list_behind(thread, false) == 0)
-        return;
-    (void)list_behind(thread, true);
-    (void)pthread_mutex_lock(&rejoin->lock);
-    err = rejoin_save(rejoin);
-    (void)pthread_mutex_unlock(&rejoin->lock);
+    if (work->leader_ms == 0)
+        work->leader_ms = worker_now_ms();
+    thread->copying = group;
+    thread->paced_ns = clk_now_ns();
+    err = rejoin_stage(thread, group);
+    thread->copying = UINT32_MAX;
     if (err == ERR_OK)
-        restart(rejoin->node, "some groups need log entries that the other nodes no longer have");
-    else
-        log_warn("failed to save the list of rejoining groups: %s", err_detail());
+        err = start_staged(thread, group);
+    else if (err != ERR_CANCELED && work->fetched == files && rejoin_may_go_on(thread, group) &&
+             (err == ERR_END || worker_now_ms() - work->leader_ms > GIVE_UP_MS))
+        err = give_up(thread, group);
+
+    if (err == ERR_OK) {
+        forget_work(work);
+    } else if (err == ERR_CANCELED || work->fetched != files) {
+        work->tries = 0; /* The next round follows at once, before any other shard's. */
+        work->leader_ms = worker_now_ms();
+    } else if (err == ERR_BUSY) {
+        work->tries = 0;
+        work->retry_ms = worker_now_ms() + PREPARING_MS;
+        rejoin_say(thread->rejoin, group, "%s", err_detail());
+    } else {
+        put_off(thread, group);
+    }
 }
 
-static void wait_for_word(struct rejoin *rejoin)
+/* Run a round for the group that has been due longest. Returns when the next one is due. */
+static uint64_t copy_next(struct rejoin_thread *thread)
 {
-    (void)pthread_mutex_lock(&rejoin->lock);
-    while (!rejoin->stopping && !rejoin->told)
-        (void)pthread_cond_wait(&rejoin->wake, &rejoin->lock);
-    rejoin->told = false;
-    (void)pthread_mutex_unlock(&rejoin->lock);
-}
+    uint64_t due_ms = NEVER;
+    uint32_t next = 0;
 
-/* The node ran before, and has forgotten everything that it may have promised. */
-static void lose_all(struct rejoin *rejoin)
-{
-    enum err err;
-
-    do {
-        (void)pthread_mutex_lock(&rejoin->lock);
-        rejoin_set_all(rejoin, REJOIN_LOST);
-        err = rejoin_save(rejoin);
-        (void)pthread_mutex_unlock(&rejoin->lock);
-        if (err == ERR_OK) {
-            restart(rejoin->node, "its log is empty, but other nodes have seen it before");
-            return;
+    for (uint32_t group = 0; group < thread->node->groups; group++) {
+        if (!is_staging(thread, group) || !is_wanted(thread, group))
+            continue;
+        if (waits_for_meta(thread, group)) {
+            rejoin_say(thread->rejoin, group, "waiting for the meta group");
+        } else if (thread->groups[group].retry_ms < due_ms && is_stopped(thread, group)) {
+            due_ms = thread->groups[group].retry_ms;
+            next = group;
         }
+    }
+    if (due_ms > worker_now_ms())
+        return due_ms;
+    copy(thread, next);
+    return 0;
+}
+
+/* ---- The thread ----------------------------------------------------------------------------- */
+
+/* The node does not found a site: it has lost its disk, or joins one. */
+static void copy_everything(struct rejoin_thread *thread)
+{
+    struct rejoin *rejoin = thread->rejoin;
+    struct node *node = thread->node;
+    bool joins = rejoin->first.joins && members_version(&node->members) != 0;
+
+    (void)pthread_mutex_lock(&rejoin->lock);
+    rejoin_set_all(rejoin, joins ? REJOIN_JOINING : REJOIN_LOST);
+    (void)pthread_mutex_unlock(&rejoin->lock);
+    /* A folder without a log may be the last copy of its shard. */
+    for (uint32_t shard = 0; joins && shard < node->shards; shard++)
+        if (shard_has_dir(node, shard))
+            relist(rejoin, group_of_shard(shard), REJOIN_LOST);
+    while (rejoin_save(rejoin) != ERR_OK) {
         log_every(TELL_MS, LOG_ERROR, "failed to save the list of rejoining groups: %s",
                   err_detail());
         rejoin_sleep(rejoin, (uint64_t)RETRY_MS << RETRY_DOUBLED_MAX);
-    } while (!rejoin_is_stopping(rejoin));
+        if (rejoin_is_stopping(rejoin))
+            return;
+    }
+    atomic_store(&rejoin->first.holds, false);
+    for (uint32_t i = 0; i < node->worker_count; i++)
+        (void)uv_async_send(&node->workers[i].bell);
+}
+
+static void wait_until(struct rejoin *rejoin, uint64_t due_ms)
+{
+    uint64_t now_ms = worker_now_ms();
+
+    (void)pthread_mutex_lock(&rejoin->lock);
+    if (!rejoin->stopping && !rejoin->told && due_ms == NEVER)
+        (void)pthread_cond_wait(&rejoin->wake, &rejoin->lock);
+    else if (!rejoin->stopping && !rejoin->told && due_ms > now_ms)
+        thread_wait(&rejoin->wake, &rejoin->lock, due_ms - now_ms);
+    rejoin->told = false;
+    (void)pthread_mutex_unlock(&rejoin->lock);
 }
 
 static void run(void *arg)
@@ -307,29 +486,12 @@ static void run(void *arg)
     struct rejoin *rejoin = thread->rejoin;
 
     if (rejoin_holds(rejoin) && rejoin_first_ask(thread))
-        lose_all(rejoin);
-    if (any_staging(rejoin))
-        run_rounds(thread);
+        copy_everything(thread);
     while (!rejoin_is_stopping(rejoin)) {
-        look_at_done(rejoin);
-        look_at_behind(thread);
-        wait_for_word(rejoin);
+        uint64_t tend_ms = tend(thread), copy_ms = copy_next(thread);
+
+        wait_until(rejoin, tend_ms < copy_ms ? tend_ms : copy_ms);
     }
-}
-
-/* ---- Start and stop ------------------------------------------------------------------------- */
-
-/* Note what the node knows of a group without asking others. */
-static void look_at_own(struct rejoin_work *work, const struct replica *replica)
-{
-    struct group_state own;
-
-    group_state(replica->group, &own);
-    work->own_term = own.term;
-    work->own_snapshot = own.snapshot;
-    work->own_last = own.last > own.snapshot ? own.last : own.snapshot;
-    work->own_sealed = replica_progress(replica).saved;
-    work->leader_ms = worker_now_ms();
 }
 
 enum err rejoin_thread_start(struct node *node, struct rejoin_thread **ret_thread)
@@ -345,10 +507,9 @@ enum err rejoin_thread_start(struct node *node, struct rejoin_thread **ret_threa
     }
     thread->node = node;
     thread->rejoin = node->rejoin;
+    thread->copying = UINT32_MAX;
     fetcher_init(&thread->fetcher, node);
-    for (uint32_t i = 0; i < node->groups; i++)
-        look_at_own(&thread->groups[i], replica_of(node, i));
-    rejoin_begin(node->rejoin);
+    thread->fetcher.received = after_piece;
     if (rejoin_list_is_empty(&node->rejoin->list))
         rejoin_remove_logs(node); /* A crash may have left them. */
     err = thread_start(&thread->thread, "rejoin", NICE, run, thread);
@@ -376,10 +537,8 @@ void rejoin_thread_free(struct rejoin_thread *thread)
 {
     if (thread == NULL)
         return;
-    for (uint32_t i = 0; i < thread->node->groups; i++) {
-        bytes_fini(&thread->groups[i].staged.configuration);
-        free(thread->groups[i].files);
-    }
+    for (uint32_t i = 0; i < thread->node->groups; i++)
+        forget_work(&thread->groups[i]);
     free(thread->groups);
     fetcher_fini(&thread->fetcher);
     free(thread);

@@ -1,15 +1,19 @@
 /*
- * rejoin_thread.h - the thread that gets the state of groups that rejoin from the other nodes.
+ * rejoin_thread.h - the thread that copies replicas to this node, and deletes those that it no
+ * longer has. Workers never wait for it (node/repair/state/rejoin.h).
  *
- *    for each group that is not started, again and again until all are staged:
- *        ask every other node what its group knows  -> the leader's term and last entry
- *        get the leader's snapshot, and the files of it that are not here; save the manifest
- *    write that into the list (node/repair/state/rejoin.h), stop the node and start it
+ *    for each group on the list that this node should have, the meta group first:
+ *        find the leader; without a log, wait to be admitted as a new learner
+ *        fetch its snapshot and the files that are missing here, until a round is short
+ *        save the manifest, mark the group as ready, open the store, and have the worker start it
+ *    for each group on the list that it should not have:
+ *        delete the folder, have the worker void the log, and take the group off the list
  *
- * WAITS      for as long as it takes, if a node that has to be asked is away: status shows what is
- *            waited for, and a line of the log says so once a minute. Nothing is thrown away
- *            meanwhile: a damaged log is set aside as log.damaged-EPOCH, and removed when the last
- *            group has caught up.
+ * LIST       A group is on the list before its folder is touched, and until it is complete or gone.
+ *            So a start after a crash continues where the thread was.
+ * WAITS      for as long as it takes if a group has no leader. Status shows the reason, and so does
+ *            a log line once a minute. Nothing is thrown away meanwhile: a corrupt log is set aside
+ *            as log.damaged-EPOCH, and removed when the list is empty.
  * Thread     The main thread, unless a function says otherwise.
  */
 #ifndef NODE_REPAIR_REJOIN_THREAD_H

@@ -394,8 +394,7 @@ static void take_stores(struct scrub *scrub)
     struct node *node = scrub->node;
 
     for (uint32_t i = 0; i < node->shards; i++)
-        if (node_hosts(node, group_of_shard(i)) &&
-            !rejoin_is_staging(node->rejoin, group_of_shard(i)))
+        if (node_hosts(node, group_of_shard(i)))
             scrub_lend(&scrub->list, i, shard_of(node, i)->store);
 }
 

@@ -24,7 +24,9 @@ bool replica_leads(const struct replica *replica)
 
 bool replica_can_propose(const struct replica *replica, struct answer *ret_answer)
 {
-    enum err err = replica->ops->check != NULL ? replica->ops->check(replica->machine) : ERR_OK;
+    enum err err = replica->ops->check != NULL && replica_runs(replica)
+                       ? replica->ops->check(replica->machine)
+                       : ERR_OK;
     uint64_t leader;
 
     if (err != ERR_OK) {
@@ -148,8 +150,11 @@ static void note_startup(struct replica *replica, const struct group_state *stat
 static void publish(struct replica *replica)
 {
     struct node *node = replica->worker->node;
-    uint64_t leader = replica->starts_later ? rejoin_leader(node->rejoin, replica->number)
-                                            : group_leader(replica->group);
+    uint64_t leader = group_leader(replica->group);
+
+    /* With a map, the leaders' own reports cover the groups that do not run here. */
+    if (!replica_runs(replica) && members_version(&node->members) == 0)
+        leader = rejoin_leader(node->rejoin, replica->number);
 
     /* takes_writes first, then a release that pairs with the acquire of status_ready(): a reader
      * that sees this node lead must not see an older value of takes_writes. */
@@ -168,7 +173,7 @@ static void watch_progress(struct replica *replica, uint64_t now_ms)
         return;
     group_state(replica->group, &state);
     (void)replica_age_ms(replica, &state);
-    if (!replica->starts_later && !replica->startup.done)
+    if (!replica->startup.done)
         note_startup(replica, &state);
 }
 
@@ -185,7 +190,8 @@ static void guard_against_pacing(struct replica *replica)
 void replica_end_turn(struct replica *replica, uint64_t now_ms)
 {
     guard_against_pacing(replica);
-    watch_progress(replica, now_ms);
+    if (replica_runs(replica))
+        watch_progress(replica, now_ms);
     publish(replica);
     if (replica->ops->end_turn != NULL)
         replica->ops->end_turn(replica->machine);
@@ -199,6 +205,8 @@ void replica_leader_changed(struct replica *replica, bool leading)
         metric_add(METRIC_RAFT_ELECTIONS, 1);
     } else {
         replica->last_proposed = 0; /* The next leader may truncate these entries. */
+        replica->lost_count = 0;
+        replica->learner_needs = 0;
         replica->ops->step_down(replica->machine);
     }
     publish(replica);

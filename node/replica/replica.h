@@ -10,8 +10,14 @@
  *
  *    state machine --replica_propose()--> group --committed and durable here--> ops->apply()
  *
- * STAGING  A replica whose state has to be fetched first, or whose node may have lost its disk,
- *          exists but does not start (`starts_later`). It neither votes nor releases the log.
+ * LIFE     A node has a struct replica for every group, whether it stores that group or not.
+ *
+ *              absent --the map assigns it--> staging --its copy is complete--> running
+ *                 ^                              ^                                 |
+ *                 '---- it was removed ----------'---- it fell behind --- closing <'
+ *
+ *          Absent and staging replicas are both REPLICA_STOPPED. They have no state in memory, and
+ *          do not vote. Their folders belong to the rejoin thread (node/repair/state/rejoin.h).
  * LEADER   When leadership is lost, entries in flight may still be committed by the next leader.
  *          The state machine must not report them as rejected.
  * Memory   The worker owns its replicas, and each replica owns its group and its state machine.
@@ -36,10 +42,17 @@ struct replica_progress {
 
 /** What a replica needs from its state machine. `machine` is what open() has stored. */
 struct replica_ops {
-    /* Load the saved state and, on success, set replica->machine. This and close() may be called
-     * on any thread, while the worker is not running. */
+    /* Set replica->machine and, unless the replica is REPLICA_STOPPED, load the saved state. This and
+     * close() may be called on any thread, while the worker is not running. */
     enum err (*open)(struct replica *replica);
     void (*close)(void *machine);
+    /* Read the saved state of a stopped replica, for take(). It blocks, and runs on the rejoin
+     * thread. ERR_CORRUPT: it cannot be read, or does not end at an entry from `low` to `high`. */
+    enum err (*load)(void *machine, uint64_t low, uint64_t high);
+    void (*take)(void *machine);
+    /* The replica is closing: end its background work. Called until it returns true, which means
+     * that nothing uses the saved state any more. */
+    bool (*release)(void *machine);
     struct replica_progress (*progress)(const void *machine);
     /* Encode the state for a node that rejoins, and return the last entry that it covers. */
     enum err (*encode)(void *machine, struct bytes *out, uint64_t *ret_index);
@@ -87,6 +100,13 @@ struct replica_offer {
     uint64_t asked_ms; /* When it was last requested. */
 };
 
+enum replica_phase {
+    REPLICA_RUNNING, /* Or about to be started with the node. */
+    REPLICA_HELD,    /* It is not known yet whether this node founds a site: rejoin_holds(). */
+    REPLICA_CLOSING, /* Its group has stopped, but its state is still in use. */
+    REPLICA_STOPPED,
+};
+
 struct replica {
     struct worker *worker;
     uint32_t number; /* Of the group; see shard_of_group(). */
@@ -94,9 +114,10 @@ struct replica {
     const struct replica_ops *ops;
     void *machine;
 
-    /* ---- Starting (replica_open.c) ---- */
+    /* ---- Starting and stopping (replica_open.c, replica_life.c) ---- */
 
-    bool starts_later; /* See STAGING above. */
+    enum replica_phase phase;
+    bool has_no_state; /* Set by ops->open(): it found no saved state, and has created none. */
     /* Set by ops->open(): the replay drops the payloads of entries up to here from memory. */
     uint64_t evict_to;
     struct replica_startup startup;
@@ -124,6 +145,10 @@ struct replica {
     bool installed;    /* The group started from a fetched snapshot, and may not vote yet. */
     uint64_t lacks_ms; /* Since when the leader's log seems to begin after ours; 0: it does not. */
     struct replica_offer offer;
+    /* As leader: the members that say that they have no log, but still count as having one. */
+    uint64_t lost[GROUP_SERVERS_MAX];
+    uint32_t lost_count;
+    uint64_t learner_needs; /* As leader: a learner waits for a save up to this entry. */
 };
 
 /** The replica of a group. Any thread may look it up, but only its worker may use it once that
@@ -131,6 +156,11 @@ struct replica {
 static inline struct replica *replica_of(const struct node *node, uint32_t group)
 {
     return node->workers[node_owner(node, group)].replicas[group];
+}
+
+static inline bool replica_runs(const struct replica *replica)
+{
+    return replica->phase == REPLICA_RUNNING;
 }
 
 /** The worker's next replica; NULL after the last one. */
@@ -155,8 +185,7 @@ static inline struct replica_progress replica_progress(const struct replica *rep
 /** The node that leads the group, as last published; 0: unknown. */
 static inline uint64_t replica_leader(const struct replica *replica)
 {
-    return atomic_load_explicit(&replica->worker->node->leaders[replica->number],
-                                memory_order_relaxed);
+    return node_leader(replica->worker->node, replica->number);
 }
 
 /* ---- For the node and its workers ----------------------------------------------------------- */
@@ -169,12 +198,27 @@ MUST_CHECK enum err replica_new(struct worker *worker, uint32_t number,
 void replica_free(struct replica *replica);
 /** Take a record of the log, before the start. */
 MUST_CHECK enum err replica_replay(struct replica *replica, const struct log_record *record);
-/** Start the group, from a fetched snapshot if it rejoins. Does nothing while `starts_later`. */
+/** After the replay: decide by the log and the directory whether the replica runs. `log_is_empty`:
+ * no group has a record. ERR_IO, ERR_DISK_FULL. */
+MUST_CHECK enum err replica_decide(struct replica *replica, bool log_is_empty);
+/** Before the workers run: keep the replica from starting until replica_end_hold(). */
+void replica_hold(struct replica *replica);
+/** Start the group, from a fetched snapshot if it rejoins. Does nothing unless replica_runs(). */
 MUST_CHECK enum err replica_start(struct replica *replica);
+/** The hold is over: start the group as a founder, unless it has to be copied. */
+MUST_CHECK enum err replica_end_hold(struct replica *replica);
+/** On the rejoin thread: as ops->load(). */
+static inline MUST_CHECK enum err replica_load(struct replica *replica, uint64_t low, uint64_t high)
+{
+    return replica->ops->load(replica->machine, low, high);
+}
+/** When the worker's bell rings: carry out the rejoin thread's order, if it has one for it. */
+void replica_take_order(struct worker *worker);
 
 /** At the end of each turn: publish the leader to all workers. */
 void replica_end_turn(struct replica *replica, uint64_t now_ms);
-/** Every 100 ms: publish the board, release the log, and transfer leadership if that is due. */
+/** Every 100 ms: publish the board, release the log, follow the site map, and transfer leadership
+ * if that is due. */
 void replica_tick(struct replica *replica, uint64_t now_ms);
 /** Transfer leadership to another node. Call it again until this node no longer leads. False: it
  * does not lead, or no other node can. */
@@ -222,7 +266,7 @@ uint64_t replica_age_ms(struct replica *replica, const struct group_state *state
  * node. ERR_IO, ERR_DISK_FULL. */
 MUST_CHECK enum err replica_lose_state(struct replica *replica);
 /** Whether some node needs the state saved beyond `saved`, so that it can remove a corrupt log
- * file. True at most once a second. */
+ * file or start as a learner. It leaves a pause between two saves. */
 bool replica_wants_save(struct replica *replica, const struct group_state *state, uint64_t saved,
                         uint64_t now_ms);
 /** Transfer leadership because of corrupt files, if a healthy node can take over. It tries at most

@@ -1,8 +1,10 @@
 /*
  * replica_internal.h - what the files of a replica share. Each calls only those below it.
  *
- *    replica_open.c        creates and starts the group, and connects it to the log and the links
+ *    replica_open.c        creates the group, and connects it to the log and the links
  *    replica_tick.c        what is done every 100 ms
+ *    replica_move.c        follows the site map: changes the members, or gives the replica up
+ *    replica_life.c        starts, closes and drops the replica
  *    replica_order.c       fencing tokens, and reports of progress
  *    replica_log.c         releases the log, and corrupt files of it in particular
  *    replica_rejoin.c      groups that rejoin, on this node and on others
@@ -32,6 +34,25 @@ bool replica_avoid_disk(struct replica *replica, const struct group_state *state
 /** Every tick of a healthy leader: hand over to the preferred one, if that is possible. */
 void replica_balance(struct replica *replica, const struct group_state *state, uint64_t now_ms);
 
+/* ---- replica_life.c ------------------------------------------------------------------------- */
+
+/** Stop a running or held replica, and begin to release its state. */
+void replica_close(struct replica *replica);
+/** Every tick: close the replica if the rejoin thread needs it stopped, and finish closing. */
+void replica_life_tick(struct replica *replica);
+
+/* ---- replica_move.c ------------------------------------------------------------------------- */
+
+/** The worker's copy of the site map, brought up to date. NULL: the site has none. */
+const struct site_map *replica_map(struct replica *replica);
+/** Every tick of a running replica: close it if it was removed from its group. */
+void replica_check_removed(struct replica *replica, const struct site_map *map,
+                           const struct group_state *state);
+/** Every tick of a running replica: as the leader, take the next step of node/cluster/move.h.
+ * Returns whether there was one. */
+bool replica_move(struct replica *replica, const struct site_map *map,
+                  const struct group_state *state, uint64_t now_ms);
+
 /* ---- replica_log.c -------------------------------------------------------------------------- */
 
 /** Every tick: publish up to which entry the group has to be saved, so that this node can remove
@@ -49,6 +70,7 @@ void replica_save_for_log(struct replica *replica, const struct group_state *sta
 /** Start the group, from a fetched snapshot if it rejoins. As group_start(). */
 MUST_CHECK enum err replica_begin(struct replica *replica, uint64_t applied);
 /** Every tick: tell the rejoin thread whether this group has fallen behind, or has caught up. */
-void replica_rejoin_tick(struct replica *replica, const struct group_state *state, uint64_t now_ms);
+void replica_rejoin_tick(struct replica *replica, const struct site_map *map,
+                         const struct group_state *state, uint64_t now_ms);
 
 #endif

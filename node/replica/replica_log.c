@@ -18,10 +18,11 @@
 #include "storage/base/log_line.h"
 
 enum {
-    AGAIN_MS = 1000,       /* The pause between two requested saves. */
-    AHEAD_MAX = 4096,      /* Entries: more than an old leader can have that no other node has. */
-    DOUBT_MS = 60 * 1000,  /* The interval between log lines about an ignored request. */
-    LEAVE_AFTER_MS = 3000, /* By then a follower that is merely slow has caught up. */
+    AGAIN_MS = 1000,        /* The pause between two requested saves. */
+    LEARNER_AGAIN_MS = 300, /* The same while a learner waits. */
+    AHEAD_MAX = 4096,       /* Entries: more than an old leader can have that no other node has. */
+    DOUBT_MS = 60 * 1000,   /* The interval between log lines about an ignored request. */
+    LEAVE_AFTER_MS = 3000,  /* By then a follower that is merely slow has caught up. */
 };
 
 static _Atomic uint64_t *own_request(const struct replica *replica, uint32_t group)
@@ -104,6 +105,10 @@ bool replica_wants_save(struct replica *replica, const struct group_state *state
     const struct node *node = replica->worker->node;
     uint64_t most = 0;
 
+    if (replica->learner_needs > saved && now_ms - replica->asked_ms >= LEARNER_AGAIN_MS) {
+        replica->asked_ms = now_ms;
+        return true;
+    }
     MEMBERS_EACH (slot, id, &node->members) {
         uint64_t index =
             atomic_load(&node->members.list[slot].health.seal_request[replica->number]);

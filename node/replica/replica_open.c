@@ -1,5 +1,5 @@
 /*
- * Creating and starting a replica, and the callbacks of its Raft group (struct group_io): entries
+ * Creating a replica, and the callbacks of its Raft group (struct group_io): entries
  * go to the log, messages to the links, and committed entries to the state machine.
  */
 #include <inttypes.h>
@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/cluster/placement.h"
+#include "client/wire/level.h"
 #include "node/health/testify.h"
 #include "node/repair/state/rejoin.h"
 #include "node/replica/replica_internal.h"
@@ -171,12 +171,22 @@ static struct group_io group_io_of(struct replica *replica)
 
 /* ---- Lifetime ------------------------------------------------------------------------------- */
 
+/* A node that has saved a site map founds nothing, and cluster.nodes may be out of date. */
+static void name_founders(const struct node *node, struct group_options *options)
+{
+    const struct members *members = &node->members;
+
+    if (node_level(node) >= LEVEL_SITE_MAP && members_version(members) != 0)
+        return;
+    for (uint32_t i = 0; i < members->configured_count; i++)
+        options->voters[options->voter_count++] = members->configured[i].id;
+}
+
 enum err replica_new(struct worker *worker, uint32_t number, const struct replica_ops *ops,
                      struct replica **ret_replica)
 {
     struct node *node = worker->node;
     struct replica *replica = calloc(1, sizeof *replica);
-    struct placement placement = placement_of(&node->members, number);
     struct group_options options = {
         .number = number,
         .server = node->server,
@@ -184,7 +194,6 @@ enum err replica_new(struct worker *worker, uint32_t number, const struct replic
         .election_ms = node->options.raft.election_ms,
         .heartbeat_ms = node->options.raft.heartbeat_ms,
         .idle_ms = node->options.raft.idle_heartbeat_ms,
-        .voter_count = placement.count,
         .inflight_bytes_max = node->options.limits.inflight_bytes,
         .backlog_bytes_max = budget_part(memory_limit(), BUDGET_UNAPPLIED, node->shards,
                                          node->options.limits.inflight_bytes),
@@ -197,8 +206,8 @@ enum err replica_new(struct worker *worker, uint32_t number, const struct replic
     replica->worker = worker;
     replica->number = number;
     replica->ops = ops;
-    replica->starts_later = rejoin_is_staging(node->rejoin, number);
-    memcpy(options.voters, placement.replicas, placement.count * sizeof *options.voters);
+    replica->phase = rejoin_is_staging(node->rejoin, number) ? REPLICA_STOPPED : REPLICA_RUNNING;
+    name_founders(node, &options);
     err = ops->open(replica);
     if (err == ERR_OK) {
         io = group_io_of(replica);
@@ -229,7 +238,7 @@ enum err replica_replay(struct replica *replica, const struct log_record *record
 
     if (record->kind != LOG_ENTRY || record->payload == NULL)
         return group_replay(replica->group, record);
-    if (!replica->starts_later && record->index <= replica->evict_to)
+    if (replica_runs(replica) && record->index <= replica->evict_to)
         return group_replay_sealed(replica->group, record);
     /* The rest of the budget is for their new series, which take much more than the entries. */
     kept.payload = spill_take(replica->worker->node->options.node.data_dir,
@@ -237,15 +246,4 @@ enum err replica_replay(struct replica *replica, const struct log_record *record
     err = group_replay(replica->group, &kept);
     buf_unref(kept.payload);
     return err;
-}
-
-enum err replica_start(struct replica *replica)
-{
-    if (replica->starts_later)
-        return ERR_OK;
-    if (replica->ops->before_start != NULL)
-        replica->ops->before_start(replica->machine);
-    replica->startup.began_ns = clk_now_ns();
-    replica->startup.from = replica_progress(replica).applied;
-    return replica_begin(replica, replica->startup.from);
 }

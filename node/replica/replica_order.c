@@ -53,7 +53,7 @@ void replica_serve_applied(struct replica *replica, struct order_request *reques
 {
     struct replica_progress progress;
 
-    if (replica->starts_later) {
+    if (!replica_runs(replica)) {
         router_fail(replica->worker, &request->route,
                     err_set(ERR_UNAVAILABLE, "group %u has not started", replica->number), 0);
         return;

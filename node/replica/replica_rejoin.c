@@ -3,9 +3,11 @@
  * and what it does when it has to rejoin itself.
  */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/wire/fetch.h"
+#include "node/cluster/move.h"
 #include "node/repair/state/rejoin.h"
 #include "node/replica/replica_internal.h"
 #include "replication/raft/group_alone.h"
@@ -104,19 +106,20 @@ static enum err tell_state(struct replica *replica, struct piece_request *reques
     enum err err;
 
     group_state(replica->group, &group);
-    state = (struct fetch_state){
-        .term = group.term,
-        .last = group.last,
-        .leads = group.ready,
-        .lost_log = rejoin_is_lost(replica->worker->node->rejoin, replica->number)};
-    if (!replica->starts_later)
+    state = (struct fetch_state){.term = group.term,
+                                 .last = group.last,
+                                 .leads = group.ready,
+                                 .lost_log =
+                                     rejoin_is_lost(replica->worker->node->rejoin, replica->number),
+                                 .has_map = members_version(&replica->worker->node->members) != 0};
+    if (replica_runs(replica))
         state.first = find_first(replica, &group);
-    for (uint32_t i = 0; state.leads && i < group.servers; i++) {
+    for (uint32_t i = 0; state.leads && !state.has_map && i < group.servers; i++) {
         if (group_stands_by(replica->group, group.peers[i].server))
             state.standing_by |= (uint16_t)(1u << members_rank(&replica->worker->node->members,
                                                                group.peers[i].server));
     }
-    if (request->piece.number == 1 && state.leads) {
+    if (request->piece.number != FETCH_WANTS_STATE && state.leads) {
         err = make_offer(replica);
         if (err != ERR_OK)
             return err;
@@ -157,27 +160,121 @@ static enum err tell_known(struct replica *replica, struct piece_request *reques
     return err;
 }
 
-void replica_serve_rejoin(struct replica *replica, struct piece_request *request)
+static void respond(struct replica *replica, struct piece_request *request, enum err err)
 {
-    enum err err = request->piece.kind == FETCH_KIND_STATE   ? tell_state(replica, request)
-                   : request->piece.kind == FETCH_KIND_KNOWN ? tell_known(replica, request)
-                                                             : tell_snapshot(replica, request);
-
     if (err == ERR_OK)
         router_answer(replica->worker, &request->route);
     else
         router_fail(replica->worker, &request->route, err, 0);
 }
 
+/* ---- Admitting a node that has no log ------------------------------------------------------- */
+
+static void note_lost(struct replica *replica, uint64_t server)
+{
+    for (uint32_t i = 0; i < replica->lost_count; i++)
+        if (replica->lost[i] == server)
+            return;
+    if (replica->lost_count < GROUP_SERVERS_MAX)
+        replica->lost[replica->lost_count++] = server;
+}
+
+/* Whether this leader may offer its snapshot. If not, it works towards that. ERR_BUSY. */
+static enum err check_admission(struct replica *replica, uint64_t server)
+{
+    struct replica_progress progress = replica_progress(replica);
+    struct group_state state;
+
+    group_state(replica->group, &state);
+    if (!move_admits(&state, server)) {
+        note_lost(replica, server);
+        return err_set(ERR_BUSY,
+                       "waiting for the leader, node %" PRIu64
+                       ", to add this node as a new learner, which takes a quorum of the others",
+                       state.server);
+    }
+    /* An older configuration may name it as the voter that it was. A state machine that saves on
+     * its own offers what it has applied. */
+    if ((replica->ops->save != NULL ? progress.applied : progress.saved) >=
+        state.configuration_index)
+        return ERR_OK;
+    if (replica->ops->save == NULL)
+        replica->learner_needs = state.configuration_index;
+    return err_set(ERR_BUSY, "waiting for the leader, node %" PRIu64 ", to seal", state.server);
+}
+
+struct admission {
+    struct replica *replica;
+    struct piece_request *request;
+};
+
+static void leader_confirmed(void *machine, void *arg, bool confirmed)
+{
+    struct admission admission = *(struct admission *)arg;
+    enum err err = confirmed ? check_admission(admission.replica, admission.request->from)
+                             : err_set(ERR_UNAVAILABLE, "leadership is not confirmed");
+
+    (void)machine;
+    free(arg);
+    if (err == ERR_OK)
+        err = tell_state(admission.replica, admission.request);
+    respond(admission.replica, admission.request, err);
+}
+
+/* A deposed leader may still have the node as a learner after another one has promoted it. So a
+ * quorum has to confirm this one, after the request has arrived. */
+static void admit(struct replica *replica, struct piece_request *request)
+{
+    struct admission *admission = NULL;
+    enum err err = check_admission(replica, request->from);
+
+    if (err == ERR_OK && (admission = malloc(sizeof *admission)) == NULL)
+        err = err_set(ERR_NO_MEMORY, "admitting a learner");
+    if (err == ERR_OK) {
+        *admission = (struct admission){replica, request};
+        err = replica_read(replica, leader_confirmed, admission);
+    }
+    if (err == ERR_OK)
+        return;
+    free(admission);
+    respond(replica, request, err);
+}
+
+void replica_serve_rejoin(struct replica *replica, struct piece_request *request)
+{
+    const struct fetch_piece *piece = &request->piece;
+
+    if (piece->kind == FETCH_KIND_KNOWN)
+        respond(replica, request, tell_known(replica, request));
+    else if (piece->kind != FETCH_KIND_STATE)
+        respond(replica, request, tell_snapshot(replica, request));
+    else if (piece->number != FETCH_WANTS_ADMISSION || !group_is_ready(replica->group))
+        respond(replica, request, tell_state(replica, request));
+    else if (replica->worker->phase == WORKER_CLOSING)
+        respond(replica, request, err_set(ERR_CANCELED, "the node is shutting down"));
+    else
+        admit(replica, request);
+}
+
 /* ---- Here ---------------------------------------------------------------------------------- */
 
-void replica_rejoin_tick(struct replica *replica, const struct group_state *state, uint64_t now_ms)
+/* A learner that is to become a voter has not caught up before it is one. */
+static bool has_caught_up(const struct replica *replica, const struct site_map *map,
+                          const struct group_state *state)
+{
+    return !state->non_voting ||
+           (map != NULL && group_may_vote(replica->group) && state->leader != 0 &&
+            (map->groups[replica->number].target & site_map_bit(map, state->server)) == 0);
+}
+
+void replica_rejoin_tick(struct replica *replica, const struct site_map *map,
+                         const struct group_state *state, uint64_t now_ms)
 {
     struct rejoin *rejoin = replica->worker->node->rejoin;
 
     if (replica->offer.bytes.size > 0 && now_ms - replica->offer.asked_ms > OFFER_MS)
         bytes_fini(&replica->offer.bytes);
-    if (replica->installed && !state->non_voting) {
+    if (replica->installed && has_caught_up(replica, map, state)) {
         replica->installed = false;
         rejoin_done(rejoin, replica->number);
     }
@@ -193,7 +290,7 @@ void replica_rejoin_tick(struct replica *replica, const struct group_state *stat
 
 enum err replica_lose_state(struct replica *replica)
 {
-    replica->starts_later = true;
+    replica->phase = REPLICA_STOPPED;
     return rejoin_lose_state(replica->worker->node->rejoin, replica->number);
 }
 

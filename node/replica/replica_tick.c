@@ -1,7 +1,6 @@
 /*
  * What a replica does every 100 ms.
  */
-#include "node/repair/state/rejoin.h"
 #include "node/replica/replica_internal.h"
 
 static void put_on_board(struct replica *replica, const struct board_group *board)
@@ -13,23 +12,37 @@ static void put_on_board(struct replica *replica, const struct board_group *boar
     uv_mutex_unlock(&node->board_lock);
 }
 
+/* A replica that does not run releases nothing from the log, since it may still start from it. */
+static void tick_stopped(struct replica *replica, const struct group_state *state, uint64_t now_ms)
+{
+    struct board_group board = {.at_ms = now_ms};
+
+    board.group.number = state->number;
+    board.group.server = state->server;
+    board.group.term = state->term;
+    board.group.leader = node_leader(replica->worker->node, replica->number);
+    put_on_board(replica, &board);
+}
+
 void replica_tick(struct replica *replica, uint64_t now_ms)
 {
     const struct replica_ops *ops = replica->ops;
     struct worker *worker = replica->worker;
+    const struct site_map *map = replica_map(replica);
     struct board_group board = {.at_ms = now_ms};
     uint64_t keep_after = group_keep_after(replica->group), saved;
-    bool corrupt, unfit;
+    bool corrupt, unfit, moves;
 
     THREAD_OWNED(&worker->owner);
+    replica_life_tick(replica);
     group_state(replica->group, &board.group);
-    replica_rejoin_tick(replica, &board.group, now_ms);
-    if (replica->starts_later) {
-        /* Release nothing from the log, since the group may still start from it. */
-        board.group.leader = rejoin_leader(worker->node->rejoin, replica->number);
-        put_on_board(replica, &board);
+    if (replica_runs(replica) && map != NULL)
+        replica_check_removed(replica, map, &board.group);
+    if (!replica_runs(replica)) {
+        tick_stopped(replica, &board.group, now_ms);
         return;
     }
+    replica_rejoin_tick(replica, map, &board.group, now_ms);
     corrupt = ops->inspect != NULL && ops->inspect(replica->machine, &board, now_ms);
     put_on_board(replica, &board);
 
@@ -44,11 +57,13 @@ void replica_tick(struct replica *replica, uint64_t now_ms)
         replica_save_for_log(replica, &board.group, now_ms);
     ops->tick(replica->machine, &board, now_ms);
 
+    moves = map != NULL && worker->phase == WORKER_RUNNING &&
+            replica_move(replica, map, &board.group, now_ms);
     unfit = replica_avoid_disk(replica, &board.group, now_ms);
     if (!board.group.ready || worker->phase != WORKER_RUNNING)
         return;
     if (node_leaves(worker->node))
         (void)replica_hand_over(replica); /* If no other node can lead, this one continues. */
-    else if (!corrupt && !unfit)
+    else if (!corrupt && !unfit && !moves)
         replica_balance(replica, &board.group, now_ms);
 }

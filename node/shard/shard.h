@@ -16,6 +16,8 @@
 #ifndef NODE_SHARD_SHARD_H
 #define NODE_SHARD_SHARD_H
 
+#include <stdio.h>
+
 #include "node/replica/replica.h"
 #include "storage/store.h"
 
@@ -38,7 +40,14 @@ struct shard {
     struct replica *replica; /* Borrowed. */
     struct worker *worker;   /* Borrowed: that of the replica. */
     uint32_t id;             /* The shard's number, as users see it; see group_of_shard(). */
-    struct store *store;     /* Owned. Never NULL, but replaced when its catalog is repaired. */
+    /* Owned. NULL while the replica is stopped, and replaced when its catalog is repaired. */
+    struct store *store;
+
+    /* ---- Opening and closing (shard_replica.c) ---- */
+
+    struct store *loaded; /* Owned. Opened by the rejoin thread, and not taken yet. */
+    uint32_t tasks;       /* Scans, searches, merges and reads of files that use the store. */
+    atomic_bool cancel;   /* The store's work in other threads is to end. */
 
     /* ---- Writes (shard.c) ---- */
 
@@ -115,6 +124,14 @@ void shard_charge_forwarded(const struct worker *worker, struct write_request *r
 void shard_scan_tick(struct worker *worker);
 /** Every 100 ms, before the worker's replicas tick: decide whose turn it is to seal. */
 void shard_seal_schedule(struct worker *worker);
+
+/** The path of a shard's folder. Any thread. */
+static inline void shard_dir(const struct node *node, uint32_t id, char *ret_dir, size_t size)
+{
+    (void)snprintf(ret_dir, size, "%s/shard-%u", node->options.node.data_dir, id);
+}
+/** Whether that folder exists, or cannot be examined. It blocks. Any thread. */
+bool shard_has_dir(const struct node *node, uint32_t id);
 
 /** The options of a shard's store. The name of its directory is written into `dir`. Any thread. */
 struct store_options shard_store_options(struct shard *shard, char *dir, size_t size);

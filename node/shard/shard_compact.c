@@ -82,6 +82,7 @@ static void proof_done(struct compact_task *compact_task)
     struct shard *shard = task->shard;
     enum err err = task->err == ERR_OK ? ERR_OK : err_restore(&task->note);
 
+    shard->tasks--;
     say_found(shard, task);
     if (err != ERR_OK && err != ERR_CANCELED)
         log_warn("shard=%u failed to check segments for deleted rows; retrying in %d s: %s: %s",
@@ -103,6 +104,7 @@ static void prove(struct shard *shard)
         free(task);
         return;
     }
+    shard->tasks++;
     compactor_queue(shard->worker->node->compactor, &task->task);
 }
 
@@ -113,6 +115,7 @@ static void merge_done(struct compact_task *compact_task)
     struct shard_task *task = CONTAINER_OF(compact_task, struct shard_task, task);
     struct shard *shard = task->shard;
 
+    shard->tasks--;
     if (task->err == ERR_OK) {
         log_info("shard=%u segment=%" PRIu64 " compacted from %u segments: %" PRIu64
                  " rows, %" PRIu64 " bytes, in %" PRIu64 " ms",
@@ -136,6 +139,7 @@ static void begin(struct shard *shard)
         free(task);
         return;
     }
+    shard->tasks++;
     compactor_queue(shard->worker->node->compactor, &task->task);
 }
 

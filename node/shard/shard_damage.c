@@ -112,6 +112,7 @@ static void piece_done(struct pool_job *job)
     struct piece_task *task = CONTAINER_OF(job, struct piece_task, job);
     struct worker *worker = task->shard->worker;
 
+    task->shard->tasks--;
     if (task->err == ERR_OK)
         router_answer(worker, &task->request->route);
     else
@@ -178,5 +179,6 @@ void shard_piece(struct shard *shard, struct piece_request *request)
     task->shard = shard;
     task->request = request;
     (void)snprintf(task->path, sizeof task->path, "%s/%s", store_dir(shard->store), name);
+    shard->tasks++;
     worker_pool(shard->worker, &task->job);
 }

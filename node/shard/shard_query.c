@@ -172,6 +172,7 @@ static bool is_canceled(const struct scan_task *task)
 
 static void end_scan(struct scan_task *task)
 {
+    task->shard->tasks--;
     metric_sub(METRIC_SCAN_OPEN, 1);
     metric_add(METRIC_SCAN_ENDED, 1);
     if (task->err == ERR_CANCELED && is_canceled(task))
@@ -371,6 +372,7 @@ static void start_scan(struct shard *shard, struct query_request *request)
         .request = request,
         .limits = limits,
     };
+    shard->tasks++;
     metric_add(METRIC_SCAN_OPEN, 1);
     queue_scan(task);
     run_scans(shard->worker);

@@ -1,6 +1,7 @@
 /*
- * A shard as the state machine of a replica: opening its store, and what it does every 100 ms.
+ * A shard as the state machine of a replica: opening and closing its store, and what it does every 100 ms.
  */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -26,7 +27,7 @@ struct store_options shard_store_options(struct shard *shard, char *dir, size_t 
 {
     struct node *node = shard->worker->node;
 
-    (void)snprintf(dir, size, "%s/shard-%u", node->options.node.data_dir, shard->id);
+    shard_dir(node, shard->id, dir, size);
     return (struct store_options){
         .disk = node->disk,
         .dir = dir,
@@ -42,28 +43,59 @@ struct store_options shard_store_options(struct shard *shard, char *dir, size_t 
             (size_t)budget_part(memory_limit(), BUDGET_POOL, node->options.pool_threads, SIZE_MAX),
         .compact_memory = (size_t)node->options.storage.compact_memory,
         .last_bytes = node->options.storage.last_bytes / node->shards,
-        .cancel = &node->stopping,
+        .cancel = &shard->cancel,
     };
 }
 
-static enum err open_store(struct shard *shard)
+static void ignore_name(void *arg, const char *name)
+{
+    (void)arg;
+    (void)name;
+}
+
+bool shard_has_dir(const struct node *node, uint32_t id)
+{
+    char dir[4096];
+
+    shard_dir(node, id, dir, sizeof dir);
+    return node->disk->list(node->disk->ctx, dir, ignore_name, NULL) != ERR_NOT_FOUND;
+}
+
+static bool is_repairable(const struct shard *shard, enum err err)
+{
+    return (err == ERR_CORRUPT || err == ERR_IO) && shard->worker->node->members.count > 1;
+}
+
+/* Open the store even with corrupt files, if other nodes can supply them. */
+static enum err open_store(struct shard *shard, struct store **ret_store)
 {
     char dir[4096];
     struct store_options options = shard_store_options(shard, dir, sizeof dir);
-    enum err err;
+    enum err err = store_open(&options, ret_store);
 
-    if (shard->replica->starts_later)
-        return store_open_absent(&options, &shard->store);
-    err = store_open(&options, &shard->store);
-    if ((err != ERR_CORRUPT && err != ERR_IO) || shard->worker->node->members.count == 1)
+    if (!is_repairable(shard, err))
         return err;
-    /* Start even with corrupt files, since other nodes can supply them. */
     log_error("shard=%u this replica is waiting to be repaired from the other nodes: %s", shard->id,
               err_detail());
-    if (store_open_waiting(&options, &shard->store) == ERR_OK)
+    return store_open_waiting(&options, ret_store) == ERR_OK ? ERR_OK : err;
+}
+
+static enum err open_at_start(struct shard *shard)
+{
+    struct replica *replica = shard->replica;
+    const struct node *node = shard->worker->node;
+    enum err err;
+
+    /* With a map, a missing folder is normal. The log tells whether the shard belongs here. */
+    replica->has_no_state = (members_version(&node->members) != 0 || node->options.cluster.join) &&
+                            !shard_has_dir(node, shard->id);
+    if (!replica_runs(replica) || replica->has_no_state)
         return ERR_OK;
-    err = replica_lose_state(shard->replica); /* The manifest is corrupt as well. */
-    return err == ERR_OK ? store_open_absent(&options, &shard->store) : err;
+    err = open_store(shard, &shard->store);
+    if (err == ERR_OK)
+        replica->evict_to = store_sealed_index(shard->store);
+    /* The manifest is corrupt as well. */
+    return is_repairable(shard, err) ? replica_lose_state(replica) : err;
 }
 
 static enum err op_open(struct replica *replica)
@@ -80,14 +112,20 @@ static enum err op_open(struct replica *replica)
     shard->waiting_end = &shard->waiting;
     shard->seals_end = &shard->seals;
     shard->deletes_end = &shard->deletes;
-    err = open_store(shard);
+    err = open_at_start(shard);
     if (err != ERR_OK) {
         free(shard);
         return err;
     }
-    replica->evict_to = store_sealed_index(shard->store);
     replica->machine = shard;
     return ERR_OK;
+}
+
+static void close_store(struct store **store)
+{
+    if (*store != NULL)
+        store_close(*store);
+    *store = NULL;
 }
 
 static void op_close(void *machine)
@@ -95,8 +133,55 @@ static void op_close(void *machine)
     struct shard *shard = machine;
 
     shard_memory_pass_turn(shard);
-    store_close(shard->store);
+    close_store(&shard->store);
+    close_store(&shard->loaded);
     free(shard);
+}
+
+static enum err op_load(void *machine, uint64_t low, uint64_t high)
+{
+    struct shard *shard = machine;
+    uint64_t index;
+    enum err err;
+
+    close_store(&shard->loaded);
+    err = open_store(shard, &shard->loaded);
+    if (err != ERR_OK)
+        return err;
+    index = store_sealed_index(shard->loaded);
+    if (index >= low && index <= high)
+        return ERR_OK;
+    close_store(&shard->loaded);
+    return err_set(ERR_CORRUPT, "shard %u ends at entry %" PRIu64 ", which does not fit its log",
+                   shard->id, index);
+}
+
+static void op_take(void *machine)
+{
+    struct shard *shard = machine;
+
+    shard->store = shard->loaded;
+    shard->loaded = NULL;
+    atomic_store(&shard->cancel, false);
+}
+
+/* Writes that are parked or have moved do not use the store. They end with the turn. */
+static bool op_release(void *machine)
+{
+    struct shard *shard = machine;
+    struct scrub_list *scrub = shard->worker->node->scrub_list;
+
+    atomic_store(&shard->cancel, true);
+    shard_memory_pass_turn(shard);
+    if (shard->tasks > 0 || shard->seals != NULL || shard->declaring ||
+        (scrub != NULL && !scrub_release(scrub, shard->id)))
+        return false;
+    close_store(&shard->store);
+    atomic_store(shard_seals_fail(shard), false);
+    shard->sweep = (struct shard_sweep){0};
+    shard->quiet = shard->erase = (struct shard_aged){0};
+    shard->drops_done = shard->alters_done = shard->damaged_ms = shard->compact_wanted_ms = 0;
+    return true;
 }
 
 static void op_before_start(void *shard)
@@ -119,6 +204,8 @@ static struct replica_progress op_progress(const void *machine)
 {
     const struct shard *shard = machine;
 
+    if (shard->store == NULL)
+        return (struct replica_progress){0};
     return (struct replica_progress){.applied = store_applied_index(shard->store),
                                      .saved = store_sealed_index(shard->store),
                                      .backlogged = shard_seals_wait(shard)};
@@ -166,9 +253,21 @@ static void op_tick(void *machine, const struct board_group *board, uint64_t now
     shard_seal_again(shard);
 }
 
+static void op_end_turn(void *machine)
+{
+    struct shard *shard = machine;
+
+    if (atomic_load_explicit(&shard->worker->node->stopping, memory_order_relaxed))
+        atomic_store(&shard->cancel, true);
+    shard_end_turn(shard);
+}
+
 const struct replica_ops shard_replica_ops = {
     .open = op_open,
     .close = op_close,
+    .load = op_load,
+    .take = op_take,
+    .release = op_release,
     .progress = op_progress,
     .encode = op_encode,
     .apply = shard_apply,
@@ -179,5 +278,5 @@ const struct replica_ops shard_replica_ops = {
     .skip_first_entry = op_skip_first_entry,
     .check = op_check,
     .inspect = op_inspect,
-    .end_turn = shard_end_turn,
+    .end_turn = op_end_turn,
 };

@@ -63,6 +63,7 @@ static void step_finished(struct pool_job *job)
         query_pool_run(shard->worker, QUERY_LANE_SCANS, job);
         return;
     }
+    shard->tasks--;
     store_sweep_done(shard->store, task->sweep, err != ERR_OK);
     if (err != ERR_OK && err != ERR_TIMEOUT && err != ERR_CANCELED)
         fail(shard, err_restore(&task->outcome));
@@ -86,6 +87,7 @@ static enum err search(struct shard *shard)
     }
     *task = (struct sweep_task){
         .job = {.run = step_in_pool, .done = step_finished}, .shard = shard, .sweep = sweep};
+    shard->tasks++;
     query_pool_run(shard->worker, QUERY_LANE_SCANS, &task->job);
     return ERR_OK;
 }

@@ -238,7 +238,7 @@ static enum err check_ready(const struct node *node)
         return ERR_UNAVAILABLE;
     if (trust_check(node, node->server) != ERR_OK)
         return ERR_UNAVAILABLE;
-    if (rejoin_next(node->rejoin, &group))
+    if (rejoin_blocks_ready(node->rejoin, &group))
         return err_set(ERR_UNAVAILABLE, "group %u is rejoining with the state of the other nodes",
                        group);
     for (uint32_t g = 0; g < node->groups; g++) {

@@ -197,13 +197,17 @@ static void add_scrub(struct node *node, json_t *root)
                   "found", json_number(scrub.found), "mended", json_number(scrub.mended)));
 }
 
-static void add_group(void *arg, uint32_t group, enum rejoin_state state, const char *what)
+static void add_group(void *arg, const struct rejoin_progress *progress)
 {
-    static const char *const names[] = {"is not started", "lost its log", "behind", "catches up",
-                                        "cannot start"};
+    static const char *const names[] = {"is not started", "lost its log", "behind",
+                                        "catches up",     "cannot start", "joining"};
 
-    (void)json_array_append_new(arg, json_pack("{s:i, s:s, s:o}", "group", (int)group, "state",
-                                               names[state], "what", json_detail(what)));
+    (void)json_array_append_new(
+        arg,
+        json_pack("{s:i, s:s, s:o, s:o, s:o, s:o}", "group", (int)progress->group, "state",
+                  names[progress->state], "what", json_detail(progress->what), "source",
+                  json_number(progress->source), "bytes_done", json_number(progress->bytes_done),
+                  "bytes_total", json_number(progress->bytes_total)));
 }
 
 static void add_rejoining(struct node *node, json_t *root)

@@ -165,11 +165,9 @@ static void put_write_budget(const struct node *node, struct bytes *out)
                       state.paced_writes);
 }
 
-static void count_group(void *arg, uint32_t group, enum rejoin_state state, const char *what)
+static void count_group(void *arg, const struct rejoin_progress *progress)
 {
-    (void)group;
-    (void)state;
-    (void)what;
+    (void)progress;
     ++*(uint64_t *)arg;
 }
 

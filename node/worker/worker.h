@@ -106,6 +106,7 @@ struct worker {
 
     /* ---- Copies of the state of the meta group ---- */
 
+    struct site_map map;      /* A copy of that in node->members, at most one tick old. */
     struct schema_map schema; /* A copy of what the meta group has decided. */
     struct access access;     /* The same: who may do what. */
     uint64_t access_changes;  /* How often `access` was replaced. */

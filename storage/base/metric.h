@@ -64,6 +64,14 @@
       "Completed scrubs of all files")                                                             \
     X(METRIC_DAMAGE_FOUND, counter, "millrace_damage_found_total", "Corrupt files found")          \
     X(METRIC_DAMAGE_MENDED, counter, "millrace_damage_mended_total", "Corrupt files repaired")     \
+    X(METRIC_REPLICA_COPIED_BYTES, counter, "millrace_replica_copied_bytes_total",                 \
+      "Bytes of files received for new and rejoining replicas")                                    \
+    X(METRIC_REPLICA_ADDED, counter, "millrace_replica_added_total",                               \
+      "Replicas that started on this node from another node's snapshot")                           \
+    X(METRIC_REPLICA_DROPPED, counter, "millrace_replica_dropped_total",                           \
+      "Replicas that this node deleted after their removal from a Raft group")                     \
+    X(METRIC_RAFT_CHANGES, counter, "millrace_raft_configuration_changes_total",                   \
+      "Changes to the members of a Raft group that this node proposed as its leader")              \
     X(METRIC_SEGMENT_COMPACTED, counter, "millrace_segment_compacted_total",                       \
       "Segments merged into another by compaction")                                                \
     X(METRIC_SEGMENT_SPARED, counter, "millrace_segment_spared_total",                             \

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/worker/worker.h"
 #include "replication/raft/group.h"
 #include "storage/base/check.h"
 #include "storage/base/thread.h"
@@ -77,26 +78,9 @@ enum err rejoin_lose_state(struct rejoin *rejoin, uint32_t group)
     return err;
 }
 
-static enum rejoin_state began(const struct rejoin *rejoin, uint32_t group)
+enum err rejoin_lose_group(struct rejoin *rejoin, uint32_t group)
 {
-    return rejoin->started ? rejoin->groups[group].began : rejoin->list.entries[group].state;
-}
-
-bool rejoin_is_staging(const struct rejoin *rejoin, uint32_t group)
-{
-    enum rejoin_state state = began(rejoin, group);
-
-    return state != REJOIN_NOT && state != REJOIN_READY;
-}
-
-bool rejoin_is_lost(const struct rejoin *rejoin, uint32_t group)
-{
-    return began(rejoin, group) == REJOIN_LOST || rejoin_holds(rejoin);
-}
-
-bool rejoin_keeps_log(const struct rejoin *rejoin, uint32_t group)
-{
-    return began(rejoin, group) == REJOIN_BEHIND;
+    return rejoin_set(rejoin, group, (struct rejoin_entry){.state = REJOIN_LOST});
 }
 
 struct group_install rejoin_install_of(const struct rejoin_entry *entry)
@@ -112,23 +96,6 @@ struct group_install rejoin_install_of(const struct rejoin_entry *entry)
     };
 }
 
-bool rejoin_install(const struct rejoin *rejoin, uint32_t group, struct group_install *ret_install)
-{
-    CHECK(rejoin->started);
-    if (rejoin->groups[group].began != REJOIN_READY)
-        return false;
-    *ret_install = rejoin_install_of(&rejoin->list.entries[group]);
-    return true;
-}
-
-void rejoin_begin(struct rejoin *rejoin)
-{
-    CHECK(!rejoin->started);
-    for (uint32_t i = 0; i < rejoin->list.count; i++)
-        rejoin->groups[i].began = rejoin->list.entries[i].state;
-    rejoin->started = true;
-}
-
 void rejoin_free(struct rejoin *rejoin)
 {
     if (rejoin == NULL)
@@ -141,6 +108,47 @@ void rejoin_free(struct rejoin *rejoin)
 }
 
 /* ---- The thread ---------------------------------------------------------------------------- */
+
+static void swap_entry(struct rejoin *rejoin, uint32_t group, struct rejoin_entry *entry)
+{
+    struct rejoin_entry other = rejoin->list.entries[group];
+
+    (void)pthread_mutex_lock(&rejoin->lock);
+    rejoin->list.entries[group] = *entry;
+    (void)pthread_mutex_unlock(&rejoin->lock);
+    *entry = other;
+}
+
+/* The lock is not held while the list is written, since workers take it on each tick. */
+enum err rejoin_set(struct rejoin *rejoin, uint32_t group, struct rejoin_entry entry)
+{
+    enum err err;
+
+    swap_entry(rejoin, group, &entry);
+    err = rejoin_save(rejoin);
+    if (err != ERR_OK)
+        swap_entry(rejoin, group, &entry);
+    bytes_fini(&entry.configuration);
+    return err;
+}
+
+enum err rejoin_give_order(struct rejoin *rejoin, uint32_t group, enum rejoin_order order)
+{
+    struct node *node = rejoin->node;
+    enum err err;
+
+    (void)pthread_mutex_lock(&rejoin->lock);
+    atomic_store(&rejoin->order, group << 8 | (uint32_t)order);
+    (void)uv_async_send(&node->workers[node_owner(node, group)].bell);
+    while (atomic_load(&rejoin->order) != 0 && !rejoin->stopping)
+        (void)pthread_cond_wait(&rejoin->wake, &rejoin->lock);
+    if (atomic_load(&rejoin->order) != 0)
+        err = err_set(ERR_CANCELED, "the node is shutting down");
+    else
+        err = rejoin->outcome.code == ERR_OK ? ERR_OK : err_restore(&rejoin->outcome);
+    (void)pthread_mutex_unlock(&rejoin->lock);
+    return err;
+}
 
 void rejoin_say(struct rejoin *rejoin, uint32_t group, const char *format, ...)
 {
@@ -172,7 +180,31 @@ void rejoin_sleep(struct rejoin *rejoin, uint64_t ms)
     (void)pthread_mutex_unlock(&rejoin->lock);
 }
 
-/* ---- Workers, and status ------------------------------------------------------------------- */
+/* ---- Any thread ---------------------------------------------------------------------------- */
+
+bool rejoin_is_staging(struct rejoin *rejoin, uint32_t group)
+{
+    enum rejoin_state state;
+
+    (void)pthread_mutex_lock(&rejoin->lock);
+    state = rejoin->list.entries[group].state;
+    (void)pthread_mutex_unlock(&rejoin->lock);
+    return state != REJOIN_NOT && state != REJOIN_READY;
+}
+
+bool rejoin_is_lost(struct rejoin *rejoin, uint32_t group)
+{
+    enum rejoin_state state;
+    bool lost;
+
+    (void)pthread_mutex_lock(&rejoin->lock);
+    state = rejoin->list.entries[group].state;
+    /* A ready group gets its term when it starts. */
+    lost = state == REJOIN_LOST || state == REJOIN_JOINING ||
+           (state == REJOIN_READY && rejoin->groups[group].stopped) || rejoin_holds(rejoin);
+    (void)pthread_mutex_unlock(&rejoin->lock);
+    return lost;
+}
 
 uint64_t rejoin_leader(const struct rejoin *rejoin, uint32_t group)
 {
@@ -191,33 +223,113 @@ bool rejoin_next(struct rejoin *rejoin, uint32_t *ret_group)
     return at < rejoin->list.count;
 }
 
+bool rejoin_blocks_ready(struct rejoin *rejoin, uint32_t *ret_group)
+{
+    return rejoin_next(rejoin, ret_group) &&
+           (*ret_group == META_GROUP || members_version(&rejoin->node->members) == 0);
+}
+
+void rejoin_each(struct rejoin *rejoin,
+                 void (*each)(void *arg, const struct rejoin_progress *progress), void *arg)
+{
+    (void)pthread_mutex_lock(&rejoin->lock);
+    if (rejoin_holds(rejoin))
+        each(arg, &(struct rejoin_progress){.state = REJOIN_NOT, .what = rejoin->first.what});
+    for (uint32_t i = 0; i < rejoin->list.count && !rejoin_holds(rejoin); i++) {
+        const struct rejoin_group *group = &rejoin->groups[i];
+        struct rejoin_progress progress = {.group = i,
+                                           .state = rejoin->list.entries[i].state,
+                                           .what = group->what,
+                                           .source = group->source,
+                                           .bytes_done = group->bytes_done,
+                                           .bytes_total = group->bytes_total};
+
+        if (progress.state != REJOIN_NOT)
+            each(arg, &progress);
+    }
+    (void)pthread_mutex_unlock(&rejoin->lock);
+}
+
+/* ---- Workers ------------------------------------------------------------------------------- */
+
+bool rejoin_install(struct rejoin *rejoin, uint32_t group, struct group_install *ret_install)
+{
+    bool ready;
+
+    (void)pthread_mutex_lock(&rejoin->lock);
+    ready = rejoin->list.entries[group].state == REJOIN_READY;
+    if (ready)
+        *ret_install = rejoin_install_of(&rejoin->list.entries[group]);
+    (void)pthread_mutex_unlock(&rejoin->lock);
+    return ready;
+}
+
+static void tell_and_unlock(struct rejoin *rejoin)
+{
+    rejoin->told = true;
+    (void)pthread_cond_signal(&rejoin->wake);
+    (void)pthread_mutex_unlock(&rejoin->lock);
+}
+
 void rejoin_behind(struct rejoin *rejoin, uint32_t group, uint64_t last)
 {
     (void)pthread_mutex_lock(&rejoin->lock);
     rejoin->groups[group].behind = last;
-    rejoin->told = true;
-    (void)pthread_cond_signal(&rejoin->wake);
-    (void)pthread_mutex_unlock(&rejoin->lock);
+    tell_and_unlock(rejoin);
+}
+
+void rejoin_removed(struct rejoin *rejoin, uint32_t group)
+{
+    (void)pthread_mutex_lock(&rejoin->lock);
+    rejoin->groups[group].removed = true;
+    tell_and_unlock(rejoin);
+}
+
+void rejoin_stopped(struct rejoin *rejoin, const struct group_state *state)
+{
+    struct rejoin_group *group = &rejoin->groups[state->number];
+
+    (void)pthread_mutex_lock(&rejoin->lock);
+    group->stopped = true;
+    group->behind = 0;
+    group->done = false;
+    group->own =
+        (struct rejoin_own){.term = state->term,
+                            .last = state->last > state->snapshot ? state->last : state->snapshot,
+                            .snapshot = state->snapshot,
+                            .configuration_index = state->configuration_index};
+    tell_and_unlock(rejoin);
 }
 
 void rejoin_done(struct rejoin *rejoin, uint32_t group)
 {
     (void)pthread_mutex_lock(&rejoin->lock);
     rejoin->groups[group].done = true;
-    rejoin->told = true;
-    (void)pthread_cond_signal(&rejoin->wake);
-    (void)pthread_mutex_unlock(&rejoin->lock);
+    tell_and_unlock(rejoin);
 }
 
-void rejoin_each(struct rejoin *rejoin,
-                 void (*each)(void *arg, uint32_t group, enum rejoin_state state, const char *what),
-                 void *arg)
+void rejoin_wake(struct rejoin *rejoin)
 {
     (void)pthread_mutex_lock(&rejoin->lock);
-    if (rejoin_holds(rejoin))
-        each(arg, 0, REJOIN_NOT, rejoin->first.what);
-    for (uint32_t i = 0; i < rejoin->list.count && !rejoin_holds(rejoin); i++)
-        if (rejoin->list.entries[i].state != REJOIN_NOT)
-            each(arg, i, rejoin->list.entries[i].state, rejoin->groups[i].what);
-    (void)pthread_mutex_unlock(&rejoin->lock);
+    tell_and_unlock(rejoin);
+}
+
+enum rejoin_order rejoin_order(const struct rejoin *rejoin, uint32_t *ret_group)
+{
+    uint32_t order = atomic_load(&rejoin->order);
+
+    *ret_group = order >> 8;
+    return (enum rejoin_order)(order & 0xff);
+}
+
+void rejoin_end_order(struct rejoin *rejoin, enum err err)
+{
+    uint32_t group;
+
+    (void)pthread_mutex_lock(&rejoin->lock);
+    if (rejoin_order(rejoin, &group) == REJOIN_START && err == ERR_OK)
+        rejoin->groups[group].stopped = false;
+    err_save(&rejoin->outcome, err);
+    atomic_store(&rejoin->order, 0);
+    tell_and_unlock(rejoin);
 }

@@ -11,7 +11,8 @@
 #define MAGIC 0x314a524du /* "MRJ1" */
 
 enum {
-    VERSION = 1,
+    VERSION_1 = 1, /* Written whenever possible, so that older releases can read the file. */
+    VERSION = 2,   /* Adds REJOIN_JOINING. */
     /* Limit for the size of the file, so that a damaged one cannot make a reader allocate more. */
     SIZE_MAX_BYTES = 1025 * (REJOIN_CONFIGURATION_MAX + 64),
 };
@@ -63,13 +64,16 @@ static void put_entry(uint32_t group, const struct rejoin_entry *entry, struct b
 
 void rejoin_list_encode(const struct rejoin_list *list, struct bytes *out)
 {
-    uint32_t count = 0, crc;
+    uint32_t version = VERSION_1, count = 0, crc;
 
-    for (uint32_t i = 0; i < list->count; i++)
+    for (uint32_t i = 0; i < list->count; i++) {
         count += list->entries[i].state != REJOIN_NOT;
+        if (list->entries[i].state == REJOIN_JOINING)
+            version = VERSION;
+    }
     bytes_put_u32(out, MAGIC);
     bytes_put_u32(out, 0);
-    bytes_put_u32(out, VERSION);
+    bytes_put_u32(out, version);
     bytes_put_u32(out, count);
     for (uint32_t i = 0; i < list->count; i++)
         if (list->entries[i].state != REJOIN_NOT)
@@ -91,8 +95,8 @@ static enum err check(const void *bytes, size_t size)
     return ERR_OK;
 }
 
-static enum err get_entry(struct reader *reader, struct rejoin_list *list, uint32_t from,
-                          uint32_t *ret_group)
+static enum err get_entry(struct reader *reader, uint32_t version, struct rejoin_list *list,
+                          uint32_t from, uint32_t *ret_group)
 {
     uint32_t group = reader_u32(reader);
     uint8_t state = reader_u8(reader);
@@ -100,7 +104,8 @@ static enum err get_entry(struct reader *reader, struct rejoin_list *list, uint3
     const char *configuration;
     size_t size;
 
-    if (reader->bad || group < from || state < REJOIN_LOST || state > REJOIN_BARE)
+    if (reader->bad || group < from || state < REJOIN_LOST ||
+        state > (version == VERSION_1 ? REJOIN_BARE : REJOIN_JOINING))
         return err_set(ERR_CORRUPT, "group %" PRIu32 " has invalid state %u", group, state);
     if (group >= list->count)
         return err_set(ERR_INVALID,
@@ -135,7 +140,7 @@ enum err rejoin_list_decode(const void *bytes, size_t size, struct rejoin_list *
         return err;
     (void)reader_u64(&reader); /* Skip the magic and the checksum. */
     version = reader_u32(&reader);
-    if (version != VERSION)
+    if (version < VERSION_1 || version > VERSION)
         return err_set(ERR_VERSION,
                        "unsupported format version %" PRIu32 "; this release reads version %d",
                        version, (int)VERSION);
@@ -143,7 +148,7 @@ enum err rejoin_list_decode(const void *bytes, size_t size, struct rejoin_list *
     for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
         uint32_t group = 0;
 
-        err = get_entry(&reader, list, from, &group);
+        err = get_entry(&reader, version, list, from, &group);
         from = group + 1;
     }
     if (err == ERR_OK && !reader_done(&reader))

@@ -25,6 +25,9 @@ enum rejoin_state {
     REJOIN_READY = 3,  /* The state was fetched. The group starts with group_install(). */
     REJOIN_BARE = 4, /* Its log is good, but not enough to start with: its state is gone, or it fell
                           behind before it had caught up. */
+    /* Its folder and its log count for nothing: a replica is being copied here, or deleted. Only in
+     * a site with a map, and in version 2 of the file. */
+    REJOIN_JOINING = 5,
 };
 
 struct rejoin_entry {

@@ -62,7 +62,7 @@ static enum err list_names(const struct node *node, const char *dir, const char 
     return err;
 }
 
-static enum err remove_dir(const struct node *node, const char *dir)
+enum err rejoin_remove_dir(const struct node *node, const char *dir)
 {
     const struct disk *disk = node->disk;
     struct names names;
@@ -79,7 +79,7 @@ static enum err remove_dir(const struct node *node, const char *dir)
         err = disk->remove(disk->ctx, path);
     }
     free(names.found);
-    if (err == ERR_OK && rmdir(dir) != 0)
+    if (err == ERR_OK && rmdir(dir) != 0 && errno != ENOENT)
         err = err_set(ERR_IO, "failed to remove %s: %s; remove it manually", dir, strerror(errno));
     return err;
 }
@@ -95,7 +95,7 @@ void rejoin_remove_logs(const struct node *node)
         char path[PATH_SIZE];
 
         (void)snprintf(path, sizeof path, "%s/%s", node->options.node.data_dir, names.found[i]);
-        err = remove_dir(node, path);
+        err = rejoin_remove_dir(node, path);
     }
     if (err != ERR_OK)
         log_warn("failed to remove the corrupt log: %s", err_detail());

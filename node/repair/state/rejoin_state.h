@@ -11,14 +11,25 @@
 #include "node/repair/state/rejoin.h"
 #include "node/worker/node.h"
 
+/** What the log has of a group whose replica does not run. */
+struct rejoin_own {
+    uint64_t term;
+    uint64_t last;     /* The last entry, or that of the snapshot; 0: the group has no log. */
+    uint64_t snapshot; /* The entry that the newest snapshot covers. */
+    uint64_t configuration_index;
+};
+
 struct rejoin_group {
-    enum rejoin_state began; /* How the group began with this start of the node; set before the
-                                workers run, and the same until the next start. */
     _Atomic uint64_t leader; /* The server that leads it, while it is not started; 0: unknown. */
-    /* Under the lock: */
+    /* Under the lock. A worker sets these, and the thread clears them: */
     uint64_t behind; /* The group's last entry, when rejoin_behind() was called; 0: it was not. */
-    bool done;       /* rejoin_done() was called, and the list does not say so yet. */
-    char what[ERR_DETAIL_MAX]; /* What is done or waited for, for status. */
+    bool done;       /* rejoin_done() was called. */
+    bool removed;    /* rejoin_removed() was called. */
+    bool stopped;    /* rejoin_stopped() was called, and the replica has not started since. */
+    struct rejoin_own own; /* Valid while `stopped`. */
+    /* Under the lock, for status: as in struct rejoin_progress. */
+    char what[ERR_DETAIL_MAX];
+    uint64_t source, bytes_done, bytes_total;
 };
 
 /** Whether this node is new (rejoin_heard.c). */
@@ -41,21 +52,29 @@ struct rejoin {
     struct node *node;
     struct rejoin_first first;
     struct rejoin_group *groups; /* Owned: node->groups. */
-    bool started;                /* The log was replayed: `began` of each group is set. */
+    /* The order in flight: its group times 256, plus its enum rejoin_order. 0: there is none. */
+    _Atomic uint32_t order;
 
-    pthread_mutex_t lock;    /* Guards what follows, and what says so above. */
-    pthread_cond_t wake;     /* Wakes the rejoin thread: `told` or `stopping` was set. */
-    struct rejoin_list list; /* As it is on the disk, or is to be. */
-    bool told;               /* A worker has reported something about a group. */
+    pthread_mutex_t lock; /* Guards what follows, and what says so above. */
+    pthread_cond_t wake;  /* Wakes the rejoin thread. */
+    /* Once the workers run, only the thread changes the list, so it may read it without the lock. */
+    struct rejoin_list list;
+    struct err_note outcome; /* Of the last order. */
+    bool told;               /* A worker has reported something. */
     bool stopping;
 };
 
-/** The log was replayed: from now on each group is what the list says. Before the workers run. */
-void rejoin_begin(struct rejoin *rejoin);
+/** Replace a group's entry, and write the list. Takes over the entry's configuration. After an
+ * error the old entry is back. The thread, without the lock. ERR_IO, ERR_DISK_FULL. */
+MUST_CHECK enum err rejoin_set(struct rejoin *rejoin, uint32_t group, struct rejoin_entry entry);
+/** Have the group's worker carry out an order, and wait for its result. The thread. ERR_CANCELED:
+ * the node is shutting down. */
+MUST_CHECK enum err rejoin_give_order(struct rejoin *rejoin, uint32_t group,
+                                      enum rejoin_order order);
 
 /** Put all groups into that state. Under the lock, if other threads run. */
 void rejoin_set_all(struct rejoin *rejoin, enum rejoin_state state);
-/** Write the list. Under the lock, if other threads run. ERR_IO, ERR_DISK_FULL. */
+/** Write the list. Under the lock, or on the thread. ERR_IO, ERR_DISK_FULL. */
 MUST_CHECK enum err rejoin_save(const struct rejoin *rejoin);
 /** What a group that is ready starts with; borrows from the entry. */
 struct group_install rejoin_install_of(const struct rejoin_entry *entry);
@@ -64,7 +83,7 @@ struct group_install rejoin_install_of(const struct rejoin_entry *entry);
 void rejoin_say(struct rejoin *rejoin, uint32_t group, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 bool rejoin_is_stopping(struct rejoin *rejoin);
-/** Wait until the node stops, something is told, or the time is over. */
+/** Wait for at most `ms`. A report of a worker or the end of the node cuts that short. */
 void rejoin_sleep(struct rejoin *rejoin, uint64_t ms);
 
 /** The index of a node in cluster.nodes; -1: it is not listed. */
