@@ -196,6 +196,19 @@ static uint64_t count_new_points(struct node *node)
     return count;
 }
 
+/* A node copies one shard at a time, but those that it has copied stay listed until they vote. */
+static void note_copy(void *arg, const struct rejoin_progress *progress)
+{
+    struct replicas_report *report = arg;
+
+    if (progress->group == META_GROUP || progress->bytes_total == 0 ||
+        report->copied_bytes < report->copy_bytes)
+        return;
+    report->copy_group = progress->group;
+    report->copied_bytes = progress->bytes_done;
+    report->copy_bytes = progress->bytes_total;
+}
+
 static void describe_replicas(struct node *node)
 {
     struct replicas_report report = {0};
@@ -203,6 +216,7 @@ static void describe_replicas(struct node *node)
 
     scrub_status(node->scrub, &scrub);
     report.intact = scrub.damaged == 0 && status_all_caught_up(node);
+    rejoin_each(node->rejoin, note_copy, &report);
     node->reporting.replicas = report;
 }
 

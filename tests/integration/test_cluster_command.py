@@ -45,9 +45,9 @@ def test_changes_reach_the_leader_and_wait_says_what_is_missing(make_cluster):
     assert "4 moves would copy" in must(cluster.run("cluster", "remove", 3, "--fewer-copies", "--dry-run"))
 
     new = cluster.new_node()
-    cluster.add_node(zone="b", wait=False, node=new)
+    cluster.add_node(wait=False, node=new)
     assert "timed out: node 4 is down" in refused("wait", "--timeout", "500ms")
-    assert re.search(r"^4 +127.0.0.1:\d+ +b +data +down +0 +0", must(follower.run("cluster", "nodes")), re.M)
+    assert re.search(r"^4 +127.0.0.1:\d+ +- +data +down +0 +0", must(follower.run("cluster", "nodes")), re.M)
     wait_until(lambda: 'millrace_site_nodes{state="down"} 1' in follower.get("/metrics")[1], "no gauge")
 
     new.start()

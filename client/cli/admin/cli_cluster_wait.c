@@ -5,7 +5,7 @@
  *
  *    1. Some node says that the site is settled.
  *    2. The meta leader has no newer map than that node. An empty dry run returns its version.
- *    3. Every node that is up is ready.
+ *    3. Every node that is up is ready, and copies no replica.
  *
  * The node that the user named may be removed meanwhile. After a failed request, the command
  * therefore alternates between the user's addresses and those of the members that stay.
@@ -172,6 +172,9 @@ static enum poll check_node(struct waiter *waiter, const json_t *member, const j
     if (!cli_json_flag(status, "ready"))
         return give_reason(waiter, POLL_AGAIN, "node %" PRId64 " is not ready: %s", id,
                            cli_json_string(status, "ready_detail"));
+    /* A node that has lost its disk is ready before the leaders know what it lacks. */
+    if (json_array_size(json_object_get(status, "rejoining")) > 0)
+        return give_reason(waiter, POLL_AGAIN, "node %" PRId64 " is copying its replicas", id);
     return POLL_DONE;
 }
 

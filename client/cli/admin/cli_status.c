@@ -86,10 +86,16 @@ static void note_rejoining(struct cli_table *table, const json_t *groups)
     json_array_foreach(groups, at, group)
     {
         const char *what = string(group, "what");
+        char done[TEXT_SIZE], total[TEXT_SIZE];
 
-        cli_table_note(table, "      rejoins: group %" PRId64 " %s%s%s\n",
+        cli_size_format((uint64_t)cli_json_integer(group, "bytes_done"), done);
+        cli_size_format((uint64_t)cli_json_integer(group, "bytes_total"), total);
+        cli_table_note(table, "      rejoins: group %" PRId64 " %s%s%s",
                        cli_json_integer(group, "group"), string(group, "state"),
                        what[0] != '\0' ? ": " : "", what);
+        if (cli_json_integer(group, "bytes_total") > 0)
+            cli_table_note(table, " (%s of %s)", done, total);
+        cli_table_note(table, "\n");
     }
 }
 
