@@ -113,6 +113,10 @@ bool members_set_map(struct members *members, const struct site_map *map)
     bool newer = map->version > known->version && (known->version == 0 || map->site == known->site);
 
     if (newer) {
+        const struct site_node *self = site_map_node(map, members->list[members->self].id);
+
+        if (self != NULL && self->arbiter)
+            atomic_store(&members->arbiter, true);
         members->map = *map;
         assign_slots(members, map);
         atomic_store(&members->version, map->version);

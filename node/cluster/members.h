@@ -38,6 +38,7 @@ struct members {
     _Atomic uint32_t count;   /* Slots in use, this node's included. They need not be adjacent. */
     uint32_t self;            /* This node's slot. */
     _Atomic uint64_t version; /* That of the map. */
+    atomic_bool arbiter;      /* A map has listed this node as an arbiter. It never ceases to be. */
     struct member list[MEMBERS_MAX];
 
     uint32_t configured_count;

@@ -216,6 +216,8 @@ static enum err install_shard(struct rejoin_thread *thread, uint32_t shard, stru
 static enum err install_state(struct rejoin_thread *thread, uint32_t group,
                               const struct fetch_snapshot *snapshot, uint64_t leader)
 {
+    if (node_is_arbiter_of(thread->node, group))
+        return ERR_OK;
     if (group != META_GROUP)
         return install_shard(thread, shard_of_group(group), snapshot->state, snapshot->index,
                              leader);

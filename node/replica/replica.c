@@ -151,15 +151,17 @@ static void publish(struct replica *replica)
 {
     struct node *node = replica->worker->node;
     uint64_t leader = group_leader(replica->group);
+    bool ready = group_is_ready(replica->group) && !replica->is_arbiter;
 
+    if (replica->is_arbiter && leader == node->server)
+        leader = 0; /* It takes no requests, and has nothing to report. */
     /* With a map, the leaders' own reports cover the groups that do not run here. */
     if (!replica_runs(replica) && members_version(&node->members) == 0)
         leader = rejoin_leader(node->rejoin, replica->number);
 
     /* takes_writes first, then a release that pairs with the acquire of status_ready(): a reader
      * that sees this node lead must not see an older value of takes_writes. */
-    atomic_store_explicit(&node->takes_writes[replica->number], group_is_ready(replica->group),
-                          memory_order_relaxed);
+    atomic_store_explicit(&node->takes_writes[replica->number], ready, memory_order_relaxed);
     atomic_store_explicit(&node->leaders[replica->number], leader, memory_order_release);
 }
 

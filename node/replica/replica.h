@@ -4,7 +4,8 @@
  * A replica connects a Raft group (replication/raft/group.h) to the log, the links and its worker.
  * It proposes entries, confirms reads, transfers leadership, releases the log, and serves nodes
  * that rejoin. What the entries mean is up to its state machine, which it knows only through
- * struct replica_ops. There are two of those: node/meta for group 0, and node/shard for the rest.
+ * struct replica_ops. There are three of those: node/meta for group 0, node/shard for the rest, and
+ * replica_arbiter.c in place of node/shard on an arbiter.
  *
  *    replica_new() -> replica_replay() for each record -> replica_start() -> replica_free()
  *
@@ -42,8 +43,8 @@ struct replica_progress {
 
 /** What a replica needs from its state machine. `machine` is what open() has stored. */
 struct replica_ops {
-    /* Set replica->machine and, unless the replica is REPLICA_STOPPED, load the saved state. This and
-     * close() may be called on any thread, while the worker is not running. */
+    /* Set replica->machine and, unless the replica is REPLICA_STOPPED, load the saved state. This
+     * and close() may be called on any thread, while the worker is not running. */
     enum err (*open)(struct replica *replica);
     void (*close)(void *machine);
     /* Read the saved state of a stopped replica, for take(). It blocks, and runs on the rejoin
@@ -100,6 +101,14 @@ struct replica_offer {
     uint64_t asked_ms; /* When it was last requested. */
 };
 
+/** All the state that an arbiter has for a shard (replica_arbiter.c). */
+struct replica_arbiter {
+    uint64_t unsaved_bytes; /* Of the entries that were applied since the last snapshot record. */
+    uint64_t saved_ms;      /* When that record was written. */
+    uint64_t all_had;       /* The highest `all_have` since the group has two data voters. */
+    bool single_copy;       /* The shard is counted in METRIC_ARBITER_SINGLE_COPY. */
+};
+
 enum replica_phase {
     REPLICA_RUNNING, /* Or about to be started with the node. */
     REPLICA_HELD,    /* It is not known yet whether this node founds a site: rejoin_holds(). */
@@ -113,6 +122,8 @@ struct replica {
     struct group *group;
     const struct replica_ops *ops;
     void *machine;
+    bool is_arbiter; /* The machine is an arbiter's, so node_hosts() is false even while it runs. */
+    struct replica_arbiter arbiter;
 
     /* ---- Starting and stopping (replica_open.c, replica_life.c) ---- */
 
@@ -190,8 +201,8 @@ static inline uint64_t replica_leader(const struct replica *replica)
 
 /* ---- For the node and its workers ----------------------------------------------------------- */
 
-/** Open the state machine and create the group. Any thread, but the same for all replicas of a
- * worker. */
+/** Open the state machine, or an arbiter's instead, and create the group. Any thread, but the same
+ * for all replicas of a worker. */
 MUST_CHECK enum err replica_new(struct worker *worker, uint32_t number,
                                 const struct replica_ops *ops, struct replica **ret_replica);
 /** No job of the replica or its state machine may be in a pool. */
@@ -207,9 +218,11 @@ void replica_hold(struct replica *replica);
 MUST_CHECK enum err replica_start(struct replica *replica);
 /** The hold is over: start the group as a founder, unless it has to be copied. */
 MUST_CHECK enum err replica_end_hold(struct replica *replica);
-/** On the rejoin thread: as ops->load(). */
+/** On the rejoin thread: as ops->load(). An arbiter has nothing to load. */
 static inline MUST_CHECK enum err replica_load(struct replica *replica, uint64_t low, uint64_t high)
 {
+    if (node_is_arbiter_of(replica->worker->node, replica->number))
+        return ERR_OK;
     return replica->ops->load(replica->machine, low, high);
 }
 /** When the worker's bell rings: carry out the rejoin thread's order, if it has one for it. */

@@ -5,6 +5,7 @@
  *    replica_tick.c        what is done every 100 ms
  *    replica_move.c        follows the site map: changes the members, or gives the replica up
  *    replica_life.c        starts, closes and drops the replica
+ *    replica_arbiter.c     the state machine of a shard on an arbiter
  *    replica_order.c       fencing tokens, and reports of progress
  *    replica_log.c         releases the log, and corrupt files of it in particular
  *    replica_rejoin.c      groups that rejoin, on this node and on others
@@ -26,6 +27,10 @@ MUST_CHECK enum err replica_transfer(struct replica *replica, uint64_t to);
 /** The group has confirmed its leader for the read with that token, or has failed to. */
 void replica_read_done(struct replica *replica, uint64_t token, bool confirmed);
 void replica_leader_changed(struct replica *replica, bool leading);
+
+/* ---- replica_arbiter.c ---------------------------------------------------------------------- */
+
+extern const struct replica_ops replica_arbiter_ops;
 
 /* ---- replica_hand_over.c -------------------------------------------------------------------- */
 
@@ -67,6 +72,8 @@ void replica_save_for_log(struct replica *replica, const struct group_state *sta
 
 /* ---- replica_rejoin.c ----------------------------------------------------------------------- */
 
+/** The first entry that other nodes can get from this log. It has all later ones too. */
+uint64_t replica_first_readable(const struct replica *replica, const struct group_state *group);
 /** Start the group, from a fetched snapshot if it rejoins. As group_start(). */
 MUST_CHECK enum err replica_begin(struct replica *replica, uint64_t applied);
 /** Every tick: tell the rejoin thread whether this group has fallen behind, or has caught up. */

@@ -1,6 +1,6 @@
 /*
- * The life of a replica in a running node (LIFE in replica.h). What blocks on the disk is left to the
- * rejoin thread, which gives orders to the worker.
+ * The life of a replica in a running node (LIFE in replica.h). What blocks on the disk is left to
+ * the rejoin thread, which gives orders to the worker.
  *
  * At startup only the log and the directory count, since the saved site map may be stale: a group
  * with a log runs, even if the map does not list it, and one without a log does not, even if it
@@ -16,7 +16,8 @@
 static void set_phase(struct replica *replica, enum replica_phase phase)
 {
     replica->phase = phase;
-    atomic_store(&replica->worker->node->absent[replica->number], phase != REPLICA_RUNNING);
+    atomic_store(&replica->worker->node->absent[replica->number],
+                 phase != REPLICA_RUNNING || replica->is_arbiter);
 }
 
 /* Hand the folder to the rejoin thread. */
@@ -95,6 +96,7 @@ enum err replica_decide(struct replica *replica, bool log_is_empty)
         report_stopped(replica);
         return ERR_OK;
     }
+    set_phase(replica, REPLICA_RUNNING);
     if (log_is_empty && !rejoin_next(node->rejoin, &listed)) /* The node will hold its groups. */
         return node->members.count == 1 ? create_missing_state(replica) : ERR_OK;
     group_state(replica->group, &state);
@@ -106,7 +108,8 @@ enum err replica_decide(struct replica *replica, bool log_is_empty)
         replica_close(replica);
         return err;
     }
-    if (!replica->has_no_state || state.snapshot <= 1 || node->members.count == 1)
+    if (!replica->has_no_state || replica->is_arbiter || state.snapshot <= 1 ||
+        node->members.count == 1)
         return create_missing_state(replica);
     log_error("group=%" PRIu32 " this replica will rejoin, since its folder is missing",
               replica->number);
@@ -151,10 +154,23 @@ enum err replica_end_hold(struct replica *replica)
 
 /* ---- Orders of the rejoin thread ------------------------------------------------------------ */
 
+/* A new node learns from its first map that it is an arbiter, and has opened shards by then. */
+static enum err become_arbiter(struct replica *replica)
+{
+    replica->ops->close(replica->machine);
+    replica->ops = &replica_arbiter_ops;
+    return replica->ops->open(replica);
+}
+
 static enum err start_loaded(struct replica *replica)
 {
     struct err_note note;
+    enum err err = ERR_OK;
 
+    if (node_is_arbiter_of(replica->worker->node, replica->number) && !replica->is_arbiter)
+        err = become_arbiter(replica);
+    if (err != ERR_OK)
+        return err;
     replica->ops->take(replica->machine);
     replica->has_no_state = false;
     replica->age = (struct replica_age){0};

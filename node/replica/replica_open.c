@@ -205,10 +205,10 @@ enum err replica_new(struct worker *worker, uint32_t number, const struct replic
         return err_set(ERR_NO_MEMORY, "group %u", number);
     replica->worker = worker;
     replica->number = number;
-    replica->ops = ops;
+    replica->ops = node_is_arbiter_of(node, number) ? &replica_arbiter_ops : ops;
     replica->phase = rejoin_is_staging(node->rejoin, number) ? REPLICA_STOPPED : REPLICA_RUNNING;
     name_founders(node, &options);
-    err = ops->open(replica);
+    err = replica->ops->open(replica);
     if (err == ERR_OK) {
         io = group_io_of(replica);
         err = group_new(&options, &io, &replica->group);

@@ -75,10 +75,9 @@ static bool is_readable(const struct replica *replica, uint64_t index, uint64_t 
     return position != 0 ? position >> 32 >= file : index > saved;
 }
 
-/* Find the first entry that others can get from this log; it has all entries after that one too. A
- * server that needs them also has to be told the term of the entry before. That is known for
+/* A server that needs entries also has to be told the term of the entry before. That is known for
  * entries in the log, and for the last one of the snapshot. */
-static uint64_t find_first(const struct replica *replica, const struct group_state *group)
+uint64_t replica_first_readable(const struct replica *replica, const struct group_state *group)
 {
     uint64_t low = group->first, high = group->last + 1;
     uint64_t saved = replica_progress(replica).saved;
@@ -108,12 +107,12 @@ static enum err tell_state(struct replica *replica, struct piece_request *reques
     group_state(replica->group, &group);
     state = (struct fetch_state){.term = group.term,
                                  .last = group.last,
-                                 .leads = group.ready,
+                                 .leads = group.ready && !replica->is_arbiter,
                                  .lost_log =
                                      rejoin_is_lost(replica->worker->node->rejoin, replica->number),
                                  .has_map = members_version(&replica->worker->node->members) != 0};
     if (replica_runs(replica))
-        state.first = find_first(replica, &group);
+        state.first = replica_first_readable(replica, &group);
     for (uint32_t i = 0; state.leads && !state.has_map && i < group.servers; i++) {
         if (group_stands_by(replica->group, group.peers[i].server))
             state.standing_by |= (uint16_t)(1u << members_rank(&replica->worker->node->members,
@@ -248,7 +247,8 @@ void replica_serve_rejoin(struct replica *replica, struct piece_request *request
         respond(replica, request, tell_known(replica, request));
     else if (piece->kind != FETCH_KIND_STATE)
         respond(replica, request, tell_snapshot(replica, request));
-    else if (piece->number != FETCH_WANTS_ADMISSION || !group_is_ready(replica->group))
+    else if (piece->number != FETCH_WANTS_ADMISSION || !group_is_ready(replica->group) ||
+             replica->is_arbiter)
         respond(replica, request, tell_state(replica, request));
     else if (replica->worker->phase == WORKER_CLOSING)
         respond(replica, request, err_set(ERR_CANCELED, "the node is shutting down"));
@@ -316,6 +316,8 @@ enum err replica_begin(struct replica *replica, uint64_t applied)
         err = group_install(replica->group, &install);
         replica->installed = true;
     }
+    if (replica->is_arbiter) /* Its state is the snapshot record, which an install replaces. */
+        applied = replica_progress(replica).applied;
     if (err == ERR_OK)
         err = skip_first_entry(replica, &applied);
     return err == ERR_OK ? group_start(replica->group, applied) : err;

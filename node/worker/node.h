@@ -219,6 +219,12 @@ static inline uint32_t shard_of_group(uint32_t group)
     return group - 1;
 }
 
+/** Whether this node keeps only the log of a group, if it is a member. Any thread. */
+static inline bool node_is_arbiter_of(const struct node *node, uint32_t group)
+{
+    return group != META_GROUP && atomic_load(&node->members.arbiter);
+}
+
 /** The worker that owns a group. */
 static inline uint32_t node_owner(const struct node *node, uint32_t group)
 {

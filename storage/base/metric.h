@@ -70,6 +70,8 @@
       "Replicas that started on this node from another node's snapshot")                           \
     X(METRIC_REPLICA_DROPPED, counter, "millrace_replica_dropped_total",                           \
       "Replicas that this node deleted after their removal from a Raft group")                     \
+    X(METRIC_ARBITER_SINGLE_COPY, gauge, "millrace_arbiter_single_copy_shards",                    \
+      "Shards with rows that only one data node has, and not this arbiter's log")                  \
     X(METRIC_RAFT_CHANGES, counter, "millrace_raft_configuration_changes_total",                   \
       "Changes to the members of a Raft group that this node proposed as its leader")              \
     X(METRIC_SEGMENT_COMPACTED, counter, "millrace_segment_compacted_total",                       \
