@@ -92,12 +92,17 @@ static void end_log(struct log *log)
 static enum err copy(uint64_t stored, uint64_t index, uint64_t term,
                      struct cli_copy_group *ret_group)
 {
-    struct cli_acked_group group = {index, term};
-    const struct cli_acked need = {.count = 1, .groups = &group};
-    const struct cli_copy copy = {.from = from, .to = to, .need = &need, .cluster = 8};
+    const struct cli_acked need = {.groups = {{index, term}}};
+    const struct cli_copy copy = {
+        .group_count = 1, .from = {from}, .need = &need, .node = 1, .cluster = 8};
+    struct log *log;
+    enum err err;
 
     *ret_group = (struct cli_copy_group){.stored = stored};
-    return cli_copy_log(&copy, ret_group, 1);
+    cr_assert_eq(cli_copy_log_open(&copy, to, &log), ERR_OK, "%s", err_detail());
+    err = cli_copy_log(&copy, ret_group, 0, 0, log);
+    log_close(log);
+    return err;
 }
 
 Test(cli_copy, goes_on_to_the_entries_of_the_leader)
@@ -139,4 +144,27 @@ Test(cli_copy, refuses_a_log_that_lacks_entries)
     end_log(log);
     cr_assert_eq(copy(60, ENTRIES, 1, &group), ERR_UNAVAILABLE);
     cr_assert_eq(copy(90, ENTRIES + 1, 1, &group), ERR_UNAVAILABLE);
+}
+
+Test(cli_copy, a_replica_that_has_moved_away_is_not_taken_for_a_whole_one)
+{
+    struct log *log = open_log();
+    struct cli_copy_group group;
+
+    write_entries(log, 1, 10, 1);
+    cr_assert_eq(cli_copy_log_drop(log, 0), ERR_OK);
+    end_log(log);
+    cr_assert_eq(copy(0, 10, 1, &group), ERR_UNAVAILABLE);
+}
+
+Test(cli_copy, takes_a_replica_that_was_received_before_its_first_seal)
+{
+    struct log *log = open_log();
+    struct cli_copy_group group;
+
+    write_one(log, LOG_INSTALL, 1, 1);
+    write_entries(log, 2, 10, 1);
+    end_log(log);
+    cr_assert_eq(copy(0, 10, 1, &group), ERR_OK, "%s", err_detail());
+    cr_assert_eq(group.snapshot, 1);
 }
