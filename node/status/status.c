@@ -209,15 +209,20 @@ static void note_copy(void *arg, const struct rejoin_progress *progress)
     report->copy_bytes = progress->bytes_total;
 }
 
-static void describe_replicas(struct node *node)
+static void describe_copy(struct node *node)
 {
-    struct replicas_report report = {0};
+    struct replicas_report report = {.intact = node->reporting.replicas.intact};
+
+    rejoin_each(node->rejoin, note_copy, &report);
+    node->reporting.replicas = report;
+}
+
+static bool is_intact(struct node *node)
+{
     struct scrub_status scrub;
 
     scrub_status(node->scrub, &scrub);
-    report.intact = scrub.damaged == 0 && status_all_caught_up(node);
-    rejoin_each(node->rejoin, note_copy, &report);
-    node->reporting.replicas = report;
+    return scrub.damaged == 0 && status_all_caught_up(node);
 }
 
 void status_tick(struct worker *worker, uint64_t now_ms)
@@ -225,10 +230,13 @@ void status_tick(struct worker *worker, uint64_t now_ms)
     static uint64_t ms_before; /* For worker 0 alone. */
     uint64_t points;
 
-    if (worker->number != 0 || now_ms - ms_before < RATE_MS)
+    if (worker->number != 0)
+        return;
+    describe_copy(worker->node);
+    if (now_ms - ms_before < RATE_MS)
         return;
     measure_written(worker->node);
-    describe_replicas(worker->node);
+    worker->node->reporting.replicas.intact = is_intact(worker->node);
     points = count_new_points(worker->node);
     atomic_store_explicit(&worker->node->points_per_s, points * 1000 / (now_ms - ms_before),
                           memory_order_relaxed);

@@ -35,7 +35,8 @@ void status_json_for(struct worker *worker, const struct message_topology *old_t
 /** Append the counters of all threads, and the gauges of the process and of each shard. */
 void status_metrics(struct worker *worker, struct bytes *out);
 
-/** Measure the ingest rate and the bytes written, on worker 0. Call this every 100 ms. */
+/** On worker 0, measure the ingest rate and the bytes written, and describe the replicas for the
+ * node's next report. Call this every 100 ms. */
 void status_tick(struct worker *worker, uint64_t now_ms);
 
 #endif

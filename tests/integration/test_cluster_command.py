@@ -3,10 +3,12 @@ import json
 import os
 import pathlib
 import re
+import subprocess
 
 import pytest
 
-from harness import Load, millrace, must, release_ports, reserve_ports, run, wait_success, wait_until
+from harness import (BIN, TIMEOUT, Load, millrace, must, release_ports, reserve_ports, run, spawn, wait_success,
+                     wait_until)
 
 PREVIOUS = os.environ.get("MILLRACE_PREVIOUS_BIN")
 
@@ -85,34 +87,52 @@ def test_a_site_without_a_map_says_how_to_get_one(make_cluster):
     assert result.returncode == 1 and "run millrace cluster finalize" in result.stderr, result.stderr
 
 
-def test_a_local_site_replaces_its_only_node_under_load(tmp_path):
+@pytest.mark.parametrize("protocol, batch", [("messages", 1), ("http", 20)])
+def test_a_local_site_replaces_its_only_node_under_load(tmp_path, protocol, batch):
     base = reserve_ports(30)
-    first, loads = f"127.0.0.1:{base}", []
+    first, load = f"127.0.0.1:{base}", None
 
     def local(*arguments):
         return millrace("local", *arguments, "--dir", tmp_path / "site", "--json")
 
+    def each_node(key, result):
+        return [node[key] for node in json.loads(must(result))["nodes"]]
+
+    def count_points():
+        status = wait_success(lambda: millrace("status", "--json", "--node", f"127.0.0.1:{base + 10}"))
+        return max(node["points_total"] for node in json.loads(status)["nodes"])
+
     try:
-        must(local("up", "--nodes", 1, "--shards", 2, "--base-port", base))
+        must(local("up", "--nodes", 1, "--shards", 1, "--base-port", base))
         assert "exactly two data nodes" in local("add", "--arbiter").stderr
-        loads.append(Load("--nodes", first, "--protocol", "messages", "--connections", 4, "--rate", 500, "--series", 20,
-                          "--duration", 600, "--verify", "--html", tmp_path / "page"))
+        load = Load("--nodes", first, "--protocol", protocol, "--batch", batch, "--connections", 2, "--rate", 500,
+                    "--series", 20, "--duration", 600, "--verify", "--html", tmp_path / "page")
         added = local("add", "--zone", "b")
-        assert [node["running"] for node in json.loads(must(added))["nodes"]] == [True] * 2
-        assert "writes stop while either is down" in added.stderr
+        assert each_node("running", added) == [True] * 2 and "writes stop while either is down" in added.stderr
         must(local("add"))
-        must(millrace("cluster", "set", "--move-rate", "unlimited", "--node", first))
-        must(millrace("cluster", "remove", 1, "--fewer-copies", "--node", first))
-        site = json.loads(must(millrace("cluster", "wait", "--json", "--node", first)))
-        assert site["retired"] == [1] and [node["zone"] for node in site["nodes"]] == ["b", ""]
-        loads[0].stop().verified()
+
+        # A node that never starts keeps the command waiting until the only node that it was given is removed.
+        must(millrace("cluster", "add", 9, "127.0.0.1", "--native-port", base + 5, "--http-port", base + 6,
+                      "--peer-port", base + 7, "--node", first))
+        with spawn(BIN / "millrace", "cluster", "wait", "--json", "--node", first, "--timeout", f"{TIMEOUT}s",
+                   stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as waiting:
+            assert "node 9 is down" in waiting.stderr.readline()
+            must(millrace("cluster", "remove", 1, 9, "--fewer-copies", "--node", first))
+            output, said = waiting.communicate()
+        assert waiting.returncode == 0, said
+        site = json.loads(output)
+        assert sorted(site["retired"]) == [1, 9] and [node["zone"] for node in site["nodes"]] == ["b", ""]
+        wait_until(lambda: not each_node("running", local("status"))[0], "the removed node keeps running")
+        before = count_points()
+        wait_until(lambda: count_points() > before + 2000, "the writers have not moved")
+        load.stop().verified()
         assert all(f"127.0.0.1:{base + 10 * n}" in (tmp_path / "page").read_text() for n in range(3))
 
-        assert [node["removed"] for node in json.loads(must(local("down")))["nodes"]] == [True, False, False]
-        assert [node["running"] for node in json.loads(must(local("up")))["nodes"]] == [False, True, True]
+        assert each_node("removed", local("down")) == [True, False, False]
+        assert each_node("running", local("up")) == [False, True, True]
         assert "was removed" in local("start", 0).stderr
     finally:
-        for load in loads:
+        if load:
             with load:
                 load.kill()
         local("down")

@@ -13,7 +13,7 @@
 #define RED    "\033[31m"
 #define YELLOW "\033[33m"
 
-/* A new site gets its map within a second or two of its first election. */
+/* A site gets its map within a second or two of its first election, or of its upgrade. */
 enum { POLL_MS = 100, POLLS_MAX = 50 };
 enum { TEXT_SIZE = 32, IDS_SIZE = SITE_RETIRED_MAX * sizeof " 65535" };
 
@@ -35,9 +35,7 @@ static int explain_no_map(const char *command, const json_t *status)
 static bool may_get_map(const json_t *status)
 {
     return cli_json_integer(status, "speaks") >= LEVEL_SITE_MAP &&
-           (cli_json_integer(status, "level") >= LEVEL_SITE_MAP ||
-            !cli_json_flag(status, "ready") ||
-            json_number_value(json_object_get(status, "uptime_s")) < POLLS_MAX * POLL_MS / 1000.0);
+           (cli_json_integer(status, "level") >= LEVEL_SITE_MAP || !cli_json_flag(status, "ready"));
 }
 
 int cli_cluster_nodes_fetch(const char *command, struct millrace *m, json_t **ret_site)
