@@ -306,14 +306,6 @@ static void hold_groups(struct node *node)
     }
 }
 
-/* Without a map, a list of one node proves nothing if the node is to join a site or was in one. */
-static bool is_alone(const struct node *node)
-{
-    return node->members.count == 1 &&
-           (members_version(&node->members) > 0 || meta_applied(node->meta) > 0 ||
-            (!node->options.cluster.join && node->site_id == 0));
-}
-
 /* Open the stores and groups, and replay the log. */
 static enum err open_all(struct node *node, bool rejoin)
 {
@@ -330,7 +322,8 @@ static enum err open_all(struct node *node, bool rejoin)
         err = open_groups(node);
     if (err == ERR_OK)
         err = open_log(node);
-    if (err == ERR_OK && node->replayed.records == 0 && !is_alone(node) &&
+    if (err == ERR_OK && node->replayed.records == 0 &&
+        !founding_is_alone(node, meta_applied(node->meta) > 0) &&
         !rejoin_next(node->rejoin, &group))
         hold_groups(node);
     if (err == ERR_OK)

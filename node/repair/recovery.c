@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "node/health/trust.h"
+#include "node/meta/meta.h"
 #include "node/repair/recovery_follow.h"
 #include "node/repair/state/rejoin_state.h"
 #include "node/replica/replica.h"
@@ -236,7 +237,7 @@ static bool any_starts(const struct node *node)
         if (node->rejoin->list.entries[g].state == REJOIN_READY)
             return true;
     }
-    return node->replayed.records > 0 || (node->members.count == 1 && !node->options.cluster.join);
+    return node->replayed.records > 0 || founding_is_alone(node, meta_applied(node->meta) > 0);
 }
 
 enum err recovery_begin(struct node *node)

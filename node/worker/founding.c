@@ -75,6 +75,13 @@ void founding_open(struct node *node, bool blank)
         atomic_store(&node->founding.wait_until_ms, worker_now_ms() + READY_WAIT_MS);
 }
 
+/* Without a map, a list of one node proves nothing if the node is to join a site or was in one. */
+bool founding_is_alone(const struct node *node, bool has_state)
+{
+    return node->members.count == 1 && (members_version(&node->members) > 0 || has_state ||
+                                        (!node->options.cluster.join && node->site_id == 0));
+}
+
 void founding_links_changed(struct worker *worker)
 {
     struct node *node = worker->node;

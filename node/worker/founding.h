@@ -38,6 +38,9 @@ struct founding {
 /** Decide whether the node is founding, and renew or remove the marker. `blank`: the directory has
  * neither log records nor a saved state. Main thread, after the meta group's state is loaded. */
 void founding_open(struct node *node, bool blank);
+/** Whether the node is its whole site, so that it starts with an empty log without asking others.
+ * `has_state`: the meta group has a saved state. Main thread, after that is loaded. */
+bool founding_is_alone(const struct node *node, bool has_state);
 /** A link of this worker came up or went down. Blocks on the disk if that ends the founding. */
 void founding_links_changed(struct worker *worker);
 /** ERR_UNAVAILABLE: all nodes of a new site have met, but this node has not saved the new level,

@@ -6,6 +6,7 @@ MILLRACE_OLD_BIN and MILLRACE_PREVIOUS_BIN are folders of such programs (tests/s
 import json
 import os
 import pathlib
+import re
 
 import pytest
 
@@ -14,8 +15,8 @@ from harness import wait_success
 REFUSED = 1  # Exit code of a program that cannot run with these files.
 LEVEL = 6
 # What it says then, by the level that it speaks.
-REFUSALS = {level: f"meta.mrc: written in version 5, this program reads {2 if level == 1 else 3}"
-            for level in range(1, LEVEL)}
+# Releases that know the charter read it first. It has its new version once the node has the site map.
+REFUSAL = r"(meta.mrc: written in version 5|charter: written in version 2), this program reads"
 
 
 def change(node, programs):
@@ -70,7 +71,7 @@ def test_a_site_is_upgraded_goes_back_and_is_finalized_under_load(make_cluster, 
     third.bin = old
     third.start()
     assert third.wait_exit() == REFUSED, third.tail()
-    assert REFUSALS[level] in third.tail()
+    assert re.search(REFUSAL, third.tail())
     third.bin = new
     third.start()
     cluster.wait_ready()
