@@ -83,6 +83,17 @@ bool status_is_member_of(const struct node *node, uint32_t group)
     return placement_has(&voters, node->server);
 }
 
+/* Most nodes of a large site are learners of the meta group for good. */
+static bool should_vote(const struct node *node, uint32_t group)
+{
+    struct placement target;
+
+    if (group != META_GROUP)
+        return true;
+    target = placement_with(&node->members, group, PLACEMENT_TARGET | PLACEMENT_ARBITERS);
+    return placement_has(&target, node->server);
+}
+
 bool status_has_caught_up(struct node *node, uint32_t group)
 {
     struct board_group board = status_board(node, group);
@@ -90,7 +101,8 @@ bool status_has_caught_up(struct node *node, uint32_t group)
     return status_is_member_of(node, group) && !rejoin_holds(node->rejoin) &&
            !rejoin_is_staging(node->rejoin, group) && board.group.leader != 0 &&
            status_leader(node, group) != 0 && board.at_ms != 0 && !board.group.lacks &&
-           !board.group.non_voting && board.group.behind <= CAUGHT_UP_LAG;
+           !(board.group.non_voting && should_vote(node, group)) &&
+           board.group.behind <= CAUGHT_UP_LAG;
 }
 
 bool status_all_caught_up(struct node *node)

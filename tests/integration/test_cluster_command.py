@@ -60,6 +60,8 @@ def test_changes_reach_the_leader_and_wait_says_what_is_missing(make_cluster):
     assert "millrace_replicas 3" in metrics and metrics.count("\nmillrace_shard_series{") == 3
     for command in (["cluster", "check"], ["status"], ["scrub"]):
         wait_success(lambda: cluster.run(*command))
+    for node in cluster.nodes:  # One of them is only a learner of the meta group.
+        must(node.run("node", "wait", "--caught-up"))
     must(new.run("node", "drain"))
 
     # Releases that count nodes would let one of five go, although a shard has only two voters left.
