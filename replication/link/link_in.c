@@ -114,7 +114,10 @@ static void answer_probe(struct link_in *in)
 /* The next answer is the last. */
 static void begin_leaving(struct link_in *in, const char *why)
 {
-    log_every(1000, LOG_WARN, "rejected a peer's handshake: %s", why);
+    if (in->joining) /* It calls every second until it is added, which may take hours. */
+        log_every(60000, LOG_WARN, "rejected a peer's handshake: %s", why);
+    else
+        log_every(1000, LOG_WARN, "rejected a peer's handshake: %s", why);
     conn_read(&in->conn, false);
     in->leaving = true;
     in->claim = 0;
@@ -252,6 +255,7 @@ static void turn_retired_away(struct link_in *in, uint64_t server)
 
 static void turn_unknown_away(struct link_in *in, uint64_t server, struct link_site site)
 {
+    in->joining = site.version != 0;
     offer_map(in);
     turn_away(in, site.version != 0
                       ? err_set(ERR_INVALID,

@@ -76,6 +76,7 @@ struct link_in {
     enum { LINK_MAP_UNASKED, LINK_MAP_ASKED, LINK_MAP_RECEIVED } map_step;
     uint64_t map_from; /* The id that it had said when it was asked for its map. */
     bool knows_maps;   /* It supports LEVEL_SITE_MAP. */
+    bool joining;      /* It is refused only because the site map does not list it. */
     uint64_t deadline_ms;
     struct conn_write write;
     struct bytes answer; /* Owned: the frame that is being written; empty: none is. */
