@@ -24,7 +24,7 @@ struct problems {
         uint64_t node; /* Whose certificate it is, or who rejects ours. */
         const char *reason;
         char detail[ERR_DETAIL_MAX];
-    } list[TLS_PEERS_MAX + 2];
+    } list[MEMBERS_MAX + 2];
 };
 
 static void add(struct problems *problems, uint64_t node, const char *reason, const char *start,
@@ -50,8 +50,7 @@ static void find_problems(const struct node *node, struct problems *problems)
         add(problems, node->server,
             reasons[own == TLS_EXPIRED ? TLS_PEER_EXPIRED : TLS_PEER_NOT_YET_VALID],
             "this node's certificate ", err_detail());
-    for (uint32_t i = 0; i < node->members.count && i < TLS_PEERS_MAX; i++) {
-        uint64_t peer = node->members.list[i].id;
+    MEMBERS_EACH (slot, peer, &node->members) {
         struct tls_peer_note note;
 
         if (tls_peers_note(peer, &note))
