@@ -86,12 +86,12 @@ bool status_is_member_of(const struct node *node, uint32_t group)
 /* Most nodes of a large site are learners of the meta group for good. */
 static bool should_vote(const struct node *node, uint32_t group)
 {
-    struct placement target;
+    struct placement voters;
 
     if (group != META_GROUP)
         return true;
-    target = placement_with(&node->members, group, PLACEMENT_TARGET | PLACEMENT_ARBITERS);
-    return placement_has(&target, node->server);
+    voters = placement_of(&node->members, group);
+    return placement_has(&voters, node->server);
 }
 
 bool status_has_caught_up(struct node *node, uint32_t group)
