@@ -5,7 +5,7 @@
 
 #include "storage/base/check.h"
 
-enum { META = 0, SURVEY_ROW_SIZE = 19 };
+enum { META = 0, SURVEY_FORMAT = 1, SURVEY_ROW_SIZE = 19 };
 
 uint64_t site_recovery_keeper(const struct site_recovery *order, uint32_t group)
 {
@@ -81,6 +81,11 @@ void site_recovery_found(const struct site_map *map, const uint64_t *ids, uint32
 
 /* ---- Choosing ------------------------------------------------------------------------------ */
 
+void site_recovery_begin_survey(struct bytes *survey)
+{
+    bytes_put_u8(survey, SURVEY_FORMAT);
+}
+
 void site_recovery_put_replica(uint32_t group, bool leads, struct site_log_end end,
                                struct bytes *survey)
 {
@@ -116,9 +121,13 @@ static void count_replica(struct census *census, uint32_t bit, bool stale, bool 
 static enum err take_census(const struct site_map *map, const struct site_survivors *survivors,
                             struct census census[SITE_GROUPS_MAX])
 {
-    SITE_EACH (at, site_map_sets(map).all & ~survivors->lost) {
+    SITE_EACH (at, site_map_sets(map).all & ~survivors->lost & ~survivors->empty) {
         struct reader reader = reader_on(survivors->surveys[at].data, survivors->surveys[at].size);
 
+        if (reader_u8(&reader) != SURVEY_FORMAT)
+            return err_set(ERR_UNAVAILABLE,
+                           "node %" PRIu64 " has not listed its replicas yet; retry",
+                           map->nodes[at].id);
         while (reader_left(&reader) >= SURVEY_ROW_SIZE) {
             uint32_t group = reader_u16(&reader);
             bool leads = reader_u8(&reader) != 0;

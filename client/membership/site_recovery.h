@@ -51,6 +51,8 @@ uint64_t site_recovery_restorer(const struct site_map *map, uint32_t group);
 
 /* ---- Choosing an order --------------------------------------------------------------------- */
 
+/** Begin a survey. One without any bytes says that the node cannot tell yet. */
+void site_recovery_begin_survey(struct bytes *survey);
 /** Append a running replica to a survey. `leads`: it leads, and hears a quorum. */
 void site_recovery_put_replica(uint32_t group, bool leads, struct site_log_end end,
                                struct bytes *survey);
@@ -59,6 +61,7 @@ void site_recovery_put_replica(uint32_t group, bool leads, struct site_log_end e
 struct site_survivors {
     uint32_t lost;                        /* The nodes to retire. */
     uint32_t stale;                       /* Their replicas count only where there is no other. */
+    uint32_t empty;                       /* They have no log, and need no survey. */
     struct slice surveys[SITE_NODES_MAX]; /* Borrowed, and not trusted. By index in the map. */
 };
 
@@ -66,7 +69,8 @@ struct site_survivors {
  * Continue each group that has neither a leader nor a quorum from its most up-to-date replica. With
  * `force`, a quorum does not count.
  *
- * Errors  ERR_INVALID: no data node is left, or no replica of the meta group; ERR_CORRUPT: a survey
+ * Errors  ERR_INVALID: no data node is left, or no replica of the meta group;
+ *         ERR_UNAVAILABLE: a survey is missing; ERR_CORRUPT: one is malformed
  */
 MUST_CHECK enum err site_recovery_choose(const struct site_map *map,
                                          const struct site_survivors *survivors, bool force,

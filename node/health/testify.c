@@ -127,8 +127,9 @@ static struct witness_facts gather_facts(struct node *node, uint64_t now_ms, str
     struct witness_facts facts = {.led = true};
     uint64_t age_ms = 0;
     int64_t whole_ms;
-    bool whole = true;
+    bool whole = true, surveyed = true;
 
+    site_recovery_begin_survey(survey);
     uv_mutex_lock(&node->board_lock);
     for (uint32_t g = 0; g < node->groups; g++) {
         const struct group_state *group = &node->board[g].group;
@@ -139,9 +140,9 @@ static struct witness_facts gather_facts(struct node *node, uint64_t now_ms, str
             facts.led &= has_remote_leader(node, g);
             continue;
         }
-        if (group->last > 0 && group->servers > 0)
-            site_recovery_put_replica(g, leads_with_quorum(group),
-                                      (struct site_log_end){group->last_term, group->last}, survey);
+        surveyed &= group->servers > 0; /* Its worker may not have started it yet. */
+        site_recovery_put_replica(g, leads_with_quorum(group),
+                                  (struct site_log_end){group->last_term, group->last}, survey);
         facts.alone |= group->leading && group->voters == 1;
         facts.entries += group->last;
         facts.led &= group->leader != 0;
@@ -149,6 +150,8 @@ static struct witness_facts gather_facts(struct node *node, uint64_t now_ms, str
         age_ms = ms > age_ms ? ms : age_ms;
     }
     uv_mutex_unlock(&node->board_lock);
+    if (!surveyed)
+        bytes_clear(survey);
     /* A leader that is cut off notices within two election timeouts. */
     whole_ms =
         clk_wall_ns() / NS_PER_MS - (int64_t)age_ms - 2 * (int64_t)node->options.raft.election_ms;

@@ -62,6 +62,7 @@ static enum err choose(struct node *node, uint32_t lost, bool force, struct choi
     const struct site_map *map = &choice->map;
     struct bytes surveys[SITE_NODES_MAX] = {0};
     struct site_survivors survivors = {.lost = lost,
+                                       .empty = nodes_that_are(node, map, WITNESS_EMPTY),
                                        .stale = nodes_that_are(node, map, WITNESS_OLD_COPY) |
                                                 nodes_that_are(node, map, WITNESS_PARTED)};
     bool failed = false;
@@ -143,6 +144,8 @@ static enum err order_by_group(struct node *node, const struct recovery_request 
     err = check_nodes(node, map, lost, request->force);
     if (err == ERR_OK)
         err = choose(node, lost, request->force, choice);
+    if (err == ERR_UNAVAILABLE) /* A client would retry until its timeout, and hide the reason. */
+        err = err_wrap(ERR_INVALID, "cannot recover yet");
     if (err == ERR_OK && !request->force && !changes_a_group(choice))
         err = err_set(ERR_INVALID,
                       "no group has lost its quorum: remove nodes with millrace cluster remove, or "

@@ -51,7 +51,7 @@ def seeds(golden):
         yield "rejoin", name, (golden / f"{name}.bin").read_bytes()
     order = (golden / "recovery_order_v1.bin").read_bytes()
     yield "site_recovery", "order", b"\0\0" + order
-    yield "site_recovery", "survey", b"\1\x13" + struct.pack("<HBQQ", 0, 0, 2, 30) + order
+    yield "site_recovery", "survey", b"\1\x14\1" + struct.pack("<HBQQ", 0, 0, 2, 30) + order
     for name in ("log_v1", "log_v1_install", "log_v1_drop"):
         yield "log", name, b"\0" + (golden / f"{name}.bin").read_bytes()[LOG_ALIGN:]
 

@@ -1,10 +1,13 @@
 """`millrace node recover --lost`, and backups and restores of sites whose nodes hold different shards."""
 import json
+import os
 import random
 import shutil
 
+import pytest
+
 from harness import millrace, must, wait_until
-from harness.faults import put_back, snapshot
+from harness.faults import put_back, snapshot, wait_rejoined
 from harness.rows import count_rows, write_rows
 
 ROWS = 25000
@@ -41,10 +44,10 @@ def lose(site, *nodes):
 def grow(make_cluster, count, shards, replicas=3):
     """A settled site with ROWS rows, most of them sealed."""
     site = make_cluster(nodes=1 if count < 3 else 3, shards=shards, settings=SMALL).start()
-    site.ask_members("set", "--replicas", replicas)
     while len(site.nodes) < count:
         site.add_node(wait=False)
     wait_until(lambda: len(site.site_map()["nodes"]) == count, site.site_map)
+    site.ask_members("set", "--replicas", replicas)
     site.wait_settled()
     site.wait_ready()
     chance = random.Random(1)
@@ -57,6 +60,12 @@ def grow(make_cluster, count, shards, replicas=3):
 
 def voters(site):
     return [set(shard["voters"]) for shard in site.site_map()["shards"]]
+
+
+def wait_map_saved(node):
+    """Until meta.mrc has a map of the first recovery, whose versions count from 10^9."""
+    path = node.dir / "meta.mrc"
+    wait_until(lambda: path.exists() and (10**9).to_bytes(8, "little")[1:] in path.read_bytes(), node.tail)
 
 
 def back_up(site, node, to, *options):
@@ -125,9 +134,8 @@ def test_the_only_replica_of_a_shard_is_kept_or_restored(make_cluster, tmp_path)
     assert site.run("query", "--table", "d", "--timeout", "200ms").returncode != 0, "a query never omits a shard"
 
     node = a if "stop node 1" in said else b
-    wait_until(lambda: history(b).get("state") == "good" and node.status()["meta_applied"] > 0, b.tail)
-    wait_until(lambda: node.status()["meta_applied"] == a.status()["meta_applied"] and voters(site)[shard] == set(),
-               node.tail)
+    wait_until(lambda: history(b).get("state") == "good", b.tail)
+    wait_map_saved(node)
     assert "stop it first" in millrace("restore", "--shards", shard, tmp_path / "part", node.dir).stderr
     assert node.stop() == 0
     must(millrace("restore", "--shards", shard, tmp_path / "part", node.dir))
@@ -173,3 +181,110 @@ def test_parts_are_restored_onto_other_numbers_of_nodes(make_cluster, tmp_path):
         for node in again.nodes:
             assert node.stop() == 0
     assert "different sites" in restore(1, "1", parts[0], again.nodes[0].dir, tmp_path / "new").stderr
+
+
+# ---- Rarer cases ----
+
+long = pytest.mark.skipif("MILLRACE_LONG" not in os.environ, reason="takes a minute; set MILLRACE_LONG=1")
+
+
+@long
+def test_a_second_survivor_keeps_its_replicas(make_cluster):
+    """With five copies, two replicas of each group survive, and both stay."""
+    site = grow(make_cluster, 5, shards=2, replicas=5)
+    lose(site, *site.nodes[:3])
+    wait_recovered(site.nodes[1], "--lost", "1,2,3")
+    site.wait_settled()
+    site.wait_ready()
+    write_rows(site.nodes[0], 2)
+    site.wait_equal()
+    assert voters(site) == [{4, 5}] * 2 and count_rows(site) == ROWS + 500
+    assert not [path for node in site.nodes for path in node.dir.glob("set-aside-*")]
+
+
+@long
+def test_a_lost_shard_without_a_backup_continues_empty(make_cluster):
+    site = grow(make_cluster, 3, shards=3, replicas=1)
+    shard = voters(site).index({3})
+    lose(site, site.node(3))
+    node = site.node(1 if "stop node 1" in wait_recovered(site.node(1), "--lost", "3").stderr else 2)
+    wait_map_saved(node)
+    assert node.stop() == 0
+    must(millrace("restore", "--shards", shard, "--empty", node.dir))
+    node.start()
+    wait_until(lambda: [history(n).get("era") for n in site.nodes] == [2, 2], node.tail)
+    site.wait_ready()
+    site.ask_members("set", "--replicas", 3)
+    wait_until(lambda: voters(site) == [{1, 2}] * 3, site.site_map)
+    left = count_rows(site)
+    write_rows(node, 2)
+    assert 0 < left < ROWS and count_rows(site) == left + 500
+
+
+@long
+def test_a_copy_from_before_the_site_grew_is_set_aside(make_cluster):
+    site = make_cluster(nodes=1, shards=2, settings=SMALL).start()
+    first = site.nodes[0]
+    write_rows(first, 0)
+    copy = snapshot(first)
+    others = [site.add_node(), site.add_node()]
+    write_rows(first, 1)
+    for node in site.nodes:
+        node.kill()
+    put_back(first, copy)
+    first.start()
+    first.wait_ready()
+    write_rows(first, 2, count=100)  # It knows no other node.
+    for node in others:
+        node.start()
+    wait_until(lambda: list(first.dir.glob("set-aside-[0-9]*/log")), first.tail)
+    wait_rejoined(site, first)
+    assert count_rows(site, "--consistency", "any", node=first) == 1000
+
+
+@long
+def test_backups_under_load_and_moves_restore_onto_two_other_nodes(make_cluster, tmp_path):
+    site = grow(make_cluster, 3, shards=6)
+    site.ask_members("set", "--move-rate", "64KiB")
+    site.add_node(wait=False)
+    load = site.load("--rate", 2000, "--duration", "60s")
+    parts = [tmp_path / f"part{node.number}" for node in site.nodes]
+    wait_until(lambda: any(4 in nodes for nodes in voters(site)), site.site_map)
+    for node, part in zip(site.nodes, parts):
+        back_up(site, node, part)
+    load.kill()
+    for node in site.nodes:
+        assert node.stop() == 0
+    again = make_cluster(nodes=1, shards=6, settings=SMALL)
+    nodes = [again.new_node(), again.new_node()]
+    again.nodes = nodes
+    for node in nodes:
+        node.configure(nodes, join=True)
+        node.config.write_text(node.config.read_text().replace("id: test", "id: again"))
+        must(millrace("restore", "--id", node.number, "--cluster", "again", "--nodes", "2,3", "--own-shards", *parts,
+                      node.dir))
+    again.start()
+    wait_until(lambda: voters(again) == [{2, 3}] * 6, again.site_map)
+    assert count_rows(again) == ROWS
+
+
+@long
+def test_a_site_without_a_map_recovers_and_restores_as_before(make_cluster, tmp_path):
+    site = make_cluster(shards=2, settings=SMALL, upgraded=True).start()
+    a, b, c = site.nodes
+    write_rows(a, 0)
+    site.wait_equal()
+    back_up(site, a, tmp_path / "copy")
+    command = ["restore", "--id", 1, "--cluster", "again", tmp_path / "copy", tmp_path / "new"]
+    assert "feature level 6" in millrace(*command, "--nodes", "1").stderr
+    must(millrace(*command))
+    b.kill()
+    c.kill()
+    assert "--lost needs a site map" in recover(a, "--lost", "2,3").stderr
+    wait_recovered(a)
+    for node in b, c:
+        node.start()
+    wait_until(lambda: history(a).get("voters") == 3, a.tail)
+    wait_rejoined(site, c)
+    assert (a.dir / "witness.mrw").read_bytes()[12] == 1, "a rollback must still be possible"
+    assert count_rows(site, "--consistency", "any", node=c) == 500

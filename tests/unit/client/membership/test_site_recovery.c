@@ -33,6 +33,8 @@ static void has(uint64_t id, uint32_t group, uint64_t term, uint64_t index, bool
 {
     struct bytes *survey = &surveys[id - 1];
 
+    if (survey->size == 0)
+        site_recovery_begin_survey(survey);
     site_recovery_put_replica(group, leads, (struct site_log_end){term, index}, survey);
     survivors.surveys[id - 1] = (struct slice){(const char *)survey->data, survey->size};
 }
@@ -118,13 +120,14 @@ Test(site_recovery, an_arbiter_votes_but_keeps_no_shard)
 Test(site_recovery, all_shards_without_a_replica_wait_on_one_node_which_stays_the_same)
 {
     has(3, 0, 2, 30, false);
+    survivors.empty = N4;
     choose(false);
     cr_assert_eq(site_recovery_restorer(&order.map, 0), 0);
     cr_assert_eq(site_recovery_restorer(&order.map, 1), 3);
     cr_assert_eq(site_recovery_restorer(&order.map, 2), 3);
 
     map = order.map;
-    survivors = (struct site_survivors){.surveys = {survivors.surveys[2]}};
+    survivors = (struct site_survivors){.empty = 2, .surveys = {survivors.surveys[2]}};
     choose(false);
     cr_assert_eq(site_recovery_restorer(&order.map, 2), 3, "though node 4 has fewer by now");
     cr_assert_eq(order.map.version, 2 * (uint64_t)SITE_RECOVERY_STEP);
@@ -141,9 +144,11 @@ Test(site_recovery, the_last_node_stays_though_it_was_leaving)
     cr_assert_gt(order.map.version - map.version, SITE_RECOVERY_STEP / 2);
 }
 
-Test(site_recovery, refuses_without_the_meta_group_or_with_a_bad_survey)
+Test(site_recovery, refuses_without_the_meta_group_or_a_good_survey_of_each_node)
 {
     has(3, 1, 1, 1, false);
+    cr_assert_eq(site_recovery_choose(&map, &survivors, true, &order), ERR_UNAVAILABLE);
+    has(4, 1, 1, 1, false);
     cr_assert_eq(site_recovery_choose(&map, &survivors, true, &order), ERR_INVALID);
     has(3, map.group_count, 1, 1, false);
     cr_assert_eq(site_recovery_choose(&map, &survivors, true, &order), ERR_CORRUPT);
