@@ -4,9 +4,12 @@
 #include "node/cluster/reports_wire.h"
 #include "storage/disk/file.h"
 
-enum { GROUPS = 3, NODE_SIZE = 16, GROUP_SIZE = 62 };
+enum { GROUPS = 3, NODE_SIZE = 35, GROUP_SIZE = 62 };
 
-static const struct node_report node = {.disk_total_bytes = 1000, .disk_free_bytes = 600};
+static const struct node_report node = {
+    .disk_total_bytes = 1000,
+    .disk_free_bytes = 600,
+    .replicas = {.intact = true, .copy_group = 1, .copied_bytes = 30, .copy_bytes = 80}};
 static const struct group_report meta = {
     .term = 3, .map_version = 7, .index = 1, .voters = 7, .learners = 8};
 static const struct group_report shard = {.term = 5,
