@@ -52,6 +52,12 @@ uint32_t planner_wanted(const struct site_map *map, uint32_t group)
     return wanted(map, &sets, group);
 }
 
+/* If nodes without a zone shared one, the first node to get a zone would receive every shard. */
+static bool share_zone(const struct site_node *a, const struct site_node *b)
+{
+    return a->zone[0] != '\0' && strcmp(a->zone, b->zone) == 0;
+}
+
 static struct survey survey_of(const struct site_map *map, const struct planner_facts *facts)
 {
     struct survey survey = {
@@ -62,7 +68,7 @@ static struct survey survey_of(const struct site_map *map, const struct planner_
     survey.up = survey.sets.all & ~survey.unwanted & ~facts->down;
     SITE_EACH (a, survey.sets.all)
         SITE_EACH (b, survey.sets.all)
-            survey.zone[a] |= strcmp(map->nodes[a].zone, map->nodes[b].zone) == 0 ? site_bit(b) : 0;
+            survey.zone[a] |= share_zone(&map->nodes[a], &map->nodes[b]) ? site_bit(b) : 0;
     for (uint32_t g = FIRST_SHARD; g < map->group_count; g++) {
         const struct site_group *group = &map->groups[g];
 

@@ -82,6 +82,14 @@ Test(planner, balances_replicas_and_leaders_over_equal_zones)
     }
 }
 
+Test(planner, the_only_node_with_a_zone_gets_no_more_than_its_share)
+{
+    found(3, 12);
+    cr_assert_eq(add(4, "b", 0), ERR_OK);
+    (void)settle();
+    cr_assert_eq(replicas_of(4), 9);
+}
+
 Test(planner, copies_only_what_the_new_nodes_end_up_with)
 {
     found(3, 12);
