@@ -146,6 +146,15 @@ static void note_startup(struct replica *replica, const struct group_state *stat
              state->applied - startup->from, startup->apply_ns / (uint64_t)NS_PER_MS);
 }
 
+static bool is_arbiter(const struct replica *replica, uint64_t server)
+{
+    const struct site_node *member = site_map_node(&replica->worker->map, server);
+
+    if (server == replica->worker->node->server)
+        return replica->is_arbiter;
+    return replica->number != META_GROUP && member != NULL && member->arbiter;
+}
+
 /* Tell all workers which node leads the group. */
 static void publish(struct replica *replica)
 {
@@ -153,8 +162,10 @@ static void publish(struct replica *replica)
     uint64_t leader = group_leader(replica->group);
     bool ready = group_is_ready(replica->group) && !replica->is_arbiter;
 
-    if (replica->is_arbiter && leader == node->server)
-        leader = 0; /* It takes no requests, and has nothing to report. */
+    /* An arbiter takes no requests and reports nothing, so its shard counts as having no leader. */
+    if (leader != atomic_load_explicit(&node->leaders[replica->number], memory_order_relaxed) &&
+        is_arbiter(replica, leader))
+        leader = 0;
     /* With a map, the leaders' own reports cover the groups that do not run here. */
     if (!replica_runs(replica) && members_version(&node->members) == 0)
         leader = rejoin_leader(node->rejoin, replica->number);

@@ -1,5 +1,11 @@
-"""Two data nodes and an arbiter, which votes and keeps the log, but stores no shard."""
+"""Two data nodes and an arbiter, which votes and keeps the log, but stores no shard.
+
+ARBITER_OVERFLOW=1 in the environment adds a test that outgrows the arbiter's memory.
+"""
+import os
 import shutil
+
+import pytest
 
 from harness import wait_until
 
@@ -62,3 +68,38 @@ def test_writes_continue_without_any_one_node(make_cluster):
     arbiter.write("/write?db=default", "pump,id=7 pressure=4.2")
     for consistency in ("leader", "any"):
         assert "4.2" in cluster.run("query", "--table", "pump", "--consistency", consistency, node=arbiter).stdout
+    first.start()
+    wait_caught_up(first)
+
+    # An arbiter with a new disk has nothing to copy. With a third data node it is no longer needed.
+    arbiter.kill()
+    shutil.rmtree(arbiter.dir)
+    arbiter.start()
+    wait_caught_up(arbiter)
+    assert not list(arbiter.dir.glob("shard-*"))
+    cluster.add_node()
+    assert all(sorted(shard["voters"]) == [1, 2, 4] for shard in cluster.site_map()["shards"])
+    wait_until(lambda: arbiter.metric("millrace_replica_dropped_total") == 2, arbiter.tail)
+    cluster.remove_node(arbiter)
+
+
+@pytest.mark.skipif("ARBITER_OVERFLOW" not in os.environ, reason="writes 25,000 entries; set ARBITER_OVERFLOW=1")
+def test_rows_with_one_copy_stop_their_shard_rather_than_vanish(make_cluster):
+    """With this little memory, the arbiter keeps 6,000 entries of each shard."""
+    cluster = start_site(make_cluster, shards=4, arbiter_settings="memory: {limit: 48MiB}\n")
+    first, second, arbiter = cluster.nodes
+    second.kill()
+    load = cluster.load("--workload", "rows", "--duration", "300", "--series", "128", "--fields", "1", "--batch", "16",
+                        "--connections", "8", "--verify")
+    wait_until(lambda: arbiter.metric(SINGLE_COPY) == 4, arbiter.tail)
+    load.stop().verified()
+    first.kill()
+    second.start()
+    wait_until(lambda: "node 2 needs entries before" in arbiter.log.read_text(), arbiter.tail)
+    assert second.request(second.http, "/write?db=default", b"pump,id=7 pressure=4.2")[0] == 503
+    assert not second.readiness()
+
+    first.start()
+    wait_caught_up(first, second)
+    wait_until(lambda: arbiter.metric(SINGLE_COPY) == 0, arbiter.tail)
+    wait_until(lambda: rows(second) == rows(first), second.tail)
