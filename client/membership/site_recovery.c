@@ -199,7 +199,7 @@ static void retire(struct site_recovery *order, const struct site_map *before,
         if ((survivors->lost & site_bit(at)) != 0)
             site_map_retire(&order->map, at);
     }
-    SITE_EACH (at, survivors->stale)
+    SITE_EACH (at, survivors->stale | survivors->empty)
         order->stale |= site_map_bit(&order->map, before->nodes[at].id);
 }
 
@@ -218,7 +218,15 @@ enum err site_recovery_choose(const struct site_map *map, const struct site_surv
                        data == 0 ? "shards" : "the site's metadata");
     site_recovery_init(ret_order, map);
     for (uint32_t g = 0; g < map->group_count; g++) {
-        if (census[g].led || (!force && has_quorum(map, survivors, g, &census[g])))
+        bool quorum = has_quorum(map, survivors, g, &census[g]);
+
+        /* The leader has not noticed the loss yet, or the map has missed a move. */
+        if (census[g].led && !quorum && !force)
+            return err_set(ERR_UNAVAILABLE,
+                           "group %" PRIu32 " still has a leader; retry, or use --force to leave "
+                           "that group as it is",
+                           g);
+        if (census[g].led || (quorum && !force))
             continue;
         begin_anew(ret_order, g, census[g].best);
         ret_order->groups[g].end = census[g].end;

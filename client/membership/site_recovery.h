@@ -70,7 +70,8 @@ struct site_survivors {
  * `force`, a quorum does not count.
  *
  * Errors  ERR_INVALID: no data node is left, or no replica of the meta group;
- *         ERR_UNAVAILABLE: a survey is missing; ERR_CORRUPT: one is malformed
+ *         ERR_UNAVAILABLE: a survey is missing or, without `force`, shows a leader that
+ *         has no quorum; ERR_CORRUPT: one is malformed
  */
 MUST_CHECK enum err site_recovery_choose(const struct site_map *map,
                                          const struct site_survivors *survivors, bool force,

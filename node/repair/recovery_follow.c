@@ -62,7 +62,7 @@ static bool may_stay(const struct follow *follow, uint32_t g)
     uint32_t left = 0;
 
     for (uint32_t i = 0; i < remains.voter_count; i++)
-        left += site_map_node(&order->map, remains.voters[i]) != NULL;
+        left += (site_map_bit(&order->map, remains.voters[i]) & ~order->stale) != 0;
     return follow->node->rejoin->list.entries[g].state == REJOIN_NOT &&
            site_recovery_keeper(order, g) != 0 && !order->restored &&
            !site_recovery_is_ahead(end, order->groups[g].end) && remains.voter_count > 0 &&

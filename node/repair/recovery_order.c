@@ -96,6 +96,19 @@ static uint64_t first_id(const struct site_map *map, uint32_t set)
     return map->nodes[__builtin_ctz(set)].id;
 }
 
+/* A node that has just died still counts as heard for some seconds. */
+static uint32_t disconnected(const struct node *node, const struct site_map *map)
+{
+    uint32_t set = 0;
+
+    for (uint32_t at = 0; at < map->node_count; at++) {
+        const struct peer_health *health = members_health(&node->members, map->nodes[at].id);
+
+        set |= health == NULL || atomic_load(&health->level) == 0 ? site_bit(at) : 0;
+    }
+    return set;
+}
+
 /* Every node that stays has to follow the order, and any of them may have the best replica. */
 static enum err check_nodes(struct node *node, const struct site_map *map, uint32_t lost,
                             bool force)
@@ -114,6 +127,7 @@ static enum err check_nodes(struct node *node, const struct site_map *map, uint3
     if (starting != 0)
         return err_set(ERR_INVALID, "node %" PRIu64 " is still starting; retry",
                        first_id(map, starting));
+    away |= disconnected(node, map);
     if ((away & ~lost) != 0)
         return err_set(ERR_INVALID,
                        "node %" PRIu64 " is unreachable, and may have the best replica of a shard: "

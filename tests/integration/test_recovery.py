@@ -12,6 +12,7 @@ from harness.rows import count_rows, write_rows
 
 ROWS = 25000
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB}\nlog: {file_bytes: 32MiB}\n"
+long = pytest.mark.skipif("MILLRACE_LONG" not in os.environ, reason="takes over a minute; set MILLRACE_LONG=1")
 
 
 def history(node):
@@ -112,6 +113,7 @@ def test_only_the_groups_without_a_quorum_are_recovered(make_cluster):
     assert not [path for node in (c, d) for path in node.dir.glob("set-aside-*")]
 
 
+@long
 def test_the_only_replica_of_a_shard_is_kept_or_restored(make_cluster, tmp_path):
     site = grow(make_cluster, 3, shards=3, replicas=1)
     a, b, c = site.nodes
@@ -181,11 +183,6 @@ def test_parts_are_restored_onto_other_numbers_of_nodes(make_cluster, tmp_path):
         for node in again.nodes:
             assert node.stop() == 0
     assert "different sites" in restore(1, "1", parts[0], again.nodes[0].dir, tmp_path / "new").stderr
-
-
-# ---- Rarer cases ----
-
-long = pytest.mark.skipif("MILLRACE_LONG" not in os.environ, reason="takes a minute; set MILLRACE_LONG=1")
 
 
 @long
@@ -288,3 +285,45 @@ def test_a_site_without_a_map_recovers_and_restores_as_before(make_cluster, tmp_
     wait_rejoined(site, c)
     assert (a.dir / "witness.mrw").read_bytes()[12] == 1, "a rollback must still be possible"
     assert count_rows(site, "--consistency", "any", node=c) == 500
+
+
+@long
+def test_a_data_node_outlives_its_peer_and_the_arbiter(make_cluster, tmp_path):
+    site = grow(make_cluster, 2, shards=2)
+    arbiter = site.add_node(arbiter=True)
+    write_rows(site.node(1), 2)
+    assert back_up(site, arbiter, tmp_path / "part")["shard_ids"] == []
+    wait_until(lambda: count_rows(site, "--consistency", "any", node=site.node(2)) == ROWS + 500, site.node(2).tail)
+    lose(site, site.node(1), arbiter)
+    assert "0 of 2 shards" in must(millrace("fsck", arbiter.dir))
+    wait_recovered(site.node(2), "--lost", "1,3")
+    assert count_rows(site) == ROWS + 500
+
+
+@long
+@pytest.mark.parametrize("count", [2, 4])
+def test_half_of_the_nodes_come_back_with_empty_disks(make_cluster, count):
+    site = grow(make_cluster, count, shards=4)
+    for node in site.nodes[:count // 2]:
+        node.kill()
+    for node in site.nodes[:count // 2]:
+        shutil.rmtree(node.dir)
+        node.configure(site.nodes, join=True)
+        node.start()
+    wait_recovered(site.nodes[-1])
+    wait_until(lambda: all(len(nodes) == min(count, 3) for nodes in voters(site)), site.site_map)
+    site.wait_ready()
+    assert count_rows(site, node=site.nodes[0]) == ROWS
+
+
+@long
+@pytest.mark.skipif("MILLRACE_PREVIOUS_BIN" not in os.environ, reason="needs the programs of the previous release")
+def test_a_backup_of_the_previous_release_is_restored(make_cluster, tmp_path):
+    old = make_cluster(nodes=1, shards=2, settings=SMALL, programs=os.environ["MILLRACE_PREVIOUS_BIN"]).start()
+    write_rows(old.nodes[0], 0)
+    must(old.run("backup", old.nodes[0].dir, tmp_path / "copy"))
+    site = make_cluster(nodes=1, shards=2, settings=SMALL)
+    node = site.nodes[0]
+    node.config.write_text(node.config.read_text().replace("id: test", "id: again"))
+    must(millrace("restore", "--id", 1, "--cluster", "again", tmp_path / "copy", node.dir))
+    assert count_rows(site.start()) == 500

@@ -87,6 +87,7 @@ Test(site_recovery, force_overrides_a_quorum_but_not_a_leader)
 {
     two_survive();
     has(4, 2, 5, 70, true);
+    cr_assert_eq(site_recovery_choose(&map, &survivors, false, &order), ERR_UNAVAILABLE);
     choose(true);
     cr_assert_eq(site_recovery_keeper(&order, 1), 4, "the longer log wins");
     cr_assert_not(order.groups[2].anew);

@@ -113,6 +113,10 @@ Test(recovery_follow, one_that_is_ahead_of_the_keeper_is_set_aside)
 Test(recovery_follow, one_whose_voters_could_elect_a_leader_is_set_aside)
 {
     order.map.nodes[order.map.node_count++].id = 3;
+    order.stale = site_map_bit(&order.map, 3);
+    follow(false);
+    cr_assert_not(is_given_up(SHARD), "a stale node gives up its vote");
+    order.stale = 0;
     follow(false);
     cr_assert(is_given_up(SHARD));
 }
