@@ -54,11 +54,6 @@ void store_file_name(const struct store_file *file, char ret_name[STORE_FILE_NAM
 MUST_CHECK enum err store_open_waiting(const struct store_options *options,
                                        struct store **ret_store);
 
-/** As store_open_waiting(), for a shard that gets its state from another node. Without a good
- * manifest it is empty. ERR_NO_MEMORY, ERR_IO. */
-MUST_CHECK enum err store_open_absent(const struct store_options *options,
-                                      struct store **ret_store);
-
 /* ---- Any thread ---------------------------------------------------------------------------- */
 
 /** All files that the manifest names now, catalog first. free() the array. ERR_NO_MEMORY. */

@@ -49,7 +49,8 @@ void trust_follow_map(struct node *node)
 
 enum err trust_begin_life(struct node *node)
 {
-    return witness_lives(node->witness) ? ERR_OK : witness_live(node->witness, 0);
+    return node->witness == NULL || witness_lives(node->witness) ? ERR_OK
+                                                                 : witness_live(node->witness, 0);
 }
 
 bool trust_map_is_applied(const struct node *node)

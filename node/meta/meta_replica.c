@@ -62,8 +62,8 @@ static enum err op_load(void *machine, uint64_t low, uint64_t high)
     return err;
 }
 
-/* Replace a worker's copy of the state. A type may have been freed and declared anew since `before`,
- * so the worker forgets all that it has. */
+/* Replace a worker's copy of the state. A type may have been freed and declared anew since
+ * `before`, so the worker forgets all that it has. */
 static void teach(struct meta *meta, const struct schema_map *before, struct worker *to)
 {
     struct worker *from = meta->replica->worker;

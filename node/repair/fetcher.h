@@ -25,8 +25,8 @@ struct node;
 struct fetcher {
     struct part part; /* Registered with worker 0. */
     struct node *node;
-    /* May be set by the owner. fetcher_file() calls it after each piece, and ends with its error. It
-     * may fetch other pieces. */
+    /* May be set by the owner. fetcher_file() calls it after each piece, and ends with its error.
+     * It may fetch other pieces. */
     enum err (*received)(struct fetcher *fetcher, uint32_t size);
     pthread_mutex_t lock;
     pthread_cond_t wake;

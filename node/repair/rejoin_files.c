@@ -292,6 +292,16 @@ enum err rejoin_files_fetch(struct rejoin_thread *thread, struct manifest *manif
     return err;
 }
 
+/* After a crash, a state that ends beyond the log shows that the two do not go together. One that
+ * ends within the log does not, so the list has to say it. */
+enum err rejoin_files_touch(struct rejoin_thread *thread, uint32_t group, uint64_t index)
+{
+    thread->groups[group].touched = true;
+    if (rejoin_state_of(thread, group) != REJOIN_BEHIND || index > thread->groups[group].own.last)
+        return ERR_OK;
+    return rejoin_set(thread->rejoin, group, (struct rejoin_entry){.state = REJOIN_BARE});
+}
+
 enum err rejoin_files_commit(struct rejoin_thread *thread, const struct manifest *manifest)
 {
     const struct disk *disk = thread->node->disk;
@@ -303,10 +313,9 @@ enum err rejoin_files_commit(struct rejoin_thread *thread, const struct manifest
     err = disk->sync_dir(disk->ctx, dir);
     if (err == ERR_OK && FAULT("rejoin.manifest"))
         err = err_set(ERR_IO, "injected before the manifest");
-    if (err != ERR_OK)
-        return err;
-    thread->groups[group_of_shard(manifest->shard)].touched = true;
-    return manifest_save(manifest, disk, dir);
+    if (err == ERR_OK)
+        err = rejoin_files_touch(thread, group_of_shard(manifest->shard), manifest->sealed_index);
+    return err == ERR_OK ? manifest_save(manifest, disk, dir) : err;
 }
 
 /* ---- Deleting ------------------------------------------------------------------------------- */

@@ -19,10 +19,12 @@ struct manifest;
 /** The copy of one group. For the thread alone, which zeroes it when the copy ends. */
 struct rejoin_work {
     struct rejoin_own own;
+    uint64_t committed; /* As in rejoin_behind(); 0: unknown, since the node has restarted. */
     bool touched;       /* The state on the disk may have been replaced. */
     uint64_t leader_ms; /* When a leader last responded; before that, when the copy began. */
     uint32_t tries;     /* Rounds in a row that failed. */
     uint64_t retry_ms;  /* When the next round is due. */
+    uint64_t tend_ms;   /* When to retry a deletion or a change to the list; 0: none has failed. */
     struct rejoin_entry staged; /* What the group is to start with; REJOIN_READY: it is complete. */
     struct store_file *files;   /* Owned. The files in the folder that were verified. */
     uint32_t file_count, file_capacity;
@@ -77,10 +79,13 @@ MUST_CHECK enum err rejoin_stage(struct rejoin_thread *thread, uint32_t group);
 
 /* ---- rejoin_files.c ------------------------------------------------------------------------- */
 
-/** Make the folder hold all files of a manifest, which gets their local sizes. Files that neither it
- * nor the folder's own manifest names are removed. */
+/** Make the folder hold all files of a manifest, which gets their local sizes. Files that neither
+ * it nor the folder's own manifest names are removed. */
 MUST_CHECK enum err rejoin_files_fetch(struct rejoin_thread *thread, struct manifest *manifest,
                                        uint64_t leader);
+/** Before the state on the disk is replaced by one that ends at `index`. ERR_IO, ERR_DISK_FULL. */
+MUST_CHECK enum err rejoin_files_touch(struct rejoin_thread *thread, uint32_t group,
+                                       uint64_t index);
 /** Save the manifest, once the folder has its files. */
 MUST_CHECK enum err rejoin_files_commit(struct rejoin_thread *thread,
                                         const struct manifest *manifest);

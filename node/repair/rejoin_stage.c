@@ -132,6 +132,7 @@ static enum err find_leader(struct rejoin_thread *thread, uint32_t group, enum f
     struct placement members = placement_with(
         &node->members, group, PLACEMENT_VOTERS | PLACEMENT_LEARNERS | PLACEMENT_TARGET);
     uint64_t known = node_leader(node, group);
+    struct err_note of_known = {0};
     uint32_t responded = 0;
 
     for (uint32_t i = 0; i <= members.count; i++) {
@@ -144,6 +145,8 @@ static enum err find_leader(struct rejoin_thread *thread, uint32_t group, enum f
         err = ask_state(thread, group, server, wants, &state);
         if (err == ERR_CANCELED || err == ERR_BUSY)
             return err;
+        if (i == 0)
+            err_save(&of_known, err);
         responded += err == ERR_OK && !state.lost_log && state.last > 0;
         /* A replica that has kept its log may have voted in a later term than this leader's. */
         if (err == ERR_OK && state.leads &&
@@ -152,6 +155,8 @@ static enum err find_leader(struct rejoin_thread *thread, uint32_t group, enum f
             return ERR_OK;
         }
     }
+    if (of_known.code != ERR_OK && known == node_leader(node, group))
+        return err_wrap(err_restore(&of_known), "waiting for the leader, node %" PRIu64, known);
     return err_set(ERR_UNAVAILABLE,
                    "waiting for a leader; %" PRIu32 " of the other replicas responded. If a quorum "
                    "is lost for good, see millrace node recover",
@@ -177,7 +182,7 @@ bool rejoin_is_behind(struct rejoin_thread *thread, uint32_t group, uint64_t las
     bool behind = poll(thread, group, false, &who) == ERR_OK && last + 1 < who.state.first;
 
     if (behind)
-        log_warn("group=%" PRIu32 " this replica ends at entry %" PRIu64
+        log_warn("group=%" PRIu32 " this replica has committed up to entry %" PRIu64
                  ", but the leader, node %" PRIu64 ", no longer has entries before %" PRIu64,
                  group, last, who.leader, who.state.first);
     return behind;
@@ -216,13 +221,15 @@ static enum err install_shard(struct rejoin_thread *thread, uint32_t shard, stru
 static enum err install_state(struct rejoin_thread *thread, uint32_t group,
                               const struct fetch_snapshot *snapshot, uint64_t leader)
 {
+    enum err err;
+
     if (node_is_arbiter_of(thread->node, group))
         return ERR_OK;
     if (group != META_GROUP)
         return install_shard(thread, shard_of_group(group), snapshot->state, snapshot->index,
                              leader);
-    thread->groups[META_GROUP].touched = true;
-    return meta_install(thread->node, snapshot->state, snapshot->index);
+    err = rejoin_files_touch(thread, META_GROUP, snapshot->index);
+    return err == ERR_OK ? meta_install(thread->node, snapshot->state, snapshot->index) : err;
 }
 
 /* ---- A group -------------------------------------------------------------------------------- */
@@ -287,6 +294,7 @@ static enum err take_snapshot(struct rejoin_thread *thread, uint32_t number,
 
 enum err rejoin_stage(struct rejoin_thread *thread, uint32_t group)
 {
+    const struct rejoin_work *work = &thread->groups[group];
     struct fetch_piece whole = {.shard = fetch_id_of(group), .kind = FETCH_KIND_SNAPSHOT};
     struct poll who = {0};
     uint8_t *bytes;
@@ -296,7 +304,8 @@ enum err rejoin_stage(struct rejoin_thread *thread, uint32_t group)
         return err;
     atomic_store_explicit(&thread->rejoin->groups[group].leader, who.leader, memory_order_relaxed);
     thread->groups[group].leader_ms = worker_now_ms();
-    if (rejoin_may_go_on(thread, group) && thread->groups[group].own.last + 1 >= who.state.first)
+    if (rejoin_may_go_on(thread, group) &&
+        (work->committed != 0 ? work->committed : work->own.last) + 1 >= who.state.first)
         return err_set(ERR_END, "node %" PRIu64 " has the entries from %" PRIu64 " onward",
                        who.leader, who.state.first);
     whole.size = who.state.snapshot_size;

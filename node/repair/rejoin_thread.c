@@ -84,18 +84,13 @@ static void forget_work(struct rejoin_work *work)
     *work = (struct rejoin_work){0};
 }
 
-/* Show the error that this thread has set, and put the group's next attempt off. */
-static void put_off(struct rejoin_thread *thread, uint32_t group)
+/* Show the error that this thread has set in the status and, if it is a failure, in the log. */
+static void tell(struct rejoin_thread *thread, uint32_t group, bool failure)
 {
-    struct rejoin_work *work = &thread->groups[group];
     uint64_t now_ms = worker_now_ms();
 
-    work->retry_ms =
-        now_ms +
-        ((uint64_t)RETRY_MS << (work->tries < RETRY_DOUBLED_MAX ? work->tries : RETRY_DOUBLED_MAX));
-    work->tries++;
     rejoin_say(thread->rejoin, group, "%s", err_detail());
-    if (thread->told_ms != 0 && now_ms - thread->told_ms < TELL_MS)
+    if (!failure || (thread->told_ms != 0 && now_ms - thread->told_ms < TELL_MS))
         return;
     thread->told_ms = now_ms;
     log_warn("group=%" PRIu32 " this replica cannot %s yet: %s", group,
@@ -132,6 +127,7 @@ static bool may_delete(const struct rejoin_thread *thread, uint32_t group)
     struct group_state state = {.number = group,
                                 .server = node->server,
                                 .term = own->term,
+                                .last_term = own->last_term,
                                 .configuration_index = own->configuration_index};
 
     /* A lost log may have had any configuration, and the folder may be the only copy. So the map is
@@ -139,10 +135,20 @@ static bool may_delete(const struct rejoin_thread *thread, uint32_t group)
     if ((rejoin_state_of(thread, group) == REJOIN_LOST || own->last == 0) &&
         shard_has_dir(node, shard_of_group(group))) {
         state.configuration_index = UINT64_MAX;
-        state.term = 0;
+        state.term = state.last_term = 0;
     }
     return trust_map_is_applied(node) &&
            move_may_drop(&thread->map, trust_has(node, report.leader) ? &report : NULL, &state);
+}
+
+/* Whether to copy a group that is staging. A replica with a log may still be a voter that the quorum
+ * needs, even if the map no longer wants it here. */
+static bool is_needed(const struct rejoin_thread *thread, uint32_t group)
+{
+    enum rejoin_state state = rejoin_state_of(thread, group);
+
+    return is_wanted(thread, group) ||
+           ((state == REJOIN_BEHIND || state == REJOIN_BARE) && !may_delete(thread, group));
 }
 
 /* The list already says that folder and log are void. The folder goes first, since the log may need
@@ -182,6 +188,14 @@ static enum err discard(struct rejoin_thread *thread, uint32_t group)
 
 /* ---- What workers and the map say ----------------------------------------------------------- */
 
+/* Whether a running replica has all that it may have promised, so that its log is enough. */
+static bool owes_nothing(const struct rejoin_thread *thread, uint32_t group)
+{
+    const struct rejoin_entry *entry = &thread->rejoin->list.entries[group];
+
+    return entry->state == REJOIN_NOT || entry->until <= entry->index;
+}
+
 /* Act on a worker's reports. After an error they stay for the next attempt. */
 static enum err take_reports(struct rejoin_thread *thread, uint32_t group)
 {
@@ -208,7 +222,8 @@ static enum err take_reports(struct rejoin_thread *thread, uint32_t group)
             log_info("group=%" PRIu32 " this replica has caught up", group);
     } else if (behind != 0 && !is_staging(thread, group) &&
                rejoin_is_behind(thread, group, behind)) {
-        err = set_state(thread, group, state == REJOIN_NOT ? REJOIN_BEHIND : REJOIN_BARE);
+        thread->groups[group].committed = behind;
+        err = set_state(thread, group, owes_nothing(thread, group) ? REJOIN_BEHIND : REJOIN_BARE);
     }
     if (err != ERR_OK)
         return err;
@@ -237,22 +252,28 @@ static enum err tend_group(struct rejoin_thread *thread, uint32_t group)
 static uint64_t tend(struct rejoin_thread *thread)
 {
     const struct members *members = &thread->node->members;
-    uint64_t due_ms = NEVER;
+    uint64_t now_ms = worker_now_ms(), due_ms = NEVER;
 
     if (thread->map.version != members_version(members))
         members_map(members, &thread->map);
     thread->has_map |= thread->map.version != 0;
     for (uint32_t group = 0; group < thread->node->groups; group++) {
-        enum err err = group == thread->copying ? ERR_OK : tend_group(thread, group);
+        struct rejoin_work *work = &thread->groups[group];
+        enum err err = ERR_OK;
 
+        if (group != thread->copying && work->tend_ms <= now_ms) {
+            work->tend_ms = 0;
+            err = tend_group(thread, group);
+        }
         if (err == ERR_CANCELED)
             break;
-        if (err == ERR_BUSY)
-            rejoin_say(thread->rejoin, group, "%s", err_detail());
-        else if (err != ERR_OK)
-            put_off(thread, group);
-        if (err != ERR_OK)
-            due_ms = worker_now_ms() + RETRY_MS;
+        if (err != ERR_OK) {
+            work->tend_ms = now_ms + RETRY_MS;
+            if (err != ERR_BUSY || !is_needed(thread, group))
+                tell(thread, group, err != ERR_BUSY);
+        }
+        if (work->tend_ms != 0 && work->tend_ms < due_ms)
+            due_ms = work->tend_ms;
     }
     return due_ms;
 }
@@ -302,7 +323,7 @@ static enum err after_piece(struct fetcher *fetcher, uint32_t size)
 
         if (take_told(thread->rejoin))
             (void)tend(thread);
-        if (rejoin_is_stopping(thread->rejoin) || !is_wanted(thread, thread->copying) ||
+        if (rejoin_is_stopping(thread->rejoin) || !is_needed(thread, thread->copying) ||
             waits_for_meta(thread, thread->copying))
             return err_set(ERR_CANCELED, "the copy was interrupted");
         if (rate_of(thread) > 0)
@@ -411,9 +432,13 @@ static void copy(struct rejoin_thread *thread, uint32_t group)
     } else if (err == ERR_BUSY) {
         work->tries = 0;
         work->retry_ms = worker_now_ms() + PREPARING_MS;
-        rejoin_say(thread->rejoin, group, "%s", err_detail());
+        tell(thread, group, false);
     } else {
-        put_off(thread, group);
+        uint32_t doubled = work->tries < RETRY_DOUBLED_MAX ? work->tries : RETRY_DOUBLED_MAX;
+
+        work->tries++;
+        work->retry_ms = worker_now_ms() + ((uint64_t)RETRY_MS << doubled);
+        tell(thread, group, true);
     }
 }
 
@@ -424,11 +449,11 @@ static uint64_t copy_next(struct rejoin_thread *thread)
     uint32_t next = 0;
 
     for (uint32_t group = 0; group < thread->node->groups; group++) {
-        if (!is_staging(thread, group) || !is_wanted(thread, group))
+        if (!is_staging(thread, group) || !is_stopped(thread, group) || !is_needed(thread, group))
             continue;
         if (waits_for_meta(thread, group)) {
             rejoin_say(thread->rejoin, group, "waiting for the meta group");
-        } else if (thread->groups[group].retry_ms < due_ms && is_stopped(thread, group)) {
+        } else if (thread->groups[group].retry_ms < due_ms) {
             due_ms = thread->groups[group].retry_ms;
             next = group;
         }

@@ -219,7 +219,7 @@ void replica_leader_changed(struct replica *replica, bool leading)
     } else {
         replica->last_proposed = 0; /* The next leader may truncate these entries. */
         replica->lost_count = 0;
-        replica->learner_needs = 0;
+        replica->learner_needs = replica->left_for = 0;
         replica->ops->step_down(replica->machine);
     }
     publish(replica);

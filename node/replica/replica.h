@@ -141,7 +141,8 @@ struct replica {
     struct replica_read *reads; /* Owned. Reads that wait for a quorum to confirm the leader. */
     uint64_t read_token;        /* The token of the latest read. */
     uint64_t ticket_given, ticket_taken; /* The fencing tokens between the two are valid. */
-    uint64_t left_ms; /* When this leader last tried to hand over because of its disk or files. */
+    uint64_t left_ms;  /* When this leader last tried to hand over, except to rebalance. */
+    uint64_t left_for; /* The node that it last tried to hand over to for a move; 0: none. */
 
     /* ---- The log (replica_log.c) ---- */
 

@@ -20,6 +20,17 @@
 
 #include "node/replica/replica.h"
 
+/** The member with this id, if the group counts on its log: it votes, or has acknowledged entries.
+ * Otherwise NULL. */
+static inline const struct group_member *replica_promiser(const struct group_state *state,
+                                                          uint64_t server)
+{
+    for (uint32_t i = 0; i < state->servers; i++)
+        if (state->peers[i].server == server)
+            return !state->peers[i].learner || state->peers[i].match > 0 ? &state->peers[i] : NULL;
+    return NULL;
+}
+
 /* ---- replica.c ------------------------------------------------------------------------------ */
 
 /** As group_transfer(), and without waiting for a write budget that the target may have. */

@@ -105,12 +105,13 @@ static enum err tell_state(struct replica *replica, struct piece_request *reques
     enum err err;
 
     group_state(replica->group, &group);
-    state = (struct fetch_state){.term = group.term,
-                                 .last = group.last,
-                                 .leads = group.ready && !replica->is_arbiter,
-                                 .lost_log =
-                                     rejoin_is_lost(replica->worker->node->rejoin, replica->number),
-                                 .has_map = members_version(&replica->worker->node->members) != 0};
+    state = (struct fetch_state){.term = group.term, .last = group.last};
+    state.lost_log = rejoin_is_lost(replica->worker->node->rejoin, replica->number);
+    state.has_map = members_version(&replica->worker->node->members) != 0;
+    /* A new leader may need the very replica that is behind to commit its first entry. */
+    state.leads = state.has_map && request->piece.number != FETCH_WANTS_ADMISSION ? group.leading
+                                                                                  : group.ready;
+    state.leads &= !replica->is_arbiter;
     if (replica_runs(replica))
         state.first = replica_first_readable(replica, &group);
     for (uint32_t i = 0; state.leads && !state.has_map && i < group.servers; i++) {
@@ -186,7 +187,8 @@ static enum err check_admission(struct replica *replica, uint64_t server)
 
     group_state(replica->group, &state);
     if (!move_admits(&state, server)) {
-        note_lost(replica, server);
+        if (replica_promiser(&state, server) != NULL)
+            note_lost(replica, server);
         return err_set(ERR_BUSY,
                        "waiting for the leader, node %" PRIu64
                        ", to add this node as a new learner, which takes a quorum of the others",
@@ -284,7 +286,8 @@ void replica_rejoin_tick(struct replica *replica, const struct site_map *map,
         replica->lacks_ms = now_ms;
     } else if (now_ms - replica->lacks_ms > LACKS_MS) {
         replica->lacks_ms = now_ms;
-        rejoin_behind(rejoin, replica->number, state->last);
+        /* The entries after that one may conflict with the leader's. */
+        rejoin_behind(rejoin, replica->number, state->commit > 0 ? state->commit : 1);
     }
 }
 

@@ -1,5 +1,5 @@
 /*
- * A shard as the state machine of a replica: opening and closing its store, and what it does every 100 ms.
+ * A shard as the state machine of a replica: its store's life, and what it does every 100 ms.
  */
 #include <inttypes.h>
 #include <stdio.h>

@@ -46,7 +46,8 @@ def seeds(golden):
     for name in ("report_v1", "cutoffs_v1"):
         yield "reports", name, (golden / f"{name}.bin").read_bytes()
     yield "retire_order", "entry", (golden / "entry_retire_v1.bin").read_bytes()
-    yield "rejoin", "list", (golden / "rejoin_v1.bin").read_bytes()
+    for name in ("rejoin_v1", "rejoin_v2"):
+        yield "rejoin", name, (golden / f"{name}.bin").read_bytes()
     for name in ("testimony_v1", "testimony_v2", "testimony_v2_brief"):
         yield "rejoin", name, (golden / f"{name}.bin").read_bytes()
     order = (golden / "recovery_order_v1.bin").read_bytes()

@@ -10,6 +10,8 @@ import signal
 import struct
 import time
 
+import pytest
+
 from harness import TIMEOUT, replica_files, wait_until
 from harness.faults import HEADER, MAGIC, flip, logs, wait_rejoined
 from harness.rows import fill, read, write_rows
@@ -191,8 +193,9 @@ def test_who_was_left_behind(make_cluster):
     load.stop().communicate(timeout=TIMEOUT)
     assert all(min((n.dir / "log").glob("*.log")).name > first for n in cluster.nodes[:2])
     node.start()
-    wait_until(lambda: "shutting down for a restart" in node.log.read_text(errors="replace"), node.tail)
+    wait_until(lambda: "started from a snapshot" in node.log.read_text(errors="replace"), node.tail)
     wait_rejoined(cluster, node)
+    assert (node.dir / "epoch").read_text() == "2\n", "the node has restarted"
     assert count_of(read(cluster, node, "any")) == 500
 
 
@@ -213,9 +216,11 @@ def test_one_that_dies_while_it_begins_again(make_cluster):
     carries_the_site(cluster, node, whole)
 
 
-def test_it_waits_for_whom_it_has_to_ask(make_cluster):
-    """A node that has forgotten its votes must hear all others; until then it says for whom it waits."""
-    cluster = make_cluster(shards=1, workers=1)
+@pytest.mark.parametrize("upgraded, reason", [(True, "waiting for node 2 to report its term"),
+                                              (False, "waiting for a leader")], ids=["no map", "map"])
+def test_it_waits_for_whom_it_has_to_ask(make_cluster, upgraded, reason):
+    """A node that has forgotten its votes needs a quorum of the others, or all of them in a site without a map."""
+    cluster = make_cluster(shards=1, workers=1, upgraded=upgraded)
     cluster.start()
     write_rows(cluster.nodes[0], 0)
     cluster.wait_equal()
@@ -225,7 +230,7 @@ def test_it_waits_for_whom_it_has_to_ask(make_cluster):
     away.kill()
     shutil.rmtree(node.dir)
     node.start("--rejoin")
-    wait_until(lambda: "waiting for node 2 to report its term" in str(rejoining(node)), node.tail)
+    wait_until(lambda: reason in str(rejoining(node)), node.tail)
     wait_until(lambda: "rejoins: group 1 lost its log" in cluster.run("status").stdout, "status does not tell")
     # No majority without a vote of the lost one.
     wait_until(lambda: third.status()["shards"][0]["leader"] == 0, third.tail)

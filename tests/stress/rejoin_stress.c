@@ -13,11 +13,11 @@
 static unsigned rounds = 30;
 static atomic_bool over;
 
-static void count_one(void *arg, uint32_t group, enum rejoin_state state, const char *what)
+static void count_one(void *arg, const struct rejoin_progress *progress)
 {
-    CHECK(group == 0);
-    CHECK(state != REJOIN_NOT || what[0] != '\0');
-    CHECK(strlen(what) < ERR_DETAIL_MAX);
+    CHECK(progress->group == 0);
+    CHECK(progress->state != REJOIN_NOT || progress->what[0] != '\0');
+    CHECK(strlen(progress->what) < ERR_DETAIL_MAX);
     ++*(unsigned *)arg;
 }
 
@@ -73,9 +73,8 @@ static void begin_first(void)
 static void fall_behind(void)
 {
     others[1].state.first = 91;
-    for (int i = 0; i < 20; i++)
-        rejoin_behind(rejoin, 0, 80);
-    wait_restart();
+    rejoin_behind(rejoin, 0, 80);
+    wait_started();
 }
 
 static void end_mute(void)
@@ -95,7 +94,6 @@ int main(int argc, char **argv)
         installed_index = 0;
         run_start(true, begin_first);
         run_start(false, fall_behind);
-        run_start(false, wait_restart);
         CHECK(installed_index == 70);
         run_start(false, end_mute);
     }

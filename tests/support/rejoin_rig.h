@@ -2,13 +2,12 @@
  * rejoin_rig.h - a node whose meta group begins again, on a disk in memory, and the other nodes
  * that it asks, played on the caller's thread. For one program each: it defines what rejoin calls.
  *
- *     rejoin's thread --question--> wait_said(), wait_restart() on the caller's --> others[]
+ *     rejoin's thread --question--> wait_said(), wait_started() on the caller's --> others[]
  */
 #ifndef TESTS_SUPPORT_REJOIN_RIG_H
 #define TESTS_SUPPORT_REJOIN_RIG_H
 
 #include <sched.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +18,7 @@
 #include "node/repair/state/rejoin.h"
 #include "node/replica/replica.h"
 #include "node/routing/router.h"
+#include "node/shard/shard.h"
 #include "replication/raft/configuration.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
@@ -32,6 +32,8 @@ static struct other {
     bool away;
     struct fetch_state state;
     struct fetch_known known;
+    bool prepares;  /* As a leader, it does not admit a node yet. */
+    uint64_t wants; /* Of the last request for a state. */
     unsigned asked;
 } others[NODES + 1]; /* By server. */
 
@@ -39,15 +41,14 @@ static struct node node;
 static struct worker worker = {.node = &node};
 static struct replica_ops ops;
 static struct replica replica = {.worker = &worker, .ops = &ops};
-static struct replica *replicas[1] = {&replica};
+static struct replica *replicas[2] = {&replica, &replica};
+static _Atomic uint64_t leaders[2];
 static struct mem_disk *memory;
 static struct rejoin *rejoin;
 static struct rejoin_thread *rejoin_thread;
 static struct group_state own;
 static struct bytes snapshot;
 static struct buf *configuration; /* In it. */
-static bool slow_round;           /* The next one takes so long that another follows, and sees: */
-static uint64_t first_then;
 static _Atomic uint64_t installed_index;
 static _Atomic int install_err; /* enum err */
 
@@ -64,11 +65,16 @@ int uv_async_send(uv_async_t *async)
     return 0;
 }
 
-void group_state(const struct group *group, struct group_state *ret_state)
+static bool shard_exists;
+
+bool shard_has_dir(const struct node *of, uint32_t id)
 {
-    (void)group;
-    *ret_state = own;
+    (void)of;
+    (void)id;
+    return shard_exists;
 }
+
+static _Atomic uint64_t own_sealed; /* The last entry of the state on the disk. */
 
 enum err meta_install(const struct node *of, struct slice state, uint64_t index)
 {
@@ -76,16 +82,14 @@ enum err meta_install(const struct node *of, struct slice state, uint64_t index)
     CHECK(state.size == 5);
     if (install_err != ERR_OK)
         return err_set((enum err)install_err, "told to");
-    installed_index = index;
+    installed_index = own_sealed = index;
     return ERR_OK;
 }
 
-static uint64_t own_sealed;
-
-static struct replica_progress progress(const void *machine)
+static enum err load(void *machine, uint64_t low, uint64_t high)
 {
     (void)machine;
-    return (struct replica_progress){.saved = own_sealed};
+    return own_sealed >= low && own_sealed <= high ? ERR_OK : err_set(ERR_CORRUPT, "no fit");
 }
 
 void router_free_piece(struct piece_request *request)
@@ -109,15 +113,11 @@ static enum err play(struct piece_request *request)
     struct other *other = &others[request->server];
     struct bytes bytes = {0};
 
-    CHECK(piece->shard == FETCH_META);
+    if (piece->shard != FETCH_META)
+        return err_set(ERR_BUSY, "the shard is not played");
     other->asked++;
     if (other->away)
         return err_set(ERR_UNAVAILABLE, "node %u is not connected", (unsigned)request->server);
-    if (piece->kind == FETCH_KIND_SNAPSHOT && slow_round) {
-        clock_ahead_ms += 6000;
-        slow_round = false;
-        others[1].state.first = first_then;
-    }
     if (piece->kind == FETCH_KIND_KNOWN) {
         fetch_put_known(&other->known, &bytes);
         (void)answer(request, bytes.data, bytes.size);
@@ -127,6 +127,9 @@ static enum err play(struct piece_request *request)
     if (piece->kind == FETCH_KIND_SNAPSHOT)
         return answer(request, snapshot.data + piece->offset, piece->length);
     CHECK(piece->kind == FETCH_KIND_STATE);
+    other->wants = piece->number;
+    if (other->prepares && piece->number == FETCH_WANTS_ADMISSION)
+        return err_set(ERR_BUSY, "the leader prepares");
     if (other->state.leads) {
         other->state.snapshot_size = snapshot.size;
         other->state.snapshot_hash = key_hash(snapshot.data, snapshot.size);
@@ -155,11 +158,7 @@ static inline void rejoin_rig_init(void)
     static const uint64_t voters[NODES] = {1, 2, 3};
     struct fetch_snapshot of = {
         .index = 70, .term = 4, .configuration_index = 1, .state = {"state", 5}};
-    sigset_t signals;
 
-    (void)sigemptyset(&signals); /* It asks itself to begin anew by one: as main.c does. */
-    (void)sigaddset(&signals, SIGUSR1);
-    (void)pthread_sigmask(SIG_BLOCK, &signals, NULL);
     memory = mem_disk_new();
     node.disk = mem_disk_table(memory);
     CHECK(node.disk->make_dir(node.disk->ctx, "data") == ERR_OK);
@@ -169,7 +168,8 @@ static inline void rejoin_rig_init(void)
     node.worker_count = 1;
     node.workers = &worker;
     worker.replicas = replicas;
-    ops.progress = progress;
+    ops.load = load;
+    node.leaders = leaders;
     node.members.count = NODES;
     node.members.self = OWN - 1;
     node.options.cluster.node_count = NODES;
@@ -186,10 +186,55 @@ static inline void rejoin_rig_init(void)
     others[3].known.start = 33;
 }
 
+static bool runs[2];                 /* By group. */
+static struct group_install started; /* What the meta group last started with; zeroed: its own. */
+static unsigned starts, drops;       /* Orders that were carried out. */
+static enum err start_err;
+
+static inline void close_replica(uint32_t group, struct group_state state)
+{
+    runs[group] = false;
+    state.number = group;
+    rejoin_stopped(rejoin, &state);
+}
+
+/* One turn of the worker. */
+static inline void turn(void)
+{
+    uint32_t group;
+    enum rejoin_order order = rejoin_order(rejoin, &group);
+
+    parts_bell(&worker.parts);
+    if (order == REJOIN_START) {
+        CHECK(!runs[group]);
+        started = (struct group_install){0};
+        (void)rejoin_install(rejoin, group, &started);
+        runs[group] = start_err == ERR_OK;
+        starts += runs[group];
+        rejoin_end_order(rejoin, runs[group] ? ERR_OK : err_set(start_err, "cannot start"));
+    } else if (order == REJOIN_DROP) {
+        CHECK(!runs[group]);
+        drops++;
+        close_replica(group, (struct group_state){0});
+        rejoin_end_order(rejoin, ERR_OK);
+    }
+    for (group = 0; group < node.groups; group++)
+        if (runs[group] && rejoin_is_staging(rejoin, group))
+            close_replica(group, own);
+    (void)sched_yield();
+}
+
+/* Take turns until a condition holds. */
+#define TURN_UNTIL(condition)                                                                      \
+    for (uint64_t until_ns = clk_now_ns() + PATIENCE_MS * UINT64_C(1000000); !(condition); turn()) \
+    CHECK(clk_now_ns() < until_ns)
+
 /* After rejoin_open(). */
 static inline void start_thread(void)
 {
     node.rejoin = rejoin;
+    starts = 0;
+    runs[0] = runs[1] = true;
     CHECK(rejoin_thread_start(&node, &rejoin_thread) == ERR_OK);
 }
 
@@ -199,7 +244,6 @@ static inline void stop(void)
     rejoin_thread_free(rejoin_thread);
     rejoin_free(rejoin);
     rejoin = NULL;
-    atomic_store(&node.again, false);
 }
 
 static inline void rejoin_rig_fini(void)
@@ -221,36 +265,31 @@ static inline void start(bool fresh)
 static char said[ERR_DETAIL_MAX];
 static enum rejoin_state listed;
 
-static inline void note(void *arg, uint32_t group, enum rejoin_state state, const char *what)
+static inline void note(void *arg, const struct rejoin_progress *progress)
 {
     (void)arg;
-    CHECK(group == 0);
-    listed = state;
-    (void)snprintf(said, sizeof said, "%s", what);
+    listed = progress->state;
+    (void)snprintf(said, sizeof said, "%s", progress->what);
 }
 
-/* Carry out what the thread asks for until it has said this. */
+/* Whether the last group on the list shows this text. */
+static inline bool has_said(const char *what)
+{
+    rejoin_each(rejoin, note, NULL);
+    return strstr(said, what) != NULL;
+}
+
 static inline void wait_said(const char *what)
 {
-    uint64_t until_ms = worker_now_ms() + PATIENCE_MS;
-
-    do {
-        CHECK(worker_now_ms() < until_ms);
-        parts_bell(&worker.parts);
-        rejoin_each(rejoin, note, NULL);
-        (void)sched_yield();
-    } while (strstr(said, what) == NULL);
+    TURN_UNTIL(has_said(what));
 }
 
-static inline void wait_restart(void)
+/* Until a replica starts once more. */
+static inline void wait_started(void)
 {
-    uint64_t until_ms = worker_now_ms() + PATIENCE_MS;
+    unsigned before = starts;
 
-    while (!atomic_load(&node.again)) {
-        CHECK(worker_now_ms() < until_ms);
-        parts_bell(&worker.parts);
-        (void)sched_yield();
-    }
+    TURN_UNTIL(starts > before);
 }
 
 #endif

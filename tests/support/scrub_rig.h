@@ -82,7 +82,7 @@ void shard_adopt(struct shard *shard, struct compact_job *job)
     store_compact_done(shard->store, job, err != ERR_OK);
 }
 
-bool rejoin_is_staging(const struct rejoin *rejoin, uint32_t group)
+bool rejoin_is_staging(struct rejoin *rejoin, uint32_t group)
 {
     (void)rejoin;
     (void)group;

@@ -271,10 +271,10 @@ static void tell_and_unlock(struct rejoin *rejoin)
     (void)pthread_mutex_unlock(&rejoin->lock);
 }
 
-void rejoin_behind(struct rejoin *rejoin, uint32_t group, uint64_t last)
+void rejoin_behind(struct rejoin *rejoin, uint32_t group, uint64_t commit)
 {
     (void)pthread_mutex_lock(&rejoin->lock);
-    rejoin->groups[group].behind = last;
+    rejoin->groups[group].behind = commit;
     tell_and_unlock(rejoin);
 }
 
@@ -295,6 +295,7 @@ void rejoin_stopped(struct rejoin *rejoin, const struct group_state *state)
     group->done = false;
     group->own =
         (struct rejoin_own){.term = state->term,
+                            .last_term = state->last_term,
                             .last = state->last > state->snapshot ? state->last : state->snapshot,
                             .snapshot = state->snapshot,
                             .configuration_index = state->configuration_index};

@@ -1,6 +1,6 @@
 /*
- * rejoin.h - the groups whose replica this node has to copy from other nodes, or to delete, and what
- * the workers and the rejoin thread (node/repair/rejoin_thread.h) tell each other about them.
+ * rejoin.h - the groups whose replica this node has to copy from other nodes, or to delete, and
+ * what the workers and the rejoin thread (node/repair/rejoin_thread.h) tell each other about them.
  *
  *    worker                                 rejoin thread
  *    rejoin_behind(), rejoin_removed() ---> puts the group on the list (rejoin_list.h), durably
@@ -86,9 +86,9 @@ void rejoin_each(struct rejoin *rejoin,
 /** The snapshot that the group starts with, borrowed until rejoin_done() or rejoin_stopped().
  * False: it starts with its own state. */
 bool rejoin_install(struct rejoin *rejoin, uint32_t group, struct group_install *ret_install);
-/** The leader's log may begin after `last`, the last entry of a running replica. The thread checks
- * that, and puts the group on the list. */
-void rejoin_behind(struct rejoin *rejoin, uint32_t group, uint64_t last);
+/** The leader's log may begin after `commit`, the last entry that a running replica is sure of. The
+ * thread checks that, and puts the group on the list. */
+void rejoin_behind(struct rejoin *rejoin, uint32_t group, uint64_t commit);
 /** The replica is closing because it was removed from its group, and may be deleted. */
 void rejoin_removed(struct rejoin *rejoin, uint32_t group);
 /** The replica does not run, and nothing uses its folder. `state` describes its log. */

@@ -13,7 +13,7 @@
 
 /** What the log has of a group whose replica does not run. */
 struct rejoin_own {
-    uint64_t term;
+    uint64_t term, last_term;
     uint64_t last;     /* The last entry, or that of the snapshot; 0: the group has no log. */
     uint64_t snapshot; /* The entry that the newest snapshot covers. */
     uint64_t configuration_index;
@@ -22,10 +22,10 @@ struct rejoin_own {
 struct rejoin_group {
     _Atomic uint64_t leader; /* The server that leads it, while it is not started; 0: unknown. */
     /* Under the lock. A worker sets these, and the thread clears them: */
-    uint64_t behind; /* The group's last entry, when rejoin_behind() was called; 0: it was not. */
-    bool done;       /* rejoin_done() was called. */
-    bool removed;    /* rejoin_removed() was called. */
-    bool stopped;    /* rejoin_stopped() was called, and the replica has not started since. */
+    uint64_t behind;       /* The entry that rejoin_behind() has named; 0: it was not called. */
+    bool done;             /* rejoin_done() was called. */
+    bool removed;          /* rejoin_removed() was called. */
+    bool stopped;          /* rejoin_stopped() was called, and the replica has not started since. */
     struct rejoin_own own; /* Valid while `stopped`. */
     /* Under the lock, for status: as in struct rejoin_progress. */
     char what[ERR_DETAIL_MAX];
@@ -57,7 +57,7 @@ struct rejoin {
 
     pthread_mutex_t lock; /* Guards what follows, and what says so above. */
     pthread_cond_t wake;  /* Wakes the rejoin thread. */
-    /* Once the workers run, only the thread changes the list, so it may read it without the lock. */
+    /* Once the workers run, only the thread changes the list, so it reads it without the lock. */
     struct rejoin_list list;
     struct err_note outcome; /* Of the last order. */
     bool told;               /* A worker has reported something. */

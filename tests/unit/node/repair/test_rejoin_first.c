@@ -25,7 +25,7 @@ static void wait_begun(void)
         parts_bell(&worker.parts);
         (void)sched_yield();
     }
-    cr_assert_not(atomic_load(&node.again));
+    cr_assert_not(rejoin_is_staging(rejoin, 0));
     cr_assert_not(rejoin_is_lost(rejoin, 0));
 }
 
@@ -56,7 +56,7 @@ Test(rejoin_first, one_that_another_one_has_heard_of_has_lost_its_log)
     others[3].known.knows = true;
     others[1].known.begins = true;
     hold();
-    wait_restart();
+    TURN_UNTIL(!rejoin_holds(rejoin));
     stop();
     start(false);
     cr_assert(rejoin_next(rejoin, &group));

@@ -12,6 +12,8 @@
 #include "tests/support/store_rig.h"
 #include "tests/unit/node/repair/fetch_fake.h"
 
+#define DIR "data/shard-0"
+
 enum { NODES = 3, LEADER = 1, OWN = 2, OTHER = 3, GROUP = 1, ROWS = 64 };
 
 /* ---- The other nodes ----------------------------------------------------------------------- */
@@ -76,13 +78,12 @@ static struct store_rig there, here; /* The leader's; this node's. */
 static struct contents good;
 static struct buf *configuration;
 static struct rejoin_group groups_that_rejoin[GROUP + 1];
-static struct rejoin rejoin = {.node = &node, .groups = groups_that_rejoin};
+static struct rejoin_entry listed[GROUP + 1];
+static struct rejoin rejoin = {
+    .node = &node, .groups = groups_that_rejoin, .list = {GROUP + 1, listed}};
 static struct rejoin_work works[GROUP + 1];
 static struct rejoin_thread thread = {.node = &node, .rejoin = &rejoin, .groups = works};
 static struct rejoin_work *const state = &works[GROUP];
-static struct shard shard = {.worker = &worker};
-static struct replica replica = {.machine = &shard};
-static struct replica *replicas[GROUP + 1] = {NULL, &replica};
 
 static void write_rows(const char *host, int64_t from)
 {
@@ -143,14 +144,6 @@ static void expect_there_is(const struct contents *contents)
     contents_fini(&now);
 }
 
-/* As after a start: what the disk has, of a shard whose state comes from another node. */
-static void open_absent(void)
-{
-    store_rig_close(&here);
-    cr_assert_eq(store_open_absent(&here.options, &here.store), ERR_OK);
-    shard.store = here.store;
-}
-
 static void set_up(void)
 {
     static const uint64_t voters[NODES] = {1, 2, 3};
@@ -171,13 +164,13 @@ static void set_up(void)
     node.members.self = OWN - 1;
     for (uint32_t i = 0; i < NODES; i++)
         node.members.list[i].id = i + 1;
-    (void)snprintf(node.options.node.data_dir, sizeof node.options.node.data_dir, ".");
-    worker.replicas = replicas;
-    open_absent();
+    (void)snprintf(node.options.node.data_dir, sizeof node.options.node.data_dir, "data");
+    here.options.dir = DIR;
+    cr_assert_eq(node.disk->make_dir(node.disk->ctx, "data"), ERR_OK);
     others[LEADER].state = (struct fetch_state){.term = 5, .first = 60, .last = 90, .leads = true};
     others[LEADER].disk = there.disk;
     others[OTHER].state = (struct fetch_state){.term = 5, .first = 60, .last = 88};
-    rejoin.groups[GROUP].began = REJOIN_LOST;
+    listed[GROUP].state = REJOIN_LOST;
     offer(0);
     (void)pthread_mutex_init(&rejoin.lock, NULL);
     fetcher_init(&thread.fetcher, &node);
@@ -211,7 +204,7 @@ static void expect_nothing_staged(void)
 {
     cr_assert_neq(state->staged.state, REJOIN_READY);
     cr_assert_not(state->touched);
-    cr_assert_not(mem_disk_exists(here.disk, "data/manifest.mrm"));
+    cr_assert_not(mem_disk_exists(here.disk, DIR "/manifest.mrm"));
 }
 
 /* ---- A shard ------------------------------------------------------------------------------- */
@@ -243,8 +236,8 @@ Test(rejoin_stage, a_shard_that_kept_its_log_waits_only_for_what_it_had)
 
     state->touched = true; /* So it cannot go on with its own state. */
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        rejoin.groups[GROUP].began = cases[i].began;
-        state->own_last = cases[i].own_last;
+        listed[GROUP].state = cases[i].began;
+        state->own.last = cases[i].own_last;
         cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
         cr_assert_eq(state->staged.until, cases[i].until, "case %zu", i);
     }
@@ -253,14 +246,12 @@ Test(rejoin_stage, a_shard_that_kept_its_log_waits_only_for_what_it_had)
 /* Rounds are made until one is quick: only what is new comes again. */
 Test(rejoin_stage, the_next_round_fetches_what_is_new_alone)
 {
-    uint64_t reads;
-
     cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
     cr_assert_eq(others[LEADER].files, 3, "a run of the catalog, two segments");
-    reads = mem_disk_calls(here.disk, MEM_DISK_READ);
+    mem_disk_flip(here.disk, DIR "/00000002.mrs", 100, 4); /* They are not verified again. */
     cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
     cr_assert_eq(others[LEADER].files, 0);
-    cr_assert_eq(mem_disk_calls(here.disk, MEM_DISK_READ), reads, "nor are they verified again");
+    mem_disk_flip(here.disk, DIR "/00000002.mrs", 100, 4);
     write_rows("a", 200);
     cr_assert_eq(store_rig_seal(&there), ERR_OK);
     offer(0);
@@ -279,11 +270,10 @@ Test(rejoin_stage, what_an_earlier_start_has_fetched_is_not_fetched_again)
     cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
     free(state->files);
     state->files = NULL;
-    state->file_count = 0;
-    cr_assert_eq(node.disk->remove(node.disk->ctx, "data/manifest.mrm"), ERR_OK);
-    cr_assert_eq(node.disk->remove(node.disk->ctx, "data/manifest.mrm.copy"), ERR_OK);
-    open_absent(); /* It ended before the manifest was written. */
-    mem_disk_flip(here.disk, "data/00000002.mrs", 100, 4); /* One is seen to be bad. */
+    state->file_count = state->file_capacity = 0;
+    cr_assert_eq(node.disk->remove(node.disk->ctx, DIR "/manifest.mrm"), ERR_OK);
+    cr_assert_eq(node.disk->remove(node.disk->ctx, DIR "/manifest.mrm.copy"), ERR_OK);
+    mem_disk_flip(here.disk, DIR "/00000002.mrs", 100, 4); /* One is seen to be bad. */
     cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
     cr_assert_eq(others[LEADER].files, 1);
     expect_there_is(&good);
@@ -308,6 +298,59 @@ Test(rejoin_stage, a_shard_without_a_seal_is_offered_as_of_its_first_entry)
     cr_assert_eq(stage(), ERR_INVALID);
     store_rig_close(&there);
     store_rig_fini(&fresh);
+}
+
+static unsigned pieces_allowed; /* The round is canceled with the piece after these. */
+
+static enum err after_piece(struct fetcher *fetcher, uint32_t size)
+{
+    (void)fetcher;
+    (void)size;
+    return pieces_allowed-- > 0 ? ERR_OK : err_set(ERR_CANCELED, "told to");
+}
+
+Test(rejoin_stage, a_round_that_fails_keeps_its_files_and_shows_its_progress)
+{
+    const struct rejoin_group *shown = &groups_that_rejoin[GROUP];
+
+    thread.fetcher.received = after_piece;
+    pieces_allowed = 2;
+    cr_assert_eq(stage(), ERR_CANCELED);
+    cr_assert(shown->source == LEADER && 0 < shown->bytes_done &&
+              shown->bytes_done < shown->bytes_total);
+    expect_nothing_staged();
+    pieces_allowed = 1;
+    cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
+    cr_assert_eq(shown->bytes_done, shown->bytes_total);
+    cr_assert_eq(state->doubled, 0, "the first round has gained two thirds");
+    expect_there_is(&good);
+}
+
+Test(rejoin_stage, the_rate_doubles_if_the_source_seals_as_much_as_a_round_fetches)
+{
+    for (uint32_t round = 0; round < 4; round++) {
+        cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
+        write_rows("a", 200 + 100 * round);
+        cr_assert_eq(store_rig_seal(&there), ERR_OK);
+        offer(0);
+    }
+    cr_assert_eq(state->doubled, 2);
+}
+
+Test(rejoin_stage, superseded_files_are_removed_but_not_those_of_the_own_manifest)
+{
+    cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
+    mem_disk_put(here.disk, DIR "/00000077.mrs", "old", 3);
+    store_rig_fini(&there); /* The leader has compacted: it has no segment 2 any more. */
+    store_rig_init(&there);
+    cr_assert_eq(store_rig_open(&there), ERR_OK);
+    write_rows("c", 0);
+    cr_assert_eq(store_rig_seal(&there), ERR_OK);
+    offer(0);
+    others[LEADER].disk = NULL;
+    cr_assert_neq(stage(), ERR_OK);
+    cr_assert_not(mem_disk_exists(here.disk, DIR "/00000077.mrs"));
+    expect_there_is(&good);
 }
 
 /* ---- Who has what -------------------------------------------------------------------------- */
@@ -428,17 +471,17 @@ Test(rejoin_stage, an_error_at_any_call_of_the_disk_is_told_and_mended_by_the_ne
         mem_disk_free(here.disk);
         here.disk = mem_disk_new();
         here.options.disk = node.disk = mem_disk_table(here.disk);
-        open_absent();
+        cr_assert_eq(node.disk->make_dir(node.disk->ctx, "data"), ERR_OK);
         free(state->files);
         bytes_fini(&state->staged.configuration);
         *state = (struct rejoin_work){0};
-        rejoin.groups[GROUP].began = REJOIN_LOST;
+        listed[GROUP].state = REJOIN_LOST;
         mem_disk_fail(here.disk, MEM_DISK_ANY, nth, nth % 2 ? ERR_IO : ERR_DISK_FULL, false);
         err = stage();
         mem_disk_fail(here.disk, MEM_DISK_ANY, 0, ERR_OK, false);
         if (err != ERR_OK) {
             cr_assert_neq(state->staged.state, REJOIN_READY);
-            cr_assert(state->touched || !mem_disk_exists(here.disk, "data/manifest.mrm"));
+            cr_assert(state->touched || !mem_disk_exists(here.disk, DIR "/manifest.mrm"));
             cr_assert_eq(stage(), ERR_OK, "behind call %u: %s", (unsigned)nth, err_detail());
         }
         cr_assert_eq(state->staged.state, REJOIN_READY);
@@ -448,7 +491,7 @@ Test(rejoin_stage, an_error_at_any_call_of_the_disk_is_told_and_mended_by_the_ne
 
 Test(rejoin_stage, a_segment_that_is_here_in_another_size_stays)
 {
-    static const char path[] = "data/00000003.mrs";
+    static const char path[] = "data/00000003.mrs", own_path[] = DIR "/00000003.mrs";
     char text[2000] = "";
     struct entries_value value = {"cpu", "a", 999, "s", FIELD_STRING, 0, text, 0};
     struct store_rig third;
@@ -468,8 +511,8 @@ Test(rejoin_stage, a_segment_that_is_here_in_another_size_stays)
     for (size_t i = 0; i < there.log_count; i++)
         cr_assert_eq(store_rig_apply(&third, entries_copy(there.log[i]), &outcome), ERR_OK);
     bytes = mem_disk_get(third.disk, path, &size);
-    cr_assert_eq(node.disk->make_dir(node.disk->ctx, "data"), ERR_OK);
-    mem_disk_put(here.disk, path, bytes, size);
+    cr_assert_eq(node.disk->make_dir(node.disk->ctx, DIR), ERR_OK);
+    mem_disk_put(here.disk, own_path, bytes, size);
     free(bytes);
     store_rig_fini(&third);
     free(mem_disk_get(there.disk, path, &other_size));
@@ -477,7 +520,7 @@ Test(rejoin_stage, a_segment_that_is_here_in_another_size_stays)
 
     for (int round = 0; round < 2; round++)
         cr_assert_eq(rejoin_stage(&thread, GROUP), ERR_OK, "%s", err_detail());
-    free(mem_disk_get(here.disk, path, &other_size));
+    free(mem_disk_get(here.disk, own_path, &other_size));
     cr_assert_eq(other_size, size);
     expect_there_is(&good);
 }

@@ -54,7 +54,7 @@ enum err group_start(struct group *group, uint64_t applied)
     return ERR_OK;
 }
 
-bool rejoin_install(const struct rejoin *rejoin, uint32_t group, struct group_install *ret_install)
+bool rejoin_install(struct rejoin *rejoin, uint32_t group, struct group_install *ret_install)
 {
     (void)rejoin;
     cr_assert_eq(group, 1);
@@ -63,6 +63,35 @@ bool rejoin_install(const struct rejoin *rejoin, uint32_t group, struct group_in
 }
 
 static bool is_lost;
+
+uint64_t rejoin_leader(const struct rejoin *rejoin, uint32_t group)
+{
+    (void)rejoin;
+    (void)group;
+    return 0;
+}
+
+/* move_admits() is the real one, and its file calls these two. */
+void group_manage(struct group *group, const uint64_t *dead, uint32_t dead_count)
+{
+    (void)group;
+    (void)dead;
+    (void)dead_count;
+}
+
+enum err group_change(struct group *group, enum group_change change, uint64_t server)
+{
+    (void)group;
+    (void)change;
+    (void)server;
+    return ERR_BUSY;
+}
+
+bool group_may_vote(const struct group *group)
+{
+    (void)group;
+    return true;
+}
 
 bool group_stands_by(const struct group *of, uint64_t server)
 {
@@ -80,7 +109,7 @@ enum err rejoin_lose_state(struct rejoin *rejoin, uint32_t group)
     return ERR_OK;
 }
 
-bool rejoin_is_lost(const struct rejoin *rejoin, uint32_t group)
+bool rejoin_is_lost(struct rejoin *rejoin, uint32_t group)
 {
     (void)rejoin;
     cr_assert_eq(group, 1);
@@ -97,7 +126,7 @@ void rejoin_behind(struct rejoin *rejoin, uint32_t group, uint64_t last)
 {
     (void)rejoin;
     cr_assert_eq(group, 1);
-    cr_assert_eq(last, state.last);
+    cr_assert_eq(last, state.commit);
     behind_count++;
 }
 
@@ -296,12 +325,12 @@ Test(replica_rejoin, an_offer_is_kept_as_long_as_it_is_asked_for)
     told = ask_state(1);
     for (unsigned i = 0; i < 5; i++) {
         now_ms += 15000;
-        replica_rejoin_tick(&replica, &state, now_ms);
+        replica_rejoin_tick(&replica, NULL, &state, now_ms);
         cr_assert_eq(ask_snapshot(&told, 0, 1, &bytes), ERR_OK, "after %u", i);
         buf_unref(bytes);
     }
     now_ms += 20001;
-    replica_rejoin_tick(&replica, &state, now_ms);
+    replica_rejoin_tick(&replica, NULL, &state, now_ms);
     cr_assert_eq(replica.offer.bytes.size, 0);
     cr_assert_eq(ask_snapshot(&told, 0, 1, &bytes), ERR_NOT_FOUND);
 }
@@ -313,13 +342,14 @@ Test(replica_rejoin, who_does_not_lead_offers_nothing)
     state.ready = state.leading = false;
     told = ask_state(1);
     cr_assert(!told.leads && !told.lost_log && told.snapshot_size == 0 && told.term == 9);
-    replica.starts_later = true; /* It knows its term. */
+    replica.phase = REPLICA_STOPPED; /* It knows its term. */
     told = ask_state(1);
     cr_assert(!told.lost_log && told.term == 9);
     is_lost = true;
     told = ask_state(1);
     cr_assert(told.lost_log);
-    replica.starts_later = is_lost = false;
+    replica.phase = REPLICA_RUNNING;
+    is_lost = false;
     state.ready = true;
     told = ask_state(0); /* Nobody wants one. */
     cr_assert(told.leads && told.snapshot_size == 0);
@@ -395,19 +425,20 @@ Test(replica_rejoin, a_group_that_lacks_entries_for_long_says_so_now_and_then)
 {
     state.ready = state.leading = false;
     state.lacks = true;
-    replica_rejoin_tick(&replica, &state, now_ms);
-    replica_rejoin_tick(&replica, &state, now_ms + 1900);
+    state.commit = 900;
+    replica_rejoin_tick(&replica, NULL, &state, now_ms);
+    replica_rejoin_tick(&replica, NULL, &state, now_ms + 1900);
     cr_assert_eq(behind_count, 0);
     state.lacks = false; /* They came. */
-    replica_rejoin_tick(&replica, &state, now_ms + 2500);
+    replica_rejoin_tick(&replica, NULL, &state, now_ms + 2500);
     state.lacks = true;
-    replica_rejoin_tick(&replica, &state, now_ms + 2600);
+    replica_rejoin_tick(&replica, NULL, &state, now_ms + 2600);
     cr_assert_eq(behind_count, 0);
-    replica_rejoin_tick(&replica, &state, now_ms + 4700);
-    replica_rejoin_tick(&replica, &state,
+    replica_rejoin_tick(&replica, NULL, &state, now_ms + 4700);
+    replica_rejoin_tick(&replica, NULL, &state,
                         now_ms + 4800); /* The thread asks the leader meanwhile. */
     cr_assert_eq(behind_count, 1);
-    replica_rejoin_tick(&replica, &state, now_ms + 6800);
+    replica_rejoin_tick(&replica, NULL, &state, now_ms + 6800);
     cr_assert_eq(behind_count, 2);
 }
 
@@ -418,11 +449,11 @@ Test(replica_rejoin, a_group_that_begins_again_is_installed_and_leaves_the_list_
     cr_assert_eq(replica_begin(&replica, 7), ERR_OK);
     cr_assert(installed.index == 7 && installed.until == 9 && started_at == 7);
     state.non_voting = true;
-    replica_rejoin_tick(&replica, &state, now_ms);
+    replica_rejoin_tick(&replica, NULL, &state, now_ms);
     cr_assert_eq(done_count, 0);
     state.non_voting = false;
-    replica_rejoin_tick(&replica, &state, now_ms);
-    replica_rejoin_tick(&replica, &state, now_ms);
+    replica_rejoin_tick(&replica, NULL, &state, now_ms);
+    replica_rejoin_tick(&replica, NULL, &state, now_ms);
     cr_assert_eq(done_count, 1);
 }
 
@@ -430,13 +461,111 @@ Test(replica_rejoin, all_others_start_as_ever)
 {
     cr_assert_eq(replica_begin(&replica, 7), ERR_OK);
     cr_assert(installed.index == 0 && started_at == 7);
-    replica_rejoin_tick(&replica, &state, now_ms);
+    replica_rejoin_tick(&replica, NULL, &state, now_ms);
     cr_assert_eq(done_count, 0);
 }
 
 Test(replica_rejoin, a_replica_that_loses_its_state_waits_to_rejoin)
 {
     cr_assert_eq(replica_lose_state(&replica), ERR_OK);
-    cr_assert(replica.starts_later);
+    cr_assert_eq(replica.phase, REPLICA_STOPPED);
     cr_assert_eq(state_lost_by, replica.number);
+}
+
+Test(replica_rejoin, a_learner_leaves_the_list_only_if_it_is_to_remain_one)
+{
+    static struct site_map map = {.version = 1, .node_count = 1, .nodes = {{.id = 2}}};
+
+    replica.installed = state.non_voting = true;
+    state.server = 2;
+    state.leader = 1;
+    map.groups[1].target = 1;
+    replica_rejoin_tick(&replica, &map, &state, now_ms);
+    cr_assert_eq(done_count, 0);
+    map.groups[1].target = 0;
+    replica_rejoin_tick(&replica, &map, &state, now_ms);
+    cr_assert_eq(done_count, 1);
+}
+
+/* ---- Admission ----------------------------------------------------------------------------- */
+
+static struct piece_request admission;
+
+/* Node 3 says that it has no log. Returns whether the response came at once. */
+static bool ask_admission(void)
+{
+    buf_unref(admission.bytes);
+    admission = (struct piece_request){.route.done = responded,
+                                       .from = 3,
+                                       .piece = {.kind = FETCH_KIND_STATE,
+                                                 .number = FETCH_WANTS_ADMISSION,
+                                                 .size = FETCH_STATE_SIZE,
+                                                 .length = FETCH_STATE_SIZE}};
+    responses = 0;
+    replica_serve_rejoin(&replica, &admission);
+    return responses == 1;
+}
+
+static void lead_with(struct group_member member)
+{
+    seal_some();
+    state.configuration_committed = true;
+    state.configuration_index = store_sealed_index(stored.store);
+    state.servers = 1;
+    state.peers[0] = member;
+}
+
+Test(replica_rejoin, a_member_that_has_promised_something_is_noted_as_lost)
+{
+    const struct group_member members[] = {{.server = 3},
+                                           {.server = 3, .learner = true, .match = 4}};
+
+    for (size_t i = 0; i < 2; i++) {
+        lead_with(members[i]);
+        cr_assert(ask_admission());
+        cr_assert_eq(admission.route.answer.code, ERR_BUSY);
+        cr_assert(replica.lost_count == 1 && replica.lost[0] == 3);
+    }
+}
+
+Test(replica_rejoin, a_learner_waits_for_a_seal_after_the_configuration)
+{
+    lead_with((struct group_member){.server = 3, .learner = true});
+    state.configuration_index++;
+    cr_assert(ask_admission());
+    cr_assert_eq(admission.route.answer.code, ERR_BUSY);
+    cr_assert(replica.learner_needs == state.configuration_index && replica.lost_count == 0);
+}
+
+Test(replica_rejoin, a_learner_is_admitted_only_by_a_confirmed_leader)
+{
+    struct fetch_state told;
+
+    lead_with((struct group_member){.server = 3, .learner = true});
+    cr_assert_not(ask_admission());
+    replica_read_done(&replica, read_token, false);
+    cr_assert_eq(admission.route.answer.code, ERR_UNAVAILABLE);
+
+    cr_assert_not(ask_admission());
+    state.peers[0].match = 4; /* An acknowledgment of its old log was still in flight. */
+    replica_read_done(&replica, read_token, true);
+    cr_assert_eq(admission.route.answer.code, ERR_BUSY);
+
+    state.peers[0].match = 0;
+    cr_assert_not(ask_admission());
+    replica_read_done(&replica, read_token, true);
+    cr_assert_eq(admission.route.answer.code, ERR_OK);
+    cr_assert_eq(fetch_get_state(admission.bytes->bytes, admission.bytes->size, &told), ERR_OK);
+    cr_assert(told.leads && told.snapshot_size > 0);
+    buf_unref(admission.bytes);
+}
+
+Test(replica_rejoin, with_a_map_a_leader_that_is_not_ready_serves_only_a_replica_that_has_a_log)
+{
+    lead_with((struct group_member){.server = 3, .learner = true});
+    state.ready = false;
+    cr_assert_not(ask_state(FETCH_WANTS_SNAPSHOT).leads);
+    node.members.version = 1;
+    cr_assert_gt(ask_state(FETCH_WANTS_SNAPSHOT).snapshot_size, 0);
+    cr_assert_not(ask_state(FETCH_WANTS_ADMISSION).leads);
 }

@@ -103,13 +103,35 @@ static enum err read_forged(struct bytes *bytes)
     return rejoin_list_decode(bytes->data, bytes->size, &other);
 }
 
+Test(rejoin_list, only_a_joining_group_needs_version_2)
+{
+    struct bytes bytes = {0};
+    uint8_t golden[256];
+    FILE *file = fopen(GOLDEN_DIR "/rejoin_v2.bin", "rb");
+    size_t size;
+
+    cr_assert_not_null(file);
+    size = fread(golden, 1, sizeof golden, file);
+    cr_assert_eq(fclose(file), 0);
+    rejoin_list_set(&list, 0, REJOIN_LOST);
+    rejoin_list_set(&list, 2, REJOIN_JOINING);
+    rejoin_list_encode(&list, &bytes);
+    cr_assert_eq(bytes.size, size);
+    cr_assert_eq(memcmp(bytes.data, golden, size), 0);
+    cr_assert_eq(rejoin_list_decode(golden, size, &other), ERR_OK);
+    cr_assert_eq(other.entries[2].state, REJOIN_JOINING);
+    bytes.data[8] = 1;
+    cr_assert_eq(read_forged(&bytes), ERR_CORRUPT);
+    bytes_fini(&bytes);
+}
+
 Test(rejoin_list, what_makes_no_sense_is_refused)
 {
     struct bytes bytes = {0};
 
     fill();
     rejoin_list_encode(&list, &bytes);
-    bytes.data[8] = 2;
+    bytes.data[8] = 3;
     cr_assert_eq(read_forged(&bytes), ERR_VERSION);
     bytes.data[8] = 1;
     bytes.data[12]++; /* One group more than follows. */

@@ -1,0 +1,166 @@
+"""Replicas are copied, closed and deleted in running nodes, and a move ends whichever node is killed during it."""
+import shutil
+
+from harness import wait_until
+from harness.disks import Disks
+from harness.faults import wait_rejoined
+from harness.rows import fill, read
+
+SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB}\n"
+
+
+def folders(node):
+    return sorted(int(path.name.split("-")[1]) for path in node.dir.glob("shard-*"))
+
+
+def wait_tidy(cluster):
+    """Until the site has settled, and each node has the folders of its replicas and nothing else."""
+    shards = cluster.wait_settled()["shards"]
+    for node in cluster.nodes:
+        own = [shard["shard"] for shard in shards if node.number in shard["voters"]]
+        wait_until(lambda: folders(node) == own and not [*node.dir.glob("rejoin.mrj*")],
+                   lambda: (node.number, folders(node), own, node.status()["rejoining"], node.tail()))
+
+
+def copy_in_progress(node):
+    try:
+        return next((group for group in node.status()["rejoining"]
+                     if 0 < group["bytes_done"] < group["bytes_total"]), None)
+    except OSError:
+        return None
+
+
+def starts(node):
+    return int((node.dir / "epoch").read_text())
+
+
+def test_replicas_move_away_and_back_under_load(make_cluster):
+    """The seals of the first node fail while it gives up a replica. That must not outlast the replica."""
+    cluster = make_cluster(shards=4, workers=2, settings=SMALL)
+    disks = Disks(cluster)
+    disks.start(*cluster.nodes)
+    cluster.wait_ready()
+    first = cluster.nodes[0]
+    load = cluster.load("--workload", "rows", "--duration", "120", "--series", "200", "--rate", "20000", "--verify")
+    disks.set(first, seals_fail=True)
+    wait_until(lambda: first.status()["disk"]["seals_failing"] == 4, first.tail)
+    new = cluster.add_node(wait=False)
+    wait_until(lambda: first.metric("millrace_replica_dropped_total") == 1, first.tail)
+    disks.set(first)
+    wait_tidy(cluster)
+    wait_until(lambda: first.status()["disk"]["seals_failing"] == 0, first.tail)
+    assert [len(folders(node)) for node in cluster.nodes] == [3, 3, 3, 3]
+    assert new.metric("millrace_replica_copied_bytes_total") > 0
+    cluster.remove_node(new)
+    wait_tidy(cluster)
+    assert first.metric("millrace_replica_added_total") == 1
+    assert sum(node.metric("millrace_raft_configuration_changes_total") for node in cluster.nodes) > 0
+    load.stop().verified()
+    cluster.wait_equal()
+    assert [starts(node) for node in cluster.nodes] == [1, 1, 1]
+
+
+def test_two_of_five_nodes_lose_their_disks(make_cluster):
+    cluster = make_cluster(nodes=5, shards=2, workers=1, settings=SMALL)
+    cluster.start()
+    whole = fill(cluster, 2)
+    wiped, others = cluster.nodes[:2], cluster.nodes[2:]
+    for node in wiped:
+        node.kill()
+        shutil.rmtree(node.dir)
+    wiped[0].start()
+    wiped[1].start("--rejoin")
+    for node in wiped:
+        wait_until(node.readiness, node.tail)
+        wait_until(lambda: not node.status()["rejoining"], lambda: node.tail(30))
+    assert [starts(node) for node in wiped] == [1, 1]
+    for node in others[:2]:  # The two now make a quorum with the last one.
+        node.kill()
+    wait_rejoined(cluster, wiped[0])
+    assert read(cluster, wiped[0], "linearizable") == whole
+    assert read(cluster, wiped[1], "any") == whole
+
+
+def test_a_move_survives_the_end_of_its_source_and_destination(make_cluster):
+    cluster = make_cluster(shards=2, workers=2, settings=SMALL)
+    cluster.start()
+    whole = fill(cluster, 6)
+    cluster.ask_members("set", "--move-rate", "64KiB")
+    new = cluster.add_node(wait=False)
+
+    copy = wait_until(lambda: copy_in_progress(new), new.tail)
+    assert copy["state"] == "joining"
+    assert read(cluster, new, "any") == whole
+    new.kill()
+    new.start()
+    copy = wait_until(lambda: copy_in_progress(new), new.tail)
+    source = cluster.node(copy["source"])  # It leads the shard.
+    source.kill()
+    wait_until(lambda: (copy_in_progress(new) or copy)["source"] != source.number, new.tail)
+    source.start()
+    cluster.ask_members("set", "--move-rate", "32MiB")
+    wait_tidy(cluster)
+    assert len(folders(new)) == 1
+    assert read(cluster, new, "any") == whole
+
+
+def test_a_copy_that_is_no_longer_wanted_is_deleted(make_cluster):
+    cluster = make_cluster(nodes=3, shards=1, workers=1, settings=SMALL)
+    cluster.start()
+    whole = fill(cluster)
+    cluster.ask_members("set", "--move-rate", "64KiB", "--balance", "off")
+    new = cluster.add_node()
+    cluster.ask_members("remove", 3)
+    wait_until(lambda: copy_in_progress(new), new.tail)
+    cluster.add_node(node=cluster.node(3), wait=False)
+    cluster.ask_members("remove", new.number)
+    wait_until(lambda: not folders(new), new.tail)
+    cluster.remove_node(new)
+    assert read(cluster, cluster.nodes[0]) == whole
+
+
+def test_a_crash_while_a_replica_is_deleted_leaves_nothing(make_cluster):
+    cluster = make_cluster(shards=1, workers=1, settings=SMALL)
+    cluster.start()
+    whole = fill(cluster, 2)
+    for node in cluster.nodes:
+        assert node.stop() == 0
+        node.start(environment={"MILLRACE_FAULT": "rejoin.delete:kill:1"})
+    cluster.wait_ready()
+    cluster.ask_members("set", "--replicas", "1")
+    wait_until(lambda: sum(not node.is_up() for node in cluster.nodes) == 2, cluster.nodes[0].tail)
+    for node in cluster.nodes:
+        if node.is_up():
+            continue
+        assert folders(node) == [0]
+        node.start()
+    wait_tidy(cluster)
+    for node in cluster.nodes:
+        node.kill()
+        node.start()
+    cluster.wait_ready()
+    assert sum(len(folders(node)) for node in cluster.nodes) == 1
+    for node in cluster.nodes:
+        assert read(cluster, node, "any") == whole
+
+
+def test_the_only_copy_of_a_shard_is_kept_when_its_log_is_lost(make_cluster):
+    cluster = make_cluster(shards=1, workers=1, settings=SMALL)
+    cluster.start()
+    fill(cluster, 2)
+    cluster.ask_members("set", "--replicas", "1")
+    wait_tidy(cluster)
+    node = next(node for node in cluster.nodes if folders(node))
+    node.kill()
+    segments = sorted(node.dir.glob("shard-0/*.mrs"))
+    shutil.rmtree(node.dir / "log")
+    node.start("--rejoin")
+
+    def waits():
+        try:
+            return [(group["group"], "waiting for a leader" in group["what"]) for group in node.status()["rejoining"]]
+        except OSError:
+            return None
+    wait_until(lambda: waits() == [(1, True)], node.tail)
+    assert segments and sorted(node.dir.glob("shard-0/*.mrs")) == segments
+    assert cluster.run("query", "--table", "d", "--consistency", "any", "--timeout", "1").returncode == 1
