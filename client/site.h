@@ -6,7 +6,8 @@
  *
  * The topology is requested when a leader or a node is missing, when a connection closes, and every
  * few seconds while the client has work. A session whose address it no longer lists is not opened
- * again, and is reused for the next new address. Seeds stay.
+ * again, and is reused for the next new address. Seeds stay. A connected node also sends the
+ * topology unasked when nodes change.
  *
  * Thread   The I/O thread's.
  */
@@ -16,7 +17,7 @@
 #include "client/io.h"
 
 /* All requests of these kinds have the same number, since any answer will do. */
-enum { SITE_REQUEST_TOPOLOGY = 3, SITE_REQUEST_POLICY = 15 };
+enum { SITE_REQUEST_TOPOLOGY = TOPOLOGY_REQUEST, SITE_REQUEST_POLICY = 15 };
 
 /** Make a session for each seed, with io->events. Before the thread starts. ERR_NO_MEMORY. */
 MUST_CHECK enum err site_init(struct io *io);

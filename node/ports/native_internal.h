@@ -62,6 +62,8 @@ struct native_conn {
     int64_t time_unit_ns;   /* Of the times in its messages. */
     struct native_run *run; /* That the next message may join; NULL between reads. */
     struct prompt_writer writer;
+    uint64_t push_ms;      /* From when on it is sent topologies unasked; 0: never. */
+    uint64_t nodes_digest; /* The server's, at the greeting or the last of those. */
 };
 
 struct native_port {
@@ -82,6 +84,8 @@ struct native_server {
     struct native_run *runs;   /* Messages that are not answered. */
     uint64_t access_changes;   /* The worker's, when the seats were last looked at. */
     uint64_t walk_ms;          /* When all connections are checked again. */
+    uint64_t nodes_digest;     /* Of the nodes in the site map; 0: not computed. */
+    uint64_t nodes_version;    /* The version of that map. */
     uint32_t handles;          /* Number of listeners and connections that are not freed yet. */
 };
 
@@ -101,6 +105,12 @@ void native_request_ends(struct native_conn *conn, uint32_t size);
 
 /** The nodes of the site and the leader of each shard, as far as this client can take them. */
 void native_topology(const struct native_conn *conn, struct message_topology *ret_topology);
+/** Send that as the response to request `number`. */
+void native_topology_send(struct native_conn *conn, uint64_t number);
+/** The client has greeted: only libmillrace takes a topology that it has not requested. */
+void native_topology_greet(struct native_conn *conn, struct slice agent);
+/** Now and then: send such a client the topology if the nodes have changed. */
+void native_topology_push(struct native_conn *conn, uint64_t now_ms);
 /** Whether this node passes the client's writes on to the leader of a shard, instead of naming
  * it. */
 bool native_topology_forwards(const struct native_conn *conn, uint32_t shard);

@@ -168,7 +168,7 @@ void native_request_ends(struct native_conn *conn, uint32_t size)
     free_if_unused(conn);
 }
 
-/* ---- Hello, topology, status --------------------------------------------------------------- */
+/* ---- Hello and status ------------------------------------------------------------------------- */
 
 /* What this node calls itself to clients, with the era of the site. Borrows `text`. */
 static struct slice format_agent(const struct node *node, char text[AGENT_SIZE])
@@ -217,6 +217,7 @@ static void hello(struct native_conn *conn, const struct frame_header *header,
         return;
     }
     conn->greeted = true;
+    native_topology_greet(conn, message.agent);
     message_put_hello_ok(&answer, &bytes);
     frame_conn_send_bytes(&conn->frames, FRAME_HELLO_OK, header->request, &bytes);
 }
@@ -229,21 +230,6 @@ static void authenticate(struct native_conn *conn, uint64_t number, const struct
         frame_conn_send(&conn->frames, FRAME_AUTH_OK, number, NULL);
     else
         native_refuse(conn, number, err, 0);
-}
-
-static void topology(struct native_conn *conn, uint64_t number)
-{
-    struct message_topology *message = malloc(sizeof *message);
-    struct bytes bytes = {0};
-
-    if (message == NULL) {
-        native_refuse(conn, number, err_set(ERR_NO_MEMORY, "the topology"), NATIVE_RETRY_MS);
-        return;
-    }
-    native_topology(conn, message);
-    message_put_topology(message, &bytes);
-    free(message);
-    frame_conn_send_bytes(&conn->frames, FRAME_TOPOLOGY_OK, number, &bytes);
 }
 
 /* ---- Writes -------------------------------------------------------------------------------- */
@@ -545,7 +531,7 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
         frame_conn_send(frames, FRAME_PONG, header->request, payload);
         break;
     case FRAME_TOPOLOGY:
-        topology(conn, header->request);
+        native_topology_send(conn, header->request);
         break;
     case FRAME_DECLARE:
         serve_declare(conn, header, payload);
@@ -671,8 +657,10 @@ static void walk_conns(struct native_server *server, uint64_t now_ms)
     if (now_ms < server->walk_ms && server->access_changes == server->worker->access_changes)
         return;
     native_access_tick(server, now_ms);
-    for (struct native_conn *conn = server->conns; conn != NULL; conn = conn->next, count++)
+    for (struct native_conn *conn = server->conns; conn != NULL; conn = conn->next, count++) {
+        native_topology_push(conn, now_ms);
         frame_conn_tick(&conn->frames, now_ms);
+    }
     count /= CONNS_A_MS;
     server->walk_ms = now_ms + (count < ACCESS_CROWDED_MS ? count : ACCESS_CROWDED_MS);
 }

@@ -5,8 +5,12 @@
  * that were added first and are not dead, which change rarely. One of those stands in for a leader
  * that is not among them. Any node forwards the writes that such a client sends it for a hidden
  * leader, so the nodes need not agree on the stand-in.
+ *
+ * A library that is idle, or an old one that only queries, never requests the topology again, and
+ * would lose the site with the last node that it knows. So it is sent one when the nodes change.
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/wire/level.h"
@@ -15,6 +19,9 @@
 #include "node/ports/native_internal.h"
 
 static_assert((int)TOPOLOGY_NODES_MAX == (int)SITE_NODES_MAX, "a topology holds a whole site");
+
+/* A library takes no other frame before its handshake is over, which it abandons after 2 s. */
+enum { HANDSHAKE_MS_MAX = 3000 };
 
 static bool is_old(const struct native_conn *conn)
 {
@@ -104,6 +111,67 @@ void native_topology(const struct native_conn *conn, struct message_topology *re
         ret_topology->leader[shard] = leader;
     }
 }
+
+void native_topology_send(struct native_conn *conn, uint64_t number)
+{
+    struct message_topology *message = malloc(sizeof *message);
+    struct bytes bytes = {0};
+
+    if (message == NULL) {
+        native_refuse(conn, number, err_set(ERR_NO_MEMORY, "the topology"), NATIVE_RETRY_MS);
+        return;
+    }
+    native_topology(conn, message);
+    message_put_topology(message, &bytes);
+    free(message);
+    frame_conn_send_bytes(&conn->frames, FRAME_TOPOLOGY_OK, number, &bytes);
+}
+
+/* ---- Topologies that were not requested ---------------------------------------------------- */
+
+/* A hash of the nodes and their addresses. Most versions of the map change neither. */
+static uint64_t nodes_digest(struct native_server *server)
+{
+    const struct members *members = &server->worker->node->members;
+    const struct site_map *map;
+
+    if (server->nodes_digest != 0 && server->nodes_version == members_version(members))
+        return server->nodes_digest;
+    map = members_lock(members);
+    server->nodes_version = map->version;
+    server->nodes_digest = 0;
+    for (uint32_t at = 0; at < map->node_count; at++) {
+        const struct site_node *member = &map->nodes[at];
+        uint64_t words[] = {member->id, key_hash(member->host, strlen(member->host)),
+                            member->native_port, member->dead};
+
+        server->nodes_digest ^= key_hash(words, sizeof words);
+    }
+    members_unlock(members);
+    return server->nodes_digest;
+}
+
+void native_topology_greet(struct native_conn *conn, struct slice agent)
+{
+    static const char library[] = "libmillrace ";
+
+    if (agent.size < sizeof library - 1 || memcmp(agent.data, library, sizeof library - 1) != 0)
+        return;
+    conn->push_ms = worker_now_ms() + HANDSHAKE_MS_MAX;
+    conn->nodes_digest = nodes_digest(conn->server);
+}
+
+void native_topology_push(struct native_conn *conn, uint64_t now_ms)
+{
+    if (conn->push_ms == 0 || now_ms < conn->push_ms ||
+        conn->nodes_digest == nodes_digest(conn->server))
+        return;
+    conn->nodes_digest = nodes_digest(conn->server);
+    if (native_access_judge(conn, ACCESS_READER | ACCESS_WRITER, (struct slice){"", 0}) == ERR_OK)
+        native_topology_send(conn, TOPOLOGY_REQUEST);
+}
+
+/* ---- Leaders ------------------------------------------------------------------------------- */
 
 bool native_topology_forwards(const struct native_conn *conn, uint32_t shard)
 {

@@ -1,0 +1,194 @@
+"""Any node takes any request, although it stores only some shards, or none.
+
+The test with old libraries needs MILLRACE_OLD_BIN and MILLRACE_PREVIOUS_BIN, and runs only with EVERY=1.
+"""
+import concurrent.futures
+import os
+import pathlib
+import socket
+import struct
+import time
+
+import pytest
+
+from harness import TIMEOUT, Load, must, wait_until
+from harness import influxql
+from harness.frames import AUTH, ERROR, PING, PONG, WRITE, crc32c, exchange, frame, hello, read_frame
+from harness.rows import count_rows, post_times
+
+SMALL = "log: {file_bytes: 32MiB}\n"
+TOPOLOGY, NOT_LEADER, BUSY, DENIED = 6, 7, 8, 19
+ROWS, SERIES = 400, 20
+
+
+def grow(cluster, count):
+    for node in [cluster.start_new_node(seeds=cluster.nodes[:1]) for _ in range(count)]:
+        cluster.add_node(node=node, wait=False)
+    cluster.wait_ready()
+    wait_until(lambda: len(cluster.site_map()["nodes"]) == len(cluster.nodes), "a node is not listed")
+    return cluster.wait_settled()
+
+
+def voters(cluster, shard):
+    return [cluster.node(number) for number in cluster.site_map()["shards"][shard]["voters"]]
+
+
+def check_queries(cluster, node, rows, series):
+    for level in ("leader", "linearizable"):
+        assert count_rows(cluster, "--db", "plant", "--consistency", level, node=node) == rows
+    wait_until(lambda: count_rows(cluster, "--db", "plant", "--consistency", "any", node=node) == rows,
+               "a replica lacks rows")
+    last = must(cluster.run("query", "--db", "plant", "--table", "d", "--last", "--format", "csv", node=node))
+    assert len(last.splitlines()) == 1 + series
+    assert len(influxql.ask(node, "plant", "SELECT v FROM d")) == rows
+    assert len(influxql.ask(node, "plant", "SHOW TAG VALUES WITH KEY = k")) == series
+    status, text = node.get('/prometheus/plant/federate?match[]={k=~".%2B"}', port=node.http)
+    assert status == 200 and text.count('k="k') == series, text
+
+
+def test_a_node_without_replicas_serves_everything_while_they_move(make_cluster):
+    cluster = make_cluster(shards=2, settings=SMALL).start()
+    now = time.time_ns()
+    for database in ("plant", "gone"):
+        assert post_times(cluster.nodes[0], database, range(now - ROWS, now))[0] == 204
+    must(cluster.run("db", "create", "lines"))
+    must(cluster.run("db", "drop", "gone"))
+    cluster.ask_members("set", "--balance", "off")
+    empty = cluster.new_node()
+    with empty.config.open("a") as config:
+        config.write(f"tcp: {{port: {empty.native + 4}, database: lines, allow: [127.0.0.1]}}\n")
+    empty.start()
+    cluster.add_node(node=empty)
+    assert not list(empty.dir.glob("shard-*/*"))
+    check_queries(cluster, empty, ROWS, SERIES)
+
+    must(cluster.run("delete", "--db", "plant", "--table", "d", "--where", "k=k0", node=empty))
+    influxql.ask(empty, "plant", "DELETE FROM d WHERE k = 'k1'")
+    rows = ROWS - 2 * ROWS // SERIES
+    assert count_rows(cluster, "--db", "plant", "--consistency", "any", node=empty) == rows
+
+    # The leaders fail over, and the node learns of it only from their reports.
+    leader = cluster.wait_leader()
+    leader.kill()
+    empty.write("/write?db=plant", "".join(f"d,k=k{i} v=1i {now}\n" for i in range(2, SERIES)))
+    rows += SERIES - 2
+    leader.start()
+    cluster.wait_ready()
+
+    # No request is retried while all replicas of a node move to the one that serves the requests.
+    cluster.remove_node(leader, wait=False)
+    lines = 0
+    with concurrent.futures.ThreadPoolExecutor() as pool, \
+            socket.create_connection(("127.0.0.1", empty.native + 4), TIMEOUT) as stream:
+        moved = pool.submit(cluster.wait_retired, leader)
+        while not moved.done():
+            now += 1
+            text = "".join(f"d,k=k{i} v=1i {now}\n" for i in range(2, SERIES))
+            assert empty.request(empty.http, "/write?db=plant", text.encode()) == (204, "")
+            stream.sendall(text.encode())
+            rows += SERIES - 2
+            lines += SERIES - 2
+            assert count_rows(cluster, "--db", "plant", node=empty) == rows
+        moved.result()
+    wait_until(lambda: count_rows(cluster, "--db", "lines", node=empty) == lines, "a line was lost")
+    assert empty in voters(cluster, 0) and empty in voters(cluster, 1)
+
+    cluster.ask_members("set", "--replicas", "1")
+    cluster.wait_settled()
+    empty = next(node for node in cluster.nodes if node not in voters(cluster, 0) + voters(cluster, 1))
+    check_queries(cluster, empty, rows, SERIES - 2)
+    must(cluster.run("db", "create", "gone", node=empty))
+    assert post_times(empty, "gone", range(now, now + SERIES))[0] == 204
+    assert count_rows(cluster, "--db", "gone", node=empty) == SERIES
+
+
+# ---- Clients that know at most nine nodes ----
+
+
+def last_entry(node):
+    """The last block in the node's log, as the payload of a WRITE without a producer."""
+    log = b"".join(path.read_bytes() for path in sorted(node.dir.glob("log/*.log")))
+    at = len(log)
+    while log[(at := log.rindex(b"MRE1", 0, at)) + 12] != 1:
+        pass
+    size, shard = struct.unpack_from("<I16xI", log, at + 8)
+    header = struct.pack("<IBBHQIIQ24x", size, 1, 1, 0, 0, 0, shard, 0)
+    return b"MRE1" + struct.pack("<I", crc32c(header)) + header + log[at + 64:at + size]
+
+
+class Client:
+    def __init__(self, node, level, token, name="test"):
+        self.socket = socket.create_connection(("127.0.0.1", node.native), TIMEOUT)
+        exchange(self.socket, hello(f"{name} level {level}".encode()))
+        wait_until(lambda: exchange(self.socket, frame(AUTH, 0, token.encode()))[0] != ERROR, "the token is unknown")
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.socket.close()
+
+    def topology(self):
+        """The number of nodes, and the leader of the only shard."""
+        payload = exchange(self.socket, frame(TOPOLOGY))[1]
+        return struct.unpack_from("<I", payload)[0], struct.unpack("<Q", payload[-8:])[0]
+
+    def write(self, entry):
+        """The error code; 0: the entry is stored."""
+        kind, payload = exchange(self.socket, frame(WRITE, 0, entry))
+        return payload[0] if kind == ERROR else 0
+
+
+def test_writes_that_are_forwarded_to_a_tenth_node_keep_permissions_and_limits(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, workers=1, settings=SMALL + "access: {required: true}\n").start()
+    first = cluster.nodes[0]
+    entries = {}
+    for database in ("other", "plant"):
+        must(first.run("write", "-", "--db", database, data=f"d,k={database} v=1i 1\nd,k={database} v=2i 2\n"))
+        entries[database] = last_entry(first)
+    tokens = {}
+    for name, limits in (("press", ()), ("slow", ("--bytes-per-second", "1"))):
+        must(first.run("role", "set", name, "writer", "--db", "plant", *limits))
+        tokens[name] = must(first.run("token", "add", name)).strip()
+    cluster.ask_members("set", "--replicas", "1")
+
+    idle = [Client(first, 5, tokens["press"], name) for name in ("libmillrace 0.5.0", "test")]
+
+    # Nodes 2 and 3 share a zone with the first, and get no replica. Nodes 4 to 9 are never started.
+    grow(cluster, 2)
+    empty = cluster.node(2)
+    for _ in range(6):
+        cluster.add_node(node=cluster.new_node(seeds=[first]), wait=False)
+    hidden = [cluster.add_node(zone, wait=False, node=cluster.start_new_node(seeds=[first])) for zone in "bc"]
+    cluster.wait_ready()
+    cluster.ask_members("set", "--replicas", "3")
+    wait_until(lambda: set(voters(cluster, 0)) == {first, *hidden}, cluster.site_map)
+    must(first.run("node", "drain"))
+
+    with idle[0] as library, idle[1] as other:
+        assert read_frame(library.socket)[:2] == (TOPOLOGY + 1, 3)
+        assert exchange(other.socket, frame(PING))[0] == PONG
+
+    with Client(empty, 6, tokens["press"]) as current, Client(empty, 5, tokens["press"]) as old:
+        wait_until(lambda: current.topology() in ((11, 10), (11, 11)), current.topology)
+        assert old.topology() in ((9, 1), (9, 2), (9, 3))
+        assert current.write(entries["plant"]) == NOT_LEADER
+        wait_until(lambda: old.write(entries["plant"]) == 0, "the write is not forwarded")
+        assert old.write(entries["other"]) == DENIED
+    with Client(empty, 5, tokens["slow"]) as slow:
+        wait_until(lambda: slow.write(entries["plant"]) == 0, "the write is not forwarded")
+        assert slow.write(entries["plant"]) == BUSY
+
+
+@pytest.mark.skipif(not os.environ.get("EVERY"), reason="it takes a minute; set EVERY=1")
+@pytest.mark.parametrize("release", ["MILLRACE_OLD_BIN", "MILLRACE_PREVIOUS_BIN"])
+def test_an_old_library_writes_while_a_site_grows_to_twelve_nodes_and_loses_its_founders(make_cluster, release):
+    cluster = make_cluster(shards=12, workers=1, settings=SMALL).start()
+    load = Load("--nodes", cluster.natives(), "--rate", "500", "--batch", "50", "--series", "200", "--duration", "600",
+                "--verify", "--json", "-", programs=pathlib.Path(os.environ[release]))
+    cluster.loads.append(load)
+    site = grow(cluster, 9)
+    assert max(shard["preferred_leader"] for shard in site["shards"]) > 9
+    cluster.remove_node(*cluster.nodes[:3])  # The generator verifies with a client that is idle until then.
+    cluster.remove_node(*cluster.nodes[:6])
+    assert '"errors": {}' in load.stop().verified()
