@@ -78,6 +78,7 @@ if(NOT LIBRARY_ONLY)
     pkg_check_modules(RE2 REQUIRED re2)
     find_library(RE2_LIBRARY NAMES libre2.a re2 REQUIRED)
     pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
+    pkg_check_modules(MODBUS REQUIRED IMPORTED_TARGET libmodbus>=3.1.6)
     pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
     pkg_check_modules(RAFT IMPORTED_TARGET raft=0.22.1)
     if(NOT RAFT_FOUND)
@@ -127,7 +128,7 @@ add_subdirectory(node)
 add_subdirectory(loadgen)
 
 add_custom_target(programs DEPENDS
-    millraced millrace_cli millrace-loadgen millrace_shared millrace_static example)
+    millraced millrace_cli millrace-gateway millrace-loadgen millrace_shared millrace_static example)
 add_subdirectory(node/package) # Installs what the folders above have built.
 
 # Who builds only what is shipped needs no test library.

@@ -85,6 +85,19 @@ add_executable(millrace_cli cli/cli_main.c)
 set_target_properties(millrace_cli PROPERTIES OUTPUT_NAME millrace)
 target_link_libraries(millrace_cli PRIVATE millrace_cli_files millrace_cli_core warnings)
 
+# ---- The gateway --------------------------------------------------------------------------------
+
+# Signals and systemd, for the gateway and the node.
+add_rooms(service service)
+target_link_libraries(service PUBLIC wire base)
+
+add_rooms(gateway_core gateway)
+target_link_libraries(gateway_core PUBLIC millrace_core PRIVATE PkgConfig::YAML PkgConfig::MODBUS)
+
+add_executable(millrace-gateway gateway/gateway_main.c)
+target_compile_definitions(millrace-gateway PRIVATE MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")
+target_link_libraries(millrace-gateway PRIVATE gateway_core service warnings)
+
 # ---- The header, as a stranger's program sees it ------------------------------------------------
 
 add_executable(example ${PROJECT_SOURCE_DIR}/docs/example.c)

@@ -16,4 +16,4 @@ add_custom_command(OUTPUT http_page_text.c
 target_sources(node_core PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/http_page_text.c)
 
 add_executable(millraced main.c)
-target_link_libraries(millraced PRIVATE node_core allocator warnings)
+target_link_libraries(millraced PRIVATE node_core service allocator warnings)

@@ -13,9 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/service/service.h"
 #include "node/lifecycle.h"
 #include "node/ports/keys.h"
-#include "node/service.h"
 #include "node/settings/change.h"
 #include "node/settings/options.h"
 #include "node/worker/memory.h"

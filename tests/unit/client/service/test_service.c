@@ -1,7 +1,7 @@
 /*
  * What systemd hears of a process, played by a socket, and which signals the process takes.
  */
-#include "node/service.h"
+#include "client/service/service.h"
 
 #include <criterion/criterion.h>
 #include <stdatomic.h>

@@ -19,8 +19,8 @@
  * Thread    The main one, but alive(), which is called on the thread of the service while the
  *           node runs: service_starts() and service_stops() return when no call is under way.
  */
-#ifndef NODE_SERVICE_H
-#define NODE_SERVICE_H
+#ifndef CLIENT_SERVICE_SERVICE_H
+#define CLIENT_SERVICE_SERVICE_H
 
 #include <signal.h>
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-#include "node/service.h"
+#include "client/service/service.h"
 
 #include <errno.h>
 #include <inttypes.h>

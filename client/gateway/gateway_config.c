@@ -1,0 +1,43 @@
+#include "client/gateway/gateway_config.h"
+
+static void read_sections(struct gateway_config *config, const char *path, struct slice text)
+{
+    struct gateway_value root = gateway_yaml_parse(config->yaml, path, text);
+
+    gateway_yaml_keys(root, "log_level, site");
+    config->log_level = (enum log_level)gateway_yaml_choice(gateway_yaml_get(root, "log_level"),
+                                                            "error, warn, info, debug", LOG_INFO);
+    gateway_site_read(gateway_yaml_get(root, "site"), &config->site);
+}
+
+/* `text` NULL: read it from the file. */
+static enum err read_config(struct gateway_config *config, const char *path,
+                            const struct slice *text)
+{
+    enum err err;
+
+    *config = (struct gateway_config){.yaml = gateway_yaml_new()};
+    if (config->yaml == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory to read %s", path);
+    read_sections(config, path, text != NULL ? *text : gateway_yaml_load(config->yaml, path));
+    err = gateway_yaml_error(config->yaml);
+    if (err != ERR_OK)
+        gateway_config_fini(config);
+    return err;
+}
+
+enum err gateway_config_load(struct gateway_config *config, const char *path)
+{
+    return read_config(config, path, NULL);
+}
+
+enum err gateway_config_parse(struct gateway_config *config, const char *path, struct slice text)
+{
+    return read_config(config, path, &text);
+}
+
+void gateway_config_fini(struct gateway_config *config)
+{
+    gateway_yaml_free(config->yaml);
+    *config = (struct gateway_config){0};
+}

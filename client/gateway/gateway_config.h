@@ -1,0 +1,31 @@
+/*
+ * gateway_config.h - the configuration file of millrace-gateway.
+ *
+ *     log_level: info
+ *     site: {nodes: [10.0.0.1, 10.0.0.2], tls_ca: ca.crt, token_file: token}      gateway_site.h
+ *
+ * Each protocol reads its own sections, with gateway_yaml.h.
+ *
+ * Thread   Any. A configuration never changes once it is read.
+ */
+#ifndef CLIENT_GATEWAY_GATEWAY_CONFIG_H
+#define CLIENT_GATEWAY_GATEWAY_CONFIG_H
+
+#include "client/gateway/gateway_site.h"
+#include "storage/base/log_line.h"
+
+struct gateway_config {
+    struct gateway_yaml *yaml; /* Owned. It holds the memory of the other members. */
+    enum log_level log_level;
+    struct gateway_site site;
+};
+
+/** Read a file and those that it names. Errors: those of gateway_yaml_error(). After an error
+ * gateway_config_fini() is not needed. */
+MUST_CHECK enum err gateway_config_load(struct gateway_config *config, const char *path);
+/** Likewise, with the text of the file given. */
+MUST_CHECK enum err gateway_config_parse(struct gateway_config *config, const char *path,
+                                         struct slice text);
+void gateway_config_fini(struct gateway_config *config);
+
+#endif

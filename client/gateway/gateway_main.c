@@ -1,0 +1,165 @@
+/*
+ * gateway_main.c - millrace-gateway: reads its configuration, and runs each protocol until a signal.
+ */
+#include <getopt.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/gateway/gateway_config.h"
+#include "client/gateway/gateway_writer.h"
+#include "client/service/service.h"
+
+#define CONFIG_PATH "/etc/millrace/gateway.yaml"
+
+enum { EXIT_USAGE = 2 };
+
+static const char usage[] =
+    "millrace-gateway " MILLRACE_VERSION_TEXT ": store the values of devices in a Millrace site\n"
+    "\n"
+    "  millrace-gateway [--config FILE]    run until SIGTERM\n"
+    "\n"
+    "  -c, --config FILE   the configuration (default " CONFIG_PATH ")\n"
+    "  --check             validate the configuration and exit\n"
+    "  --version, --help\n"
+    "\n"
+    "SIGTERM stores the rows that are queued, and exits. SIGUSR1 logs the counters.\n"
+    "A changed configuration requires a restart.\n"
+    "\n"
+    "Exit codes: 0 success, 1 failure, 2 invalid options or configuration\n";
+
+struct arguments {
+    const char *config;
+    bool check;
+};
+
+/* What runs. Each member is NULL until it is started. */
+struct gateway {
+    struct gateway_writer *writer;
+};
+
+static int wrong(const char *what, const char *which)
+{
+    fprintf(stderr, "millrace-gateway: %s%s; millrace-gateway --help lists the options\n", what,
+            which);
+    return EXIT_USAGE;
+}
+
+/* Parse the command line. -1: go on; otherwise the exit code. */
+static int parse(int argc, char **argv, struct arguments *arguments)
+{
+    static const struct option options[] = {
+        {"config", required_argument, NULL, 'c'},
+        {"check", no_argument, NULL, 'k'},
+        {"version", no_argument, NULL, 'v'},
+        {"help", no_argument, NULL, 'h'},
+        {NULL, 0, NULL, 0},
+    };
+    int option;
+
+    while ((option = getopt_long(argc, argv, "c:h", options, NULL)) != -1) {
+        switch (option) {
+        case 'c':
+            arguments->config = optarg;
+            break;
+        case 'k':
+            arguments->check = true;
+            break;
+        case 'v':
+            puts("millrace-gateway " MILLRACE_VERSION_TEXT);
+            return EXIT_SUCCESS;
+        case 'h':
+            fputs(usage, stdout);
+            return EXIT_SUCCESS;
+        default:
+            return wrong("invalid options", "");
+        }
+    }
+    return optind < argc ? wrong("unexpected argument ", argv[optind]) : -1;
+}
+
+/* ---- Running ------------------------------------------------------------------------------- */
+
+static enum err start(struct gateway *gateway, const struct gateway_config *config)
+{
+    gateway->writer = gateway_writer_new(&config->site);
+    if (gateway->writer == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory to start");
+    return ERR_OK;
+}
+
+/* The sources of rows stop before the writer. */
+static void stop(struct gateway *gateway)
+{
+    gateway_writer_free(gateway->writer);
+}
+
+static void log_counters(struct gateway *gateway)
+{
+    struct gateway_writer_counts rows = gateway_writer_counts(gateway->writer);
+
+    log_line_write(LOG_INFO,
+                   "rows: stored=%" PRIu64 " waiting=%" PRIu64 " rejected=%" PRIu64
+                   " dropped=%" PRIu64,
+                   rows.stored, rows.waiting, rows.rejected, rows.dropped);
+}
+
+/* The threads wait for devices and for the site by design, so there is no progress to watch. */
+static bool is_alive(void *arg, uint64_t ms)
+{
+    (void)arg;
+    (void)ms;
+    return true;
+}
+
+static int run(const struct gateway_config *config)
+{
+    struct service *service = service_open();
+    struct gateway gateway = {0};
+    enum err err = start(&gateway, config);
+    int got;
+
+    if (err != ERR_OK) {
+        log_error("cannot start: %s", err_detail());
+    } else {
+        log_info("millrace-gateway " MILLRACE_VERSION_TEXT " started");
+        service_runs(service, is_alive, NULL);
+        while ((got = service_wait(service)) == SIGHUP || got == SIGUSR1) {
+            if (got == SIGHUP)
+                log_warn("SIGHUP was ignored: restart the gateway to change its configuration");
+            else
+                log_counters(&gateway);
+        }
+    }
+    service_stops(service);
+    stop(&gateway);
+    if (err == ERR_OK)
+        log_info("millrace-gateway stopped");
+    service_close(service);
+    return err == ERR_OK ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+static int refuse_config(void)
+{
+    fprintf(stderr, "millrace-gateway: %s\n", err_detail());
+    return EXIT_USAGE;
+}
+
+int main(int argc, char **argv)
+{
+    struct arguments arguments = {.config = CONFIG_PATH};
+    struct gateway_config config;
+    int code = parse(argc, argv, &arguments);
+
+    if (code >= 0)
+        return code;
+    if (gateway_config_load(&config, arguments.config) != ERR_OK)
+        return refuse_config();
+    log_line_set_level(config.log_level);
+    if (gateway_site_check(&config.site) != ERR_OK)
+        code = refuse_config();
+    else
+        code = arguments.check ? EXIT_SUCCESS : run(&config);
+    gateway_config_fini(&config);
+    return code;
+}

@@ -1,0 +1,31 @@
+/*
+ * gateway_site.h - how the gateway reaches the site: the section `site` of its configuration.
+ *
+ * What the section leaves out comes from the environment or client.conf, as for every program
+ * (client/login.h).
+ *
+ * Thread   Any, once it is read.
+ */
+#ifndef CLIENT_GATEWAY_GATEWAY_SITE_H
+#define CLIENT_GATEWAY_GATEWAY_SITE_H
+
+#include "client/gateway/gateway_yaml.h"
+#include "client/millrace.h"
+
+/** The texts are borrowed from the configuration. */
+struct gateway_site {
+    const char *nodes;           /* For millrace_options; NULL: the library's default. */
+    struct millrace_login login; /* For millrace_open_as(). */
+    size_t buffer_bytes;         /* For the rows of one database that are not stored yet. */
+};
+
+/** Read the section, which may be absent. Errors are kept in its gateway_yaml. */
+void gateway_site_read(struct gateway_value section, struct gateway_site *ret_site);
+
+/** Check that the certificates and the key are usable, without connecting. */
+MUST_CHECK enum err gateway_site_check(const struct gateway_site *site);
+
+/** The name of a database, or "default" if the value is absent. */
+const char *gateway_site_database(struct gateway_value value);
+
+#endif

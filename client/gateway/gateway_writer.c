@@ -1,0 +1,503 @@
+#include "client/gateway/gateway_writer.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "client/client.h"
+#include "storage/base/clk.h"
+#include "storage/base/log_line.h"
+#include "storage/base/thread.h"
+
+enum {
+    TIMEOUT_MS = 5000, /* For one attempt. */
+    RETRY_MS = 1000,
+    LOG_EVERY_MS = 10000,
+    ROUND_ROWS_MAX = 4096,
+    ROUND_BYTES_MAX = 1024 * 1024,
+    /* A client remembers every series, and devices may invent names, so it is replaced then. */
+    CLIENT_SERIES_MAX = 100000,
+};
+
+struct row {
+    struct row *next;
+    gateway_writer_cb done;
+    void *ctx;
+    enum err err;  /* Of the last attempt. */
+    bool together; /* `err` is that of a batch in which another row may be at fault. */
+    char *cause;   /* Owned: the detail of `err`; NULL: there is none. */
+    size_t size;
+    uint8_t data[]; /* See encode(). */
+};
+
+struct row_list {
+    struct row *first, *last;
+};
+
+/* The rows of one database. */
+struct lane {
+    struct gateway_writer *writer;
+    char *database; /* Owned. */
+    struct thread thread;
+    pthread_cond_t work;
+
+    /* Guarded by the writer's mutex. */
+    struct row_list queue;
+    size_t bytes; /* Of the rows in the queue and in flight. */
+
+    /* For the lane's thread alone. */
+    struct millrace *client; /* Owned; NULL: it is not connected. */
+    uint32_t series_max;     /* The highest number that the client has given to a series. */
+    uint64_t sent;           /* Rows that the clients have taken. */
+    struct err_note trouble; /* The last error of a round that is no row's own fault. */
+    struct line line;
+
+    /* Rows that on_ack() is done with. Its release pairs with the acquire in await_answers(). */
+    _Atomic uint64_t answered;
+};
+
+struct gateway_writer {
+    const struct gateway_site *site;
+
+    pthread_mutex_t mutex; /* Guards what follows. */
+    struct lane *lanes[GATEWAY_WRITER_DATABASES_MAX];
+    uint32_t lane_count;
+    struct bytes encoded; /* Scratch for gateway_writer_put(). */
+    struct gateway_writer_counts counts;
+    bool closing;
+};
+
+static void list_add(struct row_list *list, struct row *row)
+{
+    row->next = NULL;
+    *(list->first != NULL ? &list->last->next : &list->first) = row;
+    list->last = row;
+}
+
+bool gateway_writer_is_rejection(enum err err)
+{
+    return err == ERR_INVALID || err == ERR_TYPE_CONFLICT || err == ERR_LIMIT ||
+           err == ERR_TOO_LARGE || err == ERR_TOO_OLD;
+}
+
+/* ---- Rows in the queue --------------------------------------------------------------------- */
+
+static void put_slice(struct bytes *out, struct slice slice)
+{
+    bytes_put_string(out, slice.data, slice.size);
+}
+
+static void encode(const struct line *line, struct bytes *out)
+{
+    bytes_clear(out);
+    bytes_put_u64(out, (uint64_t)line->time_ns);
+    put_slice(out, line->table);
+    bytes_put_varint(out, line->tag_count);
+    for (uint32_t i = 0; i < line->tag_count; i++) {
+        put_slice(out, line->tags[i].name);
+        put_slice(out, line->tags[i].value);
+    }
+    bytes_put_varint(out, line->field_count);
+    for (uint32_t i = 0; i < line->field_count; i++) {
+        put_slice(out, line->fields[i].name);
+        bytes_put_u8(out, (uint8_t)line->fields[i].type);
+        if (line->fields[i].type == FIELD_STRING)
+            put_slice(out, line->fields[i].text);
+        else
+            bytes_put_u64(out, line->fields[i].bits);
+    }
+}
+
+static void decode(const struct row *row, struct line *line)
+{
+    struct reader reader = reader_on(row->data, row->size);
+
+    line->has_time = true;
+    line->time_ns = (int64_t)reader_u64(&reader);
+    line->table = reader_slice(&reader, row->size);
+    line->tag_count = (uint32_t)reader_varint(&reader);
+    for (uint32_t i = 0; i < line->tag_count; i++) {
+        line->tags[i].name = reader_slice(&reader, row->size);
+        line->tags[i].value = reader_slice(&reader, row->size);
+    }
+    line->field_count = (uint32_t)reader_varint(&reader);
+    for (uint32_t i = 0; i < line->field_count; i++) {
+        struct line_field *field = &line->fields[i];
+
+        *field = (struct line_field){.name = reader_slice(&reader, row->size)};
+        field->type = (enum field_type)reader_u8(&reader);
+        if (field->type == FIELD_STRING)
+            field->text = reader_slice(&reader, row->size);
+        else
+            field->bits = reader_u64(&reader);
+    }
+    CHECK(reader_done(&reader));
+}
+
+static void set_outcome(struct row *row, enum err err, const char *cause)
+{
+    free(row->cause);
+    row->err = err;
+    row->together = false;
+    row->cause = err == ERR_OK ? NULL : strdup(cause);
+}
+
+/* Make the outcome of a row this thread's error. */
+static enum err restore_outcome(const struct row *row)
+{
+    return err_set(row->err, "%s", row->cause != NULL ? row->cause : err_name(row->err));
+}
+
+/* ---- One attempt --------------------------------------------------------------------------- */
+
+/* On the client's thread. */
+static void on_ack(void *ctx, const struct millrace_ack *ack)
+{
+    struct lane *lane = ctx;
+    enum err err = (enum err)ack->code;
+
+    for (uint32_t i = 0; i < ack->rows; i++) {
+        struct row *row = ack->tags[i];
+
+        set_outcome(row, err, ack->text);
+        row->together = ack->rows > 1 && gateway_writer_is_rejection(err) && err != ERR_TOO_OLD;
+    }
+    atomic_fetch_add_explicit(&lane->answered, ack->rows, memory_order_release);
+}
+
+static void disconnect(struct lane *lane)
+{
+    (void)millrace_close(lane->client); /* Every row has had its answer. */
+    lane->client = NULL;
+    lane->series_max = 0;
+}
+
+static enum err connect_client(struct lane *lane)
+{
+    const struct gateway_site *site = lane->writer->site;
+    struct millrace_options options = {.nodes = site->nodes,
+                                       .database = lane->database,
+                                       .timeout_ms = TIMEOUT_MS,
+                                       .on_ack = on_ack,
+                                       .ctx = lane};
+    enum err err;
+
+    if (lane->series_max >= CLIENT_SERIES_MAX)
+        disconnect(lane);
+    if (lane->client != NULL)
+        return ERR_OK;
+    err = (enum err)millrace_open_as(&options, &site->login, &lane->client);
+    return gateway_writer_is_rejection(err) ? ERR_UNAVAILABLE : err; /* No row is at fault. */
+}
+
+static enum err send_row(struct lane *lane, struct row *row)
+{
+    struct line *line = &lane->line;
+    uint32_t series = 0;
+    enum err err;
+
+    decode(row, line);
+    err = client_series(lane->client, line->table, line->tags, line->tag_count, &series);
+    if (err != ERR_OK)
+        return err;
+    if (series > lane->series_max)
+        lane->series_max = series;
+    millrace_tag_rows(lane->client, row);
+    err = client_write_row(lane->client, series, line->time_ns, line->fields, line->field_count);
+    lane->sent += err == ERR_OK;
+    return err;
+}
+
+/* The client answers every row within TIMEOUT_MS, if only with a timeout. */
+static void await_answers(struct lane *lane)
+{
+    while (atomic_load_explicit(&lane->answered, memory_order_acquire) < lane->sent)
+        (void)millrace_flush(lane->client, TIMEOUT_MS);
+}
+
+/* Give each row an outcome. After an error that is not a row's own, the rest is not tried. */
+static void attempt(struct lane *lane, struct row *first)
+{
+    struct err_note stop;
+
+    err_save(&stop, connect_client(lane));
+    for (struct row *row = first; row != NULL; row = row->next) {
+        enum err err = stop.code != ERR_OK ? err_restore(&stop) : send_row(lane, row);
+
+        if (err != ERR_OK)
+            set_outcome(row, err, err_detail());
+        if (err != ERR_OK && !gateway_writer_is_rejection(err))
+            err_save(&stop, err);
+    }
+    await_answers(lane);
+    for (struct row *row = first; row != NULL; row = row->next) {
+        enum err err;
+
+        if (!row->together)
+            continue;
+        err = stop.code != ERR_OK ? err_restore(&stop) : send_row(lane, row);
+        if (err != ERR_OK)
+            set_outcome(row, err, err_detail());
+        await_answers(lane);
+        if (row->err != ERR_OK && !gateway_writer_is_rejection(row->err))
+            err_save(&stop, restore_outcome(row));
+    }
+}
+
+/* ---- The thread of a lane ------------------------------------------------------------------ */
+
+/* Count a row, tell its sender, and free it. */
+static void finish(struct lane *lane, struct row *row)
+{
+    struct gateway_writer *writer = lane->writer;
+    bool rejected = gateway_writer_is_rejection(row->err);
+
+    pthread_mutex_lock(&writer->mutex);
+    lane->bytes -= sizeof *row + row->size;
+    writer->counts.waiting--;
+    writer->counts.stored += row->err == ERR_OK;
+    writer->counts.rejected += rejected;
+    writer->counts.dropped += row->err != ERR_OK && !rejected;
+    pthread_mutex_unlock(&writer->mutex);
+    if (row->err != ERR_OK)
+        (void)restore_outcome(row);
+    if (row->done != NULL)
+        row->done(row->ctx, row->err);
+    else if (rejected)
+        log_every(LOG_EVERY_MS, LOG_ERROR, "database=%s the site rejected a row: %s",
+                  lane->database, err_detail());
+    free(row->cause);
+    free(row);
+}
+
+/* Try some rows once, and return those that have to be retried. Sets `trouble`. */
+static struct row_list run_round(struct lane *lane, struct row *row)
+{
+    struct row_list retry = {0};
+    bool had_trouble = lane->trouble.code != ERR_OK;
+
+    attempt(lane, row);
+    lane->trouble.code = ERR_OK;
+    for (struct row *next; row != NULL; row = next) {
+        bool may_pass = row->err != ERR_OK && !gateway_writer_is_rejection(row->err);
+
+        next = row->next;
+        if (may_pass)
+            err_save(&lane->trouble, restore_outcome(row));
+        if (may_pass && row->done == NULL)
+            list_add(&retry, row);
+        else
+            finish(lane, row);
+    }
+    if (lane->trouble.code != ERR_OK)
+        log_every(LOG_EVERY_MS, LOG_WARN, "database=%s cannot store rows now: %s", lane->database,
+                  lane->trouble.detail);
+    else if (had_trouble)
+        log_info("database=%s rows are stored again", lane->database);
+    return retry;
+}
+
+/* After trouble, answer the senders that have queued rows meanwhile, so that none waits behind a
+ * backlog. With `all`, also drop the kept rows. Returns how many of those were dropped. */
+static uint64_t fail_queued(struct lane *lane, bool all)
+{
+    struct row_list failed = {0};
+    struct row *row, *next;
+    uint64_t dropped = 0;
+
+    pthread_mutex_lock(&lane->writer->mutex);
+    row = lane->queue.first;
+    lane->queue.first = NULL;
+    for (; row != NULL; row = next) {
+        next = row->next;
+        list_add(all || row->done != NULL ? &failed : &lane->queue, row);
+    }
+    pthread_mutex_unlock(&lane->writer->mutex);
+    for (row = failed.first; row != NULL; row = next) {
+        next = row->next;
+        dropped += row->done == NULL;
+        set_outcome(row, lane->trouble.code, lane->trouble.detail);
+        finish(lane, row);
+    }
+    return dropped;
+}
+
+/* Wait for rows, and take the first ones. NULL: the writer closes, and none is left. */
+static struct row *take_round(struct lane *lane, bool *ret_closing)
+{
+    struct gateway_writer *writer = lane->writer;
+    struct row_list round = {0};
+    size_t bytes = 0;
+
+    pthread_mutex_lock(&writer->mutex);
+    while (lane->queue.first == NULL && !writer->closing)
+        pthread_cond_wait(&lane->work, &writer->mutex);
+    for (int i = 0; i < ROUND_ROWS_MAX && bytes < ROUND_BYTES_MAX && lane->queue.first; i++) {
+        struct row *row = lane->queue.first;
+
+        lane->queue.first = row->next;
+        bytes += row->size;
+        list_add(&round, row);
+    }
+    *ret_closing = writer->closing;
+    pthread_mutex_unlock(&writer->mutex);
+    return round.first;
+}
+
+/* Queue rows again, after the others: those may belong to a shard that works. Then pause. */
+static void requeue(struct lane *lane, struct row *row)
+{
+    struct gateway_writer *writer = lane->writer;
+    uint64_t end_ms = clk_coarse_ms() + (row != NULL ? RETRY_MS : 0), now_ms;
+
+    pthread_mutex_lock(&writer->mutex);
+    for (struct row *next; row != NULL; row = next) {
+        next = row->next;
+        list_add(&lane->queue, row);
+    }
+    while (!writer->closing && (now_ms = clk_coarse_ms()) < end_ms)
+        thread_wait(&lane->work, &writer->mutex, end_ms - now_ms);
+    pthread_mutex_unlock(&writer->mutex);
+}
+
+static void run_lane(void *arg)
+{
+    struct lane *lane = arg;
+    struct row *round;
+    bool closing;
+
+    while ((round = take_round(lane, &closing)) != NULL) {
+        struct row_list retry = run_round(lane, round);
+        uint64_t dropped;
+
+        if (lane->trouble.code == ERR_OK)
+            continue;
+        requeue(lane, retry.first);
+        dropped = fail_queued(lane, closing);
+        if (dropped > 0)
+            log_error("database=%s dropped %" PRIu64 " rows at shutdown: %s", lane->database,
+                      dropped, lane->trouble.detail);
+    }
+    disconnect(lane);
+}
+
+/* ---- Callers ------------------------------------------------------------------------------- */
+
+static void free_lane(struct lane *lane)
+{
+    pthread_cond_destroy(&lane->work);
+    free(lane->database);
+    free(lane);
+}
+
+/* Under the mutex. */
+static enum err find_lane(struct gateway_writer *writer, struct slice database,
+                          struct lane **ret_lane)
+{
+    struct lane *lane;
+    enum err err;
+
+    for (uint32_t i = 0; i < writer->lane_count; i++) {
+        if (slice_equal(slice_from_text(writer->lanes[i]->database), database)) {
+            *ret_lane = writer->lanes[i];
+            return ERR_OK;
+        }
+    }
+    if (writer->lane_count == GATEWAY_WRITER_DATABASES_MAX)
+        return err_set(ERR_LIMIT, "a gateway writes to at most %d databases",
+                       GATEWAY_WRITER_DATABASES_MAX);
+    lane = calloc(1, sizeof *lane);
+    if (lane == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for a queue of rows");
+    lane->writer = writer;
+    lane->database = strndup(database.data, database.size);
+    thread_cond_init(&lane->work);
+    err = lane->database == NULL ? err_set(ERR_NO_MEMORY, "no memory for a queue of rows")
+                                 : thread_start(&lane->thread, "writer", 0, run_lane, lane);
+    if (err != ERR_OK) {
+        free_lane(lane);
+        return err;
+    }
+    *ret_lane = writer->lanes[writer->lane_count++] = lane;
+    return ERR_OK;
+}
+
+/* Under the mutex. */
+static enum err enqueue(struct lane *lane, const struct line *line, gateway_writer_cb done,
+                        void *ctx)
+{
+    struct gateway_writer *writer = lane->writer;
+    struct bytes *encoded = &writer->encoded;
+    struct row *row;
+
+    encode(line, encoded);
+    if (lane->bytes + sizeof *row + encoded->size > writer->site->buffer_bytes)
+        return err_set(ERR_BUSY, "%zu bytes of rows await the site, and site.buffer is full",
+                       lane->bytes);
+    row = encoded->failed ? NULL : calloc(1, sizeof *row + encoded->size);
+    if (row == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for a row");
+    row->done = done;
+    row->ctx = ctx;
+    row->size = encoded->size;
+    memcpy(row->data, encoded->data, row->size);
+    list_add(&lane->queue, row);
+    lane->bytes += sizeof *row + row->size;
+    writer->counts.waiting++;
+    pthread_cond_signal(&lane->work);
+    return ERR_OK;
+}
+
+enum err gateway_writer_put(struct gateway_writer *writer, struct slice database,
+                            const struct line *row, gateway_writer_cb done, void *ctx)
+{
+    struct lane *lane = NULL;
+    enum err err;
+
+    CHECK(row->has_time);
+    pthread_mutex_lock(&writer->mutex);
+    err = find_lane(writer, database, &lane);
+    if (err == ERR_OK)
+        err = enqueue(lane, row, done, ctx);
+    writer->counts.dropped += err != ERR_OK;
+    pthread_mutex_unlock(&writer->mutex);
+    return err;
+}
+
+struct gateway_writer_counts gateway_writer_counts(struct gateway_writer *writer)
+{
+    struct gateway_writer_counts counts;
+
+    pthread_mutex_lock(&writer->mutex);
+    counts = writer->counts;
+    pthread_mutex_unlock(&writer->mutex);
+    return counts;
+}
+
+struct gateway_writer *gateway_writer_new(const struct gateway_site *site)
+{
+    struct gateway_writer *writer = calloc(1, sizeof *writer);
+
+    if (writer == NULL)
+        return NULL;
+    writer->site = site;
+    pthread_mutex_init(&writer->mutex, NULL);
+    return writer;
+}
+
+void gateway_writer_free(struct gateway_writer *writer)
+{
+    if (writer == NULL)
+        return;
+    pthread_mutex_lock(&writer->mutex);
+    writer->closing = true;
+    for (uint32_t i = 0; i < writer->lane_count; i++)
+        pthread_cond_signal(&writer->lanes[i]->work);
+    pthread_mutex_unlock(&writer->mutex);
+    for (uint32_t i = 0; i < writer->lane_count; i++) {
+        thread_join(&writer->lanes[i]->thread);
+        free_lane(writer->lanes[i]);
+    }
+    bytes_fini(&writer->encoded);
+    pthread_mutex_destroy(&writer->mutex);
+    free(writer);
+}

@@ -1,0 +1,63 @@
+/*
+ * gateway_writer.h - stores rows in the site, without making their source wait for it.
+ *
+ *     any thread --gateway_writer_put()--> a queue for each database --> its thread --> the site
+ *
+ * KEPT      A row without a callback is retried until it is stored, or rejected for a fault of its
+ *           own. It waits out an unreachable site, and a missing database or permission. It has a
+ *           timestamp, so a retry replaces an earlier copy.
+ * ANSWERED  A row with a callback gets one attempt and exactly one call, since its sender can retry.
+ * FAULTS    No row is rejected for the fault of another one.
+ * Memory    A queue holds at most `buffer_bytes` of the site's section. Then new rows are dropped
+ *           and counted. Nothing is kept on disk.
+ * Thread    gateway_writer_new() and gateway_writer_free() on the main thread; the others on any.
+ */
+#ifndef CLIENT_GATEWAY_GATEWAY_WRITER_H
+#define CLIENT_GATEWAY_GATEWAY_WRITER_H
+
+#include "client/gateway/gateway_site.h"
+#include "client/wire/line_protocol.h"
+
+enum { GATEWAY_WRITER_DATABASES_MAX = 64 };
+
+struct gateway_writer;
+
+/**
+ * The outcome of a row. It runs on a thread of the writer, with the cause in err_detail(), and must
+ * be short.
+ *
+ * err   ERR_OK: the row is committed. Otherwise see gateway_writer_is_rejection().
+ */
+typedef void (*gateway_writer_cb)(void *ctx, enum err err);
+
+/** Whether an error is the row's own fault, so that a retry would fail too. After other errors the
+ * row may or may not be stored. */
+bool gateway_writer_is_rejection(enum err err);
+
+/** `site` is borrowed until gateway_writer_free(). NULL: there is no memory. */
+struct gateway_writer *gateway_writer_new(const struct gateway_site *site);
+/** Store what is queued, and free. If the site fails, the remaining kept rows are dropped and
+ * logged, and callbacks get the error. No row may be put meanwhile. NULL is allowed. */
+void gateway_writer_free(struct gateway_writer *writer);
+
+/**
+ * Copy a row, which must have a timestamp, into the queue of a database.
+ *
+ * done    NULL: the row is kept.
+ * Errors  the row was dropped, and `done` is not called. ERR_BUSY: the queue is full; ERR_LIMIT:
+ *         too many databases; ERR_NO_MEMORY; ERR_UNAVAILABLE: no thread can be started.
+ */
+MUST_CHECK enum err gateway_writer_put(struct gateway_writer *writer, struct slice database,
+                                       const struct line *row, gateway_writer_cb done, void *ctx);
+
+/** Rows of all databases since the start. */
+struct gateway_writer_counts {
+    uint64_t waiting; /* Now. */
+    uint64_t stored;
+    uint64_t rejected; /* For a fault of their own. */
+    uint64_t dropped;  /* For lack of room, or after the only attempt. */
+};
+
+struct gateway_writer_counts gateway_writer_counts(struct gateway_writer *writer);
+
+#endif
