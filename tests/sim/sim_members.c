@@ -136,12 +136,15 @@ static struct site_change addition(struct sim *sim, uint64_t server)
 static void grow(struct sim *sim, const struct site_map *map)
 {
     struct site_change change = addition(sim, sim->node_count + 1);
+    struct site_sets sets = site_map_sets(map);
 
     /* An earlier request may have been lost with its leader. */
     if (site_map_node(map, sim->node_count) == NULL && !site_map_is_retired(map, sim->node_count))
         change = addition(sim, sim->node_count);
     if (change.node.id > SIM_NODES_MAX || map->node_count == SITE_SIZE_MAX)
         return;
+    if (site_count(sets.all & ~sets.leaving) == 2 && sim_chance(sim, site.p_arbiter, 4))
+        change.flags |= SITE_ARBITER;
     if (sim_members_change(sim, &change) && change.node.id > sim->node_count)
         add_machine(sim, sim->now_ms + (sim_chance(sim, 1, 4) ? sim_rand(sim, 3000) : 0));
 }
@@ -254,6 +257,7 @@ static void choose_site(struct sim *sim)
     site.size_max = site.goal = sizes[sim_rand(sim, 8)];
     site.zones = 1 + sim_rand(sim, 3);
     site.reckless = sim_chance(sim, 1, 10);
+    site.p_arbiter = sim_rand(sim, 2) ? 0 : 3;
     site.p_change = 5 + sim_rand(sim, 40);
     site.p_wipe = sim_rand(sim, 2) ? 0 : sim_rand(sim, 8);
     site.p_die = sim_rand(sim, 3) ? 0 : sim_rand(sim, 3);
@@ -311,7 +315,7 @@ static void use_shard(struct sim *sim)
 
     if (replica != NULL && sim_chance(sim, 1, 3))
         sim_check_begin_read(replica, (struct sim_read){0});
-    else
+    else if (replica != NULL && !sim_is_arbiter(replica))
         sim_run_propose(sim, replica);
 }
 
@@ -368,7 +372,7 @@ static void settle(struct sim *sim)
             remove_dead(sim);
             if (why != NULL)
                 unsettled_ms = sim->now_ms;
-            if (why != NULL && site.stranded && sim->now_ms - begun_ms > STRANDED_MS) {
+            if (why != NULL && sim->now_ms - begun_ms > STRANDED_MS && (site.stranded || sim_members_awaits_data(sim))) {
                 sim->counters->stranded++;
                 return;
             }

@@ -73,6 +73,13 @@ static uint32_t retired_nodes(const struct site_map *map)
     return nodes;
 }
 
+static uint32_t arbiters(const struct sim *sim)
+{
+    const struct site_map *map = &sim->members->maps[sim->members->version];
+
+    return ids_of(map, site_map_sets(map).arbiters);
+}
+
 /* The nodes that vote now, or may come to. */
 static uint32_t possible_voters(const struct sim_history *history)
 {
@@ -128,6 +135,8 @@ static void check_step(const struct sim_replica *replica, const struct sim_confi
         sim_found(sim, replica, "MEMBERS: the leader has removed itself");
     if ((promoted & retired_nodes(&sim->members->maps[sim->members->version])) != 0)
         sim_found(sim, replica, "MEMBERS: a retired node is promoted");
+    if (replica->number != SIM_META && (next->voters & ~arbiters(sim)) == 0)
+        sim_found(sim, replica, "MEMBERS: a shard has no data node left");
     check_quorum(replica, next->voters);
 }
 
@@ -203,6 +212,31 @@ void sim_members_check_map(struct sim *sim, const struct site_map *map)
 }
 
 /* ---- After the faults ---------------------------------------------------------------------- */
+
+bool sim_members_awaits_data(struct sim *sim)
+{
+    for (uint32_t g = SIM_META + 1; g < sim->group_count; g++) {
+        const struct sim_history *history = &sim->members->histories[g];
+        uint32_t intact = possible_voters(history) & ~sim->members->dead & ~history->wiped;
+        uint64_t kept_after = 0, data_last = 0;
+
+        SITE_EACH (server, intact) {
+            const struct sim_replica *replica = &sim->nodes[server - 1].replicas[g];
+            struct group_state state;
+
+            if (!replica->node->up)
+                return false;
+            group_state(replica->group, &state);
+            if (sim_is_arbiter(replica))
+                kept_after = state.snapshot;
+            else if (state.last > data_last)
+                data_last = state.last;
+        }
+        if (data_last < kept_after)
+            return true;
+    }
+    return false;
+}
 
 static const char *group_unsettled(struct sim *sim, const struct site_map *map, uint32_t g)
 {

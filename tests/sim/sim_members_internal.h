@@ -95,6 +95,7 @@ struct sim_members {
     bool stranded;                             /* A group may have lost its quorum for good. */
     bool reckless;                             /* Nodes break even if that strands a group. */
     uint32_t size_max, goal, zones;            /* The operator's plans. */
+    uint32_t p_arbiter; /* In 1/4, for the third node. */
     uint32_t p_change, p_wipe, p_die, p_stall; /* In 1/10000 for each ms. */
     struct sim_history histories[SIM_GROUPS_MAX];
     uint64_t version; /* Of the newest map that was applied anywhere. */
@@ -124,6 +125,14 @@ static inline struct sim_holding *sim_holding_of(const struct sim_replica *repli
 static inline const struct site_map *sim_map_of(const struct sim_node *node)
 {
     return &node->sim->members->maps[sim_member_of(node)->memory.map_version];
+}
+
+/** Whether it keeps only the log of a shard. */
+static inline bool sim_is_arbiter(const struct sim_replica *replica)
+{
+    const struct site_node *node = site_map_node(sim_map_of(replica->node), replica->node->server);
+
+    return replica->number != SIM_META && node != NULL && node->arbiter;
 }
 
 static inline uint32_t sim_node_bit(uint64_t server)
@@ -164,6 +173,9 @@ void sim_members_check_no_voter(const struct sim_replica *replica, const char *f
 void sim_members_check_map(struct sim *sim, const struct site_map *map);
 /** Whether each group keeps a quorum if these nodes lose everything. */
 bool sim_members_can_spare(const struct sim *sim, uint32_t nodes);
+/** Whether a shard has stopped since its only copy of some entries is on an arbiter, which has no
+ * snapshot to give. */
+bool sim_members_awaits_data(struct sim *sim);
 /** Why the site has not settled; NULL: it has. */
 const char *sim_members_unsettled(struct sim *sim);
 void sim_members_check_balance(struct sim *sim);

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replication/raft/group_arbiter.h"
 #include "storage/base/check.h"
 #include "tests/sim/sim_members_internal.h"
 
@@ -47,6 +48,8 @@ void sim_members_open(struct sim_node *node)
         struct sim_replica *replica = &node->replicas[g];
         struct group_state state;
 
+        if (sim_is_arbiter(replica))
+            group_set_arbiter(replica->group, sim->lag_max);
         group_state(replica->group, &state);
         if (!group_is_empty(replica->group) || replica->rejoin.state == SIM_READY ||
             (member->founds && state.term == 0))
@@ -65,7 +68,7 @@ void sim_members_take_request(struct sim_replica *replica, uint64_t from,
     struct sim *sim = replica->node->sim;
     struct sim_read read = {.requester = from, .attempt = note->attempt, .empty = note->empty};
 
-    if (group_leader(replica->group) != replica->node->server)
+    if (group_leader(replica->group) != replica->node->server || sim_is_arbiter(replica))
         return;
     if (!note->empty) { /* A quorum may need this very node, so it cannot wait for one. */
         sim_members_respond(replica, &read);
@@ -151,6 +154,8 @@ static void start(struct sim_replica *replica)
     replica->rejoin.waiting = false;
     replica->commit_seen = 0;
     sim_holding_of(replica)->attempt = 0;
+    if (sim_is_arbiter(replica))
+        group_set_arbiter(replica->group, sim->lag_max);
     if (sim_store_open(replica) && sim_rejoin_install(replica) &&
         group_start(replica->group, replica->store.index) != ERR_OK)
         sim_found(sim, replica, err_detail());
