@@ -15,7 +15,6 @@ enum {
     STRANDED_MS = 3000, /* The calm of a site that cannot settle. */
     WATCH_MS = 1200,    /* For so long a settled site has to stay so. */
     TURN_MS = 4,        /* Nodes take turns less often than in other modes, since they are many. */
-    TICK_MS = 48,
     FAULT_EVERY_MS = 4,
     REPAIR_EVERY_MS = 500,
     STALL_MS = 6000,
@@ -48,7 +47,7 @@ static void add_machine(struct sim *sim, uint64_t start_at_ms)
     node->start_at_ms = start_at_ms;
     for (uint32_t g = 0; g < sim->group_count; g++)
         node->replicas[g] = (struct sim_replica){.node = node, .number = g};
-    for (uint32_t id = 1; node->server <= site.founders && id <= site.founders; id++)
+    for (uint32_t id = 1; id <= site.founders; id++)
         charter_add_node(&node->settings, id);
     memset(member, 0, offsetof(struct sim_member, reports));
     member->founds = node->server <= site.founders;
@@ -262,6 +261,7 @@ static void choose_site(struct sim *sim)
     site.p_wipe = sim_rand(sim, 2) ? 0 : sim_rand(sim, 8);
     site.p_die = sim_rand(sim, 3) ? 0 : sim_rand(sim, 3);
     site.p_stall = sim_rand(sim, 2) ? 0 : sim_rand(sim, 15);
+    site.p_meddle = sim_rand(sim, 3) ? 0 : sim_rand(sim, 30);
     sim->node_count = 0;
     sim->group_count = 2 + sim_rand(sim, SIM_GROUPS_MAX - 1);
     sim->p_lose /= calmer;
@@ -275,6 +275,8 @@ static void choose_site(struct sim *sim)
     sim->lag_max = sim_rand(sim, 2) ? 4096 : 4 + sim_rand(sim, 60);
     if (sim_chance(sim, 1, 4))
         sim->log_bytes_max = (4 + sim_rand(sim, 4)) * SIM_LOG_FILE_BYTES;
+    site.roomy = sim->lag_max == 4096 && sim->log_bytes_max > UINT32_MAX;
+    site.old = sim_chance(sim, 1, 8);
     for (uint32_t g = 0; g < sim->group_count; g++)
         site.histories[g].committed = site.histories[g].newest =
             (struct sim_configuration){.index = 1, .voters = sim_node_bit(site.founders + 1) - 2};
@@ -285,7 +287,7 @@ static void turn_node(struct sim_node *node)
     struct sim *sim = node->sim;
 
     sim_run_node(node);
-    if ((sim->now_ms - node->server) % TICK_MS != 0)
+    if ((sim->now_ms - node->server) % SIM_TICK_MS != 0)
         return;
     for (uint32_t g = 0; g < sim->group_count; g++)
         if (sim_node_runs(node) && sim->finding[0] == '\0')
@@ -343,6 +345,26 @@ static void tempt(struct sim *sim)
         sim->counters->transfers++;
 }
 
+/* Take the vote or the replica from any server. The group itself has to refuse what is unsafe. */
+static void meddle(struct sim *sim)
+{
+    struct sim_replica *leader = any_leader(sim, sim_rand(sim, sim->group_count));
+    enum group_change change = sim_chance(sim, 1, 2) ? GROUP_DEMOTE : GROUP_REMOVE;
+    struct group_state state;
+    uint64_t server;
+
+    if (leader == NULL || sim_is_arbiter(leader) || sim_map_of(leader->node)->version == 0)
+        return;
+    group_state(leader->group, &state);
+    sim_members_check_leader(leader, &state);
+    server = state.peers[sim_rand(sim, state.servers)].server;
+    if (group_change(leader->group, change, server) != ERR_OK)
+        return;
+    sim_members_trace(leader, "meddles with member %" PRIu64, server);
+    group_state(leader->group, &state);
+    sim_members_check_leader(leader, &state);
+}
+
 static void suffer(struct sim *sim)
 {
     uint64_t end_ms = sim->now_ms + FAULTS_MS;
@@ -354,6 +376,8 @@ static void suffer(struct sim *sim)
             break_machine(sim);
             sim_run_break(sim);
             tempt(sim);
+            if (site.version > 0 && sim_chance(sim, site.p_meddle * FAULT_EVERY_MS, 10000))
+ meddle(sim);
         }
         step(sim, sim->p_load);
     }

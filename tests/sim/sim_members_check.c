@@ -11,8 +11,7 @@
 #include "storage/base/check.h"
 #include "tests/sim/sim_members_internal.h"
 
-/* After this long, no message of a broken node is left to make it seem online. */
-enum { NOTICED_MS = SIM_CALENDAR + SIM_ELECTION_MS };
+enum { PINNED_MS = 1000 };
 
 /* ---- Tracing ------------------------------------------------------------------------------- */
 
@@ -114,7 +113,7 @@ static void check_quorum(const struct sim_replica *replica, uint32_t voters)
     if (has_quorum(voters, broken))
         return;
     SITE_EACH (server, broken)
-        if (sim->now_ms - sim->members->members[server - 1].broken_ms < NOTICED_MS)
+        if (sim->now_ms - sim->members->members[server - 1].broken_ms <= SIM_ELECTION_MS)
             broken &= ~sim_node_bit(server);
     if (!has_quorum(voters, broken) && !sim->members->stranded)
         sim_found(sim, replica, "MEMBERS: a change leaves the group without a quorum");
@@ -179,6 +178,52 @@ void sim_members_check_no_voter(const struct sim_replica *replica, const char *f
         sim_found(sim, replica, finding);
 }
 
+/* Whether the leader keeps entries only for learners that are dead. */
+static bool is_pinned(const struct site_map *map, const struct group_state *state)
+{
+    bool any = false;
+
+    for (uint32_t i = 0; i < state->servers; i++) {
+        const struct group_member *peer = &state->peers[i];
+        const struct site_node *node = site_map_node(map, peer->server);
+
+        if (peer->learner && !peer->online && node != NULL && node->dead)
+            any = true;
+        else if (peer->match <= state->all_have)
+            return false;
+    }
+    return any;
+}
+
+void sim_members_check_running(const struct sim_replica *replica, const struct group_state *state)
+{
+    struct sim *sim = replica->node->sim;
+    struct sim_holding *holding = sim_holding_of(replica);
+
+    if (state->non_voting && state->leader != 0 && state->silent_ms > 2 * SIM_ELECTION_MS)
+        sim_found(sim, replica, "MEMBERS: a learner names a leader that it no longer hears");
+    if (!state->ready || !is_pinned(sim_map_of(replica->node), state))
+        holding->pinned_ms = 0;
+    else if ((holding->pinned_ms += SIM_TICK_MS) > PINNED_MS)
+        sim_found(sim, replica, "MEMBERS: a dead learner holds back the log");
+}
+
+/* With enough room, a leader keeps the entries after the snapshot that it has offered. It may
+ * lack the term of entry 1, but that snapshot is empty, so no copy is wasted. */
+void sim_members_check_behind(const struct sim_replica *replica, const struct group_state *state)
+{
+    struct sim *sim = replica->node->sim;
+    const struct sim_members *site = sim->members;
+    const struct group_install *install = &replica->rejoin.install;
+
+    if (!site->roomy || replica->rejoin.state != SIM_READY || !replica->rejoin.was_lost ||
+        state->term != install->until_term || install->index == 1 ||
+        site->histories[replica->number].newest.index > install->until ||
+        (site->once_dead & sim_node_bit(state->server)) != 0)
+        return;
+    sim_found(sim, replica, "MEMBERS: the leader has trimmed what a new learner needs");
+}
+
 void sim_members_check_sent(const struct sim_replica *from, uint64_t to,
                             const struct group_message *message)
 {
@@ -204,6 +249,7 @@ void sim_members_check_map(struct sim *sim, const struct site_map *map)
 
     if (sim->options.verbose)
         sim_members_print_map(sim, map);
+    sim->members->once_dead |= ids_of(map, site_map_sets(map).dead);
     sim->counters->maps++;
     sim->counters->retired += site_count(retired);
     for (uint32_t g = 0; g < sim->group_count; g++)

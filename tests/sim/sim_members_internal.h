@@ -15,7 +15,7 @@
 #include "node/cluster/site_edit.h"
 #include "tests/sim/sim_members.h"
 
-enum { SIM_META = 0, SIM_MAPS_MAX = 1024, SIM_CONFIGURATION_MAX = 256 };
+enum { SIM_META = 0, SIM_TICK_MS = 48, SIM_MAPS_MAX = 1024, SIM_CONFIGURATION_MAX = 256 };
 
 #define SIM_MEMBERS_RULES(X) \
     X(ADMIT) X(LOST) X(DROP) X(REPORT) X(SYNC) X(CONFIRM) X(FENCE) X(MANAGE)
@@ -51,6 +51,7 @@ struct sim_holding {
     bool dropping;                      /* LOG_DROP is not durable yet. */
     uint64_t lost_at_ms[SIM_NODES_MAX]; /* As leader: when that node last said it has no log. */
     uint64_t followed_ms;               /* When it last did not lead, or tried to transfer. */
+    uint64_t pinned_ms; /* As leader: for how long dead learners have held back its log. */
     struct group_report reported;       /* As leader: its last report. */
 };
 
@@ -70,7 +71,7 @@ struct sim_member {
     struct sim_memory memory;
     uint64_t saved_map_version; /* On its disk. */
     bool founds;                /* It is a founder, and has its first disk. */
-    uint64_t broken_ms;         /* When it last lost its disk, or died. */
+    uint64_t broken_ms;         /* When it lost its disk or died, or a message from before that arrived. */
     struct {
         uint64_t term, candidate;
     } votes[SIM_GROUPS_MAX]; /* The last ones that it granted with this disk. */
@@ -92,11 +93,14 @@ struct sim_history {
 struct sim_members {
     uint32_t founders;
     uint32_t dead;                             /* The nodes that will never run again. */
+    uint32_t once_dead; /* The nodes that any map has called dead. */
+    bool roomy; /* Logs have no limit that a run can reach. */
+    bool old; /* Each group has met more servers than it has slots. */
     bool stranded;                             /* A group may have lost its quorum for good. */
     bool reckless;                             /* Nodes break even if that strands a group. */
     uint32_t size_max, goal, zones;            /* The operator's plans. */
     uint32_t p_arbiter; /* In 1/4, for the third node. */
-    uint32_t p_change, p_wipe, p_die, p_stall; /* In 1/10000 for each ms. */
+    uint32_t p_change, p_wipe, p_die, p_stall, p_meddle; /* In 1/10000 for each ms. */
     struct sim_history histories[SIM_GROUPS_MAX];
     uint64_t version; /* Of the newest map that was applied anywhere. */
 
@@ -169,6 +173,10 @@ void sim_members_take_offer(struct sim_replica *replica, const struct sim_note *
 void sim_members_check_leader(const struct sim_replica *replica, const struct group_state *state);
 /** `finding` applies if the replica votes, or may come to. */
 void sim_members_check_no_voter(const struct sim_replica *replica, const char *finding);
+/** Check a running replica on each tick. */
+void sim_members_check_running(const struct sim_replica *replica, const struct group_state *state);
+/** Check a replica that its leader's log has left behind. */
+void sim_members_check_behind(const struct sim_replica *replica, const struct group_state *state);
 /** Check a map when it is first applied. */
 void sim_members_check_map(struct sim *sim, const struct site_map *map);
 /** Whether each group keeps a quorum if these nodes lose everything. */

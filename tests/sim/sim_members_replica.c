@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "replication/raft/group_arbiter.h"
+#include "replication/raft/group_message.h"
 #include "storage/base/check.h"
 #include "tests/sim/sim_members_internal.h"
 
@@ -54,6 +55,9 @@ void sim_members_open(struct sim_node *node)
         if (!group_is_empty(replica->group) || replica->rejoin.state == SIM_READY ||
             (member->founds && state.term == 0))
             continue;
+        if ((member->founds || node->server > sim->members->founders) &&
+            group_start(replica->group, 0) != ERR_NOT_FOUND)
+            sim_found(sim, replica, "MEMBERS: an absent replica starts");
         set_state(replica, SIM_WHOLE);
         replica->rejoin.waiting = true;
         replica->store = (struct sim_store){0};
@@ -184,6 +188,7 @@ static void install(struct sim_replica *replica, const struct sim_offer *offer)
     if (group_is_empty(replica->group))
         sim_members_check_no_voter(replica, "MEMBERS: a voter starts without its log");
     set_state(replica, SIM_READY);
+    rejoin->was_lost = group_is_empty(replica->group);
     rejoin->configuration = buf_new(install.configuration_size);
     CHECK(rejoin->configuration != NULL);
     memcpy(rejoin->configuration->bytes, offer->configuration, install.configuration_size);
@@ -231,6 +236,7 @@ static void watch_lag(struct sim_replica *replica, const struct group_state *sta
         rejoin->lacks_since_ms = sim->now_ms;
     } else if (sim->now_ms - rejoin->lacks_since_ms > LACKS_MS) {
         sim_members_trace(replica, "is behind");
+        sim_members_check_behind(replica, state);
         group_stop(replica->group);
         rejoin->bare = rejoin->state == SIM_READY;
         rejoin->state = SIM_BEHIND;
@@ -333,6 +339,21 @@ static void move_members(struct sim_replica *replica, struct group_state *state)
     sim->counters->transfers += group_transfer(replica->group, to) == ERR_OK;
 }
 
+/* A run is too short for so many nodes to come and go. A late PONG has no other effect. */
+static void meet_former_members(struct sim_replica *replica)
+{
+    struct sim *sim = replica->node->sim;
+
+    if (!sim->members->old || !sim_chance(sim, 1, 100))
+        return;
+    for (uint64_t i = 1; i <= GROUP_SERVERS_MAX; i++) {
+        struct group_message *message = group_message_new(GROUP_PONG, 0, 0);
+
+        CHECK(message != NULL);
+        group_receive(replica->group, SIM_NODES_MAX + i, message);
+    }
+}
+
 void sim_members_tick_replica(struct sim_replica *replica)
 {
     struct group_state state;
@@ -353,6 +374,8 @@ void sim_members_tick_replica(struct sim_replica *replica)
         stage(replica);
     } else {
         sim_check_state(replica, &state);
+        sim_members_check_running(replica, &state);
+        meet_former_members(replica);
         if (sim_map_of(replica->node)->version > 0)
             move_members(replica, &state);
         watch_lag(replica, &state);

@@ -332,6 +332,9 @@ bool sim_members_receive(struct sim *sim, const struct sim_mail *mail)
 
     if ((*links_of(node) & sim_node_bit(mail->from)) == 0)
         return false;
+    if (((sim->members->dead | sim->members->histories[mail->group].wiped) &
+         sim_node_bit(mail->from)) != 0 && !mail->note)
+        sim_member_of(&sim->nodes[mail->from - 1])->broken_ms = sim->now_ms;
     if (!mail->note)
         return true;
     memcpy(&note, mail->bytes, sizeof note);
