@@ -109,7 +109,6 @@ struct sim_read {
     uint64_t seen; /* The last index that any client knew to be stored when the read came in. */
     /* If it confirms the leader for a node that needs a snapshot (--members): */
     uint64_t requester, attempt;
-    bool empty;
     struct sim_read *next;
 };
 
@@ -322,6 +321,8 @@ void sim_store_close(struct sim_replica *replica);
 enum err sim_store_apply(struct sim_replica *replica, uint64_t index, uint64_t term,
                          struct buf *payload);
 void sim_store_turn(struct sim_replica *replica);
+/** Begin a seal of the running hash, unless one is in flight. */
+void sim_store_seal(struct sim_replica *replica);
 /** The process is about to die: perhaps in the middle of a seal. */
 void sim_store_die(struct sim_replica *replica);
 

@@ -208,8 +208,7 @@ void sim_members_check_running(const struct sim_replica *replica, const struct g
         sim_found(sim, replica, "MEMBERS: a dead learner holds back the log");
 }
 
-/* With enough room, a leader keeps the entries after the snapshot that it has offered. It may
- * lack the term of entry 1, but that snapshot is empty, so no copy is wasted. */
+/* With enough room, a leader keeps the entries after the snapshot that it has offered. */
 void sim_members_check_behind(const struct sim_replica *replica, const struct group_state *state)
 {
     struct sim *sim = replica->node->sim;
@@ -217,8 +216,8 @@ void sim_members_check_behind(const struct sim_replica *replica, const struct gr
     const struct group_install *install = &replica->rejoin.install;
 
     if (!site->roomy || replica->rejoin.state != SIM_READY || !replica->rejoin.was_lost ||
-        state->term != install->until_term || install->index == 1 ||
-        site->histories[replica->number].newest.index > install->until ||
+        state->term != install->until_term ||
+        site->histories[replica->number].newest.index > install->index ||
         (site->once_dead & sim_node_bit(state->server)) != 0)
         return;
     sim_found(sim, replica, "MEMBERS: the leader has trimmed what a new learner needs");

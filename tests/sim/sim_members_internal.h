@@ -18,7 +18,7 @@
 enum { SIM_META = 0, SIM_TICK_MS = 48, SIM_MAPS_MAX = 1024, SIM_CONFIGURATION_MAX = 256 };
 
 #define SIM_MEMBERS_RULES(X) \
-    X(ADMIT) X(LOST) X(DROP) X(REPORT) X(SYNC) X(CONFIRM) X(FENCE) X(MANAGE)
+    X(ADMIT) X(LOST) X(DROP) X(REPORT) X(LIST) X(SEAL) X(READ) X(EARLY) X(CONFIRM) X(FENCE) X(MANAGE)
 #define SIM_MEMBERS_RULE(name) SIM_MEMBERS_##name,
 enum sim_members_rule { SIM_MEMBERS_ALL_ON, SIM_MEMBERS_RULES(SIM_MEMBERS_RULE) };
 
@@ -28,6 +28,7 @@ enum sim_note_kind { SIM_NOTE_REPORT, SIM_NOTE_REQUEST, SIM_NOTE_OFFER };
 struct sim_offer {
     struct group_install install; /* Without `configuration`. */
     uint64_t hash;
+    uint64_t first; /* The first entry that the leader can send. */
     uint8_t configuration[SIM_CONFIGURATION_MAX];
 };
 
@@ -35,7 +36,7 @@ struct sim_offer {
 struct sim_note {
     enum sim_note_kind kind;
     uint64_t attempt; /* REQUEST, OFFER: the `attempt` of the node that stages. */
-    bool empty;       /* REQUEST: the sender has no log of the group. */
+    bool no_log;       /* REQUEST: the sender has no log of the group. */
     union {
         struct group_report reports[SIM_GROUPS_MAX]; /* `leader` 0: the sender does not lead. */
         struct sim_offer offer;
@@ -48,8 +49,7 @@ struct sim_holding {
     uint64_t request_at_ms; /* When it repeats them. */
     uint64_t fetched_at_ms; /* When `offer` has been copied; 0: there is none. */
     struct sim_offer offer;
-    bool dropping;                      /* LOG_DROP is not durable yet. */
-    uint64_t lost_at_ms[SIM_NODES_MAX]; /* As leader: when that node last said it has no log. */
+    uint32_t lost; /* As leader: the nodes that have said that they have no log. */
     uint64_t followed_ms;               /* When it last did not lead, or tried to transfer. */
     uint64_t pinned_ms; /* As leader: for how long dead learners have held back its log. */
     struct group_report reported;       /* As leader: its last report. */

@@ -1,13 +1,13 @@
 /*
- * The life of a replica, without a restart of its node.
+ * The life of a replica, as in node/replica and node/repair/rejoin_thread.c.
  *
- *     absent --the map wants it--> requests --offer--> copies --install--> running
- *        ^                             ^                                    |  |
- *        |                             '-------the leader's log is gone-----'  |
- *        '--store deleted<--LOG_DROP durable<--its removal is committed--------'
+ *     absent --the map wants it--> LOST --admitted, copied--> READY --caught up--> WHOLE
+ *        ^                          | ^                         ^                   |  |
+ *        '--unwanted: LOG_DROP------' |                         '--copied--BEHIND<--'  |
+ *                                     '------its removal is committed------------------'
  *
- * `rejoin.state` is what the node has on its disk, and `rejoin.waiting` says that the group is not
- * started. A node that has lost its disk finds all its replicas absent.
+ * `rejoin.state` is on the node's disk. In LOST, its log and store count for nothing, whether they
+ * are lost, being deleted or not there yet. `rejoin.waiting` says that the group is not started.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -19,9 +19,8 @@
 #include "tests/sim/sim_members_internal.h"
 
 enum {
-    REQUEST_EVERY_MS = 250,
+    REQUEST_EVERY_MS = 120,
     COPY_MS = 500,       /* A copy takes at most this long. */
-    LOST_VALID_MS = 600, /* For so long a leader remembers that a node has no log. */
     LACKS_MS = 500,      /* How long the leader has to say that a replica is behind. */
     GIVE_UP_MS = 1500,   /* How long a replica that is behind waits for an offer. */
     REBALANCE_MS = 1000, /* A node leads for so long before it transfers to the preferred one. */
@@ -52,54 +51,48 @@ void sim_members_open(struct sim_node *node)
         if (sim_is_arbiter(replica))
             group_set_arbiter(replica->group, sim->lag_max);
         group_state(replica->group, &state);
-        if (!group_is_empty(replica->group) || replica->rejoin.state == SIM_READY ||
+        if (!group_is_empty(replica->group) || replica->rejoin.state != SIM_WHOLE ||
             (member->founds && state.term == 0))
             continue;
         if ((member->founds || node->server > sim->members->founders) &&
             group_start(replica->group, 0) != ERR_NOT_FOUND)
             sim_found(sim, replica, "MEMBERS: an absent replica starts");
-        set_state(replica, SIM_WHOLE);
         replica->rejoin.waiting = true;
-        replica->store = (struct sim_store){0};
     }
 }
 
 /* ---- The leader's side of staging ---------------------------------------------------------- */
 
-void sim_members_take_request(struct sim_replica *replica, uint64_t from,
-                              const struct sim_note *note)
+/* The first entry that a follower can get from this log. */
+static uint64_t first_entry(const struct sim_replica *replica, const struct group_state *state)
 {
-    struct sim *sim = replica->node->sim;
-    struct sim_read read = {.requester = from, .attempt = note->attempt, .empty = note->empty};
+    uint64_t first = state->first;
+    uint32_t oldest, current;
 
-    if (group_leader(replica->group) != replica->node->server || sim_is_arbiter(replica))
-        return;
-    if (!note->empty) { /* A quorum may need this very node, so it cannot wait for one. */
-        sim_members_respond(replica, &read);
-        return;
-    }
-    if (sim_members_rule(sim, SIM_MEMBERS_LOST))
-        sim_holding_of(replica)->lost_at_ms[from - 1] = sim->now_ms;
-    sim_check_begin_read(replica, read);
+    if (first > 1 && first <= state->last && state->snapshot != first - 1)
+        first++;
+    log_range(replica->node->log, &oldest, &current);
+    while (first <= replica->store.sealed_index &&
+           group_position(replica->group, first) >> 32 < oldest)
+        first++;
+    return first;
 }
 
-void sim_members_respond(struct sim_replica *replica, const struct sim_read *read)
+static bool may_offer(const struct sim_replica *replica, const struct group_state *state)
 {
-    struct sim *sim = replica->node->sim;
-    struct sim_note note = {.kind = SIM_NOTE_OFFER, .attempt = read->attempt};
+    return state->ready || (state->leading && sim_members_rule(replica->node->sim, SIM_MEMBERS_EARLY) && getenv("FIX"));
+}
+
+static void offer(struct sim_replica *replica, const struct group_state *state,
+                  const struct sim_read *request)
+{
+    struct sim_note note = {.kind = SIM_NOTE_OFFER, .attempt = request->attempt};
     struct group_install *install = &note.offer.install;
-    struct group_state state;
     struct buf *configuration;
 
-    group_state(replica->group, &state);
-    sim_members_check_leader(replica, &state);
-    if (read->empty && sim_members_rule(sim, SIM_MEMBERS_ADMIT) &&
-        !move_admits(&state, read->requester))
-        return;
-    sim_holding_of(replica)->lost_at_ms[read->requester - 1] = 0;
     install->index = replica->store.sealed_index > 0 ? replica->store.sealed_index : 1;
-    install->until = state.last;
-    install->until_term = state.term;
+    install->until = state->last;
+    install->until_term = state->term;
     if (group_snapshot_at(replica->group, install->index, &install->term,
                           &install->configuration_index, &configuration) != ERR_OK)
         return;
@@ -107,8 +100,56 @@ void sim_members_respond(struct sim_replica *replica, const struct sim_read *rea
     memcpy(note.offer.configuration, configuration->bytes, configuration->size);
     install->configuration_size = configuration->size;
     buf_unref(configuration);
-    note.offer.hash = sim->chains[replica->number].hash[install->index];
-    sim_members_send(replica, read->requester, &note);
+    note.offer.hash = replica->node->sim->chains[replica->number].hash[install->index];
+    note.offer.first = first_entry(replica, state);
+    sim_members_send(replica, request->requester, &note);
+}
+
+/* Whether a node without a log may have the snapshot. If not, work towards that. */
+static bool admits(struct sim_replica *replica, const struct group_state *state, uint64_t server)
+{
+    struct sim *sim = replica->node->sim;
+    struct sim_store *store = &replica->store;
+
+    sim_members_check_leader(replica, state);
+    if (sim_members_rule(sim, SIM_MEMBERS_ADMIT) && !move_admits(state, server)) {
+        if (sim_members_rule(sim, SIM_MEMBERS_LOST))
+            sim_holding_of(replica)->lost |= sim_node_bit(server);
+        return false;
+    }
+    if (store->sealed_index >= state->configuration_index || !sim_members_rule(sim, SIM_MEMBERS_SEAL))
+        return true;
+    sim_store_seal(replica);
+    return false;
+}
+
+void sim_members_take_request(struct sim_replica *replica, uint64_t from,
+                              const struct sim_note *note)
+{
+    struct sim_read request = {.requester = from, .attempt = note->attempt};
+    struct group_state state;
+
+    if (group_leader(replica->group) != replica->node->server || sim_is_arbiter(replica))
+        return;
+    group_state(replica->group, &state);
+    if (!note->no_log) {
+        if (may_offer(replica, &state))
+            offer(replica, &state, &request);
+    } else if (state.ready && admits(replica, &state, from)) {
+        if (sim_members_rule(replica->node->sim, SIM_MEMBERS_READ))
+            sim_check_begin_read(replica, request);
+        else
+            offer(replica, &state, &request);
+    }
+}
+
+void sim_members_respond(struct sim_replica *replica, const struct sim_read *read)
+{
+    struct group_state state;
+
+    group_state(replica->group, &state);
+    if (admits(replica, &state, read->requester))
+        offer(replica, &state, read);
 }
 
 /* ---- Staging ------------------------------------------------------------------------------- */
@@ -116,25 +157,41 @@ void sim_members_respond(struct sim_replica *replica, const struct sim_read *rea
 static bool is_wanted(const struct sim_replica *replica)
 {
     const struct site_map *map = sim_map_of(replica->node);
-    const struct site_group *group = &map->groups[replica->number];
 
-    return map->version > 0 && (site_map_bit(map, replica->node->server) &
-                                (site_map_holders(map, replica->number) | group->voters)) != 0;
+    return replica->number == SIM_META || map->version == 0 ||
+           (site_map_bit(map, replica->node->server) & site_map_holders(map, replica->number)) != 0;
 }
 
+static bool is_staging(const struct sim_replica *replica)
+{
+    return replica->rejoin.state == SIM_LOST || replica->rejoin.state == SIM_BEHIND;
+}
+
+static bool may_go_on(const struct sim_replica *replica)
+{
+    return replica->rejoin.state == SIM_BEHIND && !replica->rejoin.bare;
+}
+
+/* Ask the node that has reported that it leads, or else all that may. */
 static void request(struct sim_replica *replica)
 {
     struct sim *sim = replica->node->sim;
     struct sim_holding *holding = sim_holding_of(replica);
-    uint64_t leader = reports_group(&sim_member_of(replica->node)->reports, replica->number).leader;
-    struct sim_note note = {.kind = SIM_NOTE_REQUEST, .empty = group_is_empty(replica->group)};
+    const struct site_map *map = sim_map_of(replica->node);
+    const struct site_group *group = &map->groups[replica->number];
+    struct group_report report =
+        reports_group(&sim_member_of(replica->node)->reports, replica->number);
+    struct sim_note note = {.kind = SIM_NOTE_REQUEST, .no_log = replica->rejoin.state == SIM_LOST};
 
     if (holding->attempt == 0)
         holding->attempt = ++sim->serial;
     note.attempt = holding->attempt;
     holding->request_at_ms = sim->now_ms + REQUEST_EVERY_MS;
-    if (leader != 0 && leader != replica->node->server)
-        sim_members_send(replica, leader, &note);
+    if (reports_is_valid(report.at_ms, sim->now_ms))
+        sim_members_send(replica, report.leader, &note);
+    else
+        SITE_EACH (at, group->target | group->voters | group->learners)
+            sim_members_send(replica, map->nodes[at].id, &note);
 }
 
 void sim_members_take_offer(struct sim_replica *replica, const struct sim_note *note)
@@ -165,30 +222,26 @@ static void start(struct sim_replica *replica)
         sim_found(sim, replica, err_detail());
 }
 
-static void install(struct sim_replica *replica, const struct sim_offer *offer)
+static void give_up(struct sim_replica *replica)
+{
+    sim_members_trace(replica, "starts again with its own log");
+    set_state(replica, SIM_WHOLE);
+    start(replica);
+}
+
+static void start_staged(struct sim_replica *replica, const struct sim_offer *offer,
+                         struct group_install install)
 {
     struct sim *sim = replica->node->sim;
     struct sim_rejoin *rejoin = &replica->rejoin;
-    struct group_install install = offer->install;
-    struct group_state own;
+    bool was_lost = rejoin->state == SIM_LOST;
 
-    group_state(replica->group, &own);
-    if (own.term > install.until_term)
-        return;
-    if (!group_is_empty(replica->group) && !rejoin->bare) {
-        if (install.index <= own.last && install.term == own.last_term)
-            return;
-        if (own.last < install.until)
-            install.until = own.last;
-    }
-    if (install.index <= own.snapshot || install.index < replica->store.sealed_index)
-        return;
     sim_members_trace(replica, "installs snapshot %" PRIu64 ", until %" PRIu64, install.index,
                       install.until);
-    if (group_is_empty(replica->group))
+    if (was_lost)
         sim_members_check_no_voter(replica, "MEMBERS: a voter starts without its log");
     set_state(replica, SIM_READY);
-    rejoin->was_lost = group_is_empty(replica->group);
+    rejoin->was_lost = was_lost;
     rejoin->configuration = buf_new(install.configuration_size);
     CHECK(rejoin->configuration != NULL);
     memcpy(rejoin->configuration->bytes, offer->configuration, install.configuration_size);
@@ -202,25 +255,78 @@ static void install(struct sim_replica *replica, const struct sim_offer *offer)
     start(replica);
 }
 
+static void take_snapshot(struct sim_replica *replica, const struct sim_offer *offer)
+{
+    bool lost = replica->rejoin.state == SIM_LOST;
+    struct group_install install = offer->install;
+    struct group_state own;
+
+    group_state(replica->group, &own);
+    if (!lost && install.until_term < own.term)
+        return;
+    replica->rejoin.begun_ms = replica->node->sim->now_ms;
+    if (may_go_on(replica) && own.last + 1 >= offer->first) {
+        give_up(replica);
+        return;
+    }
+    if (install.until_term < own.term)
+        install.until_term = own.term;
+    if (lost)
+        install.until = 1; /* A new learner has promised nothing. */
+    else if (may_go_on(replica) && own.last < install.until)
+        install.until = own.last > 0 ? own.last : 1;
+    if (install.index >= own.snapshot)
+        start_staged(replica, offer, install);
+}
+
 static void stage(struct sim_replica *replica)
 {
     struct sim *sim = replica->node->sim;
     struct sim_holding *holding = sim_holding_of(replica);
-    struct sim_rejoin *rejoin = &replica->rejoin;
 
     if (holding->fetched_at_ms != 0) {
         if (holding->fetched_at_ms > sim->now_ms)
             return;
         holding->fetched_at_ms = 0;
-        install(replica, &holding->offer);
-    } else if (rejoin->state == SIM_BEHIND && sim->now_ms - rejoin->begun_ms > GIVE_UP_MS) {
-        sim_members_trace(replica, "starts again with its own log"); /* Its vote may be needed. */
-        rejoin->state = rejoin->bare ? SIM_READY : SIM_WHOLE;
-        sim_node_crash(replica->node, MEM_DISK_PROCESS);
-    } else if (holding->request_at_ms <= sim->now_ms &&
-               (rejoin->state == SIM_BEHIND || is_wanted(replica))) {
+        take_snapshot(replica, &holding->offer);
+    } else if (may_go_on(replica) && sim->now_ms - replica->rejoin.begun_ms > GIVE_UP_MS) {
+        give_up(replica); /* Its vote may be what the others lack. */
+    } else if (holding->request_at_ms <= sim->now_ms) {
         request(replica);
     }
+}
+
+static void stop(struct sim_replica *replica)
+{
+    struct sim_holding *holding = sim_holding_of(replica);
+
+    group_stop(replica->group);
+    replica->rejoin.waiting = true;
+    replica->rejoin.begun_ms = replica->node->sim->now_ms;
+    replica->rejoin.lacks_since_ms = 0;
+    holding->attempt = holding->fetched_at_ms = 0;
+}
+
+/* The product asks the leader. This looks at it. */
+static bool is_behind(const struct sim_replica *replica, const struct group_state *own)
+{
+    const struct sim_replica *leader = sim_leader(replica->node->sim, replica->number);
+    struct group_state state;
+
+    if (leader == NULL || sim_is_arbiter(leader))
+        return false;
+    group_state(leader->group, &state);
+    return may_offer(leader, &state) && own->last + 1 < first_entry(leader, &state);
+}
+
+/* A learner that is to become a voter has not caught up before it is one. */
+static bool has_caught_up(const struct sim_replica *replica, const struct group_state *state)
+{
+    const struct site_map *map = sim_map_of(replica->node);
+
+    return !state->non_voting ||
+           (group_may_vote(replica->group) && state->leader != 0 &&
+            (map->groups[state->number].target & site_map_bit(map, state->server)) == 0);
 }
 
 static void watch_lag(struct sim_replica *replica, const struct group_state *state)
@@ -228,21 +334,18 @@ static void watch_lag(struct sim_replica *replica, const struct group_state *sta
     struct sim *sim = replica->node->sim;
     struct sim_rejoin *rejoin = &replica->rejoin;
 
-    if (rejoin->state == SIM_READY && group_may_vote(replica->group))
+    if (rejoin->state == SIM_READY && has_caught_up(replica, state))
         set_state(replica, SIM_WHOLE);
     if (!state->lacks) {
         rejoin->lacks_since_ms = 0;
     } else if (rejoin->lacks_since_ms == 0) {
         rejoin->lacks_since_ms = sim->now_ms;
-    } else if (sim->now_ms - rejoin->lacks_since_ms > LACKS_MS) {
+    } else if (sim->now_ms - rejoin->lacks_since_ms > LACKS_MS && is_behind(replica, state)) {
         sim_members_trace(replica, "is behind");
         sim_members_check_behind(replica, state);
-        group_stop(replica->group);
         rejoin->bare = rejoin->state == SIM_READY;
         rejoin->state = SIM_BEHIND;
-        rejoin->waiting = true;
-        rejoin->begun_ms = sim->now_ms;
-        rejoin->lacks_since_ms = 0;
+        stop(replica);
         sim->counters->fell_behind++;
     }
 }
@@ -251,38 +354,54 @@ static void watch_lag(struct sim_replica *replica, const struct group_state *sta
 
 static bool may_drop(const struct sim_replica *replica, const struct group_state *state)
 {
-    const struct sim *sim = replica->node->sim;
-    const struct site_map *map = sim_map_of(replica->node);
-    struct group_report report =
-        reports_group(&sim_member_of(replica->node)->reports, state->number);
+    const struct sim_node *node = replica->node;
+    const struct site_map *map = sim_map_of(node);
+    struct group_report report;
 
-    if (!sim_members_rule(sim, SIM_MEMBERS_DROP))
-        return map->version > 0 && site_map_node(map, state->server) != NULL && !is_wanted(replica);
-    return move_may_drop(map, sim_members_rule(sim, SIM_MEMBERS_REPORT) ? &report : NULL, state);
+    if (is_wanted(replica) ||
+        sim_members_version_at(node->sim, node->replicas[SIM_META].store.index) != map->version)
+        return false;
+    report = reports_group(&sim_member_of(node)->reports, state->number);
+    return !sim_members_rule(node->sim, SIM_MEMBERS_DROP) ||
+           move_may_drop(map, sim_members_rule(node->sim, SIM_MEMBERS_REPORT) ? &report : NULL,
+                         state);
 }
 
-static void drop(struct sim_replica *replica)
+static void delete_store(struct sim_replica *replica)
 {
-    struct sim_holding *holding = sim_holding_of(replica);
-
-    sim_members_trace(replica, "drops its replica");
+    sim_members_trace(replica, "deletes its replica");
     sim_members_check_no_voter(replica, "MEMBERS: a voter deletes its replica");
-    group_drop(replica->group);
-    replica->rejoin.waiting = true;
-    holding->dropping = true;
-    holding->attempt = holding->fetched_at_ms = 0;
+    stop(replica);
+    set_state(replica, sim_members_rule(replica->node->sim, SIM_MEMBERS_LIST) ? SIM_LOST : SIM_WHOLE);
+    replica->store = (struct sim_store){0};
     replica->node->sim->counters->dropped++;
-    if (!sim_members_rule(replica->node->sim, SIM_MEMBERS_SYNC))
-        replica->store = (struct sim_store){0};
 }
 
-static void finish_drop(struct sim_replica *replica)
+static void tick_stopped(struct sim_replica *replica)
 {
-    if (!group_is_durable(replica->group))
+    const struct sim_node *node = replica->node;
+    bool empty = group_is_empty(replica->group);
+    struct group_state state;
+
+    if ((replica->number != SIM_META && is_staging(&node->replicas[SIM_META])) ||
+        sim_map_of(node)->version == 0 || !group_is_durable(replica->group))
         return;
-    set_state(replica, SIM_WHOLE);
-    replica->store = (struct sim_store){0};
-    sim_holding_of(replica)->dropping = false;
+    if (is_wanted(replica)) {
+        if (!is_staging(replica))
+            set_state(replica, SIM_LOST);
+        stage(replica);
+        return;
+    }
+    sim_holding_of(replica)->attempt = sim_holding_of(replica)->fetched_at_ms = 0;
+    if (empty) {
+        set_state(replica, SIM_WHOLE);
+    } else if (replica->rejoin.state != SIM_BEHIND) {
+        group_drop(replica->group);
+    } else {
+        group_state(replica->group, &state);
+        if (may_drop(replica, &state))
+            delete_store(replica);
+    }
 }
 
 /* ---- Leading ------------------------------------------------------------------------------- */
@@ -298,6 +417,16 @@ static uint64_t preferred_successor(const struct site_map *map, const struct gro
     return 0;
 }
 
+static uint32_t have_promised(const struct group_state *state)
+{
+    uint32_t nodes = 0;
+
+    for (uint32_t i = 0; i < state->servers; i++)
+        if (!state->peers[i].learner || state->peers[i].match > 0)
+            nodes |= sim_node_bit(state->peers[i].server);
+    return nodes;
+}
+
 static void move_members(struct sim_replica *replica, struct group_state *state)
 {
     struct sim *sim = replica->node->sim;
@@ -311,9 +440,9 @@ static void move_members(struct sim_replica *replica, struct group_state *state)
         holding->followed_ms = sim->now_ms;
     if (!state->ready && !sim_members_rule(sim, SIM_MEMBERS_MANAGE))
         return;
-    for (uint32_t i = 0; state->ready && i < sim->node_count; i++)
-        if (holding->lost_at_ms[i] != 0 && sim->now_ms - holding->lost_at_ms[i] < LOST_VALID_MS)
-            lost[lost_count++] = i + 1;
+    holding->lost &= state->leading ? have_promised(state) : 0;
+    SITE_EACH (server, holding->lost)
+        lost[lost_count++] = server;
     if (!sim_members_rule(sim, SIM_MEMBERS_FENCE) && state->ready) {
         static struct site_map unfenced;
 
@@ -358,26 +487,20 @@ void sim_members_tick_replica(struct sim_replica *replica)
 {
     struct group_state state;
 
-    if (sim_holding_of(replica)->dropping) {
-        finish_drop(replica);
-        return;
-    }
-    if (group_is_empty(replica->group)) {
-        stage(replica);
+    if (replica->rejoin.waiting) {
+        tick_stopped(replica);
         return;
     }
     group_state(replica->group, &state);
     sim_members_check_leader(replica, &state);
     if (may_drop(replica, &state)) {
-        drop(replica);
-    } else if (replica->rejoin.waiting) {
-        stage(replica);
-    } else {
-        sim_check_state(replica, &state);
-        sim_members_check_running(replica, &state);
-        meet_former_members(replica);
-        if (sim_map_of(replica->node)->version > 0)
-            move_members(replica, &state);
-        watch_lag(replica, &state);
+        delete_store(replica);
+        return;
     }
+    sim_check_state(replica, &state);
+    sim_members_check_running(replica, &state);
+    meet_former_members(replica);
+    if (sim_map_of(replica->node)->version > 0)
+        move_members(replica, &state);
+    watch_lag(replica, &state);
 }

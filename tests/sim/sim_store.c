@@ -224,17 +224,26 @@ static void apply_plain(struct sim_replica *replica, uint64_t index, uint64_t te
         store->hash = mix(store->hash, payload->bytes, payload->size < 64 ? payload->size : 64);
 }
 
+void sim_store_seal(struct sim_replica *replica)
+{
+    struct sim *sim = replica->node->sim;
+    struct sim_store *store = &replica->store;
+
+    if (store->sealing_at_ms != 0)
+        return;
+    store->sealing_at_ms = sim->now_ms + 1 + sim_rand(sim, 100);
+    store->sealing_index = store->index;
+    store->sealing_hash = store->hash;
+}
+
 /* A seal is durable before the log is told of it, and the node may die in between. */
 static void turn_plain(struct sim_replica *replica)
 {
     struct sim *sim = replica->node->sim;
     struct sim_store *store = &replica->store;
 
-    if (store->sealing_at_ms == 0 && store->index >= store->sealed_index + sim->seal_every) {
-        store->sealing_at_ms = sim->now_ms + 1 + sim_rand(sim, 100);
-        store->sealing_index = store->index;
-        store->sealing_hash = store->hash;
-    }
+    if (store->index >= store->sealed_index + sim->seal_every)
+        sim_store_seal(replica);
     if (store->sealing_at_ms != 0 && store->sealing_at_ms <= sim->now_ms) {
         store->sealing_at_ms = 0;
         store->sealed_index = store->sealing_index;
