@@ -80,7 +80,7 @@ static uint64_t first_entry(const struct sim_replica *replica, const struct grou
 
 static bool may_offer(const struct sim_replica *replica, const struct group_state *state)
 {
-    return state->ready || (state->leading && sim_members_rule(replica->node->sim, SIM_MEMBERS_EARLY) && getenv("FIX"));
+    return state->ready || (state->leading && sim_members_rule(replica->node->sim, SIM_MEMBERS_EARLY));
 }
 
 static void offer(struct sim_replica *replica, const struct group_state *state,
@@ -343,7 +343,7 @@ static void watch_lag(struct sim_replica *replica, const struct group_state *sta
     } else if (sim->now_ms - rejoin->lacks_since_ms > LACKS_MS && is_behind(replica, state)) {
         sim_members_trace(replica, "is behind");
         sim_members_check_behind(replica, state);
-        rejoin->bare = rejoin->state == SIM_READY;
+        rejoin->bare = rejoin->state == SIM_READY && (rejoin->install.until > rejoin->install.index || !sim_members_rule(sim, SIM_MEMBERS_OWED));
         rejoin->state = SIM_BEHIND;
         stop(replica);
         sim->counters->fell_behind++;
@@ -380,7 +380,6 @@ static void delete_store(struct sim_replica *replica)
 static void tick_stopped(struct sim_replica *replica)
 {
     const struct sim_node *node = replica->node;
-    bool empty = group_is_empty(replica->group);
     struct group_state state;
 
     if ((replica->number != SIM_META && is_staging(&node->replicas[SIM_META])) ||
@@ -392,16 +391,19 @@ static void tick_stopped(struct sim_replica *replica)
         stage(replica);
         return;
     }
-    sim_holding_of(replica)->attempt = sim_holding_of(replica)->fetched_at_ms = 0;
-    if (empty) {
-        set_state(replica, SIM_WHOLE);
-    } else if (replica->rejoin.state != SIM_BEHIND) {
-        group_drop(replica->group);
-    } else {
+    if (replica->rejoin.state == SIM_BEHIND) {
         group_state(replica->group, &state);
         if (may_drop(replica, &state))
             delete_store(replica);
+        else if (sim_members_rule(node->sim, SIM_MEMBERS_SURPLUS))
+            stage(replica);
+        return;
     }
+    sim_holding_of(replica)->attempt = sim_holding_of(replica)->fetched_at_ms = 0;
+    if (group_is_empty(replica->group))
+        set_state(replica, SIM_WHOLE);
+    else
+        group_drop(replica->group);
 }
 
 /* ---- Leading ------------------------------------------------------------------------------- */
@@ -417,12 +419,12 @@ static uint64_t preferred_successor(const struct site_map *map, const struct gro
     return 0;
 }
 
-static uint32_t have_promised(const struct group_state *state)
+static uint32_t may_be_lost(const struct sim *sim, const struct group_state *state)
 {
     uint32_t nodes = 0;
 
     for (uint32_t i = 0; i < state->servers; i++)
-        if (!state->peers[i].learner || state->peers[i].match > 0)
+        if ((!state->peers[i].learner || state->peers[i].match > 0) && (!state->peers[i].online || !sim_members_rule(sim, SIM_MEMBERS_ONLINE)))
             nodes |= sim_node_bit(state->peers[i].server);
     return nodes;
 }
@@ -440,7 +442,6 @@ static void move_members(struct sim_replica *replica, struct group_state *state)
         holding->followed_ms = sim->now_ms;
     if (!state->ready && !sim_members_rule(sim, SIM_MEMBERS_MANAGE))
         return;
-    holding->lost &= state->leading ? have_promised(state) : 0;
     SITE_EACH (server, holding->lost)
         lost[lost_count++] = server;
     if (!sim_members_rule(sim, SIM_MEMBERS_FENCE) && state->ready) {
@@ -451,6 +452,7 @@ static void move_members(struct sim_replica *replica, struct group_state *state)
         map = &unfenced;
     }
     move = move_tick(replica->group, map, lost, lost_count);
+    holding->lost &= state->leading ? may_be_lost(sim, state) : 0;
     if (move.kind != MOVE_NONE)
         sim_members_trace(replica, "map %" PRIu64 ": %s %" PRIu64, map->version, move_text(&move),
                           move.server);

@@ -197,7 +197,7 @@ static struct group_report report_of(const struct sim_replica *replica)
     struct group_report report = {.leader = replica->node->server, .map_version = map->version};
     struct group_state state;
 
-    if (replica->rejoin.waiting || group_leader(replica->group) != replica->node->server)
+    if (group_leader(replica->group) != replica->node->server || sim_is_arbiter(replica))
         return (struct group_report){0};
     group_state(replica->group, &state);
     sim_members_check_leader(replica, &state);
