@@ -42,6 +42,7 @@ enum {
     SIM_GROUPS_MAX = 4,
     SIM_CLIENTS = 3,     /* Of each group. */
     SIM_SERIES = 4,      /* Of each client. */
+    SIM_KEY_MAX = 64,
     SIM_CALENDAR = 4096, /* A message takes less, in ms. */
     SIM_FINDING_MAX = 160,
     SIM_ELECTION_MS = 300,
@@ -145,6 +146,11 @@ struct sim_client {
     uint64_t index;            /* The answer comes when `asked` has applied this entry. */
     bool duplicate;            /* `asked` has seen the batch before. */
     uint64_t again_at_ms;      /* When to send `batch` again, or to make the next one. */
+    struct sim_key {
+        uint8_t bytes[SIM_KEY_MAX];
+        size_t size, table_size;
+        uint64_t hash;
+    } keys[SIM_SERIES];
     uint32_t ids[SIM_SERIES];  /* The store's numbers of its series, or BLOCK_ID_NONE. */
 };
 
@@ -278,7 +284,8 @@ struct sim {
 /** A random number from 0 to below - 1. */
 static inline uint32_t sim_rand(struct sim *sim, uint32_t below)
 {
-    return below == 0 ? 0 : (uint32_t)rand_below(&sim->rand, below);
+    /* Cheaper than rand_below(), and biased by less than 2^-32. */
+    return below == 0 ? 0 : (uint32_t)(rand_next(&sim->rand) % below);
 }
 static inline bool sim_chance(struct sim *sim, uint32_t chance, uint32_t of)
 {
@@ -393,6 +400,8 @@ void sim_check_leader(struct sim_replica *replica);
 void sim_check_begin_read(struct sim_replica *replica, struct sim_read read);
 void sim_check_read(struct sim_replica *replica, uint64_t token, bool ok);
 void sim_check_state(struct sim_replica *replica, const struct group_state *state);
+/** Whether every replica has rejoined, and applied all that its leader has. */
+bool sim_check_is_level(struct sim *sim);
 /** After the calm: check that all replicas have everything. */
 void sim_check_end(struct sim *sim);
 void sim_check_fini(struct sim *sim);

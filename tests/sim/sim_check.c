@@ -233,6 +233,26 @@ static void check_replica(struct sim *sim, struct sim_replica *replica,
         sim_order_compare(replica, leading);
 }
 
+bool sim_check_is_level(struct sim *sim)
+{
+    for (uint32_t k = 0; k < sim->group_count; k++) {
+        const struct sim_replica *leading = sim_leader(sim, k);
+        struct group_state leader;
+
+        if (leading == NULL)
+            return false;
+        group_state(leading->group, &leader);
+        for (uint32_t i = 0; i < sim->node_count; i++) {
+            const struct sim_replica *replica = &sim->nodes[i].replicas[k];
+
+            if (!replica->node->up || replica->rejoin.waiting || replica->rejoin.state != SIM_WHOLE ||
+                replica->store.index != leader.last)
+                return false;
+        }
+    }
+    return !sim_copies_is_busy(sim);
+}
+
 void sim_check_end(struct sim *sim)
 {
     if (sim_copies_is_busy(sim))

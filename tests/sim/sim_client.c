@@ -20,37 +20,35 @@ static uint32_t shards(const struct sim *sim)
 
 /* ---- Batches ------------------------------------------------------------------------------- */
 
-/* The key of a client's series. Tag values are numbered; those whose keys belong to other shards
+/* The keys of a client's series. Tag values are numbered; those whose keys belong to other shards
  * are left out. */
-static size_t series_key(const struct sim *sim, uint32_t number, const struct sim_client *client,
-                         uint32_t series, uint8_t key[256], size_t *ret_table_size)
+static void make_keys(const struct sim *sim, uint32_t number, struct sim_client *client)
 {
     const struct slice database = {SIM_DATABASE, strlen(SIM_DATABASE)};
     const struct slice table = {SIM_TABLE, strlen(SIM_TABLE)};
 
-    *ret_table_size = key_write_table(database, table, key, 256);
-    for (uint32_t at = 0, found = 0;; at++) {
+    for (uint32_t at = 0, found = 0; found < SIM_SERIES; at++) {
+        struct sim_key *key = &client->keys[found];
         char value[48];
         int size = snprintf(value, sizeof value, "%" PRIu64 "-%u", client->producer, at);
         struct tag tag = {{"host", 4}, {value, (size_t)size}};
-        size_t key_size = key_write(database, table, &tag, 1, key, 256);
 
-        CHECK(key_size > 0);
-        if (key_shard(key_hash(key, key_size), shards(sim)) == number && found++ == series)
-            return key_size;
+        key->table_size = key_write_table(database, table, key->bytes, sizeof key->bytes);
+        key->size = key_write(database, table, &tag, 1, key->bytes, sizeof key->bytes);
+        CHECK(key->size > 0);
+        key->hash = key_hash(key->bytes, key->size);
+        found += key_shard(key->hash, shards(sim)) == number;
     }
 }
 
-static void add_row(struct sim *sim, uint32_t number, struct sim_client *client)
+static void add_row(struct sim *sim, struct sim_client *client)
 {
     uint32_t at = sim_rand(sim, SIM_SERIES);
-    uint8_t key[256];
-    size_t table_size;
-    size_t size = series_key(sim, number, client, at, key, &table_size);
+    const struct sim_key *key = &client->keys[at];
     uint32_t id = sim_rand(sim, 2) ? client->ids[at] : BLOCK_ID_NONE;
     uint32_t series;
 
-    CHECK(block_builder_series(sim->builder, key, size, table_size, key_hash(key, size), id,
+    CHECK(block_builder_series(sim->builder, key->bytes, key->size, key->table_size, key->hash, id,
                                &series) == ERR_OK);
     CHECK(block_builder_row(sim->builder, series, (int64_t)sim->now_ms) == ERR_OK);
     CHECK(block_builder_value(sim->builder, "usage", 5, FIELD_INT, ++sim->serial) == ERR_OK);
@@ -69,7 +67,7 @@ static void make_batch(struct sim *sim, uint32_t number, struct sim_client *clie
     client->made_at_ms = sim->now_ms;
     client->rows = 1 + sim_rand(sim, ROWS_MAX);
     for (uint32_t i = 0; i < client->rows; i++)
-        add_row(sim, number, client);
+        add_row(sim, client);
     CHECK(block_builder_finish(sim->builder, sizeof header, &client->batch, NULL) == ERR_OK);
     block_builder_reset(sim->builder);
     header.size = client->batch->size;
@@ -80,14 +78,11 @@ static void make_batch(struct sim *sim, uint32_t number, struct sim_client *clie
 
 /* ---- Answers ------------------------------------------------------------------------------- */
 
-static void learn_ids(struct sim *sim, uint32_t number, struct sim_client *client,
-                      const struct sim_replica *replica)
+static void learn_ids(struct sim_client *client, const struct sim_replica *replica)
 {
     for (uint32_t i = 0; i < SIM_SERIES; i++) {
-        uint8_t key[256];
-        size_t table_size;
-        size_t size = series_key(sim, number, client, i, key, &table_size);
-        uint32_t id = store_find_series(replica->store.real, key, size, key_hash(key, size));
+        const struct sim_key *key = &client->keys[i];
+        uint32_t id = store_find_series(replica->store.real, key->bytes, key->size, key->hash);
 
         if (id != BLOCK_ID_NONE)
             client->ids[i] = id;
@@ -99,7 +94,7 @@ static void done(struct sim *sim, uint32_t number, struct sim_client *client,
 {
     struct sim_chain *chain = &sim->chains[number];
 
-    learn_ids(sim, number, client, replica);
+    learn_ids(client, replica);
     if (chain->acknowledged < replica->store.index)
         chain->acknowledged = replica->store.index;
     buf_unref(client->batch);
@@ -226,6 +221,7 @@ void sim_client_begin(struct sim *sim)
 
             client->producer = 1 + k * SIM_CLIENTS + i;
             client->sequence = 1;
+            make_keys(sim, k, client);
             client->again_at_ms = sim->now_ms + 1;
             for (uint32_t s = 0; s < SIM_SERIES; s++)
                 client->ids[s] = BLOCK_ID_NONE;

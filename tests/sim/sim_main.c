@@ -43,6 +43,7 @@ struct job {
 static struct sim_options options;
 static uint64_t first = 1, count = 200;
 static uint32_t job_count = 2;
+static bool stops; /* A process ends at its first finding. */
 static char faults[256]; /* The options that chose them, for the command that repeats a seed. */
 
 /* ---- Options ------------------------------------------------------------------------------- */
@@ -83,6 +84,7 @@ static void usage(FILE *out)
              "                    [--leader-alone] [--verbose] [--guards-off NAME,...]\n\n"
              "Runs COUNT seeds from FROM on (default 1 200). Exits with 1 if there was a\n"
              "finding, and prints the command that repeats it.\n\n"
+             "  --stop          each process ends at its first finding\n"
              "  --store         the product's store and clients that send again, instead of\n"
              "                  a running hash\n"
              "  --hot           more crashes, more load\n"
@@ -159,7 +161,8 @@ static const struct option longs[] = {{"seeds", required_argument, NULL, 's'},
                                       {"charter-off", required_argument, NULL, 'T'},
                                       {"clock-off", required_argument, NULL, 'k'},
                                       {"guards-off", required_argument, NULL, 'g'},
-                                      {"verbose", no_argument, NULL, 'v'},
+                                      {"stop", no_argument, NULL, '1'},
+{"verbose", no_argument, NULL, 'v'},
                                       {"help", no_argument, NULL, '?'},
                                       {NULL, 0, NULL, 0}};
 
@@ -177,7 +180,7 @@ static bool parse(int argc, char **argv)
     bool good = true;
 
     for (int option, at = 0; good && (option = getopt_long(argc, argv, "", longs, &at)) != -1;) {
-        if (strchr("sjv", option) == NULL)
+        if (strchr("sjv1", option) == NULL)
             note_fault(longs[at].name, optarg);
         switch (option) {
         case 's':
@@ -232,6 +235,9 @@ static bool parse(int argc, char **argv)
         case 'g':
             good = parse_guards(optarg);
             break;
+        case '1':
+            stops = true;
+            break;
         case 'v':
             options.verbose = true;
             break;
@@ -249,6 +255,8 @@ static void note_finding(struct job *job, uint64_t seed, const char *what)
     uint32_t i = 0;
 
     job->findings++;
+    if (stops)
+        job->end = 0;
     while (i < job->kinds && strcmp(job->kind[i].what, what) != 0)
         i++;
     if (i == KINDS_MAX)

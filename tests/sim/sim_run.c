@@ -19,7 +19,7 @@ enum {
     QUIET_MS = 2000,
     BURST_MS = 150,        /* With --idle, work comes in for so long, */
     BURST_EVERY_MS = 1300, /* and so often. */
-    REJOIN_MS = 6000 /* More calm with --rejoin: a server may find out late that it is behind. */
+    REJOIN_MS = 6000 /* More calm with --rejoin, if a server finds out late that it is behind. */
 };
 
 /* ---- How much goes wrong ------------------------------------------------------------------- */
@@ -269,6 +269,8 @@ static void live(struct sim *sim)
             load(sim, 10);
         if (sim->finding[0] == '\0' && sim->now_ms + CALM_MS / 2 + late_ms == end_ms)
             kill_a_leader(sim);
+        if (sim->finding[0] == '\0' && sim->now_ms + late_ms == end_ms && sim_check_is_level(sim))
+            break;
     }
     if (sim->finding[0] == '\0')
         sim_check_end(sim);
