@@ -29,6 +29,8 @@ static void show(const struct sim_replica *replica)
                  state.server, replica->number, states[replica->rejoin.state], voting, state.leader,
                  state.term, state.first, state.last, state.durable, state.commit, state.applied,
                  replica->store.sealed_index);
+    if (state.leading && !state.configuration_committed)
+        (void)printf("      configuration %" PRIu64 " is not committed\n", state.configuration_index);
     for (uint32_t i = 0; state.leading && i < state.servers; i++)
         (void)printf("      server %" PRIu64 ": match %" PRIu64 "%s%s%s\n", state.peers[i].server,
                      state.peers[i].match, state.peers[i].learner ? ", learner" : "",

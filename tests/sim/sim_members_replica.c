@@ -383,7 +383,7 @@ static void tick_stopped(struct sim_replica *replica)
     struct group_state state;
 
     if ((replica->number != SIM_META && is_staging(&node->replicas[SIM_META])) ||
-        sim_map_of(node)->version == 0 || !group_is_durable(replica->group))
+        !group_is_durable(replica->group))
         return;
     if (is_wanted(replica)) {
         if (!is_staging(replica))
