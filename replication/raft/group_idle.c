@@ -55,8 +55,10 @@ static bool is_idle(struct group *group)
 {
     const struct raft_configuration *configuration = &group->raft.configuration;
 
-    if (!may_idle(group) || !group_is_leader(group) || group->commit != group->mirror.last ||
-        group->transfer_to != 0)
+    if (!may_idle(group) || !group_is_leader(group) || group->commit != group->mirror.last)
+        return false;
+    /* The core rejects all entries until its own timeout has ended a transfer that failed. */
+    if (group->transfer_to != 0 || raft_transferee(&group->raft) != 0)
         return false;
     for (unsigned i = 0; i < configuration->n; i++) {
         const struct raft_server *server = &configuration->servers[i];

@@ -139,3 +139,19 @@ Test(group_idle, a_follower_that_restarts_learns_what_is_committed)
     cr_assert_eq(rig_applied(rig, follower, "a"), 1);
     rig_free(rig);
 }
+
+Test(group_idle, takes_writes_again_after_a_transfer_that_has_failed)
+{
+    for (uint64_t phase_ms = 0; phase_ms < IDLE_MS; phase_ms += 7) {
+        uint64_t leader;
+        struct rig *rig = idle_rig(phase_ms, &leader);
+        uint64_t to = leader % 3 + 1;
+
+        rig->cut[leader][to] = true; /* Only the TimeoutNow is lost. */
+        cr_assert_eq(group_transfer(rig->nodes[leader].group, to), ERR_OK);
+        rig->cut[leader][to] = false;
+        rig_run(rig, 3 * ELECTION_MS);
+        cr_assert_eq(rig_propose(rig, leader, "a"), ERR_OK, "%s", err_detail());
+        rig_free(rig);
+    }
+}
