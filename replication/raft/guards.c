@@ -110,7 +110,7 @@ bool guard_rejection(const struct group *group, uint64_t from, uint64_t term,
 /* BEHIND, S1: ours. The core wants to send a snapshot as soon as the entry after the known match is
  * trimmed, though the follower may have more than it ever acknowledged to this leader. We send no
  * snapshots, so this does not end. Seen in the simulator: a server stuck 10 entries behind a log
- * that had them.
+ * that had them. The same happens if the entry after the match cannot be read.
  * Rule: meanwhile ask for the entries that the refusals hint at. The first one that both have
  * becomes the match, and the core goes on from there. */
 uint64_t guard_behind(const struct group *group, const struct group_peer *peer,
@@ -118,9 +118,10 @@ uint64_t guard_behind(const struct group *group, const struct group_peer *peer,
 {
     raft_index match;
 
-    if (!on(group, GUARD_BEHIND) || !peer->behind || result->rejected == 0 ||
-        !group_is_leader(group) || raft_match_index(&group->raft, peer->server, &match) != 0 ||
-        match >= group->mirror.first || result->last_index <= match)
+    if (!on(group, GUARD_BEHIND) || result->rejected == 0 || !group_is_leader(group) ||
+        raft_match_index(&group->raft, peer->server, &match) != 0 || result->last_index <= match)
+        return 0;
+    if (match >= peer->unread && (!peer->behind || match >= group->mirror.first))
         return 0;
     return group_term_at(group, result->last_index) != 0 ? result->last_index : 0;
 }

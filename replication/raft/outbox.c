@@ -348,15 +348,19 @@ static void send_heartbeat(struct group *group, struct group_peer *peer,
 }
 
 /* An entry that the peer needs cannot be read. It gets heartbeats instead, so it knows that we
- * lead. */
+ * lead. It may have that entry without our knowing, so once in a heartbeat it also gets a probe at
+ * our last entry: guard_behind() follows up its refusal. */
 static void give_up_waiting(struct group *group, struct group_peer *peer)
 {
     struct group_message *message = peer->waiting;
+    uint64_t told_ms = peer->behind_ms;
 
     peer->waiting = message->next;
     message->next = NULL;
     outbox_drop_waiting(peer);
     group_tell_behind(group, peer);
+    if (peer->behind_ms != told_ms)
+        outbox_probe(group, peer->server, group->mirror.last);
     drop_entries(message);
     send_heartbeat(group, peer, message, false);
 }

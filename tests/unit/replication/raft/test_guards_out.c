@@ -180,6 +180,36 @@ Test(guards_out, overtake_makes_heartbeats_right_whatever_is_queued)
     }
 }
 
+/* The log files with the entries after 5 are gone, but server 3 has those up to 30. */
+Test(guards_out, behind_looks_past_entries_that_cannot_be_read)
+{
+    struct solo solo = solo_new(1, 1, 3, "111111111111111111111111111111111111111", 0);
+    struct group_message *message;
+
+    win(&solo);
+    append_result(&solo, 2, 0, rig_state(solo.rig, 1).last);
+    wait_ms(&solo, 3);
+    group_evict(solo.group, 20);
+    solo.rig->nodes[1].loads_fail = true;
+    while ((message = rig_take(solo.rig, 3, GROUP_APPEND)) != NULL)
+        group_message_free(message);
+    append_result(&solo, 3, rig_state(solo.rig, 1).last - 1, 5);
+    append_result(&solo, 3, 0, 5);
+    for (int i = 0; i < 12; i++) {
+        append_result(&solo, 2, 0, rig_state(solo.rig, 1).last);
+        wait_ms(&solo, HEARTBEAT_MS);
+        while ((message = rig_take(solo.rig, 3, GROUP_APPEND)) != NULL) {
+            uint64_t prev = message->append.prev_index;
+
+            append_result(&solo, 3, prev > 30 ? prev : 0, prev > 30 ? 30 : prev);
+            group_message_free(message);
+        }
+    }
+    cr_assert_eq(rig_state(solo.rig, 1).peers[2].match, 30);
+    cr_assert_not(rig_state(solo.rig, 1).peers[2].behind);
+    solo_free(&solo);
+}
+
 /* Server 3 has entries up to 30, but only acknowledged 5. Our log begins after that. */
 Test(guards_out, behind_finds_the_last_entry_that_both_have)
 {
