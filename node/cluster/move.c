@@ -202,7 +202,7 @@ bool move_may_drop(const struct site_map *map, const struct group_report *report
      * have a configuration that was never committed, at any index. */
     return report != NULL && report->map_version == map->version && report->index != 0 &&
            ((report->voters | report->learners) & self) == 0 &&
-           (state->configuration_index <= report->index || state->term < report->term);
+           (state->configuration_index <= report->index || state->last_term < report->term);
 }
 
 const char *move_text(const struct move *move)

@@ -251,7 +251,8 @@ Test(move, a_replica_is_dropped_only_after_its_removal_is_reported)
 
 Test(move, a_report_supersedes_a_configuration_that_the_map_never_saw)
 {
-    struct group_state state = {.number = SHARD, .server = 3, .term = 4, .configuration_index = 10};
+    struct group_state state = {
+        .number = SHARD, .server = 3, .term = 5, .last_term = 4, .configuration_index = 10};
     struct group_report report = {.term = 4, .map_version = 5, .index = 9, .voters = 3};
 
     aim(SHARD, "TT-");
