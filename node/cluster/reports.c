@@ -113,3 +113,42 @@ bool reports_update_map(const struct reports *reports, struct site_map *map, uin
     }
     return changed;
 }
+
+/* A new leader gives every node the full time, as it does a node that has just been added. */
+static bool mark_dead_nodes(const struct reports *reports, struct site_map *map, uint32_t down,
+                            struct reports_times times)
+{
+    bool changed = false;
+
+    for (uint32_t at = 0; at < map->node_count; at++) {
+        struct site_node *node = &map->nodes[at];
+        uint64_t heard_ms = reports_node(reports, node->id).at_ms, since_ms = times.led_ms;
+        bool dead;
+
+        if (heard_ms == 0 && times.added_ms > since_ms)
+            since_ms = times.added_ms;
+        if (heard_ms > since_ms)
+            since_ms = heard_ms;
+        dead = (down & site_bit(at)) != 0 &&
+               (node->dead || (map->settings.dead_after_ms != 0 && times.now_ms > since_ms &&
+                               times.now_ms - since_ms >= map->settings.dead_after_ms));
+        changed |= dead != node->dead;
+        node->dead = dead;
+    }
+    return changed;
+}
+
+bool reports_advance_map(const struct reports *reports, struct site_map *map,
+                         struct reports_times times)
+{
+    struct planner_facts facts;
+    struct planner_move move;
+    bool changed, confirmed;
+
+    reports_facts(reports, map, times.now_ms, &facts);
+    changed = reports_update_map(reports, map, times.now_ms, &confirmed);
+    changed |= mark_dead_nodes(reports, map, facts.down, times);
+    while (planner_step(map, &facts, &move))
+        changed = true;
+    return changed || (confirmed && planner_retire(map));
+}

@@ -75,4 +75,15 @@ void reports_facts(const struct reports *reports, const struct site_map *map, ui
 bool reports_update_map(const struct reports *reports, struct site_map *map, uint64_t now_ms,
                         bool *ret_confirmed);
 
+/** The meta leader's times, by the clock of the reports. */
+struct reports_times {
+    uint64_t now_ms;
+    uint64_t led_ms;   /* When it became the leader. */
+    uint64_t added_ms; /* When it last applied a map with a new node. */
+};
+/** Make the meta leader's own changes to a map: the reported configurations, nodes that have died
+ * or returned, the planner's steps, and retirements. Returns whether there were any. */
+bool reports_advance_map(const struct reports *reports, struct site_map *map,
+                         struct reports_times times);
+
 #endif

@@ -53,45 +53,13 @@ static bool make_first_map(const struct meta *meta, struct site_map *ret_map)
            ret_map->site != 0;
 }
 
-/* A new leader gives every node the full time, as it does a node that has just been added. */
-static bool mark_dead_nodes(const struct meta *meta, struct site_map *map, uint32_t down,
-                            uint64_t now_ms)
-{
-    bool changed = false;
-
-    for (uint32_t at = 0; at < map->node_count; at++) {
-        struct site_node *node = &map->nodes[at];
-        uint64_t heard_ms = reports_node(&node_of(meta)->reports, node->id).at_ms;
-        uint64_t since_ms = meta->replica->led_since_ms;
-        bool dead;
-
-        if (heard_ms == 0 && meta->site_added_ms > since_ms)
-            since_ms = meta->site_added_ms;
-        if (heard_ms > since_ms)
-            since_ms = heard_ms;
-        dead = (down & site_bit(at)) != 0 &&
-               (node->dead || (map->settings.dead_after_ms != 0 && now_ms > since_ms &&
-                               now_ms - since_ms >= map->settings.dead_after_ms));
-        changed |= dead != node->dead;
-        node->dead = dead;
-    }
-    return changed;
-}
-
 static bool make_next_map(const struct meta *meta, uint64_t now_ms, struct site_map *ret_map)
 {
-    const struct reports *reports = &node_of(meta)->reports;
-    struct planner_facts facts;
-    struct planner_move move;
-    bool changed, confirmed;
+    struct reports_times times = {
+        .now_ms = now_ms, .led_ms = meta->replica->led_since_ms, .added_ms = meta->site_added_ms};
 
     *ret_map = meta->state.site;
-    reports_facts(reports, ret_map, now_ms, &facts);
-    changed = reports_update_map(reports, ret_map, now_ms, &confirmed);
-    changed |= mark_dead_nodes(meta, ret_map, facts.down, now_ms);
-    while (planner_step(ret_map, &facts, &move))
-        changed = true;
-    return changed || (confirmed && planner_retire(ret_map));
+    return reports_advance_map(&node_of(meta)->reports, ret_map, times);
 }
 
 /* The map of a recovery that the meta group does not have yet; NULL: there is none. */
