@@ -40,8 +40,8 @@
 enum {
     SIM_NODES_MAX = 20, /* Over a run of --members. Other modes have up to 5. */
     SIM_GROUPS_MAX = 4,
-    SIM_CLIENTS = 3,     /* Of each group. */
-    SIM_SERIES = 4,      /* Of each client. */
+    SIM_CLIENTS = 3, /* Of each group. */
+    SIM_SERIES = 4,  /* Of each client. */
     SIM_KEY_MAX = 64,
     SIM_CALENDAR = 4096, /* A message takes less, in ms. */
     SIM_FINDING_MAX = 160,
@@ -151,7 +151,7 @@ struct sim_client {
         size_t size, table_size;
         uint64_t hash;
     } keys[SIM_SERIES];
-    uint32_t ids[SIM_SERIES];  /* The store's numbers of its series, or BLOCK_ID_NONE. */
+    uint32_t ids[SIM_SERIES]; /* The store's numbers of its series, or BLOCK_ID_NONE. */
 };
 
 enum sim_rejoin_state { SIM_WHOLE, SIM_LOST, SIM_BEHIND, SIM_READY };
@@ -187,7 +187,8 @@ struct sim_replica {
     struct sim_store store;
     struct sim_rejoin rejoin;
     uint64_t commit_seen;
-    uint64_t applied_most; /* In any start, since it last lost its state. */
+    uint64_t refused_ms, refused_last; /* When it first refused an entry after `refused_last`. */
+    uint64_t applied_most;             /* In any start, since it last lost its state. */
     struct sim_read *reads;
 };
 
@@ -398,6 +399,8 @@ void sim_check_applied(struct sim_replica *replica, uint64_t term);
 void sim_check_leader(struct sim_replica *replica);
 /** Begin a linearizable read, if the replica leads. This sets `token`, `seen` and `next`. */
 void sim_check_begin_read(struct sim_replica *replica, struct sim_read read);
+/** A ready leader has refused a proposal. */
+void sim_check_refusal(struct sim_replica *replica);
 void sim_check_read(struct sim_replica *replica, uint64_t token, bool ok);
 void sim_check_state(struct sim_replica *replica, const struct group_state *state);
 /** Whether every replica has rejoined, and applied all that its leader has. */

@@ -30,7 +30,8 @@ static void show(const struct sim_replica *replica)
                  state.term, state.first, state.last, state.durable, state.commit, state.applied,
                  replica->store.sealed_index);
     if (state.leading && !state.configuration_committed)
-        (void)printf("      configuration %" PRIu64 " is not committed\n", state.configuration_index);
+        (void)printf("      configuration %" PRIu64 " is not committed\n",
+                     state.configuration_index);
     for (uint32_t i = 0; state.leading && i < state.servers; i++)
         (void)printf("      server %" PRIu64 ": match %" PRIu64 "%s%s%s\n", state.peers[i].server,
                      state.peers[i].match, state.peers[i].learner ? ", learner" : "",
@@ -149,6 +150,22 @@ void sim_check_leader(struct sim_replica *replica)
     }
 }
 
+/* Only a transfer or entries in flight are a reason, and a transfer takes an election timeout. */
+void sim_check_refusal(struct sim_replica *replica)
+{
+    struct sim *sim = replica->node->sim;
+    struct group_state state;
+
+    group_state(replica->group, &state);
+    if (!sim->calm || group_is_moving(replica->group) || state.inflight_bytes > 0 ||
+        replica->refused_last != state.last) {
+        replica->refused_ms = sim->now_ms;
+        replica->refused_last = state.last;
+    } else if (sim->now_ms - replica->refused_ms > 10 * SIM_ELECTION_MS) {
+        sim_found(sim, replica, "LIVENESS: the leader takes no entries");
+    }
+}
+
 void sim_check_begin_read(struct sim_replica *replica, struct sim_read read)
 {
     struct sim *sim = replica->node->sim;
@@ -247,8 +264,8 @@ bool sim_check_is_level(struct sim *sim)
         for (uint32_t i = 0; i < sim->node_count; i++) {
             const struct sim_replica *replica = &sim->nodes[i].replicas[k];
 
-            if (!replica->node->up || replica->rejoin.waiting || replica->rejoin.state != SIM_WHOLE ||
-                replica->store.index != leader.last)
+            if (!replica->node->up || replica->rejoin.waiting ||
+                replica->rejoin.state != SIM_WHOLE || replica->store.index != leader.last)
                 return false;
         }
     }

@@ -43,7 +43,7 @@ struct job {
 static struct sim_options options;
 static uint64_t first = 1, count = 200;
 static uint32_t job_count = 2;
-static bool stops; /* A process ends at its first finding. */
+static bool stops;       /* A process ends at its first finding. */
 static char faults[256]; /* The options that chose them, for the command that repeats a seed. */
 
 /* ---- Options ------------------------------------------------------------------------------- */
@@ -100,7 +100,8 @@ static void usage(FILE *out)
              "  --disks-off     and without this rule of tests/sim/sim_disk.h\n"
              "  --leaders       member lists differ in order, and nodes are drained or upgraded\n"
              "  --leaders-off   and without this rule of tests/sim/sim_leaders.h\n"
-             "  --members       up to 12 nodes are added and removed, and replicas move\n"
+             "  --members       up to 12 nodes are added and removed, and replicas move;\n"
+             "                  not with --store, --rejoin or --disks, or what implies them\n"
              "  --members-off   and without this rule of tests/sim/sim_members.h\n"
              "  --settings      as --store, with nodes that are started with wrong settings\n"
              "  --charter-off   and without NODES, SHARDS, PRODUCERS, START, LEARN or PEERS\n"
@@ -162,7 +163,7 @@ static const struct option longs[] = {{"seeds", required_argument, NULL, 's'},
                                       {"clock-off", required_argument, NULL, 'k'},
                                       {"guards-off", required_argument, NULL, 'g'},
                                       {"stop", no_argument, NULL, '1'},
-{"verbose", no_argument, NULL, 'v'},
+                                      {"verbose", no_argument, NULL, 'v'},
                                       {"help", no_argument, NULL, '?'},
                                       {NULL, 0, NULL, 0}};
 
@@ -245,7 +246,8 @@ static bool parse(int argc, char **argv)
             good = false;
         }
     }
-    return good && optind == argc;
+    return good && optind == argc &&
+           !(options.members && (options.store || options.rejoin || options.disks));
 }
 
 /* ---- Running ------------------------------------------------------------------------------- */

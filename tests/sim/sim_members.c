@@ -17,6 +17,7 @@ enum {
     TURN_MS = 4,        /* Nodes take turns less often than in other modes, since they are many. */
     FAULT_EVERY_MS = 4,
     REPAIR_EVERY_MS = 500,
+    STRIKE_MS = 150,
     STALL_MS = 6000,
     DEAD_AFTER_MS = 5000,
 };
@@ -106,10 +107,48 @@ static void stall(struct sim_node *node)
         meta->store.busy_until_ms = node->sim->now_ms + 1 + sim_rand(node->sim, STALL_MS);
 }
 
+/* A random member of a set that is not empty. */
+static uint32_t any_of(struct sim *sim, uint32_t set)
+{
+    for (uint32_t skip = sim_rand(sim, site_count(set)); skip > 0; skip--)
+        set &= set - 1;
+    return (uint32_t)__builtin_ctz(set);
+}
+
+void sim_members_aim(struct sim *sim, uint32_t nodes)
+{
+    if (site.aimed != 0 || !sim_chance(sim, site.p_strike, 100))
+        return;
+    site.aimed = nodes;
+    site.strike_at_ms = sim->now_ms + sim_rand(sim, sim_chance(sim, 1, 2) ? 10 : STRIKE_MS);
+}
+
+static void strike(struct sim *sim)
+{
+    struct sim_node *node = &sim->nodes[any_of(sim, site.aimed) - 1];
+    uint32_t how = sim_rand(sim, 10);
+
+    site.aimed = 0;
+    if (!node->up)
+        return;
+    if (how < 4) {
+        sim_node_crash(node, how == 0 ? MEM_DISK_PROCESS : MEM_DISK_TORN);
+    } else if (how < 8) {
+        sim_node_spread_news(node);
+        sim_rejoin_cut_off(node, 200 + sim_rand(sim, 1500));
+    } else if (how < 9) {
+        node->paused_until_ms = sim->now_ms + sim_rand(sim, 2000);
+    } else if (may_break(sim, node)) {
+        wipe(node);
+    }
+}
+
 static void break_machine(struct sim *sim)
 {
     struct sim_node *node = &sim->nodes[sim_rand(sim, sim->node_count)];
 
+    if (site.aimed != 0 && site.strike_at_ms <= sim->now_ms)
+        strike(sim);
     if (sim_chance(sim, site.p_wipe * FAULT_EVERY_MS, 10000) && may_break(sim, node))
         wipe(node);
     if (sim_chance(sim, site.p_die * FAULT_EVERY_MS, 10000) && may_break(sim, node)) {
@@ -159,9 +198,7 @@ static void ambush(struct sim *sim, const struct site_map *map, struct sim_node 
 
     if (voters == 0)
         return;
-    for (uint32_t skip = sim_rand(sim, site_count(voters)); skip > 0; skip--)
-        voters &= voters - 1;
-    voter = &sim->nodes[map->nodes[__builtin_ctz(voters)].id - 1];
+    voter = &sim->nodes[map->nodes[any_of(sim, voters)].id - 1];
     if (voter == meta_leader || leaving == meta_leader)
         return;
     stall(voter);
@@ -262,6 +299,7 @@ static void choose_site(struct sim *sim)
     site.p_die = sim_rand(sim, 3) ? 0 : sim_rand(sim, 3);
     site.p_stall = sim_rand(sim, 2) ? 0 : sim_rand(sim, 15);
     site.p_meddle = sim_rand(sim, 3) ? 0 : sim_rand(sim, 30);
+    site.p_strike = sim_rand(sim, 2) ? 0 : sim_rand(sim, 40);
     sim->node_count = 0;
     sim->group_count = 2 + sim_rand(sim, SIM_GROUPS_MAX - 1);
     sim->p_lose /= calmer;
@@ -275,6 +313,7 @@ static void choose_site(struct sim *sim)
     sim->lag_max = sim_rand(sim, 2) ? 4096 : 4 + sim_rand(sim, 60);
     if (sim_chance(sim, 1, 4))
         sim->log_bytes_max = (4 + sim_rand(sim, 4)) * SIM_LOG_FILE_BYTES;
+    sim->options.idle |= sim_chance(sim, 1, 2);
     site.roomy = sim->lag_max == 4096 && sim->log_bytes_max > UINT32_MAX;
     site.old = sim_chance(sim, 1, 8);
     for (uint32_t g = 0; g < sim->group_count; g++)
@@ -377,7 +416,7 @@ static void suffer(struct sim *sim)
             sim_run_break(sim);
             tempt(sim);
             if (site.version > 0 && sim_chance(sim, site.p_meddle * FAULT_EVERY_MS, 10000))
- meddle(sim);
+                meddle(sim);
         }
         step(sim, sim->p_load);
     }
@@ -396,7 +435,8 @@ static void settle(struct sim *sim)
             remove_dead(sim);
             if (why != NULL)
                 unsettled_ms = sim->now_ms;
-            if (why != NULL && sim->now_ms - begun_ms > STRANDED_MS && (site.stranded || sim_members_awaits_data(sim))) {
+            if (why != NULL && sim->now_ms - begun_ms > STRANDED_MS &&
+                (site.stranded || sim_members_awaits_data(sim))) {
                 sim->counters->stranded++;
                 return;
             }

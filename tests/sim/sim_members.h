@@ -20,14 +20,23 @@
 /**
  * Enable the mode. `rule` is NULL, or names a rule to leave out; false: there is no such rule.
  *
- * ADMIT    A node without a log starts only as a learner that has acknowledged nothing.
- * LOST     The leader removes a member that says that it has no log.
- * DROP     A replica is deleted only after its removal is committed.
- * REPORT   The leader's report supersedes a configuration that the map has never seen.
- * SYNC     The store is deleted only after LOG_DROP is durable.
- * CONFIRM  A node is retired only after all leaders have confirmed the map.
- * FENCE    A learner is promoted only under a map that has recorded it.
- * MANAGE   Once there is a map, a leader promotes nobody by itself.
+ * Staging:
+ *    ADMIT    A node without a log starts only as a learner that has acknowledged nothing.
+ *    SEAL     The snapshot that it gets has the configuration with that learner.
+ *    LOST     The leader removes a member that says that it has no log,
+ *    ONLINE   but forgets that once the member responds.
+ *    EARLY    A leader serves a member that is behind before it has committed anything.
+ *    SURPLUS  A member that is behind rejoins even if it is no longer in the target.
+ *    OWED     If it owed nothing at its last install, it waits for no entry of the leader's.
+ *    TAIL     Whether it is behind goes by its committed entries.
+ * Deleting:
+ *    DROP     A replica is deleted only after its removal is committed.
+ *    REPORT   The leader's report supersedes a configuration that the map has never seen.
+ *    LIST     The node notes durably that its log is void before it deletes the store.
+ * Retiring:
+ *    CONFIRM  A node is retired only after all leaders have confirmed the map.
+ *    FENCE    A learner is promoted only under a map that has recorded it.
+ *    MANAGE   Once there is a map, a leader promotes nobody by itself.
  */
 bool sim_members_choose(struct sim_options *options, const char *rule);
 

@@ -334,13 +334,18 @@ const char *sim_members_unsettled(struct sim *sim)
     return why;
 }
 
+/* A node without a zone is a zone of its own. The others have names of one letter. */
 static uint32_t zones_of(const struct site_map *map, uint32_t set)
 {
-    uint32_t zones = 0;
+    uint32_t named = 0, count = 0;
 
-    SITE_EACH (at, set)
-        zones |= UINT32_C(1) << map->nodes[at].zone[0] % 32;
-    return site_count(zones);
+    SITE_EACH (at, set) {
+        if (map->nodes[at].zone[0] == '\0')
+            count++;
+        else
+            named |= UINT32_C(1) << (map->nodes[at].zone[0] - 'a');
+    }
+    return count + site_count(named);
 }
 
 void sim_members_check_balance(struct sim *sim)
@@ -367,6 +372,6 @@ void sim_members_check_balance(struct sim *sim)
         most = count > most ? count : most;
         fewest = count < fewest ? count : fewest;
     }
-    if (map->settings.balance && zones == 1 && most - fewest > 1)
+    if (map->settings.balance && (zones == 1 || zones == site_count(data)) && most - fewest > 1)
         sim_found(sim, NULL, "BALANCE: the nodes differ by two replicas");
 }

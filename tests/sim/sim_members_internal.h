@@ -17,8 +17,10 @@
 
 enum { SIM_META = 0, SIM_TICK_MS = 48, SIM_MAPS_MAX = 1024, SIM_CONFIGURATION_MAX = 256 };
 
-#define SIM_MEMBERS_RULES(X) \
-    X(ADMIT) X(LOST) X(DROP) X(REPORT) X(LIST) X(SEAL) X(READ) X(EARLY) X(OWED) X(ONLINE) X(SURPLUS) X(CONFIRM) X(FENCE) X(MANAGE)
+#define SIM_MEMBERS_RULES(X)                                                             \
+    X(ADMIT)                                                                             \
+    X(LOST) X(DROP) X(REPORT) X(LIST) X(SEAL) X(EARLY) X(TAIL) X(OWED) X(ONLINE) \
+        X(SURPLUS) X(CONFIRM) X(FENCE) X(MANAGE)
 #define SIM_MEMBERS_RULE(name) SIM_MEMBERS_##name,
 enum sim_members_rule { SIM_MEMBERS_ALL_ON, SIM_MEMBERS_RULES(SIM_MEMBERS_RULE) };
 
@@ -36,7 +38,7 @@ struct sim_offer {
 struct sim_note {
     enum sim_note_kind kind;
     uint64_t attempt; /* REQUEST, OFFER: the `attempt` of the node that stages. */
-    bool no_log;       /* REQUEST: the sender has no log of the group. */
+    bool no_log;      /* REQUEST: the sender has no log of the group. */
     union {
         struct group_report reports[SIM_GROUPS_MAX]; /* `leader` 0: the sender does not lead. */
         struct sim_offer offer;
@@ -49,10 +51,11 @@ struct sim_holding {
     uint64_t request_at_ms; /* When it repeats them. */
     uint64_t fetched_at_ms; /* When `offer` has been copied; 0: there is none. */
     struct sim_offer offer;
-    uint32_t lost; /* As leader: the nodes that have said that they have no log. */
-    uint64_t followed_ms;               /* When it last did not lead, or tried to transfer. */
-    uint64_t pinned_ms; /* As leader: for how long dead learners have held back its log. */
-    struct group_report reported;       /* As leader: its last report. */
+    uint64_t certain;     /* The last entry known to match when it fell behind; 0: not known. */
+    uint32_t lost;        /* As leader: the nodes that have said that they have no log. */
+    uint64_t followed_ms; /* When it last did not lead, or tried to transfer. */
+    uint64_t pinned_ms;   /* As leader: for how long dead learners have held back its log. */
+    struct group_report reported; /* As leader: its last report. */
 };
 
 /* What a crash erases. */
@@ -71,7 +74,7 @@ struct sim_member {
     struct sim_memory memory;
     uint64_t saved_map_version; /* On its disk. */
     bool founds;                /* It is a founder, and has its first disk. */
-    uint64_t broken_ms;         /* When it lost its disk or died, or a message from before that arrived. */
+    uint64_t broken_ms; /* When it lost its disk or died, or a message from before that arrived. */
     struct {
         uint64_t term, candidate;
     } votes[SIM_GROUPS_MAX]; /* The last ones that it granted with this disk. */
@@ -92,15 +95,18 @@ struct sim_history {
 
 struct sim_members {
     uint32_t founders;
-    uint32_t dead;                             /* The nodes that will never run again. */
-    uint32_t once_dead; /* The nodes that any map has called dead. */
-    bool roomy; /* Logs have no limit that a run can reach. */
-    bool old; /* Each group has met more servers than it has slots. */
-    bool stranded;                             /* A group may have lost its quorum for good. */
-    bool reckless;                             /* Nodes break even if that strands a group. */
-    uint32_t size_max, goal, zones;            /* The operator's plans. */
-    uint32_t p_arbiter; /* In 1/4, for the third node. */
+    uint32_t dead;                  /* The nodes that will never run again. */
+    uint32_t once_dead;             /* The nodes that any map has called dead. */
+    bool roomy;                     /* Logs have no limit that a run can reach. */
+    bool old;                       /* Each group has met more servers than it has slots. */
+    bool stranded;                  /* A group may have lost its quorum for good. */
+    bool reckless;                  /* Nodes break even if that strands a group. */
+    uint32_t size_max, goal, zones; /* The operator's plans. */
+    uint32_t p_arbiter;             /* In 1/4, for the third node. */
     uint32_t p_change, p_wipe, p_die, p_stall, p_meddle; /* In 1/10000 for each ms. */
+    uint32_t p_strike;     /* In 1/100, for each step of a move. */
+    uint32_t aimed;        /* One of these nodes fails at `strike_at_ms`. */
+    uint64_t strike_at_ms;
     struct sim_history histories[SIM_GROUPS_MAX];
     uint64_t version; /* Of the newest map that was applied anywhere. */
 
@@ -147,6 +153,9 @@ static inline uint32_t sim_node_bit(uint64_t server)
 /** With --verbose, print an event. */
 void sim_members_trace(const struct sim_replica *replica, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+/** These nodes have just taken part in a step of a move. Perhaps let one of them fail soon. */
+void sim_members_aim(struct sim *sim, uint32_t nodes);
 
 /* ---- sim_members_site.c -------------------------------------------------------------------- */
 

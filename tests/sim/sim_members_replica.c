@@ -80,7 +80,8 @@ static uint64_t first_entry(const struct sim_replica *replica, const struct grou
 
 static bool may_offer(const struct sim_replica *replica, const struct group_state *state)
 {
-    return state->ready || (state->leading && sim_members_rule(replica->node->sim, SIM_MEMBERS_EARLY));
+    return state->ready ||
+           (state->leading && sim_members_rule(replica->node->sim, SIM_MEMBERS_EARLY));
 }
 
 static void offer(struct sim_replica *replica, const struct group_state *state,
@@ -117,7 +118,8 @@ static bool admits(struct sim_replica *replica, const struct group_state *state,
             sim_holding_of(replica)->lost |= sim_node_bit(server);
         return false;
     }
-    if (store->sealed_index >= state->configuration_index || !sim_members_rule(sim, SIM_MEMBERS_SEAL))
+    if (store->sealed_index >= state->configuration_index ||
+        !sim_members_rule(sim, SIM_MEMBERS_SEAL))
         return true;
     sim_store_seal(replica);
     return false;
@@ -136,10 +138,7 @@ void sim_members_take_request(struct sim_replica *replica, uint64_t from,
         if (may_offer(replica, &state))
             offer(replica, &state, &request);
     } else if (state.ready && admits(replica, &state, from)) {
-        if (sim_members_rule(replica->node->sim, SIM_MEMBERS_READ))
-            sim_check_begin_read(replica, request);
-        else
-            offer(replica, &state, &request);
+        sim_check_begin_read(replica, request);
     }
 }
 
@@ -252,12 +251,14 @@ static void start_staged(struct sim_replica *replica, const struct sim_offer *of
         sim_members_take_map(replica->node, sim_members_version_at(sim, install.index));
     sim->members->histories[replica->number].wiped &= ~sim_node_bit(replica->node->server);
     sim->counters->staged++;
+    sim_members_aim(sim, sim_node_bit(replica->node->server));
     start(replica);
 }
 
 static void take_snapshot(struct sim_replica *replica, const struct sim_offer *offer)
 {
     bool lost = replica->rejoin.state == SIM_LOST;
+    uint64_t certain = sim_holding_of(replica)->certain;
     struct group_install install = offer->install;
     struct group_state own;
 
@@ -265,7 +266,7 @@ static void take_snapshot(struct sim_replica *replica, const struct sim_offer *o
     if (!lost && install.until_term < own.term)
         return;
     replica->rejoin.begun_ms = replica->node->sim->now_ms;
-    if (may_go_on(replica) && own.last + 1 >= offer->first) {
+    if (may_go_on(replica) && (certain != 0 ? certain : own.last) + 1 >= offer->first) {
         give_up(replica);
         return;
     }
@@ -308,7 +309,7 @@ static void stop(struct sim_replica *replica)
 }
 
 /* The product asks the leader. This looks at it. */
-static bool is_behind(const struct sim_replica *replica, const struct group_state *own)
+static bool is_behind(const struct sim_replica *replica, uint64_t certain)
 {
     const struct sim_replica *leader = sim_leader(replica->node->sim, replica->number);
     struct group_state state;
@@ -316,7 +317,7 @@ static bool is_behind(const struct sim_replica *replica, const struct group_stat
     if (leader == NULL || sim_is_arbiter(leader))
         return false;
     group_state(leader->group, &state);
-    return may_offer(leader, &state) && own->last + 1 < first_entry(leader, &state);
+    return may_offer(leader, &state) && certain + 1 < first_entry(leader, &state);
 }
 
 /* A learner that is to become a voter has not caught up before it is one. */
@@ -333,6 +334,7 @@ static void watch_lag(struct sim_replica *replica, const struct group_state *sta
 {
     struct sim *sim = replica->node->sim;
     struct sim_rejoin *rejoin = &replica->rejoin;
+    uint64_t certain = sim_members_rule(sim, SIM_MEMBERS_TAIL) ? state->commit : state->last;
 
     if (rejoin->state == SIM_READY && has_caught_up(replica, state))
         set_state(replica, SIM_WHOLE);
@@ -340,12 +342,15 @@ static void watch_lag(struct sim_replica *replica, const struct group_state *sta
         rejoin->lacks_since_ms = 0;
     } else if (rejoin->lacks_since_ms == 0) {
         rejoin->lacks_since_ms = sim->now_ms;
-    } else if (sim->now_ms - rejoin->lacks_since_ms > LACKS_MS && is_behind(replica, state)) {
+    } else if (sim->now_ms - rejoin->lacks_since_ms > LACKS_MS && is_behind(replica, certain)) {
         sim_members_trace(replica, "is behind");
         sim_members_check_behind(replica, state);
-        rejoin->bare = rejoin->state == SIM_READY && (rejoin->install.until > rejoin->install.index || !sim_members_rule(sim, SIM_MEMBERS_OWED));
+        rejoin->bare =
+            rejoin->state == SIM_READY && (rejoin->install.until > rejoin->install.index ||
+                                           !sim_members_rule(sim, SIM_MEMBERS_OWED));
         rejoin->state = SIM_BEHIND;
         stop(replica);
+        sim_holding_of(replica)->certain = certain;
         sim->counters->fell_behind++;
     }
 }
@@ -372,9 +377,11 @@ static void delete_store(struct sim_replica *replica)
     sim_members_trace(replica, "deletes its replica");
     sim_members_check_no_voter(replica, "MEMBERS: a voter deletes its replica");
     stop(replica);
-    set_state(replica, sim_members_rule(replica->node->sim, SIM_MEMBERS_LIST) ? SIM_LOST : SIM_WHOLE);
+    set_state(replica,
+              sim_members_rule(replica->node->sim, SIM_MEMBERS_LIST) ? SIM_LOST : SIM_WHOLE);
     replica->store = (struct sim_store){0};
     replica->node->sim->counters->dropped++;
+    sim_members_aim(replica->node->sim, sim_node_bit(replica->node->server));
 }
 
 static void tick_stopped(struct sim_replica *replica)
@@ -424,7 +431,8 @@ static uint32_t may_be_lost(const struct sim *sim, const struct group_state *sta
     uint32_t nodes = 0;
 
     for (uint32_t i = 0; i < state->servers; i++)
-        if ((!state->peers[i].learner || state->peers[i].match > 0) && (!state->peers[i].online || !sim_members_rule(sim, SIM_MEMBERS_ONLINE)))
+        if ((!state->peers[i].learner || state->peers[i].match > 0) &&
+            (!state->peers[i].online || !sim_members_rule(sim, SIM_MEMBERS_ONLINE)))
             nodes |= sim_node_bit(state->peers[i].server);
     return nodes;
 }
@@ -459,6 +467,7 @@ static void move_members(struct sim_replica *replica, struct group_state *state)
     if (move.kind == MOVE_CHANGE) {
         group_state(replica->group, state);
         sim_members_check_leader(replica, state);
+        sim_members_aim(sim, sim_node_bit(state->server) | sim_node_bit(move.server));
     } else if (move.kind == MOVE_TRANSFER) {
         to = move.server;
     } else if (sim->now_ms - holding->followed_ms >= REBALANCE_MS) {

@@ -111,45 +111,15 @@ static bool propose(struct sim_node *node, struct site_map *map)
     return err == ERR_OK;
 }
 
-static bool mark_dead_nodes(const struct sim_node *leader, struct site_map *map, uint32_t down)
-{
-    const struct sim_member *member = sim_member_of(leader);
-    uint64_t now_ms = leader->sim->now_ms;
-    bool changed = false;
-
-    for (uint32_t at = 0; at < map->node_count; at++) {
-        struct site_node *node = &map->nodes[at];
-        uint64_t heard_ms = reports_node(&member->reports, node->id).at_ms;
-        uint64_t since_ms = member->memory.led_since_ms;
-        bool dead;
-
-        if (heard_ms == 0 && member->memory.added_ms > since_ms)
-            since_ms = member->memory.added_ms;
-        if (heard_ms > since_ms)
-            since_ms = heard_ms;
-        dead = (down & site_bit(at)) != 0 &&
-               (node->dead || (map->settings.dead_after_ms != 0 &&
-                               now_ms - since_ms >= map->settings.dead_after_ms));
-        changed |= dead != node->dead;
-        node->dead = dead;
-    }
-    return changed;
-}
-
 static bool advance_map(const struct sim_node *node, struct site_map *map)
 {
-    const struct reports *reports = &sim_member_of(node)->reports;
-    struct planner_facts facts;
-    struct planner_move move;
-    bool changed, confirmed;
+    const struct sim_member *member = sim_member_of(node);
+    struct reports_times times = {.now_ms = node->sim->now_ms,
+                                  .led_ms = member->memory.led_since_ms,
+                                  .added_ms = member->memory.added_ms};
 
-    reports_facts(reports, map, node->sim->now_ms, &facts);
-    changed = reports_update_map(reports, map, node->sim->now_ms, &confirmed);
-    changed |= mark_dead_nodes(node, map, facts.down);
-    while (planner_step(map, &facts, &move))
-        changed = true;
-    confirmed |= !sim_members_rule(node->sim, SIM_MEMBERS_CONFIRM);
-    return changed || (confirmed && planner_retire(map));
+    return reports_advance_map(&member->reports, map, times) ||
+           (!sim_members_rule(node->sim, SIM_MEMBERS_CONFIRM) && planner_retire(map));
 }
 
 static void lead_site(struct sim_node *node)
@@ -333,7 +303,8 @@ bool sim_members_receive(struct sim *sim, const struct sim_mail *mail)
     if ((*links_of(node) & sim_node_bit(mail->from)) == 0)
         return false;
     if (((sim->members->dead | sim->members->histories[mail->group].wiped) &
-         sim_node_bit(mail->from)) != 0 && !mail->note)
+         sim_node_bit(mail->from)) != 0 &&
+        !mail->note)
         sim_member_of(&sim->nodes[mail->from - 1])->broken_ms = sim->now_ms;
     if (!mail->note)
         return true;

@@ -84,6 +84,8 @@ void sim_run_propose(struct sim *sim, struct sim_replica *replica)
     }
     if (group_propose(replica->group, entries, count, &first) == ERR_OK)
         sim->counters->proposed += count;
+    else
+        sim_check_refusal(replica);
     for (uint32_t i = 0; i < count; i++)
         buf_unref(entries[i]);
 }
