@@ -276,6 +276,10 @@ static enum err take_snapshot(struct rejoin_thread *thread, uint32_t number,
                        "its snapshot ends at entry %" PRIu64
                        ", but the local log begins after %" PRIu64 ": waiting for it to seal",
                        snapshot.index, thread->groups[number].own.snapshot);
+    /* Own entries after the snapshot that are of an earlier term than it were never committed. */
+    if (rejoin_state_of(thread, number) == REJOIN_BEHIND && entry.until > snapshot.index &&
+        thread->groups[number].own.last_term < snapshot.term)
+        entry.until = snapshot.index;
     entry.index = snapshot.index;
     entry.term = snapshot.term;
     entry.configuration_index = snapshot.configuration_index;

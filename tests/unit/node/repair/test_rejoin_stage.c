@@ -235,12 +235,18 @@ Test(rejoin_stage, a_shard_that_kept_its_log_waits_only_for_what_it_had)
                  {REJOIN_LOST, 3, 90}};
 
     state->touched = true; /* So it cannot go on with its own state. */
+    state->own.last_term = 5;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         listed[GROUP].state = cases[i].began;
         state->own.last = cases[i].own_last;
         cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
         cr_assert_eq(state->staged.until, cases[i].until, "case %zu", i);
     }
+    listed[GROUP].state = REJOIN_BEHIND;
+    state->own.last = 80;
+    state->own.last_term = state->staged.term - 1;
+    cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
+    cr_assert_eq(state->staged.until, state->staged.index, "its tail was never committed");
 }
 
 /* Rounds are made until one is quick: only what is new comes again. */
