@@ -175,14 +175,67 @@ static void note_fault(const char *option, const char *value)
                    value != NULL ? " " : "", value != NULL ? value : "");
 }
 
+/* An option that chooses faults. False: it is none, or has a wrong value. */
+static bool take_fault(int option)
+{
+    bool good = true;
+
+    switch (option) {
+    case 'h':
+        options.hot = true;
+        break;
+    case 'B':
+        options.paced = true;
+        break;
+    case 'i':
+        options.idle = true;
+        break;
+    case 'S':
+        options.store = true;
+        break;
+    case 'r':
+        options.rejoin = true;
+        break;
+    case 'a':
+        options.rejoin = options.leader_alone = true;
+        break;
+    case 'W':
+    case 'C':
+        good = take_copies(optarg);
+        break;
+    case 'F':
+        good = options.store = sim_files_choose(optarg);
+        break;
+    case 'D':
+        good = take_disks(optarg);
+        break;
+    case 'L':
+        good = sim_leaders_choose(optarg);
+        break;
+    case 'M':
+        good = sim_members_choose(&options, optarg);
+        break;
+    case 'T':
+        good = sim_settings_take(&options, optarg);
+        break;
+    case 'k':
+        good = sim_clock_switch_off(optarg);
+        break;
+    case 'g':
+        good = parse_guards(optarg);
+        break;
+    default:
+        good = false;
+    }
+    return good;
+}
+
 static bool parse(int argc, char **argv)
 {
     uint64_t jobs = job_count;
     bool good = true;
 
     for (int option, at = 0; good && (option = getopt_long(argc, argv, "", longs, &at)) != -1;) {
-        if (strchr("sjv1", option) == NULL)
-            note_fault(longs[at].name, optarg);
         switch (option) {
         case 's':
             good =
@@ -193,49 +246,6 @@ static bool parse(int argc, char **argv)
             good = parse_number(optarg, &jobs) && jobs >= 1 && jobs <= JOBS_MAX;
             job_count = (uint32_t)jobs;
             break;
-        case 'h':
-            options.hot = true;
-            break;
-        case 'B':
-            options.paced = true;
-            break;
-        case 'i':
-            options.idle = true;
-            break;
-        case 'S':
-            options.store = true;
-            break;
-        case 'r':
-            options.rejoin = true;
-            break;
-        case 'a':
-            options.rejoin = options.leader_alone = true;
-            break;
-        case 'W':
-        case 'C':
-            good = take_copies(optarg);
-            break;
-        case 'F':
-            good = options.store = sim_files_choose(optarg);
-            break;
-        case 'D':
-            good = take_disks(optarg);
-            break;
-        case 'L':
-            good = sim_leaders_choose(optarg);
-            break;
-        case 'M':
-            good = sim_members_choose(&options, optarg);
-            break;
-        case 'T':
-            good = sim_settings_take(&options, optarg);
-            break;
-        case 'k':
-            good = sim_clock_switch_off(optarg);
-            break;
-        case 'g':
-            good = parse_guards(optarg);
-            break;
         case '1':
             stops = true;
             break;
@@ -243,7 +253,8 @@ static bool parse(int argc, char **argv)
             options.verbose = true;
             break;
         default:
-            good = false;
+            note_fault(longs[at].name, optarg);
+            good = take_fault(option);
         }
     }
     return good && optind == argc &&

@@ -17,10 +17,11 @@
 
 enum { SIM_META = 0, SIM_TICK_MS = 48, SIM_MAPS_MAX = 1024, SIM_CONFIGURATION_MAX = 256 };
 
-#define SIM_MEMBERS_RULES(X)                                                             \
-    X(ADMIT)                                                                             \
-    X(LOST) X(DROP) X(REPORT) X(LIST) X(SEAL) X(EARLY) X(TAIL) X(OWED) X(ONLINE) \
-        X(SURPLUS) X(CONFIRM) X(FENCE) X(MANAGE)
+#define SIM_MEMBERS_RULES(X)                                                                   \
+    X(ADMIT)                                                                                   \
+    X(LOST)                                                                                    \
+    X(DROP) X(REPORT) X(LIST) X(SEAL) X(EARLY) X(TAIL) X(OWED) X(ONLINE) X(SURPLUS) X(CONFIRM) \
+        X(FENCE) X(MANAGE)
 #define SIM_MEMBERS_RULE(name) SIM_MEMBERS_##name,
 enum sim_members_rule { SIM_MEMBERS_ALL_ON, SIM_MEMBERS_RULES(SIM_MEMBERS_RULE) };
 
@@ -104,8 +105,8 @@ struct sim_members {
     uint32_t size_max, goal, zones; /* The operator's plans. */
     uint32_t p_arbiter;             /* In 1/4, for the third node. */
     uint32_t p_change, p_wipe, p_die, p_stall, p_meddle; /* In 1/10000 for each ms. */
-    uint32_t p_strike;     /* In 1/100, for each step of a move. */
-    uint32_t aimed;        /* One of these nodes fails at `strike_at_ms`. */
+    uint32_t p_strike;                                   /* In 1/100, for each step of a move. */
+    uint32_t aimed; /* One of these nodes fails at `strike_at_ms`. */
     uint64_t strike_at_ms;
     struct sim_history histories[SIM_GROUPS_MAX];
     uint64_t version; /* Of the newest map that was applied anywhere. */
