@@ -26,7 +26,10 @@
   gather_facts: false
   any_errors_fatal: true
   vars:
-    millrace_preflight_may_be_empty: "{{ is_new }}"
+    # With a site map, a quorum is enough: other hosts may be down, or wait for their own replacement.
+    millrace_common_excuses_down: "{{ millrace_plan.has_map and millrace_replace not in millrace_plan.down }}"
+    millrace_preflight_may_be_empty: "{{ is_new or millrace_plan.has_map }}"
+    is_source: "{{ not is_new and (millrace_running | length > 0 and not millrace_is_joining or not millrace_plan.has_map) }}"
     is_new: "{{ inventory_hostname == millrace_replace }}"
     # Once the new machine has data, this is a second run, which only waits for it.
     is_empty: "{{ not hostvars[millrace_replace].millrace_common_look.machine.has_data }}"
@@ -36,11 +39,23 @@
     - name: Check before anything changes
       ansible.builtin.import_tasks: tasks/checks.yml
 
+    - name: It replaces a member
+      ansible.builtin.assert:
+        that: millrace_replace in millrace_plan.members and not wanted.absent
+        fail_msg: "{{ millrace_replace }} is not a member of site {{ millrace_site }}, or is marked absent. Run the playbook site."
+        quiet: true
+
     - name: There are others to fetch from
       ansible.builtin.assert:
-        that: millrace_mates | length > 1 and (is_new or millrace_running.state | default('') == 'serving')
-        fail_msg: All other nodes of site {{ millrace_site }} have to serve. Without them, restore a backup.
+        that: serving | length > 0 and (millrace_plan.has_map or serving | length == millrace_mates | length - 1)
+        fail_msg: >-
+          {{ 'The' if millrace_plan.has_map else 'All' }} other nodes of site {{ millrace_site }} have to serve. If they have
+          lost their quorum, see docs/operate/disaster-recovery.md. Without them, restore a backup.
         quiet: true
+      vars:
+        serving: >-
+          {{ millrace_looks | map(attribute='node') | selectattr('state', 'defined') | selectattr('state', 'eq', 'serving')
+             | rejectattr('server', 'eq', wanted.id) | list }}
 
     - name: The old node is dead, and the new one has its address
       ansible.builtin.assert:
@@ -51,7 +66,7 @@
         quiet: true
       vars:
         known: "{{ millrace_running.nodes | selectattr('server', 'eq', wanted.id) | first }}"
-      when: is_empty and not is_new
+      when: is_empty and is_source
 
     - name: The controller can sign a certificate for it
       ansible.builtin.import_role: {name: pki, tasks_from: check}
@@ -68,7 +83,7 @@
 
     - name: The others refuse it
       ansible.builtin.include_role: {name: pki}
-      when: not is_new
+      when: not is_new and millrace_machine.has_data
 
 - name: New machine
   hosts: "{{ millrace_replace | default('!all') }}"
@@ -77,6 +92,6 @@
   force_handlers: true
   vars:
     millrace_pki_renew: "{{ not millrace_machine.has_data }}"
-    millrace_service_rejoin: "{{ not millrace_machine.has_data }}"
+    millrace_service_rejoin: "{{ not millrace_machine.has_data and not millrace_plan.has_map }}"
     millrace_cluster_timeout: 14400  # It fetches all data of the site.
   roles: [disk, install, clock, tuning, firewall, backup, pki, config, service, cluster]

@@ -4,6 +4,8 @@
 #
 #     ansible-playbook -i INVENTORY playbooks/restore.yml --limit site_harbour -e millrace_restore_from=/PATH/FILE.tar.gz
 #
+# A backup in parts is named by its folder. From feature level 6 on, the site may have other hosts than it had.
+#
 # Machines that have data are refused. With -e millrace_restore_erase=true it is erased, but only after every host has
 # started an isolated node with its restored copy.
 - name: Checks and packages
@@ -21,9 +23,9 @@
     - name: One site, one archive
       ansible.builtin.assert:
         that:
-          - ansible_play_hosts_all is subset(millrace_mates)
-          - millrace_restore_from | default('') is abs and millrace_restore_from is file
-        fail_msg: Name one site with --limit, and the whole path of an archive with -e millrace_restore_from=FILE.
+          - ansible_play_hosts_all is subset(groups[millrace_site_group])
+          - millrace_restore_from | default('') is abs and millrace_restore_from is exists
+        fail_msg: Name one site with --limit, and the whole path of an archive or a folder of parts with -e millrace_restore_from=FILE.
         quiet: true
 
     - name: The site has a new name
@@ -40,6 +42,8 @@
   hosts: millrace
   become: true
   gather_facts: false
+  vars:
+    millrace_preflight_restores: true
   roles: [common]
   tasks:
     # Checked in this play, because a disk that the play above has mounted may hold a node.
@@ -61,6 +65,8 @@
   gather_facts: false
   any_errors_fatal: true
   force_handlers: true
+  vars:
+    millrace_preflight_restores: true
   roles: [clock, tuning, firewall, backup]
   tasks:
     - name: All hosts are still ready
@@ -74,13 +80,26 @@
   become: true
   gather_facts: false
   any_errors_fatal: true
+  vars:
+    millrace_preflight_restores: true
+    millrace_cluster_excuses_copies: "{{ millrace_plan.has_map }}"  # The next play waits for them.
   roles: [pki, config]
   tasks:
     - name: Data
       ansible.builtin.import_role: {name: backup, tasks_from: restore}
     - name: Start
       ansible.builtin.import_role: {name: service}
+      when: not millrace_is_joining
     - name: Wait
       ansible.builtin.import_role: {name: cluster}
+      when: not millrace_is_joining
     - name: Clients
       ansible.builtin.import_role: {name: access}
+
+# Each shard of a backup with a site map starts on one node, and the site makes the other copies.
+- name: Replicas, zones and the arbiter
+  hosts: "{{ '!all' if ansible_check_mode else 'millrace' }}"
+  become: true
+  gather_facts: false
+  force_handlers: true
+  roles: [members]

@@ -13,38 +13,35 @@
   become: true
   gather_facts: false
   roles: [common]
+  vars:
+    is_noted: "{{ millrace_looks | selectattr('machine.restart_noted') | list | length > 0 }}"
   tasks:
     - name: Plan
       ansible.builtin.include_tasks: tasks/plan.yml
-      when: rolling_for != 'changes' or millrace_looks | selectattr('machine.restart_noted') | list | length > 0
+      when:
+        - rolling_for != 'changes' or is_noted and not millrace_plan.down
+        - not millrace_is_joining or millrace_plan.is_new
 
-- name: First nodes
-  ansible.builtin.import_playbook: wave.yml
-  vars: {wave: 1}
-- name: Second nodes
-  ansible.builtin.import_playbook: wave.yml
-  vars: {wave: 2}
-- name: Third nodes
-  ansible.builtin.import_playbook: wave.yml
-  vars: {wave: 3}
-- name: Fourth nodes
-  ansible.builtin.import_playbook: wave.yml
-  vars: {wave: 4}
-- name: Fifth nodes
-  ansible.builtin.import_playbook: wave.yml
-  vars: {wave: 5}
-- name: Sixth nodes
-  ansible.builtin.import_playbook: wave.yml
-  vars: {wave: 6}
-- name: Seventh nodes
-  ansible.builtin.import_playbook: wave.yml
-  vars: {wave: 7}
-- name: Eighth nodes
-  ansible.builtin.import_playbook: wave.yml
-  vars: {wave: 8}
-- name: Ninth nodes
-  ansible.builtin.import_playbook: wave.yml
-  vars: {wave: 9}
+    - name: Postpone the restarts
+      ansible.builtin.debug:
+        msg: No node of site {{ millrace_site }} restarts until {{ millrace_plan.down | join(', ') }} can be reached.
+      when: rolling_for == 'changes' and millrace_is_first and is_noted and millrace_plan.down | length > 0
+
+# Each batch is a wave: the next node of every site.
+- name: One node of each site
+  hosts: "{{ waves | flatten or '!all' }}"
+  serial: "{{ waves | map('length') | list or [1] }}"
+  become: true
+  gather_facts: false
+  ignore_unreachable: true
+  vars:
+    waves: "{{ groups | select('match', 'rolling_wave_') | sort | map('extract', groups) | list }}"
+  tasks:
+    - name: Next node
+      ansible.builtin.include_tasks: tasks/node.yml
+      vars:
+        node_goes_back: false
+      when: rolling_failures | length == 0
 
 - name: Sites that failed go back as a whole
   hosts: "{{ groups | select('match', 'rolling_wave_') | list or '!all' }}"

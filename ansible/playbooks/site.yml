@@ -1,11 +1,15 @@
 ---
 # From bare machines to sites that run. It may be run again at any time: it changes what differs from the inventory.
+# While a host is down, it does on the others what needs no restart.
 # --tags takes a part of it: machine, node, clients, observe.
 - name: Machines and nodes
   hosts: millrace
   become: true
   gather_facts: false
   force_handlers: true
+  vars:
+    millrace_common_excuses_down: true
+    millrace_cluster_excuses_copies: "{{ millrace_plan.is_moving }}"  # The next play waits for them.
   pre_tasks:
     - name: Check before anything changes
       ansible.builtin.import_tasks: tasks/checks.yml
@@ -18,9 +22,28 @@
     - {role: backup, tags: machine}
     - {role: pki, tags: node}
     - {role: config, tags: node}
-    - {role: service, tags: node}
-    - {role: cluster, tags: node}
+    - {role: service, tags: node, when: not millrace_is_joining}
+    - {role: cluster, tags: node, when: not millrace_is_joining}
     - {role: access, tags: clients}
+  tasks:
+    - name: Wait for the first site map
+      millrace_info:
+        map_within: "{{ millrace_cluster_timeout }}"
+      tags: node
+      when:
+        - millrace_can_grow and not millrace_plan.has_map and not ansible_check_mode
+        - not millrace_is_joining and (millrace_plan.is_new or millrace_plan.joining | length > 0)
+
+- name: Members
+  hosts: millrace
+  become: true
+  gather_facts: false
+  force_handlers: true
+  tags: node
+  vars:
+    millrace_common_excuses_down: true
+    millrace_common_removes: true
+  roles: [members]
 
 - name: Nodes that need a restart for it
   ansible.builtin.import_playbook: rolling.yml

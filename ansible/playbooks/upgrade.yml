@@ -15,7 +15,7 @@
   gather_facts: false
   tasks:
     - name: On one node of each site
-      when: millrace_finalize | default(false) | bool and inventory_hostname == rolling_mates | first
+      when: millrace_finalize | default(false) | bool and inventory_hostname == rolling_mates | default(['']) | first
       block:
         - name: Level of the site
           millrace_info:

@@ -13,7 +13,7 @@
          or rolling_for == 'changes' and millrace_machine.restart_noted }}
     rolling_outcome: ""
     rolling_site: "{{ millrace_site }}"
-    rolling_mates: "{{ millrace_mates }}"
+    rolling_mates: "{{ millrace_mates | difference(millrace_plan.joining) | sort }}"
     # The leader of the site's own state comes last, and before it those that lead most shards.
     rolling_rank: "{{ [node.meta_leader == node.server, node.leads, inventory_hostname] }}"
   vars:
@@ -74,7 +74,7 @@
 
 - name: Place in the order
   ansible.builtin.group_by:
-    key: "rolling_wave_{{ ranks.index(rolling_rank) + 1 }}"
+    key: "rolling_wave_{{ '%02d' % (ranks.index(rolling_rank) + 1) }}"
   changed_when: false
   vars:
     ranks: "{{ rolling_mates | map('extract', hostvars) | selectattr('rolling_todo') | map(attribute='rolling_rank') | sort }}"

@@ -30,6 +30,9 @@ options:
   whole_within:
     description: Waits up to so many seconds until the site is whole and can spare a node. Fails if it does not.
     type: int
+  map_within:
+    description: Waits up to so many seconds until the node has a site map. Fails if it does not.
+    type: int
 """
 
 EXAMPLES = """
@@ -49,13 +52,18 @@ machine:
   type: dict
 stored:
   description: >-
-    What the files of a node with data say, whether or not it is running: C(node_ids) of its site, C(tls_mode), and with
-    TLS the C(identity) in its certificate, the CAs in C(trusted) and the C(issuer) among them. A CA is given as the
-    base64 text of its certificate without white space. Empty if the machine has no node with data.
+    What the files of a node with data say, whether or not it is running: the name of its C(site), its C(node_id),
+    whether it has cluster.join in C(join), the C(node_ids) in its charter or with C(join) in cluster.nodes,
+    C(tls_mode), and with TLS the C(identity) in its certificate, the CAs in C(trusted) and the C(issuer) among them. A
+    CA is given as the base64 text of its certificate without white space. Empty if the machine has no node with data.
   returned: success
   type: dict
 node:
   description: What C(millrace node status --json) says. Empty if no node answers.
+  returned: success
+  type: dict
+site:
+  description: What C(millrace cluster nodes --json) says. Empty if no node answers, or if it has no site map.
   returned: success
   type: dict
 """
@@ -65,6 +73,7 @@ CONFIG = "/etc/millrace/millraced.yaml"
 FIREWALL = "/etc/nftables-millrace.conf"
 SOCKET = "/run/millrace/admin.sock"
 ADMIN_PORT = 7403
+LEVEL_SITE_MAP = 6
 MIB = 1 << 20
 FLASH_OF_CARD_TYPE = {"SD": "SD", "SDcombo": "SD", "MMC": "eMMC"}  # As the kernel's MMC bus names them.
 
@@ -131,14 +140,25 @@ def look_at_certificate(certificate: str, authorities: str) -> dict[str, Any]:
     return {"identity": "".join(re.findall(r"URI:([^,\s]+)", names)), "trusted": trusted, "issuer": issuer}
 
 
+def section_of(settings: str, name: str) -> str:
+    """Of what `millraced --print-config` prints."""
+    return "".join(re.findall(rf"^{name}:\n(?: .*\n|\n)*", settings + "\n", re.M))
+
+
+def values_of(section: str) -> dict[str, str]:
+    return dict(re.findall(r'^  (\w+): "?([^"\n]*)', section, re.M))
+
+
 def look_at_files(data: str, config: str) -> dict[str, Any]:
     if not os.path.isdir(f"{data}/log"):
         return {}
-    ids = "".join(re.findall(r" nodes=([\d,]+) ", read(f"{data}/charter")))
-    stored: dict[str, Any] = {"node_ids": [int(number) for number in re.findall(r"\d+", ids)]}
     settings = output("millraced", "--config", config, "--print-config")
-    section = "".join(re.findall(r"^tls:\n(?: .*\n|\n)*", settings, re.M))
-    tls = dict(re.findall(r'^  (\w+): "?([^"\n]*)', section, re.M))
+    node, cluster, tls = (values_of(section_of(settings, name)) for name in ("node", "cluster", "tls"))
+    joins = cluster.get("join") == "true"
+    ids = (re.findall(r"^ +- \{?id: (\d+)", section_of(settings, "cluster"), re.M) if joins else
+           re.findall(r"\d+", "".join(re.findall(r" nodes=([\d,]+) ", read(f"{data}/charter")))))
+    stored: dict[str, Any] = {"site": cluster.get("id", ""), "node_id": int(node.get("id", 0)), "join": joins,
+                              "node_ids": [int(number) for number in ids]}
     if tls.get("cert"):
         stored.update(look_at_certificate(tls["cert"], tls["ca"]), tls_mode=tls["mode"])
     elif settings:
@@ -169,7 +189,14 @@ def look_at_node() -> dict[str, Any]:
     return dict(json.loads(text)) if text else look_at_first_release()
 
 
-def troubles_of(node: dict[str, Any]) -> list[str]:
+def look_at_site(node: dict[str, Any]) -> dict[str, Any]:
+    if node.get("speaks", 0) < LEVEL_SITE_MAP:
+        return {}
+    site = json.loads(output("millrace", "cluster", "nodes", "--json", "--node", SOCKET) or "null")
+    return dict(site) if site and site["version"] else {}
+
+
+def troubles_of(node: dict[str, Any], site: dict[str, Any]) -> list[str]:
     """Why the site is not whole, as this node sees it."""
     if not node:
         return ["its node does not run"]
@@ -178,23 +205,34 @@ def troubles_of(node: dict[str, Any]) -> list[str]:
         troubles.append(f"its node is {node['state']}: {node['ready_detail']}")
     if troubles or len(node["nodes"]) == 1 or "caught_up" not in node:
         return troubles
+    # Like a single node, a site with one or two voters in a shard can never spare one. Its writes pause in a restart.
+    if any(len(shard["target"]) < 3 for shard in site.get("shards", [])):
+        return [] if site["settled"] else [site["waits_for"]]
     text = output("millrace", "cluster", "check", "--json", "--node", SOCKET)
     return list(json.loads(text)["reasons"]) if text else ["'millrace cluster check' gives no answer"]
 
 
 def main() -> None:
     module = AnsibleModule({"controller_time": {"type": "int", "default": 0}, "whole_within": {"type": "int"},
-                            "data_device": {"type": "str", "default": ""}}, supports_check_mode=True)
-    machine = look_at_machine(module.params["controller_time"], module.params["data_device"])
-    node = look_at_node()
-    if module.params["whole_within"] is not None:
-        deadline = time.monotonic() + module.params["whole_within"]
-        while troubles := troubles_of(node):
-            if time.monotonic() > deadline:
-                module.fail_json(msg=f"The site is not whole, says {platform.node()}: {'; '.join(troubles)}.")
-            time.sleep(0.2)
-            node = look_at_node()
-    module.exit_json(changed=False, machine=machine, node=node, stored=look_at_files(DATA, CONFIG))
+                            "map_within": {"type": "int"}, "data_device": {"type": "str", "default": ""}},
+                           supports_check_mode=True, mutually_exclusive=[("whole_within", "map_within")])
+    given = module.params
+    machine = look_at_machine(given["controller_time"], given["data_device"])
+    deadline = time.monotonic() + (given["whole_within"] or given["map_within"] or 0)
+    while True:
+        node = look_at_node()
+        site = look_at_site(node)
+        if given["whole_within"] is not None and (troubles := troubles_of(node, site)):
+            fault = f"The site is not whole, says {platform.node()}: {'; '.join(troubles)}."
+        elif given["map_within"] is not None and not site:
+            fault = (f"{platform.node()} has no site map, which comes with feature level {LEVEL_SITE_MAP}. Check that "
+                     "all nodes run, and finalize any upgrade with 'millrace cluster finalize'.")
+        else:
+            break
+        if time.monotonic() > deadline:
+            module.fail_json(msg=fault)
+        time.sleep(0.2)
+    module.exit_json(changed=False, machine=machine, node=node, site=site, stored=look_at_files(DATA, CONFIG))
 
 
 if __name__ == "__main__":

@@ -1,11 +1,11 @@
 #!/usr/bin/python
 """The steps of a restore on one host. They work in BACKUP_DIR/.millrace-restore:
 
-    backup/   the unpacked archive
+    backup/   the unpacked parts that this node needs, in folders 00, 01, ...
     trial/    the node's new data directory, until a node has started with it
     ready/    the same directory afterwards
 
-The old data is erased only while ready/ exists. BACKUP_DIR is never erased, even if it is inside the data directory.
+The step erase needs ready/. BACKUP_DIR is never erased, even if it is inside the data directory.
 """
 import json
 import os
@@ -21,33 +21,44 @@ from ansible.module_utils.basic import AnsibleModule  # type: ignore
 DOCUMENTATION = """
 module: millrace_restore
 short_description: Replaces the data of a node with a backup that is proven to start
-description: Only the steps C(erase) and C(install) change the data directory. They require a successful C(prepare).
+description: >-
+  Only the steps C(erase), C(install) and C(discard) change the data directory. The first two require a successful
+  C(prepare).
 author: The Millrace maintainers
 options:
   step:
     description: >-
-      C(begin) checks the space and creates the folder to unpack the archive into. C(prepare) verifies the backup,
+      C(begin) checks the space and creates a folder for each part. C(prepare) verifies the backup,
       builds the new data directory, and starts a node with it in a network namespace of its own. C(cancel) removes the
-      work of both. C(erase) removes the old data, and C(install) moves the new data into its place.
+      work of both. C(erase) removes the old data, and C(install) moves the new data into its place. C(discard)
+      removes the old data of a node that gets no new data.
     type: str
     required: true
-    choices: [begin, prepare, cancel, erase, install]
+    choices: [begin, prepare, cancel, erase, install, discard]
   backup_dir:
     description: The folder in which the new data is prepared.
     type: path
     required: true
   archive_bytes:
-    description: For C(begin), the size of the archive.
+    description: For C(begin), the size of the largest archive.
     type: int
   data_bytes:
-    description: For C(begin), the size of the files in the archive.
+    description: For C(begin), the size of the files in the archives.
     type: int
+  parts:
+    description: For C(begin), the number of archives.
+    type: int
+    default: 1
   reserve_mib:
     description: For C(begin), the space that must remain free.
     type: int
   settings:
     description: For C(prepare), the configuration of the new node.
     type: dict
+  node_ids:
+    description: For C(prepare) with a backup that has a site map, the data nodes of the new site.
+    type: list
+    elements: int
 """
 
 EXAMPLES = """
@@ -59,9 +70,9 @@ EXAMPLES = """
 
 RETURN = """
 unpack_to:
-  description: The folder into which the archive must be unpacked between C(begin) and C(prepare).
+  description: The folders into which the parts must be unpacked between C(begin) and C(prepare).
   returned: success
-  type: str
+  type: list
 """
 
 DATA = pathlib.Path("/var/lib/millrace")
@@ -159,19 +170,25 @@ class Restore:
             if free < needed:
                 raise Refusal(f"The restore needs {needed} MiB free in {folder}, which has {free} MiB. {advice}")
 
-    def begin(self, archive_bytes: int, data_bytes: int, reserve_mib: int) -> None:
+    def begin(self, archive_bytes: int, data_bytes: int, reserve_mib: int, parts: int = 1) -> None:
         self.check_erasable()
         self.cancel()
         self.check_space(archive_bytes, data_bytes, reserve_mib)
         self.work.mkdir(mode=0o700, parents=True)
-        self.backup.mkdir()
+        for number in range(parts):
+            (self.backup / f"{number:02}").mkdir(parents=True)
 
-    def prepare(self, settings: dict[str, Any]) -> None:
+    def parts(self) -> list[pathlib.Path]:
+        return sorted(self.backup.glob("*"))
+
+    def prepare(self, settings: dict[str, Any], node_ids: list[int] | None = None) -> None:
         if pathlib.Path(settings["node"]["data_dir"]).resolve() != self.data:
             raise Refusal(f"The playbooks keep the data in {self.data}. Remove node.data_dir from millrace_settings.")
-        run("millrace", "fsck", self.backup)
+        for part in self.parts():
+            run("millrace", "fsck", part)
+        placement = ["--nodes", ",".join(map(str, node_ids)), "--own-shards"] if node_ids else []
         run("millrace", "restore", "--id", str(settings["node"]["id"]), "--cluster", str(settings["cluster"]["id"]),
-            self.backup, self.trial)
+            *placement, *self.parts(), self.trial)
         shutil.rmtree(self.backup)
         start_isolated(settings, self.trial)
         self.trial.rename(self.ready)
@@ -186,10 +203,13 @@ class Restore:
 
     def erase(self) -> None:
         self.check_ready()
+        self.discard()
+
+    def discard(self) -> None:
         self.check_erasable()
         # The files that identify a node go last, so that an interrupted run can be repeated.
         run("rm", "-rf", "--one-file-system", "--",
-            *sorted(self.old_data(), key=lambda path: path.name in FILES_OF_A_NODE))
+            *sorted(self.old_data(), key=lambda path: path.name in FILES_OF_A_NODE | {"log"}))
 
     def install(self, owner: str) -> None:
         self.check_ready()
@@ -210,7 +230,9 @@ class Restore:
 
 def main() -> None:
     module = AnsibleModule(
-        {"step": {"type": "str", "required": True, "choices": ["begin", "prepare", "cancel", "erase", "install"]},
+        {"step": {"type": "str", "required": True,
+                  "choices": ["begin", "prepare", "cancel", "erase", "install", "discard"]},
+         "parts": {"type": "int", "default": 1}, "node_ids": {"type": "list", "elements": "int"},
          "backup_dir": {"type": "path", "required": True}, "archive_bytes": {"type": "int"},
          "data_bytes": {"type": "int"}, "reserve_mib": {"type": "int"}, "settings": {"type": "dict"}},
         required_if=[("step", "begin", ["archive_bytes", "data_bytes", "reserve_mib"]),
@@ -220,18 +242,20 @@ def main() -> None:
     try:
         match given["step"]:
             case "begin":
-                restore.begin(given["archive_bytes"], given["data_bytes"], given["reserve_mib"])
+                restore.begin(given["archive_bytes"], given["data_bytes"], given["reserve_mib"], given["parts"])
             case "prepare":
-                restore.prepare(given["settings"])
+                restore.prepare(given["settings"], given["node_ids"])
             case "cancel":
                 restore.cancel()
             case "erase":
                 restore.erase()
+            case "discard":
+                restore.discard()
             case "install":
                 restore.install("millrace")
     except (Refusal, OSError) as error:
         module.fail_json(msg=str(error))
-    module.exit_json(changed=True, unpack_to=str(restore.backup))
+    module.exit_json(changed=True, unpack_to=list(map(str, restore.parts())))
 
 
 if __name__ == "__main__":

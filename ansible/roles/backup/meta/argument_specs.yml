@@ -18,6 +18,7 @@ argument_specs:
         description: How many backups of the timer stay.
   fetch:
     short_description: Makes a backup now, and brings it to the controller as an archive
+    description: If no node has every shard, that is one part. The playbook C(backup) fetches them all.
     options:
       millrace_backup_dir: *dir
       millrace_backup_to:
@@ -38,7 +39,7 @@ argument_specs:
       millrace_restore_from:
         type: path
         required: true
-        description: The archive on the controller.
+        description: The archive on the controller, or the folder of a backup in parts.
   erase:
     short_description: Stops the node and erases its data, once C(unpack) has succeeded
     options:

@@ -7,21 +7,37 @@
       --limit. If this is intended, move the archive out of that folder.
     quiet: true
   vars:
-    origin: "{{ millrace_restore_from | dirname | basename }}"
+    origin: "{{ millrace_restore_from | regex_replace('/+$', '') | dirname | basename }}"
 
 - name: Read the archive
   millrace_archive_info:
     path: "{{ millrace_restore_from }}"
+    node_ids: "{{ millrace_nodes | rejectattr('absent') | rejectattr('arbiter') | map(attribute='id') | list }}"
   register: millrace_backup_archive
   run_once: true  # noqa: run-once[task]
   delegate_to: localhost
   become: false
 
-- name: The inventory lists the nodes of the backup
+- name: Plan the new site
+  ansible.builtin.import_role: {name: common, tasks_from: plan, rolespec_validate: false}
+  vars:
+    millrace_preflight_restores: true
+
+- name: The inventory lists the nodes of a backup without a site map
   ansible.builtin.assert:
-    that: millrace_backup_archive.node_ids in [[], millrace_nodes | map(attribute='id') | list]
+    that: millrace_backup_archive.node_ids in [[], ids] and not millrace_plan.joining
     fail_msg: >-
       The backup is from a site with the node ids {{ millrace_backup_archive.node_ids | join(', ') }}, but the inventory
-      lists {{ millrace_nodes | map(attribute='id') | join(', ') }}. A restored site must have the same ids. To use other
-      nodes, restore first, then move the rows to a new site with 'millrace export' and 'millrace import'.
+      lists {{ ids | join(', ') }}. A backup below feature level 6 needs the same ids, and no arbiter. Restore it to those,
+      finalize the upgrade, and then change the hosts.
     quiet: true
+  vars:
+    ids: "{{ millrace_nodes | rejectattr('absent') | map(attribute='id') | list }}"
+  when: not millrace_backup_archive.has_map
+
+- name: The release can read a site map
+  ansible.builtin.assert:
+    that: millrace_can_grow
+    fail_msg: The backup is at feature level 6 or later, which {{ millrace_version }} cannot read. Raise millrace_version.
+    quiet: true
+  when: millrace_backup_archive.has_map

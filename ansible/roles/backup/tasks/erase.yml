@@ -11,5 +11,5 @@
 
     - name: Erase its data
       millrace_restore:
-        step: erase
+        step: "{{ 'discard' if millrace_is_joining else 'erase' }}"
         backup_dir: "{{ millrace_backup_dir }}"

@@ -11,6 +11,12 @@
   when: not ansible_check_mode
   vars:
     folder: "{{ millrace_backup_dir }}/.millrace-outgoing"
+    parts: "{{ millrace_plan.backup_parts | map(attribute='host') | list }}"
+    is_part: "{{ parts | length > 1 and inventory_hostname in parts }}"
+    shards: "{{ millrace_plan.backup_parts[parts.index(inventory_hostname)].shards if is_part else [] }}"
+    archive: >-
+      {{ millrace_backup_name | default(now(utc=true, fmt='%Y-%m-%dT%H%M%SZ'))
+         ~ ('/part-%02d' % (parts.index(inventory_hostname) + 1) if is_part else '') }}.tar.gz
   block:
     # Ansible reads a file of another user into memory, whole. So the archive belongs to the user who logs in.
     - name: Who logs in
@@ -27,7 +33,8 @@
         install -d -m 0711 {{ folder | quote }}
         chmod go+x {{ millrace_backup_dir | quote }}
         cd {{ folder | quote }}
-        needed=$(du --total --summarize --block-size=1M /var/lib/millrace/shard-* | sed -n '$s/\s.*//p')
+        needed=$(du --total --summarize --block-size=1M {% for shard in shards or ['*'] %} /var/lib/millrace/shard-{{ shard }}{% endfor %} |
+          sed -n '$s/\s.*//p')
         [ "$(stat --format %d .)" = "$(stat --format %d /var/lib/millrace/)" ] || needed=$((2 * needed))
         free=$(($(df --block-size=1M --output=avail . | sed 1d)))
         if [ "$free" -lt $((needed + {{ millrace_backup_reserve_mib }})) ]; then
@@ -36,7 +43,7 @@
           exit 1
         fi
         umask 077
-        millrace backup --node {{ millrace_socket }} /var/lib/millrace copy
+        millrace backup --node {{ millrace_socket }} {{ '--shards=' ~ shards | join(',') if is_part else '' }} /var/lib/millrace copy
         tar -c --use-compress-program 'gzip -1' -f backup.tar.gz -C copy .
         chown {{ millrace_backup_user.stdout }} backup.tar.gz
       register: millrace_backup_made
@@ -45,7 +52,7 @@
     - name: Bring it to the controller
       ansible.builtin.fetch:
         src: "{{ folder }}/backup.tar.gz"
-        dest: "{{ millrace_backup_to }}/{{ millrace_site_group }}/{{ now(utc=true, fmt='%Y-%m-%dT%H%M%SZ') }}.tar.gz"
+        dest: "{{ millrace_backup_to }}/{{ millrace_site_group }}/{{ archive }}"
         flat: true
       register: millrace_backup_fetched
       become: false

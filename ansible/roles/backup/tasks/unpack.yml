@@ -9,26 +9,35 @@
 
 - name: Prepare the new data
   when: not ansible_check_mode
+  vars:
+    # An arbiter has none: it joins the restored site empty.
+    parts: "{{ millrace_backup_archive.parts_by_node[millrace_node_id | string] | default([]) }}"
   block:
     - name: Check the free space
       millrace_restore:
         step: begin
         backup_dir: "{{ millrace_backup_dir }}"
-        archive_bytes: "{{ millrace_backup_archive.archive_bytes }}"
-        data_bytes: "{{ millrace_backup_archive.data_bytes }}"
+        archive_bytes: "{{ parts | map(attribute='archive_bytes') | max | default(0) }}"
+        data_bytes: "{{ parts | map(attribute='data_bytes') | sum }}"
+        parts: "{{ parts | length }}"
         reserve_mib: "{{ millrace_backup_reserve_mib }}"
       register: millrace_backup_begun
 
     - name: Unpack
       ansible.builtin.unarchive:
-        src: "{{ millrace_restore_from }}"
-        dest: "{{ millrace_backup_begun.unpack_to }}"
+        src: "{{ item.0.path }}"
+        dest: "{{ item.1 }}"
+      loop: "{{ parts | zip(millrace_backup_begun.unpack_to) | list }}"
+      loop_control:
+        label: "{{ item.0.path }}"
 
     - name: Verify the backup, and start an isolated node with it
       millrace_restore:
         step: prepare
         backup_dir: "{{ millrace_backup_dir }}"
         settings: "{{ millrace_config_all }}"
+        node_ids: "{{ millrace_backup_archive.parts_by_node | map('int') | list if millrace_backup_archive.has_map else omit }}"
+      when: parts | length > 0
 
     - name: Note the success
       ansible.builtin.set_fact:

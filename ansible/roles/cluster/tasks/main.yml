@@ -1,8 +1,8 @@
 ---
 - name: Wait until the node serves, and has what the others have
   ansible.builtin.command: >-
-    millrace node wait --state serving --caught-up --version {{ millrace_cluster_version }}
-    --timeout {{ millrace_cluster_timeout }}s
+    millrace node wait --state serving {{ '' if millrace_cluster_excuses_copies | default(false) else '--caught-up' }}
+    --version {{ millrace_cluster_version }} --timeout {{ millrace_cluster_timeout }}s
   register: millrace_cluster_wait
   changed_when: false
   when: not ansible_check_mode and millrace_cluster_version is version('0.2', '>=')

@@ -4,4 +4,6 @@ millrace_site: "{{ millrace_site_group | regex_replace('^site_', '') | replace('
 millrace_packages: "{{ playbook_dir }}/../../build/packages"
 millrace_pki_dir: "{{ inventory_dir }}/.pki"
 millrace_tls_mode: demand
+millrace_state: present
+millrace_arbiter: false
 millrace_own_variables: []

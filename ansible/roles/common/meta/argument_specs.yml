@@ -11,7 +11,25 @@ argument_specs:
       millrace_node_id:
         type: int
         required: true
-        description: The node's id in its site, from 1 on. A machine that replaces a dead one gets the id of the dead one.
+        description: >-
+          The node's id in its site, from 1 to 65535. A machine that replaces a dead one gets the id of the dead one. The
+          id of a removed node is never used again.
+      millrace_state:
+        type: str
+        default: present
+        choices: [present, absent]
+        description: >-
+          With C(absent), the playbook C(site) moves the node's replicas away, removes it from the site, and stops and
+          disables it. Its data stays. The host need not be reachable.
+      millrace_zone:
+        type: str
+        description: >-
+          The node's failure domain, such as a rack or a room. The replicas of each shard are spread over zones. An empty
+          string clears it; without the variable, the node keeps the zone that it has.
+      millrace_arbiter:
+        type: bool
+        default: false
+        description: The node votes and keeps the log, but stores no shard. A site of two data nodes may have one.
       millrace_address:
         type: str
         description: The address that the other nodes and clients use. Without it, C(ansible_host).

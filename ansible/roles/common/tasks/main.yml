@@ -2,8 +2,13 @@
 - name: Check the names of variables
   ansible.builtin.import_tasks: variables.yml
 
-- name: Look at the machine
-  millrace_info:
-    controller_time: "{{ now().timestamp() | int }}"
-    data_device: "{{ millrace_disk_device | default('') }}"
-  register: millrace_common_look
+- name: Leave out an absent host that cannot be reached
+  ansible.builtin.include_tasks: absent.yml
+  when: millrace_state == 'absent'
+
+- name: Look at the site
+  ansible.builtin.import_tasks: look.yml
+
+- name: Leave out a host that was removed
+  ansible.builtin.meta: end_host
+  when: millrace_state == 'absent' and inventory_hostname not in millrace_plan.hosts and not millrace_common_removes | default(false)

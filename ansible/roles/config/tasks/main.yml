@@ -1,4 +1,27 @@
 ---
+# No node restarts while a host is down. A setting that no node has started with must not wait for the next power cut.
+- name: See whether the configuration needs a restart
+  ansible.builtin.shell:
+    cmd: |
+      new=$(mktemp)
+      trap 'rm -f "$new"' EXIT
+      cat >"$new"
+      cmp -s "$new" /etc/millrace/millraced.yaml || millraced --explain-change /etc/millrace/millraced.yaml "$new"
+    stdin: "{{ lookup('ansible.builtin.template', 'millraced.yaml.j2') }}"
+    stdin_add_newline: false
+  register: millrace_config_explained
+  changed_when: false
+  failed_when: false
+  check_mode: false
+  when: millrace_plan.down | length > 0 and millrace_running | length > 0
+
+- name: Postpone the configuration
+  ansible.builtin.debug:
+    msg: >-
+      The new configuration of {{ inventory_hostname }} needs a restart, and is postponed until
+      {{ millrace_plan.down | join(', ') }} can be reached. {{ millrace_config_explained.stdout }}
+  when: millrace_config_explained.rc | default(0) != 0
+
 - name: Configuration
   ansible.builtin.template:
     src: millraced.yaml.j2
@@ -8,6 +31,7 @@
     mode: "0640"
     validate: /bin/sh -c {{ millrace_config_judge | quote }} %s
   notify: Reload the node
+  when: millrace_config_explained.rc | default(0) == 0
 
 - name: Where the command finds the node
   ansible.builtin.copy:

@@ -2,6 +2,7 @@
 millrace_config_all: >-
   {{ millrace_config_base | combine(millrace_config_secure if millrace_has_tls else {},
                                     millrace_config_budget if millrace_config_supports_budget else {},
+                                    {'cluster': {'join': true}} if millrace_config_joins else {},
                                     millrace_settings, recursive=true) }}
 millrace_config_base:
   node:
@@ -13,8 +14,12 @@ millrace_config_base:
   cluster:
     id: "{{ millrace_site }}"
     nodes: "{{ millrace_config_nodes | from_yaml }}"
+# Only the founders of a site without a map lack cluster.join, and list exactly each other. For all other nodes the list
+# has only addresses to try, and gains and loses hosts without a restart.
+millrace_config_joins: "{{ millrace_plan.has_map or millrace_is_joining }}"
 millrace_config_nodes: |
-  {% for node in millrace_nodes %}
+  {% for node in millrace_nodes if node.name == inventory_hostname
+     or (node.id in millrace_plan.founders if millrace_plan.founders and not millrace_is_joining else not node.absent) %}
   - {id: {{ node.id }}, host: "{{ node.host }}"}
   {% endfor %}
 millrace_config_secure:

@@ -37,16 +37,8 @@
     mode: "0644"
   notify: Reload the node
 
-- name: Certificates that the node refuses
-  ansible.builtin.copy:
-    content: "{{ (millrace_pki_deny + (lookup('ansible.builtin.file', file).split() if file is file else [])) | join('\n') }}\n"
-    dest: /etc/millrace/tls/deny
-    owner: root
-    group: root
-    mode: "0644"
-  notify: Reload the node
-  vars:
-    file: "{{ millrace_site_dir }}/deny"
+- name: Deny list
+  ansible.builtin.import_tasks: deny.yml
 
 - name: What the certificate says
   community.crypto.x509_certificate_info:

@@ -3,27 +3,23 @@
   ansible.builtin.assert:
     that:
       - millrace_site_group | length > 0
-      - millrace_nodes | length in [1, 3, 5, 7, 9]
       - millrace_nodes | map(attribute='id') | unique | length == millrace_nodes | length
       - millrace_nodes | map(attribute='host') | unique | length == millrace_nodes | length
       - millrace_nodes | map(attribute='id') | min > 0
+      - millrace_nodes | map(attribute='id') | max < 65536
       - millrace_nodes | map(attribute='host') | reject('match', '^[0-9a-fA-F.:]+$') | length == 0
+      - millrace_nodes | map(attribute='zone') | select | reject('match', '^[A-Za-z0-9._-]{1,31}$') | length == 0
     fail_msg: >-
-      A site is a group site_NAME of 1, 3, 5, 7 or 9 hosts. Each has its own millrace_node_id from 1 on, and its own IP
-      address in millrace_address or ansible_host. Here: {{ millrace_site_group }} {{ millrace_nodes }}
+      A site is a group site_NAME. Each host has its own millrace_node_id from 1 to 65535, and its own IP address in
+      millrace_address or ansible_host. A millrace_zone has up to 31 letters, digits, '.', '-' and '_'.
+      Here: {{ millrace_site_group }} {{ millrace_nodes }}
     quiet: true
 
-- name: The inventory lists the nodes that the site was created with
+- name: The site can become what the inventory describes
   ansible.builtin.assert:
-    that: created_with | reject('eq', millrace_nodes | map(attribute='id') | list) | list | length == 0
-    fail_msg: >-
-      Site {{ millrace_site }} was created with the node ids {{ created_with | flatten | unique | join(', ') }}, but the
-      inventory lists {{ millrace_nodes | map(attribute='id') | join(', ') }}. The nodes of a site cannot be changed. To
-      use other nodes, create a new site and move the rows with 'millrace export' and 'millrace import'.
+    that: millrace_plan.errors | length == 0
+    fail_msg: "{{ millrace_plan.errors | join(' ') }}"
     quiet: true
-  vars:
-    created_with: "{{ millrace_looks | map(attribute='stored') | map(attribute='node_ids', default=[]) | select | list }}"
-  when: not millrace_preflight_restores
 
 # The firewalls of the other nodes would block the address that this one really has.
 - name: A running node keeps an address that its machine has
@@ -91,9 +87,9 @@
   when: not millrace_preflight_restores or millrace_running | length > 0
 
 # Empty nodes could form a new site beside the old one. A node that still waits for them tells them what it has.
-- name: A new machine in an old site is brought in by the playbook for it
+- name: A machine that replaces a member is brought in by the playbook for it
   ansible.builtin.assert:
-    that: millrace_machine.has_data or states | reject('eq', 'waiting') | list | length == 0
+    that: millrace_machine.has_data or millrace_is_joining or states | reject('eq', 'waiting') | list | length == 0
     fail_msg: >-
       {{ inventory_hostname }} has no data, but its site has. Run the playbook replace_node with
       -e millrace_replace={{ inventory_hostname }}.

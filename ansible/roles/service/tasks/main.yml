@@ -23,7 +23,9 @@
     # Noted before the file changes, so that an interrupted run cannot forget it.
     validate: /bin/sh -c {{ millrace_note_restart | quote }} %s
   register: millrace_service_file
-  when: not millrace_blank
+  when:
+    - not millrace_blank
+    - millrace_plan.down | length == 0 or millrace_running | length == 0  # New limits need a restart.
 
 - name: Reload what has changed
   ansible.builtin.meta: flush_handlers

@@ -1,19 +1,25 @@
 ---
-# All nodes of the host's site, by id: name, id, host.
+# All hosts that the inventory lists for this site, by id. A zone that is not set is none.
 millrace_nodes: >-
   {%- set nodes = [] -%}
   {%- for name in groups[millrace_site_group] | default([]) -%}
   {%- set of = hostvars[name] -%}
   {%- set _ = nodes.append({'id': of.millrace_node_id | default(0) | int, 'name': name,
-                            'host': of.millrace_address | default(of.ansible_host | default(name))}) -%}
+                            'host': of.millrace_address | default(of.ansible_host | default(name)),
+                            'zone': of.millrace_zone | string if of.millrace_zone | default(none) is not none else none,
+                            'arbiter': of.millrace_arbiter | default(false) | bool,
+                            'absent': of.millrace_state | default('') == 'absent'}) -%}
   {%- endfor -%}
   {{ nodes | sort(attribute='id') }}
-millrace_mates: "{{ groups[millrace_site_group] | default([]) }}"
+# millrace_plan is the result of the module millrace_membership.
+millrace_mates: "{{ millrace_plan.hosts }}"
+millrace_is_joining: "{{ inventory_hostname in millrace_plan.joining }}"
 # What is done once for a site is done on this host.
-millrace_is_first: "{{ inventory_hostname == millrace_mates | first }}"
+millrace_is_first: "{{ inventory_hostname == millrace_plan.first }}"
 # On the controller. The group names it, since a restored site has another name.
 millrace_site_dir: "{{ millrace_pki_dir }}/{{ millrace_site_group }}"
 millrace_socket: /run/millrace/admin.sock
+millrace_can_grow: "{{ millrace_version is version('0.6', '>=') }}"
 millrace_has_tls: "{{ millrace_tls_mode != 'none' and millrace_version is version('0.2', '>=') }}"
 
 # As they were when the play began: this machine, its node if it runs, the node's files, and the same of the whole site.

@@ -1,0 +1,10 @@
+---
+- name: Compare the members with the inventory
+  millrace_membership:
+    site: "{{ millrace_site }}"
+    can_grow: "{{ millrace_can_grow }}"
+    hosts: "{{ millrace_nodes }}"
+    restores: "{{ backup if millrace_preflight_restores | default(false) else '' }}"
+  vars:
+    backup: "{{ 'map' if millrace_backup_archive.has_map | default(false) else 'charter' }}"
+  register: millrace_plan
