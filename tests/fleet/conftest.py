@@ -21,7 +21,11 @@ def pytest_collection_modifyitems(config, items):
 
 
 @pytest.fixture(scope="session")
-def lab(request):
-    lab = Lab()
-    lab.up(1 if request.config.getoption("--short") or request.config.getoption("--one-site") else 2, 3)
-    return lab
+def lab():
+    return Lab()
+
+
+@pytest.fixture(scope="session")
+def hosts(lab, request):
+    """The names of the hosts of s1 and s2, which are booted for the first test that needs them."""
+    return lab.up([1] if request.config.getoption("--short") or request.config.getoption("--one-site") else [1, 2], 3)

@@ -23,21 +23,37 @@ BIN = ROOT / "build/release/bin"
 LOGS = ROOT / "build/fleet/logs"
 PASSPHRASE = "seven-herons-at-the-weir"
 LOAD_SECONDS_MAX = 600
+DEVICE = {"name": "device", "roles": ["reader", "writer"]}
+
+
+def changes(output: str) -> int:
+    """How many tasks have changed something, on the host with most."""
+    return max(map(int, re.findall(r" changed=(\d+) ", output)))
+
+
+def warnings(output: str) -> list[str]:
+    """Without the one that ansible-core 2.14 prints for any playbook of any collection."""
+    return re.findall(r"\[WARNING\]: (?!running playbook inside collection).{0,80}", output)
 
 
 class Fleet:
-    """Sites are called s1 and s2. What `sites` and `hosts` hold is the inventory of the next playbook."""
+    """Sites are called s1, s2 and so on. What `sites` and `hosts` hold is the inventory of the next playbook."""
 
-    def __init__(self, lab: Lab) -> None:
+    def __init__(self, lab: Lab, hosts: list[str]) -> None:
         self.lab = lab
-        self.inventory = lab.folder / "inventory"
+        self.inventory = lab.folder / f"inventory-{hosts[0]}"
         self.pki = self.inventory / ".pki"
-        self.hosts: dict[str, dict[str, Any]] = {name: {"ansible_host": address, "millrace_node_id": int(name[-1])}
-                                                 for name, address in lab.addresses().items()}
+        self.hosts: dict[str, dict[str, Any]] = {}
+        for name in hosts:
+            self.list_host(name)
         self.sites: dict[str, dict[str, Any]] = {name[:2]: {"millrace_version": TODAY} for name in self.hosts}
-        self.inventory.mkdir(exist_ok=True)
+        self.inventory.mkdir()
         LOGS.mkdir(exist_ok=True)
-        self._install_collection()
+        if not (lab.folder / "ansible/collections").exists():
+            self._install_collection()
+
+    def list_host(self, name: str, **variables: object) -> None:
+        self.hosts[name] = {"ansible_host": self.lab.addresses()[name], "millrace_node_id": int(name[-1]), **variables}
 
     def _install_collection(self) -> None:
         """From its archive and without a network, as docs/operate/ansible.md describes."""
@@ -78,9 +94,9 @@ class Fleet:
                              "millrace_domain": "example.org",
                              "millrace_pki_passphrase": PASSPHRASE,
                              "millrace_firewall_clients": [f"{NETWORK}.0.0/16"],
-                             "millrace_clients": [{"name": "device", "roles": ["reader", "writer"]}]}},
+                             "millrace_clients": [DEVICE]}},
             "millrace": {"children": sites},
-            "prometheus": {"hosts": {"s1n1": {}}}}))
+            "prometheus": {"hosts": {name: {} for name in self.hosts_of("s1n1")}}}))
 
     def file(self, host: str, path: str) -> pathlib.Path:
         return self.lab.folder / host / "root" / path.lstrip("/")
@@ -120,6 +136,9 @@ class Fleet:
 
     def nodes(self, site: str) -> list[dict[str, Any]]:
         return list(json.loads(self.command(site, "status", "--json"))["nodes"])
+
+    def site_map(self, site: str) -> dict[str, Any]:
+        return dict(json.loads(self.command(site, "cluster", "nodes", "--json")))
 
     def versions(self, site: str) -> list[str]:
         return [node["version"] for node in self.nodes(site)]

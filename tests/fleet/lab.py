@@ -26,6 +26,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from typing import Sequence
 
 from harness import wait_until
 
@@ -166,23 +167,25 @@ class Lab:
     def __init__(self) -> None:
         self.folder = pathlib.Path(os.environ["MILLRACE_LAB"])
 
-    def up(self, sites: int, nodes: int) -> None:
-        """Boots all hosts and returns when each answers ssh."""
-        run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.folder / "key")
+    def up(self, sites: Sequence[int], nodes: int) -> list[str]:
+        """Boots the hosts of the sites with these numbers, and returns their names when each answers ssh."""
+        if not (self.folder / "key").exists():
+            run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", self.folder / "key")
         pathlib.Path("/proc/sys/net/ipv4/ip_forward").write_text("1")  # Of the lab: its sites reach each other.
-        for site in range(1, sites + 1):
+        for site in sites:
             run("ip", "link", "add", f"br{site}", "type", "bridge")
             run("ip", "addr", "add", f"{NETWORK}.{site}.1/24", "dev", f"br{site}")
             run("ip", "link", "set", f"br{site}", "up")
-        hosts = [(f"s{site}n{node}", site, node) for site in range(1, sites + 1) for node in range(1, nodes + 1)]
-        (self.folder / "hosts").write_text(
-            "".join(f"{NETWORK}.{site}.{10 + node} {name}\n" for name, site, node in hosts))
+        hosts = [(f"s{site}n{node}", site, node) for site in sites for node in range(1, nodes + 1)]
+        with open(self.folder / "hosts", "a", encoding="ascii") as file:
+            file.writelines(f"{NETWORK}.{site}.{10 + node} {name}\n" for name, site, node in hosts)
         self._write_ssh_config()
         for name, site, _ in hosts:
             self._connect(name, site)
             self.start(name)
         for name, _, _ in hosts:
             self.wait(name)
+        return [name for name, _, _ in hosts]
 
     def addresses(self) -> dict[str, str]:
         """Of all hosts, by name."""
@@ -296,7 +299,7 @@ def main() -> int:
         case ["in", _, *_]:
             enter_lab(sys.argv[2:])
         case ["up", sites, nodes]:
-            Lab().up(int(sites), int(nodes))
+            Lab().up(range(1, int(sites) + 1), int(nodes))
             print("lab: up; reach it with: lab.py in COMMAND", file=sys.stderr)
             signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # The first process inherits what others leave.
             while True:

@@ -25,7 +25,7 @@ RESTORES = {"millrace_preflight_restores": True}
 
 def look(node=None, stored=None, **machine):
     return {"look": {"machine": {**MACHINE, "has_data": bool(stored), **machine},
-                     "node": node or {}, "stored": stored or {}}}
+                     "node": node or {}, "stored": stored or {}, "site": {}}}
 
 
 def signed_by(issuer):
@@ -55,6 +55,8 @@ CASES = {
     "budget_too_small": ({**look(installed=TODAY), "millrace_log_writes_per_day": "5MB"}, "must be at least 1GB"),
     "other_nodes": (look(stored={"node_ids": [1, 2, 3]}), "the node ids 1, 2, 3, but the inventory lists 1"),
     "other_nodes_in_a_restore": ({**look(stored={"node_ids": [1, 2, 3]}), **RESTORES}, None),
+    "zone_with_a_blank": ({"millrace_zone": "rack 1"}, "A millrace_zone has up to 31 letters"),
+    "misspelt_state": ({"millrace_state": "removed"}, "must be one of: present, absent"),
     "misspelt_address": ({**look(RUNNING, installed=TODAY), "millrace_address": "192.0.2.7"},
                          "does not have the address 192.0.2.7"),
     "new_address": ({**look(RUNNING, installed=TODAY, addresses=["192.0.2.7"]), "millrace_address": "192.0.2.7"}, None),
@@ -100,7 +102,8 @@ def results(tmp_path_factory):
         {"name": "Log", "debug": {"msg": "{{ millrace_config_all.log | default({}) }}"}}]}]))
     done = subprocess.run(
         ["ansible-playbook", "-i", folder / "inventory.json", folder / "play.json"], cwd=ROOT / "ansible",
-        env={**os.environ, "ANSIBLE_ACTION_PLUGINS": str(folder), "ANSIBLE_STDOUT_CALLBACK": "ansible.posix.json",
+        env={**os.environ, "ANSIBLE_ACTION_PLUGINS": f"{folder}:plugins/action",
+             "ANSIBLE_STDOUT_CALLBACK": "ansible.posix.json",
              "ANSIBLE_HOME": str(folder), "LC_ALL": "C.UTF-8", "PATH": f"{BIN}:{os.environ['PATH']}"},
         stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600, check=False)
     assert done.stdout.startswith("{"), done.stderr

@@ -1,6 +1,10 @@
 """The hosts themselves: are they whole, have they no way out, and does each fault do what it says?"""
 import subprocess
 
+import pytest
+
+pytestmark = pytest.mark.usefixtures("hosts")
+
 
 def reaches(lab, source, target):
     """Whether one host can connect to the other's sshd. The controller's own way to them takes no part in it."""
@@ -8,8 +12,8 @@ def reaches(lab, source, target):
                            f"</dev/tcp/{lab.addresses()[target]}/22"], check=False, capture_output=True).returncode == 0
 
 
-def test_hosts_run_systemd_without_a_failed_unit(lab):
-    for host in lab.addresses():
+def test_hosts_run_systemd_without_a_failed_unit(lab, hosts):
+    for host in hosts:
         assert lab.ssh(host, "systemctl is-system-running --wait") == "running\n"
 
 

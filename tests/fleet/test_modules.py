@@ -89,7 +89,7 @@ def job(tmp_path):
 
 def unpack(job, backup):
     job.begin(0, 0, 0)
-    shutil.copytree(backup, job.backup, dirs_exist_ok=True)
+    shutil.copytree(backup, job.parts()[0], dirs_exist_ok=True)
 
 
 def expect_refused(job, settings, reason):
@@ -111,8 +111,19 @@ def test_a_restore_replaces_the_data_and_keeps_local_backups(job, backup, tmp_pa
         assert "4.25" in cli("query", "--db", "plant", "--table", "pump")
 
 
+def test_a_node_with_another_id_is_prepared_with_its_share_of_the_shards(job, backup):
+    unpack(job, backup)
+    job.prepare(settings_of(job.data, ids=(8, 7), join=True), [7, 8])
+    assert sorted(path.name for path in job.ready.glob("shard-*")) == ["shard-1", "shard-3"]
+
+
+def test_a_removed_node_is_erased_without_its_local_backups(job):
+    job.discard()
+    assert os.listdir(job.data) == ["backups"] and os.listdir(job.backup_dir) == ["monday"]
+
+
 @pytest.mark.parametrize("cluster, sections, reason", [
-    ({"ids": (1, 2, 3)}, {}, "cluster.nodes has the ids 1,2,3 here, but 1"),
+    ({"ids": (2,)}, {}, "the old site has no node 2"),
     ({"shards": 8}, {}, "cluster.shards is 8 here, but 4"),
     ({}, {"storage": {"producers_max": 100}}, "storage.producers_max is 100 here"),
     ({"site": "old"}, {}, 'the old site is also named "old"'),
@@ -125,7 +136,7 @@ def test_nothing_is_erased_for_a_backup_that_does_not_match_the_inventory(job, b
 
 def test_nothing_is_erased_for_a_corrupt_backup(job, backup):
     unpack(job, backup)
-    shutil.rmtree(job.backup / "shard-1")
+    shutil.rmtree(job.parts()[0] / "shard-1")
     expect_refused(job, settings_of(job.data), "'millrace fsck' failed")
 
 
@@ -161,15 +172,31 @@ def test_a_restore_erases_nothing_but_the_data_of_a_node(job):
 def test_an_archive_is_read_to_its_end(backup, tmp_path):
     archive = tmp_path / "backup.tar.gz"
     run("tar", "-c", "--use-compress-program", "gzip -1", "-f", archive, "-C", backup, ".")
-    assert archive_info.inspect(archive) == {
-        "node_ids": [1], "archive_bytes": archive.stat().st_size,
-        "data_bytes": sum(path.stat().st_size for path in backup.rglob("*") if path.is_file())}
+    found = archive_info.inspect(str(archive), [1])
+    part, = found["parts_by_node"]["1"]
+    assert found["has_map"] and part["shards"] == [0, 1, 2, 3] and part["archive_bytes"] == archive.stat().st_size
+    assert part["data_bytes"] == sum(path.stat().st_size for path in backup.rglob("*") if path.is_file())
     os.truncate(archive, archive.stat().st_size // 2)
     with pytest.raises((EOFError, tarfile.TarError)):
-        archive_info.inspect(archive)
+        archive_info.inspect(str(archive), [1])
     run("tar", "-cf", archive, "-C", backup, "charter")
     with pytest.raises(tarfile.TarError, match="no folder 'log'"):
-        archive_info.inspect(archive)
+        archive_info.inspect(str(archive), [1])
+
+
+def test_each_node_gets_only_the_parts_that_it_needs():
+    parts = [{"path": name, "shards": shards, "has_map": True, "charter": "version=1 shards=4 nodes=1 crc=0"}
+             for name, shards in (("a", [0, 2]), ("b", [1]), ("c", [3]))]
+
+    def needs(parts, *ids):
+        return {number: "".join(part["path"] for part in own)
+                for number, own in archive_info.parts_by_node(parts, list(ids)).items()}
+
+    assert needs(parts, 7) == {"7": "abc"}
+    assert needs(parts, 10, 9) == {"9": "ac", "10": "bc"}
+    assert needs(parts, 1, 2, 3, 4, 5) == {"1": "ac", "2": "b", "3": "a", "4": "c", "5": "c"}
+    with pytest.raises(tarfile.TarError, match="shard 3 is missing"):
+        needs(parts[:2], 1)
 
 
 # ---- The files of a stopped node ----
@@ -184,11 +211,15 @@ def test_the_issuer_of_a_certificate_is_found_among_the_trusted_cas(backup, tmp_
     (tmp_path / "ca").write_text("".join(pems))
     config, settings = tmp_path / "config", settings_of(backup, "old")
     config.write_text(json.dumps(settings))
-    assert info.look_at_files(backup, config) == {"node_ids": [1], "tls_mode": "off"}
+    node = {"site": "old", "node_id": 1, "join": False, "node_ids": [1]}
+    assert info.look_at_files(backup, config) == {**node, "tls_mode": "off"}
+    config.write_text(json.dumps(settings_of(backup, "old", (4, 12), join=True)))
+    assert info.look_at_files(backup, config) == {**node, "node_id": 4, "join": True, "node_ids": [4, 12],
+                                                  "tls_mode": "off"}
     config.write_text(json.dumps({**settings, "tls": {name: str(tmp_path / name) for name in ("cert", "key", "ca")}}))
     trusted = ["".join(pem.splitlines()[1:-1]) for pem in pems]
     assert info.look_at_files(backup, config) == {
-        "node_ids": [1], "tls_mode": "accept", "identity": "spiffe://example.org/site/old/node/1",
+        **node, "tls_mode": "accept", "identity": "spiffe://example.org/site/old/node/1",
         "trusted": trusted, "issuer": trusted[0]}
     assert info.look_at_files(tmp_path / "empty", config) == {}
 

@@ -11,19 +11,18 @@ import urllib.request
 
 import pytest
 
-from fleet import LOGS, PASSPHRASE, Fleet
+from fleet import DEVICE, LOGS, PASSPHRASE, Fleet, changes, warnings
 from lab import NETWORK
 from releases import BROKEN, FIRST, NEXT, ROOT, TODAY
 
 long = pytest.mark.long
 S1, S2 = "--limit=site_s1", "--limit=site_s2"
-DEVICE = {"name": "device", "roles": ["reader", "writer"]}
 PRESS = {"name": "press", "roles": ["writer"], "databases": ["plant"], "limits": {"rows_per_second": 500}}
 
 
 @pytest.fixture(scope="module")
-def fleet(lab):
-    fleet = Fleet(lab)
+def fleet(lab, hosts):
+    fleet = Fleet(lab, hosts)
     fleet.sites["s1"]["millrace_clients"] = [DEVICE, PRESS, *({**PRESS, "name": name} for name in ("udp", "tcp"))]
     fleet.sites["s1"]["millrace_settings"] = {
         "udp": {"port": 8089, "database": "plant", "allow": [f"{NETWORK}.1.0/24", "fd00::/8"]},
@@ -34,16 +33,6 @@ def fleet(lab):
         fleet.hosts["s2n1"]["millrace_disk_device"] = "/dev/vdb"
         lab.add_disk("s2n1", 8 << 30)
     return fleet
-
-
-def changes(output):
-    """How many tasks have changed something, on the host with most."""
-    return max(map(int, re.findall(r" changed=(\d+) ", output)))
-
-
-def warnings(output):
-    """Without the one that ansible-core 2.14 prints for any playbook of any collection."""
-    return re.findall(r"\[WARNING\]: (?!running playbook inside collection).{0,80}", output)
 
 
 def hosts_that(output, did):
@@ -91,6 +80,8 @@ def test_one_run_makes_sites_that_take_and_answer_rows(fleet):
     for host in fleet.hosts_of("s2"):  # For a later test. The clock is this machine's: -x leaves it alone.
         fleet.lab.ssh(host, "sudo systemd-run --quiet chronyd -n -x")
     assert fleet.lab.ssh("s1n2", "sudo millrace status").count(" up ") == 3
+    assert all("join: true" in fleet.file(host, "/etc/millrace/millraced.yaml").read_text() and
+               not fleet.file(host, "/etc/millrace/millraced.yaml.former").exists() for host in fleet.hosts_of("s1"))
 
 
 def test_lines_over_udp_and_tcp_pass_firewall_and_unit(fleet):
@@ -130,6 +121,14 @@ def test_dashboard_and_alerts_ask_for_what_nodes_tell(fleet):
     assert queries and set(asked) - set(told) == {"millrace_tls_problem"}  # It has samples only during a problem.
     query = " or ".join(f"({query})" for query in queries).replace("$__rate_interval", "1m").replace("$site", "s1")
     assert "=>" in fleet.lab.ssh("s1n1", f"promtool query instant http://localhost:9090 '{query}'")
+
+
+@long
+def test_a_site_of_an_old_release_is_told_how_to_grow(fleet):
+    fleet.hosts["s2n3"]["millrace_state"] = "absent"
+    output = fleet.play("site", S2, fails=True)
+    del fleet.hosts["s2n3"]["millrace_state"]
+    assert "Changing the nodes needs feature level 6. Run the playbook upgrade" in output and changes(output) == 0
 
 
 @long
@@ -307,10 +306,13 @@ def test_a_site_whose_certificates_have_expired_recovers_without_a_restart(fleet
 
 # ---- Accidents ----
 
-def test_a_host_comes_back_from_a_power_cut(fleet):
+def test_a_client_is_added_during_a_power_cut_and_the_host_comes_back(fleet):
+    fleet.sites["s1"]["millrace_clients"].append({**DEVICE, "name": "late"})
     with fleet.load("s1"):
         time.sleep(1)
         fleet.lab.crash("s1n3")
+        fleet.play("site", S1, "--tags=clients", fails=True)
+        assert post(fleet, "s1n2", fleet.token("s1", "late")) == 204
         fleet.lab.start("s1n3")
         fleet.lab.wait("s1n3", "sudo millrace node wait --caught-up >/dev/null")
 
@@ -361,9 +363,7 @@ def test_a_site_is_erased_only_for_a_backup_that_starts(fleet):
     fleet.sites[site]["millrace_site"] = f"{site}-b"
     assert "has data. To erase it" in fleet.play("restore", limit, fails=True, millrace_restore_from=archive)
     restore = {"millrace_restore_from": archive, "millrace_restore_erase": True}
-    fleet.hosts[first]["millrace_node_id"] = 4
-    assert "node ids 1, 2, 3, but the inventory lists 2, 3, 4" in fleet.play("restore", limit, fails=True, **restore)
-    fleet.hosts[first].update(millrace_node_id=1, millrace_settings={"cluster": {"shards": 8}})
+    fleet.hosts[first]["millrace_settings"] = {"cluster": {"shards": 8}}
     assert "cluster.shards is 8 here, but 4" in fleet.play("restore", limit, fails=True, **restore)
     del fleet.hosts[first]["millrace_settings"]
     assert fleet.starts(site) == starts and post(fleet, f"{site}n2", token) == 204
