@@ -168,7 +168,7 @@ void native_request_ends(struct native_conn *conn, uint32_t size)
     free_if_unused(conn);
 }
 
-/* ---- Hello and status ------------------------------------------------------------------------- */
+/* ---- Hello and status ----------------------------------------------------------------------- */
 
 /* What this node calls itself to clients, with the era of the site. Borrows `text`. */
 static struct slice format_agent(const struct node *node, char text[AGENT_SIZE])

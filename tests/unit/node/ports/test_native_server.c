@@ -152,8 +152,10 @@ void native_influxql_end(struct native_conn *conn)
     cr_assert(conn->gone);
 }
 
-void status_json(struct worker *worker, struct bytes *out)
+void status_json_for(struct worker *worker, const struct message_topology *old_topology,
+                     struct bytes *out)
 {
+    (void)old_topology;
     (void)worker;
     bytes_put(out, "{}", 2);
 }

@@ -30,6 +30,31 @@ bool links_is_up(const struct links *links, uint64_t to)
     return to != down;
 }
 
+static enum err judged;
+static unsigned pushed;
+
+enum err native_access_judge(const struct native_conn *conn, unsigned roles, struct slice database)
+{
+    (void)conn, (void)roles, (void)database;
+    return judged;
+}
+
+void native_refuse(struct native_conn *conn, uint64_t number, enum err code, uint32_t retry_ms)
+{
+    (void)conn, (void)number, (void)retry_ms;
+    cr_assert_fail("%s", err_name(code));
+}
+
+void frame_conn_send_bytes(struct frame_conn *frames, uint16_t type, uint64_t request,
+                           struct bytes *bytes)
+{
+    (void)frames;
+    cr_assert(type == FRAME_TOPOLOGY_OK && request == 3);
+    cr_assert_eq(message_get_topology(bytes->data, bytes->size, &topology), ERR_OK);
+    bytes_fini(bytes);
+    pushed++;
+}
+
 static void set_up(void)
 {
     partial_site(&node, NODES, 7);
@@ -77,4 +102,30 @@ Test(native_topology, an_old_client_is_redirected_only_in_writes_once_nodes_can_
     cr_assert_eq(native_topology_hint(&old, SHOWN, false), 0);
     node.members.version = 0;
     cr_assert_eq(native_topology_hint(&old, SHOWN, false), SHOWN);
+}
+
+static unsigned pushes_after(struct native_conn *conn, uint64_t ms)
+{
+    partial_site_apply(&node);
+    pushed = 0;
+    native_topology_push(conn, NOW_MS + ms);
+    return pushed;
+}
+
+Test(native_topology, a_library_with_a_role_is_told_of_changed_nodes_once_its_handshake_is_over)
+{
+    static struct native_conn library = {.server = &server}, device = {.server = &server};
+
+    native_topology_greet(&library, slice_from_text("libmillrace 0.1.0"));
+    native_topology_greet(&device, slice_from_text("libmillrace-like"));
+    cr_assert_eq(pushes_after(&library, 5000), 0, "only the version is new");
+    partial_map.nodes[0].native_port = 8400;
+    cr_assert_eq(pushes_after(&device, 5000), 0);
+    cr_assert_eq(pushes_after(&library, 2999), 0);
+    cr_assert_eq(pushes_after(&library, 3000), 1);
+    cr_assert_eq(topology.node[0].native_port, 8400);
+    cr_assert_eq(pushes_after(&library, 5000), 0);
+    partial_map.nodes[0].dead = true;
+    judged = ERR_DENIED;
+    cr_assert_eq(pushes_after(&library, 5000), 0);
 }
