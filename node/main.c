@@ -2,7 +2,7 @@
  * millraced: the node. Reads its options, runs a node until a signal, and stops it safely.
  *
  * Signals   SIGTERM, SIGINT: safe stop (leadership handed over first). SIGHUP: read the settings
- *           again. SIGUSR1: stop and start in the same process (sent by a rejoin).
+ *           again. SIGUSR1: stop and start in the same process (sent by a recovery).
  *           SIGPIPE: ignored.
  * Exit      0 stopped; 1 could not start; 2 wrong options; 70 broken invariant; 74 the log's disk
  *           failed

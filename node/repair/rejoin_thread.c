@@ -141,8 +141,8 @@ static bool may_delete(const struct rejoin_thread *thread, uint32_t group)
            move_may_drop(&thread->map, trust_has(node, report.leader) ? &report : NULL, &state);
 }
 
-/* Whether to copy a group that is staging. A replica with a log may still be a voter that the quorum
- * needs, even if the map no longer wants it here. */
+/* Whether to copy a group that is staging. A replica with a log may still be a voter that the
+ * quorum needs, even if the map no longer wants it here. */
 static bool is_needed(const struct rejoin_thread *thread, uint32_t group)
 {
     enum rejoin_state state = rejoin_state_of(thread, group);

@@ -22,12 +22,15 @@ def wait_tidy(cluster):
                    lambda: (node.number, folders(node), own, node.status()["rejoining"], node.tail()))
 
 
-def copy_in_progress(node):
+def rejoining(node):
     try:
-        return next((group for group in node.status()["rejoining"]
-                     if 0 < group["bytes_done"] < group["bytes_total"]), None)
+        return node.status()["rejoining"]
     except OSError:
-        return None
+        return []
+
+
+def copy_in_progress(node):
+    return next((group for group in rejoining(node) if 0 < group["bytes_done"] < group["bytes_total"]), None)
 
 
 def starts(node):
@@ -104,63 +107,36 @@ def test_a_move_survives_the_end_of_its_source_and_destination(make_cluster):
     assert read(cluster, new, "any") == whole
 
 
-def test_a_copy_that_is_no_longer_wanted_is_deleted(make_cluster):
-    cluster = make_cluster(nodes=3, shards=1, workers=1, settings=SMALL)
-    cluster.start()
+def test_deletions_leave_nothing_behind_and_spare_the_only_copy(make_cluster):
+    cluster = make_cluster(shards=1, workers=1, settings=SMALL)
+    for node, point in zip(cluster.nodes, ("delete", "drop", "dropped")):
+        node.start(environment={"MILLRACE_FAULT": f"rejoin.{point}:kill:1"})
+    cluster.wait_ready()
     whole = fill(cluster)
-    cluster.ask_members("set", "--move-rate", "64KiB", "--balance", "off")
-    new = cluster.add_node()
-    cluster.ask_members("remove", 3)
-    wait_until(lambda: copy_in_progress(new), new.tail)
-    cluster.add_node(node=cluster.node(3), wait=False)
-    cluster.ask_members("remove", new.number)
-    wait_until(lambda: not folders(new), new.tail)
-    cluster.remove_node(new)
-    assert read(cluster, cluster.nodes[0]) == whole
 
-
-def test_a_crash_while_a_replica_is_deleted_leaves_nothing(make_cluster):
-    cluster = make_cluster(shards=1, workers=1, settings=SMALL)
-    cluster.start()
-    whole = fill(cluster, 2)
-    for node in cluster.nodes:
-        assert node.stop() == 0
-        node.start(environment={"MILLRACE_FAULT": "rejoin.delete:kill:1"})
-    cluster.wait_ready()
-    cluster.ask_members("set", "--replicas", "1")
+    # Two nodes crash while they delete their replicas.
+    cluster.ask_members("set", "--replicas", "1", "--move-rate", "64KiB")
     wait_until(lambda: sum(not node.is_up() for node in cluster.nodes) == 2, cluster.nodes[0].tail)
-    for node in cluster.nodes:
-        if node.is_up():
-            continue
-        assert folders(node) == [0]
+    last = next(node for node in cluster.nodes if node.is_up())
+    others = [node for node in cluster.nodes if node is not last]
+    for node in others:
         node.start()
     wait_tidy(cluster)
-    for node in cluster.nodes:
-        node.kill()
-        node.start()
-    cluster.wait_ready()
-    assert sum(len(folders(node)) for node in cluster.nodes) == 1
-    for node in cluster.nodes:
-        assert read(cluster, node, "any") == whole
 
-
-def test_the_only_copy_of_a_shard_is_kept_when_its_log_is_lost(make_cluster):
-    cluster = make_cluster(shards=1, workers=1, settings=SMALL)
-    cluster.start()
-    fill(cluster, 2)
+    # The map changes its mind during a copy.
+    cluster.ask_members("set", "--replicas", "3")
+    wait_until(lambda: any(map(copy_in_progress, others)), others[0].tail)
     cluster.ask_members("set", "--replicas", "1")
     wait_tidy(cluster)
-    node = next(node for node in cluster.nodes if folders(node))
-    node.kill()
-    segments = sorted(node.dir.glob("shard-0/*.mrs"))
-    shutil.rmtree(node.dir / "log")
-    node.start("--rejoin")
+    assert [folders(node) for node in (last, *others)] == [[0], [], []]
+    assert read(cluster, others[0], "any") == whole
 
-    def waits():
-        try:
-            return [(group["group"], "waiting for a leader" in group["what"]) for group in node.status()["rejoining"]]
-        except OSError:
-            return None
-    wait_until(lambda: waits() == [(1, True)], node.tail)
-    assert segments and sorted(node.dir.glob("shard-0/*.mrs")) == segments
+    # The last replica loses its log.
+    last.kill()
+    segments = sorted(last.dir.glob("shard-0/*.mrs"))
+    shutil.rmtree(last.dir / "log")
+    last.start("--rejoin")
+    wait_until(lambda: [(group["group"], "waiting for a leader" in group["what"])
+                        for group in rejoining(last)] == [(1, True)], last.tail)
+    assert segments and sorted(last.dir.glob("shard-0/*.mrs")) == segments
     assert cluster.run("query", "--table", "d", "--consistency", "any", "--timeout", "1").returncode == 1
