@@ -71,11 +71,16 @@ if(LIBRARY_ONLY)
     return()
 endif()
 
+# ---- Device messages, for the node, the command line program and the gateway ----------------------
+
+add_rooms(payload parse payload)
+target_link_libraries(payload PUBLIC wire base PRIVATE PkgConfig::YAML m)
+
 # ---- The command line program -------------------------------------------------------------------
 
 # Its parts are a library for their tests.
 add_rooms(millrace_cli_core cli/read cli/common cli/output cli/data cli/admin)
-target_link_libraries(millrace_cli_core PUBLIC millrace_core PkgConfig::ZLIB)
+target_link_libraries(millrace_cli_core PUBLIC millrace_core payload PkgConfig::ZLIB)
 
 # The commands that read a node's files. The library and the other commands know nothing of storage.
 add_rooms(millrace_cli_files cli/offline)

@@ -5,7 +5,7 @@ add_rooms(node_core
     influxql/plan influxql/run influxql prometheus ingest decode http repair exec status ports .)
 target_compile_definitions(node_core PUBLIC MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")
 target_link_libraries(node_core
-    PUBLIC replication storage wire block base PkgConfig::UV llhttp
+    PUBLIC replication storage payload wire block base PkgConfig::UV llhttp
     PRIVATE PkgConfig::YAML PkgConfig::ZLIB PkgConfig::JANSSON)
 
 add_custom_command(OUTPUT http_page_text.c

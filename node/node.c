@@ -331,6 +331,29 @@ static enum err open_all(struct node *node, bool rejoin)
     return err;
 }
 
+/* Put mqtt.rules into force. An earlier set is used again, so only new texts take memory. */
+static enum err use_rules(struct node *node, const char *text)
+{
+    uint32_t at = 0;
+
+    while (at < node->rule_set_count && strcmp(payload_rules_text(node->rule_sets[at]), text) != 0)
+        at++;
+    if (at == node->rule_set_count && text[0] != '\0') {
+        enum err err =
+            ARRAY_GROW(node->rule_sets, node->rule_set_capacity, at, 4)
+                ? payload_rules_read("mqtt.rules", slice_from_text(text), "", &node->rule_sets[at])
+                : err_set(ERR_NO_MEMORY, "no memory for mqtt.rules");
+
+        if (err != ERR_OK)
+            return err;
+        node->rule_set_count++;
+    }
+    /* Pairs with the acquire loads of the workers in node/mqtt. */
+    atomic_store_explicit(&node->mqtt_rules, text[0] != '\0' ? node->rule_sets[at] : NULL,
+                          memory_order_release);
+    return ERR_OK;
+}
+
 enum err node_start(const struct options *options, bool rejoin, struct node **ret_node)
 {
     struct node *node = calloc(1, sizeof *node);
@@ -363,6 +386,8 @@ enum err node_start(const struct options *options, bool rejoin, struct node **re
         err = keys_open(node);
     if (err == ERR_OK)
         err = next_epoch(node);
+    if (err == ERR_OK)
+        err = use_rules(node, options->mqtt.rules);
     if (err == ERR_OK)
         err = allocate(node);
     if (err == ERR_OK)
@@ -409,6 +434,10 @@ void node_reload(struct node *node, const struct options *options)
     /* Workers read node->options, so only what they do not read may change in it. */
     if (change_each(&node->options, options, take_over, NULL) == 0)
         log_info("configuration reloaded; no setting has changed");
+    if (use_rules(node, options->mqtt.rules) == ERR_OK)
+        memcpy(node->options.mqtt.rules, options->mqtt.rules, sizeof options->mqtt.rules);
+    else
+        log_error("the previous mqtt.rules stay in force: %s", err_detail());
     node->options.log_level = options->log_level;
     log_line_set_level(options->log_level);
     keys_reload(node);
@@ -470,5 +499,8 @@ void node_stop(struct node *node)
     free(node->leaders);
     free(node->takes_writes);
     free(node->board);
+    for (uint32_t i = 0; i < node->rule_set_count; i++)
+        payload_rules_free(node->rule_sets[i]);
+    free(node->rule_sets);
     free(node);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/settings/options_mqtt.h"
 #include "node/settings/setting.h"
 
 /* All others need a restart. */
@@ -90,6 +91,14 @@ unsigned change_each(const struct options *from, const struct options *to,
         each(arg, settings[i].path, change_of(settings[i].path));
         count++;
     }
+    if (!options_mqtt_same_brokers(&from->mqtt, &to->mqtt)) {
+        each(arg, "mqtt.brokers", CHANGE_RESTART);
+        count++;
+    }
+    if (strcmp(from->mqtt.rules, to->mqtt.rules) != 0) {
+        each(arg, "mqtt.rules", CHANGE_RELOAD);
+        count++;
+    }
     if (ids_differ(from, to) || addresses_differ(from, to)) {
         each(arg, "cluster.nodes", change_of_nodes(from, to));
         count++;
@@ -114,7 +123,7 @@ static void print(void *arg, const char *path, enum change change)
 
     printer->most = change > printer->most ? change : printer->most;
     (void)fprintf(printer->out, "%-7s  %s", names[change], path);
-    if (setting != NULL) { /* cluster.nodes has no row, and is a list. */
+    if (setting != NULL) { /* Lists have no row. */
         setting_format(setting, printer->from, old, sizeof old);
         setting_format(setting, printer->to, new, sizeof new);
         (void)fprintf(printer->out, ": %s -> %s", old, new);

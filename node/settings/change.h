@@ -16,7 +16,7 @@
 
 enum change { CHANGE_RELOAD, CHANGE_RESTART, CHANGE_NEVER };
 
-/** Call `each` for every setting that differs, in the order of their table; cluster.nodes comes
+/** Call `each` for every setting that differs, in the order of their table; the lists come
  * last. Returns their number. */
 unsigned change_each(const struct options *from, const struct options *to,
                      void (*each)(void *arg, const char *path, enum change change), void *arg);

@@ -10,6 +10,7 @@
 #include "client/wire/quote.h"
 #include "node/settings/machine.h"
 #include "node/settings/networks.h"
+#include "node/settings/options_mqtt.h"
 #include "node/settings/options_yaml.h"
 #include "node/settings/setting.h"
 #include "storage/base/check.h"
@@ -64,8 +65,10 @@ static enum err set_one(struct options_source *source, const char *path, size_t 
         source->given |= UINT64_C(1) << (setting - settings);
         return ERR_OK;
     }
-    if (path_size == strlen(nodes_path) && memcmp(path, nodes_path, path_size) == 0)
-        return options_yaml_read_nodes(source, text, strlen(text));
+    for (enum options_list list = 0; list < OPTIONS_LISTS; list++) {
+        if (slice_equal((struct slice){path, path_size}, slice_from_text(options_yaml_lists[list])))
+            return options_yaml_read_list(source, list, text, strlen(text));
+    }
     if (path_size < sizeof copy)
         memcpy(copy, path, path_size);
     meant = setting_suggest(copy);
@@ -100,9 +103,11 @@ static enum err refuse_variable(const char *variable, size_t size)
         if (strcmp(known, name) == 0)
             return ERR_OK;
     }
-    make_variable(nodes_path, known, sizeof known);
-    if (strcmp(known, name) == 0)
-        return ERR_OK;
+    for (enum options_list list = 0; list < OPTIONS_LISTS; list++) {
+        make_variable(options_yaml_lists[list], known, sizeof known);
+        if (strcmp(known, name) == 0)
+            return ERR_OK;
+    }
     for (i = strlen(prefix); name[i] != '\0' && name[i] != '_'; i++)
         section[i - strlen(prefix)] = (char)tolower((unsigned char)name[i]);
     /* MILLRACE_NODE has only a section and no key. It tells clients where to connect. */
@@ -126,10 +131,12 @@ static enum err read_environment(struct options_source *source)
         if (value != NULL)
             err = set_one(source, settings[i].path, strlen(settings[i].path), value);
     }
-    make_variable(nodes_path, name, sizeof name);
-    value = getenv(name);
-    if (err == ERR_OK && value != NULL)
-        err = set_one(source, nodes_path, strlen(nodes_path), value);
+    for (enum options_list list = 0; list < OPTIONS_LISTS && err == ERR_OK; list++) {
+        make_variable(options_yaml_lists[list], name, sizeof name);
+        value = getenv(name);
+        if (value != NULL)
+            err = options_yaml_read_list(source, list, value, strlen(value));
+    }
     for (char **at = environ; err == ERR_OK && at != NULL && *at != NULL; at++)
         err = refuse_variable(*at, strcspn(*at, "="));
     return err;
@@ -257,11 +264,12 @@ static enum err check_ports(const struct options *options)
         {"listen.peer_port", options->listen.peer_port},
         {"listen.admin_port", options->listen.admin_port},
         {"tcp.port", options->tcp.port},
+        {"mqtt.port", options->mqtt.port},
     };
 
     for (size_t i = 0; i < sizeof ports / sizeof *ports; i++) {
         for (size_t j = 0; j < i; j++) {
-            if (ports[i].port == ports[j].port)
+            if (ports[i].port != 0 && ports[i].port == ports[j].port)
                 return err_set(ERR_INVALID, "%s and %s are both %u", ports[j].path, ports[i].path,
                                ports[i].port);
         }
@@ -468,25 +476,6 @@ enum err options_parse(struct options *ret_options, const char *name, const char
 
 /* ---- Printing ------------------------------------------------------------------------------ */
 
-/* Texts are written in double quotes, because a path may have any bytes but control characters. */
-static void print_value(const struct setting *setting, const void *base, FILE *out)
-{
-    char text[SETTING_TEXT_MAX];
-
-    setting_format(setting, base, text, sizeof text);
-    if (!setting_is_text(setting->kind)) {
-        (void)fprintf(out, "%s", text);
-        return;
-    }
-    (void)fputc('"', out);
-    for (const char *at = text; *at != '\0'; at++) {
-        if (*at == '"' || *at == '\\')
-            (void)fputc('\\', out);
-        (void)fputc(*at, out);
-    }
-    (void)fputc('"', out);
-}
-
 static void print_comment(const struct setting *setting, const char *indent, FILE *out)
 {
     char range[64];
@@ -516,7 +505,7 @@ static void print_nodes(const struct options *options, FILE *out)
         (void)fprintf(out, "    - {");
         for (size_t j = 0; j < setting_of_nodes_count; j++) {
             (void)fprintf(out, "%s%s: ", j > 0 ? ", " : "", setting_of_nodes[j].path);
-            print_value(&setting_of_nodes[j], &options->cluster.nodes[i], out);
+            setting_print(&setting_of_nodes[j], &options->cluster.nodes[i], out);
         }
         (void)fprintf(out, "}\n");
     }
@@ -539,13 +528,15 @@ enum err options_print(const struct options *options, FILE *out)
         if (strncmp(section, path, section_size) != 0 || section[section_size] != '\0') {
             if (strcmp(section, "cluster") == 0)
                 print_nodes(options, out);
+            if (strcmp(section, "mqtt") == 0)
+                options_mqtt_print(&options->mqtt, out);
             memcpy(section, path, section_size);
             section[section_size] = '\0';
             (void)fprintf(out, section_size > 0 ? "\n%s:\n" : "\n", section);
         }
         print_comment(&settings[i], dot != NULL ? "  " : "", out);
         (void)fprintf(out, "%s%s: ", dot != NULL ? "  " : "", key);
-        print_value(&settings[i], options, out);
+        setting_print(&settings[i], options, out);
         (void)fputc('\n', out);
     }
     budget_print(budget_divided(options), out);

@@ -25,6 +25,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "client/payload/payload_rules.h"
 #include "client/wire/encoding.h"
 #include "node/settings/budget.h"
 #include "storage/base/attrs.h"
@@ -72,6 +73,33 @@ struct options_lines {
     char precision[OPTIONS_NAME_MAX]; /* "auto", or for line_time_unit(). */
 };
 
+enum { OPTIONS_BROKERS_MAX = 8, OPTIONS_TOPICS_MAX = 32, OPTIONS_TOPIC_MAX = 256 };
+
+/** An MQTT broker that the site subscribes to. Texts that were not given are "". */
+struct options_broker {
+    char name[OPTIONS_NAME_MAX];
+    char url[OPTIONS_PATH_MAX];
+    char host[OPTIONS_TOPIC_MAX]; /* From the URL, as are the next two; IPv6 without brackets. */
+    uint16_t port;
+    bool tls;
+    uint32_t topic_count;                               /* At least 1. */
+    char topics[OPTIONS_TOPICS_MAX][OPTIONS_TOPIC_MAX]; /* Valid topic filters. */
+    char database[OPTIONS_PATH_MAX];                    /* "": mqtt.database. */
+    char client_id[OPTIONS_PATH_MAX];
+    char user[OPTIONS_PATH_MAX];
+    char password_file[OPTIONS_PATH_MAX];
+    char tls_ca[OPTIONS_PATH_MAX], tls_cert[OPTIONS_PATH_MAX], tls_key[OPTIONS_PATH_MAX];
+    bool rebirth; /* Sparkplug rebirth requests may be published to it. */
+};
+
+struct options_mqtt {
+    uint16_t port; /* 0: it is off. */
+    char database[OPTIONS_PATH_MAX];
+    uint32_t broker_count;
+    struct options_broker brokers[OPTIONS_BROKERS_MAX];
+    char rules[PAYLOAD_RULES_TEXT_MAX]; /* As payload_rules_text() gives them. */
+};
+
 struct options {
     struct {
         uint64_t id;
@@ -97,6 +125,7 @@ struct options {
         char admin_socket[OPTIONS_PATH_MAX + 16]; /* Has room for a name in any data_dir. */
     } listen;
     struct options_lines udp, tcp;
+    struct options_mqtt mqtt;
     struct { /* Files; "": none. */
         char cert[OPTIONS_PATH_MAX];
         char key[OPTIONS_PATH_MAX];

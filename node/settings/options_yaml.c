@@ -5,10 +5,12 @@
 #include <yaml.h>
 
 #include "client/wire/quote.h"
+#include "node/settings/options_mqtt.h"
 #include "node/settings/setting.h"
 #include "storage/base/check.h"
 
 static const char nodes_path[] = "cluster.nodes";
+const char *const options_yaml_lists[OPTIONS_LISTS] = {nodes_path, "mqtt.brokers", "mqtt.rules"};
 
 struct walk {
     struct options_source *source;
@@ -18,7 +20,8 @@ struct walk {
     size_t lines[SETTINGS_MAX]; /* The line where each setting was given; 0: it was not. */
     /* The line where each section was given, by the place of its first setting; 0: it was not. */
     size_t section_lines[SETTINGS_MAX];
-    size_t nodes_line;
+    size_t list_lines[OPTIONS_LISTS];
+    bool is_list; /* The text is only the value of a list. */
 };
 
 /* ---- Events -------------------------------------------------------------------------------- */
@@ -196,7 +199,7 @@ static enum err read_node(struct walk *walk, struct options_node *node)
 static enum err read_nodes(struct walk *walk)
 {
     struct options *options = walk->source->options;
-    enum err err = once(walk, &walk->nodes_line, nodes_path);
+    enum err err = once(walk, &walk->list_lines[OPTIONS_LIST_NODES], nodes_path);
 
     if (err == ERR_OK)
         err = next(walk);
@@ -227,6 +230,111 @@ static enum err read_nodes(struct walk *walk)
                                      nodes_path));
     return ERR_OK;
 }
+
+/* ---- MQTT ---------------------------------------------------------------------------------- */
+
+/* Read a list of topic filters, or a single one, from the next event. */
+static enum err read_topics(struct walk *walk, struct options_broker *broker)
+{
+    enum err err = next(walk);
+    bool is_list = walk->event.type == YAML_SEQUENCE_START_EVENT;
+
+    do {
+        if (err == ERR_OK && is_list)
+            err = next(walk);
+        if (err != ERR_OK || walk->event.type == YAML_SEQUENCE_END_EVENT)
+            return err;
+        if (options_mqtt_add_topic(broker, walk->event.type == YAML_SCALAR_EVENT
+                                               ? scalar(walk)
+                                               : slice_from_text("")) != ERR_OK)
+            return at_line(walk, ERR_INVALID);
+    } while (is_list);
+    return ERR_OK;
+}
+
+static enum err read_broker(struct walk *walk, struct options_mqtt *mqtt)
+{
+    struct options_broker *broker = memset(&mqtt->brokers[mqtt->broker_count], 0, sizeof *broker);
+    size_t lines[OPTIONS_MQTT_KEYS] = {0}, topics_line = 0, first_line = line_of(walk);
+    enum err err;
+
+    while ((err = next(walk)) == ERR_OK && walk->event.type == YAML_SCALAR_EVENT) {
+        struct slice key = scalar(walk);
+        const struct setting *setting =
+            setting_find(options_mqtt_keys, OPTIONS_MQTT_KEYS, key.data, key.size);
+
+        if (setting == NULL && !slice_equal(key, slice_from_text("topics")))
+            return at_line(walk, err_set(ERR_INVALID,
+                                         "mqtt.brokers: a broker has the keys name, url, topics, "
+                                         "database, client_id, user, password_file, tls_ca, "
+                                         "tls_cert, tls_key and rebirth, not \"%s\"",
+                                         quote(key).text));
+        err = setting != NULL ? once(walk, &lines[setting - options_mqtt_keys], setting->path)
+                              : once(walk, &topics_line, "topics");
+        if (err == ERR_OK)
+            err = setting != NULL ? read_value(walk, setting, broker) : read_topics(walk, broker);
+        if (err != ERR_OK)
+            return err;
+    }
+    if (err == ERR_OK && walk->event.type != YAML_MAPPING_END_EVENT)
+        return at_line(walk, err_set(ERR_INVALID, "mqtt.brokers: expected key: value"));
+    if (err == ERR_OK && options_mqtt_add_broker(mqtt) != ERR_OK)
+        return err_wrap(ERR_INVALID, "%s:%zu: mqtt.brokers", walk->source->name, first_line);
+    return err;
+}
+
+static enum err read_brokers(struct walk *walk)
+{
+    struct options_mqtt *mqtt = &walk->source->options->mqtt;
+    enum err err = once(walk, &walk->list_lines[OPTIONS_LIST_BROKERS], "mqtt.brokers");
+
+    mqtt->broker_count = 0;
+    if (err != ERR_OK || (err = next(walk)) != ERR_OK || is_empty_scalar(walk))
+        return err;
+    if (walk->event.type == YAML_SEQUENCE_START_EVENT) {
+        while ((err = next(walk)) == ERR_OK && walk->event.type == YAML_MAPPING_START_EVENT) {
+            if (mqtt->broker_count == OPTIONS_BROKERS_MAX)
+                return at_line(walk, err_set(ERR_INVALID, "mqtt.brokers: more than %d brokers",
+                                             OPTIONS_BROKERS_MAX));
+            if ((err = read_broker(walk, mqtt)) != ERR_OK)
+                return err;
+        }
+    }
+    if (err == ERR_OK && walk->event.type != YAML_SEQUENCE_END_EVENT)
+        return at_line(walk, err_set(ERR_INVALID,
+                                     "mqtt.brokers: expected a list such as [{name: hall, url: "
+                                     "\"mqtt://10.0.0.9\", topics: [\"#\"]}]"));
+    return err;
+}
+
+/* The rules have their own reader, which finds them in the text. This walk only skips them. */
+static enum err read_rules(struct walk *walk)
+{
+    struct options_mqtt *mqtt = &walk->source->options->mqtt;
+    struct payload_rules *rules = NULL;
+    int depth = 0;
+    enum err err = once(walk, &walk->list_lines[OPTIONS_LIST_RULES], "mqtt.rules");
+
+    if (err == ERR_OK)
+        err = payload_rules_read(walk->source->name, walk->text, walk->is_list ? "" : "mqtt.rules",
+                                 &rules);
+    if (err != ERR_OK)
+        return err;
+    (void)snprintf(mqtt->rules, sizeof mqtt->rules, "%s", payload_rules_text(rules));
+    payload_rules_free(rules);
+    do {
+        yaml_event_type_t type = (err = next(walk)) == ERR_OK ? walk->event.type : YAML_NO_EVENT;
+
+        depth += (type == YAML_SEQUENCE_START_EVENT || type == YAML_MAPPING_START_EVENT) -
+                 (type == YAML_SEQUENCE_END_EVENT || type == YAML_MAPPING_END_EVENT);
+    } while (err == ERR_OK && depth > 0);
+    return err;
+}
+
+/* ---- Sections ------------------------------------------------------------------------------ */
+
+static enum err (*const list_readers[OPTIONS_LISTS])(struct walk *walk) = {read_nodes, read_brokers,
+                                                                           read_rules};
 
 static enum err refuse_key(const struct walk *walk, const char *path)
 {
@@ -274,18 +382,21 @@ static enum err read_mapping(struct walk *walk, const char *section)
     while ((err = next(walk)) == ERR_OK && walk->event.type == YAML_SCALAR_EVENT) {
         char path[SETTING_PATH_MAX];
         const struct setting *setting, *first;
+        enum options_list list = 0;
 
         if (!make_path(section, scalar(walk), path))
             return refuse_key(walk, path);
         setting = setting_find(settings, setting_count, path, strlen(path));
         first = section[0] == '\0' ? setting_section(path, strlen(path)) : NULL;
+        while (list < OPTIONS_LISTS && strcmp(path, options_yaml_lists[list]) != 0)
+            list++;
         if (setting != NULL) {
             err = once(walk, &walk->lines[setting - settings], path);
             if (err == ERR_OK)
                 err = read_value(walk, setting, walk->source->options);
             walk->source->given |= UINT64_C(1) << (setting - settings);
-        } else if (strcmp(path, nodes_path) == 0) {
-            err = read_nodes(walk);
+        } else if (list < OPTIONS_LISTS) {
+            err = list_readers[list](walk);
         } else if (first != NULL) {
             err = read_section(walk, first, path);
         } else {
@@ -356,7 +467,7 @@ static enum err name_pasted(struct slice text, enum err err)
 static enum err read_text(struct options_source *source, const char *text, size_t size,
                           enum err (*read_content)(struct walk *walk))
 {
-    struct walk walk = {.source = source};
+    struct walk walk = {.source = source, .is_list = read_content != read_root};
     struct bytes room = {0};
     enum err err;
 
@@ -383,7 +494,8 @@ enum err options_yaml_read(struct options_source *source, const char *text, size
     return read_text(source, text, size, read_root);
 }
 
-enum err options_yaml_read_nodes(struct options_source *source, const char *text, size_t size)
+enum err options_yaml_read_list(struct options_source *source, enum options_list list,
+                                const char *text, size_t size)
 {
-    return read_text(source, text, size, read_nodes);
+    return read_text(source, text, size, list_readers[list]);
 }

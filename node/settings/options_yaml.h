@@ -10,6 +10,10 @@
 
 #include "node/settings/options.h"
 
+/** The settings that are lists of mappings, and so have no row in settings[]. */
+enum options_list { OPTIONS_LIST_NODES, OPTIONS_LIST_BROKERS, OPTIONS_LIST_RULES, OPTIONS_LISTS };
+extern const char *const options_yaml_lists[OPTIONS_LISTS]; /* Their paths. */
+
 /** Where settings are read to, and which of them this source has given. */
 struct options_source {
     struct options *options;
@@ -21,8 +25,8 @@ struct options_source {
 /** Read a whole file. ERR_INVALID: the text begins with NAME:LINE. */
 MUST_CHECK enum err options_yaml_read(struct options_source *source, const char *text, size_t size);
 
-/** Read only the value of cluster.nodes, such as "[{id: 1, host: a}]". */
-MUST_CHECK enum err options_yaml_read_nodes(struct options_source *source, const char *text,
-                                            size_t size);
+/** Read only the value of a list, such as "[{id: 1, host: a}]". */
+MUST_CHECK enum err options_yaml_read_list(struct options_source *source, enum options_list list,
+                                           const char *text, size_t size);
 
 #endif

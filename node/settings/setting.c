@@ -87,6 +87,12 @@ const struct setting settings[] = {
     {"tcp.precision", SETTING_TEXT, AT(tcp.precision), 0, 0, "auto", NULL,
      "Unit of timestamps: ns, us, ms, s, m, h, or auto to infer it from the magnitude."},
 
+    {"mqtt.port", SETTING_PORT, AT(mqtt.port), 0, 65535, "0", NULL,
+     "Port on listen.host that devices publish to with MQTT 3.1.1 or 5, usually 1883. 0 disables "
+     "it."},
+    {"mqtt.database", SETTING_DATABASE, AT(mqtt.database), 0, 0, "default", NULL,
+     "Database that MQTT messages are written to, unless their rule or broker names another."},
+
     {"tls.cert", SETTING_FILE, AT(tls.cert), 0, 0, "", "none (TLS is disabled)",
      "Certificate of this node. It must have the SPIFFE ID spiffe://DOMAIN/site/SITE/node/N, where "
      "SITE is cluster.id and N is node.id."},
@@ -605,4 +611,26 @@ void setting_range(const struct setting *setting, char *out, size_t room)
     format_number(setting, setting->min, min, sizeof min);
     format_number(setting, setting->max, max, sizeof max);
     (void)snprintf(out, room, "%s to %s", min, max);
+}
+
+void setting_print_text(const char *text, FILE *out)
+{
+    (void)fputc('"', out);
+    for (const char *at = text; *at != '\0'; at++) {
+        if (*at == '"' || *at == '\\')
+            (void)fputc('\\', out);
+        (void)fputc(*at, out);
+    }
+    (void)fputc('"', out);
+}
+
+void setting_print(const struct setting *setting, const void *base, FILE *out)
+{
+    char text[SETTING_TEXT_MAX];
+
+    setting_format(setting, base, text, sizeof text);
+    if (setting_is_text(setting->kind))
+        setting_print_text(text, out);
+    else
+        (void)fputs(text, out);
 }

@@ -18,6 +18,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
@@ -64,7 +65,7 @@ enum {
     SETTING_TEXT_MAX = 1088, /* Limit for a value as text, in bytes. */
 };
 
-/** All members of struct options except cluster.nodes, in the order of the file. */
+/** All members of struct options except the lists of options_yaml.h, in the order of the file. */
 extern const struct setting settings[];
 extern const size_t setting_count;
 /** The settings of one entry of cluster.nodes: id, host, ports. */
@@ -91,6 +92,11 @@ MUST_CHECK enum err setting_parse(const struct setting *setting, void *base, con
 
 /** Format the member's value in the form that setting_parse() reads. Texts have no quotes. */
 void setting_format(const struct setting *setting, const void *base, char *out, size_t room);
+
+/** Write the member's value as YAML. */
+void setting_print(const struct setting *setting, const void *base, FILE *out);
+/** Write a text in double quotes, so that it may have any bytes but control characters. */
+void setting_print_text(const char *text, FILE *out);
 
 /** Describe the range of numbers that are allowed, such as "64KiB to 1GiB"; "" for other kinds. */
 void setting_range(const struct setting *setting, char *out, size_t room);

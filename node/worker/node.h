@@ -61,6 +61,11 @@ struct disk_state {
 
 struct node {
     struct options options;
+    /* mqtt.rules; NULL: there are none. A reload stores it with release, and workers load it with
+     * acquire. Every value stays valid until the node stops, so messages in flight keep theirs. */
+    _Atomic(const struct payload_rules *) mqtt_rules;
+    struct payload_rules **rule_sets; /* Owned: all its values so far. For the main thread. */
+    uint32_t rule_set_count, rule_set_capacity;
     const struct disk *disk;
     struct descriptors descriptors;
     int lock_fd;      /* Keeps other processes away from the data directory. */

@@ -11,7 +11,7 @@
 #include "client/cli/output/cli_row.h"
 #include "client/cli/read/intake.h"
 #include "client/cli/read/source.h"
-#include "client/cli/read/zone.h"
+#include "client/parse/zone.h"
 #include "client/wire/amount.h"
 #include "storage/base/check.h"
 

@@ -3,8 +3,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "client/cli/read/calendar.h"
-#include "client/cli/read/epoch.h"
+#include "client/parse/calendar.h"
+#include "client/parse/epoch.h"
 #include "client/wire/amount.h"
 #include "storage/text/number_text.h"
 

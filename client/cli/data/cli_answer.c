@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/cli/read/zone.h"
 #include "client/client.h"
+#include "client/parse/zone.h"
 #include "client/query_first.h"
 #include "storage/base/clk.h"
 

@@ -15,12 +15,12 @@
 #include "client/cli/data/cli_influxql.h"
 #include "client/cli/output/cli_file.h"
 #include "client/cli/read/dump.h"
-#include "client/cli/read/epoch.h"
 #include "client/cli/read/logger.h"
 #include "client/cli/read/source.h"
 #include "client/client_policy.h"
 #include "client/lines.h"
 #include "client/millrace.h"
+#include "client/parse/epoch.h"
 #include "client/wire/quote.h"
 #include "storage/base/clk.h"
 

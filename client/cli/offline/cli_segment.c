@@ -11,7 +11,7 @@
 #include "client/cli/common/cli_time.h"
 #include "client/cli/offline/cli_damage.h"
 #include "client/cli/offline/cli_offline.h"
-#include "client/cli/read/zone.h"
+#include "client/parse/zone.h"
 #include "storage/disk/dry_disk.h"
 #include "storage/verify/segment_check.h"
 

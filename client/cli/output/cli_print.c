@@ -10,7 +10,7 @@
 #include "client/cli/common/cli_time.h"
 #include "client/cli/output/cli_csv.h"
 #include "client/cli/read/formula.h"
-#include "client/cli/read/zone.h"
+#include "client/parse/zone.h"
 #include "client/result.h"
 #include "client/wire/encoding.h"
 #include "storage/base/clk.h"

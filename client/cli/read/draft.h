@@ -17,10 +17,10 @@
 
 #include <stdint.h>
 
-#include "client/cli/read/calendar.h"
 #include "client/cli/read/cell.h"
 #include "client/cli/read/intake.h"
 #include "client/cli/read/logger.h"
+#include "client/parse/calendar.h"
 #include "client/wire/line_protocol.h"
 #include "storage/base/bytes.h"
 #include "storage/base/key_index.h"

@@ -7,8 +7,8 @@
 
 #include "client/cli/read/cell.h"
 #include "client/cli/read/draft.h"
-#include "client/cli/read/epoch.h"
-#include "client/cli/read/zone.h"
+#include "client/parse/epoch.h"
+#include "client/parse/zone.h"
 #include "client/wire/quote.h"
 
 /* ---- The zone in a title --------------------------------------------------------------------- */

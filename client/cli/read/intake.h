@@ -14,7 +14,7 @@
 #ifndef CLIENT_CLI_READ_INTAKE_H
 #define CLIENT_CLI_READ_INTAKE_H
 
-#include "client/cli/read/calendar.h"
+#include "client/parse/calendar.h"
 #include "client/wire/encoding.h"
 #include "client/wire/line_protocol.h"
 

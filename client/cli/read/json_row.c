@@ -1,6 +1,6 @@
 #include "client/cli/read/json_row.h"
 
-#include "client/cli/read/epoch.h"
+#include "client/parse/epoch.h"
 #include "client/wire/quote.h"
 
 #define WORD(text) ((struct slice){text, sizeof(text) - 1})

@@ -122,7 +122,8 @@ Test(options_yaml, a_later_list_of_nodes_replaces_an_earlier_one)
 
     expect_good("cluster: {nodes: [{id: 4, host: a}, {id: 5, host: b}]}");
     source.name = "MILLRACE_CLUSTER_NODES";
-    cr_assert_eq(options_yaml_read_nodes(&source, text, strlen(text)), ERR_OK, "%s", err_detail());
+    cr_assert_eq(options_yaml_read_list(&source, OPTIONS_LIST_NODES, text, strlen(text)), ERR_OK,
+                 "%s", err_detail());
     cr_assert_eq(options.cluster.node_count, 1);
     cr_assert_eq(options.cluster.nodes[0].id, 9);
 }
@@ -145,7 +146,8 @@ Test(options_yaml, a_list_of_nodes_alone_is_nothing_else)
 
     source.name = "flag";
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        cr_assert_eq(options_yaml_read_nodes(&source, cases[i].text, strlen(cases[i].text)),
+        cr_assert_eq(options_yaml_read_list(&source, OPTIONS_LIST_NODES, cases[i].text,
+                                            strlen(cases[i].text)),
                      ERR_INVALID, "%s", cases[i].text);
         cr_assert_eq(strncmp(err_detail(), cases[i].says, strlen(cases[i].says)), 0, "%s\n%s",
                      cases[i].text, err_detail());

@@ -7,7 +7,7 @@
 
 #include "client/cli/output/cli_row.h"
 #include "client/cli/read/intake.h"
-#include "client/cli/read/zone.h"
+#include "client/parse/zone.h"
 #include "client/wire/line_write.h"
 #include "tests/support/seed.h"
 

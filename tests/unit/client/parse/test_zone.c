@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
-#include "client/cli/read/zone.h"
+#include "client/parse/zone.h"
 
 Test(zone, the_local_rules_have_the_exact_changes_of_the_range)
 {

@@ -7,8 +7,8 @@
  *
  * Thread    Any.
  */
-#ifndef CLIENT_CLI_READ_EPOCH_H
-#define CLIENT_CLI_READ_EPOCH_H
+#ifndef CLIENT_PARSE_EPOCH_H
+#define CLIENT_PARSE_EPOCH_H
 
 #include <stdint.h>
 

@@ -4,8 +4,8 @@
 #include <criterion/criterion.h>
 
 #include "client/cli/common/cli_time.h"
-#include "client/cli/read/calendar.h"
-#include "client/cli/read/zone.h"
+#include "client/parse/calendar.h"
+#include "client/parse/zone.h"
 
 /* `wanted` is the time in UTC, or a part of the refusal. */
 static void check(const char *text, const char *wanted)

@@ -1,4 +1,4 @@
-#include "client/cli/read/zone.h"
+#include "client/parse/zone.h"
 
 #include <string.h>
 #include <strings.h>
@@ -30,17 +30,23 @@ bool zone_take_offset(const char **text, int32_t *ret_east_s)
     return true;
 }
 
-enum err zone_set(const char *name)
+bool zone_load(const char *name, struct time_zone *zone)
 {
     const char *at = name;
+
+    *zone = (struct time_zone){.count = 1, .begin_s = {INT64_MIN}};
+    return strcasecmp(name, "UTC") == 0 || (zone_take_offset(&at, zone->east_s) && *at == '\0') ||
+           time_zone_load(name, zone) == ERR_OK;
+}
+
+enum err zone_set(const char *name)
+{
     struct time_zone named = {.count = 1, .begin_s = {INT64_MIN}};
     bool local = strcasecmp(name, "local") == 0;
 
     if (local)
         tzset();
-    else if (strcasecmp(name, "UTC") != 0 &&
-             !(zone_take_offset(&at, named.east_s) && *at == '\0') &&
-             time_zone_load(name, &named) != ERR_OK)
+    else if (!zone_load(name, &named))
         return err_set(ERR_INVALID, "unknown time zone: expected UTC, local, +01:00, or a tzdata "
                                     "name such as Europe/Berlin");
     is_local = local;

@@ -7,8 +7,8 @@
  * Errors    ERR_INVALID: says what is wrong at which byte.
  * Thread    The caller's.
  */
-#ifndef CLIENT_CLI_READ_JSON_TEXT_H
-#define CLIENT_CLI_READ_JSON_TEXT_H
+#ifndef CLIENT_PARSE_JSON_TEXT_H
+#define CLIENT_PARSE_JSON_TEXT_H
 
 #include "storage/base/err.h"
 #include "storage/base/slice.h"
@@ -28,6 +28,8 @@ MUST_CHECK enum err json_text_scalar(struct json_text *json, struct slice *ret_t
 MUST_CHECK enum err json_text_skip(struct json_text *json);
 /** Go to the value of an object's next member. *first is true before its brace. ERR_END. */
 MUST_CHECK enum err json_text_member(struct json_text *json, bool *first, struct slice *ret_name);
+/** Go to the next element of an array. *first is true before its bracket. ERR_END. */
+MUST_CHECK enum err json_text_element(struct json_text *json, bool *first);
 /** Read the next scalar of an array. *first is true before its bracket. ERR_END. */
 MUST_CHECK enum err json_text_item(struct json_text *json, bool *first, struct slice *ret_text);
 

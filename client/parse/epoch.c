@@ -1,4 +1,4 @@
-#include "client/cli/read/epoch.h"
+#include "client/parse/epoch.h"
 
 #include <inttypes.h>
 #include <stdio.h>

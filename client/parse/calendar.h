@@ -11,9 +11,10 @@
  *
  * Thread    Any.
  */
-#ifndef CLIENT_CLI_READ_CALENDAR_H
-#define CLIENT_CLI_READ_CALENDAR_H
+#ifndef CLIENT_PARSE_CALENDAR_H
+#define CLIENT_PARSE_CALENDAR_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "storage/base/err.h"
@@ -41,6 +42,9 @@ MUST_CHECK enum err calendar_read(struct slice text, enum calendar_order *order,
  * times that have none. */
 MUST_CHECK enum err calendar_read_local(struct slice text, enum calendar_order *order,
                                         const int32_t *east_s, struct calendar_time *ret_time);
+/** Read a date with a time of day, without the zone of zone.h: a time that has no offset is read as
+ * if it were UTC. False: it is no such time. */
+bool calendar_read_wall(struct slice text, int64_t *ret_ns, bool *ret_has_offset);
 /** Set the error for a time that occurs twice. Returns ERR_INVALID. */
 MUST_CHECK enum err calendar_reject_repeated(const struct calendar_time *time);
 

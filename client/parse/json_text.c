@@ -1,4 +1,4 @@
-#include "client/cli/read/json_text.h"
+#include "client/parse/json_text.h"
 
 #include <stdint.h>
 
@@ -242,9 +242,14 @@ enum err json_text_member(struct json_text *json, bool *first, struct slice *ret
     return err;
 }
 
+enum err json_text_element(struct json_text *json, bool *first)
+{
+    return next(json, first, '[', ']');
+}
+
 enum err json_text_item(struct json_text *json, bool *first, struct slice *ret_text)
 {
-    enum err err = next(json, first, '[', ']');
+    enum err err = json_text_element(json, first);
 
     return err == ERR_OK ? json_text_scalar(json, ret_text) : err;
 }

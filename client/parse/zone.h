@@ -6,8 +6,8 @@
  *
  * Thread    zone_set(): before other threads start. The others: any.
  */
-#ifndef CLIENT_CLI_READ_ZONE_H
-#define CLIENT_CLI_READ_ZONE_H
+#ifndef CLIENT_PARSE_ZONE_H
+#define CLIENT_PARSE_ZONE_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -18,6 +18,9 @@
 /** Set it: "Europe/Berlin", "UTC", "+01:00", or "local" for this machine's.
  * ERR_INVALID: the system does not know it; the detail does not repeat the name. */
 MUST_CHECK enum err zone_set(const char *name);
+
+/** Get the rules of a zone with one of those names, except "local". False: it is unknown. */
+bool zone_load(const char *name, struct time_zone *zone);
 
 /** Read +01, +0100 or +01:00 at *text, and move past it. False: it is not there. */
 bool zone_take_offset(const char **text, int32_t *ret_east_s);

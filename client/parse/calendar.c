@@ -1,9 +1,9 @@
-#include "client/cli/read/calendar.h"
+#include "client/parse/calendar.h"
 
 #include <stdlib.h>
 #include <strings.h>
 
-#include "client/cli/read/zone.h"
+#include "client/parse/zone.h"
 #include "client/wire/time_zone.h"
 
 #define SECOND INT64_C(1000000000)
@@ -249,8 +249,7 @@ enum err calendar_reject_repeated(const struct calendar_time *time)
                    abs(last) / 60, abs(last) % 60);
 }
 
-enum err calendar_read_local(struct slice text, enum calendar_order *order, const int32_t *east_s,
-                             struct calendar_time *ret_time)
+static enum err take_all(struct slice text, struct written *ret_time)
 {
     char copy[TEXT_MAX] = "";
     const char *at = copy;
@@ -271,6 +270,30 @@ enum err calendar_read_local(struct slice text, enum calendar_order *order, cons
     if (at != copy + text.size)
         return err_set(ERR_INVALID, "expected Z, UTC or an offset such as +01:00 after the time of "
                                     "day; or omit it and use --zone");
+    *ret_time = time;
+    return ERR_OK;
+}
+
+bool calendar_read_wall(struct slice text, int64_t *ret_ns, bool *ret_has_offset)
+{
+    struct written time = {0};
+    int64_t days = 0;
+
+    if (take_all(text, &time) != ERR_OK || !time.has_clock ||
+        settle_date(&time, NULL, &days) != ERR_OK)
+        return false;
+    *ret_has_offset = time.has_offset;
+    return to_ns(days * 86400 + time.clock_s - time.east_s, time.fraction_ns, ret_ns);
+}
+
+enum err calendar_read_local(struct slice text, enum calendar_order *order, const int32_t *east_s,
+                             struct calendar_time *ret_time)
+{
+    struct written time = {0};
+    enum err err = take_all(text, &time);
+
+    if (err != ERR_OK)
+        return err;
     if (!time.has_offset && east_s != NULL) {
         time.has_offset = true;
         time.east_s = *east_s;

@@ -1,0 +1,316 @@
+#include "client/payload/payload.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/payload/payload_json.h"
+#include "client/payload/payload_lines.h"
+#include "client/payload/payload_senml.h"
+#include "client/payload/payload_type.h"
+#include "client/wire/line_text.h"
+#include "storage/base/check.h"
+
+#define SECOND INT64_C(1000000000)
+
+struct payload *payload_new(void)
+{
+    return calloc(1, sizeof(struct payload));
+}
+
+void payload_rest(struct payload *payload)
+{
+    payload_build_reset(payload);
+    bytes_fini(&payload->renamed);
+    bytes_fini(&payload->spare);
+    payload->renamed = payload->spare = (struct bytes){0};
+}
+
+void payload_free(struct payload *payload)
+{
+    if (payload == NULL)
+        return;
+    payload_rest(payload);
+    free(payload->rows);
+    free(payload->values);
+    free(payload->json.nodes);
+    free(payload->line);
+    free(payload);
+}
+
+void payload_explain(struct payload *payload, void (*note)(void *ctx, const char *text), void *ctx)
+{
+    payload->note = note;
+    payload->note_ctx = ctx;
+}
+
+/* ---- The topic ----------------------------------------------------------------------------- */
+
+static struct slice first_level(struct slice topic)
+{
+    size_t start = 0, end;
+
+    while (start < topic.size && topic.data[start] == '/')
+        start++;
+    for (end = start; end < topic.size && topic.data[end] != '/';)
+        end++;
+    return (struct slice){topic.data + start, end - start};
+}
+
+/* Set the table, the tags and the field from the rule and the topic. */
+static void apply_topic(struct payload *payload)
+{
+    const char *pattern = payload->rule->rule.topic;
+    struct slice rest = payload->message->topic;
+    struct tag level;
+
+    payload->table = payload->rule->table;
+    payload->field = (struct slice){0};
+    payload->tag_count = 0;
+    while (payload_rule_next_name(&pattern, &rest, &level)) {
+        if (level.name.data[0] == '_')
+            *(level.name.data[1] == 't' ? &payload->table : &payload->field) = level.value;
+        else if (level.value.size > 0)
+            payload->tags[payload->tag_count++] = level;
+    }
+    if (!payload->rule->omits_topic)
+        payload->tags[payload->tag_count++] =
+            (struct tag){PAYLOAD_SLICE("topic"), payload->message->topic};
+    payload->has_table = payload->table.size > 0;
+    if (!payload->has_table)
+        payload->table = first_level(payload->message->topic);
+}
+
+/* ---- The payload --------------------------------------------------------------------------- */
+
+static bool is_blank(char c)
+{
+    return c == ' ' || c == '\n' || c == '\r' || c == '\t';
+}
+
+/* Firmware often sends the NUL of a C string, or all of a zeroed buffer. */
+static struct slice trim(struct slice text)
+{
+    if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0)
+        text = (struct slice){text.data + 3, text.size - 3};
+    while (text.size > 0 && (is_blank(text.data[text.size - 1]) || text.data[text.size - 1] == 0))
+        text.size--;
+    while (text.size > 0 && is_blank(text.data[0]))
+        text = (struct slice){text.data + 1, text.size - 1};
+    return text;
+}
+
+static enum err check_text(const char *what, struct slice text)
+{
+    size_t valid;
+    const char *nul;
+
+    if (line_text_plain(text.data, text.data + text.size) == text.data + text.size)
+        return ERR_OK;
+    valid = encoding_valid(text);
+    nul = memchr(text.data, '\0', valid);
+    valid = nul != NULL ? (size_t)(nul - text.data) : valid;
+    if (valid == text.size)
+        return ERR_OK;
+    return err_set(ERR_INVALID, "the %s is not UTF-8 text: byte %zu is 0x%02X", what, valid + 1,
+                   (unsigned char)text.data[valid]);
+}
+
+static enum err decode_text(struct payload *payload, struct slice text)
+{
+    struct json_node node = {.field = {.type = FIELD_STRING, .text = text},
+                             .kind = JSON_KIND_SCALAR};
+
+    return payload_json_scalar(payload, &node);
+}
+
+/* A payload that is not JSON is a bare value, line protocol, or else text. */
+static enum err decode_other(struct payload *payload, struct slice text)
+{
+    struct json_node node = {0};
+
+    if (json_tree_word(text, &node))
+        return payload_json_scalar(payload, &node);
+    if (memchr(text.data, '=', text.size) != NULL) {
+        enum err err = payload_lines_rows(payload, text);
+
+        if (err != ERR_INVALID && (err != ERR_OK || payload->row_count > 0))
+            return err;
+        if (err == ERR_INVALID)
+            payload_build_note(payload, PAYLOAD_TEXT("line protocol"), err_detail());
+        payload_build_reset(payload);
+        apply_topic(payload);
+    }
+    return decode_text(payload, text);
+}
+
+static enum err decode_json(struct payload *payload, struct slice text)
+{
+    const struct payload_mapping *rule = payload->rule;
+    bool has_paths = rule->fields.count > 0 || rule->tags.count > 0 || rule->time.size > 0;
+    enum err err = payload_json_read(payload, text);
+
+    if (err != ERR_OK)
+        return err;
+    if (rule->format == PAYLOAD_SENML ||
+        (rule->format == PAYLOAD_AUTO && !has_paths && payload_senml_detect(payload->json.nodes)))
+        return payload_senml_rows(payload);
+    return payload_json_rows(payload);
+}
+
+static enum err decode(struct payload *payload)
+{
+    enum payload_format format = payload->rule->format;
+    struct slice text = trim(payload->message->bytes);
+    enum err err;
+
+    if (payload->message->topic.size == 0)
+        return err_set(ERR_INVALID, "the topic is empty");
+    if ((err = check_text("topic", payload->message->topic)) != ERR_OK)
+        return err;
+    apply_topic(payload);
+    if (text.size == 0 || (err = check_text("payload", text)) != ERR_OK)
+        return err;
+    if (format == PAYLOAD_LINE)
+        return payload_lines_rows(payload, text);
+    if (format == PAYLOAD_TEXT_ONLY)
+        return decode_text(payload, text);
+    if (format == PAYLOAD_AUTO && text.data[0] != '{' && text.data[0] != '[')
+        return decode_other(payload, text);
+    return decode_json(payload, text);
+}
+
+/* Drop the rows without values, and count the nanoseconds that the others take of the arrival. */
+static void finish(struct payload *payload)
+{
+    struct payload_result *result = &payload->result;
+
+    for (uint32_t i = 0; i < payload->row_count; i++) {
+        const struct payload_draft *row = &payload->rows[i];
+        bool follows = row->time.ns > 0 && row->time.ns < PAYLOAD_VALUES_MAX;
+        uint32_t stamps = follows ? (uint32_t)row->time.ns + 1 : 1;
+
+        if (row->count == 0)
+            continue;
+        if (!row->time.is_own && stamps > result->stamps)
+            result->stamps = stamps;
+        if (result->row_count++ != i)
+            payload->rows[result->row_count - 1] = *row;
+    }
+    result->verdict = result->row_count > 0 ? PAYLOAD_ROWS : PAYLOAD_NOTHING;
+}
+
+enum err payload_decode(struct payload *payload, const struct payload_rules *rules,
+                        const struct payload_message *message, struct payload_result *ret_result)
+{
+    enum err err = ERR_OK;
+
+    payload_build_reset(payload);
+    payload->message = message;
+    payload->rule = payload_rules_match(rules, message->topic);
+    payload->result = (struct payload_result){
+        .verdict = PAYLOAD_IGNORED, .rule = &payload->rule->rule, .reason = ""};
+    if (!payload->rule->ignore && (err = decode(payload)) == ERR_OK)
+        finish(payload);
+    if (err == ERR_NO_MEMORY)
+        return err;
+    if (err != ERR_OK) {
+        struct slice detail = slice_from_text(err_detail());
+
+        (void)snprintf(payload->reason, sizeof payload->reason, "%.*s", (int)encoding_valid(detail),
+                       detail.data);
+        payload->result.verdict = PAYLOAD_REJECTED;
+        payload->result.reason = payload->reason;
+    }
+    *ret_result = payload->result;
+    return ERR_OK;
+}
+
+/* ---- Rows ---------------------------------------------------------------------------------- */
+
+bool payload_row_has_time(const struct payload *payload, uint32_t at)
+{
+    CHECK(at < payload->result.row_count);
+    return payload->rows[at].time.is_own;
+}
+
+static int64_t resolve(struct payload_time time, int64_t arrival_ns)
+{
+    int64_t repeat_ns = time.repeat_s * SECOND, sum;
+
+    if (!time.is_own)
+        return __builtin_add_overflow(arrival_ns, time.ns, &sum) ? arrival_ns : sum;
+    return arrival_ns > time.ns + repeat_ns / 2 ? time.ns + repeat_ns : time.ns;
+}
+
+void payload_row(const struct payload *payload, uint32_t at, int64_t arrival_ns,
+                 struct line *ret_row)
+{
+    const struct payload_draft *row;
+
+    CHECK(at < payload->result.row_count);
+    row = &payload->rows[at];
+    ret_row->table = row->series->table;
+    ret_row->head = row->series->head;
+    ret_row->tag_count = row->series->tag_count;
+    for (uint32_t i = 0; i < ret_row->tag_count; i++)
+        ret_row->tags[i] = row->series->tags[i];
+    ret_row->has_time = true;
+    ret_row->time_ns = resolve(row->time, arrival_ns);
+    ret_row->field_count = row->count;
+    for (uint32_t i = 0, value = row->first; i < row->count; i++) {
+        value = i > 0 ? payload->values[value].next : value;
+        ret_row->fields[i] = payload->values[value].field;
+    }
+    payload_build_distinct(ret_row);
+}
+
+/* ---- Types --------------------------------------------------------------------------------- */
+
+/* Append a name to `names` with the suffixes that it needs to fit. Returns its size. */
+static size_t rename_field(struct bytes *names, struct line_field *field, payload_type_fn type_of,
+                           void *ctx, bool *changed)
+{
+    const char *suffix = field_type_name(field->type);
+    size_t start = names->size, size = field->name.size;
+    enum field_type was = field->type;
+
+    bytes_put(names, field->name.data, size);
+    while (!names->failed) {
+        unsigned type = type_of(ctx, (struct slice){(const char *)names->data + start, size});
+
+        if (type == 0 || payload_type_fit(field, (enum field_type)type) ||
+            size + 1 + strlen(suffix) > NAME_SIZE_MAX)
+            break;
+        bytes_put_u8(names, '_');
+        bytes_put_text(names, suffix);
+        size = names->size - start;
+    }
+    *changed |= field->type != was || size != field->name.size;
+    return size;
+}
+
+enum err payload_retype(struct payload *payload, struct line *row, payload_type_fn type_of,
+                        void *ctx)
+{
+    /* The row may have names of the last call, so they stay until all are copied. */
+    struct bytes names = payload->spare;
+    uint16_t sizes[LINE_FIELDS_MAX];
+    bool changed = false;
+    const char *at;
+
+    bytes_clear(&names);
+    for (uint32_t i = 0; i < row->field_count; i++)
+        sizes[i] = (uint16_t)rename_field(&names, &row->fields[i], type_of, ctx, &changed);
+    payload->spare = names;
+    if (names.failed)
+        return err_set(ERR_NO_MEMORY, "no memory for the names of a row");
+    if (!changed)
+        return ERR_TYPE_CONFLICT;
+    payload->spare = payload->renamed;
+    payload->renamed = names;
+    at = (const char *)names.data;
+    for (uint32_t i = 0; i < row->field_count; at += sizes[i++])
+        row->fields[i].name = (struct slice){at, sizes[i]};
+    payload_build_distinct(row);
+    return ERR_OK;
+}

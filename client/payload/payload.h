@@ -1,0 +1,97 @@
+/*
+ * payload.h - how the topic and the payload of a device's message become rows.
+ *
+ *     rules, topic, bytes --payload_decode()--> result --payload_row(0 .. row_count - 1)--> line
+ *
+ * A message is decoded whole, so it is either rejected or gives all of its rows.
+ *
+ * TIME      Decoding needs no clock. Rows without a timestamp of their own count from the arrival
+ *           time that payload_row() is given. They use `stamps` consecutive nanoseconds, so the next
+ *           message of their series should arrive at least that much later.
+ * RESUMING  The same rules and message give the same rows in the same order. A caller that has to
+ *           wait at a row keeps the rules, the message, the arrival time and the row's index. It
+ *           then decodes the message again, so one `struct payload` serves all its connections.
+ * HEADS     Equal heads mean equal series. They begin with a NUL, unlike those of line protocol.
+ * TYPES     payload_retype() fits a row to the types that its table already has.
+ * Memory    Buffers are reused, so small messages allocate nothing. What a large one has needed,
+ *           at most about 30 MiB, is freed by the next call or by payload_rest(). The caller limits
+ *           the size of a message.
+ * Thread    One at a time for a `struct payload`, and for a source.
+ */
+#ifndef CLIENT_PAYLOAD_PAYLOAD_H
+#define CLIENT_PAYLOAD_PAYLOAD_H
+
+#include "client/payload/payload_rules.h"
+#include "client/wire/line_protocol.h"
+
+enum {
+    PAYLOAD_VALUES_MAX = 128 * 1024,    /* Values in one message, and so rows as well. */
+    PAYLOAD_TEXT_MAX = 8 * 1024 * 1024, /* Bytes of the names and heads made for one message. */
+};
+
+enum payload_verdict {
+    PAYLOAD_ROWS,     /* There is at least one. */
+    PAYLOAD_NOTHING,  /* The message is valid, but has no value. */
+    PAYLOAD_IGNORED,  /* Its rule says so. */
+    PAYLOAD_REJECTED, /* It can never be stored. */
+};
+
+struct payload;
+struct sparkplug; /* What a connection or a subscription remembers between its messages. */
+
+struct payload_message {
+    struct slice topic, bytes;   /* Borrowed while the rows are in use. */
+    struct sparkplug *sparkplug; /* NULL: nothing is remembered. */
+};
+
+/** Valid until the next payload_decode() or payload_rest(). */
+struct payload_result {
+    enum payload_verdict verdict;
+    const struct payload_rule *rule; /* Never NULL. It has the database. */
+    uint32_t row_count;              /* 0 unless the verdict is PAYLOAD_ROWS. */
+    uint32_t stamps;                 /* See TIME. 0: every row has a timestamp of its own. */
+    uint32_t left_out;               /* Values that could not be stored, although others may. */
+    const char *reason;              /* Why it is rejected: one line of UTF-8. Otherwise "". */
+};
+
+/** NULL: there is no memory. */
+struct payload *payload_new(void);
+void payload_free(struct payload *payload);
+/** Forget the last message, and free the memory that only a large one needs. */
+void payload_rest(struct payload *payload);
+
+/** From now on, describe each part of a message that is not stored, in one line. This is slow. */
+void payload_explain(struct payload *payload, void (*note)(void *ctx, const char *text), void *ctx);
+
+/**
+ * Decode a message by the first rule that matches its topic.
+ *
+ * rules   NULL: only the built-in rules and the default rule. Borrowed while the rows are in use.
+ * Errors  ERR_NO_MEMORY, which is no fault of the message.
+ */
+MUST_CHECK enum err payload_decode(struct payload *payload, const struct payload_rules *rules,
+                                   const struct payload_message *message,
+                                   struct payload_result *ret_result);
+
+/** Whether a row has a timestamp of its own, which does not depend on the arrival time. */
+bool payload_row_has_time(const struct payload *payload, uint32_t at);
+
+/** Get a row with its table, tags, head and timestamp. Its field names are distinct. It borrows
+ * from the message, the rules and `payload`. */
+void payload_row(const struct payload *payload, uint32_t at, int64_t arrival_ns,
+                 struct line *ret_row);
+
+/** The `enum field_type` of a field in the row's table. 0: it has none yet. */
+typedef unsigned (*payload_type_fn)(void *ctx, struct slice field);
+
+/**
+ * Fit a row to its table after a type conflict. A number that the field's type holds exactly is
+ * converted. Any other value moves to the field NAME_TYPE, such as temp_string.
+ *
+ * The new names are valid until the next call. Errors: ERR_TYPE_CONFLICT if nothing could be
+ * changed, which leaves the detail as it is; ERR_NO_MEMORY.
+ */
+MUST_CHECK enum err payload_retype(struct payload *payload, struct line *row,
+                                   payload_type_fn type_of, void *ctx);
+
+#endif

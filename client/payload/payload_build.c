@@ -1,0 +1,459 @@
+#include "client/payload/payload_build.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/payload/payload_type.h"
+#include "client/wire/quote.h"
+#include "storage/text/number_text.h"
+
+enum {
+    CHUNK_SIZE = 128 * 1024,
+    KEPT_MAX = 4096, /* Elements of each array that stay allocated between messages. */
+    FEW_FIELDS = 8,
+    /* Of a key's bytes, those that are left for the database and the sizes. */
+    KEY_RESERVE = NAME_SIZE_MAX + 16,
+};
+
+struct payload_chunk {
+    struct payload_chunk *next;
+    _Alignas(8) char bytes[];
+};
+
+static enum err no_memory(void)
+{
+    return err_set(ERR_NO_MEMORY, "no memory for the rows of a message");
+}
+
+/* ---- Memory -------------------------------------------------------------------------------- */
+
+#define SHRINK(array, capacity)      \
+    do {                             \
+        if ((capacity) > KEPT_MAX) { \
+            free(array);             \
+            (array) = NULL;          \
+            (capacity) = 0;          \
+        }                            \
+    } while (0)
+
+void payload_build_reset(struct payload *payload)
+{
+    while (payload->chunks != NULL) {
+        struct payload_chunk *chunk = payload->chunks;
+
+        payload->chunks = chunk->next;
+        free(chunk);
+    }
+    SHRINK(payload->rows, payload->row_capacity);
+    SHRINK(payload->values, payload->value_capacity);
+    SHRINK(payload->json.nodes, payload->json.capacity);
+    payload->free_at = payload->room;
+    payload->free_end = payload->room + sizeof payload->room;
+    payload->chunk_bytes = 0;
+    payload->row_count = payload->value_count = payload->tag_count = 0;
+    payload->table = payload->field = (struct slice){0};
+    payload->series = NULL;
+    payload->has_buckets = payload->is_verbatim = false;
+}
+
+static enum err add_chunk(struct payload *payload, size_t size)
+{
+    struct payload_chunk *chunk;
+
+    size = size > CHUNK_SIZE ? size : CHUNK_SIZE;
+    if (size > PAYLOAD_TEXT_MAX - payload->chunk_bytes)
+        return err_set(ERR_LIMIT, "its names and tags take more than %d MiB; split the message",
+                       PAYLOAD_TEXT_MAX >> 20);
+    chunk = malloc(sizeof *chunk + size);
+    if (chunk == NULL)
+        return no_memory();
+    chunk->next = payload->chunks;
+    payload->chunks = chunk;
+    payload->chunk_bytes += size;
+    payload->free_at = chunk->bytes;
+    payload->free_end = chunk->bytes + size;
+    return ERR_OK;
+}
+
+enum err payload_build_alloc(struct payload *payload, size_t size, void **ret_memory)
+{
+    size = (size + 7) & ~(size_t)7;
+    if (size > (size_t)(payload->free_end - payload->free_at)) {
+        enum err err = add_chunk(payload, size);
+
+        if (err != ERR_OK)
+            return err;
+    }
+    *ret_memory = payload->free_at;
+    payload->free_at += size;
+    return ERR_OK;
+}
+
+static char *put(char *at, struct slice text)
+{
+    return text.size > 0 ? mempcpy(at, text.data, text.size) : at;
+}
+
+enum err payload_build_join(struct payload *payload, struct slice first, struct slice second,
+                            struct slice third, struct slice *ret_text)
+{
+    size_t size = first.size + second.size + third.size;
+    void *memory = NULL;
+    enum err err = payload_build_alloc(payload, size, &memory);
+
+    if (err != ERR_OK)
+        return err;
+    (void)put(put(put(memory, first), second), third);
+    *ret_text = (struct slice){memory, size};
+    return ERR_OK;
+}
+
+/* ---- Series -------------------------------------------------------------------------------- */
+
+/* Why a name or a tag value could not be exported as line protocol. NULL: it could. */
+static const char *fault_of(struct slice text, size_t size_max)
+{
+    unsigned controls = 0;
+
+    if (text.size == 0)
+        return "is empty";
+    if (text.size > size_max)
+        return "is too long";
+    for (size_t i = 0; i < text.size; i++)
+        controls |= (unsigned char)text.data[i] < 0x20;
+    if (controls != 0)
+        return "has a control character";
+    return text.data[text.size - 1] == '\\' ? "ends with a backslash" : NULL;
+}
+
+enum err payload_build_tag(struct payload *payload, struct slice name, struct slice value)
+{
+    uint32_t at = 0;
+
+    while (at < payload->tag_count && !slice_equal(payload->tags[at].name, name))
+        at++;
+    if (value.size == 0) {
+        if (at < payload->tag_count)
+            payload->tags[at] = payload->tags[--payload->tag_count];
+        return ERR_OK;
+    }
+    if (at == TAG_COUNT_MAX)
+        return err_set(ERR_LIMIT, "a row has more than %d tags", TAG_COUNT_MAX);
+    payload->tags[at] = (struct tag){name, value};
+    payload->tag_count += at == payload->tag_count;
+    return ERR_OK;
+}
+
+static enum err check_series(const struct payload *payload)
+{
+    const char *fault = fault_of(payload->table, NAME_SIZE_MAX);
+
+    if (fault != NULL || payload->table.data[0] == '#')
+        return err_set(ERR_INVALID, "the table name \"%s\" %s; set table in a rule",
+                       quote(payload->table).text, fault != NULL ? fault : "begins with #");
+    for (uint32_t i = 0; i < payload->tag_count; i++) {
+        fault = fault_of(payload->tags[i].value, TAG_VALUE_SIZE_MAX);
+        if (fault != NULL)
+            return err_set(ERR_INVALID, "the value of tag \"%s\" %s",
+                           quote(payload->tags[i].name).text, fault);
+    }
+    return ERR_OK;
+}
+
+static char *put_sized(char *at, struct slice text)
+{
+    uint16_t size = (uint16_t)text.size;
+
+    return put(mempcpy(at, &size, sizeof size), text);
+}
+
+/* The head is NUL, 'P', and then the table and each tag's name and value, all with their sizes. */
+enum err payload_build_series(struct payload *payload)
+{
+    size_t size = 4 + payload->table.size, tags_size = payload->tag_count * sizeof(struct tag);
+    struct payload_series *series;
+    struct tag *tags;
+    void *memory = NULL;
+    char *head, *at;
+    enum err err = payload->is_verbatim ? ERR_OK : check_series(payload);
+
+    for (uint32_t i = 0; i < payload->tag_count; i++)
+        size += 4 + payload->tags[i].name.size + payload->tags[i].value.size;
+    if (err == ERR_OK && size > KEY_SIZE_MAX + (payload->is_verbatim ? KEY_RESERVE : -KEY_RESERVE))
+        err = err_set(ERR_LIMIT, "the table and tags are too long for a series (%zu bytes)", size);
+    if (err == ERR_OK)
+        err = payload_build_alloc(payload, sizeof *series + tags_size + size, &memory);
+    if (err != ERR_OK)
+        return err;
+    series = memory;
+    tags = (struct tag *)(series + 1);
+    head = (char *)(tags + payload->tag_count);
+    at = put_sized(mempcpy(head, "\0P", 2), payload->table);
+    for (uint32_t i = 0; i < payload->tag_count; i++) {
+        tags[i] = payload->tags[i];
+        at = put_sized(put_sized(at, tags[i].name), tags[i].value);
+    }
+    *series = (struct payload_series){payload->table, {head, size}, tags, payload->tag_count};
+    if (payload->series != NULL && slice_equal(payload->series->head, series->head))
+        payload->free_at = memory;
+    else
+        payload->series = series;
+    return ERR_OK;
+}
+
+/* ---- Rows ---------------------------------------------------------------------------------- */
+
+static enum err too_many(void)
+{
+    return err_set(ERR_LIMIT, "it has more than %d rows or values; split the message",
+                   PAYLOAD_VALUES_MAX);
+}
+
+enum err payload_build_row(struct payload *payload, struct payload_time time, uint32_t *ret_row)
+{
+    if (payload->row_count == PAYLOAD_VALUES_MAX)
+        return too_many();
+    if (!ARRAY_GROW(payload->rows, payload->row_capacity, payload->row_count, 64))
+        return no_memory();
+    payload->rows[payload->row_count] = (struct payload_draft){payload->series, time, 0, 0, 0, 0};
+    *ret_row = payload->row_count++;
+    return ERR_OK;
+}
+
+static bool is_row_of(const struct payload_draft *row, const struct payload_series *series,
+                      struct payload_time time)
+{
+    return row->time.ns == time.ns && row->time.is_own == time.is_own &&
+           (row->series == series || slice_equal(row->series->head, series->head));
+}
+
+static uint32_t *bucket_of(struct payload *payload, const struct payload_series *series,
+                           struct payload_time time)
+{
+    uint64_t key[2] = {key_hash(series->head.data, series->head.size), (uint64_t)time.ns};
+
+    return &payload->buckets[key_hash(key, sizeof key) >> (64 - PAYLOAD_BUCKET_BITS)];
+}
+
+static void link_row(struct payload *payload, uint32_t at)
+{
+    struct payload_draft *row = &payload->rows[at];
+    uint32_t *bucket = bucket_of(payload, row->series, row->time);
+
+    row->next = *bucket;
+    *bucket = at + 1;
+}
+
+/* Returns 1 + the row; 0: there is none. The search is short even if hashes collide: two rows of
+ * one series and time are merged by the store anyway. */
+static uint32_t find_row(struct payload *payload, struct payload_time time)
+{
+    enum { SEARCH_MAX = 32 };
+    uint32_t at = payload->row_count;
+
+    if (!payload->has_buckets && at > SEARCH_MAX) {
+        memset(payload->buckets, 0, sizeof payload->buckets);
+        for (uint32_t i = 0; i < payload->row_count; i++)
+            link_row(payload, i);
+        payload->has_buckets = true;
+    }
+    if (payload->has_buckets)
+        at = *bucket_of(payload, payload->series, time);
+    for (unsigned steps = 0; at > 0 && steps < SEARCH_MAX; steps++) {
+        if (is_row_of(&payload->rows[at - 1], payload->series, time))
+            return at;
+        at = payload->has_buckets ? payload->rows[at - 1].next : at - 1;
+    }
+    return 0;
+}
+
+enum err payload_build_shared_row(struct payload *payload, struct payload_time time,
+                                  uint32_t *ret_row)
+{
+    uint32_t found = find_row(payload, time);
+    enum err err;
+
+    if (found > 0) {
+        *ret_row = found - 1;
+        return ERR_OK;
+    }
+    err = payload_build_row(payload, time, ret_row);
+    if (err == ERR_OK && payload->has_buckets)
+        link_row(payload, *ret_row);
+    return err;
+}
+
+/* ---- Values -------------------------------------------------------------------------------- */
+
+void payload_build_note(struct payload *payload, struct slice name, const char *why)
+{
+    char text[QUOTE_MAX + ERR_DETAIL_MAX + 16];
+
+    if (payload->note == NULL)
+        return;
+    (void)snprintf(text, sizeof text, "\"%s\": %s", quote(name).text, why);
+    payload->note(payload->note_ctx, text);
+}
+
+void payload_build_leave_out(struct payload *payload, struct slice name, const char *why)
+{
+    payload->result.left_out++;
+    payload_build_note(payload, name, why);
+}
+
+static enum err to_string(struct payload *payload, struct line_field *field)
+{
+    char text[NUMBER_TEXT_ROOM], *end;
+    enum field_type type = field->type;
+
+    field->type = FIELD_STRING;
+    if (field->text.size > 0) /* As the device wrote it. */
+        return ERR_OK;
+    if (type == FIELD_BOOL)
+        end = stpcpy(text, field->bits != 0 ? "true" : "false");
+    else if (type == FIELD_FLOAT)
+        end = number_text_float(text, field->bits, true);
+    else
+        end = type == FIELD_INT ? number_text_int(text, (int64_t)field->bits)
+                                : number_text_uint(text, field->bits);
+    return payload_build_join(payload, (struct slice){text, (size_t)(end - text)}, PAYLOAD_TEXT(""),
+                              PAYLOAD_TEXT(""), &field->text);
+}
+
+static enum err apply_types(struct payload *payload, struct line_field *field)
+{
+    const struct payload_list *types = &payload->rule->types;
+
+    for (uint32_t i = 0; i < types->count; i++) {
+        enum field_type type = types->items[i].type;
+
+        if (type == field->type || !slice_equal_short(types->items[i].name, field->name))
+            continue;
+        if (type == FIELD_STRING)
+            return to_string(payload, field);
+        if (payload_type_convert(field, type))
+            return ERR_OK;
+        return payload_build_join(payload, field->name, PAYLOAD_TEXT("_"),
+                                  slice_from_text(field_type_name(field->type)), &field->name);
+    }
+    return ERR_OK;
+}
+
+static bool is_reserved(const struct payload_series *series, struct slice name)
+{
+    for (uint32_t i = 0; i < series->tag_count; i++) {
+        if (slice_equal_short(series->tags[i].name, name))
+            return true;
+    }
+    return slice_equal_short(name, PAYLOAD_TEXT("time"));
+}
+
+static bool is_no_value(const struct line_field *field)
+{
+    return field->type == FIELD_FLOAT ? !number_text_is_finite(field->bits)
+                                      : field->type == FIELD_STRING && field->text.size == 0;
+}
+
+/* Make a field fit to be stored. ERR_END: it is not to be. */
+static enum err prepare(struct payload *payload, const struct payload_series *series,
+                        struct line_field *field)
+{
+    const char *fault;
+    enum err err = is_no_value(field) ? ERR_OK : apply_types(payload, field);
+
+    if (err != ERR_OK || (payload->is_verbatim && field->type == FIELD_STRING))
+        return err;
+    if (is_no_value(field)) {
+        payload_build_note(payload, field->name, "it has no value");
+        return ERR_END;
+    }
+    if (payload->is_verbatim)
+        return ERR_OK;
+    while (err == ERR_OK && is_reserved(series, field->name))
+        err = payload_build_join(payload, field->name, PAYLOAD_TEXT("_"), PAYLOAD_TEXT(""),
+                                 &field->name);
+    fault = fault_of(field->name, NAME_SIZE_MAX);
+    if (err == ERR_OK && fault != NULL) {
+        char why[64];
+
+        (void)snprintf(why, sizeof why, "its name %s", fault);
+        payload_build_leave_out(payload, field->name, why);
+        return ERR_END;
+    }
+    return err;
+}
+
+enum err payload_build_value(struct payload *payload, uint32_t row, const struct line_field *field)
+{
+    struct payload_draft *draft = &payload->rows[row];
+    uint32_t at = payload->value_count;
+    enum err err;
+
+    if (at == PAYLOAD_VALUES_MAX)
+        return too_many();
+    if (!ARRAY_GROW(payload->values, payload->value_capacity, at, 256))
+        return no_memory();
+    payload->values[at].field = *field;
+    err = prepare(payload, draft->series, &payload->values[at].field);
+    if (err != ERR_OK)
+        return err == ERR_END ? ERR_OK : err;
+    if (draft->count == LINE_FIELDS_MAX)
+        return err_set(ERR_LIMIT, "a row has more than %d fields; select some with a rule",
+                       LINE_FIELDS_MAX);
+    *(draft->count++ == 0 ? &draft->first : &payload->values[draft->last].next) = at;
+    draft->last = at;
+    payload->value_count++;
+    return ERR_OK;
+}
+
+/* Find the slot of a name among `slots`, which hold 1 + the index of a field. */
+static uint16_t *slot_of(const struct line *row, uint16_t *slots, uint32_t mask, struct slice name)
+{
+    uint32_t at = (uint32_t)key_hash(name.data, name.size) & mask;
+
+    while (slots[at] != 0 && !slice_equal_short(row->fields[slots[at] - 1].name, name))
+        at = (at + 1) & mask;
+    return &slots[at];
+}
+
+void payload_build_distinct(struct line *row)
+{
+    uint16_t slots[4 * LINE_FIELDS_MAX];
+    uint32_t kept = 0, mask = 0;
+
+    if (row->field_count > FEW_FIELDS) {
+        mask = UINT32_MAX >> (__builtin_clz(row->field_count - 1) - 1);
+        memset(slots, 0, (mask + 1) * sizeof *slots);
+    }
+    for (uint32_t i = 0; i < row->field_count; i++) {
+        struct slice name = row->fields[i].name;
+        uint32_t at = 0;
+
+        if (mask != 0) {
+            uint16_t *slot = slot_of(row, slots, mask, name);
+
+            *slot = *slot != 0 ? *slot : (uint16_t)(kept + 1);
+            at = *slot - 1u;
+        }
+        while (at < kept && !slice_equal_short(row->fields[at].name, name))
+            at++;
+        if (at != i)
+            row->fields[at] = row->fields[i];
+        kept += at == kept;
+    }
+    row->field_count = kept;
+}
+
+double payload_build_widen(float value)
+{
+    char text[32];
+
+    /* Six digits always survive a float32, so a shorter decimal is found with them too. */
+    for (int digits = 6; digits <= 9 && isfinite(value); digits++) {
+        (void)snprintf(text, sizeof text, "%.*g", digits, (double)value);
+        if (strtof(text, NULL) == value)
+            return strtod(text, NULL);
+    }
+    return value;
+}

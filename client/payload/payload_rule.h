@@ -1,0 +1,69 @@
+/*
+ * payload_rule.h - what one rule holds, the built-in rules, and how a pattern matches a topic.
+ *
+ * A pattern is an MQTT topic filter in which {name} is a + that names its level. As in MQTT, a
+ * topic that begins with $ does not match a pattern that begins with a wildcard.
+ *
+ * Thread   Any.
+ */
+#ifndef CLIENT_PAYLOAD_PAYLOAD_RULE_H
+#define CLIENT_PAYLOAD_PAYLOAD_RULE_H
+
+#include "client/payload/payload_rules.h"
+#include "client/wire/time_zone.h"
+#include "storage/base/types.h"
+
+#define PAYLOAD_SLICE(text)   \
+    {                         \
+        text, sizeof text - 1 \
+    }
+#define PAYLOAD_TEXT(text) ((struct slice)PAYLOAD_SLICE(text))
+
+enum payload_format {
+    PAYLOAD_AUTO,
+    PAYLOAD_JSON,
+    PAYLOAD_SENML,
+    PAYLOAD_LINE,
+    PAYLOAD_TEXT_ONLY,
+    PAYLOAD_EDGEX,
+    PAYLOAD_FORMATS
+};
+
+/** An item of `fields` has a path, one of `tags` a name and a path, one of `types` a name and a
+ * type. */
+struct payload_item {
+    struct slice name, path;
+    enum field_type type;
+};
+
+struct payload_list {
+    const struct payload_item *items;
+    uint32_t count;
+};
+
+struct payload_mapping {
+    struct payload_rule rule;
+    enum payload_format format;
+    bool ignore;
+    bool omits_topic;             /* Its rows have no tag `topic`. */
+    struct slice table;           /* Empty: the topic gives it. */
+    struct slice time;            /* A path. Empty: a member `time`, `timestamp` or `ts`. */
+    const struct time_zone *zone; /* Of times without an offset. NULL: they are not used. */
+    struct payload_list fields, tags, types;
+};
+
+/** The first of `count` rules, the built-in ones and the default rule that matches. Never NULL. */
+const struct payload_mapping *payload_rule_match(const struct payload_mapping *rules,
+                                                 uint32_t count, struct slice topic);
+/** The built-in rule at this index; the default rule is the last. NULL: there is none. */
+const struct payload_mapping *payload_rule_built_in(uint32_t at);
+
+/** Find the next {name} of a pattern that matches `topic`, with its level, and advance both past
+ * it. False: there is none. */
+bool payload_rule_next_name(const char **pattern, struct slice *topic, struct tag *ret_tag);
+
+/** As payload_rule_match(), for the user's rules, which may be NULL (payload_rules.c). */
+const struct payload_mapping *payload_rules_match(const struct payload_rules *rules,
+                                                  struct slice topic);
+
+#endif

@@ -1,0 +1,20 @@
+/*
+ * payload_senml.h - rows from a SenML pack in JSON (RFC 8428).
+ *
+ * The base name is the tag `device`, and a record's name is its field, else `value`. A sum is
+ * NAME_sum. Base time, value and sum are added, and times below 2^28 s count from the arrival.
+ * Units are dropped, and binary values are left out. Values of one device and time share a row.
+ *
+ * Errors and thread as in payload_build.h.
+ */
+#ifndef CLIENT_PAYLOAD_PAYLOAD_SENML_H
+#define CLIENT_PAYLOAD_PAYLOAD_SENML_H
+
+#include "client/payload/payload_build.h"
+
+/** Whether this is an array whose first element is an object with a string `n` or `bn`. */
+bool payload_senml_detect(struct json_node *root);
+/** Build the rows of payload->json. */
+MUST_CHECK enum err payload_senml_rows(struct payload *payload);
+
+#endif
