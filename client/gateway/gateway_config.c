@@ -4,10 +4,11 @@ static void read_sections(struct gateway_config *config, const char *path, struc
 {
     struct gateway_value root = gateway_yaml_parse(config->yaml, path, text);
 
-    gateway_yaml_keys(root, "log_level, site");
+    gateway_yaml_keys(root, "log_level, site, modbus, profiles");
     config->log_level = (enum log_level)gateway_yaml_choice(gateway_yaml_get(root, "log_level"),
                                                             "error, warn, info, debug", LOG_INFO);
     gateway_site_read(gateway_yaml_get(root, "site"), &config->site);
+    gateway_buses_read(root, &config->buses);
 }
 
 /* `text` NULL: read it from the file. */
@@ -19,6 +20,8 @@ static enum err read_config(struct gateway_config *config, const char *path,
     *config = (struct gateway_config){.yaml = gateway_yaml_new()};
     if (config->yaml == NULL)
         return err_set(ERR_NO_MEMORY, "no memory to read %s", path);
+    if (text != NULL)
+        gateway_yaml_deny_files(config->yaml);
     read_sections(config, path, text != NULL ? *text : gateway_yaml_load(config->yaml, path));
     err = gateway_yaml_error(config->yaml);
     if (err != ERR_OK)

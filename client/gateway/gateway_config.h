@@ -3,6 +3,8 @@
  *
  *     log_level: info
  *     site: {nodes: [10.0.0.1, 10.0.0.2], tls_ca: ca.crt, token_file: token}      gateway_site.h
+ *     modbus: [...]                                                               gateway_bus.h
+ *     profiles: {...}                                                             gateway_profile.h
  *
  * Each protocol reads its own sections, with gateway_yaml.h.
  *
@@ -11,6 +13,7 @@
 #ifndef CLIENT_GATEWAY_GATEWAY_CONFIG_H
 #define CLIENT_GATEWAY_GATEWAY_CONFIG_H
 
+#include "client/gateway/gateway_bus.h"
 #include "client/gateway/gateway_site.h"
 #include "storage/base/log_line.h"
 
@@ -18,12 +21,13 @@ struct gateway_config {
     struct gateway_yaml *yaml; /* Owned. It holds the memory of the other members. */
     enum log_level log_level;
     struct gateway_site site;
+    struct gateway_buses buses;
 };
 
 /** Read a file and those that it names. Errors: those of gateway_yaml_error(). After an error
  * gateway_config_fini() is not needed. */
 MUST_CHECK enum err gateway_config_load(struct gateway_config *config, const char *path);
-/** Likewise, with the text of the file given. */
+/** Likewise, with the text of the file given. No file is opened, so naming one is an error. */
 MUST_CHECK enum err gateway_config_parse(struct gateway_config *config, const char *path,
                                          struct slice text);
 void gateway_config_fini(struct gateway_config *config);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "client/gateway/gateway_config.h"
+#include "client/gateway/gateway_try.h"
 #include "client/gateway/gateway_writer.h"
 #include "client/service/service.h"
 
@@ -17,7 +18,10 @@ enum { EXIT_USAGE = 2 };
 static const char usage[] =
     "millrace-gateway " MILLRACE_VERSION_TEXT ": store the values of devices in a Millrace site\n"
     "\n"
-    "  millrace-gateway [--config FILE]    run until SIGTERM\n"
+    "  millrace-gateway              run until SIGTERM\n"
+    "  millrace-gateway try DEVICE   poll a Modbus device once, and store nothing: print the\n"
+    "                                requests, the raw words, each value in all four word\n"
+    "                                orders, and the row\n"
     "\n"
     "  -c, --config FILE   the configuration (default " CONFIG_PATH ")\n"
     "  --check             validate the configuration and exit\n"
@@ -26,10 +30,15 @@ static const char usage[] =
     "SIGTERM stores the rows that are queued, and exits. SIGUSR1 logs the counters.\n"
     "A changed configuration requires a restart.\n"
     "\n"
+    "Examples\n"
+    "  millrace-gateway --config gateway.yaml --check\n"
+    "  millrace-gateway --config gateway.yaml try press-7\n"
+    "\n"
     "Exit codes: 0 success, 1 failure, 2 invalid options or configuration\n";
 
 struct arguments {
     const char *config;
+    const char *device; /* Of `try`; NULL: that is not the command. */
     bool check;
 };
 
@@ -74,6 +83,11 @@ static int parse(int argc, char **argv, struct arguments *arguments)
         default:
             return wrong("invalid options", "");
         }
+    }
+    if (optind < argc && strcmp(argv[optind], "try") == 0 && !arguments->check) {
+        if (++optind == argc)
+            return wrong("try requires the name of a device", "");
+        arguments->device = argv[optind++];
     }
     return optind < argc ? wrong("unexpected argument ", argv[optind]) : -1;
 }
@@ -145,6 +159,23 @@ static int refuse_config(void)
     return EXIT_USAGE;
 }
 
+static int try_device(const struct gateway_config *config, const char *name)
+{
+    enum err err = gateway_try(&config->buses, name);
+
+    if (err == ERR_OK)
+        return EXIT_SUCCESS;
+    (void)fflush(stdout);
+    fprintf(stderr, "millrace-gateway: %s\n", err_detail());
+    return err == ERR_NOT_FOUND ? EXIT_USAGE : EXIT_FAILURE;
+}
+
+static int report_good(const char *path)
+{
+    printf("%s: the configuration is good\n", path);
+    return EXIT_SUCCESS;
+}
+
 int main(int argc, char **argv)
 {
     struct arguments arguments = {.config = CONFIG_PATH};
@@ -156,10 +187,12 @@ int main(int argc, char **argv)
     if (gateway_config_load(&config, arguments.config) != ERR_OK)
         return refuse_config();
     log_line_set_level(config.log_level);
-    if (gateway_site_check(&config.site) != ERR_OK)
+    if (arguments.device != NULL)
+        code = try_device(&config, arguments.device);
+    else if (gateway_site_check(&config.site) != ERR_OK)
         code = refuse_config();
     else
-        code = arguments.check ? EXIT_SUCCESS : run(&config);
+        code = arguments.check ? report_good(arguments.config) : run(&config);
     gateway_config_fini(&config);
     return code;
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/client.h"
+#include "client/payload/payload.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/base/thread.h"
@@ -12,6 +13,7 @@ enum {
     TIMEOUT_MS = 5000, /* For one attempt. */
     RETRY_MS = 1000,
     LOG_EVERY_MS = 10000,
+    RETYPE_LOG_EVERY_MS = 3600000,
     ROUND_ROWS_MAX = 4096,
     ROUND_BYTES_MAX = 1024 * 1024,
     /* A client remembers every series, and devices may invent names, so it is replaced then. */
@@ -49,6 +51,7 @@ struct lane {
     uint32_t series_max;     /* The highest number that the client has given to a series. */
     uint64_t sent;           /* Rows that the clients have taken. */
     struct err_note trouble; /* The last error of a round that is no row's own fault. */
+    struct payload *payload; /* Owned, for payload_retype(). */
     struct line line;
 
     /* Rows that on_ack() is done with. Its release pairs with the acquire in await_answers(). */
@@ -189,6 +192,20 @@ static enum err connect_client(struct lane *lane)
     return gateway_writer_is_rejection(err) ? ERR_UNAVAILABLE : err; /* No row is at fault. */
 }
 
+static unsigned type_in_table(void *ctx, struct slice name)
+{
+    struct field *field;
+
+    return names_field(ctx, name.data, name.size, &field) == ERR_OK ? field->type : 0;
+}
+
+static enum err write_line(struct lane *lane, uint32_t series)
+{
+    struct line *line = &lane->line;
+
+    return client_write_row(lane->client, series, line->time_ns, line->fields, line->field_count);
+}
+
 static enum err send_row(struct lane *lane, struct row *row)
 {
     struct line *line = &lane->line;
@@ -202,7 +219,17 @@ static enum err send_row(struct lane *lane, struct row *row)
     if (series > lane->series_max)
         lane->series_max = series;
     millrace_tag_rows(lane->client, row);
-    err = client_write_row(lane->client, series, line->time_ns, line->fields, line->field_count);
+    err = write_line(lane, series);
+    if (err == ERR_TYPE_CONFLICT) {
+        if (row->done == NULL)
+            log_every(RETYPE_LOG_EVERY_MS, LOG_WARN,
+                      "database=%s %s: such values are converted, or stored as NAME_TYPE",
+                      lane->database, err_detail());
+        err = payload_retype(lane->payload, line, type_in_table,
+                             names_table_of(lane->client->names, series));
+        if (err == ERR_OK)
+            err = write_line(lane, series);
+    }
     lane->sent += err == ERR_OK;
     return err;
 }
@@ -385,6 +412,7 @@ static void run_lane(void *arg)
 static void free_lane(struct lane *lane)
 {
     pthread_cond_destroy(&lane->work);
+    payload_free(lane->payload);
     free(lane->database);
     free(lane);
 }
@@ -410,9 +438,11 @@ static enum err find_lane(struct gateway_writer *writer, struct slice database,
         return err_set(ERR_NO_MEMORY, "no memory for a queue of rows");
     lane->writer = writer;
     lane->database = strndup(database.data, database.size);
+    lane->payload = payload_new();
     thread_cond_init(&lane->work);
-    err = lane->database == NULL ? err_set(ERR_NO_MEMORY, "no memory for a queue of rows")
-                                 : thread_start(&lane->thread, "writer", 0, run_lane, lane);
+    err = lane->database == NULL || lane->payload == NULL
+              ? err_set(ERR_NO_MEMORY, "no memory for a queue of rows")
+              : thread_start(&lane->thread, "writer", 0, run_lane, lane);
     if (err != ERR_OK) {
         free_lane(lane);
         return err;

@@ -31,6 +31,7 @@ struct gateway_yaml {
     struct gateway_file *files;     /* Those whose documents have to be deleted. */
     struct allocation *allocations; /* Owned. */
     struct err_note error;
+    bool files_denied;
 };
 
 /* ---- Memory and errors --------------------------------------------------------------------- */
@@ -161,11 +162,18 @@ static enum err read_file(const char *path, struct bytes *text)
     return text->failed ? no_memory() : err;
 }
 
+void gateway_yaml_deny_files(struct gateway_yaml *yaml)
+{
+    yaml->files_denied = true;
+}
+
 struct slice gateway_yaml_load(struct gateway_yaml *yaml, const char *path)
 {
     struct bytes raw = {0}, room = {0};
     struct slice text = {0};
 
+    if (yaml->files_denied)
+        keep_error(yaml, err_set(ERR_IO, "cannot read %s: files are not allowed here", path));
     if (!gateway_yaml_failed(yaml))
         keep_error(yaml, read_file(path, &raw));
     if (!gateway_yaml_failed(yaml) && raw.size > 0)

@@ -43,6 +43,8 @@ void gateway_yaml_free(struct gateway_yaml *yaml);
 MUST_CHECK enum err gateway_yaml_error(const struct gateway_yaml *yaml);
 bool gateway_yaml_failed(const struct gateway_yaml *yaml);
 
+/** From now on, gateway_yaml_load() fails without opening anything. */
+void gateway_yaml_deny_files(struct gateway_yaml *yaml);
 /** Read a whole file, and append a NUL. After an error the text is empty. */
 struct slice gateway_yaml_load(struct gateway_yaml *yaml, const char *path);
 /** Parse the text of the file `path`, and return its root. Both are copied. */

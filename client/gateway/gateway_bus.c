@@ -1,0 +1,227 @@
+#include "client/gateway/gateway_bus.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/gateway/gateway_site.h"
+#include "client/wire/quote.h"
+#include "storage/base/clk.h"
+
+/* libmodbus silently uses 9600 for a rate that it does not know. */
+#define BAUDS \
+    "300, 600, 1200, 2400, 4800, 9600, 19200, 38400, 57600, 115200, 230400, 460800, 921600"
+
+enum { TCP_PORT = 502, UNIT_MAX = 247, UNIT_TCP = 255, TAGS_BYTES_MAX = KEY_SIZE_MAX / 2 };
+
+const struct gateway_device *gateway_buses_find(const struct gateway_buses *buses, const char *name,
+                                                const struct gateway_bus **ret_bus)
+{
+    for (uint32_t i = 0; i < buses->count; i++) {
+        const struct gateway_bus *bus = &buses->all[i];
+
+        for (uint32_t j = 0; j < bus->device_count; j++) {
+            if (strcmp(bus->devices[j].name, name) == 0) {
+                *ret_bus = bus;
+                return &bus->devices[j];
+            }
+        }
+    }
+    return NULL;
+}
+
+/* ---- Devices ------------------------------------------------------------------------------- */
+
+static const struct gateway_profile *find_profile(struct gateway_value value,
+                                                  const struct gateway_profiles *profiles)
+{
+    const char *name = gateway_yaml_text(value, "");
+
+    for (uint32_t i = 0; i < profiles->count; i++) {
+        if (strcmp(profiles->all[i].name, name) == 0)
+            return &profiles->all[i];
+    }
+    gateway_yaml_fail(value, "the section profiles has no \"%s\"",
+                      quote(slice_from_text(name)).text);
+    return NULL;
+}
+
+static void add_tag(struct gateway_value value, const char *name, struct gateway_device *device)
+{
+    struct tag tag = {gateway_profile_name(value, name),
+                      slice_from_text(gateway_yaml_text(value, ""))};
+
+    if (tag.value.size > NAME_SIZE_MAX ||
+        (tag.value.size > 0 && tag.value.data[tag.value.size - 1] == '\\'))
+        gateway_yaml_fail(value, "expected at most %d bytes that do not end with a backslash",
+                          NAME_SIZE_MAX);
+    if (device->tag_count > 0 && slice_equal(tag.name, device->tags[0].name))
+        gateway_yaml_fail(value, "this tag is always the name of the device");
+    for (uint32_t i = 0; i < device->profile->field_count; i++) {
+        if (slice_equal(tag.name, device->profile->fields[i].name))
+            gateway_yaml_fail(value, "\"%s\" is both a tag and a field of the profile",
+                              quote(tag.name).text);
+    }
+    device->tags[device->tag_count++] = tag;
+}
+
+static void read_tags(struct gateway_value entry, struct gateway_device *device)
+{
+    struct gateway_value tags = gateway_yaml_get(entry, "tags");
+    uint32_t count = gateway_yaml_members(tags, TAG_COUNT_MAX - 1);
+    size_t size = 0;
+
+    device->tags = gateway_yaml_alloc(entry.yaml, count + 1, sizeof *device->tags);
+    if (device->tags == NULL)
+        return;
+    add_tag(gateway_yaml_get(entry, "name"), "device", device);
+    for (uint32_t i = 0; i < count; i++) {
+        struct gateway_value tag = gateway_yaml_at(tags, i);
+
+        add_tag(tag, tag.key, device);
+        size += device->tags[i + 1].name.size + device->tags[i + 1].value.size;
+    }
+    if (size > TAGS_BYTES_MAX)
+        gateway_yaml_fail(tags, "have more than %d bytes", TAGS_BYTES_MAX);
+}
+
+static void read_device(struct gateway_value entry, const struct gateway_bus *bus,
+                        const struct gateway_profiles *profiles, struct gateway_device *device)
+{
+    struct gateway_value unit = gateway_yaml_get(entry, "unit");
+
+    gateway_yaml_keys(entry, "name, unit, profile, every, tags");
+    device->name = gateway_yaml_text(gateway_yaml_need(entry, "name"), "");
+    /* On a serial bus, 0 is the broadcast address, to which no device responds. */
+    device->unit = (uint8_t)(bus->serial ? gateway_yaml_int(unit, 1, UNIT_MAX, 1)
+                                         : gateway_yaml_int(unit, 0, UNIT_TCP, 1));
+    if (device->unit > UNIT_MAX && device->unit != UNIT_TCP)
+        gateway_yaml_fail(unit, "%d to %d are reserved", UNIT_MAX + 1, UNIT_TCP - 1);
+    device->every_ns = gateway_yaml_duration(gateway_yaml_get(entry, "every"), 10 * NS_PER_MS,
+                                             24 * 3600 * NS_PER_S, NS_PER_S);
+    device->profile = find_profile(gateway_yaml_need(entry, "profile"), profiles);
+    read_tags(entry, device);
+}
+
+/* Read the devices of the last bus. */
+static void read_devices(struct gateway_value list, const struct gateway_profiles *profiles,
+                         struct gateway_buses *buses)
+{
+    struct gateway_bus *bus = &buses->all[buses->count - 1];
+    uint32_t count = gateway_yaml_items(list, GATEWAY_DEVICES_MAX), total = count;
+
+    for (uint32_t i = 0; i < buses->count; i++)
+        total += buses->all[i].device_count;
+    if (count == 0)
+        gateway_yaml_fail(list, "expected at least one, such as {name: press-7, profile: meter}");
+    if (total > GATEWAY_DEVICES_MAX)
+        gateway_yaml_fail(list, "a gateway has at most %d devices", GATEWAY_DEVICES_MAX);
+    bus->devices = gateway_yaml_alloc(list.yaml, count, sizeof *bus->devices);
+    for (uint32_t i = 0; i < count && !gateway_yaml_failed(list.yaml); i++) {
+        struct gateway_value entry = gateway_yaml_at(list, i);
+        const struct gateway_bus *other;
+
+        read_device(entry, bus, profiles, &bus->devices[i]);
+        if (gateway_buses_find(buses, bus->devices[i].name, &other) != NULL)
+            gateway_yaml_fail(gateway_yaml_get(entry, "name"), "a device on %s has the same one",
+                              other->name);
+        bus->device_count++;
+    }
+}
+
+/* ---- Buses --------------------------------------------------------------------------------- */
+
+/* Parse "HOST", "HOST:PORT" or "[V6]:PORT". */
+static bool parse_endpoint(struct gateway_yaml *yaml, const char *text, struct gateway_bus *bus)
+{
+    bool v6 = *text == '[';
+    size_t size = strcspn(text + v6, v6 ? "]" : ":/ ");
+    const char *rest = text + v6 + size;
+    char *host = gateway_yaml_alloc(yaml, size + 1, 1), *end;
+    unsigned long port = TCP_PORT;
+
+    if (host == NULL || size == 0 || (v6 && *rest++ != ']'))
+        return false;
+    if (rest[0] == ':' && isdigit((unsigned char)rest[1])) {
+        port = strtoul(rest + 1, &end, 10);
+        rest = end;
+    }
+    for (size_t i = 0; i < size; i++)
+        host[i] = (char)tolower((unsigned char)text[v6 + i]);
+    bus->address = host;
+    bus->port = (uint16_t)port;
+    /* The name is that of the lease, so one endpoint has one spelling. */
+    return *rest == '\0' && port >= 1 && port <= UINT16_MAX &&
+           snprintf(bus->name, sizeof bus->name, v6 ? "tcp://[%s]:%lu" : "tcp://%s:%lu", host,
+                    port) < (int)sizeof bus->name;
+}
+
+static void read_url(struct gateway_value value, struct gateway_bus *bus)
+{
+    const char *url = gateway_yaml_text(value, "");
+
+    bus->serial = strncmp(url, "rtu:", 4) == 0;
+    if (bus->serial && url[4] != '\0' && strlen(url) < sizeof bus->name) {
+        memcpy(bus->name, url, strlen(url) + 1);
+        bus->address = url + 4;
+    } else if (strncmp(url, "tcp://", 6) != 0 || !parse_endpoint(value.yaml, url + 6, bus)) {
+        gateway_yaml_fail(value, "expected tcp://HOST[:PORT] or rtu:/dev/NAME, not \"%s\"",
+                          quote(slice_from_text(url)).text);
+    }
+}
+
+static void read_serial(struct gateway_value entry, struct gateway_bus *bus)
+{
+    struct gateway_value baud = gateway_yaml_get(entry, "baud");
+    struct gateway_value parity = gateway_yaml_get(entry, "parity");
+    struct gateway_value stop_bits = gateway_yaml_get(entry, "stop_bits");
+
+    if (!bus->serial &&
+        (gateway_yaml_has(baud) || gateway_yaml_has(parity) || gateway_yaml_has(stop_bits)))
+        gateway_yaml_fail(entry, "baud, parity and stop_bits apply only to an rtu: bus");
+    /* The defaults are those of the standard. */
+    (void)gateway_yaml_choice(baud, BAUDS, 0);
+    bus->baud = (int)gateway_yaml_int(baud, 1, INT32_MAX, 19200);
+    bus->parity = "ENO"[gateway_yaml_choice(parity, "even, none, odd", 0)];
+    bus->stop_bits = (int)gateway_yaml_int(stop_bits, 1, 2, 1);
+}
+
+static void read_bus(struct gateway_value entry, const struct gateway_profiles *profiles,
+                     struct gateway_buses *buses)
+{
+    struct gateway_bus *bus = &buses->all[buses->count++];
+    struct gateway_value url;
+
+    gateway_yaml_keys(entry,
+                      "bus, devices, database, timeout, pause, machine, baud, parity, stop_bits");
+    url = gateway_yaml_need(entry, "bus");
+    read_url(url, bus);
+    read_serial(entry, bus);
+    bus->machine = gateway_yaml_text(gateway_yaml_get(entry, "machine"), NULL);
+    for (const struct gateway_bus *other = buses->all; other < bus; other++) {
+        bool apart = bus->serial && bus->machine != NULL && other->machine != NULL &&
+                     strcmp(bus->machine, other->machine) != 0;
+
+        if (strcmp(other->name, bus->name) == 0 && !apart)
+            gateway_yaml_fail(url, "is listed twice; put all of its devices into one entry");
+    }
+    bus->database = gateway_site_database(gateway_yaml_get(entry, "database"));
+    bus->timeout_ns = gateway_yaml_duration(gateway_yaml_get(entry, "timeout"), NS_PER_MS,
+                                            30 * NS_PER_S, NS_PER_S);
+    bus->pause_ns = gateway_yaml_duration(gateway_yaml_get(entry, "pause"), 0, 30 * NS_PER_S, 0);
+    read_devices(gateway_yaml_need(entry, "devices"), profiles, buses);
+}
+
+void gateway_buses_read(struct gateway_value root, struct gateway_buses *ret_buses)
+{
+    struct gateway_value section = gateway_yaml_get(root, "modbus");
+    struct gateway_profiles profiles;
+    uint32_t count;
+
+    gateway_profiles_read(gateway_yaml_get(root, "profiles"), &profiles);
+    count = gateway_yaml_items(section, GATEWAY_BUSES_MAX);
+    *ret_buses =
+        (struct gateway_buses){gateway_yaml_alloc(root.yaml, count, sizeof *ret_buses->all), 0};
+    for (uint32_t i = 0; i < count && !gateway_yaml_failed(root.yaml); i++)
+        read_bus(gateway_yaml_at(section, i), &profiles, ret_buses);
+}

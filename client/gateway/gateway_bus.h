@@ -1,0 +1,59 @@
+/*
+ * gateway_bus.h - Modbus buses and their devices: the section `modbus`.
+ *
+ *     modbus:
+ *       - bus: tcp://10.0.0.20:502
+ *         devices: [{name: press-7, unit: 3, profile: meter, every: 1s}]
+ *
+ * docs/write/modbus.md describes the keys.
+ *
+ * Memory   That of the gateway_yaml, which also keeps the errors.
+ * Thread   Any, once it is read.
+ */
+#ifndef CLIENT_GATEWAY_GATEWAY_BUS_H
+#define CLIENT_GATEWAY_GATEWAY_BUS_H
+
+#include "client/gateway/gateway_profile.h"
+
+enum {
+    GATEWAY_BUSES_MAX = 256,
+    GATEWAY_DEVICES_MAX = 4096, /* Of all buses. */
+    GATEWAY_BUS_NAME_MAX = 256, /* Bytes with the NUL. */
+};
+
+struct gateway_device {
+    const char *name; /* No other device has it. */
+    uint8_t unit;
+    int64_t every_ns;
+    const struct gateway_profile *profile;
+    uint32_t tag_count;
+    struct tag *tags; /* The first is `device`. */
+};
+
+struct gateway_bus {
+    char name[GATEWAY_BUS_NAME_MAX]; /* "tcp://HOST:PORT" or "rtu:PATH". */
+    bool serial;
+    const char *address; /* The host, or the path of the serial port. */
+    uint16_t port;
+    int baud, stop_bits;
+    char parity;         /* 'N', 'E' or 'O'. */
+    const char *machine; /* The host name of the only machine that polls it; NULL: any. */
+    const char *database;
+    int64_t timeout_ns, pause_ns;
+    uint32_t device_count; /* At least 1. */
+    struct gateway_device *devices;
+};
+
+struct gateway_buses {
+    struct gateway_bus *all;
+    uint32_t count;
+};
+
+/** Read the sections `modbus` and `profiles` of a file. Both may be absent. */
+void gateway_buses_read(struct gateway_value root, struct gateway_buses *ret_buses);
+
+/** The device of this name, and its bus. NULL: there is none. */
+const struct gateway_device *gateway_buses_find(const struct gateway_buses *buses, const char *name,
+                                                const struct gateway_bus **ret_bus);
+
+#endif

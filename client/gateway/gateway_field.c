@@ -1,0 +1,189 @@
+#include "client/gateway/gateway_field.h"
+
+#include <math.h>
+
+#include "client/payload/payload_build.h"
+#include "client/wire/decimal.h"
+
+enum { FLOAT_DECIMALS_MAX = 9 }; /* A float with more decimals is scaled as it is. */
+
+const char *gateway_field_area_name(enum gateway_area area)
+{
+    static const char *const names[GATEWAY_AREAS] = {"coil", "discrete", "holding", "input"};
+
+    return names[area];
+}
+
+/* ---- Scaling ------------------------------------------------------------------------------- */
+
+static bool read_decimal(const char *text, struct decimal *ret_decimal)
+{
+    const char *end = text + strlen(text);
+
+    return decimal_read(text + (*text == '+'), end, ret_decimal) == end && ret_decimal->exact &&
+           ret_decimal->mantissa <= INT64_MAX;
+}
+
+/* The decimal times 10^places, which has no fraction. False: it is too large. */
+static bool shift(const struct decimal *decimal, int32_t places, int64_t *ret_value)
+{
+    int64_t value = decimal->negative ? -(int64_t)decimal->mantissa : (int64_t)decimal->mantissa;
+
+    for (int32_t i = 0; i < decimal->exponent + places && value != 0; i++) {
+        if (__builtin_mul_overflow(value, 10, &value))
+            return false;
+    }
+    *ret_value = value;
+    return true;
+}
+
+bool gateway_field_scale(const char *factor, const char *offset, struct gateway_scale *ret_scale)
+{
+    struct decimal times, plus;
+    struct gateway_scale scale;
+    int32_t places = 0;
+
+    if (!read_decimal(factor, &times) || !read_decimal(offset, &plus))
+        return false;
+    if (-times.exponent > places)
+        places = -times.exponent;
+    if (-plus.exponent > places)
+        places = -plus.exponent;
+    if (!shift(&times, places, &scale.factor) || !shift(&plus, places, &scale.offset) ||
+        !shift(&(struct decimal){.mantissa = 1}, places, &scale.divisor))
+        return false;
+    *ret_scale = scale;
+    return true;
+}
+
+static double scale_roughly(const struct gateway_scale *scale, double value)
+{
+    double divisor = (double)scale->divisor;
+
+    return value * ((double)scale->factor / divisor) + (double)scale->offset / divisor;
+}
+
+/* Scale the value digits / unit. */
+static double scale_decimal(const struct gateway_scale *scale, int64_t digits, int64_t unit)
+{
+    int64_t product, offset, sum;
+
+    if (__builtin_mul_overflow(digits, scale->factor, &product) ||
+        __builtin_mul_overflow(unit, scale->offset, &offset) ||
+        __builtin_add_overflow(product, offset, &sum))
+        return scale_roughly(scale, (double)digits / (double)unit);
+    return (double)sum / ((double)scale->divisor * (double)unit);
+}
+
+static double scale_float(const struct gateway_scale *scale, double value)
+{
+    int64_t unit = 1;
+
+    for (int places = 0; places <= FLOAT_DECIMALS_MAX; places++, unit *= 10) {
+        double digits = rint(value * (double)unit);
+
+        if (fabs(digits) < 0x1p53 && digits / (double)unit == value)
+            return scale_decimal(scale, (int64_t)digits, unit);
+    }
+    return scale_roughly(scale, value);
+}
+
+/* ---- Values -------------------------------------------------------------------------------- */
+
+static uint16_t ordered(const struct gateway_field *field, uint16_t word)
+{
+    return field->order & GATEWAY_BADC ? __builtin_bswap16(word) : word;
+}
+
+static uint64_t assemble(const struct gateway_field *field, const uint16_t *words)
+{
+    uint64_t raw = 0;
+
+    for (int i = 0; i < field->count; i++)
+        raw = raw << 16 |
+              ordered(field, words[field->order & GATEWAY_CDAB ? field->count - 1 - i : i]);
+    return raw;
+}
+
+static bool decode_text(const struct gateway_field *field, const uint16_t *words, char *text,
+                        struct line_field *ret_value)
+{
+    char *raw = text + 2 * field->count; /* The conversion never overtakes its input. */
+    size_t size, converted = 0;
+    bool utf8;
+
+    for (int i = 0; i < field->count; i++) {
+        raw[2 * i] = (char)(ordered(field, words[i]) >> 8);
+        raw[2 * i + 1] = (char)ordered(field, words[i]);
+    }
+    size = strnlen(raw, 2 * (size_t)field->count);
+    while (size > 0 && raw[size - 1] == ' ')
+        size--;
+    if (size == 0)
+        return false;
+    utf8 = encoding_valid((struct slice){raw, size}) == size;
+    for (size_t i = 0; i < size; i++) {
+        uint8_t byte = (uint8_t)raw[i];
+
+        if (!utf8 && byte >= 0x80) {
+            text[converted++] = (char)(0xc0 | byte >> 6);
+            byte &= 0xbf;
+        }
+        text[converted++] = (char)byte;
+    }
+    *ret_value = (struct line_field){field->name, FIELD_STRING, 0, {text, converted}};
+    return true;
+}
+
+static double float_of(const struct gateway_field *field, uint64_t raw)
+{
+    uint32_t bits = (uint32_t)raw;
+    float narrow;
+
+    if (field->type == GATEWAY_F64)
+        return float_from_bits(raw);
+    memcpy(&narrow, &bits, sizeof narrow);
+    return isfinite(narrow) ? payload_build_widen(narrow) : narrow;
+}
+
+static int64_t integer_of(const struct gateway_field *field, uint64_t raw)
+{
+    if (field->type == GATEWAY_I16)
+        return (int16_t)raw;
+    return field->type == GATEWAY_I32 ? (int32_t)raw : (int64_t)raw;
+}
+
+bool gateway_field_decode(const struct gateway_field *field, const uint16_t *words, char *text,
+                          struct line_field *ret_value)
+{
+    const struct gateway_scale *scale = &field->scale;
+    struct line_field value = {.name = field->name, .type = FIELD_FLOAT};
+    uint64_t raw;
+
+    if (field->type == GATEWAY_TEXT)
+        return decode_text(field, words, text, ret_value);
+    raw = gateway_field_area_has_bits(field->area) ? words[0] : assemble(field, words);
+    for (uint8_t i = 0; i < field->missing_count; i++) {
+        if (raw == field->missing[i])
+            return false;
+    }
+    if (field->type == GATEWAY_BIT) {
+        value.type = FIELD_BOOL;
+        value.bits = raw >> field->bit & 1;
+    } else if (field->type == GATEWAY_F32 || field->type == GATEWAY_F64) {
+        double number = float_of(field, raw);
+
+        value.bits = float_to_bits(scale->divisor != 0 ? scale_float(scale, number) : number);
+    } else if (scale->divisor == 0) {
+        value.type = field->type == GATEWAY_U64 ? FIELD_UINT : FIELD_INT;
+        value.bits = (uint64_t)integer_of(field, raw);
+    } else if (field->type == GATEWAY_U64 && raw > INT64_MAX) {
+        value.bits = float_to_bits(scale_roughly(scale, (double)raw));
+    } else {
+        value.bits = float_to_bits(scale_decimal(scale, integer_of(field, raw), 1));
+    }
+    if (value.type == FIELD_FLOAT && !isfinite(float_from_bits(value.bits)))
+        return false;
+    *ret_value = value;
+    return true;
+}

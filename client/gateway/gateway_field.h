@@ -1,0 +1,86 @@
+/*
+ * gateway_field.h - one value of a Modbus device: where it is, and how its words become a field.
+ *
+ *     words --order--> raw value --missing?--> type --scale, offset--> struct line_field
+ *
+ * ORDER    The letters are the bytes of a 32-bit value on the wire, with A the most significant.
+ *          For every width, CDAB reverses the words, BADC swaps the bytes of each word, and DCBA
+ *          does both. The words of a text are never reversed.
+ * TYPES    Whole numbers are integers; only u64 is unsigned. A scaled value is a float. An f32
+ *          becomes the shortest decimal that gives it back: 21.3, not 21.299999237.
+ * SCALING  It is done in integers, with one division at the end, so 3 times 0.1 is 0.3. Such
+ *          decimals also compress several times better.
+ * Thread   Any. There is no I/O and no state.
+ */
+#ifndef CLIENT_GATEWAY_GATEWAY_FIELD_H
+#define CLIENT_GATEWAY_GATEWAY_FIELD_H
+
+#include "client/wire/line_protocol.h"
+
+#define GATEWAY_ORDERS "ABCD, CDAB, BADC, DCBA"
+#define GATEWAY_TYPES  "u16, i16, u32, i32, u64, i64, f32, f64, text"
+
+enum {
+    GATEWAY_MISSING_MAX = 8,
+    GATEWAY_TEXT_PER_WORD = 4, /* Bytes: two characters of Latin-1 as UTF-8. */
+};
+
+enum gateway_area { GATEWAY_COIL, GATEWAY_DISCRETE, GATEWAY_HOLDING, GATEWAY_INPUT, GATEWAY_AREAS };
+
+/* Bit 0 reverses the words, and bit 1 swaps the bytes. */
+enum gateway_order { GATEWAY_ABCD, GATEWAY_CDAB, GATEWAY_BADC, GATEWAY_DCBA, GATEWAY_ORDER_COUNT };
+
+enum gateway_type {
+    GATEWAY_U16,
+    GATEWAY_I16,
+    GATEWAY_U32,
+    GATEWAY_I32,
+    GATEWAY_U64,
+    GATEWAY_I64,
+    GATEWAY_F32,
+    GATEWAY_F64,
+    GATEWAY_TEXT,
+    GATEWAY_BIT, /* One bit of a register, a coil, or a discrete input. */
+};
+
+/** The value is (raw * factor + offset) / divisor. */
+struct gateway_scale {
+    int64_t factor, offset;
+    int64_t divisor; /* A power of ten; 0: the value is not scaled. */
+};
+
+struct gateway_field {
+    struct slice name; /* It is followed by a NUL. */
+    enum gateway_area area;
+    uint16_t address; /* From 0, as on the wire. */
+    uint16_t count;   /* Registers; 1 for a bit. It does not reach past the last address. */
+    enum gateway_type type;
+    enum gateway_order order;
+    uint8_t bit; /* For GATEWAY_BIT; 0 is the least significant. */
+    uint8_t missing_count;
+    uint64_t missing[GATEWAY_MISSING_MAX]; /* Raw values that stand for no value. */
+    struct gateway_scale scale;
+};
+
+/** "coil", "discrete", "holding" or "input". Static. */
+const char *gateway_field_area_name(enum gateway_area area);
+
+static inline bool gateway_field_area_has_bits(enum gateway_area area)
+{
+    return area == GATEWAY_COIL || area == GATEWAY_DISCRETE;
+}
+
+/** Convert two decimal texts. False: one is no number, or together they need over 18 digits. */
+bool gateway_field_scale(const char *factor, const char *offset, struct gateway_scale *ret_scale);
+
+/**
+ * Decode a field from its `count` words. A coil or a discrete input is a word of 0 or 1.
+ *
+ * text     Room for GATEWAY_TEXT_PER_WORD bytes a word, which a string borrows. A text ends at its
+ *          first NUL, loses its trailing spaces, and is read as Latin-1 unless it is UTF-8.
+ * Returns  false if there is no value: it is listed as missing, NaN, infinite, or an empty text.
+ */
+bool gateway_field_decode(const struct gateway_field *field, const uint16_t *words, char *text,
+                          struct line_field *ret_value);
+
+#endif

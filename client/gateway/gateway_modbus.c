@@ -1,0 +1,393 @@
+#include "client/gateway/gateway_modbus.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <sys/resource.h>
+#include <sys/select.h>
+#include <unistd.h>
+
+#include "client/gateway/gateway_lease.h"
+#include "client/gateway/gateway_link.h"
+#include "client/gateway/gateway_schedule.h"
+#include "storage/base/clk.h"
+#include "storage/base/log_line.h"
+#include "storage/base/thread.h"
+
+#define STANDBY_NS      (100 * NS_PER_MS) /* Between looks at a lease that another machine holds. */
+#define SLEEP_MAX_NS    (500 * NS_PER_MS) /* Between looks at one that this machine holds. */
+#define SILENCE_MAX_NS  ((uint64_t)(3 * NS_PER_S))
+#define STATUS_EVERY_NS ((uint64_t)(60 * NS_PER_S))
+
+static_assert((int)GATEWAY_BUSES_MAX <= (int)GATEWAY_LEASES_MAX, "each bus may need a lease");
+static_assert(GATEWAY_BUS_NAME_MAX - 1 <= GATEWAY_LEASE_NAME_MAX, "a lease has its bus's name");
+
+static const char *const state_names[] = {
+    [GATEWAY_OK] = "ok",           [GATEWAY_REFUSED] = "partial",         [GATEWAY_ERROR] = "error",
+    [GATEWAY_TIMEOUT] = "timeout", [GATEWAY_UNREACHABLE] = "unreachable",
+};
+
+struct device {
+    struct gateway_poll poll;
+    enum gateway_outcome state; /* Of its last poll. */
+    char cause[ERR_DETAIL_MAX]; /* Of `state`; "" if that is GATEWAY_OK. */
+    uint64_t status_ns;         /* When its last status row was made; 0: not since the takeover. */
+    uint64_t polls, failed, dropped;
+};
+
+/* One bus. Everything is for its thread alone, except the atomic counters. */
+struct poller {
+    struct gateway_modbus *modbus;
+    const struct gateway_bus *bus;
+    uint32_t lease; /* Its number, unless the bus is serial. */
+    struct thread thread;
+    struct gateway_link *link;        /* Owned. */
+    struct device *devices;           /* Owned. */
+    struct gateway_schedule schedule; /* Its turns are owned. */
+    bool was_connected;               /* Ever. */
+    uint64_t silent_ns;               /* Since when no device has been reached; 0: one was. */
+    _Atomic bool active;              /* This machine polls the bus. */
+    _Atomic uint64_t polls, failed, missed;
+    struct line row;
+};
+
+struct gateway_modbus {
+    struct gateway_writer *writer;
+    struct gateway_leases *leases; /* Owned; NULL: there is no bus. */
+    const char *lease_names[GATEWAY_BUSES_MAX];
+    uint32_t lease_count;
+    struct poller *pollers[GATEWAY_BUSES_MAX]; /* Owned. */
+    uint32_t poller_count, started_count;
+    char machine[HOST_NAME_MAX + 1];
+
+    pthread_mutex_t mutex;
+    pthread_cond_t stop;
+    bool stopping; /* Guarded by `mutex`. */
+};
+
+/* ---- Waiting ------------------------------------------------------------------------------- */
+
+/* False: the gateway stops. */
+static bool sleep_until(struct gateway_modbus *modbus, uint64_t until_ns)
+{
+    uint64_t now_ns;
+    bool stopping;
+
+    pthread_mutex_lock(&modbus->mutex);
+    while (!modbus->stopping && (now_ns = clk_now_ns()) < until_ns)
+        thread_wait(&modbus->stop, &modbus->mutex, (until_ns - now_ns - 1) / NS_PER_MS + 1);
+    stopping = modbus->stopping;
+    pthread_mutex_unlock(&modbus->mutex);
+    return !stopping;
+}
+
+static bool may_poll(struct poller *poller)
+{
+    return poller->bus->serial || gateway_lease_held(poller->modbus->leases, poller->lease);
+}
+
+static bool gate(void *ctx, uint64_t until_ns)
+{
+    struct poller *poller = ctx;
+
+    return sleep_until(poller->modbus, until_ns) && may_poll(poller);
+}
+
+/* ---- Rows ---------------------------------------------------------------------------------- */
+
+static bool queue_row(struct poller *poller, int64_t time_ns)
+{
+    poller->row.has_time = true;
+    poller->row.time_ns = time_ns;
+    if (gateway_writer_put(poller->modbus->writer, slice_from_text(poller->bus->database),
+                           &poller->row, NULL, NULL) == ERR_OK)
+        return true;
+    log_every(10000, LOG_ERROR, "database=%s dropped a row: %s", poller->bus->database,
+              err_detail());
+    return false;
+}
+
+static void add_text(struct line *row, const char *name, const char *text)
+{
+    row->fields[row->field_count++] =
+        (struct line_field){slice_from_text(name), FIELD_STRING, 0, slice_from_text(text)};
+}
+
+static void add_count(struct line *row, const char *name, uint64_t count)
+{
+    row->fields[row->field_count++] =
+        (struct line_field){slice_from_text(name), FIELD_INT, count, {0}};
+}
+
+static void queue_status(struct poller *poller, uint32_t at, int64_t time_ns)
+{
+    const struct device *device = &poller->devices[at];
+    struct line *row = &poller->row;
+
+    row->table = slice_from_text("modbus_status");
+    row->tags[0] = device->poll.device->tags[0];
+    row->tags[1] = (struct tag){slice_from_text("bus"), slice_from_text(poller->bus->name)};
+    row->tag_count = 2;
+    row->field_count = 0;
+    add_text(row, "state", state_names[device->state]);
+    add_text(row, "error", device->cause);
+    add_text(row, "machine", poller->modbus->machine);
+    add_count(row, "polls", device->polls);
+    add_count(row, "failed", device->failed);
+    add_count(row, "missed", poller->schedule.turns[at].missed);
+    add_count(row, "dropped", device->dropped);
+    (void)queue_row(poller, time_ns);
+}
+
+/* ---- One poll ------------------------------------------------------------------------------ */
+
+/* Record the outcome of a poll that began at `begin_ns`, by the site's clock. */
+static void record(struct poller *poller, uint32_t at, int64_t begin_ns,
+                   enum gateway_outcome outcome, const char *cause)
+{
+    struct device *device = &poller->devices[at];
+    bool failed = outcome != GATEWAY_OK && outcome != GATEWAY_REFUSED;
+    bool changed = outcome != device->state || strcmp(cause, device->cause) != 0;
+    uint64_t now_ns = clk_now_ns(), missed = poller->schedule.turns[at].missed;
+
+    gateway_schedule_done(&poller->schedule, at, begin_ns, failed);
+    device->polls++;
+    device->failed += failed;
+    device->state = outcome;
+    memcpy(device->cause, cause, strlen(cause) + 1);
+    poller->polls++;
+    poller->failed += failed;
+    poller->missed += poller->schedule.turns[at].missed - missed;
+    if (changed)
+        LOG_LINE(outcome == GATEWAY_OK ? LOG_INFO : LOG_WARN, "device=%s state=%s %s",
+                 device->poll.device->name, state_names[outcome],
+                 outcome == GATEWAY_OK ? "works again" : cause);
+    /* A serial port that was never opened may be that of another machine, which reports on it. */
+    if (poller->bus->serial && !poller->was_connected)
+        return;
+    if (changed || device->status_ns == 0 || now_ns - device->status_ns >= STATUS_EVERY_NS) {
+        queue_status(poller, at, begin_ns);
+        device->status_ns = now_ns;
+    }
+}
+
+static bool reaches_no_device(const struct poller *poller)
+{
+    for (uint32_t i = 0; i < poller->bus->device_count; i++) {
+        enum gateway_outcome state = poller->devices[i].state;
+
+        if (state != GATEWAY_TIMEOUT && state != GATEWAY_UNREACHABLE)
+            return false;
+    }
+    return true;
+}
+
+static void poll_device(struct poller *poller, uint32_t at, int64_t slot_ns, int64_t begin_ns)
+{
+    struct device *device = &poller->devices[at];
+    enum gateway_outcome outcome =
+        gateway_poll_run(&device->poll, gateway_link_read, poller->link, &poller->row);
+    struct err_note cause = {.code = ERR_OK};
+
+    if (outcome != GATEWAY_OK)
+        err_save(&cause, ERR_IO);
+    /* A process that was frozen may have read its values long after the slot. */
+    if (outcome == GATEWAY_CANCELED || !may_poll(poller))
+        return;
+    poller->was_connected |= outcome != GATEWAY_UNREACHABLE;
+    if (poller->row.field_count > 0 && !queue_row(poller, slot_ns))
+        device->dropped++;
+    record(poller, at, begin_ns, outcome, cause.detail);
+    /* Each of the others would wait for the same connection. */
+    for (uint32_t i = 0; outcome == GATEWAY_UNREACHABLE && i < poller->bus->device_count; i++) {
+        if (poller->schedule.turns[i].due_ns <= begin_ns)
+            record(poller, i, begin_ns, outcome, cause.detail);
+    }
+    if (!reaches_no_device(poller))
+        poller->silent_ns = 0;
+    else if (poller->silent_ns == 0)
+        poller->silent_ns = clk_now_ns();
+}
+
+/* ---- The thread of a bus ------------------------------------------------------------------- */
+
+static void take_over(struct poller *poller, int64_t now_ns)
+{
+    gateway_schedule_start(&poller->schedule, now_ns);
+    for (uint32_t i = 0; i < poller->bus->device_count; i++)
+        poller->devices[i].status_ns = 0;
+    /* The lease of a dead bus goes round the machines, which is not worth a line each time. */
+    LOG_LINE(reaches_no_device(poller) ? LOG_DEBUG : LOG_INFO, "bus=%s polling started",
+             poller->bus->name);
+    poller->silent_ns = 0;
+    poller->active = true;
+}
+
+static void stand_by(struct poller *poller)
+{
+    gateway_link_close(poller->link);
+    LOG_LINE(reaches_no_device(poller) ? LOG_DEBUG : LOG_INFO,
+             "bus=%s polling stopped: this machine no longer holds the lease", poller->bus->name);
+    poller->active = false;
+}
+
+/* Poll a device if one is due. Returns how long to wait before the next step. */
+static int64_t step(struct poller *poller)
+{
+    struct gateway_leases *leases = poller->modbus->leases;
+    int64_t now_ns, slot_ns;
+    uint32_t at;
+
+    if (!poller->bus->serial && poller->active && poller->silent_ns != 0 &&
+        clk_now_ns() - poller->silent_ns >= SILENCE_MAX_NS)
+        gateway_lease_release(leases, poller->lease);
+    if (!may_poll(poller) || !gateway_lease_time(leases, &now_ns)) {
+        if (poller->active)
+            stand_by(poller);
+        return STANDBY_NS;
+    }
+    if (!poller->active)
+        take_over(poller, now_ns);
+    if (!gateway_schedule_next(&poller->schedule, now_ns, &at, &slot_ns))
+        return slot_ns - now_ns < SLEEP_MAX_NS ? slot_ns - now_ns : SLEEP_MAX_NS;
+    poll_device(poller, at, slot_ns, now_ns);
+    return 0;
+}
+
+static void run_poller(void *arg)
+{
+    struct poller *poller = arg;
+    uint64_t wait_ns = 0;
+
+    while (sleep_until(poller->modbus, clk_now_ns() + wait_ns))
+        wait_ns = (uint64_t)step(poller);
+    gateway_link_close(poller->link);
+}
+
+/* ---- Start and stop ------------------------------------------------------------------------ */
+
+static void free_poller(struct poller *poller)
+{
+    for (uint32_t i = 0; poller->devices != NULL && i < poller->bus->device_count; i++)
+        gateway_poll_fini(&poller->devices[i].poll);
+    free(poller->devices);
+    free(poller->schedule.turns);
+    gateway_link_free(poller->link);
+    free(poller);
+}
+
+static enum err add_poller(struct gateway_modbus *modbus, const struct gateway_bus *bus)
+{
+    struct poller *poller = calloc(1, sizeof *poller);
+    enum err err = ERR_OK;
+
+    if (poller == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for bus %s", bus->name);
+    modbus->pollers[modbus->poller_count++] = poller;
+    poller->modbus = modbus;
+    poller->bus = bus;
+    poller->link = gateway_link_new(bus, gate, poller);
+    poller->devices = calloc(bus->device_count, sizeof *poller->devices);
+    poller->schedule.turns = calloc(bus->device_count, sizeof *poller->schedule.turns);
+    poller->schedule.count = bus->device_count;
+    if (poller->link == NULL || poller->devices == NULL || poller->schedule.turns == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for bus %s", bus->name);
+    for (uint32_t i = 0; i < bus->device_count && err == ERR_OK; i++) {
+        poller->schedule.turns[i].every_ns = bus->devices[i].every_ns;
+        err = gateway_poll_init(&poller->devices[i].poll, &bus->devices[i]);
+    }
+    if (!bus->serial) {
+        poller->lease = modbus->lease_count;
+        modbus->lease_names[modbus->lease_count++] = bus->name;
+    }
+    return err;
+}
+
+/* libmodbus uses select(), and 3.1.6 does not check that a descriptor fits into an fd_set. */
+static void limit_descriptors(void)
+{
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur > FD_SETSIZE) {
+        limit.rlim_cur = FD_SETSIZE;
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
+    }
+}
+
+static enum err start(struct gateway_modbus *modbus, const struct gateway_buses *buses,
+                      const struct gateway_site *site)
+{
+    enum err err = ERR_OK;
+
+    (void)gethostname(modbus->machine, sizeof modbus->machine - 1);
+    for (uint32_t i = 0; i < buses->count && err == ERR_OK; i++) {
+        const struct gateway_bus *bus = &buses->all[i];
+
+        if (bus->machine == NULL || strcasecmp(bus->machine, modbus->machine) == 0)
+            err = add_poller(modbus, bus);
+        else
+            log_info("bus=%s is left to the machine %s; this is %s", bus->name, bus->machine,
+                     modbus->machine);
+    }
+    if (err != ERR_OK || modbus->poller_count == 0)
+        return err;
+    limit_descriptors();
+    err = gateway_leases_start(site, modbus->lease_names, modbus->lease_count, &modbus->leases);
+    while (err == ERR_OK && modbus->started_count < modbus->poller_count) {
+        struct poller *poller = modbus->pollers[modbus->started_count];
+
+        err = thread_start(&poller->thread, "modbus", 0, run_poller, poller);
+        modbus->started_count += err == ERR_OK;
+    }
+    return err;
+}
+
+enum err gateway_modbus_start(const struct gateway_buses *buses, const struct gateway_site *site,
+                              struct gateway_writer *writer, struct gateway_modbus **ret_modbus)
+{
+    struct gateway_modbus *modbus = calloc(1, sizeof *modbus);
+    struct err_note result;
+
+    if (modbus == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for the Modbus buses");
+    modbus->writer = writer;
+    pthread_mutex_init(&modbus->mutex, NULL);
+    thread_cond_init(&modbus->stop);
+    err_save(&result, start(modbus, buses, site));
+    if (result.code == ERR_OK)
+        *ret_modbus = modbus;
+    else
+        gateway_modbus_stop(modbus);
+    return err_restore(&result);
+}
+
+void gateway_modbus_stop(struct gateway_modbus *modbus)
+{
+    if (modbus == NULL)
+        return;
+    pthread_mutex_lock(&modbus->mutex);
+    modbus->stopping = true;
+    pthread_cond_broadcast(&modbus->stop);
+    pthread_mutex_unlock(&modbus->mutex);
+    for (uint32_t i = 0; i < modbus->started_count; i++)
+        thread_join(&modbus->pollers[i]->thread);
+    gateway_leases_stop(modbus->leases);
+    for (uint32_t i = 0; i < modbus->poller_count; i++)
+        free_poller(modbus->pollers[i]);
+    pthread_cond_destroy(&modbus->stop);
+    pthread_mutex_destroy(&modbus->mutex);
+    free(modbus);
+}
+
+void gateway_modbus_log(struct gateway_modbus *modbus)
+{
+    for (uint32_t i = 0; i < modbus->poller_count; i++) {
+        struct poller *poller = modbus->pollers[i];
+
+        log_line_write(LOG_INFO,
+                       "bus=%s polls=%" PRIu64 " failed=%" PRIu64 " missed=%" PRIu64 " %s",
+                       poller->bus->name, atomic_load(&poller->polls), atomic_load(&poller->failed),
+                       atomic_load(&poller->missed), poller->active ? "polling" : "on standby");
+    }
+}

@@ -1,0 +1,226 @@
+#include "client/gateway/gateway_profile.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "client/wire/decimal.h"
+
+struct slice gateway_profile_name(struct gateway_value value, const char *name)
+{
+    struct slice slice = slice_from_text(name);
+
+    if (slice.size > NAME_SIZE_MAX)
+        gateway_yaml_fail(value, "a name has at most %d bytes", NAME_SIZE_MAX);
+    else if (strcmp(name, "time") == 0)
+        gateway_yaml_fail(value, "this name is that of the timestamp; choose another");
+    else if (slice.size > 0 && name[slice.size - 1] == '\\')
+        gateway_yaml_fail(value, "a name cannot end with a backslash");
+    return slice;
+}
+
+static bool is_hex(const char *text)
+{
+    return strncmp(text, "0x", 2) == 0;
+}
+
+/* ---- One field ----------------------------------------------------------------------------- */
+
+/* Manuals number input registers from 30001 and holding registers from 40001. */
+static void read_address(struct gateway_value entry, struct gateway_field *field)
+{
+    unsigned given = 0;
+
+    for (enum gateway_area area = 0; area < GATEWAY_AREAS; area++) {
+        struct gateway_value value = gateway_yaml_get(entry, gateway_field_area_name(area));
+        unsigned address = (unsigned)gateway_yaml_int(value, 0, UINT16_MAX, 0);
+
+        if (!gateway_yaml_has(value))
+            continue;
+        given++;
+        field->area = area;
+        field->address = (uint16_t)address;
+        if (!gateway_field_area_has_bits(area) && address > 30000 && address < 50000 &&
+            address != 40000 && !is_hex(gateway_yaml_text(value, "")))
+            gateway_yaml_warn(value,
+                              "addresses count from 0, so register number %u would be \"%s: %u\"; "
+                              "if it is the address, write 0x%04X",
+                              address, address < 40000 ? "input" : "holding", address % 10000 - 1,
+                              address);
+    }
+    if (given != 1)
+        gateway_yaml_fail(entry, "expected exactly one of holding, input, coil and discrete");
+}
+
+static void refuse_key(struct gateway_value entry, const char *key, const char *what)
+{
+    struct gateway_value value = gateway_yaml_get(entry, key);
+
+    if (gateway_yaml_has(value))
+        gateway_yaml_fail(value, "does not apply to %s", what);
+}
+
+static void read_type(struct gateway_value entry, struct gateway_field *field)
+{
+    static const uint16_t counts[] = {
+        [GATEWAY_U16] = 1,  [GATEWAY_I16] = 1, [GATEWAY_U32] = 2, [GATEWAY_I32] = 2,
+        [GATEWAY_U64] = 4,  [GATEWAY_I64] = 4, [GATEWAY_F32] = 2, [GATEWAY_F64] = 4,
+        [GATEWAY_TEXT] = 1, [GATEWAY_BIT] = 1,
+    };
+    struct gateway_value bit = gateway_yaml_get(entry, "bit");
+
+    field->type = gateway_yaml_choice(gateway_yaml_get(entry, "type"), GATEWAY_TYPES, GATEWAY_U16);
+    field->count = counts[field->type];
+    if (field->type == GATEWAY_TEXT) {
+        field->count =
+            (uint16_t)gateway_yaml_int(gateway_yaml_need(entry, "words"), 1, GATEWAY_WORDS_MAX, 1);
+        refuse_key(entry, "missing", "a text");
+    } else {
+        refuse_key(entry, "words", "a number, whose type gives its size");
+    }
+    if (gateway_yaml_has(bit)) {
+        if (field->type > GATEWAY_I64)
+            gateway_yaml_fail(bit, "applies only to whole numbers");
+        field->bit = (uint8_t)gateway_yaml_int(bit, 0, 16 * field->count - 1, 0);
+        field->type = GATEWAY_BIT;
+    }
+}
+
+static void read_scale(struct gateway_value entry, struct gateway_field *field)
+{
+    const char *factor = gateway_yaml_text(gateway_yaml_get(entry, "scale"), NULL);
+    const char *offset = gateway_yaml_text(gateway_yaml_get(entry, "offset"), NULL);
+
+    if (factor == NULL && offset == NULL)
+        return;
+    if (field->type == GATEWAY_TEXT || field->type == GATEWAY_BIT)
+        gateway_yaml_fail(entry, "scale and offset apply only to numbers");
+    else if (!gateway_field_scale(factor ? factor : "1", offset ? offset : "0", &field->scale))
+        gateway_yaml_fail(entry, "scale and offset must be decimal numbers of at most 18 digits");
+    else if (field->scale.factor == 0)
+        gateway_yaml_fail(entry, "a scale of 0 would discard the value");
+}
+
+/* The raw value of a hexadecimal bit pattern, or of a decimal number. False: it does not fit. */
+static bool parse_raw(const char *text, const struct gateway_field *field, uint64_t *ret_raw)
+{
+    uint64_t mask = UINT64_MAX >> (64 - 16 * field->count);
+    const char *end = text + strlen(text);
+    struct decimal decimal;
+    char *hex_end;
+    double number;
+    int64_t whole;
+    uint32_t bits;
+
+    if (is_hex(text)) {
+        errno = 0;
+        *ret_raw = strtoull(text, &hex_end, 16);
+        return errno == 0 && hex_end == end && *ret_raw <= mask;
+    }
+    if (decimal_read(text, end, &decimal) != end || !decimal_to_float(&decimal, &number))
+        return false;
+    if (field->type == GATEWAY_F32 || field->type == GATEWAY_F64) {
+        memcpy(&bits, &(float){(float)number}, sizeof bits);
+        *ret_raw = field->type == GATEWAY_F32 ? bits : float_to_bits(number);
+        return true;
+    }
+    if (!decimal.negative)
+        return decimal_to_uint(&decimal, ret_raw) && *ret_raw <= mask;
+    if (!decimal_to_int(&decimal, &whole) || whole < -(int64_t)(mask / 2) - 1)
+        return false;
+    *ret_raw = (uint64_t)whole & mask;
+    return true;
+}
+
+static void read_missing(struct gateway_value value, struct gateway_field *field)
+{
+    bool list = !gateway_yaml_is_scalar(value);
+    uint32_t count = list ? gateway_yaml_items(value, GATEWAY_MISSING_MAX) : 1;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const char *text = gateway_yaml_text(list ? gateway_yaml_at(value, i) : value, NULL);
+
+        if (text != NULL && !parse_raw(text, field, &field->missing[field->missing_count++]))
+            gateway_yaml_fail(value, "expected an unscaled value of %d bits, such as 0x8000 or -1",
+                              16 * field->count);
+    }
+}
+
+static void read_field(struct gateway_value entry, enum gateway_order order, uint16_t words_max,
+                       struct gateway_field *field)
+{
+    gateway_yaml_keys(entry, "holding, input, coil, discrete, type, order, words, bit, scale, "
+                             "offset, missing");
+    field->name = gateway_profile_name(entry, entry.key);
+    read_address(entry, field);
+    if (gateway_field_area_has_bits(field->area)) {
+        if (gateway_yaml_members(entry, UINT32_MAX) > 1)
+            gateway_yaml_fail(entry, "a coil or a discrete input has only an address");
+        field->type = GATEWAY_BIT;
+        field->count = 1;
+        return;
+    }
+    field->order = gateway_yaml_choice(gateway_yaml_get(entry, "order"), GATEWAY_ORDERS, order);
+    read_type(entry, field);
+    read_scale(entry, field);
+    read_missing(gateway_yaml_get(entry, "missing"), field);
+    if (field->address + field->count - 1 > UINT16_MAX)
+        gateway_yaml_fail(entry, "reaches past the last address, %d", UINT16_MAX);
+    if (field->count > words_max)
+        gateway_yaml_fail(entry, "has %d words, but max_words is %d", field->count, words_max);
+}
+
+/* ---- Profiles ------------------------------------------------------------------------------ */
+
+static int compare_fields(const void *left, const void *right)
+{
+    const struct gateway_field *a = left, *b = right;
+
+    if (a->area != b->area)
+        return (int)a->area - (int)b->area;
+    if (a->address != b->address)
+        return a->address - b->address;
+    return a->count != b->count ? a->count - b->count : slice_compare(a->name, b->name);
+}
+
+static void read_profile(struct gateway_value entry, struct gateway_profile *profile)
+{
+    struct gateway_value fields;
+    enum gateway_order order;
+
+    profile->name = entry.key;
+    if (gateway_yaml_is_scalar(entry)) {
+        const char *path = gateway_yaml_path(entry, "");
+
+        entry = gateway_yaml_parse(entry.yaml, path, gateway_yaml_load(entry.yaml, path));
+    }
+    gateway_yaml_keys(entry, "fields, table, order, gap, max_words");
+    profile->table = gateway_profile_name(
+        entry, gateway_yaml_text(gateway_yaml_get(entry, "table"), profile->name));
+    if (profile->table.data[0] == '#' || strcmp(profile->table.data, "modbus_status") == 0)
+        gateway_yaml_fail(entry, "a table cannot begin with #, or be modbus_status");
+    order = gateway_yaml_choice(gateway_yaml_get(entry, "order"), GATEWAY_ORDERS, GATEWAY_ABCD);
+    profile->gap =
+        (uint16_t)gateway_yaml_int(gateway_yaml_get(entry, "gap"), 0, GATEWAY_BITS_MAX, 0);
+    profile->words_max = (uint16_t)gateway_yaml_int(gateway_yaml_get(entry, "max_words"), 1,
+                                                    GATEWAY_WORDS_MAX, GATEWAY_WORDS_MAX);
+    fields = gateway_yaml_need(entry, "fields");
+    profile->field_count = gateway_yaml_members(fields, LINE_FIELDS_MAX);
+    if (profile->field_count == 0)
+        gateway_yaml_fail(fields, "expected at least one, such as volts: {input: 0, type: f32}");
+    profile->fields = gateway_yaml_alloc(entry.yaml, profile->field_count, sizeof *profile->fields);
+    if (profile->fields == NULL)
+        return;
+    for (uint32_t i = 0; i < profile->field_count; i++)
+        read_field(gateway_yaml_at(fields, i), order, profile->words_max, &profile->fields[i]);
+    qsort(profile->fields, profile->field_count, sizeof *profile->fields, compare_fields);
+}
+
+void gateway_profiles_read(struct gateway_value section, struct gateway_profiles *ret_profiles)
+{
+    uint32_t count = gateway_yaml_members(section, GATEWAY_PROFILES_MAX);
+
+    ret_profiles->all = gateway_yaml_alloc(section.yaml, count, sizeof *ret_profiles->all);
+    ret_profiles->count = ret_profiles->all != NULL ? count : 0;
+    for (uint32_t i = 0; i < ret_profiles->count; i++)
+        read_profile(gateway_yaml_at(section, i), &ret_profiles->all[i]);
+}

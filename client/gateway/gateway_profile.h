@@ -1,0 +1,45 @@
+/*
+ * gateway_profile.h - the fields of one model of Modbus device: the section `profiles`.
+ *
+ *     profiles:
+ *       meter: {order: CDAB, fields: {volts: {input: 0, type: f32}}}
+ *       drive: drive.yaml
+ *
+ * docs/write/modbus.md describes the keys.
+ *
+ * Memory   That of the gateway_yaml, which also keeps the errors.
+ * Thread   Any, once it is read.
+ */
+#ifndef CLIENT_GATEWAY_GATEWAY_PROFILE_H
+#define CLIENT_GATEWAY_GATEWAY_PROFILE_H
+
+#include "client/gateway/gateway_field.h"
+#include "client/gateway/gateway_yaml.h"
+
+enum {
+    GATEWAY_PROFILES_MAX = 256,
+    GATEWAY_WORDS_MAX = 125, /* The protocol's limits for one request. */
+    GATEWAY_BITS_MAX = 2000,
+};
+
+struct gateway_profile {
+    const char *name;
+    struct slice table;
+    uint16_t gap;                 /* Unused addresses that a request may span between two fields. */
+    uint16_t words_max;           /* Of a request. No field has more. */
+    uint32_t field_count;         /* From 1 to LINE_FIELDS_MAX. */
+    struct gateway_field *fields; /* Sorted by area, address and count. */
+};
+
+struct gateway_profiles {
+    struct gateway_profile *all;
+    uint32_t count;
+};
+
+/** Read the section, which may be absent, and the files that it names. */
+void gateway_profiles_read(struct gateway_value section, struct gateway_profiles *ret_profiles);
+
+/** Check the name of a table, a tag or a field, which is written at `value`. */
+struct slice gateway_profile_name(struct gateway_value value, const char *name);
+
+#endif

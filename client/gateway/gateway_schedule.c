@@ -1,0 +1,92 @@
+#include "client/gateway/gateway_schedule.h"
+
+#include <stddef.h>
+
+#include "storage/base/clk.h"
+
+#define BACKOFF_MAX_NS (30 * NS_PER_S)
+#define GRACE_MAX_NS   (10 * NS_PER_S) /* Longer than a failover. */
+
+static int64_t slot_of(const struct gateway_turn *turn, int64_t ns)
+{
+    return ns - ns % turn->every_ns;
+}
+
+static void start_turn(struct gateway_turn *turn, int64_t now_ns)
+{
+    int64_t slot_ns = slot_of(turn, now_ns), age_ns = now_ns - slot_ns;
+    bool fresh = age_ns < turn->every_ns / 2 && age_ns < GRACE_MAX_NS;
+
+    turn->due_ns = fresh ? slot_ns : slot_ns + turn->every_ns;
+}
+
+void gateway_schedule_start(struct gateway_schedule *schedule, int64_t now_ns)
+{
+    for (uint32_t i = 0; i < schedule->count; i++) {
+        struct gateway_turn *turn = &schedule->turns[i];
+
+        /* A slot that this machine has polled already is not polled again. */
+        if (turn->failures > 0 || turn->due_ns <= now_ns)
+            start_turn(turn, now_ns);
+    }
+}
+
+/* The working or the failing device that is due first. NULL: there is none. */
+static struct gateway_turn *earliest(struct gateway_schedule *schedule, bool failing)
+{
+    struct gateway_turn *best = NULL;
+
+    for (uint32_t i = 0; i < schedule->count; i++) {
+        struct gateway_turn *turn = &schedule->turns[i];
+
+        if ((turn->failures > 0) == failing && (best == NULL || turn->due_ns < best->due_ns))
+            best = turn;
+    }
+    return best;
+}
+
+bool gateway_schedule_next(struct gateway_schedule *schedule, int64_t now_ns, uint32_t *ret_at,
+                           int64_t *ret_ns)
+{
+    struct gateway_turn *turn, *failing;
+
+    /* After the clock was set back, polling would otherwise pause until it has caught up. */
+    for (turn = schedule->turns; turn < schedule->turns + schedule->count; turn++) {
+        if (turn->due_ns - now_ns > turn->every_ns + 2 * BACKOFF_MAX_NS)
+            start_turn(turn, now_ns);
+    }
+    turn = earliest(schedule, false);
+    failing = earliest(schedule, true);
+    if (turn == NULL)
+        turn = failing;
+    else if (failing != NULL && turn->due_ns > now_ns)
+        turn = failing->due_ns < turn->due_ns ? failing : turn;
+    else if (failing != NULL && now_ns - failing->due_ns >= BACKOFF_MAX_NS)
+        turn = turn->number > schedule->last_retry ? failing : turn;
+    if (turn->due_ns > now_ns) {
+        *ret_ns = turn->due_ns;
+        return false;
+    }
+    *ret_at = (uint32_t)(turn - schedule->turns);
+    *ret_ns = slot_of(turn, now_ns);
+    return true;
+}
+
+void gateway_schedule_done(struct gateway_schedule *schedule, uint32_t at, int64_t begin_ns,
+                           bool failed)
+{
+    struct gateway_turn *turn = &schedule->turns[at];
+    int64_t slot_ns = slot_of(turn, begin_ns), wait_ns = turn->every_ns;
+
+    turn->number = ++schedule->polls;
+    if (turn->failures > 0)
+        schedule->last_retry = turn->number;
+    else
+        turn->missed += (uint64_t)((slot_ns - turn->due_ns) / turn->every_ns);
+    turn->failures = failed ? turn->failures + (turn->failures < UINT32_MAX) : 0;
+    for (uint32_t i = 1; i < turn->failures && wait_ns < BACKOFF_MAX_NS; i++)
+        wait_ns *= 2;
+    if (wait_ns > BACKOFF_MAX_NS && turn->every_ns < BACKOFF_MAX_NS)
+        wait_ns = slot_of(turn, BACKOFF_MAX_NS);
+    turn->due_ns = slot_ns + wait_ns;
+}

@@ -1,0 +1,47 @@
+/*
+ * gateway_schedule.h - which device of a bus is polled next, and for which slot.
+ *
+ * SLOTS     A device's slots are the multiples of its interval since 1970. A poll belongs to the
+ *           slot in which it begins. Slots that pass without one are counted, and never made up for.
+ * BACKOFF   After each failure in a row, the wait doubles from one interval up to 30 s.
+ * PRIORITY  A failing device may cost a whole timeout, so it waits until no other device is due. On
+ *           a bus that is never idle it gets a turn when it is 30 s late, but no working device
+ *           waits for two such turns in a row.
+ * Thread    One at a time. There is no I/O, and all times are the caller's: positive, in ns.
+ */
+#ifndef CLIENT_GATEWAY_GATEWAY_SCHEDULE_H
+#define CLIENT_GATEWAY_GATEWAY_SCHEDULE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/** One device. */
+struct gateway_turn {
+    int64_t every_ns;  /* Set by the caller. */
+    int64_t due_ns;    /* The first slot in which it is polled again. */
+    uint32_t failures; /* In a row. */
+    uint64_t number;   /* Of its last poll, among those of the bus. */
+    uint64_t missed;   /* Slots that passed while it was working and the bus was busy. */
+};
+
+struct gateway_schedule {
+    struct gateway_turn *turns; /* Borrowed. */
+    uint32_t count;
+    uint64_t polls;      /* The number of the last poll. */
+    uint64_t last_retry; /* The number of the last poll of a failing device. */
+};
+
+/** Begin, or resume after another machine has polled. A slot that has only just begun is included,
+ * so that a failover does not cost a long interval. */
+void gateway_schedule_start(struct gateway_schedule *schedule, int64_t now_ns);
+
+/** Choose a device. False: none is due before *ret_ns. Otherwise *ret_ns is the slot, and
+ * gateway_schedule_done() has to follow. */
+bool gateway_schedule_next(struct gateway_schedule *schedule, int64_t now_ns, uint32_t *ret_at,
+                           int64_t *ret_ns);
+
+/** Record a poll that began at `begin_ns`. */
+void gateway_schedule_done(struct gateway_schedule *schedule, uint32_t at, int64_t begin_ns,
+                           bool failed);
+
+#endif
