@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/payload/payload_edgex.h"
 #include "client/payload/payload_json.h"
 #include "client/payload/payload_lines.h"
 #include "client/payload/payload_senml.h"
@@ -33,6 +34,7 @@ void payload_free(struct payload *payload)
     free(payload->rows);
     free(payload->values);
     free(payload->json.nodes);
+    free(payload->inner.nodes);
     free(payload->line);
     free(payload);
 }
@@ -136,7 +138,8 @@ static enum err decode_other(struct payload *payload, struct slice text)
         if (err != ERR_INVALID && (err != ERR_OK || payload->row_count > 0))
             return err;
         if (err == ERR_INVALID)
-            payload_build_note(payload, PAYLOAD_TEXT("line protocol"), err_detail());
+            payload_build_remark(payload, "it is stored as text, since it is not line protocol",
+                                 err_detail());
         payload_build_reset(payload);
         apply_topic(payload);
     }
@@ -147,10 +150,12 @@ static enum err decode_json(struct payload *payload, struct slice text)
 {
     const struct payload_mapping *rule = payload->rule;
     bool has_paths = rule->fields.count > 0 || rule->tags.count > 0 || rule->time.size > 0;
-    enum err err = payload_json_read(payload, text);
+    enum err err = payload_json_read(payload, text, &payload->json);
 
     if (err != ERR_OK)
         return err;
+    if (rule->format == PAYLOAD_EDGEX)
+        return payload_edgex_rows(payload);
     if (rule->format == PAYLOAD_SENML ||
         (rule->format == PAYLOAD_AUTO && !has_paths && payload_senml_detect(payload->json.nodes)))
         return payload_senml_rows(payload);

@@ -6,8 +6,8 @@
  * A message is decoded whole, so it is either rejected or gives all of its rows.
  *
  * TIME      Decoding needs no clock. Rows without a timestamp of their own count from the arrival
- *           time that payload_row() is given. They use `stamps` consecutive nanoseconds, so the next
- *           message of their series should arrive at least that much later.
+ *           time that payload_row() is given. They use `stamps` consecutive nanoseconds, so the
+ *           next message of their series should arrive at least that much later.
  * RESUMING  The same rules and message give the same rows in the same order. A caller that has to
  *           wait at a row keeps the rules, the message, the arrival time and the row's index. It
  *           then decodes the message again, so one `struct payload` serves all its connections.

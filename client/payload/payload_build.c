@@ -48,6 +48,7 @@ void payload_build_reset(struct payload *payload)
     SHRINK(payload->rows, payload->row_capacity);
     SHRINK(payload->values, payload->value_capacity);
     SHRINK(payload->json.nodes, payload->json.capacity);
+    SHRINK(payload->inner.nodes, payload->inner.capacity);
     payload->free_at = payload->room;
     payload->free_end = payload->room + sizeof payload->room;
     payload->chunk_bytes = 0;
@@ -286,14 +287,24 @@ enum err payload_build_shared_row(struct payload *payload, struct payload_time t
 
 /* ---- Values -------------------------------------------------------------------------------- */
 
-void payload_build_note(struct payload *payload, struct slice name, const char *why)
+void payload_build_remark(struct payload *payload, const char *what, const char *why)
 {
-    char text[QUOTE_MAX + ERR_DETAIL_MAX + 16];
+    char text[2 * ERR_DETAIL_MAX];
 
     if (payload->note == NULL)
         return;
-    (void)snprintf(text, sizeof text, "\"%s\": %s", quote(name).text, why);
+    (void)snprintf(text, sizeof text, "%s: %s", what, why);
     payload->note(payload->note_ctx, text);
+}
+
+void payload_build_note(struct payload *payload, struct slice name, const char *why)
+{
+    char what[QUOTE_MAX + 32];
+
+    if (payload->note == NULL)
+        return;
+    (void)snprintf(what, sizeof what, "left out \"%s\"", quote(name).text);
+    payload_build_remark(payload, what, why);
 }
 
 void payload_build_leave_out(struct payload *payload, struct slice name, const char *why)

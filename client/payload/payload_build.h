@@ -57,8 +57,8 @@ struct payload {
     struct tag tags[TAG_COUNT_MAX];
     bool is_verbatim; /* Values are neither skipped nor renamed, as in line protocol. */
     struct payload_result result;
-    struct json_tree json;
-    struct line *line; /* Owned: room for a line; NULL until it is needed. */
+    struct json_tree json, inner; /* The payload, and JSON inside one of its strings. */
+    struct line *line;            /* Owned: room for a line; NULL until it is needed. */
 
     /* The rest belongs to the builder: */
     void (*note)(void *ctx, const char *text);
@@ -113,6 +113,8 @@ MUST_CHECK enum err payload_build_value(struct payload *payload, uint32_t row,
 void payload_build_leave_out(struct payload *payload, struct slice name, const char *why);
 /** Only say why, for a part that is not meant to be stored. */
 void payload_build_note(struct payload *payload, struct slice name, const char *why);
+/** Say anything else that a user would want to know about the message. */
+void payload_build_remark(struct payload *payload, const char *what, const char *why);
 
 /** Keep only the later of two fields with one name, in the place of the first. */
 void payload_build_distinct(struct line *row);

@@ -10,14 +10,14 @@
 
 enum { DAY_S = 86400 };
 
-enum err payload_json_read(struct payload *payload, struct slice text)
+enum err payload_json_read(struct payload *payload, struct slice text, struct json_tree *tree)
 {
     void *room = payload->room; /* Without escapes, nothing is written there. */
     enum err err = ERR_OK;
 
     if (memchr(text.data, '\\', text.size) != NULL)
         err = payload_build_alloc(payload, text.size, &room);
-    return err == ERR_OK ? json_tree_read(&payload->json, text, room) : err;
+    return err == ERR_OK ? json_tree_read(tree, text, room) : err;
 }
 
 /* ---- Timestamps ---------------------------------------------------------------------------- */

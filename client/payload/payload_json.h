@@ -10,8 +10,9 @@
 
 #include "client/payload/payload_build.h"
 
-/** Read a text into payload->json, whose earlier nodes become invalid. */
-MUST_CHECK enum err payload_json_read(struct payload *payload, struct slice text);
+/** Read a text into a tree of `payload`, whose earlier nodes become invalid. */
+MUST_CHECK enum err payload_json_read(struct payload *payload, struct slice text,
+                                      struct json_tree *tree);
 
 /** Build a row from payload->json, or one for each element if it is an array of objects. */
 MUST_CHECK enum err payload_json_rows(struct payload *payload);

@@ -410,7 +410,7 @@ static enum err check_names(struct payload_mapping *rule)
     uint32_t count = 0;
     enum err err = ERR_OK;
 
-    rule->omits_topic = rule->tags.count > 0;
+    rule->omits_topic = rule->tags.count > 0 || rule->format == PAYLOAD_EDGEX;
     while (err == ERR_OK && payload_rule_next_name(&pattern, &topic, &level)) {
         bool is_table = slice_equal(level.name, PAYLOAD_TEXT("_table"));
 

@@ -9,6 +9,7 @@
 
 #include "client/net/token.h"
 #include "node/http/http_internal.h"
+#include "storage/text/base64.h"
 
 /* Keep what a token is known by. A text that cannot be hashed is known to nobody. */
 static void take_token(struct access_key *key, const char *token, size_t size)
@@ -16,31 +17,6 @@ static void take_token(struct access_key *key, const char *token, size_t size)
     *key = (struct access_key){.kind = ACCESS_TOKEN};
     if (token_hash(token, size, key->hash) != ERR_OK)
         *key = (struct access_key){0};
-}
-
-static int base64_value(char c)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    const char *at = c == '\0' ? NULL : strchr(digits, c);
-
-    return at == NULL ? -1 : (int)(at - digits);
-}
-
-/* Decode up to the padding, or to what is no base64. `out` has room for all of `text`. */
-static size_t decode_base64(const char *text, char *out)
-{
-    unsigned bits = 0, count = 0;
-    size_t size = 0;
-
-    for (; base64_value(*text) >= 0; text++) {
-        bits = (bits << 6 | (unsigned)base64_value(*text)) & 0xffff;
-        count += 6;
-        if (count >= 8) {
-            count -= 8;
-            out[size++] = (char)(bits >> count & 0xff);
-        }
-    }
-    return size;
 }
 
 void http_access_header(struct http_request *request)
@@ -57,7 +33,7 @@ void http_access_header(struct http_request *request)
         take_token(&request->key, secret, strlen(secret));
     } else if (word == 5 && strncasecmp(value, "Basic", word) == 0) {
         request->is_basic = true;
-        size = decode_base64(secret, text);
+        size = base64_decode(slice_from_text(secret), text);
         colon = memchr(text, ':', size);
         if (colon != NULL)
             take_token(&request->key, colon + 1, (size_t)(text + size - colon - 1));

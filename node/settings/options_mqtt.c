@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/mqtt/mqtt_packet.h"
 #include "client/wire/quote.h"
 
 #define KEY(name, kind)                                                      \
@@ -22,14 +23,10 @@ const struct setting options_mqtt_keys[OPTIONS_MQTT_KEYS] = {
 static bool is_filter(struct slice topic)
 {
     for (size_t i = 0; i < topic.size; i++) {
-        char c = topic.data[i];
-        bool begins = i == 0 || topic.data[i - 1] == '/', is_last = i + 1 == topic.size;
-
-        if ((unsigned char)c < 0x20 || (c == '#' && !(begins && is_last)) ||
-            (c == '+' && !(begins && (is_last || topic.data[i + 1] == '/'))))
+        if ((unsigned char)topic.data[i] < 0x20)
             return false;
     }
-    return topic.size > 0 && topic.size < OPTIONS_TOPIC_MAX;
+    return topic.size < OPTIONS_TOPIC_MAX && mqtt_packet_filter_is_valid(topic);
 }
 
 enum err options_mqtt_add_topic(struct options_broker *broker, struct slice topic)

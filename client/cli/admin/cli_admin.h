@@ -12,6 +12,7 @@ int cli_cluster(int argc, char **argv);
 int cli_node(int argc, char **argv);
 int cli_role(int argc, char **argv);
 int cli_token(int argc, char **argv);
+int cli_mqtt(int argc, char **argv);
 int cli_scrub(int argc, char **argv);
 int cli_doctor(int argc, char **argv);
 int cli_local(int argc, char **argv);

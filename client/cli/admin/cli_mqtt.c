@@ -1,0 +1,63 @@
+/*
+ * cli_mqtt.c - `millrace mqtt`: its help, its options and its subcommands.
+ */
+#include "client/cli/admin/cli_mqtt.h"
+
+#include <string.h>
+
+#include "client/cli/admin/cli_admin.h"
+#include "client/cli/common/cli.h"
+
+static const char usage[] =
+    "millrace mqtt try TOPIC PAYLOAD        print the rows that a message would become\n"
+    "millrace mqtt try TOPIC < FILE         the same, with the payload from standard input\n"
+    "millrace mqtt try                      the same for each line of mosquitto_sub -v\n"
+    "\n"
+    "  --config FILE           try: use mqtt.rules of this node configuration file\n"
+    "  --hex                   try: payloads are hexadecimal, as from mosquitto_sub -F '%t %x'\n"
+    "\n"
+    "try needs no site and stores nothing. It prints line protocol, without a timestamp where the\n"
+    "arrival time is used. On standard error it shows which rule matched and what was left out.\n"
+    "It fails if a message is rejected. Use --hex for payloads that are binary or have several\n"
+    "lines, and for topics with spaces.\n"
+    "\n"
+    "Examples\n"
+    "  millrace mqtt try zigbee2mqtt/door '{\"contact\":true,\"battery\":97}'\n"
+    "  mosquitto_sub -v -t '#' | millrace mqtt try --config /etc/millrace/millraced.yaml\n"
+    "\n" CLI_EXIT_HELP;
+
+/* A payload such as -3.5 would be taken for an option, so hide its sign from the parser. Returns
+ * that argument, or NULL. */
+static char *hide_negative(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        if (argv[i][0] == '-' && argv[i][1] != '\0' && strchr("0123456789.iInN", argv[i][1])) {
+            argv[i][0] = '+';
+            return argv[i];
+        }
+    }
+    return NULL;
+}
+
+int cli_mqtt(int argc, char **argv)
+{
+    const char *config = NULL;
+    bool hex = false;
+    const struct cli_option options[] = {
+        {"config", .text = &config},
+        {"hex", .flag = &hex},
+        {0},
+    };
+    char *negative = hide_negative(argc, argv);
+    int code = cli_option_parse("mqtt", usage, options, &argc, &argv);
+
+    if (code != CLI_OK)
+        return code;
+    if (negative != NULL)
+        *negative = '-';
+    if (argc > 3 && strcmp(argv[0], "try") == 0)
+        return cli_usage("mqtt", "expected try TOPIC PAYLOAD; put each of them in single quotes");
+    if (argc > 0 && strcmp(argv[0], "try") == 0)
+        return cli_mqtt_try(config, hex, argc > 1 ? argv[1] : NULL, argc > 2 ? argv[2] : NULL);
+    return cli_usage("mqtt", "expected try");
+}

@@ -1,0 +1,15 @@
+/*
+ * cli_mqtt.h - the subcommands of `millrace mqtt`.
+ *
+ * Each returns an exit code (cli.h).
+ */
+#ifndef CLIENT_CLI_ADMIN_CLI_MQTT_H
+#define CLIENT_CLI_ADMIN_CLI_MQTT_H
+
+#include <stdbool.h>
+
+/** Print the rows of TOPIC PAYLOAD, of TOPIC with standard input, or of each line of standard
+ * input. `config` is a node's configuration file, or NULL. With `hex`, payloads are hexadecimal. */
+int cli_mqtt_try(const char *config, bool hex, const char *topic, const char *payload);
+
+#endif

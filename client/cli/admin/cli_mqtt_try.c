@@ -1,0 +1,262 @@
+/*
+ * cli_mqtt_try.c - `millrace mqtt try`: what messages would become, without a site.
+ */
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/admin/cli_mqtt.h"
+#include "client/cli/common/cli.h"
+#include "client/payload/payload.h"
+#include "client/wire/line_write.h"
+#include "client/wire/quote.h"
+#include "storage/base/clk.h"
+
+enum {
+    INPUT_MAX = 64 * 1024 * 1024, /* Bytes of a file, a payload or a line. */
+    NOTES_MAX = 50,               /* That are shown for one message. */
+};
+
+struct trial {
+    struct payload_rules *rules;
+    struct payload *payload;
+    bool hex;
+    struct bytes input, binary, notes, out;
+    unsigned note_count;
+    struct line row;
+};
+
+/* ---- Input --------------------------------------------------------------------------------- */
+
+/* Read up to the byte `stop`, which is dropped, or to the end. ERR_END: nothing was left. */
+static enum err read_until(FILE *file, int stop, struct bytes *text)
+{
+    int c;
+
+    bytes_clear(text);
+    while ((c = getc(file)) != EOF && c != stop) {
+        if (text->size == INPUT_MAX)
+            return err_set(ERR_TOO_LARGE, "it is longer than %d MiB", INPUT_MAX >> 20);
+        bytes_put_u8(text, (uint8_t)c);
+    }
+    if (ferror(file) || text->failed)
+        return err_set(ERR_IO, "%s", strerror(text->failed ? ENOMEM : errno));
+    return c == EOF && stop != EOF && text->size == 0 ? ERR_END : ERR_OK;
+}
+
+static struct slice text_of(const struct bytes *bytes)
+{
+    return (struct slice){bytes->size > 0 ? (const char *)bytes->data : "", bytes->size};
+}
+
+static int read_rules(struct trial *trial, const char *path)
+{
+    FILE *file = fopen(path, "r");
+    enum err err = file != NULL ? read_until(file, EOF, &trial->input)
+                                : err_set(ERR_IO, "%s", strerror(errno));
+
+    if (file != NULL)
+        (void)fclose(file);
+    if (err != ERR_OK)
+        return cli_error("mqtt", CLI_USAGE, "cannot read %s: %s", path, err_detail());
+    if (payload_rules_read(path, text_of(&trial->input), "mqtt.rules", &trial->rules) != ERR_OK)
+        return cli_error("mqtt", CLI_USAGE, "%s", err_detail());
+    if (payload_rules_text(trial->rules)[0] == '\0')
+        (void)cli_error("mqtt", CLI_OK, "%s has no mqtt.rules; using the built-in rules", path);
+    return CLI_OK;
+}
+
+/* Blanks may stand between the bytes. False: it is not hexadecimal. */
+static bool read_hex(struct slice text, struct bytes *out)
+{
+    const unsigned char *at = (const unsigned char *)text.data, *end = at + text.size;
+
+    bytes_clear(out);
+    while (at < end) {
+        if (isspace(*at)) {
+            at++;
+        } else if (end - at >= 2 && isxdigit(at[0]) && isxdigit(at[1])) {
+            bytes_put_u8(out, (uint8_t)strtoul((char[]){(char)at[0], (char)at[1], 0}, NULL, 16));
+            at += 2;
+        } else {
+            return false;
+        }
+    }
+    return !out->failed;
+}
+
+/* Both a topic and a payload may have spaces. JSON shows where it begins; otherwise the topic is
+ * taken to have none. */
+static const char *find_split(struct slice line, bool hex)
+{
+    const char *first = memchr(line.data, ' ', line.size);
+    const char *json = memmem(line.data, line.size, " {\"", 3);
+
+    if (hex)
+        return memrchr(line.data, ' ', line.size);
+    if (json == NULL)
+        return first;
+    for (const char *at = first; at < json; at++) {
+        if (strchr("={[\":", *at) != NULL)
+            return first;
+    }
+    return json;
+}
+
+/* ---- Output -------------------------------------------------------------------------------- */
+
+static void keep_note(void *ctx, const char *text)
+{
+    struct trial *trial = ctx;
+
+    if (trial->note_count++ >= NOTES_MAX)
+        return;
+    bytes_put_text(&trial->notes, "  ");
+    bytes_put_text(&trial->notes, text);
+    bytes_put_u8(&trial->notes, '\n');
+}
+
+static void explain(const struct trial *trial, struct slice topic,
+                    const struct payload_result *result)
+{
+    const struct payload_rule *rule = result->rule;
+
+    (void)fprintf(stderr, "%s: ", quote(topic).text);
+    if (rule->number < PAYLOAD_RULES_MAX)
+        (void)fprintf(stderr, "%s (%s)", rule->name, rule->topic);
+    else if (strcmp(rule->topic, "#") == 0)
+        (void)fputs("default rule", stderr);
+    else
+        (void)fprintf(stderr, "built-in rule %s (%s)", rule->name, rule->topic);
+    if (rule->database.size > 0)
+        (void)fprintf(stderr, ", database %.*s", (int)rule->database.size, rule->database.data);
+    if (result->verdict == PAYLOAD_REJECTED) {
+        (void)fprintf(stderr, ": rejected: %s\n", result->reason);
+        return;
+    }
+    if (result->verdict == PAYLOAD_ROWS)
+        (void)fprintf(stderr, ": %u row%s\n", result->row_count, result->row_count > 1 ? "s" : "");
+    else
+        (void)fputs(result->verdict == PAYLOAD_IGNORED ? ": ignored\n" : ": no values\n", stderr);
+    (void)fwrite(text_of(&trial->notes).data, 1, trial->notes.size, stderr);
+    if (trial->note_count > NOTES_MAX)
+        (void)fprintf(stderr, "  and %u more\n", trial->note_count - NOTES_MAX);
+}
+
+static int compare_tags(const void *left, const void *right)
+{
+    return slice_compare(((const struct tag *)left)->name, ((const struct tag *)right)->name);
+}
+
+static void print_row(struct trial *trial, const struct payload_result *result, uint32_t at,
+                      int64_t now_ns)
+{
+    const struct line *row = &trial->row;
+    struct bytes *out = &trial->out;
+    bool fits;
+
+    payload_row(trial->payload, at, now_ns, &trial->row);
+    qsort(trial->row.tags, row->tag_count, sizeof *row->tags, compare_tags);
+    bytes_clear(out);
+    fits = line_write_head(row->table, row->tags, row->tag_count, out);
+    for (uint32_t i = 0; i < row->field_count && fits; i++)
+        fits = line_write_field(i == 0, row->fields[i].name, row->fields[i].type,
+                                row->fields[i].bits, row->fields[i].text, out);
+    if (payload_row_has_time(trial->payload, at) || row->time_ns < now_ns ||
+        row->time_ns >= now_ns + result->stamps)
+        line_write_time(row->time_ns, out);
+    else
+        bytes_put_u8(out, '\n');
+    if (fits && !out->failed)
+        (void)fwrite(out->data, 1, out->size, stdout);
+    else
+        (void)fprintf(stderr, "  row %u would be stored, but cannot be shown\n", at + 1);
+}
+
+/* ---- Messages ------------------------------------------------------------------------------ */
+
+static int try_message(struct trial *trial, struct slice topic, struct slice bytes)
+{
+    struct payload_message message = {.topic = topic, .bytes = bytes};
+    struct payload_result result;
+    int64_t now_ns = clk_wall_ns();
+
+    if (trial->hex && !read_hex(bytes, &trial->binary))
+        return cli_error("mqtt", CLI_FAILED, "%s: the payload is not pairs of hexadecimal digits",
+                         quote(topic).text);
+    if (trial->hex)
+        message.bytes = text_of(&trial->binary);
+    bytes_clear(&trial->notes);
+    trial->note_count = 0;
+    if (payload_decode(trial->payload, trial->rules, &message, &result) != ERR_OK)
+        return cli_error("mqtt", CLI_FAILED, "%s", err_detail());
+    explain(trial, topic, &result);
+    for (uint32_t at = 0; at < result.row_count; at++)
+        print_row(trial, &result, at, now_ns);
+    if (fflush(stdout) != 0)
+        return cli_error("mqtt", CLI_FAILED, "cannot write the rows: %s", strerror(errno));
+    return result.verdict == PAYLOAD_REJECTED ? CLI_FAILED : CLI_OK;
+}
+
+static int try_lines(struct trial *trial)
+{
+    int code = CLI_OK;
+    enum err err;
+
+    if (isatty(STDIN_FILENO))
+        (void)cli_error("mqtt", CLI_OK, "type a topic and a payload on each line; Ctrl-D ends");
+    while ((err = read_until(stdin, '\n', &trial->input)) == ERR_OK && !ferror(stdout)) {
+        struct slice line = text_of(&trial->input), topic = line, bytes = {0};
+        const char *split = find_split(line, trial->hex);
+
+        if (split != NULL) {
+            topic.size = (size_t)(split - line.data);
+            bytes = (struct slice){split + 1, line.size - topic.size - 1};
+        }
+        if (bytes.size == 0 ||
+            slice_equal(bytes, slice_from_text("(null)"))) /* Of mosquitto_sub. */
+            bytes = slice_from_text("");
+        if (line.size > 0 && try_message(trial, topic, bytes) != CLI_OK)
+            code = CLI_FAILED;
+    }
+    if (err != ERR_OK && err != ERR_END)
+        return cli_error("mqtt", CLI_FAILED, "cannot read a line: %s", err_detail());
+    return code;
+}
+
+static int try_all(struct trial *trial, const char *topic, const char *payload)
+{
+    payload_explain(trial->payload, keep_note, trial);
+    if (topic == NULL || (payload == NULL && strcmp(topic, "-") == 0))
+        return try_lines(trial);
+    if (strpbrk(topic, "+#") != NULL)
+        return cli_usage("mqtt", "the topic of a message cannot contain + or #");
+    if (payload != NULL)
+        return try_message(trial, slice_from_text(topic), slice_from_text(payload));
+    if (isatty(STDIN_FILENO))
+        return cli_usage("mqtt", "expected a payload after the topic, or on standard input");
+    if (read_until(stdin, EOF, &trial->input) != ERR_OK)
+        return cli_error("mqtt", CLI_FAILED, "cannot read the payload: %s", err_detail());
+    return try_message(trial, slice_from_text(topic), text_of(&trial->input));
+}
+
+int cli_mqtt_try(const char *config, bool hex, const char *topic, const char *payload)
+{
+    static struct trial trial;
+    int code = config != NULL ? read_rules(&trial, config) : CLI_OK;
+
+    trial.hex = hex;
+    if (code == CLI_OK && (trial.payload = payload_new()) == NULL)
+        code = cli_error("mqtt", CLI_FAILED, "%s", strerror(ENOMEM));
+    if (code == CLI_OK)
+        code = try_all(&trial, topic, payload);
+    payload_free(trial.payload);
+    payload_rules_free(trial.rules);
+    bytes_fini(&trial.input);
+    bytes_fini(&trial.binary);
+    bytes_fini(&trial.notes);
+    bytes_fini(&trial.out);
+    return code;
+}

@@ -1,0 +1,15 @@
+/*
+ * base64.h - decodes base64 with the standard alphabet (RFC 4648).
+ *
+ * Thread   Any.
+ */
+#ifndef STORAGE_TEXT_BASE64_H
+#define STORAGE_TEXT_BASE64_H
+
+#include "storage/base/slice.h"
+
+/** Decode up to the padding, or to the first byte that is not base64. `out` has room for as many
+ * bytes as `text`. Returns how many it got. */
+size_t base64_decode(struct slice text, char *out);
+
+#endif
