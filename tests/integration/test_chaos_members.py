@@ -103,8 +103,13 @@ def test_members_change_while_nodes_fail_and_nothing_is_lost_or_doubled(make_clu
         must(cluster.run("db", "create", database))
         load = Generator(cluster, database, WRITERS[len(verified) % len(WRITERS)], ("--rate", RATE, "--batch", "100"))
         cluster.wait_rows(load.process)
-        chaos.change()
-        chaos.change()
+        try:
+            chaos.change()
+            chaos.change()
+        except AssertionError:
+            print("the load's exit code:", load.process.poll())
+            print(*(node.get("/status")[1] for node in cluster.nodes + cluster.retired if node.is_up()), sep="\n")
+            raise
         load.finish()
         verified[database] = count(cluster, database)
     cluster.wait_equal()
