@@ -63,6 +63,8 @@ class Growth(Chaos):
         self.kills[seen, party] += 1
         self.hold()
         self.start(node)
+        # The next trouble is meant for a node that runs. One that was retired meanwhile exits.
+        wait_until(lambda: not node.is_up() or node.run("cluster", "nodes").returncode == 0, node.tail)
 
     def lost_disk(self, node):
         node.kill()
