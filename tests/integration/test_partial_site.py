@@ -156,6 +156,8 @@ def test_writes_that_are_forwarded_to_a_tenth_node_keep_permissions_and_limits(m
 
     # Nodes 2 and 3 share a zone with the first, and get no replica. Nodes 4 to 9 are never started.
     grow(cluster, 2)
+    for node in cluster.nodes:
+        cluster.add_node("a", wait=False, node=node)
     empty = cluster.node(2)
     for _ in range(6):
         cluster.add_node(node=cluster.new_node(seeds=[first]), wait=False)
