@@ -84,6 +84,10 @@ void ingest_abandon(struct ingest_request *request);
  * may until it has decoded all its input. NULL stands for a request that has not begun. */
 uint32_t ingest_request_bytes(const struct ingest_request *request);
 
+/** Reserve `count` consecutive nanoseconds of the site's time, which this worker gives to no other
+ * row. False: the time is unknown. */
+MUST_CHECK bool ingest_reserve_times(struct ingest *ingest, uint64_t count, int64_t *ret_first_ns);
+
 /* ---- Life cycle ---------------------------------------------------------------------------- */
 
 /** Create the ingest of a worker, and register it as a part (node/worker/part.h). ERR_NO_MEMORY. */

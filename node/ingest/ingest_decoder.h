@@ -28,6 +28,7 @@
 
 struct ingest_decoder {
     uint32_t size; /* Of the decoder's state. */
+    bool refits;   /* After ERR_TYPE_CONFLICT, it puts the same row again with other fields. */
     /* Take a piece of input, for ingest_input(). NULL: the decoder has its own entry points. */
     void (*input)(struct ingest_request *request, struct slice piece, bool last);
     /* Continue with the kept input. Also called after a failure, so that the input is released. */
@@ -153,6 +154,9 @@ struct cached_series *ingest_series(struct ingest_request *request, struct slice
  */
 MUST_CHECK enum err ingest_put(struct ingest_request *request, const struct line *row,
                                struct cached_series *series, uint32_t number);
+
+/** The `enum field_type` of a field, in the table of a cached series. 0: it is unknown. */
+unsigned ingest_field_type(struct ingest_request *request, struct slice head, struct slice field);
 
 /** Whether an error of ingest_put() is no fault of the row, so that a retry may succeed. */
 static inline bool ingest_is_fatal(enum err err)

@@ -90,20 +90,35 @@ static bool allows_series(struct ingest_request *request, struct cached_series *
 
 /* ---- Timestamps ---------------------------------------------------------------------------- */
 
+static int64_t reserve_times(struct ingest *ingest, int64_t now_ns, uint64_t count)
+{
+    /* A clock that was set back by more than a second is followed. */
+    if (now_ns <= ingest->stamped_ns && now_ns > ingest->stamped_ns - (int64_t)NS_PER_S)
+        now_ns = ingest->stamped_ns + 1;
+    ingest->stamped_ns = now_ns + (int64_t)count - 1;
+    return now_ns;
+}
+
 void ingest_stamp(struct ingest_request *request, struct line *row)
 {
-    struct ingest *ingest = request->ingest;
-    int64_t now_ns = site_time_now(&ingest->worker->node->time);
+    int64_t now_ns = site_time_now(&request->ingest->worker->node->time);
 
     if (now_ns <= SITE_TIME_UNKNOWN) {
         request->now_ns = now_ns;
         return;
     }
-    /* A clock that was set back by more than a second is followed. */
-    if (now_ns <= ingest->stamped_ns && now_ns > ingest->stamped_ns - (int64_t)NS_PER_S)
-        now_ns = ingest->stamped_ns + 1;
-    row->time_ns = ingest->stamped_ns = now_ns;
+    row->time_ns = reserve_times(request->ingest, now_ns, 1);
     row->has_time = true;
+}
+
+bool ingest_reserve_times(struct ingest *ingest, uint64_t count, int64_t *ret_first_ns)
+{
+    int64_t now_ns = site_time_now(&ingest->worker->node->time);
+
+    if (now_ns <= SITE_TIME_UNKNOWN)
+        return false;
+    *ret_first_ns = reserve_times(ingest, now_ns, count);
+    return true;
 }
 
 /* The row's own timestamp, or else that of its request, truncated to the request's precision. */
@@ -296,7 +311,8 @@ enum err ingest_put(struct ingest_request *request, const struct line *row,
     enum err err = put(request, row, series, number);
 
     /* A refusal concerns the row that waited, which a decoder may check before it stores it. */
-    if (err != ERR_END && (!request->checking || err != ERR_OK))
+    if (err != ERR_END && (!request->checking || err != ERR_OK) &&
+        !(err == ERR_TYPE_CONFLICT && request->decoder->refits))
         request->declare.refusal.code = ERR_OK;
     return err;
 }

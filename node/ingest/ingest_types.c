@@ -176,6 +176,16 @@ enum err ingest_types_check(struct ingest_request *request, struct cached_table 
     return err;
 }
 
+unsigned ingest_field_type(struct ingest_request *request, struct slice head, struct slice field)
+{
+    const struct cached_series *series = ingest_series(request, head);
+
+    if (series == NULL)
+        return 0;
+    return schema_map_find(&request->ingest->worker->schema,
+                           (struct slice){series->table->key, series->table->key_size}, field);
+}
+
 /* ---- Declaring ahead ----------------------------------------------------------------------- */
 
 bool ingest_ahead_begin(const struct ingest_request *request, struct ingest_ahead *ahead)

@@ -20,7 +20,8 @@
     X(http_port_open)       /* listen.http_port */                                        \
     X(http_port_open_admin) /* listen.admin_port, on worker 0 */                          \
     X(line_udp_open)        /* udp.port, on the last worker */                            \
-    X(line_tcp_open)        /* tcp.port */
+    X(line_tcp_open)        /* tcp.port */                                                \
+    X(mqtt_port_open)       /* mqtt.port (node/mqtt/mqtt_port.h) */
 
 #define PORT_DECLARATION(open) MUST_CHECK enum err open(struct worker *worker);
 PORT_TABLE(PORT_DECLARATION)

@@ -1,0 +1,164 @@
+#include "node/decode/decode_payload.h"
+
+#include "node/ingest/ingest_decoder.h"
+#include "storage/base/metric.h"
+
+struct payload_request {
+    struct ingest_request request;
+    const struct decode_payload_events *events;
+    bool is_limited; /* The request has failed at a rate limit of its client. */
+    void *ctx;
+};
+
+static struct payload_request *state_of(struct ingest_request *request)
+{
+    return CONTAINER_OF(request, struct payload_request, request);
+}
+
+/* ---- Rejections ---------------------------------------------------------------------------- */
+
+/* Whether an error is the fault of the row itself. */
+static bool is_rejection(enum err err)
+{
+    return err == ERR_INVALID || err == ERR_TYPE_CONFLICT || err == ERR_LIMIT ||
+           err == ERR_TOO_LARGE || err == ERR_TOO_OLD;
+}
+
+static void reject(struct ingest_request *request, uint32_t number, bool was_placed)
+{
+    struct payload_request *state = state_of(request);
+
+    metric_add(METRIC_INGEST_REJECTED, 1);
+    if (request->done != NULL)
+        state->events->rejected(state->ctx, number, was_placed);
+}
+
+static void row_rejected(struct ingest_request *request, uint32_t number,
+                         const struct cached_series *series, const struct answer *answer)
+{
+    (void)series;
+    (void)err_set(answer->code, "%s", answer->text);
+    reject(request, number, true);
+}
+
+/* Even if the shard has rejected the block for good, another request's row may be the cause. */
+static void rows_failed(const struct block_share *share, const struct answer *answer)
+{
+    struct payload_request *state = state_of(share->request);
+
+    if (share->request->done != NULL)
+        state->events->failed(state->ctx, err_set(ERR_UNAVAILABLE, "%s", answer->text));
+}
+
+/* ---- One row ------------------------------------------------------------------------------- */
+
+static enum err put(struct ingest_request *request, uint32_t number)
+{
+    enum err err = ingest_put(request, request->row, NULL, number);
+
+    /* The client is at its limit for new series, and this was only the check. */
+    if (request->checking && err == ERR_OK && request->state.now == INGEST_OPEN) {
+        request->checking = false;
+        err = ingest_put(request, request->row, NULL, number);
+        request->checking = true;
+    }
+    state_of(request)->is_limited = err == ERR_OK && request->state.now == INGEST_FAILED;
+    return err;
+}
+
+static unsigned type_of(void *ctx, struct slice field)
+{
+    struct ingest_request *request = ctx;
+
+    return ingest_field_type(request, request->row->head, field);
+}
+
+static enum err put_fitted(struct ingest_request *request, const struct decode_payload_rows *rows)
+{
+    enum err err;
+
+    payload_row(rows->payload, rows->at, rows->arrival_ns, request->row);
+    err = put(request, rows->number);
+    while (err == ERR_TYPE_CONFLICT) {
+        err = payload_retype(rows->payload, request->row, type_of, request);
+        if (err != ERR_OK)
+            break;
+        err = put(request, rows->number);
+    }
+    return err;
+}
+
+/* ---- The decoder --------------------------------------------------------------------------- */
+
+enum err decode_payload_put(struct ingest_request *request, struct decode_payload_rows *rows)
+{
+    ingest_begin_rows(request);
+    for (; rows->at < rows->count; rows->at++) {
+        enum err err = ERR_OK;
+
+        if (rows->only_with_time && !payload_row_has_time(rows->payload, rows->at))
+            continue;
+        if (request->state.now == INGEST_OPEN)
+            err = put_fitted(request, rows);
+        if (state_of(request)->is_limited)
+            return err_set(ERR_LIMIT, "%s", request->result.text);
+        if (request->state.now == INGEST_FAILED) { /* The declaration of this row's types has. */
+            err = err_set(request->result.code, "%s", request->result.text);
+            if (is_rejection(err))
+                ingest_reopen(request);
+        }
+        if (err == ERR_OK)
+            rows->placed++;
+        else if (is_rejection(err))
+            reject(request, rows->number, false);
+        else
+            return err;
+    }
+    return ERR_OK;
+}
+
+bool decode_payload_waits(const struct ingest_request *request)
+{
+    return request->state.now == INGEST_WAITING || request->state.now == INGEST_DOOMED;
+}
+
+static void resume(struct ingest_request *request)
+{
+    if (request->done != NULL)
+        state_of(request)->events->resumed(state_of(request)->ctx);
+}
+
+static void close_request(struct ingest_request *request)
+{
+    (void)request;
+}
+
+enum err decode_payload_begin(struct ingest *ingest, const struct ingest_options *options,
+                              const struct decode_payload_events *events, void *ctx,
+                              struct ingest_request **ret_request)
+{
+    static const struct ingest_decoder decoder = {.size = sizeof(struct payload_request),
+                                                  .refits = true,
+                                                  .resume = resume,
+                                                  .row_rejected = row_rejected,
+                                                  .rows_failed = rows_failed,
+                                                  .close = close_request};
+    enum err err = ingest_begin(ingest, &decoder, options, events->done, ctx, ret_request);
+    struct payload_request *state;
+
+    if (err != ERR_OK)
+        return err;
+    state = state_of(*ret_request);
+    state->events = events;
+    state->ctx = ctx;
+    state->is_limited = state->request.state.now == INGEST_FAILED;
+    return ERR_OK;
+}
+
+void decode_payload_end(struct ingest_request *request, uint64_t bytes)
+{
+    CHECK(!decode_payload_waits(request));
+    ingest_charge(request, bytes);
+    request->input_ended = true;
+    ingest_settle(request);
+}

@@ -1,0 +1,515 @@
+#include "node/mqtt/mqtt_inbox.h"
+
+#include <stdlib.h>
+
+#include "node/decode/decode_payload.h"
+#include "node/exec/database_list.h"
+#include "node/worker/gate.h"
+#include "storage/base/check.h"
+#include "storage/base/log_line.h"
+
+enum {
+    RETRY_MS = 50,
+    /* A run is admitted as a whole, so these bound how far it can exceed a limit. */
+    RUN_MESSAGES_MAX = 256,
+    RUN_ROWS_MAX = 4096,
+    RUNS_MAX = 32,    /* In flight for one inbox. Later messages gather for a larger run. */
+    RUN_BYTES = 2048, /* What a run counts in flight, with its request. */
+    INFLIGHT_PARTS = 16,
+    FULL_BYTES_MAX = 1024 * 1024,
+    /* No format has more rows than one for so many bytes. Each may need a timestamp. */
+    ROW_BYTES_MIN = 4,
+};
+
+struct mqtt_message {
+    const struct payload_rules *rules;
+    const struct payload_rule *rule; /* NULL: it is not decoded yet, or is a duplicate. */
+    int64_t arrival_ns;              /* 0: it is not stamped yet. */
+    uint64_t text_at;
+    uint32_t payload_size, rows, left_out;
+    uint16_t topic_size, id;
+    uint8_t qos;
+    uint8_t kind;    /* enum mqtt_inbox_kind */
+    uint8_t outcome; /* enum mqtt_count, unless it is rejected. */
+    bool needs_time; /* Only rows with a timestamp of their own are stored. */
+    bool is_rejected;
+    bool is_settled; /* It can be acknowledged in its turn. */
+};
+
+struct mqtt_run {
+    struct mqtt_inbox *inbox;
+    struct mqtt_run *next, **link;
+    struct ingest_request *request;
+    struct slice database; /* As the rule names it; empty: that of the inbox. */
+    uint64_t first, end;   /* Its messages. `end` is set when it takes no more. */
+    uint64_t began_ms, bytes;
+    uint32_t rows;
+    bool has_failed;
+};
+
+static void step(struct mqtt_inbox *inbox);
+
+/* ---- Messages ------------------------------------------------------------------------------ */
+
+static struct mqtt_message *message_at(const struct mqtt_inbox *inbox, uint64_t number)
+{
+    DCHECK(number >= inbox->base && number < inbox->end);
+    return (struct mqtt_message *)(void *)inbox->messages.data + (number - inbox->base);
+}
+
+static struct payload_message text_of(const struct mqtt_inbox *inbox,
+                                      const struct mqtt_message *message)
+{
+    const char *text = (const char *)inbox->text.data + (message->text_at - inbox->text_base);
+
+    return (struct payload_message){.topic = {text, message->topic_size},
+                                    .bytes = {text + message->topic_size, message->payload_size},
+                                    .sparkplug = inbox->sparkplug};
+}
+
+bool mqtt_inbox_add(struct mqtt_inbox *inbox, const struct mqtt_publish *publish,
+                    enum mqtt_inbox_kind kind)
+{
+    struct node *node = inbox->context->worker->node;
+    uint64_t text_at = inbox->text_base + inbox->text.size;
+    uint8_t *text;
+    struct mqtt_message *message;
+
+    if (inbox->has_failed)
+        return false;
+    text = bytes_add(&inbox->text, publish->topic.size + publish->payload.size);
+    message = text == NULL ? NULL : (void *)bytes_add(&inbox->messages, sizeof *message);
+    if (message == NULL)
+        return false;
+    memcpy(text, publish->topic.data, publish->topic.size);
+    memcpy(text + publish->topic.size, publish->payload.data, publish->payload.size);
+    *message = (struct mqtt_message){
+        .rules = atomic_load_explicit(&node->mqtt_rules, memory_order_acquire), /* node_reload() */
+        .text_at = text_at,
+        .payload_size = (uint32_t)publish->payload.size,
+        .topic_size = (uint16_t)publish->topic.size,
+        .id = publish->id,
+        .qos = publish->qos,
+        .kind = (uint8_t)kind,
+        .needs_time = inbox->from_broker && publish->retain};
+    inbox->end++;
+    return true;
+}
+
+/* Reserve timestamps on arrival, so that a message that has to wait does not get a later one. */
+static void stamp(struct mqtt_inbox *inbox)
+{
+    uint64_t from = inbox->stamped > inbox->finished ? inbox->stamped : inbox->finished, count = 0;
+    int64_t time_ns;
+
+    for (uint64_t i = from; i < inbox->end; i++)
+        count += 1 + message_at(inbox, i)->payload_size / ROW_BYTES_MIN;
+    if (count == 0 || !ingest_reserve_times(inbox->context->ingest, count, &time_ns))
+        return;
+    for (uint64_t i = from; i < inbox->end; i++) {
+        struct mqtt_message *message = message_at(inbox, i);
+
+        message->arrival_ns = time_ns;
+        time_ns += 1 + message->payload_size / ROW_BYTES_MIN;
+    }
+    inbox->stamped = inbox->end;
+}
+
+static void reject(struct mqtt_inbox *inbox, struct mqtt_message *message, const char *reason)
+{
+    struct payload_message text = text_of(inbox, message);
+
+    if (!message->is_rejected)
+        mqtt_stats_reject(inbox->name, message->rule, message->arrival_ns, text.topic, text.bytes,
+                          reason);
+    message->is_rejected = true;
+}
+
+/* ---- Memory -------------------------------------------------------------------------------- */
+
+static uint64_t text_finished(const struct mqtt_inbox *inbox)
+{
+    return message_at(inbox, inbox->finished)->text_at - inbox->text_base;
+}
+
+static void drop_front(struct bytes *bytes, size_t size)
+{
+    bytes->size -= size;
+    memmove(bytes->data, bytes->data + size, bytes->size);
+}
+
+/* Release the memory of finished messages, and count the rest. */
+static void trim(struct mqtt_inbox *inbox)
+{
+    uint64_t bytes;
+
+    if (mqtt_inbox_is_empty(inbox)) {
+        bytes_fini(&inbox->messages);
+        bytes_fini(&inbox->text);
+        inbox->base = inbox->end;
+    } else if (inbox->finished - inbox->base >= inbox->end - inbox->finished ||
+               text_finished(inbox) > inbox->text.size / 2) {
+        size_t size = (size_t)text_finished(inbox);
+
+        drop_front(&inbox->text, size);
+        drop_front(&inbox->messages,
+                   (size_t)(inbox->finished - inbox->base) * sizeof(struct mqtt_message));
+        inbox->text_base += size;
+        inbox->base = inbox->finished;
+    }
+    bytes = inbox->messages.capacity + inbox->text.capacity + inbox->run_count * RUN_BYTES;
+    if (bytes != inbox->counted) /* Less wraps, twice. */
+        atomic_fetch_add(&inbox->context->worker->node->inflight_bytes, bytes - inbox->counted);
+    inbox->counted = bytes;
+}
+
+/* The other half is left to the ports that reject writes beyond the limit. */
+bool mqtt_inbox_is_crowded(const struct node *node)
+{
+    return atomic_load_explicit(&node->inflight_bytes, memory_order_relaxed) >
+           node->options.limits.inflight_bytes / 2;
+}
+
+bool mqtt_inbox_is_full(const struct mqtt_inbox *inbox)
+{
+    const struct node *node = inbox->context->worker->node;
+    uint64_t bytes;
+
+    if (mqtt_inbox_is_empty(inbox))
+        return false;
+    bytes = inbox->text.size - text_finished(inbox) +
+            (inbox->end - inbox->finished) * sizeof(struct mqtt_message);
+    return bytes > FULL_BYTES_MAX || bytes > node->options.limits.inflight_bytes / INFLIGHT_PARTS ||
+           mqtt_inbox_is_crowded(node);
+}
+
+/* ---- Failures ------------------------------------------------------------------------------ */
+
+static void pause_inbox(struct mqtt_inbox *inbox)
+{
+    inbox->retry_ms = worker_now_ms() + RETRY_MS;
+}
+
+/* An attempt that began at `since_ms` has failed. */
+static void note_failure(struct mqtt_inbox *inbox, enum err err, uint64_t since_ms)
+{
+    bool is_lasting = err == ERR_DENIED || err == ERR_NOT_FOUND || err == ERR_INVALID;
+
+    pause_inbox(inbox);
+    if (inbox->trouble_ms == 0 || since_ms < inbox->trouble_ms)
+        inbox->trouble_ms = since_ms;
+    if (inbox->fault != ERR_OK)
+        return;
+    if (is_lasting || worker_now_ms() - inbox->trouble_ms >= MQTT_INBOX_GIVE_UP_MS) {
+        inbox->fault = err;
+        inbox->fault_text = strdup(err_detail());
+    } else {
+        log_every(10000, LOG_WARN, "mqtt: writes are delayed: %s", err_detail());
+    }
+}
+
+static void free_run(struct mqtt_run *run)
+{
+    *run->link = run->next;
+    if (run->next != NULL)
+        run->next->link = run->link;
+    run->inbox->run_count--;
+    free(run);
+}
+
+void mqtt_inbox_fini(struct mqtt_inbox *inbox)
+{
+    while (inbox->runs != NULL) {
+        ingest_abandon(inbox->runs->request);
+        free_run(inbox->runs);
+    }
+    inbox->open = NULL;
+    inbox->has_failed = true;
+    inbox->retry_ms = 0;
+    inbox->end = inbox->finished;
+    trim(inbox);
+    free(inbox->fault_text);
+    inbox->fault_text = NULL;
+}
+
+static void fail(struct mqtt_inbox *inbox)
+{
+    enum err err =
+        err_set(inbox->fault, "%s", inbox->fault_text != NULL ? inbox->fault_text : "no memory");
+
+    err = err_wrap(err, "%llu messages were not acknowledged",
+                   (unsigned long long)(inbox->end - inbox->finished));
+    mqtt_inbox_fini(inbox);
+    inbox->context->events->progress(inbox, err);
+}
+
+void mqtt_inbox_tick(struct mqtt_inbox *inbox, uint64_t now_ms)
+{
+    if (inbox->retry_ms == 0 || now_ms < inbox->retry_ms || inbox->runs != NULL)
+        return;
+    /* Later messages are repeated too, or an earlier row could replace theirs. */
+    while (inbox->placed > inbox->finished)
+        message_at(inbox, --inbox->placed)->is_settled = false;
+    inbox->row_at = 0;
+    inbox->aliases_end = 0;
+    inbox->retry_ms = 0;
+    mqtt_inbox_run(inbox);
+}
+
+/* ---- Runs ---------------------------------------------------------------------------------- */
+
+static void run_done(void *ctx, const struct ingest_result *result)
+{
+    struct mqtt_run *run = ctx;
+    struct mqtt_inbox *inbox = run->inbox;
+
+    (void)result;
+    for (uint64_t i = run->first; i < run->end && !run->has_failed; i++)
+        message_at(inbox, i)->is_settled = true;
+    free_run(run);
+    step(inbox);
+}
+
+static void run_resumed(void *ctx)
+{
+    step(((struct mqtt_run *)ctx)->inbox);
+}
+
+static void row_rejected(void *ctx, uint32_t number, bool was_placed)
+{
+    struct mqtt_run *run = ctx;
+    struct mqtt_message *message = message_at(run->inbox, run->first + number);
+
+    message->rows -= was_placed;
+    reject(run->inbox, message, err_detail());
+}
+
+static void run_failed(void *ctx, enum err err)
+{
+    struct mqtt_run *run = ctx;
+
+    run->has_failed = true;
+    note_failure(run->inbox, err, run->began_ms);
+}
+
+static enum err begin_request(struct mqtt_inbox *inbox, struct mqtt_run *run, uint8_t qos)
+{
+    static const struct decode_payload_events events = {
+        .done = run_done, .resumed = run_resumed, .rejected = row_rejected, .failed = run_failed};
+    struct worker *worker = inbox->context->worker;
+    struct slice name = run->database.size > 0 ? run->database : slice_from_text(inbox->database);
+    const struct access_client *client = access_find(&worker->access, &inbox->key);
+    struct policy_storage storage;
+    struct ingest_options options = {
+        .database = storage.text,
+        .time_unit_ns = 1,
+        .allowance = client != NULL ? &worker->node->allowances[client->slot] : NULL,
+        .writer = qos > 0 ? &inbox->writer : NULL};
+    enum err err = gate_judge(worker, &inbox->key, ACCESS_WRITER, name);
+
+    if (err == ERR_OK)
+        err = database_list_resolve(worker, name, &storage);
+    if (err == ERR_OK)
+        err = decode_payload_begin(inbox->context->ingest, &options, &events, run, &run->request);
+    return err;
+}
+
+static enum err begin_run(struct mqtt_inbox *inbox, const struct mqtt_message *message)
+{
+    struct mqtt_run *run = malloc(sizeof *run);
+    enum err err;
+
+    if (run == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for a write request");
+    *run = (struct mqtt_run){.inbox = inbox,
+                             .next = inbox->runs,
+                             .link = &inbox->runs,
+                             .database = message->rule->database,
+                             .first = inbox->placed,
+                             .began_ms = worker_now_ms()};
+    err = begin_request(inbox, run, message->qos);
+    if (err != ERR_OK) {
+        free(run);
+        return err;
+    }
+    if (run->next != NULL)
+        run->next->link = &run->next;
+    inbox->runs = inbox->open = run;
+    inbox->run_count++;
+    return ERR_OK;
+}
+
+static void end_run(struct mqtt_inbox *inbox)
+{
+    struct mqtt_run *run = inbox->open;
+
+    inbox->open = NULL;
+    run->end = inbox->placed;
+    decode_payload_end(run->request, run->bytes);
+}
+
+static bool run_takes(const struct mqtt_run *run, const struct mqtt_message *message)
+{
+    return run->inbox->placed - run->first < RUN_MESSAGES_MAX && run->rows < RUN_ROWS_MAX &&
+           slice_equal(run->database, message->rule->database);
+}
+
+/* ---- Placing ------------------------------------------------------------------------------- */
+
+/* Put the rows of the message that was just decoded into blocks. False: not all of them are. */
+static bool place_rows(struct mqtt_inbox *inbox, struct mqtt_message *message, uint32_t count)
+{
+    struct decode_payload_rows rows = {.payload = inbox->context->payload,
+                                       .count = count,
+                                       .arrival_ns = message->arrival_ns,
+                                       .only_with_time = message->needs_time,
+                                       .at = inbox->row_at};
+    enum err err;
+
+    if (inbox->open != NULL && !run_takes(inbox->open, message))
+        end_run(inbox);
+    if (inbox->open == NULL && inbox->run_count == RUNS_MAX)
+        return false;
+    err = inbox->open == NULL ? begin_run(inbox, message) : ERR_OK;
+    if (err != ERR_OK) {
+        note_failure(inbox, err, worker_now_ms());
+        return false;
+    }
+    if (rows.at == 0)
+        message->rows = 0;
+    rows.number = (uint32_t)(inbox->placed - inbox->open->first);
+    err = decode_payload_put(inbox->open->request, &rows);
+    message->rows += rows.placed;
+    inbox->row_at = err == ERR_OK ? 0 : rows.at;
+    if (err == ERR_OK) {
+        inbox->open->rows += count;
+        inbox->open->bytes += message->topic_size + message->payload_size;
+    } else if (err == ERR_LIMIT) {
+        pause_inbox(inbox);
+    } else if (err != ERR_END) {
+        note_failure(inbox, err, inbox->open->began_ms);
+    }
+    return err == ERR_OK;
+}
+
+static enum err decode(struct mqtt_inbox *inbox, struct mqtt_message *message,
+                       struct payload_result *result)
+{
+    static const uint8_t outcomes[] = {[PAYLOAD_ROWS] = MQTT_COUNT_STORED,
+                                       [PAYLOAD_NOTHING] = MQTT_COUNT_EMPTY,
+                                       [PAYLOAD_IGNORED] = MQTT_COUNT_IGNORED,
+                                       [PAYLOAD_REJECTED] = MQTT_COUNT_REJECTED};
+    struct payload_message text = text_of(inbox, message);
+    enum err err;
+
+    if (message->kind == MQTT_INBOX_OVERSIZED) /* Only its rule is of interest. */
+        text.bytes.size = 0;
+    err = payload_decode(inbox->context->payload, message->rules, &text, result);
+    if (err != ERR_OK)
+        return err;
+    message->rule = result->rule;
+    message->left_out = result->left_out;
+    message->outcome = outcomes[result->verdict];
+    if (message->kind == MQTT_INBOX_OVERSIZED && result->verdict != PAYLOAD_IGNORED)
+        reject(inbox, message, "the message is larger than limits.line_bytes");
+    else if (result->verdict == PAYLOAD_REJECTED)
+        reject(inbox, message, result->reason);
+    if (result->stamps > 0 && message->arrival_ns == 0 && !message->needs_time)
+        return err_set(ERR_UNAVAILABLE,
+                       "this node does not know the site's time; see millrace status");
+    return ERR_OK;
+}
+
+/* False: the message has to wait. */
+static bool place(struct mqtt_inbox *inbox, struct mqtt_message *message)
+{
+    struct payload_result result = {0};
+    enum err err = message->kind == MQTT_INBOX_DUPLICATE ? ERR_OK : decode(inbox, message, &result);
+
+    if (err != ERR_OK) {
+        note_failure(inbox, err, worker_now_ms());
+        return false;
+    }
+    if (result.row_count > 0)
+        return place_rows(inbox, message, result.row_count);
+    message->is_settled = true;
+    return true;
+}
+
+static void place_all(struct mqtt_inbox *inbox)
+{
+    if (inbox->open != NULL && decode_payload_waits(inbox->open->request))
+        return;
+    while (inbox->placed < inbox->end && inbox->retry_ms == 0 &&
+           place(inbox, message_at(inbox, inbox->placed)))
+        inbox->placed++;
+    if (inbox->open != NULL && !decode_payload_waits(inbox->open->request))
+        end_run(inbox);
+}
+
+/* ---- Acknowledging ------------------------------------------------------------------------- */
+
+static void count(const struct mqtt_message *message, struct mqtt_counts *counts)
+{
+    enum mqtt_count outcome = message->outcome;
+
+    if (message->is_rejected)
+        outcome = MQTT_COUNT_REJECTED;
+    else if (outcome == MQTT_COUNT_STORED && message->rows == 0)
+        outcome = MQTT_COUNT_IGNORED;
+    counts->of[outcome]++;
+    counts->of[MQTT_COUNT_ROWS] += message->rows;
+    counts->of[MQTT_COUNT_LEFT_OUT] += message->left_out;
+}
+
+/* Acknowledge the settled messages at the front. Returns whether there were any. */
+static bool release(struct mqtt_inbox *inbox)
+{
+    const struct payload_rule *rule = NULL;
+    struct mqtt_counts counts = {0};
+    uint64_t from = inbox->finished;
+
+    for (; inbox->finished < inbox->placed; inbox->finished++) {
+        const struct mqtt_message *message = message_at(inbox, inbox->finished);
+        struct mqtt_ack ack = {message->id, message->is_rejected ? MQTT_BAD_PAYLOAD : MQTT_SUCCESS};
+
+        if (!message->is_settled)
+            break;
+        if (message->qos > 0)
+            inbox->context->events->ack(inbox, message->qos, ack);
+        if (message->rule == NULL)
+            continue;
+        if (rule != NULL && rule != message->rule) {
+            mqtt_stats_add(rule, &counts);
+            counts = (struct mqtt_counts){0};
+        }
+        rule = message->rule;
+        count(message, &counts);
+    }
+    if (rule != NULL)
+        mqtt_stats_add(rule, &counts);
+    if (inbox->finished > from)
+        inbox->trouble_ms = 0;
+    return inbox->finished > from;
+}
+
+static void step(struct mqtt_inbox *inbox)
+{
+    do {
+        place_all(inbox);
+    } while (release(inbox) && inbox->placed < inbox->end);
+    if (inbox->fault != ERR_OK && inbox->runs == NULL) {
+        fail(inbox);
+        return;
+    }
+    trim(inbox);
+    inbox->context->events->progress(inbox, ERR_OK);
+}
+
+void mqtt_inbox_run(struct mqtt_inbox *inbox)
+{
+    if (mqtt_inbox_is_empty(inbox))
+        return;
+    stamp(inbox);
+    step(inbox);
+}

@@ -1,0 +1,110 @@
+/*
+ * mqtt_inbox.h - the messages of one MQTT connection, from their arrival to their acknowledgment.
+ *
+ *           first                       placed                  end
+ *     acked | in runs: rows in blocks   | not decoded yet       |  <-- mqtt_inbox_add()
+ *
+ * A *run* is one request of the ingest, with consecutive messages for one database. Permissions and
+ * limits are checked once for each run.
+ *
+ * ORDER     A message is acknowledged after all its rows are committed, and after all earlier ones.
+ * REJECTED  A message with a row that can never be stored is acknowledged as MQTT_BAD_PAYLOAD, once
+ *           its other rows are committed.
+ * RETRIES   After a transient failure, the inbox waits for its runs, and starts again at `first`.
+ *           Messages keep their arrival time and their rules, so their rows replace themselves.
+ * FAILURE   The inbox fails after MQTT_INBOX_GIVE_UP_MS without progress, or at once if a permission
+ *           or a database is missing. It then drops its messages without acknowledging them. A
+ *           client's rate limit only delays them.
+ * Memory    Messages are copied, and count toward limits.inflight_bytes. An empty inbox has no
+ *           memory but for Sparkplug's aliases.
+ * Thread    The worker's.
+ */
+#ifndef NODE_MQTT_MQTT_INBOX_H
+#define NODE_MQTT_MQTT_INBOX_H
+
+#include "client/mqtt/mqtt_packet.h"
+#include "client/payload/payload.h"
+#include "node/ingest/ingest.h"
+#include "node/mqtt/mqtt_stats.h"
+#include "node/worker/worker.h"
+
+enum { MQTT_INBOX_GIVE_UP_MS = 10000 };
+
+struct mqtt_inbox;
+struct mqtt_run;
+
+/** These must not call the inbox. */
+struct mqtt_inbox_events {
+    /* A message with QoS 1 or 2 is to be acknowledged. */
+    void (*ack)(struct mqtt_inbox *inbox, uint8_t qos, struct mqtt_ack ack);
+    /* A Sparkplug node should be sent this rebirth request. */
+    void (*rebirth)(struct mqtt_inbox *inbox, const struct mqtt_publish *request);
+    /* Messages have left. Any `err` but ERR_OK: the inbox has failed, see err_detail(). */
+    void (*progress)(struct mqtt_inbox *inbox, enum err err);
+};
+
+/** What the inboxes of a worker share. */
+struct mqtt_inbox_context {
+    struct worker *worker;
+    struct ingest *ingest;
+    struct payload *payload;
+    const struct mqtt_inbox_events *events;
+};
+
+/** The owner zeroes it, and sets the first members before it adds a message. */
+struct mqtt_inbox {
+    const struct mqtt_inbox_context *context;
+    const char *database;       /* Borrowed: for rules that name none. */
+    struct access_key key;      /* Whose permissions and rate limits apply. */
+    char name[MQTT_SOURCE_MAX]; /* Of the source, for rejections and the log. */
+    bool from_broker;           /* A retained message is old, so its rows need timestamps. */
+    uint64_t finished;          /* For the owner to read: messages that have left in order. */
+
+    /* The rest is private. Messages are numbered from 0, and `finished` is `first` above. */
+    uint64_t placed, stamped, end;
+    uint64_t base, text_base; /* The number and the text position at which the arrays start. */
+    struct bytes messages;    /* Owned: an array of struct mqtt_message. */
+    struct bytes text;        /* Owned: the topic and the payload of each. */
+    uint64_t counted;         /* Its part of the node's inflight_bytes. */
+    struct mqtt_run *runs;    /* Those in flight. */
+    struct mqtt_run *open;    /* The one that takes rows. Between calls, it waits for types. */
+    uint32_t run_count;
+    uint32_t row_at;     /* The next row of message `placed`. */
+    uint64_t retry_ms;   /* When to start again; 0: it is not paused. */
+    uint64_t trouble_ms; /* Since when it has failed to store `first`; 0: it has not. */
+    enum err fault;      /* Why it fails once its runs are done; ERR_OK: it does not. */
+    char *fault_text;    /* Owned; may be NULL. */
+    bool has_failed;
+    struct sparkplug *sparkplug; /* Owned; NULL until the first Sparkplug message. */
+    uint64_t aliases_end;        /* The number after the last message that may have used aliases. */
+    struct prompt_writer writer;
+};
+
+/** Drop all messages without calling any event. Their rows may still be stored. */
+void mqtt_inbox_fini(struct mqtt_inbox *inbox);
+
+enum mqtt_inbox_kind {
+    MQTT_INBOX_MESSAGE,
+    MQTT_INBOX_DUPLICATE, /* It is only acknowledged in its turn. */
+    MQTT_INBOX_OVERSIZED, /* It is rejected. Its payload is incomplete. */
+};
+
+/** Append a message. False: there is no memory, or the inbox has failed. */
+MUST_CHECK bool mqtt_inbox_add(struct mqtt_inbox *inbox, const struct mqtt_publish *publish,
+                               enum mqtt_inbox_kind kind);
+/** Store the messages that were added, as far as that is possible now. */
+void mqtt_inbox_run(struct mqtt_inbox *inbox);
+/** Call this regularly, for retries. */
+void mqtt_inbox_tick(struct mqtt_inbox *inbox, uint64_t now_ms);
+
+static inline bool mqtt_inbox_is_empty(const struct mqtt_inbox *inbox)
+{
+    return inbox->finished == inbox->end;
+}
+
+/** Whether the node's writes in flight are so many that connections should read little. */
+bool mqtt_inbox_is_crowded(const struct node *node);
+/** Whether the connection should not be read until the next `progress`. */
+bool mqtt_inbox_is_full(const struct mqtt_inbox *inbox);
+
+#endif

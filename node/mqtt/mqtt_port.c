@@ -1,0 +1,416 @@
+#include "node/mqtt/mqtt_port.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/net/token.h"
+#include "node/mqtt/mqtt_session.h"
+#include "node/worker/gate.h"
+#include "storage/base/log_line.h"
+#include "storage/base/metric.h"
+#include "storage/base/rand.h"
+
+enum {
+    RECEIVE_MAXIMUM = 1024,
+    FILTER_BYTES_MAX = 8192, /* Of the subscriptions that one connection has to keep. */
+    TERSE_BYTES = 512,       /* A client that takes no larger packets gets no reason strings. */
+};
+
+struct mqtt_port {
+    struct part part;
+    struct worker *worker;
+    struct listener listener;
+    bool accept_later;    /* There was no memory for a connection. */
+    uint64_t walk_ms;     /* The time of the last tick of a connection without CONNECT. */
+    uint32_t unconnected; /* How many of those have had that tick. */
+};
+
+struct mqtt_conn {
+    struct mqtt_session session;
+    struct mqtt_port *port;
+    struct allowance *seat;
+    uint64_t accepted_ms;
+    uint64_t access_changes; /* The worker's, when the client was last checked. */
+    uint32_t packet_max;     /* The largest packet that the client accepts, in bytes. */
+    uint16_t keep_alive_s;
+    struct bytes
+        filters; /* Owned: strings, of the subscriptions that a rebirth request may match. */
+};
+
+static atomic_uint conn_count; /* Of all workers. */
+
+static struct mqtt_conn *conn_of(struct mqtt_session *session)
+{
+    return CONTAINER_OF(session, struct mqtt_conn, session);
+}
+
+static bool starts_with(struct slice text, const char *prefix)
+{
+    return text.size >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
+}
+
+/* ---- Access -------------------------------------------------------------------------------- */
+
+/* Firmware often insists on a user name and a password, so what is no token does not hide a
+ * certificate. */
+static enum err find_key(struct mqtt_conn *conn, const struct mqtt_connect *connect)
+{
+    const struct identity *identity = conn_identity(&conn->session.conn);
+    struct access_key *key = &conn->session.inbox.key;
+    struct slice token = connect->password;
+
+    if (!starts_with(token, "mrt_") && starts_with(connect->user, "mrt_"))
+        token = connect->user;
+    if (!conn->port->worker->node->options.access.required) {
+        key->kind = ACCESS_TRUSTED;
+    } else if (identity != NULL && identity->node == 0 && !starts_with(token, "mrt_")) {
+        key->kind = ACCESS_CERTIFICATE;
+        (void)snprintf(key->name, sizeof key->name, "%s", identity->uri + identity->name_at);
+    } else if (token.size > 0) {
+        key->kind = ACCESS_TOKEN;
+        return token_hash(token.data, token.size, key->hash);
+    }
+    return ERR_OK;
+}
+
+/* The permission for a database is checked with each run of messages, since rules choose it. */
+static enum err check_access(struct mqtt_conn *conn)
+{
+    const struct worker *worker = conn->port->worker;
+    const struct access_key *key = &conn->session.inbox.key;
+    enum err err = gate_judge(worker, key, ACCESS_WRITER, (struct slice){"", 0});
+
+    conn->access_changes = worker->access_changes;
+    return err != ERR_OK ? err : gate_seat(worker, key, &conn->seat);
+}
+
+/* ---- The handshake ------------------------------------------------------------------------- */
+
+/* err_detail() says why. */
+static void refuse(struct mqtt_conn *conn, enum mqtt_version version, enum mqtt_reason reason)
+{
+    struct mqtt_connack connack = {.reason = (uint8_t)reason};
+    char text[ERR_DETAIL_MAX];
+
+    mqtt_stats_printable(slice_from_text(err_detail()), text, sizeof text);
+    if (!conn->session.is_terse)
+        connack.properties.reason_string = slice_from_text(text);
+    mqtt_packet_put_connack(mqtt_session_out(&conn->session), version, &connack);
+    mqtt_session_end(&conn->session, reason, text);
+}
+
+static enum mqtt_reason judge_connect(struct mqtt_conn *conn, const struct mqtt_connect *connect)
+{
+    const struct access_key *key = &conn->session.inbox.key;
+    enum err err;
+
+    if (connect->properties.auth_method.size > 0) {
+        (void)err_set(ERR_INVALID, "enhanced authentication is not supported; send a token as the "
+                                   "password, or use a client certificate");
+        return MQTT_BAD_AUTH_METHOD;
+    }
+    if (connect->client_id.size == 0 && !connect->clean_start && connect->version != MQTT_V5) {
+        (void)err_set(ERR_INVALID, "an empty client identifier requires a clean session");
+        return MQTT_BAD_CLIENT_ID;
+    }
+    err = find_key(conn, connect);
+    if (err == ERR_OK)
+        err = check_access(conn);
+    if (err == ERR_DENIED && key->kind == ACCESS_TOKEN &&
+        access_find(&conn->port->worker->access, key) == NULL)
+        return MQTT_BAD_PASSWORD;
+    return err == ERR_OK       ? MQTT_SUCCESS
+           : err == ERR_DENIED ? MQTT_NOT_AUTHORIZED
+           : err == ERR_BUSY   ? MQTT_QUOTA_EXCEEDED
+                               : MQTT_UNAVAILABLE;
+}
+
+static void accept_connect(struct mqtt_conn *conn, const struct mqtt_connect *connect)
+{
+    struct mqtt_session *session = &conn->session;
+    struct mqtt_connack connack = {0};
+    struct mqtt_properties *properties = &connack.properties;
+
+    if (connect->client_id.size == 0) {
+        uint64_t random;
+
+        rand_entropy(&random, sizeof random);
+        (void)snprintf(session->inbox.name, sizeof session->inbox.name, "auto-%016" PRIx64, random);
+        properties->assigned_client_id = slice_from_text(session->inbox.name);
+    }
+    mqtt_packet_set(properties, MQTT_RECEIVE_MAXIMUM, RECEIVE_MAXIMUM);
+    mqtt_packet_set(properties, MQTT_MAXIMUM_PACKET_SIZE, mqtt_session_packet_max(session));
+    mqtt_packet_set(properties, MQTT_SUBSCRIPTION_IDS_AVAILABLE, 0);
+    mqtt_packet_set(properties, MQTT_SHARED_SUBSCRIPTIONS_AVAILABLE, 0);
+    if (mqtt_packet_number(&connect->properties, MQTT_SESSION_EXPIRY, 0) > 0)
+        mqtt_packet_set(properties, MQTT_SESSION_EXPIRY, 0);
+    conn->keep_alive_s = connect->keep_alive_s;
+    session->version = (uint8_t)connect->version;
+    mqtt_packet_put_connack(mqtt_session_out(session), connect->version, &connack);
+}
+
+static enum err take_connect(struct mqtt_conn *conn, const struct mqtt_packet *packet)
+{
+    struct mqtt_inbox *inbox = &conn->session.inbox;
+    struct mqtt_connect connect;
+    enum err err = mqtt_packet_get_connect(packet, &connect);
+    enum mqtt_reason reason;
+
+    if (err == ERR_VERSION)
+        refuse(conn, MQTT_V311, MQTT_BAD_VERSION);
+    if (err != ERR_OK)
+        return err;
+    mqtt_stats_printable(connect.client_id, inbox->name, sizeof inbox->name);
+    conn->packet_max =
+        mqtt_packet_number(&connect.properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
+    conn->session.is_terse = conn->packet_max < TERSE_BYTES;
+    reason = judge_connect(conn, &connect);
+    if (reason == MQTT_SUCCESS)
+        accept_connect(conn, &connect);
+    else
+        refuse(conn, connect.version, reason);
+    return ERR_OK;
+}
+
+/* ---- Subscriptions ------------------------------------------------------------------------- */
+
+static bool may_match_rebirth(struct slice filter)
+{
+    return starts_with(filter, "spBv1.0/") || filter.data[0] == '+' || filter.data[0] == '#';
+}
+
+static void remove_filter(struct mqtt_conn *conn, struct slice filter)
+{
+    struct reader reader = reader_on(conn->filters.data, conn->filters.size);
+
+    while (reader_left(&reader) > 0) {
+        size_t at = conn->filters.size - reader_left(&reader);
+
+        if (slice_equal(reader_slice(&reader, MQTT_STRING_MAX), filter)) {
+            memmove(conn->filters.data + at, reader.at, reader_left(&reader));
+            conn->filters.size = at + reader_left(&reader);
+            return;
+        }
+    }
+}
+
+/* Returns the reason for one filter of a SUBSCRIBE or UNSUBSCRIBE. */
+static uint8_t change_filter(struct mqtt_conn *conn, struct slice filter, bool adds,
+                             uint8_t options)
+{
+    if (may_match_rebirth(filter)) {
+        remove_filter(conn, filter);
+        if (adds && conn->filters.size + filter.size > FILTER_BYTES_MAX)
+            return conn->session.version == MQTT_V5 ? MQTT_QUOTA_EXCEEDED : MQTT_FAILED;
+        if (adds)
+            bytes_put_string(&conn->filters, filter.data, filter.size);
+    }
+    return options & 3;
+}
+
+static enum err take_subscribe(struct mqtt_conn *conn, const struct mqtt_packet *packet)
+{
+    enum mqtt_version version = conn->session.version;
+    bool adds = packet->type == MQTT_SUBSCRIBE;
+    struct mqtt_subscribe subscribe;
+    struct bytes reasons = {0};
+    struct slice filter;
+    uint8_t options;
+    enum err err = mqtt_packet_get_subscribe(packet, version, &subscribe);
+
+    if (err != ERR_OK)
+        return err;
+    while (mqtt_packet_next_filter(&subscribe, &filter, &options))
+        bytes_put_u8(&reasons, change_filter(conn, filter, adds, options));
+    if (reasons.failed || conn->filters.failed)
+        mqtt_session_end(&conn->session, MQTT_BUSY, "no memory for a subscription");
+    else
+        mqtt_packet_put_suback(
+            mqtt_session_out(&conn->session), version, adds ? MQTT_SUBACK : MQTT_UNSUBACK,
+            &(struct mqtt_suback){subscribe.id, {(const char *)reasons.data, reasons.size}});
+    bytes_fini(&reasons);
+    return ERR_OK;
+}
+
+static void send_rebirth(struct mqtt_session *session, const struct mqtt_publish *request)
+{
+    struct mqtt_conn *conn = conn_of(session);
+    struct reader reader = reader_on(conn->filters.data, conn->filters.size);
+
+    while (reader_left(&reader) > 0) {
+        if (mqtt_packet_filter_matches(reader_slice(&reader, MQTT_STRING_MAX), request->topic)) {
+            struct bytes *out = mqtt_session_out(session);
+            size_t before = out->size;
+
+            mqtt_packet_put_publish(out, session->version, request);
+            if (out->size - before > conn->packet_max)
+                out->size = before;
+            return;
+        }
+    }
+}
+
+/* ---- A connection -------------------------------------------------------------------------- */
+
+static enum err take_packet(struct mqtt_session *session, const struct mqtt_packet *packet)
+{
+    struct mqtt_disconnect disconnect;
+    enum err err;
+
+    if (session->version == 0 && packet->type == MQTT_CONNECT)
+        return take_connect(conn_of(session), packet);
+    if (session->version == 0)
+        return err_set(ERR_INVALID, "the first packet was not an MQTT CONNECT");
+    switch (packet->type) {
+    case MQTT_SUBSCRIBE:
+    case MQTT_UNSUBSCRIBE:
+        return take_subscribe(conn_of(session), packet);
+    case MQTT_PINGREQ:
+        mqtt_packet_put_empty(mqtt_session_out(session), MQTT_PINGRESP);
+        return ERR_OK;
+    case MQTT_DISCONNECT:
+        err = mqtt_packet_get_disconnect(packet, session->version, &disconnect);
+        if (err == ERR_OK)
+            mqtt_session_end(session, MQTT_SUCCESS, NULL);
+        return err;
+    default:
+        return err_set(ERR_INVALID, "unexpected %s packet", mqtt_packet_type_name(packet->type));
+    }
+}
+
+static void tick_conn(struct mqtt_session *session, uint64_t now_ms)
+{
+    struct mqtt_conn *conn = conn_of(session);
+    struct mqtt_port *port = conn->port;
+    enum err err;
+
+    if (session->version == 0) {
+        port->unconnected = port->walk_ms == now_ms ? port->unconnected : 0;
+        port->walk_ms = now_ms;
+        if (now_ms > conn->accepted_ms &&
+            access_stranger_is_late(now_ms - conn->accepted_ms, port->unconnected++))
+            mqtt_session_abort(session, "timed out waiting for CONNECT");
+    } else if (conn->keep_alive_s > 0 && now_ms > session->heard_ms + conn->keep_alive_s * 1500u) {
+        mqtt_session_end(session, MQTT_KEEP_ALIVE_TIMEOUT,
+                         "the client was silent for 1.5 times its keep-alive");
+    } else if (conn->access_changes != port->worker->access_changes) {
+        err = check_access(conn);
+        if (err != ERR_OK)
+            mqtt_session_end(session, err == ERR_DENIED ? MQTT_NOT_AUTHORIZED : MQTT_BUSY,
+                             err_detail());
+    }
+}
+
+static void conn_closed(struct mqtt_session *session, const char *why)
+{
+    struct mqtt_conn *conn = conn_of(session);
+
+    if (why != NULL)
+        log_every(1000, LOG_WARN, "mqtt: closed the connection of \"%s\": %s", session->inbox.name,
+                  why);
+    allowance_leave(conn->seat);
+    atomic_fetch_sub(&conn->port->worker->node->connections, 1);
+    atomic_fetch_sub(&conn_count, 1);
+    metric_sub(METRIC_CONN_OPEN, 1);
+    bytes_fini(&conn->filters);
+    free(conn);
+}
+
+/* Until CONNECT, a client is known by its address. */
+static void name_by_address(struct mqtt_session *session)
+{
+    struct sockaddr_storage from = conn_remote(&session->conn);
+
+    (void)uv_ip_name((struct sockaddr *)&from, session->inbox.name, sizeof session->inbox.name);
+}
+
+static void accept_one(struct listener *listener)
+{
+    static const struct mqtt_session_events events = {
+        .packet = take_packet, .tick = tick_conn, .rebirth = send_rebirth, .closed = conn_closed};
+    struct mqtt_port *port = CONTAINER_OF(listener, struct mqtt_port, listener);
+    struct node *node = port->worker->node;
+    struct mqtt_conn *conn = calloc(1, sizeof *conn);
+    bool has_room;
+
+    port->accept_later = conn == NULL;
+    if (conn == NULL)
+        return;
+    conn->port = port;
+    conn->accepted_ms = worker_now_ms();
+    mqtt_session_init(&conn->session, port->worker, &events);
+    conn->session.inbox.database = node->options.mqtt.database;
+    has_room = atomic_fetch_add(&node->connections, 1) < node_connections_max(node);
+    atomic_fetch_add(&conn_count, 1);
+    metric_add(METRIC_CONN_OPEN, 1);
+    if (conn_accept(&conn->session.conn, listener) != ERR_OK) {
+        mqtt_session_abort(&conn->session, err_detail());
+        return;
+    }
+    name_by_address(&conn->session);
+    if (has_room)
+        mqtt_session_start(&conn->session);
+    else
+        mqtt_session_abort(&conn->session, "limits.connections was reached");
+}
+
+uint32_t mqtt_port_connections(void)
+{
+    return atomic_load(&conn_count);
+}
+
+/* ---- Life cycle ---------------------------------------------------------------------------- */
+
+static void tick(struct part *part, uint64_t now_ms)
+{
+    struct mqtt_port *port = CONTAINER_OF(part, struct mqtt_port, part);
+
+    (void)now_ms;
+    if (port->accept_later && port->listener.open)
+        accept_one(&port->listener);
+}
+
+static void listener_closed(struct listener *listener)
+{
+    CONTAINER_OF(listener, struct mqtt_port, listener)->worker->closing--;
+}
+
+static void stop_listening(struct part *part)
+{
+    struct mqtt_port *port = CONTAINER_OF(part, struct mqtt_port, part);
+
+    port->worker->closing += listener_close(&port->listener, listener_closed);
+}
+
+static void free_port(struct part *part)
+{
+    free(CONTAINER_OF(part, struct mqtt_port, part));
+}
+
+enum err mqtt_port_open(struct worker *worker)
+{
+    static const struct part_ops ops = {
+        .tick = tick, .drain = stop_listening, .close = stop_listening, .free = free_port};
+    const struct options *options = &worker->node->options;
+    struct mqtt_port *port;
+    enum err err;
+
+    if (options->mqtt.port == 0)
+        return ERR_OK;
+    port = calloc(1, sizeof *port);
+    if (port == NULL)
+        return err_set(ERR_NO_MEMORY, "mqtt.port");
+    port->worker = worker;
+    err = listener_open(&port->listener, &worker->loop, options->listen.host, options->mqtt.port,
+                        true, accept_one);
+    if (err != ERR_OK) {
+        free(port);
+        return err_wrap(err, "mqtt.port");
+    }
+    port->listener.tls = worker->node->tls;
+    port->listener.side = TLS_FROM_CLIENT;
+    port->listener.tls_demand = options->tls.demand;
+    part_add(&worker->parts, &port->part, &ops);
+    return ERR_OK;
+}
