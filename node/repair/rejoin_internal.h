@@ -31,6 +31,7 @@ struct rejoin_work {
     uint32_t fetched;       /* Files fetched in all rounds. */
     bool gained;            /* The last round has fetched a file. */
     uint64_t missing_bytes; /* What the last such round had to fetch. */
+    uint32_t long_rounds;   /* Rounds that fetched all their files, but took long. */
     uint32_t doubled;       /* How often the rate was doubled. */
 };
 

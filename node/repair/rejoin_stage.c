@@ -23,6 +23,7 @@
 enum {
     /* After a round that took longer, another one follows, since the leader has moved on. */
     ROUND_MS = 5000,
+    LONG_ROUNDS_MAX = 2, /* After so many, the log supplies the rest if it can. */
     /* Limit in bytes, since another node decides how much is allocated. */
     SNAPSHOT_MAX = 512 * 1024 * 1024,
 };
@@ -190,6 +191,17 @@ bool rejoin_is_behind(struct rejoin_thread *thread, uint32_t group, uint64_t las
 
 /* ---- The state ------------------------------------------------------------------------------ */
 
+/* After a long round. On a busy node rounds may never become short, whatever the rate. */
+static bool needs_another_round(struct rejoin_thread *thread, uint32_t group, uint64_t index,
+                                uint64_t leader)
+{
+    struct fetch_state state;
+
+    return ++thread->groups[group].long_rounds <= LONG_ROUNDS_MAX ||
+           ask_state(thread, group, leader, FETCH_WANTS_STATE, &state) != ERR_OK || !state.leads ||
+           index + 1 < state.first;
+}
+
 static enum err install_shard(struct rejoin_thread *thread, uint32_t shard, struct slice state,
                               uint64_t index, uint64_t leader)
 {
@@ -209,7 +221,8 @@ static enum err install_shard(struct rejoin_thread *thread, uint32_t shard, stru
     if (err == ERR_OK)
         err = rejoin_files_fetch(thread, &manifest, leader);
     if (err == ERR_OK && thread->groups[group_of_shard(shard)].gained &&
-        worker_now_ms() - began_ms > ROUND_MS)
+        worker_now_ms() - began_ms > ROUND_MS &&
+        needs_another_round(thread, group_of_shard(shard), index, leader))
         err = err_set(ERR_BUSY, "fetching what was sealed during the last round");
     if (err == ERR_OK)
         err = rejoin_files_commit(thread, &manifest);

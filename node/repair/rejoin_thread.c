@@ -317,7 +317,6 @@ static enum err after_piece(struct fetcher *fetcher, uint32_t size)
 {
     struct rejoin_thread *thread = CONTAINER_OF(fetcher, struct rejoin_thread, fetcher);
 
-    count_piece(thread, size);
     for (;;) {
         uint64_t now_ns, due_ns = thread->paced_ns;
 
@@ -332,6 +331,7 @@ static enum err after_piece(struct fetcher *fetcher, uint32_t size)
         if (due_ns <= now_ns) {
             /* A little credit makes up for sleeping too long, and for syncing a file. */
             thread->paced_ns = now_ns - due_ns > CREDIT_NS ? now_ns - CREDIT_NS : due_ns;
+            count_piece(thread, size);
             return ERR_OK;
         }
         rejoin_sleep(thread->rejoin, (due_ns - now_ns) / (uint64_t)NS_PER_MS + 1);

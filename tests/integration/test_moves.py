@@ -1,10 +1,15 @@
 """Replicas are copied, closed and deleted in running nodes, and a move ends whichever node is killed during it."""
+import os
 import shutil
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
 
 from harness import wait_until
 from harness.disks import Disks
 from harness.faults import wait_rejoined
-from harness.rows import fill, read
+from harness.rows import count_rows, fill, read
 
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB}\n"
 
@@ -87,7 +92,7 @@ def test_two_of_five_nodes_lose_their_disks(make_cluster):
 def test_a_move_survives_the_end_of_its_source_and_destination(make_cluster):
     cluster = make_cluster(shards=2, workers=2, settings=SMALL)
     cluster.start()
-    whole = fill(cluster, 6)
+    whole = fill(cluster, 12)
     cluster.ask_members("set", "--move-rate", "64KiB")
     new = cluster.add_node(wait=False)
 
@@ -99,9 +104,9 @@ def test_a_move_survives_the_end_of_its_source_and_destination(make_cluster):
     copy = wait_until(lambda: copy_in_progress(new), new.tail)
     source = cluster.node(copy["source"])  # It leads the shard.
     source.kill()
-    wait_until(lambda: (copy_in_progress(new) or copy)["source"] != source.number, new.tail)
-    source.start()
     cluster.ask_members("set", "--move-rate", "32MiB")
+    wait_until(lambda: not new.status()["rejoining"], new.tail)
+    source.start()
     wait_tidy(cluster)
     assert len(folders(new)) == 1
     assert read(cluster, new, "any") == whole
@@ -112,7 +117,7 @@ def test_deletions_leave_nothing_behind_and_spare_the_only_copy(make_cluster):
     for node, point in zip(cluster.nodes, ("delete", "drop", "dropped")):
         node.start(environment={"MILLRACE_FAULT": f"rejoin.{point}:kill:1"})
     cluster.wait_ready()
-    whole = fill(cluster)
+    whole = fill(cluster, 6)
 
     # Two nodes crash while they delete their replicas.
     cluster.ask_members("set", "--replicas", "1", "--move-rate", "64KiB")
@@ -140,3 +145,31 @@ def test_deletions_leave_nothing_behind_and_spare_the_only_copy(make_cluster):
                         for group in rejoining(last)] == [(1, True)], last.tail)
     assert segments and sorted(last.dir.glob("shard-0/*.mrs")) == segments
     assert cluster.run("query", "--table", "d", "--consistency", "any", "--timeout", "1").returncode == 1
+
+
+@pytest.mark.skipif("MOVE_ROUNDS" not in os.environ, reason="a long run; set MOVE_ROUNDS")
+def test_replicas_close_under_queries_seals_and_scrubs(make_cluster):
+    cluster = make_cluster(shards=2, workers=2, settings=SMALL)
+    cluster.start()
+    rows = len(fill(cluster)) - 1
+    load = cluster.load("--workload", "rows", "--duration", "3600", "--series", "200", "--rate", "20000", "--verify")
+    over = threading.Event()
+
+    def keep_busy(node):
+        while not over.is_set():
+            assert count_rows(cluster, "--consistency", "any", node=node) == rows
+            node.run("scrub")
+
+    with ThreadPoolExecutor() as pool:
+        busy = [pool.submit(keep_busy, node) for node in cluster.nodes]
+        try:
+            for _ in range(int(os.environ["MOVE_ROUNDS"])):
+                for replicas in (1, 3):
+                    cluster.ask_members("set", "--replicas", replicas)
+                    wait_tidy(cluster)
+        finally:
+            over.set()
+        for each in busy:
+            each.result()
+    load.stop().verified()
+    cluster.wait_equal()

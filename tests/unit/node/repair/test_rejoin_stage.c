@@ -343,6 +343,32 @@ Test(rejoin_stage, the_rate_doubles_if_the_source_seals_as_much_as_a_round_fetch
     cr_assert_eq(state->doubled, 2);
 }
 
+static enum err take_long(struct fetcher *fetcher, uint32_t size)
+{
+    (void)fetcher;
+    (void)size;
+    now_ms += 6000;
+    return ERR_OK;
+}
+
+Test(rejoin_stage, long_rounds_repeat_twice_and_then_until_the_leaders_log_has_the_rest)
+{
+    static const struct {
+        uint64_t first;
+        enum err result;
+    } rounds[] = {{1, ERR_BUSY}, {1, ERR_BUSY}, {60, ERR_BUSY}, {1, ERR_OK}};
+
+    thread.fetcher.received = take_long;
+    for (uint32_t i = 0; i < 4; i++) {
+        expect_nothing_staged();
+        others[LEADER].state.first = rounds[i].first;
+        cr_assert_eq(stage(), rounds[i].result, "round %u: %s", i, err_detail());
+        write_rows("a", 200 + 100 * i);
+        cr_assert_eq(store_rig_seal(&there), ERR_OK);
+        offer(0);
+    }
+}
+
 Test(rejoin_stage, superseded_files_are_removed_but_not_those_of_the_own_manifest)
 {
     cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
