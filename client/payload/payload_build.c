@@ -12,6 +12,7 @@ enum {
     CHUNK_SIZE = 128 * 1024,
     KEPT_MAX = 4096, /* Elements of each array that stay allocated between messages. */
     FEW_FIELDS = 8,
+    HEAD_BYTES_MAX = 64 * 1024 * 1024,
     /* Of a key's bytes, those that are left for the database and the sizes. */
     KEY_RESERVE = NAME_SIZE_MAX + 16,
 };
@@ -51,7 +52,7 @@ void payload_build_reset(struct payload *payload)
     SHRINK(payload->inner.nodes, payload->inner.capacity);
     payload->free_at = payload->room;
     payload->free_end = payload->room + sizeof payload->room;
-    payload->chunk_bytes = 0;
+    payload->chunk_bytes = payload->head_bytes = 0;
     payload->row_count = payload->value_count = payload->tag_count = 0;
     payload->table = payload->field = (struct slice){0};
     payload->series = NULL;
@@ -162,6 +163,15 @@ static enum err check_series(const struct payload *payload)
     return ERR_OK;
 }
 
+/* A long topic with many short rows must not keep the thread busy. */
+static enum err charge_head(struct payload *payload, size_t size)
+{
+    payload->head_bytes += size;
+    if (payload->head_bytes > HEAD_BYTES_MAX)
+        return err_set(ERR_LIMIT, "it has too many rows for tags this long; split the message");
+    return ERR_OK;
+}
+
 static char *put_sized(char *at, struct slice text)
 {
     uint16_t size = (uint16_t)text.size;
@@ -183,6 +193,8 @@ enum err payload_build_series(struct payload *payload)
         size += 4 + payload->tags[i].name.size + payload->tags[i].value.size;
     if (err == ERR_OK && size > KEY_SIZE_MAX + (payload->is_verbatim ? KEY_RESERVE : -KEY_RESERVE))
         err = err_set(ERR_LIMIT, "the table and tags are too long for a series (%zu bytes)", size);
+    if (err == ERR_OK)
+        err = charge_head(payload, size);
     if (err == ERR_OK)
         err = payload_build_alloc(payload, sizeof *series + tags_size + size, &memory);
     if (err != ERR_OK)
@@ -215,6 +227,8 @@ enum err payload_build_row(struct payload *payload, struct payload_time time, ui
 {
     if (payload->row_count == PAYLOAD_VALUES_MAX)
         return too_many();
+    if (charge_head(payload, payload->series->head.size) != ERR_OK)
+        return ERR_LIMIT;
     if (!ARRAY_GROW(payload->rows, payload->row_capacity, payload->row_count, 64))
         return no_memory();
     payload->rows[payload->row_count] = (struct payload_draft){payload->series, time, 0, 0, 0, 0};
@@ -277,7 +291,7 @@ enum err payload_build_shared_row(struct payload *payload, struct payload_time t
 
     if (found > 0) {
         *ret_row = found - 1;
-        return ERR_OK;
+        return charge_head(payload, payload->series->head.size);
     }
     err = payload_build_row(payload, time, ret_row);
     if (err == ERR_OK && payload->has_buckets)

@@ -70,7 +70,8 @@ struct payload {
     char *free_at, *free_end;            /* What is left of `room`, or of the newest chunk. */
     struct payload_chunk *chunks;        /* Owned. */
     size_t chunk_bytes;
-    bool has_buckets;            /* They were filled for this message. */
+    size_t head_bytes; /* Of all series and rows so far, each of which takes time by its head. */
+    bool has_buckets;  /* They were filled for this message. */
     struct bytes renamed, spare; /* Owned: names from payload_retype(), and room for the next. */
     char reason[ERR_DETAIL_MAX];
     uint32_t buckets[1 << PAYLOAD_BUCKET_BITS]; /* 1 + a shared row, by series and time. */

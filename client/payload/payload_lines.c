@@ -62,13 +62,18 @@ enum err payload_lines_rows(struct payload *payload, struct slice text)
     payload->is_verbatim = true;
     line_parser_init(&parser, LINE_TIME_GUESSED);
     line_parser_feed(&parser, text.data, text.size, 0);
-    while ((err = line_parser_next(&parser, payload->line)) == ERR_OK) {
+    for (;;) {
+        if ((err = line_parser_next(&parser, payload->line)) != ERR_OK) {
+            err = err == ERR_LIMIT ? ERR_INVALID : err; /* Long text looks like a long name. */
+            break;
+        }
         memcpy(payload->tags, tags, tag_count * sizeof *tags);
         payload->tag_count = tag_count;
         if ((err = add_series(payload, text, payload->line)) != ERR_OK ||
             (err = add_fields(payload, text, payload->line)) != ERR_OK)
             break;
     }
+    err = err == ERR_END ? ERR_OK : err_wrap(err, "line %u", parser.number);
     line_parser_fini(&parser);
-    return err == ERR_END ? ERR_OK : err_wrap(err, "line %u", parser.number);
+    return err;
 }

@@ -616,10 +616,19 @@ void setting_range(const struct setting *setting, char *out, size_t room)
 void setting_print_text(const char *text, FILE *out)
 {
     (void)fputc('"', out);
-    for (const char *at = text; *at != '\0'; at++) {
-        if (*at == '"' || *at == '\\')
-            (void)fputc('\\', out);
-        (void)fputc(*at, out);
+    for (const unsigned char *at = (const unsigned char *)text; *at != '\0'; at++) {
+        bool is_break = at[0] == 0xe2 && at[1] == 0x80 && (at[2] & 0xfe) == 0xa8;
+
+        /* YAML does not allow these characters, or takes them for line breaks. */
+        if (is_break || (at[0] == 0xef && at[1] == 0xbf && (at[2] & 0xfe) == 0xbe)) {
+            (void)fprintf(out, "\\u%04x", (is_break ? 0x2028u : 0xfffeu) | (at[2] & 1u));
+            at += 2;
+        } else if (at[0] == 0x7f || (at[0] == 0xc2 && (at[1] & 0xe0) == 0x80)) {
+            at += at[0] == 0xc2;
+            (void)fprintf(out, "\\x%02x", *at);
+        } else {
+            (void)fprintf(out, *at == '"' || *at == '\\' ? "\\%c" : "%c", *at);
+        }
     }
     (void)fputc('"', out);
 }

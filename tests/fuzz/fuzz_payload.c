@@ -1,0 +1,139 @@
+/*
+ * Messages and rules from anybody.
+ *
+ *     [RULES 0x01] TOPIC ' ' PAYLOAD
+ *
+ * Rules that are accepted must read the same after printing. Without them, the topics of `fixed`
+ * and of the built-in rules lead to each decoder. Every row must be fit to store, and
+ * decoding a message again must give the same rows, since that is how a caller resumes.
+ */
+#include <string.h>
+
+#include "client/payload/payload.h"
+#include "client/wire/line_write.h"
+#include "storage/base/check.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static const char fixed[] =
+    "- {topic: 'j/{a}/{_field}', format: json, types: {f: float, i: integer, b: boolean}}\n"
+    "- {topic: 'p/{_table}', fields: [a, b.0, c.d], tags: {t: t.u}, time: w, zone: '+01:00'}\n"
+    "- {topic: s, format: senml, types: {s: string, u: unsigned}}\n"
+    "- {topic: 'l/{a}', format: line}\n"
+    "- {topic: e, format: edgex}\n";
+
+static void check_note(void *ctx, const char *text)
+{
+    (void)ctx;
+    CHECK(strchr(text, '\n') == NULL);
+}
+
+static unsigned type_of(void *ctx, struct slice field)
+{
+    (void)ctx;
+    return field.size < 24 ? (unsigned)(key_hash(field.data, field.size) % FIELD_TYPE_END) : 0;
+}
+
+static void check_text(struct slice text, size_t size_max)
+{
+    CHECK(text.size > 0 && text.size <= size_max);
+    CHECK(encoding_valid(text) == text.size);
+}
+
+static void check_row(const struct line *row)
+{
+    static char key[2 * KEY_SIZE_MAX];
+
+    check_text(row->table, NAME_SIZE_MAX);
+    CHECK(key_write(slice_from_text("d"), row->table, row->tags, row->tag_count, key, sizeof key) >
+          0);
+    for (uint32_t i = 0; i < row->tag_count; i++)
+        check_text(row->tags[i].value, TAG_VALUE_SIZE_MAX);
+    CHECK(row->field_count > 0);
+    for (uint32_t i = 0; i < row->field_count; i++) {
+        const struct line_field *field = &row->fields[i];
+
+        check_text(field->name, NAME_SIZE_MAX);
+        CHECK(field->type != FIELD_STRING || encoding_valid(field->text) == field->text.size);
+        CHECK(field->type != FIELD_FLOAT || (field->bits >> 52 & 0x7ff) != 0x7ff);
+        CHECK(i == 0 || !slice_equal(field->name, row->fields[0].name));
+    }
+}
+
+static uint64_t digest(struct payload *payload, const struct payload_rules *rules,
+                       const struct payload_message *message)
+{
+    static struct line row;
+    struct payload_result result;
+    struct bytes text = {0};
+    uint64_t hash;
+
+    CHECK(payload_decode(payload, rules, message, &result) == ERR_OK);
+    CHECK((result.verdict == PAYLOAD_ROWS) == (result.row_count > 0));
+    CHECK((result.verdict == PAYLOAD_REJECTED) == (result.reason[0] != '\0'));
+    CHECK(encoding_valid(slice_from_text(result.reason)) == strlen(result.reason));
+    bytes_put_u32(&text, result.stamps);
+    for (uint32_t at = 0; at < result.row_count; at++) {
+        payload_row(payload, at, INT64_C(1800000000000000000), &row);
+        check_row(&row);
+        CHECK(payload_row_has_time(payload, at) || result.stamps > 0);
+        if (payload_retype(payload, &row, type_of, NULL) == ERR_OK)
+            check_row(&row);
+        bytes_put(&text, row.head.data, row.head.size);
+        for (const struct line_field *f = row.fields; f < row.fields + row.field_count; f++)
+            (void)line_write_field(false, f->name, f->type, f->bits, f->text, &text);
+        line_write_time(row.time_ns, &text);
+    }
+    hash = key_hash(text.data, text.size);
+    bytes_fini(&text);
+    return hash;
+}
+
+/* NULL: they are not valid. */
+static struct payload_rules *read_rules(struct slice text)
+{
+    struct payload_rules *rules = NULL, *again = NULL;
+
+    if (payload_rules_read("fuzz", text, text.size > 0 && text.data[0] == 'm' ? "mqtt.rules" : "",
+                           &rules) != ERR_OK)
+        return NULL;
+    CHECK(payload_rules_read("printed", slice_from_text(payload_rules_text(rules)), "", &again) ==
+          ERR_OK);
+    CHECK(strcmp(payload_rules_text(rules), payload_rules_text(again)) == 0);
+    payload_rules_free(again);
+    return rules;
+}
+
+/* Take what precedes the first `stop` off `rest`. Without one, that is nothing. */
+static struct slice take(struct slice *rest, char stop)
+{
+    const char *found = rest->size > 0 ? memchr(rest->data, stop, rest->size) : NULL;
+    struct slice part = {rest->data, found != NULL ? (size_t)(found - rest->data) : 0};
+
+    if (found != NULL)
+        *rest = (struct slice){found + 1, rest->size - part.size - 1};
+    return part;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static struct payload *payload;
+    static struct payload_rules *standard;
+    struct payload_message message = {.bytes = {(const char *)data, size}};
+    struct slice text = take(&message.bytes, 1);
+    struct payload_rules *own = text.size > 0 ? read_rules(text) : NULL;
+    uint64_t first;
+
+    if (payload == NULL) {
+        payload = payload_new();
+        standard = read_rules(slice_from_text(fixed));
+        CHECK(payload != NULL && standard != NULL);
+    }
+    message.topic = take(&message.bytes, ' ');
+    payload_explain(payload, check_note, NULL);
+    first = digest(payload, own != NULL ? own : standard, &message);
+    payload_explain(payload, NULL, NULL);
+    CHECK(digest(payload, own != NULL ? own : standard, &message) == first);
+    payload_rules_free(own);
+    return 0;
+}

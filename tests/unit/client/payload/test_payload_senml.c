@@ -1,0 +1,73 @@
+/*
+ * SenML: base values, times, and which records share a row.
+ */
+#include "client/payload/payload_senml.h"
+
+#include "tests/support/payload_rig.h"
+
+TestSuite(payload_senml, .init = rig_open, .fini = rig_close);
+
+Test(payload_senml, base_values_apply_until_they_are_replaced)
+{
+    expect("s",
+           "[{\"bn\":\"d1\",\"bt\":1.769860800001e+09,\"bv\":100,\"bs\":10,\"bu\":\"A\",\"n\":"
+           "\"i\",\"v\":1.5},{\"n\":\"e\",\"s\":2},{\"bn\":\"d2\",\"n\":\"on\",\"vb\":false},{"
+           "\"bv\":0,\"n\":\"i\",\"t\":-5,\"v\":2},{\"bn\":\"d1\",\"n\":\"l\",\"vs\":\"x\"}]",
+           "s,device=d1,topic=s i=101.5,e_sum=12,l=\"x\" 1769860800001000000\n"
+           "s,device=d2,topic=s on=false 1769860800001000000\n"
+           "s,device=d2,topic=s i=2 1769860795001000000");
+}
+
+Test(payload_senml, small_times_count_from_the_arrival)
+{
+    expect("s",
+           "[{\"n\":\"a\",\"t\":-1.5,\"v\":1},{\"n\":\"a\",\"v\":2},{\"v\":3,\"t\":0},{\"n\":\"a\","
+           "\"t\":268435456,\"v\":4}]",
+           "s,topic=s a=1 @-1500000000\n"
+           "s,topic=s a=2,value=3\n"
+           "s,topic=s a=4 268435456000000000");
+    cr_assert_eq(rig.result.stamps, 1);
+}
+
+Test(payload_senml, values_that_cannot_be_stored_are_skipped)
+{
+    expect("s",
+           "[{\"bn\":\"d\",\"n\":\"img\",\"vd\":\"AAEC\"},{\"n\":\"a\",\"v\":null},{\"n\":"
+           "\"device\",\"v\":\"x\",\"ut\":5}]",
+           "s,device=d,topic=s device_=\"x\"");
+    cr_assert_eq(rig.result.left_out, 1);
+    expect("s", "[{\"bn\":\"d\"}]", "nothing");
+}
+
+Test(payload_senml, other_arrays_are_not_taken_for_it)
+{
+    expect("s", "[{\"n\":3,\"v\":1}]", "s,topic=s n=3,v=1");
+    use_rules("[{topic: s, tags: [n]}, {topic: f, format: senml}]");
+    expect("s", "[{\"n\":\"a\",\"v\":1}]", "s,n=a v=1");
+    expect("f", "[{\"v\":1}]", "f,topic=f value=1");
+    expect_rejected("f", "{\"v\":1}", "expected an array");
+}
+
+Test(payload_senml, a_bad_record_rejects_the_pack)
+{
+    expect_rejected("s", "[{\"n\":\"a\",\"v\":1},2]", "record 2: it is not an object");
+    expect_rejected("s", "[{\"n\":\"a\",\"v\":1,\"t\":\"now\"}]", "\"t\" is not a number");
+    expect_rejected("s", "[{\"n\":\"a\",\"v\":[1]}]", "\"v\" is not a number");
+    expect_rejected("s", "[{\"n\":\"a\",\"v\":1,\"x_\":1}]", "mandatory extension \"x_\"");
+    expect_rejected("s", "[{\"n\":\"a\",\"v\":1,\"t\":1769860800000}]", "SenML counts seconds");
+    expect_rejected("s", "[{\"n\":\"a\",\"v\":1,\"bt\":9e9,\"t\":9e9}]", "out of range");
+}
+
+Test(payload_senml, records_find_their_row_among_many)
+{
+    const char *first = repeated("[", "{\"n\":\"a\",\"t\":-#,\"v\":#},", 3000, "");
+
+    cr_assert_eq(decode_bytes("s", slice_from_text(repeated(
+                                       first, "{\"n\":\"b\",\"t\":-#,\"v\":#},", 3000, "]"))),
+                 PAYLOAD_ROWS);
+    cr_assert_eq(rig.result.row_count, 3000);
+    for (uint32_t at = 0; at < 3000; at++) {
+        payload_row(rig.payload, at, 0, &rig.row);
+        cr_assert(rig.row.field_count == 2 && rig.row.fields[1].bits == float_to_bits(at));
+    }
+}
