@@ -222,7 +222,7 @@ bool mqtt_packet_next_filter(struct mqtt_subscribe *subscribe, struct slice *ret
 
 /** Whether a topic filter is not empty, and has its wildcards in valid places. */
 bool mqtt_packet_filter_is_valid(struct slice filter);
-/** Whether a valid filter matches a topic. A leading wildcard does not match `$SYS` and its like. */
+/** Whether a valid filter matches a topic. A leading wildcard matches no topic such as `$SYS`. */
 bool mqtt_packet_filter_matches(struct slice filter, struct slice topic);
 
 /** A SUBACK or UNSUBACK. */

@@ -40,7 +40,7 @@ enum tls_side {
     TLS_TO_NODE,     /* We connected to a node. 1.3. */
     TLS_FROM_NODE,   /* A node connected to us, and shows its certificate. 1.3. */
     TLS_FROM_CLIENT, /* A client connected to us. It may have a certificate. 1.3. */
-    TLS_FROM_WEB,    /* The same over HTTP, where small devices speak 1.2. */
+    TLS_FROM_WEB,    /* The same over HTTP and MQTT, where small devices use 1.2. */
 };
 
 struct tls_files {

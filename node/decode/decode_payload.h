@@ -15,7 +15,7 @@
 #include "client/payload/payload.h"
 #include "node/ingest/ingest.h"
 
-/** Each gets the `ctx` of the request. The last two come at any time before `done`, also from inside
+/** Each gets the request's `ctx`. The last two come at any time before `done`, also from inside
  * the put of any request, so they must not use the ingest. err_detail() has the reason. */
 struct decode_payload_events {
     ingest_done_cb done;

@@ -12,8 +12,8 @@
  *           its other rows are committed.
  * RETRIES   After a transient failure, the inbox waits for its runs, and starts again at `first`.
  *           Messages keep their arrival time and their rules, so their rows replace themselves.
- * FAILURE   The inbox fails after MQTT_INBOX_GIVE_UP_MS without progress, or at once if a permission
- *           or a database is missing. It then drops its messages without acknowledging them. A
+ * FAILURE   The inbox fails after MQTT_INBOX_GIVE_UP_MS without progress, or at once if it lacks a
+ *           permission or a database. It then drops its messages without acknowledging them. A
  *           client's rate limit only delays them.
  * Memory    Messages are copied, and count toward limits.inflight_bytes. An empty inbox has no
  *           memory but for Sparkplug's aliases.

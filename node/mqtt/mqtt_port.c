@@ -409,7 +409,7 @@ enum err mqtt_port_open(struct worker *worker)
         return err_wrap(err, "mqtt.port");
     }
     port->listener.tls = worker->node->tls;
-    port->listener.side = TLS_FROM_CLIENT;
+    port->listener.side = TLS_FROM_WEB;
     port->listener.tls_demand = options->tls.demand;
     part_add(&worker->parts, &port->part, &ops);
     return ERR_OK;

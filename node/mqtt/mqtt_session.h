@@ -82,9 +82,9 @@ struct mqtt_session {
     uint32_t unreleased_count;
 };
 
-/** Register the part that drives the sessions of a worker. It comes after the ingest, and before
- * the owners of sessions. Sessions end when the worker drains, and are aborted when it closes; it
- * waits for their `closed`. Without mqtt.port and mqtt.brokers, this does nothing. ERR_NO_MEMORY. */
+/** Register the part that drives the sessions of a worker, if mqtt.port or mqtt.brokers is set. It
+ * comes after the ingest, and before the owners of sessions. Sessions end when the worker drains,
+ * and are aborted when it closes; it waits for their `closed`. ERR_NO_MEMORY. */
 MUST_CHECK enum err mqtt_session_open_all(struct worker *worker);
 
 /** Set up a session and its `conn`. From now on it must be ended or aborted. `events` is static. */

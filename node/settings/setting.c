@@ -191,12 +191,13 @@ const struct setting settings[] = {
      "each, or 32KiB with TLS. The rest, at least 48MiB, is divided as usual."},
 
     {"limits.connections", SETTING_COUNT, AT(limits.connections), 1, 1000000, "1024", NULL,
-     "Maximum number of open client connections on the native, HTTP and TCP line protocol ports "
-     "together."},
+     "Maximum number of open client connections on the native, HTTP, MQTT and TCP line protocol "
+     "ports together."},
     {"limits.body_bytes", SETTING_SIZE, AT(limits.body_bytes), 64 * KIB, GIB, "32MiB", NULL,
      "Maximum size of an HTTP request body, both before and after decompression."},
     {"limits.line_bytes", SETTING_SIZE32, AT(limits.line_bytes), KIB, MIB, "",
-     "1MiB, at most limits.body_bytes", "Maximum length of one line of line protocol."},
+     "1MiB, at most limits.body_bytes",
+     "Maximum length of one line of line protocol, or of one MQTT packet."},
     {"limits.inflight_bytes", SETTING_SIZE, AT(limits.inflight_bytes), MIB, 64 * GIB, "64MiB", NULL,
      "Maximum size of the writes in flight (received but not yet acknowledged). Beyond it, clients "
      "are told to retry later."},
