@@ -33,21 +33,24 @@ done
 
 bin=build/release/bin
 dir=$(mktemp -d "${TMPDIR:-/tmp}/millrace-quickstart.XXXXXX")
-port=7400
-# If the ports are in use, move up by 100 until a range is free.
-while python3 - "$port" <<'PORTS'
+
+# Prints the first of 30 free ports, moving up from $1 by 100 while one of them is in use.
+free_ports() {
+    python3 - "$1" <<'PORTS'
 import socket, sys
-base = int(sys.argv[1])
-for port in range(base, base + 30):
+def is_free(port):
     with socket.socket() as s:
         s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             s.bind(("127.0.0.1", port))
         except OSError:
-            sys.exit(0)
-sys.exit(1)
+            return False
+    return True
+print(next(base for base in range(int(sys.argv[1]), 65500, 100) if all(map(is_free, range(base, base + 30)))))
 PORTS
-do port=$((port + 100)); done
+}
+port=$(free_ports 7400)
+mqtt=$(free_ports 1883)
 MILLRACE_NODE=127.0.0.1:$port,127.0.0.1:$((port + 10)),127.0.0.1:$((port + 20))
 export MILLRACE_NODE
 export MILLRACE_CONFIG= # Ignore the client.conf of an installed package.
@@ -70,7 +73,8 @@ quietly() {
 }
 
 step "2/4 Starting three nodes"
-quietly "$bin/millrace" local up --nodes 3 --shards 4 --workers 1 --dir "$dir" --base-port "$port"
+quietly "$bin/millrace" local up --nodes 3 --shards 4 --workers 1 --dir "$dir" --base-port "$port" \
+    --mqtt-port "$mqtt"
 echo "Four shards are replicated on all three nodes. HTTP ports: $((port + 1)), $((port + 11)), $((port + 21))."
 
 step "3/4 Recording this machine's CPU usage for 6 seconds, and querying it"
@@ -118,6 +122,8 @@ The nodes are still running. Open the web UI at http://127.0.0.1:$((port + 1))/,
     export MILLRACE_NODE=$MILLRACE_NODE MILLRACE_CONFIG=
     curl -i http://127.0.0.1:$((port + 1))/write --data-binary 'room,place=hall temp=21.5'
     $bin/millrace query 'SELECT * FROM room'
+    mosquitto_pub -p $mqtt -q 1 -t sensors/kitchen -m '{"temp": 21.5}'
+    $bin/millrace query 'SELECT * FROM sensors'
     $bin/millrace status
 
 To stop the nodes and keep their data: $bin/millrace local down --dir $dir

@@ -60,6 +60,11 @@ def test_local_up_saves_nothing_that_cannot_start(site, tmp_path):
     assert result.returncode == 2 and "must be odd" in result.stderr
     result = command(site, "local", "up", "--dir", tmp_path, "--nodes", 1, "--base-port", site.nodes[0].native)
     assert result.returncode == 1 and f"cannot listen on port {site.nodes[0].native}" in result.stderr
+    base = reserve_ports(4)
+    result = command(site, "local", "up", "--dir", tmp_path, "--nodes", 1, "--base-port", base,
+                     "--mqtt-port", site.nodes[0].http)
+    release_ports(base)
+    assert result.returncode == 1 and "another --mqtt-port" in result.stderr
     assert list(tmp_path.iterdir()) == []
 
 

@@ -30,6 +30,7 @@ static const char usage[] =
     "  --nodes N          up: number of nodes: 1, 3, 5, 7 or 9 (default: 3)\n"
     "  --base-port P      up: node N has the native port P + 10 * N, followed by its HTTP, peer\n"
     "                     and admin ports (default: 7400)\n"
+    "  --mqtt-port P      up: node N accepts MQTT on the port P + 10 * N (default: no MQTT)\n"
     "  --shards S         up: number of shards of a new site (default: 4)\n"
     "  --workers W        up: worker threads per node (default: 1)\n"
     "  --foreground       up: stay in the foreground, and stop the nodes on Ctrl-C\n"
@@ -55,7 +56,8 @@ enum { LOG_TAIL = 2048, WAIT_MS = 50, NODE_PORTS = 4 };
 struct arguments {
     const char *action;
     const char *dir;
-    uint64_t nodes, shards, workers, base_port; /* Values of the options; 0: not given. */
+    uint64_t nodes, shards, workers, base_port,
+        mqtt_port; /* Values of the options; 0: not given. */
     uint64_t timeout_s;
     uint64_t node; /* The node to kill or start. */
     const char *zone;
@@ -86,11 +88,12 @@ static void print_json(const struct cli_site *site, const char *addresses)
         int port = (int)cli_site_port(site, i);
         pid_t pid = cli_site_pid(site, i);
 
-        json_array_append_new(
-            nodes, json_pack("{s:i, s:i, s:b, s:i, s:i, s:i, s:i, s:i, s:b}", "node", (int)i,
-                             "server", (int)i + 1, "running", pid != 0, "pid", (int)pid,
-                             "native_port", port, "http_port", port + 1, "peer_port", port + 2,
-                             "admin_port", port + 3, "removed", site->removed[i]));
+        json_array_append_new(nodes, json_pack("{s:i, s:i, s:b, s:i, s:i, s:i, s:i, s:i, s:b, s:i}",
+                                               "node", (int)i, "server", (int)i + 1, "running",
+                                               pid != 0, "pid", (int)pid, "native_port", port,
+                                               "http_port", port + 1, "peer_port", port + 2,
+                                               "admin_port", port + 3, "removed", site->removed[i],
+                                               "mqtt_port", (int)cli_site_mqtt_port(site, i)));
     }
     json =
         json_pack("{s:o, s:s, s:i, s:o}", "dir", cli_print_json_text(site->dir, strlen(site->dir)),
@@ -115,13 +118,16 @@ static void print_status(const struct cli_site *site, bool json)
         pid_t pid = cli_site_pid(site, i);
 
         if (site->removed[i])
-            printf("node %u  removed\n", (unsigned)i);
+            printf("node %u  removed", (unsigned)i);
         else if (pid)
             printf("node %u  running, pid %-8d native 127.0.0.1:%u  http 127.0.0.1:%u  admin "
-                   "127.0.0.1:%u\n",
+                   "127.0.0.1:%u",
                    (unsigned)i, (int)pid, port, port + 1, port + 3);
         else
-            printf("node %u  stopped\n", (unsigned)i);
+            printf("node %u  stopped", (unsigned)i);
+        if (!site->removed[i] && pid && site->mqtt_port != 0)
+            printf("  mqtt 127.0.0.1:%u", cli_site_mqtt_port(site, i));
+        putchar('\n');
     }
     printf("--node %s\n", addresses);
 }
@@ -319,14 +325,18 @@ static int check_ports(const struct cli_site *site, uint32_t node)
 {
     if (site->removed[node] || cli_site_pid(site, node) != 0)
         return CLI_OK;
-    for (uint32_t i = 0; i < NODE_PORTS; i++) {
-        uint16_t port = (uint16_t)(cli_site_port(site, node) + i);
+    for (uint32_t i = 0; i < NODE_PORTS + (site->mqtt_port != 0u); i++) {
+        bool is_mqtt = i == NODE_PORTS;
+        uint16_t port =
+            (uint16_t)(is_mqtt ? cli_site_mqtt_port(site, node) : cli_site_port(site, node) + i);
 
         if (!cli_port_is_free(INADDR_LOOPBACK, port))
             return cli_error("local", CLI_FAILED,
                              "node %u cannot listen on port %u: %s; stop the program that uses it, "
-                             "or create a site with another --base-port",
-                             (unsigned)node, (unsigned)port, strerror(errno));
+                             "or %s",
+                             (unsigned)node, (unsigned)port, strerror(errno),
+                             is_mqtt ? "choose another --mqtt-port"
+                                     : "create a site with another --base-port");
     }
     return CLI_OK;
 }
@@ -364,6 +374,18 @@ static int settle(struct cli_site *site, const struct arguments *arguments)
     }
     if (arguments->workers)
         site->workers = (uint32_t)arguments->workers;
+    for (uint32_t i = 0; i < site->nodes; i++) {
+        if (arguments->mqtt_port && arguments->mqtt_port != site->mqtt_port &&
+            cli_site_pid(site, i) != 0)
+            return cli_error(
+                "local", CLI_FAILED,
+                "--mqtt-port takes effect when nodes start: run millrace local down first");
+    }
+    if (arguments->mqtt_port)
+        site->mqtt_port = (uint16_t)arguments->mqtt_port;
+    if (cli_site_mqtt_port(site, site->nodes - 1) > UINT16_MAX)
+        return cli_error("local", CLI_USAGE, "--mqtt-port %u leaves no room for %u nodes",
+                         (unsigned)site->mqtt_port, (unsigned)site->nodes);
     if (cli_site_port(site, site->nodes) > UINT16_MAX)
         return cli_error("local", CLI_USAGE, "--base-port %u leaves no room for %u nodes",
                          (unsigned)site->base_port, (unsigned)site->nodes);
@@ -413,7 +435,8 @@ static int choose_number(struct cli_site *site, const struct millrace_options *c
         const json_t *member = cli_json_find(json_object_get(map, "nodes"), "id", site->nodes + 1);
 
         if (site->nodes == CLI_SITE_NODES_MAX ||
-            cli_site_port(site, site->nodes + 1) > UINT16_MAX) {
+            cli_site_port(site, site->nodes + 1) > UINT16_MAX ||
+            cli_site_mqtt_port(site, site->nodes) > UINT16_MAX) {
             code = cli_error("local", CLI_FAILED, "this site has no more node numbers or ports");
             break;
         }
@@ -576,7 +599,7 @@ static int parse_action(int argc, char **argv, struct arguments *arguments)
     else if (strlen(arguments->zone) >= SITE_ZONE_MAX)
         return cli_usage("local", "--zone: at most %d bytes are allowed", SITE_ZONE_MAX - 1);
     if (strcmp(arguments->action, "up") != 0)
-        cli_option_ignore("local", "nodes base-port shards workers foreground ",
+        cli_option_ignore("local", "nodes base-port mqtt-port shards workers foreground ",
                           "it applies only to millrace local up");
     else if (arguments->nodes > 0 && arguments->nodes % 2 == 0)
         return cli_usage("local", "--nodes %" PRIu64 ": the number of nodes must be odd",
@@ -595,6 +618,8 @@ int cli_local(int argc, char **argv)
         {"nodes", .number = &arguments.nodes, .min = 1, .max = CLI_SITE_FOUNDERS_MAX,
          .complaint = range},
         {"base-port", .number = &arguments.base_port, .min = 1024, .max = UINT16_MAX,
+         .complaint = range},
+        {"mqtt-port", .number = &arguments.mqtt_port, .min = 1024, .max = UINT16_MAX,
          .complaint = range},
         {"shards", .number = &arguments.shards, .min = 1, .max = 1024, .complaint = range},
         {"workers", .number = &arguments.workers, .min = 1, .max = 64, .complaint = range},

@@ -81,9 +81,10 @@ enum err cli_site_save(const struct cli_site *site)
     for (uint32_t i = 0; i < site->nodes; i++)
         if (site->removed[i])
             json_array_append_new(removed, json_integer(i));
-    json = json_pack("{s:i, s:i, s:i, s:i, s:i, s:o}", "nodes", (int)(site->nodes - site->added),
-                     "base_port", (int)site->base_port, "shards", (int)site->shards, "workers",
-                     (int)site->workers, "added", (int)site->added, "removed", removed);
+    json = json_pack("{s:i, s:i, s:i, s:i, s:i, s:o, s:i}", "nodes",
+                     (int)(site->nodes - site->added), "base_port", (int)site->base_port, "shards",
+                     (int)site->shards, "workers", (int)site->workers, "added", (int)site->added,
+                     "removed", removed, "mqtt_port", (int)site->mqtt_port);
     describe_path(site, path);
     snprintf(temporary, sizeof temporary, "%s.%d", path, (int)getpid());
     failed = !json || json_dump_file(json, temporary, JSON_INDENT(2)) != 0 ||
@@ -95,7 +96,7 @@ enum err cli_site_save(const struct cli_site *site)
 enum err cli_site_load(struct cli_site *site)
 {
     char path[CLI_SITE_PATH_MAX];
-    int nodes, base_port, shards, workers, added = 0;
+    int nodes, base_port, shards, workers, added = 0, mqtt_port = 0;
     json_t *json, *removed = NULL;
     json_error_t error;
     int bad;
@@ -105,19 +106,20 @@ enum err cli_site_load(struct cli_site *site)
         return err_set(ERR_NOT_FOUND, "there is no site in %s: create one with millrace local up",
                        site->dir);
     json = json_load_file(path, 0, &error);
-    bad = json_unpack(json, "{s:i, s:i, s:i, s:i, s?i, s?o}", "nodes", &nodes, "base_port",
+    bad = json_unpack(json, "{s:i, s:i, s:i, s:i, s?i, s?o, s?i}", "nodes", &nodes, "base_port",
                       &base_port, "shards", &shards, "workers", &workers, "added", &added,
-                      "removed", &removed);
+                      "removed", &removed, "mqtt_port", &mqtt_port);
     for (int i = 0; i < CLI_SITE_NODES_MAX; i++)
         site->removed[i] = cli_json_has(removed, i);
     json_decref(json);
     if (bad || nodes < 1 || nodes > CLI_SITE_FOUNDERS_MAX || added < 0 ||
         added > CLI_SITE_NODES_MAX - nodes || base_port < 1 || base_port > UINT16_MAX ||
-        shards < 1 || workers < 1)
+        shards < 1 || workers < 1 || mqtt_port < 0 || mqtt_port > UINT16_MAX)
         return err_set(ERR_INVALID, "%s is invalid: remove it and run millrace local up", path);
     site->nodes = (uint32_t)(nodes + added);
     site->added = (uint32_t)added;
     site->base_port = (uint16_t)base_port;
+    site->mqtt_port = (uint16_t)mqtt_port;
     site->shards = (uint32_t)shards;
     site->workers = (uint32_t)workers;
     return ERR_OK;
@@ -276,6 +278,8 @@ static enum err write_config(const struct cli_site *site, uint32_t node, const c
             "  admin_port: %u\n"
             "workers: %u\n",
             port, port + 1, port + 2, port + 3, (unsigned)site->workers);
+    if (site->mqtt_port != 0)
+        fprintf(file, "mqtt:\n  port: %u\n", cli_site_mqtt_port(site, node));
     failed = ferror(file) != 0;
     failed |= fclose(file) != 0;
     return failed ? err_set(ERR_IO, "cannot write %s: %s", path, strerror(errno)) : ERR_OK;

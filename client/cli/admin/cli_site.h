@@ -37,6 +37,7 @@ struct cli_site {
     uint32_t added;                  /* Those of them that came after the founding. */
     uint32_t shards, workers;
     uint16_t base_port;
+    uint16_t mqtt_port; /* That of node 0; 0: the nodes have none. */
     bool removed[CLI_SITE_NODES_MAX];
 };
 
@@ -44,6 +45,12 @@ struct cli_site {
 static inline unsigned cli_site_port(const struct cli_site *site, uint32_t node)
 {
     return site->base_port + 10 * node;
+}
+
+/** A node's MQTT port; 0: it has none. */
+static inline unsigned cli_site_mqtt_port(const struct cli_site *site, uint32_t node)
+{
+    return site->mqtt_port == 0 ? 0 : site->mqtt_port + 10 * node;
 }
 
 /** Make `dir` absolute and find millraced: from $MILLRACED, else next to this program.
