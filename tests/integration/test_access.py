@@ -5,11 +5,12 @@ import http.client
 import json
 import re
 import shutil
+import ssl
 
 import pytest
 
 from harness import BIN, ROOT, TIMEOUT, millrace, must, past_elections, spawn, wait_success, wait_until
-from harness import prometheus_wire as wire
+from harness import mqtt, prometheus_wire as wire
 from harness.frames import AUTH, ERROR, STATUS, WRITE, exchange, frame, hello
 from harness.messages import STORED, Device
 from harness.tls import Pki, ask, configure, connect, settings, uri
@@ -35,7 +36,8 @@ class SecuredSite:
             self.certificates[f"{role}.crt"] = role
         for node in cluster.nodes:
             self.pki.node(node.number)
-            configure(node, "access: {required: true}\n" + settings(self.pki, node, "demand"))
+            configure(node, f"access: {{required: true}}\nmqtt: {{port: {node.native + 4}, database: plant}}\n"
+                      + settings(self.pki, node, "demand"))
             node.context = self.pki.context("admin")
         config = cluster.dir / "client.conf"
         config.write_text(f"tls-ca = {self.pki.path('ca.crt')}\n")
@@ -100,6 +102,18 @@ class SecuredSite:
             codes = {device.use(database).code, device.write(ROW)[0].code}
         assert codes in ({0}, {DENIED})
         return codes == {0}
+
+    def mqtt(self, who, version=5):
+        """With TLS 1.2, as small devices have it."""
+        context = self.context(who)
+        context.maximum_version = ssl.TLSVersion.TLSv1_2
+        return mqtt.Client(self.node.native + 4, version, context, password=self.tokens.get(who))
+
+    def publish(self, who):
+        """Whether an MQTT message is stored; otherwise the connection is denied."""
+        with self.mqtt(who) as client:
+            assert client.reason in (0, mqtt.NOT_AUTHORIZED)
+            return client.reason == 0 and client.publish("pump", ROW) == 0
 
     def https(self, who, port=None):
         return contextlib.closing(
@@ -183,7 +197,7 @@ OPERATIONS = {
         site.run(who, "export", "--db", "plant", "--table", "pump")],
     "Writes, including over HTTP": lambda site, who: [
         site.run(who, "write", "-", "--db", "plant", data=ROW),
-        site.message(who, "plant"), site.get(who, "/api/v1/write", data=b"\0"),
+        site.message(who, "plant"), site.publish(who), site.get(who, "/api/v1/write", data=b"\0"),
         *(site.get(who, path, data=ROW) for path in ("/write?db=plant", "/api/v2/write", "/api/v3/write_lp"))],
     "Deletes, scrubs, and changes to databases, members, the feature level, roles and tokens": lambda site, who: [
         site.run(who, "db", "create", f"of-{who}"),
@@ -249,6 +263,22 @@ def test_a_token_comes_in_all_dialects_and_ends_when_it_is_dropped(site):
     assert not site.run("agent", "write", "-", "--db", "plant", data=ROW)
     site.tokens["agent"] = new
     assert site.run("agent", "write", "-", "--db", "plant", data=ROW)
+
+
+def test_mqtt_keeps_to_tls_databases_and_tokens(site):
+    with mqtt.Client(site.node.native + 4, password=site.tokens["writer"]) as plain:
+        assert plain.connack is None
+    site.add("sensor", "writer", "--db", "shop")
+    with site.mqtt("sensor") as client:
+        client.start([("pump", "1")])
+        assert [(found.kind, found.body[0]) for found in client.read_to_end()] == [
+            (mqtt.DISCONNECT, mqtt.NOT_AUTHORIZED)]
+    with site.mqtt("sensor", 4) as client:
+        assert client.reason == 0
+        site.admin("token", "drop", "sensor")
+        assert client.read_to_end() == []
+    with site.mqtt("sensor", 4) as client:
+        assert client.reason == 4  # Bad user name or password.
 
 
 def test_a_stranger_is_refused_before_its_payload_comes(site):
