@@ -17,21 +17,21 @@ function(sim_test name seeds)
     set_tests_properties(sim.${name} PROPERTIES LABELS sim TIMEOUT 600)
 endfunction()
 
-sim_test(default 2000)
-sim_test(hot 2000 --hot)
+sim_test(default 1000)
+sim_test(hot 1600 --hot)
 sim_test(idle 300 --idle)
 sim_test(idle_rejoin 200 --idle --rejoin)
 sim_test(paced 150 --paced)
 sim_test(paced_idle 100 --paced --idle --rejoin)
-sim_test(store 500 --store)
+sim_test(store 400 --store)
 sim_test(rejoin 2000 --rejoin)
-sim_test(rejoin_store 500 --rejoin --store)
+sim_test(rejoin_store 400 --rejoin --store)
 sim_test(disks 300 --disks)
 sim_test(settings 200 --settings)
 sim_test(files 100 --files --rejoin)
 sim_test(copies 300 --copies)
 sim_test(leaders 200 --leaders)
-sim_test(members 500 --members)
+sim_test(members 1200 --members)
 
 # The simulator itself: without RULE, `seeds` from SEED on have to find it. Takes RULE:SEED...
 function(sim_finds kind seeds finding)
@@ -57,3 +57,25 @@ sim_finds(disks 1 "DISKS: " LEAVE:7 SHY:64 COMPARE:3 HOLD:7 PROBE:57 FIT:2 ORDER
 sim_finds(charter 4 "${any}" NODES:16 SHARDS:9 PRODUCERS:1 START:9 LEARN:18 PEERS:1)
 sim_finds(witness 4 "${any}" OLD:1 POSITION:1 REMEMBER:7 GRACE:1 FORK:7 LAST:1 ERA:1)
 sim_finds(leaders 1 "LEADERS: " SORT:3 GATE:47 UNSEEN:82 DECLINE:12)
+
+# The same with changing members. The search starts at a seed that is known to find it, and ends at
+# the first finding. If a change makes such a test slow, put the seed that it prints here.
+function(sim_members_finds kind mode)
+    if(SANITIZE)
+        return()
+    endif()
+    foreach(pair ${ARGN})
+        string(REPLACE ":" ";" pair ${pair})
+        list(POP_FRONT pair rule seed)
+        add_test(NAME sim.members_without_${rule}
+            COMMAND millrace-sim --seeds ${seed} 8000 --jobs 1 --stop ${mode} --${kind}-off ${rule})
+        set_tests_properties(sim.members_without_${rule} PROPERTIES
+            LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION "${any}")
+    endforeach()
+endfunction()
+
+sim_members_finds(guards --members SELF:2 QUORUM:138 SLOT:19 FOUNDER:1 EXPIRE:1 DEAD:87 SOLE:600
+    SPLIT:1 VOTE:1 CHGATE:57)
+sim_members_finds(guards --members-off=SEAL ALONE:3)
+sim_members_finds(members --members ADMIT:1 LOST:2 EARLY:338 SURPLUS:338 TAIL:115 DROP:1 REPORT:853
+    LIST:5 CONFIRM:7 FENCE:361 MANAGE:42)

@@ -23,11 +23,9 @@
  * Staging:
  *    ADMIT    A node without a log starts only as a learner that has acknowledged nothing.
  *    SEAL     The snapshot that it gets has the configuration with that learner.
- *    LOST     The leader removes a member that says that it has no log,
- *    ONLINE   but forgets that once the member responds.
+ *    LOST     The leader removes a member that says that it has no log.
  *    EARLY    A leader serves a member that is behind before it has committed anything.
  *    SURPLUS  A member that is behind rejoins even if it is no longer in the target.
- *    OWED     If it owed nothing at its last install, it waits for no entry of the leader's.
  *    TAIL     Whether it is behind goes by its committed entries.
  * Deleting:
  *    DROP     A replica is deleted only after its removal is committed.

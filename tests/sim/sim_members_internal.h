@@ -17,11 +17,11 @@
 
 enum { SIM_META = 0, SIM_TICK_MS = 48, SIM_MAPS_MAX = 1024, SIM_CONFIGURATION_MAX = 256 };
 
-#define SIM_MEMBERS_RULES(X)                                                                   \
-    X(ADMIT)                                                                                   \
-    X(LOST)                                                                                    \
-    X(DROP) X(REPORT) X(LIST) X(SEAL) X(EARLY) X(TAIL) X(OWED) X(ONLINE) X(SURPLUS) X(CONFIRM) \
-        X(FENCE) X(MANAGE)
+/* clang-format off */
+#define SIM_MEMBERS_RULES(X)                                                              \
+    X(ADMIT) X(SEAL) X(LOST) X(EARLY) X(SURPLUS) X(TAIL) X(DROP) X(REPORT) X(LIST) X(CONFIRM) \
+    X(FENCE) X(MANAGE)
+/* clang-format on */
 #define SIM_MEMBERS_RULE(name) SIM_MEMBERS_##name,
 enum sim_members_rule { SIM_MEMBERS_ALL_ON, SIM_MEMBERS_RULES(SIM_MEMBERS_RULE) };
 

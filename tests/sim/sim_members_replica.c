@@ -347,9 +347,7 @@ static void watch_lag(struct sim_replica *replica, const struct group_state *sta
     } else if (sim->now_ms - rejoin->lacks_since_ms > LACKS_MS && is_behind(replica, certain)) {
         sim_members_trace(replica, "is behind");
         sim_members_check_behind(replica, state);
-        rejoin->bare =
-            rejoin->state == SIM_READY && (rejoin->install.until > rejoin->install.index ||
-                                           !sim_members_rule(sim, SIM_MEMBERS_OWED));
+        rejoin->bare = rejoin->state == SIM_READY && rejoin->install.until > rejoin->install.index;
         rejoin->state = SIM_BEHIND;
         stop(replica);
         sim_holding_of(replica)->certain = certain;
@@ -428,13 +426,13 @@ static uint64_t preferred_successor(const struct site_map *map, const struct gro
     return 0;
 }
 
-static uint32_t may_be_lost(const struct sim *sim, const struct group_state *state)
+/* A member that responds has a log, so its request was a late one. */
+static uint32_t may_be_lost(const struct group_state *state)
 {
     uint32_t nodes = 0;
 
     for (uint32_t i = 0; i < state->servers; i++)
-        if ((!state->peers[i].learner || state->peers[i].match > 0) &&
-            (!state->peers[i].online || !sim_members_rule(sim, SIM_MEMBERS_ONLINE)))
+        if ((!state->peers[i].learner || state->peers[i].match > 0) && !state->peers[i].online)
             nodes |= sim_node_bit(state->peers[i].server);
     return nodes;
 }
@@ -462,7 +460,7 @@ static void move_members(struct sim_replica *replica, struct group_state *state)
         map = &unfenced;
     }
     move = move_tick(replica->group, map, lost, lost_count);
-    holding->lost &= state->leading ? may_be_lost(sim, state) : 0;
+    holding->lost &= state->leading ? may_be_lost(state) : 0;
     if (move.kind != MOVE_NONE)
         sim_members_trace(replica, "map %" PRIu64 ": %s %" PRIu64, map->version, move_text(&move),
                           move.server);
