@@ -16,6 +16,12 @@
 
 enum { CHARACTER_BITS = 11, SILENCE_MIN_NS = 1750000 }; /* From the standard for serial lines. */
 
+enum repeat {
+    REPEAT_NO,
+    REPEAT_FAILED,    /* Another try may go better. */
+    REPEAT_DISCARDED, /* The response may have been that of an earlier request. */
+};
+
 struct gateway_link {
     const struct gateway_bus *bus;
     gateway_link_gate_fn gate;
@@ -24,7 +30,7 @@ struct gateway_link {
     bool connected;
     int lock;             /* A descriptor of the serial port that holds its lock; -1: none. */
     uint64_t free_ns;     /* When the next request may be sent. */
-    bool overdue[1 << 8]; /* By unit: its last request on a serial bus timed out. */
+    bool overdue[1 << 8]; /* By unit: a response on a serial bus has not arrived. */
 };
 
 /* ---- Connecting ---------------------------------------------------------------------------- */
@@ -180,16 +186,16 @@ static uint64_t silence_ns(const struct gateway_bus *bus)
     return !bus->serial ? 0 : (uint64_t)(ns > SILENCE_MIN_NS ? ns : SILENCE_MIN_NS);
 }
 
-/* Send a request once. *ret_repeat: another try may go better. */
+/* Send a request once. */
 static enum gateway_outcome attempt(struct gateway_link *link, uint8_t unit,
                                     const struct gateway_request *request, uint16_t *words,
-                                    bool *ret_repeat)
+                                    enum repeat *ret_repeat)
 {
     const struct gateway_bus *bus = link->bus;
     bool reused, framed, stale;
     int error;
 
-    *ret_repeat = false;
+    *ret_repeat = REPEAT_NO;
     if (!bus->serial && clk_now_ns() > link->free_ns + IDLE_MAX_NS)
         gateway_link_close(link);
     reused = link->connected;
@@ -202,22 +208,29 @@ static enum gateway_outcome attempt(struct gateway_link *link, uint8_t unit,
     error = exchange(link, unit, request, words);
     framed = error == 0 || is_exception(error);
     stale = framed && link->overdue[unit];
-    if (bus->serial && (framed || error == ETIMEDOUT))
+    if (bus->serial && (framed || error == ETIMEDOUT || error == EMBBADSLAVE))
         link->overdue[unit] = !framed;
     link->free_ns = clk_now_ns() + silence_ns(bus) + (uint64_t)bus->pause_ns;
     if (bus->serial && (!framed || stale))
         link->free_ns += (uint64_t)bus->timeout_ns;
     if (!framed && (!bus->serial || (error != ETIMEDOUT && error < MODBUS_ENOBASE)))
         gateway_link_close(link);
-    *ret_repeat = stale || (!framed && error != ETIMEDOUT && (reused || error > MODBUS_ENOBASE));
+    if (stale)
+        *ret_repeat = REPEAT_DISCARDED;
+    else if (!framed && error != ETIMEDOUT && (reused || error > MODBUS_ENOBASE))
+        *ret_repeat = REPEAT_FAILED;
     return judge(link, stale ? EMBBADDATA : error);
 }
 
 enum gateway_outcome gateway_link_read(void *ctx, uint8_t unit,
                                        const struct gateway_request *request, uint16_t *ret_words)
 {
-    bool repeat;
-    enum gateway_outcome outcome = attempt(ctx, unit, request, ret_words, &repeat);
+    enum gateway_outcome outcome;
+    enum repeat repeat;
+    int failures = 0;
 
-    return repeat ? attempt(ctx, unit, request, ret_words, &repeat) : outcome;
+    do { /* Two responses in a row are never discarded. */
+        outcome = attempt(ctx, unit, request, ret_words, &repeat);
+    } while (repeat == REPEAT_DISCARDED || (repeat == REPEAT_FAILED && ++failures == 1));
+    return outcome;
 }

@@ -7,7 +7,7 @@
  *          TCP   After a timeout or an invalid response, the connection is closed.
  *          RTU   Frames have no transaction id. The link waits for another timeout, and flushes
  *                its input before each request. It also discards the first response of a unit
- *                after a timeout, waits once more, and repeats the request.
+ *                after one that did not arrive, waits once more, and repeats the request.
  * SILENCE  libmodbus leaves none between frames, so the link waits 3.5 characters plus `pause`.
  * RETRY    A request is repeated once after an invalid response, or if the device had closed an
  *          idle connection. It is not repeated after a timeout.

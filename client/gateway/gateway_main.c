@@ -1,5 +1,5 @@
 /*
- * gateway_main.c - millrace-gateway: reads its configuration, and runs each protocol until a signal.
+ * gateway_main.c - millrace-gateway: reads its configuration, and runs its protocols.
  */
 #include <getopt.h>
 #include <inttypes.h>

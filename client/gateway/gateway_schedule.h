@@ -2,7 +2,7 @@
  * gateway_schedule.h - which device of a bus is polled next, and for which slot.
  *
  * SLOTS     A device's slots are the multiples of its interval since 1970. A poll belongs to the
- *           slot in which it begins. Slots that pass without one are counted, and never made up for.
+ *           slot in which it begins. Slots that pass without one are counted and skipped.
  * BACKOFF   After each failure in a row, the wait doubles from one interval up to 30 s.
  * PRIORITY  A failing device may cost a whole timeout, so it waits until no other device is due. On
  *           a bus that is never idle it gets a turn when it is 30 s late, but no working device

@@ -1,7 +1,7 @@
 /*
  * gateway_try.h - `millrace-gateway try DEVICE`: polls once, and stores nothing.
  *
- * Standard output gets each request, its raw words, each value in all four word orders, and the row.
+ * Standard output gets each request, its raw words, each value in all four orders, and the row.
  * It needs no site and takes no lease, but it respects the lock of a serial port.
  *
  * Thread   The main one.

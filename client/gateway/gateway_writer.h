@@ -6,7 +6,7 @@
  * KEPT      A row without a callback is retried until it is stored, or rejected for a fault of its
  *           own. It waits out an unreachable site, and a missing database or permission. It has a
  *           timestamp, so a retry replaces an earlier copy.
- * ANSWERED  A row with a callback gets one attempt and exactly one call, since its sender can retry.
+ * ANSWERED  A row with a callback gets one attempt and exactly one call: its sender can retry.
  * TYPES     A value that does not fit the type of its field is moved as payload_retype() says.
  * FAULTS    No row is rejected for the fault of another one.
  * Memory    A queue holds at most `buffer_bytes` of the site's section. Then new rows are dropped

@@ -1,0 +1,128 @@
+#include "client/gateway/gateway_config.h"
+
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "storage/base/clk.h"
+
+#define PROFILE      "profiles: {p: {fields: {v: {input: 0}}}}\n"
+#define FIELD(keys)  "profiles:\n  p:\n    fields:\n      v: {" keys "}\n"
+#define BUS(keys)    PROFILE "modbus: [{devices: [{name: d, profile: p}], " keys "}]\n"
+#define DEVICE(keys) PROFILE "modbus: [{bus: 'tcp://h', devices: [{profile: p, " keys "}]}]\n"
+#define MISSING(keys) \
+    "modbus: [{bus: 'tcp://h', devices: [{name: d, profile: p}]}]\n" FIELD("input: 0, " keys)
+
+static struct gateway_config config;
+
+static void finish(void)
+{
+    gateway_config_fini(&config);
+}
+
+TestSuite(gateway_config, .fini = finish);
+
+static const struct gateway_bus *accept_text(const char *text)
+{
+    finish();
+    cr_assert_eq(gateway_config_parse(&config, "etc/g.yaml", slice_from_text(text)), ERR_OK, "%s",
+                 err_detail());
+    return config.buses.all;
+}
+
+Test(gateway_config, an_empty_file_has_the_defaults)
+{
+    (void)accept_text("# Nothing.\n");
+    cr_assert_eq(config.log_level, LOG_INFO);
+    cr_assert_eq(config.buses.count, 0);
+    cr_assert_null(config.site.nodes);
+    (void)accept_text("site:\nmodbus:\nprofiles:\n");
+}
+
+Test(gateway_config, paths_start_from_the_file)
+{
+    (void)accept_text("site: {nodes: [a, 'b:1'], tls_ca: ca.crt, tls_key: /k, buffer: 1MiB}");
+    cr_assert_str_eq(config.site.nodes, "a,b:1");
+    cr_assert_str_eq(config.site.login.tls_ca, "etc/ca.crt");
+    cr_assert_str_eq(config.site.login.tls_key, "/k");
+    cr_assert_eq(config.site.buffer_bytes, 1 << 20);
+}
+
+Test(gateway_config, a_bus_has_one_spelling_and_the_standard_defaults)
+{
+    const struct gateway_bus *bus = accept_text(BUS("bus: 'tcp://PLC'"));
+
+    cr_assert_str_eq(bus->name, "tcp://plc:502");
+    cr_assert_str_eq(bus->database, "default");
+    cr_assert(bus->timeout_ns == NS_PER_S && bus->devices->every_ns == NS_PER_S);
+    bus = accept_text(BUS("bus: 'tcp://[::1]:5020'"));
+    cr_assert(strcmp(bus->address, "::1") == 0 && bus->port == 5020);
+    bus = accept_text(BUS("bus: 'rtu:/dev/x'"));
+    cr_assert(bus->serial && bus->baud == 19200 && bus->parity == 'E' && bus->stop_bits == 1);
+}
+
+Test(gateway_config, missing_is_a_bit_pattern_or_a_number)
+{
+    const struct gateway_field *field =
+        accept_text(MISSING("type: i16, missing: [-32768, 0xFFFF, 010]"))->devices->profile->fields;
+
+    cr_assert(field->missing[0] == 0x8000 && field->missing[1] == 0xffff &&
+              field->missing[2] == 10);
+    field = accept_text(MISSING("type: f32, missing: -1.5"))->devices->profile->fields;
+    cr_assert(field->missing_count == 1 && field->missing[0] == 0xbfc00000);
+}
+
+Test(gateway_config, errors_have_file_line_and_cause)
+{
+    static const char *const cases[][2] = {
+        {"a: [", "g:2: invalid YAML: "},
+        {"\n\nsite: \xff", "g:3: invalid YAML: "},
+        {"site:\n---\nsite:\n", "g:2: a second YAML document"},
+        {"- site", "g:1: expected key: value pairs"},
+        {"\nsight:\n", "g:2: sight: unknown key; expected one of log_level, site,"},
+        {"site:\nsite:\n", "g:2: site: is set twice, first on line 1"},
+        {"site: {nodes: 'a:b'}", "g:1: nodes: "},
+        {"site: {buffer: 1}", "g:1: buffer: expected 65536 to"},
+        {"log_level: \"a\\0b\"", "g:1: log_level: contains a control character"},
+        {"modbus: {bus: x}", "g:1: modbus: expected a list"},
+        {"profiles: {p: p.yaml}", "cannot read p.yaml: files are not allowed"},
+        {"profiles: {p: {fields: }}", "g:1: fields: expected at least one"},
+        {"profiles: {modbus_status: {}}", "g:1: modbus_status: a table cannot"},
+        {"profiles: {p: {fields: {time: {input: 0}}}}", "g:1: time: this name is that of"},
+        {"profiles: {p: {max_words: 1, fields: {v: {input: 0, type: f32}}}}", "g:1: v: has 2 w"},
+        {FIELD("type: u16"), "g:4: v: expected exactly one of"},
+        {FIELD("input: 0, coil: 0"), "g:4: v: expected exactly one of"},
+        {FIELD("holding: 400001"), "g:4: holding: expected a whole number from 0 to 65535"},
+        {FIELD("input: 0xffff, type: u32"), "g:4: v: reaches past the last address"},
+        {FIELD("coil: 0, type: u16"), "g:4: v: a coil or a discrete input has only"},
+        {FIELD("input: 0, bit: 16"), "g:4: bit: expected a whole number from 0 to 15"},
+        {FIELD("input: 0, bit: 1, type: f32"), "g:4: bit: applies only to whole numbers"},
+        {FIELD("input: 0, bit: 1, scale: 2"), "g:4: v: scale and offset apply only"},
+        {FIELD("input: 0, type: text"), "g:4: v: the key \"words\" is missing"},
+        {FIELD("input: 0, type: text, words: 9, missing: 0"), "g:4: missing: does not apply"},
+        {FIELD("input: 0, words: 2"), "g:4: words: does not apply"},
+        {FIELD("input: 0, scale: 0"), "g:4: v: a scale of 0"},
+        {FIELD("input: 0, scale: 1/3"), "g:4: v: scale and offset must be decimal"},
+        {FIELD("input: 0, missing: 0x10000"), "g:4: missing: expected an unscaled value of 16"},
+        {FIELD("input: 0, missing: -32769"), "g:4: missing: expected an unscaled value of 16"},
+        {BUS("bus: 'plc:502'"), "g:2: bus: expected tcp://HOST"},
+        {BUS("bus: 'tcp://h:65536'"), "g:2: bus: expected tcp://HOST"},
+        {BUS("bus: 'tcp://[::1'"), "g:2: bus: expected tcp://HOST"},
+        {BUS("bus: 'tcp://h', baud: 9600"), "g:2: modbus: baud, parity and stop_bits apply"},
+        {BUS("bus: 'rtu:/x', baud: 14400"), "g:2: baud: expected one of 300,"},
+        {BUS("bus: 'tcp://h', timeout: 0s"), "g:2: timeout: expected 1ms to 30000ms"},
+        {BUS("bus: 'tcp://h'}, {bus: 'tcp://H:502'"), "g:2: bus: is listed twice"},
+        {BUS("bus: 'tcp://h'}, {bus: 'tcp://i', devices: []"), "g:2: devices: expected at least"},
+        {DEVICE("unit: 1"), "g:2: devices: the key \"name\" is missing"},
+        {DEVICE("name: d, unit: 250"), "g:2: unit: 248 to 254 are reserved"},
+        {DEVICE("name: d}, {name: d, profile: p"), "g:2: name: a device on tcp://h:502 has"},
+        {DEVICE("name: d}, {name: e, profile: q"), "g:2: profile: the section profiles has no"},
+        {DEVICE("name: d, tags: {device: e}"), "g:2: device: this tag is always"},
+        {DEVICE("name: d, tags: {v: e}"), "g:2: v: \"v\" is both a tag and a field"},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        cr_expect_neq(gateway_config_parse(&config, "g", slice_from_text(cases[i][0])), ERR_OK);
+        cr_expect(strncmp(err_detail(), cases[i][1], strlen(cases[i][1])) == 0, "%s\ngives %s",
+                  cases[i][0], err_detail());
+    }
+}

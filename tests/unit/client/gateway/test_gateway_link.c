@@ -1,0 +1,175 @@
+#include "client/gateway/gateway_link.h"
+
+#include <criterion/criterion.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "storage/base/clk.h"
+#include "storage/base/thread.h"
+
+enum { UNIT = 3, GOOD = 0x1111, BAD = 0x6666, GATES_MAX = 16 };
+
+/* No test waits for the timeout: the gate only notes how long it should have waited. */
+static struct gateway_bus bus = {
+    .timeout_ns = 30 * NS_PER_S, .baud = 9600, .parity = 'N', .stop_bits = 1};
+static struct gateway_link *tested;
+static struct thread device;
+static int port; /* The listener, or the device's end of the pseudo-terminal. */
+static int gates, long_waits, gates_open = GATES_MAX;
+
+/* A letter for each request. g: a good response; b: a valid one with a bad value; c: a corrupt one;
+ * f: one of another unit; h: hang up; a digit: that exception. */
+static const char *script;
+
+static bool gate(void *ctx, uint64_t until_ns)
+{
+    (void)ctx;
+    long_waits += until_ns > clk_now_ns() + (uint64_t)bus.timeout_ns / 2;
+    return gates++ < gates_open;
+}
+
+static size_t put_pdu(char action, uint8_t *at)
+{
+    uint8_t value = action == 'g' ? GOOD & 0xff : BAD & 0xff;
+
+    if (action <= '9') {
+        memcpy(at, (uint8_t[]){UNIT, 0x83, (uint8_t)(action - '0')}, 3);
+        return 3;
+    }
+    memcpy(at, (uint8_t[]){action == 'f' ? UNIT + 1 : UNIT, 3, 2, value, value}, 5);
+    return 5;
+}
+
+static void serve_serial(void *arg)
+{
+    (void)arg;
+    for (uint8_t frame[8]; *script != '\0'; script++) {
+        uint16_t crc = 0xffff;
+        size_t size;
+
+        CHECK(read(port, frame, sizeof frame) == sizeof frame);
+        size = put_pdu(*script, frame);
+        for (size_t i = 0; i < 8 * size; i++) {
+            crc ^= i % 8 == 0 ? frame[i / 8] : 0;
+            crc = crc >> 1 ^ (crc & 1 ? 0xa001 : 0);
+        }
+        frame[size] = (uint8_t)(crc + (*script == 'c'));
+        frame[size + 1] = (uint8_t)(crc >> 8);
+        CHECK(write(port, frame, size + 2) > 0);
+    }
+}
+
+/* After a corrupt response, only a new connection is served. */
+static void serve_tcp(void *arg)
+{
+    int fd = -1;
+
+    (void)arg;
+    for (uint8_t frame[12]; *script != '\0'; script++) {
+        fd = fd >= 0 ? fd : accept(port, NULL, NULL);
+        CHECK(recv(fd, frame, sizeof frame, MSG_WAITALL) == sizeof frame);
+        frame[1] ^= *script == 'c'; /* The transaction id. */
+        frame[5] = (uint8_t)put_pdu(*script, frame + 6);
+        CHECK(*script == 'h' ? close(fd) == 0 : write(fd, frame, 6u + frame[5]) > 0);
+        fd = *script == 'h' || *script == 'c' ? -1 : fd;
+    }
+}
+
+static void start(bool serial, const char *actions)
+{
+    struct sockaddr_in address = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {0}};
+
+    bus.serial = serial;
+    if (serial) {
+        port = posix_openpt(O_RDWR | O_NOCTTY);
+        cr_assert(port >= 0 && unlockpt(port) == 0);
+        bus.address = ptsname(port);
+        cr_assert_geq(open(bus.address, O_RDWR | O_NOCTTY), 0); /* Or reading `port` fails. */
+    } else {
+        port = socket(AF_INET, SOCK_STREAM, 0);
+        cr_assert(bind(port, (struct sockaddr *)&address, sizeof address) == 0 && !listen(port, 4));
+        cr_assert_eq(getsockname(port, (struct sockaddr *)&address, &(socklen_t){sizeof address}),
+                     0);
+        bus.address = "127.0.0.1";
+        bus.port = ntohs(address.sin_port);
+    }
+    script = actions;
+    tested = gateway_link_new(&bus, gate, NULL);
+    cr_assert_eq(thread_start(&device, "device", 0, serial ? serve_serial : serve_tcp, NULL),
+                 ERR_OK);
+}
+
+static void finish(void)
+{
+    thread_join(&device);
+    gateway_link_free(tested);
+}
+
+TestSuite(gateway_link, .fini = finish, .timeout = 120);
+
+static void expect(struct gateway_link *link, enum gateway_outcome outcome)
+{
+    const struct gateway_request request = {.area = GATEWAY_HOLDING, .count = 1};
+    uint16_t word = 0;
+
+    cr_assert_eq(gateway_link_read(link, UNIT, &request, &word), outcome, "%s", err_detail());
+    cr_assert(outcome != GATEWAY_OK || word == GOOD);
+}
+
+Test(gateway_link, tcp_reconnects_once_after_a_bad_response_or_a_closed_connection)
+{
+    start(false, "cghgccg");
+    expect(tested, GATEWAY_OK);
+    expect(tested, GATEWAY_OK);
+    expect(tested, GATEWAY_ERROR);
+    expect(tested, GATEWAY_OK);
+}
+
+Test(gateway_link, exceptions_are_told_apart_and_keep_the_connection)
+{
+    start(false, "234g");
+    expect(tested, GATEWAY_REFUSED);
+    expect(tested, GATEWAY_REFUSED);
+    expect(tested, GATEWAY_ERROR);
+    cr_assert(strncmp(err_detail(), "exception 4: ", 13) == 0);
+    expect(tested, GATEWAY_OK);
+}
+
+Test(gateway_link, a_serial_bus_rests_after_a_corrupt_frame)
+{
+    start(true, "cgcc");
+    expect(tested, GATEWAY_OK);
+    cr_assert_eq(long_waits, 1);
+    expect(tested, GATEWAY_ERROR);
+}
+
+Test(gateway_link, a_response_that_may_be_an_earlier_one_is_discarded)
+{
+    start(true, "fbg");
+    expect(tested, GATEWAY_OK);
+    cr_assert_eq(long_waits, 2);
+}
+
+Test(gateway_link, a_serial_port_has_one_user)
+{
+    struct gateway_link *other;
+
+    start(true, "gg");
+    other = gateway_link_new(&bus, gate, NULL);
+    expect(tested, GATEWAY_OK);
+    expect(other, GATEWAY_UNREACHABLE);
+    gateway_link_close(tested);
+    expect(other, GATEWAY_OK);
+    gateway_link_free(other);
+}
+
+Test(gateway_link, nothing_is_sent_through_a_closed_gate)
+{
+    start(false, "");
+    gates_open = 1; /* It closes while the link connects. */
+    expect(tested, GATEWAY_CANCELED);
+    expect(tested, GATEWAY_CANCELED);
+    cr_assert_leq(recv(accept(port, NULL, NULL), (char[1]){0}, 1, MSG_DONTWAIT), 0);
+}
