@@ -1,5 +1,5 @@
 /*
- * Rows as messages (client/wire/message.h): one thread plays many devices, a connection each.
+ * Rows as messages, native or MQTT: one thread plays many devices, a connection each.
  *
  *    CLOSED --> GREETING --> READY --an error that may pass--> PAUSED --> READY
  *       ^----------'-----------'-- broken or silent: next node --'
@@ -8,18 +8,14 @@
  * gets back with an error that may pass, goes before new rows and keeps its time. So there are
  * never more open rows than all devices may have under way.
  */
+#include "loadgen/devices.h"
+
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#include "client/wire/level.h"
-#include "client/wire/message.h"
-#include "loadgen/flight.h"
-#include "loadgen/run.h"
-#include "loadgen/uplink.h"
-#include "loadgen/workload.h"
 #include "storage/base/clk.h"
 
 #define SWEEP_NS   (100 * NS_PER_MS)
@@ -29,51 +25,9 @@
 #define RETRY_NS   (100 * NS_PER_US) /* Between attempts of all devices that no node has taken. */
 
 enum {
-    ADDRESSES_MAX = 4 * ROSTER_NODES_MAX,
     GREETINGS_MAX = 128, /* At a time: more would overflow the nodes' backlogs. */
     EVENTS_MAX = 256,
     TURN_WRITES = 64, /* Then answers are read again. */
-    ANSWER_MAX = 4096,
-    GREETING_NUMBER = 1, /* Those of rows follow. */
-};
-
-enum device_state { CLOSED, GREETING, READY, PAUSED };
-enum queue_name { TO_OPEN, TO_WRITE, QUEUES };
-
-struct device {
-    struct uplink uplink; /* First: events point to it. */
-    struct flight flight;
-    struct bytes rest; /* The beginning of an answer. */
-    enum device_state state;
-    uint64_t heard_ns; /* Since when it waits for the node. */
-    uint64_t until_ns; /* CLOSED and PAUSED last until then. */
-    uint32_t address;  /* Its place in `addresses`. */
-    uint32_t failures; /* Addresses that it has tried in vain since it was ready or waited. */
-    bool settled;      /* It was ready, or has tried all addresses. */
-    bool leaving;      /* It goes to the next node when all its messages are answered. */
-    bool queued[QUEUES];
-    struct device *next[QUEUES];
-};
-
-struct devices {
-    struct run_writer *writer;
-    const struct run *run;
-    int epoll;
-    struct addrinfo *found[ROSTER_NODES_MAX]; /* Owned. */
-    const struct addrinfo *addresses[ADDRESSES_MAX];
-    uint8_t node_of[ADDRESSES_MAX];    /* By address: the index of its node in the roster. */
-    uint32_t address_count, resolved;  /* The first `resolved` nodes have been looked up. */
-    struct device *all;                /* Owned. */
-    uint32_t count, greeting, settled; /* Numbers of devices. */
-    struct device *first[QUEUES], *last[QUEUES];
-    struct flight_message *again; /* Owned: messages that wait to be sent again. */
-    uint32_t again_count;
-    uint64_t row, end_row; /* The next new row, and the first that is not to be sent. */
-    uint64_t open;         /* Rows that were sent, and neither acknowledged nor refused for good. */
-    uint64_t now_ns, swept_ns;
-    bool refused; /* The site will not take this load. */
-    struct scribe scribe;
-    struct bytes in, out;
 };
 
 /* ---- Queues -------------------------------------------------------------------------------- */
@@ -122,9 +76,9 @@ static void resolve(struct devices *devices)
     for (; devices->resolved < devices->run->roster.count; devices->resolved++) {
         const struct roster_node *node = &devices->run->roster.nodes[devices->resolved];
         struct addrinfo **found = &devices->found[devices->resolved];
-        char port[8];
+        char port[12];
 
-        (void)snprintf(port, sizeof port, "%u", node->native_port);
+        (void)snprintf(port, sizeof port, "%d", node->native_port + devices->run->port_offset);
         if (getaddrinfo(node->host, port, &hints, found) != 0)
             continue;
         for (const struct addrinfo *at = *found;
@@ -183,46 +137,6 @@ static void drop(struct devices *devices, struct device *device, enum err err)
     }
 }
 
-static size_t begin_frame(struct bytes *out)
-{
-    size_t at = out->size;
-
-    (void)bytes_add(out, sizeof(struct frame_header));
-    return at;
-}
-
-static void end_frame(struct bytes *out, size_t at, uint16_t type, uint64_t number)
-{
-    struct frame_header header = {.type = type, .request = number};
-
-    if (out->failed)
-        return;
-    frame_seal(&header, out->data + at + sizeof header, out->size - at - sizeof header);
-    memcpy(out->data + at, &header, sizeof header);
-}
-
-static enum err ask(struct devices *devices, struct device *device, uint16_t type)
-{
-    static const char agent[] = "millrace-loadgen " MILLRACE_VERSION_TEXT LEVEL_SAID;
-    const char *token = login_token(&devices->run->login), *database = devices->run->plan.database;
-    struct message_hello hello = {
-        .version = PROTOCOL_VERSION, .role = ROLE_CLIENT, .agent = {agent, sizeof agent - 1}};
-    struct message_use use = {{database, (uint32_t)strlen(database)}, {"ns", 2}};
-
-    if (type == FRAME_AUTH && token == NULL)
-        type = FRAME_USE;
-    bytes_clear(&devices->out);
-    (void)begin_frame(&devices->out);
-    if (type == FRAME_HELLO)
-        message_put_hello(&hello, &devices->out);
-    else if (type == FRAME_AUTH)
-        bytes_put(&devices->out, token, strlen(token));
-    else
-        message_put_use(&use, &devices->out);
-    end_frame(&devices->out, 0, type, GREETING_NUMBER);
-    return uplink_send(&device->uplink, &devices->out);
-}
-
 static uint32_t number_of(const struct devices *devices, const struct device *device)
 {
     return (uint32_t)(device - devices->all) * devices->run->plan.writers + devices->writer->number;
@@ -240,7 +154,7 @@ static void open_some(struct devices *devices)
         device->heard_ns = devices->now_ns;
         devices->greeting++;
         if (err == ERR_OK)
-            err = ask(devices, device, FRAME_HELLO);
+            err = devices->protocol->greet(devices, device);
         if (err != ERR_OK)
             drop(devices, device, err);
     }
@@ -270,15 +184,22 @@ static void sweep(struct devices *devices, struct device *device)
 
 /* ---- Answers ------------------------------------------------------------------------------- */
 
-static enum err misnumbered(struct devices *devices, uint64_t number)
+void devices_ready(struct devices *devices, struct device *device)
+{
+    device->state = READY;
+    devices->greeting--;
+    settle(devices, device);
+}
+
+enum err devices_misnumbered(struct devices *devices, uint64_t number)
 {
     devices->writer->messages.misnumbered++;
     return err_set(ERR_SEQUENCE, "message %llu was acknowledged but was not in flight",
                    (unsigned long long)number);
 }
 
-static enum err take_stored(struct devices *devices, struct device *device, uint64_t first,
-                            uint32_t count)
+enum err devices_stored(struct devices *devices, struct device *device, uint64_t first,
+                        uint32_t count)
 {
     struct run_writer *writer = devices->writer;
     struct flight_message message;
@@ -291,90 +212,23 @@ static enum err take_stored(struct devices *devices, struct device *device, uint
     }
     devices->open -= good;
     run_count(writer, good, (uint64_t)good * devices->run->plan.fields, good);
-    return good == count ? ERR_OK : misnumbered(devices, first + good);
+    return good == count ? ERR_OK : devices_misnumbered(devices, first + good);
 }
 
-static enum err take_error(struct devices *devices, struct device *device, uint64_t number,
-                           const struct message_error *error)
-{
-    enum err err =
-        error->code > ERR_END && error->code <= ERR_DENIED ? (enum err)error->code : ERR_IO;
-    bool lasting = err == ERR_VERSION || err == ERR_DENIED || err == ERR_INVALID ||
-                   err == ERR_TYPE_CONFLICT || err == ERR_NOT_FOUND;
-    struct flight_message message;
-    char text[RUN_TEXT_MAX];
-
-    (void)snprintf(text, sizeof text, "%s%.*s",
-                   device->state == GREETING ? "messages were rejected: " : "",
-                   (int)error->text.size, error->text.data);
-    if (number <= GREETING_NUMBER) {
-        if (lasting && !devices->writer->begun) {
-            devices->refused = true;
-            run_error(devices->writer, (enum millrace_code)err, text);
-        }
-        return err_set(err, "%s", text);
-    }
-    if (!flight_take(&device->flight, number, &message))
-        return misnumbered(devices, number);
-    run_error(devices->writer, (enum millrace_code)err, text);
-    if (error->retry_ms == 0) {
-        devices->open--;
-        devices->refused |= lasting;
-        return ERR_OK;
-    }
-    devices->again[devices->again_count++] = message;
-    device->state = PAUSED;
-    device->leaving |= err == ERR_UNAVAILABLE;
-    device->until_ns =
-        device->leaving ? 0 : devices->now_ns + error->retry_ms * (uint64_t)NS_PER_MS;
-    return ERR_OK;
-}
-
-static enum err take_frame(struct devices *devices, struct device *device,
-                           const struct frame_header *header, const uint8_t *payload)
-{
-    struct reader reader = reader_on(payload, header->size);
-    enum err err = frame_check_payload(header, payload);
-    struct message_error error;
-
-    if (err != ERR_OK)
-        return err;
-    device->heard_ns = devices->now_ns;
-    if (header->type == FRAME_ROW_OK && header->size == sizeof(uint32_t))
-        return take_stored(devices, device, header->request, reader_u32(&reader));
-    if (header->type == FRAME_ERROR) {
-        err = message_get_error(payload, header->size, &error);
-        return err == ERR_OK ? take_error(devices, device, header->request, &error) : err;
-    }
-    if (device->state == GREETING &&
-        (header->type == FRAME_HELLO_OK || header->type == FRAME_AUTH_OK))
-        return ask(devices, device, header->type == FRAME_HELLO_OK ? FRAME_AUTH : FRAME_USE);
-    if (device->state != GREETING || header->type != FRAME_USE_OK)
-        return err_set(ERR_INVALID, "unexpected response of type %u", header->type);
-    device->state = READY;
-    devices->greeting--;
-    settle(devices, device);
-    return ERR_OK;
-}
-
-static enum err take_frames(struct devices *devices, struct device *device)
+static enum err take_responses(struct devices *devices, struct device *device)
 {
     const struct bytes *in = &devices->in;
-    struct frame_header header;
-    size_t at = 0;
+    size_t at = 0, size = 0;
 
-    for (; in->size - at >= sizeof header; at += sizeof header + header.size) {
-        enum err err = frame_check_header(in->data + at, &header);
+    for (; at < in->size; at += size) {
+        struct slice rest = {(const char *)in->data + at, in->size - at};
+        enum err err = devices->protocol->take(devices, device, rest, &size);
 
-        if (err != ERR_OK)
-            return err;
-        if (header.size > ANSWER_MAX)
-            return err_set(ERR_TOO_LARGE, "unexpected response of %u bytes", header.size);
-        if (in->size - at - sizeof header < header.size)
+        if (err == ERR_END)
             break;
-        err = take_frame(devices, device, &header, in->data + at + sizeof header);
         if (err != ERR_OK)
             return err;
+        device->heard_ns = devices->now_ns;
     }
     if (at < in->size)
         bytes_put(&device->rest, in->data + at, in->size - at);
@@ -391,7 +245,7 @@ static void serve(struct devices *devices, struct device *device, uint32_t event
     bytes_clear(&device->rest);
     ended = uplink_serve(&device->uplink, events, &devices->in);
     devices->now_ns = clk_now_ns();
-    err = take_frames(devices, device);
+    err = take_responses(devices, device);
     if (err != ERR_OK || ended != ERR_OK)
         drop(devices, device, err != ERR_OK ? err : ended);
     else
@@ -428,7 +282,6 @@ static void write_once(struct devices *devices, struct device *device)
     for (uint32_t i = 0; i < plan->batch && (due_ns = next_due_ns(devices)) <= devices->now_ns;
          i++) {
         struct flight_message message = {devices->row, due_ns != 0 ? due_ns : devices->now_ns};
-        size_t at = begin_frame(&devices->out);
 
         if (devices->again_count > 0) {
             message = devices->again[--devices->again_count];
@@ -437,8 +290,7 @@ static void write_once(struct devices *devices, struct device *device)
             devices->row++;
             devices->open++;
         }
-        workload_scribe_put(&devices->scribe, message.row, &devices->out);
-        end_frame(&devices->out, at, FRAME_ROW, flight_add(&device->flight, message));
+        devices->protocol->put(devices, message.row, flight_add(&device->flight, message));
     }
     err = uplink_send(&device->uplink, &devices->out);
     if (err != ERR_OK)
@@ -556,7 +408,10 @@ static enum err prepare(struct devices *devices)
 
 void devices_writer(struct run_writer *writer)
 {
-    struct devices devices = {.writer = writer, .run = writer->run};
+    struct devices devices = {
+        .writer = writer,
+        .run = writer->run,
+        .protocol = writer->run->plan.protocol == PLAN_MQTT ? &devices_mqtt : &devices_native};
     enum err err = prepare(&devices);
 
     if (err == ERR_OK)
@@ -577,6 +432,7 @@ void devices_writer(struct run_writer *writer)
     workload_scribe_fini(&devices.scribe);
     bytes_fini(&devices.in);
     bytes_fini(&devices.out);
+    bytes_fini(&devices.text);
     free(devices.again);
     free(devices.all);
 }

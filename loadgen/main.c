@@ -32,10 +32,37 @@ static void stop_run(int signal)
 
 /* ---- Getting ready ------------------------------------------------------------------------- */
 
+/* Only the node that was asked tells its MQTT port. The others are taken to have theirs at the same
+ * distance from the native port, which holds for equal settings and for local sites. */
+static bool find_mqtt_port(struct run *run, const json_t *status)
+{
+    const json_t *mqtt = json_object_get(status, "mqtt");
+    const char *database = json_string_value(json_object_get(mqtt, "database"));
+    int port = (int)json_integer_value(json_object_get(mqtt, "port"));
+    int at =
+        roster_find(&run->roster, (uint64_t)json_integer_value(json_object_get(status, "server")));
+
+    if (port == 0 || database == NULL || at < 0) {
+        fprintf(stderr,
+                "millrace-loadgen: the site has no MQTT port; set mqtt.port on all nodes\n");
+        return false;
+    }
+    if (strcmp(database, run->plan.database) != 0) {
+        fprintf(stderr,
+                "millrace-loadgen: the site stores MQTT messages in the database \"%s\"; "
+                "name it with --db\n",
+                database);
+        return false;
+    }
+    run->port_offset = port - run->roster.nodes[at].native_port;
+    return true;
+}
+
 static bool find_nodes(struct run *run)
 {
     char *text = NULL;
     json_t *root;
+    bool found;
 
     if (millrace_status(run->client, 0, &text) != MILLRACE_OK) {
         fprintf(stderr, "millrace-loadgen: status: %s\n", millrace_last_error(run->client));
@@ -44,8 +71,9 @@ static bool find_nodes(struct run *run)
     root = json_loads(text, 0, NULL);
     free(text);
     roster_update(&run->roster, root);
+    found = run->roster.count > 0 && (run->plan.protocol != PLAN_MQTT || find_mqtt_port(run, root));
     json_decref(root);
-    return run->roster.count > 0;
+    return found;
 }
 
 static bool map_replay(struct run *run)
@@ -97,7 +125,7 @@ static bool is_possible(const struct plan *plan)
     uint64_t allowed = usage_raise_descriptors();
     FILE *page;
 
-    if (plan->protocol == PLAN_MESSAGES && needed > allowed) {
+    if (plan_has_messages(plan) && needed > allowed) {
         fprintf(stderr,
                 "millrace-loadgen: %u connections need %llu file descriptors, but the limit is "
                 "%llu; raise `ulimit -Hn`\n",

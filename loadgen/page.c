@@ -267,7 +267,7 @@ static void write_load(FILE *out, const struct result *result)
         write_amount(out, plan->fields, "field", "fields");
     }
     write_amount(out, plan->connections, "connection", "connections");
-    if (plan->protocol == PLAN_MESSAGES)
+    if (plan_has_messages(plan))
         write_amount(out, plan->in_flight, "under way", "under way");
     write_amount(out, plan->batch, "row at a time", "rows at a time");
     fprintf(out, "%.1f&nbsp;s", result->tally.seconds);

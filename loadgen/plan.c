@@ -22,6 +22,7 @@ static const char usage[] =
     "        native      blocks of rows, sent with libmillrace\n"
     "        http        line protocol over HTTP\n"
     "        messages    one row per message, each acknowledged separately\n"
+    "        mqtt        the same as JSON, published with QoS 1 to mqtt.port\n"
     "  --workload NAME                                             [rows]\n"
     "        rows        every series in turn, like devices that report at an interval\n"
     "        random      series in random order\n"
@@ -70,7 +71,7 @@ static const char usage[] =
 
 const char *plan_protocol_name(enum plan_protocol protocol)
 {
-    static const char *const names[] = {"native", "http", "messages"};
+    static const char *const names[] = {"native", "http", "messages", "mqtt"};
 
     return names[protocol];
 }
@@ -131,12 +132,12 @@ static int take_time(const char *option, const char *text, bool may_be_0, double
 
 static int take_protocol(struct plan *plan, const char *text)
 {
-    for (int i = PLAN_NATIVE; i <= PLAN_MESSAGES; i++) {
+    for (int i = PLAN_NATIVE; i <= PLAN_MQTT; i++) {
         plan->protocol = (enum plan_protocol)i;
         if (strcmp(text, plan_protocol_name(plan->protocol)) == 0)
             return -1;
     }
-    return wrong("protocol", text, "native, http or messages");
+    return wrong("protocol", text, "native, http, messages or mqtt");
 }
 
 static int take_workload(struct plan *plan, const char *text)
@@ -258,9 +259,9 @@ static int finish_requests(struct plan *plan)
 {
     if (plan->in_flight != 0 || plan->writers != 0)
         return wrong(plan->in_flight != 0 ? "in-flight" : "threads", "N",
-                     "requires --protocol messages");
+                     "requires --protocol messages or mqtt");
     if (plan->connections > PLAN_WRITERS_MAX)
-        return wrong("connections", "N", "1 to 256; more require --protocol messages");
+        return wrong("connections", "N", "1 to 256; more require --protocol messages or mqtt");
     if (plan->batch == 0)
         plan->batch = plan->workload == WORKLOAD_SINGLE ? 1 : 10000;
     plan->writers = plan->connections;
@@ -277,6 +278,8 @@ static int finish_messages(struct plan *plan)
         plan->in_flight = plan->batch;
     if (plan->batch > plan->in_flight || plan->batch > PLAN_IN_FLIGHT_MAX)
         return wrong("batch", "N", "at most --in-flight messages, and at most 65536");
+    if (plan->protocol == PLAN_MQTT && plan->in_flight > PLAN_MQTT_IN_FLIGHT_MAX)
+        return wrong("in-flight", "N", "at most 16384 with MQTT");
     if ((uint64_t)plan->in_flight * plan->connections > PLAN_UNDER_WAY_MAX)
         return wrong("in-flight", "N", "at most 10000000 on all connections together");
     if (plan->writers == 0)
@@ -302,8 +305,9 @@ static int finish(struct plan *plan, int argc, char **argv)
         return wrong("workload", "single",
                      "has only one row in flight: omit --batch and --in-flight");
     if (plan->target_port != 0 && (plan->protocol == PLAN_NATIVE || plan->verify))
-        return wrong("target", plan->target,
-                     "requires --protocol http or messages, and cannot be combined with --verify");
+        return wrong(
+            "target", plan->target,
+            "requires --protocol http, messages or mqtt, and cannot be combined with --verify");
     if (plan->fields == 0)
         plan->fields =
             plan->workload == WORKLOAD_SENSORS || plan->workload == WORKLOAD_SINGLE ? 1 : 10;
@@ -313,7 +317,7 @@ static int finish(struct plan *plan, int argc, char **argv)
         plan->series = plan->connections;
     if (plan->workload == WORKLOAD_BURSTS && plan->rate == 0)
         plan->rate = plan->series;
-    return plan->protocol == PLAN_MESSAGES ? finish_messages(plan) : finish_requests(plan);
+    return plan_has_messages(plan) ? finish_messages(plan) : finish_requests(plan);
 }
 
 int plan_parse(int argc, char **argv, struct plan *ret_plan)

@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-enum plan_protocol { PLAN_NATIVE, PLAN_HTTP, PLAN_MESSAGES };
+enum plan_protocol { PLAN_NATIVE, PLAN_HTTP, PLAN_MESSAGES, PLAN_MQTT };
 
 enum plan_workload {
     WORKLOAD_RANDOM,
@@ -26,6 +26,7 @@ enum {
     PLAN_WRITERS_MAX = 256,
     PLAN_CONNECTIONS_MAX = 100000,
     PLAN_IN_FLIGHT_MAX = 65536,
+    PLAN_MQTT_IN_FLIGHT_MAX = 16384,
     PLAN_UNDER_WAY_MAX = 10000000, /* Messages of all connections; each takes memory. */
     PLAN_RATE_MAX = 1000000000,
     PLAN_FIELDS_MAX = 256,
@@ -58,6 +59,12 @@ struct plan {
     const char *json; /* File for the summary; NULL: none; "-": standard output. */
     const char *html; /* File for the page; NULL: none. */
 };
+
+/** Whether each row is a message of its own, on one of many connections. */
+static inline bool plan_has_messages(const struct plan *plan)
+{
+    return plan->protocol == PLAN_MESSAGES || plan->protocol == PLAN_MQTT;
+}
 
 /** Read the command line. Returns -1, or the exit code after it printed help or an error. */
 int plan_parse(int argc, char **argv, struct plan *ret_plan);

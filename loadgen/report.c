@@ -12,13 +12,13 @@
 static void print_title(const struct result *result)
 {
     static const char *const protocols[] = {"native protocol", "line protocol over HTTP",
-                                            "messages"};
+                                            "messages", "MQTT"};
     const struct plan *plan = &result->plan;
 
     printf("%s, %s, ", protocols[plan->protocol], plan_workload_name(plan->workload));
     if (plan->workload != WORKLOAD_REPLAY)
         printf("%u series, %u fields, ", plan->series, plan->fields);
-    if (plan->protocol == PLAN_MESSAGES)
+    if (plan_has_messages(plan))
         printf("%u under way, %u a write, ", plan->in_flight, plan->batch);
     else
         printf("batches of %u rows, ", plan->batch);
@@ -60,7 +60,7 @@ static void print_findings(const struct result *result)
     }
     if (result->last_error[0] != '\0')
         printf("  last error    %s\n", result->last_error);
-    if (result->plan.protocol == PLAN_MESSAGES)
+    if (plan_has_messages(&result->plan))
         print_messages(result);
     if (verdict->done)
         printf("  verified      acknowledged %" PRIu64 ", read back %" PRIu64 ", lost %" PRIu64
@@ -154,7 +154,7 @@ static json_t *summary_json(const struct result *result, const struct search *se
         tally_ms(tally, 100) * 1e3, "cpu_s", "loadgen", result->own_cpu_s, "nodes",
         result->nodes_cpu_s, "errors", errors, "cores", (int)usage_cores(), "loadgen_share",
         result->own_share, "load_average", result->load);
-    if (root != NULL && plan->protocol == PLAN_MESSAGES)
+    if (root != NULL && plan_has_messages(plan))
         (void)json_object_set_new(root, "messages", messages_json(result));
     if (root != NULL && verdict->done)
         (void)json_object_set_new(

@@ -58,6 +58,7 @@ struct run {
     struct login login;          /* For own sockets; libmillrace finds the same by itself. */
     struct tls *tls;             /* Owned, for own sockets; NULL: no TLS. */
     struct roster roster;        /* While the writers run, the thread of usage.h updates it. */
+    int port_offset;             /* From a node's native port to the one that devices use. */
     uint64_t start_ns, end_ns;   /* When the writers start and stop. Monotonic. */
     pthread_mutex_t gate;        /* The main thread holds it until these times are set. */
     atomic_uint begun;           /* Writers that wait for that, or have. */

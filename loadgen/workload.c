@@ -41,6 +41,8 @@ void workload_init(struct workload *workload, const struct plan *plan, int64_t s
     if (plan->workload == WORKLOAD_LATE || plan->workload == WORKLOAD_NEW_SERIES)
         (void)snprintf(workload->run, sizeof workload->run, "%llx",
                        (unsigned long long)start_ns / 1000000);
+    workload->as_json =
+        plan->protocol == PLAN_MQTT && plan->workload != WORKLOAD_TSBS && workload->run[0] == '\0';
 }
 
 void workload_renew(struct workload *workload, const struct plan *plan, int64_t start_ns,
@@ -86,17 +88,27 @@ bool workload_is_integer(const struct workload *workload)
 
 const char *workload_series_tag(const struct workload *workload)
 {
-    return workload->kind == WORKLOAD_TSBS ? "hostname" : "device";
+    return workload->kind == WORKLOAD_TSBS ? "hostname" : workload->as_json ? "topic" : "device";
 }
 
-/* "d" and the number, without the cost of snprintf(). */
-static void name_device(uint32_t series, char *ret_name)
+/* What the value of that tag has before the number of the series. */
+static void series_prefix(const struct workload *workload, char ret_prefix[WORKLOAD_TEXT_MAX])
+{
+    if (workload->as_json)
+        (void)stpcpy(stpcpy(ret_prefix, workload_table(workload)), "/d");
+    else
+        (void)stpcpy(ret_prefix, workload->kind == WORKLOAD_TSBS ? "host_" : "d");
+}
+
+/* The prefix and the number, without the cost of snprintf(). */
+static void name_device(const struct workload *workload, uint32_t series, char *ret_name)
 {
     size_t digits = 1;
 
     for (uint32_t rest = series; rest >= 10; rest /= 10)
         digits++;
-    ret_name[0] = 'd';
+    series_prefix(workload, ret_name);
+    ret_name += strlen(ret_name) - 1;
     ret_name[digits + 1] = '\0';
     for (; digits > 0; digits--, series /= 10)
         ret_name[digits] = (char)('0' + series % 10);
@@ -115,8 +127,8 @@ uint32_t workload_tags(const struct workload *workload, uint32_t series,
     const char *region = regions[bits % 5];
 
     if (workload->kind != WORKLOAD_TSBS) {
-        ret_tags[0].name = "device";
-        name_device(series, ret_tags[0].value);
+        ret_tags[0].name = workload_series_tag(workload);
+        name_device(workload, series, ret_tags[0].value);
         ret_tags[1].name = WORKLOAD_RUN_TAG;
         memcpy(ret_tags[1].value, workload->run, sizeof workload->run);
         return workload->run[0] == '\0' ? 1 : 2;
@@ -140,11 +152,12 @@ uint32_t workload_tags(const struct workload *workload, uint32_t series,
 
 int64_t workload_series_of(const struct workload *workload, const char *tag_value)
 {
-    const char *prefix = workload->kind == WORKLOAD_TSBS ? "host_" : "d";
-    size_t size = strlen(prefix);
-    char written[WORKLOAD_TEXT_MAX];
+    char prefix[WORKLOAD_TEXT_MAX], written[WORKLOAD_TEXT_MAX];
     unsigned long series;
+    size_t size;
 
+    series_prefix(workload, prefix);
+    size = strlen(prefix);
     if (strncmp(tag_value, prefix, size) != 0)
         return -1;
     series = strtoul(tag_value + size, NULL, 10);
@@ -251,9 +264,14 @@ bool workload_scribe_init(struct scribe *scribe, const struct workload *workload
     char room[16];
 
     *scribe = (struct scribe){.workload = workload, .writer = writer, .time_high = UINT64_MAX};
-    for (uint32_t f = 0; f < workload->fields; f++)
-        SET_PIECE(&scribe->fields[f], "%c%s=", f == 0 ? ' ' : ',',
-                  workload_field(workload, f, room));
+    for (uint32_t f = 0; f < workload->fields; f++) {
+        const char *name = workload_field(workload, f, room);
+
+        if (workload->as_json)
+            SET_PIECE(&scribe->fields[f], "%s\"%s\":", f == 0 ? " {" : ",", name);
+        else
+            SET_PIECE(&scribe->fields[f], "%c%s=", f == 0 ? ' ' : ',', name);
+    }
     for (uint32_t i = 0; i <= WORKLOAD_WHOLE_MAX; i++)
         SET_PIECE(&scribe->wholes[i], "%u%c", i, workload_is_integer(workload) ? 'i' : '.');
     for (uint32_t i = 0; i < 100; i++)
@@ -262,7 +280,8 @@ bool workload_scribe_init(struct scribe *scribe, const struct workload *workload
         scribe->heads = calloc(workload->series / workload->writers + 1, sizeof *scribe->heads);
         return scribe->heads != NULL;
     }
-    SET_PIECE(&scribe->before, "%s,%s=d", workload_table(workload), workload_series_tag(workload));
+    SET_PIECE(&scribe->before, "%s%s", workload_table(workload),
+              workload->as_json ? "/d" : ",device=d");
     if (workload->run[0] != '\0')
         SET_PIECE(&scribe->after, "," WORKLOAD_RUN_TAG "=%s", workload->run);
     return true;
@@ -357,7 +376,8 @@ static char *put_time(struct scribe *scribe, uint64_t time_ns, char *out)
 {
     if (time_ns / EIGHT_DIGITS != scribe->time_high) {
         scribe->time_high = time_ns / EIGHT_DIGITS;
-        SET_PIECE(&scribe->time, " %llu", (unsigned long long)scribe->time_high);
+        SET_PIECE(&scribe->time, "%s%llu", scribe->workload->as_json ? ",\"ts\":" : " ",
+                  (unsigned long long)scribe->time_high);
     }
     out = put_piece(out, &scribe->time);
     return put_digits(out, eight_digits((uint32_t)(time_ns % EIGHT_DIGITS)), 8);
@@ -377,6 +397,6 @@ void workload_scribe_put(struct scribe *scribe, uint64_t row, struct bytes *out)
         at = put_value(scribe, put_piece(at, &scribe->fields[f]),
                        value_of(workload, series, row, f), workload_is_integer(workload));
     at = put_time(scribe, (uint64_t)workload_time(workload, scribe->writer, row), at);
-    *at++ = '\n';
+    *at++ = workload->as_json ? '}' : '\n';
     out->size = (size_t)(at - (char *)out->data);
 }

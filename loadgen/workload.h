@@ -36,6 +36,8 @@ struct workload {
     uint32_t step_ns;
     uint32_t bands;
     char run[16]; /* The value of WORKLOAD_RUN_TAG; "": series do not have it. */
+    /* Rows are JSON messages, whose only tag is their topic. A workload with other tags is not. */
+    bool as_json;
 };
 
 enum {
@@ -122,7 +124,8 @@ struct scribe {
 /** False: no memory, and nothing to free. */
 bool workload_scribe_init(struct scribe *scribe, const struct workload *workload, uint32_t writer);
 void workload_scribe_fini(struct scribe *scribe);
-/** Append the line of a row, with its end. Without memory out->failed is set. */
+/** Append the line of a row with its end, or its topic, a space and its JSON. Without
+ * memory out->failed is set. */
 void workload_scribe_put(struct scribe *scribe, uint64_t row, struct bytes *out);
 
 #endif

@@ -1,0 +1,139 @@
+/*
+ * Devices that send rows as messages of the native protocol (client/wire/message.h).
+ */
+#include "client/wire/level.h"
+#include "client/wire/message.h"
+#include "loadgen/devices.h"
+#include "storage/base/clk.h"
+
+static size_t begin_frame(struct bytes *out)
+{
+    size_t at = out->size;
+
+    (void)bytes_add(out, sizeof(struct frame_header));
+    return at;
+}
+
+static void end_frame(struct bytes *out, size_t at, uint16_t type, uint64_t number)
+{
+    struct frame_header header = {.type = type, .request = number};
+
+    if (out->failed)
+        return;
+    frame_seal(&header, out->data + at + sizeof header, out->size - at - sizeof header);
+    memcpy(out->data + at, &header, sizeof header);
+}
+
+static enum err ask(struct devices *devices, struct device *device, uint16_t type)
+{
+    static const char agent[] = "millrace-loadgen " MILLRACE_VERSION_TEXT LEVEL_SAID;
+    const char *token = login_token(&devices->run->login), *database = devices->run->plan.database;
+    struct message_hello hello = {
+        .version = PROTOCOL_VERSION, .role = ROLE_CLIENT, .agent = {agent, sizeof agent - 1}};
+    struct message_use use = {{database, (uint32_t)strlen(database)}, {"ns", 2}};
+
+    if (type == FRAME_AUTH && token == NULL)
+        type = FRAME_USE;
+    bytes_clear(&devices->out);
+    (void)begin_frame(&devices->out);
+    if (type == FRAME_HELLO)
+        message_put_hello(&hello, &devices->out);
+    else if (type == FRAME_AUTH)
+        bytes_put(&devices->out, token, strlen(token));
+    else
+        message_put_use(&use, &devices->out);
+    end_frame(&devices->out, 0, type, GREETING_NUMBER);
+    return uplink_send(&device->uplink, &devices->out);
+}
+
+static enum err greet(struct devices *devices, struct device *device)
+{
+    return ask(devices, device, FRAME_HELLO);
+}
+
+static void put(struct devices *devices, uint64_t row, uint64_t number)
+{
+    size_t at = begin_frame(&devices->out);
+
+    workload_scribe_put(&devices->scribe, row, &devices->out);
+    end_frame(&devices->out, at, FRAME_ROW, number);
+}
+
+static enum err take_error(struct devices *devices, struct device *device, uint64_t number,
+                           const struct message_error *error)
+{
+    enum err err =
+        error->code > ERR_END && error->code <= ERR_DENIED ? (enum err)error->code : ERR_IO;
+    bool lasting = err == ERR_VERSION || err == ERR_DENIED || err == ERR_INVALID ||
+                   err == ERR_TYPE_CONFLICT || err == ERR_NOT_FOUND;
+    struct flight_message message;
+    char text[RUN_TEXT_MAX];
+
+    (void)snprintf(text, sizeof text, "%s%.*s",
+                   device->state == GREETING ? "messages were rejected: " : "",
+                   (int)error->text.size, error->text.data);
+    if (number <= GREETING_NUMBER) {
+        if (lasting && !devices->writer->begun) {
+            devices->refused = true;
+            run_error(devices->writer, (enum millrace_code)err, text);
+        }
+        return err_set(err, "%s", text);
+    }
+    if (!flight_take(&device->flight, number, &message))
+        return devices_misnumbered(devices, number);
+    run_error(devices->writer, (enum millrace_code)err, text);
+    if (error->retry_ms == 0) {
+        devices->open--;
+        devices->refused |= lasting;
+        return ERR_OK;
+    }
+    devices->again[devices->again_count++] = message;
+    device->state = PAUSED;
+    device->leaving |= err == ERR_UNAVAILABLE;
+    device->until_ns =
+        device->leaving ? 0 : devices->now_ns + error->retry_ms * (uint64_t)NS_PER_MS;
+    return ERR_OK;
+}
+
+static enum err take_frame(struct devices *devices, struct device *device,
+                           const struct frame_header *header, const uint8_t *payload)
+{
+    struct reader reader = reader_on(payload, header->size);
+    enum err err = frame_check_payload(header, payload);
+    struct message_error error;
+
+    if (err != ERR_OK)
+        return err;
+    if (header->type == FRAME_ROW_OK && header->size == sizeof(uint32_t))
+        return devices_stored(devices, device, header->request, reader_u32(&reader));
+    if (header->type == FRAME_ERROR) {
+        err = message_get_error(payload, header->size, &error);
+        return err == ERR_OK ? take_error(devices, device, header->request, &error) : err;
+    }
+    if (device->state == GREETING &&
+        (header->type == FRAME_HELLO_OK || header->type == FRAME_AUTH_OK))
+        return ask(devices, device, header->type == FRAME_HELLO_OK ? FRAME_AUTH : FRAME_USE);
+    if (device->state != GREETING || header->type != FRAME_USE_OK)
+        return err_set(ERR_INVALID, "unexpected response of type %u", header->type);
+    devices_ready(devices, device);
+    return ERR_OK;
+}
+
+static enum err take(struct devices *devices, struct device *device, struct slice bytes,
+                     size_t *ret_size)
+{
+    const uint8_t *data = (const uint8_t *)bytes.data;
+    struct frame_header header;
+    enum err err = bytes.size < sizeof header ? ERR_END : frame_check_header(data, &header);
+
+    if (err != ERR_OK)
+        return err;
+    if (header.size > ANSWER_MAX)
+        return err_set(ERR_TOO_LARGE, "unexpected response of %u bytes", header.size);
+    if (bytes.size - sizeof header < header.size)
+        return ERR_END;
+    *ret_size = sizeof header + header.size;
+    return take_frame(devices, device, &header, data + sizeof header);
+}
+
+const struct devices_protocol devices_native = {.greet = greet, .put = put, .take = take};
