@@ -6,7 +6,7 @@ enum { META = 0 };
 struct view {
     const struct site_map *map;
     const struct group_state *state;
-    uint32_t all, self, voters, caught_up, offline, lost;
+    uint32_t all, self, voters, caught_up, dead, lost;
     uint32_t target;  /* They should vote. */
     uint32_t holders; /* They should have a replica. */
     uint32_t arbiters;
@@ -42,7 +42,7 @@ static struct view view_of(const struct site_map *map, const struct group_state 
         view.self |= member->server == state->server ? bit : 0;
         view.voters |= member->learner ? 0 : bit;
         view.caught_up |= member->caught_up ? bit : 0;
-        view.offline |= member->online ? 0 : bit;
+        view.dead |= !member->online && (sets.dead & node) != 0 ? bit : 0;
         view.lost |= has_promised && has_lost ? bit : 0;
         view.target |= (target & node) != 0 ? bit : 0;
         view.holders |= (holders & node) != 0 ? bit : 0;
@@ -103,7 +103,9 @@ static bool find_promotion(const struct view *view, struct move *ret_move)
 
     if (ready == 0 || !map_has_configuration(view))
         return false;
-    if (find_removal(view, view->voters & ~view->target & view->offline, ret_move))
+    /* A voter that is merely offline stays until its replacement votes. It may return, and then
+     * makes up for another one that fails meanwhile. */
+    if (find_removal(view, view->voters & ~view->target & view->dead, ret_move))
         return true;
     /* Data nodes first: an arbiter's vote should not stand in for a copy that is available. */
     if ((ready & ~view->arbiters) != 0)

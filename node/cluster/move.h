@@ -6,7 +6,7 @@
  *    1. Remove a learner that should have no replica, or a member that has lost its log.
  *    2. Add a node that should have a replica as a learner.
  *    3. If a learner in the target has caught up: remove a voter outside the target that is
- *       offline, or else promote the learner.
+ *       dead, or else promote the learner.
  *    4. Once the whole target votes, remove a voter outside it. If that is the leader, transfer
  *       leadership first.
  *

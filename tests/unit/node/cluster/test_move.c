@@ -125,9 +125,17 @@ Test(move, a_leader_outside_the_target_goes_last_and_hands_over)
     cr_assert_str_eq(next(SHARD, "L-vvx", 0), "");
 }
 
-Test(move, removes_an_offline_voter_only_when_its_replacement_is_ready)
+Test(move, removes_an_offline_voter_only_when_its_replacement_votes)
 {
     aim(SHARD, "TT-T");
+    cr_assert_str_eq(next(SHARD, "LVxR", 0), "promote 4");
+    cr_assert_str_eq(next(SHARD, "LVxV", 0), "remove 3");
+}
+
+Test(move, removes_a_dead_voter_only_when_its_replacement_is_ready)
+{
+    aim(SHARD, "TT-T");
+    map.nodes[2].dead = true;
     cr_assert_str_eq(next(SHARD, "LVx-", 0), "add 4");
     cr_assert_str_eq(next(SHARD, "LVxr", 0), "");
     cr_assert_str_eq(next(SHARD, "LVxR", 0), "remove 3");
