@@ -35,6 +35,7 @@ run trickle tests/bench/peers/trickle.py $bin --only site budget victoria-metric
 run floors tests/bench/peers/floors.py $bin --seconds 2
 run singles tests/bench/bench_singles.py $bin --rows 40000
 run failover tests/bench/bench_failover.py $bin
+run mqtt tests/bench/bench_mqtt.py $bin
 run growth tests/bench/bench_growth.py $bin
 run scale tests/bench/bench_scale.py $bin
 run compare tests/bench/peers/compare.py $bin --seconds 1.5 --rounds 1

@@ -15,12 +15,15 @@ NAME = "<script>'&\"</script>"
 
 @pytest.fixture(scope="module")
 def site(make_shared_cluster):
-    cluster = make_shared_cluster(shards=2, workers=1).start()
-    return cluster
+    cluster = make_shared_cluster(shards=2, workers=1)
+    for node in cluster.nodes:
+        node.configure(cluster.nodes, settings=f"mqtt: {{port: {node.native + 4}}}\n")
+    return cluster.start()
 
 
 @pytest.mark.parametrize("workload, protocol", [
-    ("sensors", "messages"), ("single", "native"), ("late", "http"), ("bursts", "http"), ("new-series", "native")])
+    ("sensors", "messages"), ("single", "native"), ("late", "http"), ("bursts", "http"), ("new-series", "native"),
+    ("rows", "mqtt"), ("tsbs", "mqtt")])
 def test_workloads_are_verified(site, workload, protocol):
     before = sum(shard["series"] for shard in site.wait_equal())
     result = site.load("--workload", workload, "--protocol", protocol, "--series", "301", "--verify",
