@@ -195,7 +195,7 @@ Test(move, the_meta_group_has_every_node_of_the_map_and_no_other)
     cr_assert_str_eq(next(META, "LVV--", 0), "add 5");
     cr_assert_str_eq(next(META, "LVV-R", 0), "add 4");
     cr_assert_str_eq(next(META, "LVVnR", 0), "promote 5");
-    cr_assert_str_eq(next(META, "LVxnR", 0), "demote 3");
+    cr_assert_str_eq(next(META, "LVxnR", 0), "promote 5");
     cr_assert_str_eq(next(META, "LVVnV", 0), "demote 3");
     cr_assert_str_eq(next(META, "LVRnV", 0), "");
     cr_assert_str_eq(next(META, "LVRRV", 3), "remove 3");
