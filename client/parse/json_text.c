@@ -9,22 +9,23 @@ static enum err bad(const struct json_text *json, const char *what)
 
 /* ---- Words --------------------------------------------------------------------------------- */
 
-static void skip_blanks(struct json_text *json)
+static inline char peek(struct json_text *json)
 {
-    while (json->at < json->end &&
-           (*json->at == ' ' || *json->at == '\t' || *json->at == '\r' || *json->at == '\n'))
-        json->at++;
+    for (const char *at = json->at; at < json->end; json->at = ++at) {
+        if ((unsigned char)*at > ' ' || (*at != ' ' && *at != '\t' && *at != '\r' && *at != '\n'))
+            return *at;
+    }
+    return '\0';
 }
 
 char json_text_peek(struct json_text *json)
 {
-    skip_blanks(json);
-    return json->at < json->end ? *json->at : '\0';
+    return peek(json);
 }
 
-static bool take(struct json_text *json, char wanted)
+static inline bool take(struct json_text *json, char wanted)
 {
-    if (json_text_peek(json) != wanted)
+    if (peek(json) != wanted)
         return false;
     json->at++;
     return true;
@@ -146,6 +147,32 @@ static enum err read_string(struct json_text *json, struct slice *ret)
     return ERR_OK;
 }
 
+/* Read a string that has no escape, eight bytes at a time. False: it needs read_string(). */
+static inline bool take_plain_string(struct json_text *json, struct slice *ret)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    const char *start = json->at + 1, *at = start;
+
+    for (uint64_t word, found; json->end - at >= 8; at += 8) {
+        memcpy(&word, at, sizeof word);
+        /* A borrow can mark later bytes too, but the first mark is exact. */
+        found =
+            (((word ^ ones * '"') - ones) | ((word ^ ones * '\\') - ones) | (word - ones * ' ')) &
+            ~word & ones << 7;
+        if (found != 0) {
+            at += __builtin_ctzll(found) / 8;
+            break;
+        }
+    }
+    while (at < json->end && *at != '"' && *at != '\\' && (unsigned char)*at >= ' ')
+        at++;
+    if (at == json->end || *at != '"' || json->as_bytes)
+        return false;
+    *ret = (struct slice){start, (size_t)(at - start)};
+    json->at = at + 1;
+    return true;
+}
+
 /* Turn the characters of a string, which may be in `room` already, into bytes there. */
 static enum err narrow(struct json_text *json, char *room, struct slice *text)
 {
@@ -165,24 +192,27 @@ static enum err narrow(struct json_text *json, char *room, struct slice *text)
 
 static bool ends_word(char c)
 {
-    return (unsigned char)c <= ' ' || c == ',' || c == ':' || c == '"' || c == '{' || c == '}' ||
-           c == '[' || c == ']';
+    static const bool marks[256] = {[','] = true, [':'] = true, ['"'] = true, ['{'] = true,
+                                    ['}'] = true, ['['] = true, [']'] = true};
+
+    return (unsigned char)c <= ' ' || marks[(unsigned char)c];
 }
 
 enum err json_text_scalar(struct json_text *json, struct slice *ret_text)
 {
     char *room = json->room;
-    const char *start;
+    const char *start, *at;
 
-    if (json_text_peek(json) == '"') {
-        enum err err = read_string(json, ret_text);
+    if (peek(json) == '"') {
+        enum err err = take_plain_string(json, ret_text) ? ERR_OK : read_string(json, ret_text);
 
         return err == ERR_OK && json->as_bytes ? narrow(json, room, ret_text) : err;
     }
-    for (start = json->at; json->at < json->end && !ends_word(*json->at);)
-        json->at++;
-    *ret_text = (struct slice){start, (size_t)(json->at - start)};
-    return json->at > start ? ERR_OK : bad(json, "expected a value");
+    for (start = at = json->at; at < json->end && !ends_word(*at);)
+        at++;
+    json->at = at;
+    *ret_text = (struct slice){start, (size_t)(at - start)};
+    return at > start ? ERR_OK : bad(json, "expected a value");
 }
 
 enum err json_text_skip(struct json_text *json)
@@ -214,7 +244,7 @@ enum err json_text_skip(struct json_text *json)
 }
 
 /* Go to the next element between `opening` and `closing`. A comma may follow the last. */
-static enum err next(struct json_text *json, bool *first, char opening, char closing)
+static inline enum err next(struct json_text *json, bool *first, char opening, char closing)
 {
     bool parted = take(json, *first ? opening : ',');
 
@@ -232,13 +262,13 @@ enum err json_text_member(struct json_text *json, bool *first, struct slice *ret
 {
     enum err err = next(json, first, '{', '}');
 
-    if (err == ERR_OK && json_text_peek(json) != '"')
+    if (err == ERR_OK && peek(json) != '"')
         return bad(json, "expected a name in double quotes");
-    if (err == ERR_OK)
+    if (err == ERR_OK && !take_plain_string(json, ret_name))
         err = json_text_scalar(json, ret_name);
     if (err == ERR_OK && !take(json, ':'))
         return bad(json, "expected \":\"");
-    skip_blanks(json);
+    (void)peek(json);
     return err;
 }
 

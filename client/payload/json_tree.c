@@ -74,6 +74,28 @@ static enum err grow(struct json_tree *tree)
     return ERR_OK;
 }
 
+/* Convert the words that nearly all messages consist of. False: json_tree_word() has to. */
+static bool take_common(const struct json_text *json, struct json_node *node)
+{
+    struct slice word = node->field.text;
+    bool negative = word.data[0] == '-';
+    double value;
+
+    node->kind = JSON_KIND_SCALAR;
+    if (word.data[0] == 't' || word.data[0] == 'f') {
+        node->field.type = FIELD_BOOL;
+        node->field.bits = word.size == 4;
+        return word.size == 4 ? memcmp(word.data, "true", 4) == 0
+                              : word.size == 5 && memcmp(word.data, "false", 5) == 0;
+    }
+    /* The conversion loads the eight bytes before the end of the word. */
+    if (json->at - json->start < 8 || !decimal_short_float(word.data + negative, json->at, &value))
+        return false;
+    node->field.type = FIELD_FLOAT;
+    node->field.bits = float_to_bits(negative ? -value : value);
+    return true;
+}
+
 static enum err read_scalar(struct json_text *json, char first, struct json_node *node)
 {
     enum err err = json_text_scalar(json, &node->field.text);
@@ -83,7 +105,7 @@ static enum err read_scalar(struct json_text *json, char first, struct json_node
     if (first == '"') {
         node->kind = JSON_KIND_SCALAR;
         node->field.type = FIELD_STRING;
-    } else if (!json_tree_word(node->field.text, node)) {
+    } else if (!take_common(json, node) && !json_tree_word(node->field.text, node)) {
         return err_set(ERR_INVALID, "JSON: expected a value at byte %zu, not %s",
                        (size_t)(node->field.text.data - json->start) + 1,
                        quote(node->field.text).text);
@@ -91,29 +113,47 @@ static enum err read_scalar(struct json_text *json, char first, struct json_node
     return ERR_OK;
 }
 
-static enum err read_value(struct json_tree *tree, struct json_text *json, struct slice name,
-                           unsigned depth)
+static enum err read_children(struct json_tree *tree, struct json_text *json, unsigned depth);
+
+/* Read the value of the last node. */
+static inline enum err read_value(struct json_tree *tree, struct json_text *json, unsigned depth)
 {
     char c = json_text_peek(json);
-    uint32_t at = tree->count;
-    bool first = true;
-    enum err err = at < tree->capacity ? ERR_OK : grow(tree);
 
-    if (err != ERR_OK)
-        return err;
-    tree->nodes[tree->count++] = (struct json_node){.field.name = name, .span = 1};
-    if (c != '{' && c != '[')
-        return read_scalar(json, c, &tree->nodes[at]);
-    if (depth == JSON_TREE_DEPTH_MAX)
+    if (c == '{' || c == '[')
+        return read_children(tree, json, depth + 1);
+    return read_scalar(json, c, &tree->nodes[tree->count - 1]);
+}
+
+/* Clear the node after the last, which does not count yet. */
+static inline enum err prepare_node(struct json_tree *tree)
+{
+    enum err err = tree->count < tree->capacity ? ERR_OK : grow(tree);
+
+    if (err == ERR_OK)
+        tree->nodes[tree->count] = (struct json_node){.span = 1};
+    return err;
+}
+
+static enum err read_children(struct json_tree *tree, struct json_text *json, unsigned depth)
+{
+    uint32_t at = tree->count - 1;
+    bool is_object = *json->at == '{', first = true;
+    enum err err;
+
+    if (depth > JSON_TREE_DEPTH_MAX)
         return err_set(ERR_LIMIT, "the JSON is nested more than %d levels deep",
                        JSON_TREE_DEPTH_MAX);
-    name = (struct slice){0};
-    do {
-        err = c == '{' ? json_text_member(json, &first, &name) : json_text_element(json, &first);
-        if (err == ERR_OK)
-            err = read_value(tree, json, name, depth + 1);
-    } while (err == ERR_OK);
-    tree->nodes[at].kind = c == '{' ? JSON_KIND_OBJECT : JSON_KIND_ARRAY;
+    while ((err = prepare_node(tree)) == ERR_OK) {
+        err = is_object ? json_text_member(json, &first, &tree->nodes[tree->count].field.name)
+                        : json_text_element(json, &first);
+        if (err != ERR_OK)
+            break;
+        tree->count++;
+        if ((err = read_value(tree, json, depth)) != ERR_OK)
+            return err;
+    }
+    tree->nodes[at].kind = is_object ? JSON_KIND_OBJECT : JSON_KIND_ARRAY;
     tree->nodes[at].span = tree->count - at;
     return err == ERR_END ? ERR_OK : err;
 }
@@ -124,7 +164,10 @@ enum err json_tree_read(struct json_tree *tree, struct slice text, char *room)
     enum err err;
 
     tree->count = 0;
-    err = read_value(tree, &json, (struct slice){0}, 0);
+    if ((err = prepare_node(tree)) != ERR_OK)
+        return err;
+    tree->count = 1;
+    err = read_value(tree, &json, 0);
     if (err == ERR_OK && (json_text_peek(&json) != '\0' || json.at != json.end))
         return err_set(ERR_INVALID, "JSON: expected the end of the message at byte %zu",
                        (size_t)(json.at - json.start) + 1);

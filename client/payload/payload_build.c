@@ -113,18 +113,34 @@ enum err payload_build_join(struct payload *payload, struct slice first, struct 
 
 /* ---- Series -------------------------------------------------------------------------------- */
 
-/* Why a name or a tag value could not be exported as line protocol. NULL: it could. */
-static const char *fault_of(struct slice text, size_t size_max)
+static inline bool has_control(struct slice text)
 {
-    unsigned controls = 0;
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    uint64_t word, found = 0;
+    uint32_t halves[2];
 
+    if (text.size < 4)
+        return ((text.data[0] & 0xe0) == 0) | ((text.data[text.size / 2] & 0xe0) == 0) |
+               ((text.data[text.size - 1] & 0xe0) == 0);
+    for (size_t at = 0; at + 8 < text.size; at += 8) {
+        memcpy(&word, text.data + at, sizeof word);
+        found |= (word - ones * ' ') & ~word;
+    }
+    /* The last word may overlap the others, and its halves each other. */
+    memcpy(&halves[0], text.data + (text.size < 8 ? 0 : text.size - 8), sizeof *halves);
+    memcpy(&halves[1], text.data + text.size - 4, sizeof *halves);
+    word = (uint64_t)halves[1] << 32 | halves[0];
+    return ((found | ((word - ones * ' ') & ~word)) & ones << 7) != 0;
+}
+
+/* Why a name or a tag value could not be exported as line protocol. NULL: it could. */
+static inline const char *fault_of(struct slice text, size_t size_max)
+{
     if (text.size == 0)
         return "is empty";
     if (text.size > size_max)
         return "is too long";
-    for (size_t i = 0; i < text.size; i++)
-        controls |= (unsigned char)text.data[i] < 0x20;
-    if (controls != 0)
+    if (has_control(text))
         return "has a control character";
     return text.data[text.size - 1] == '\\' ? "ends with a backslash" : NULL;
 }
@@ -365,7 +381,7 @@ static enum err apply_types(struct payload *payload, struct line_field *field)
     return ERR_OK;
 }
 
-static bool is_reserved(const struct payload_series *series, struct slice name)
+static inline bool is_reserved(const struct payload_series *series, struct slice name)
 {
     for (uint32_t i = 0; i < series->tag_count; i++) {
         if (slice_equal_short(series->tags[i].name, name))
@@ -381,8 +397,8 @@ static bool is_no_value(const struct line_field *field)
 }
 
 /* Make a field fit to be stored. ERR_END: it is not to be. */
-static enum err prepare(struct payload *payload, const struct payload_series *series,
-                        struct line_field *field)
+static __attribute__((noinline)) enum err
+prepare(struct payload *payload, const struct payload_series *series, struct line_field *field)
 {
     const char *fault;
     enum err err = is_no_value(field) ? ERR_OK : apply_types(payload, field);
@@ -413,16 +429,19 @@ enum err payload_build_value(struct payload *payload, uint32_t row, const struct
 {
     struct payload_draft *draft = &payload->rows[row];
     uint32_t at = payload->value_count;
-    enum err err;
 
     if (at == PAYLOAD_VALUES_MAX)
         return too_many();
     if (!ARRAY_GROW(payload->values, payload->value_capacity, at, 256))
         return no_memory();
     payload->values[at].field = *field;
-    err = prepare(payload, draft->series, &payload->values[at].field);
-    if (err != ERR_OK)
-        return err == ERR_END ? ERR_OK : err;
+    if (payload->rule->types.count > 0 || is_no_value(field) ||
+        is_reserved(draft->series, field->name) || fault_of(field->name, NAME_SIZE_MAX) != NULL) {
+        enum err err = prepare(payload, draft->series, &payload->values[at].field);
+
+        if (err != ERR_OK)
+            return err == ERR_END ? ERR_OK : err;
+    }
     if (draft->count == LINE_FIELDS_MAX)
         return err_set(ERR_LIMIT, "a row has more than %d fields; select some with a rule",
                        LINE_FIELDS_MAX);

@@ -120,6 +120,21 @@ static enum err add_scalar(struct payload *payload, uint32_t row, struct slice n
     return payload_build_value(payload, row, &field);
 }
 
+static enum err add_child(struct payload *payload, uint32_t row, struct slice prefix,
+                          struct json_node *child, uint32_t position)
+{
+    char digits[NUMBER_TEXT_ROOM];
+    struct slice name = child->field.name;
+    enum err err = ERR_OK;
+
+    if (name.data == NULL)
+        name = (struct slice){digits, (size_t)(number_text_uint(digits, position) - digits)};
+    if (prefix.size > 0 || name.data == digits)
+        err =
+            payload_build_join(payload, prefix, (struct slice){"_", prefix.size > 0}, name, &name);
+    return err == ERR_OK ? payload_json_flatten(payload, row, name, child) : err;
+}
+
 enum err payload_json_flatten(struct payload *payload, uint32_t row, struct slice name,
                               struct json_node *node)
 {
@@ -132,20 +147,16 @@ enum err payload_json_flatten(struct payload *payload, uint32_t row, struct slic
         return ERR_OK;
     }
     JSON_TREE_EACH (child, node) {
-        char digits[NUMBER_TEXT_ROOM];
-        struct slice own = child->field.name;
         enum err err = ERR_OK;
 
-        if (node->kind == JSON_KIND_ARRAY)
-            own = (struct slice){digits, (size_t)(number_text_uint(digits, position++) - digits)};
-        if (child->is_used)
-            continue;
-        if (name.size > 0 || node->kind == JSON_KIND_ARRAY)
-            err = payload_build_join(payload, name, (struct slice){"_", name.size > 0}, own, &own);
-        if (err == ERR_OK)
-            err = payload_json_flatten(payload, row, own, child);
+        if (!child->is_used)
+            err =
+                name.size == 0 && node->kind == JSON_KIND_OBJECT && child->kind == JSON_KIND_SCALAR
+                    ? payload_build_value(payload, row, &child->field)
+                    : add_child(payload, row, name, child, position);
         if (err != ERR_OK)
             return err;
+        position++;
     }
     return ERR_OK;
 }

@@ -76,10 +76,12 @@ static bool matches(const char *pattern, const char *at, const char *end)
     }
 }
 
-static const struct payload_mapping *find(const struct payload_mapping *rules, uint32_t count,
-                                          struct slice topic)
+static inline __attribute__((always_inline)) const struct payload_mapping *
+find(const struct payload_mapping *rules, uint32_t count, struct slice topic)
 {
-    for (uint32_t i = 0; i < count && topic.size > 0; i++) {
+    /* Unrolled for the built-in rules, this compares the first byte with constants. */
+#pragma GCC unroll 16
+    for (uint32_t i = 0; i < count; i++) {
         const char *pattern = rules[i].rule.topic;
 
         if ((is_wildcard(*pattern) ? topic.data[0] != '$' : *pattern == topic.data[0]) &&
@@ -92,9 +94,9 @@ static const struct payload_mapping *find(const struct payload_mapping *rules, u
 const struct payload_mapping *payload_rule_match(const struct payload_mapping *rules,
                                                  uint32_t count, struct slice topic)
 {
-    const struct payload_mapping *found = find(rules, count, topic);
+    const struct payload_mapping *found = topic.size > 0 ? find(rules, count, topic) : NULL;
 
-    if (found == NULL)
+    if (found == NULL && topic.size > 0)
         found = find(built_in, COUNT(built_in) - 1, topic);
     return found != NULL ? found : &built_in[COUNT(built_in) - 1];
 }

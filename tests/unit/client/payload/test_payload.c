@@ -128,6 +128,28 @@ Test(payload, a_field_gives_way_to_a_tag_and_a_bad_name_costs_only_its_value)
     cr_assert_eq(rig.result.left_out, 1);
 }
 
+Test(payload, control_characters_and_escapes_are_noticed_at_every_position)
+{
+    for (int size = 1; size < 20; size++) {
+        for (int at = 0; at < size; at++) {
+            static const char filler[] = "! #]![#! ]#[!] #![]!";
+            char json[64];
+
+            (void)snprintf(json, sizeof json, "{\"%.*s\\t%.*s\":1}", at, filler, size - at - 1,
+                           filler);
+            expect("a", json, "nothing");
+            cr_assert_eq(rig.result.left_out, 1);
+            (void)snprintf(json, sizeof json, "{\"%.*s\x1f%.*s\":1}", at, filler, size - at - 1,
+                           filler);
+            expect_rejected("a", json, "a control character in a string");
+        }
+    }
+    expect("a", "{\"negative\":-12.5,\"t\":TRUE,\"f\":false}",
+           "a,topic=a negative=-12.5,t=true,f=false");
+    expect_rejected("a", "{\"word\":tree}", "not tree");
+    expect_rejected("a", "{\"word\":1.2.3}", "not 1.2.3");
+}
+
 Test(payload, broken_json_is_rejected)
 {
     expect_rejected("a", "{\"a\":1,\"b", "unterminated string");
