@@ -12,7 +12,7 @@ import re
 import sys
 
 DOCS = pathlib.Path(__file__).resolve().parent
-PROGRAMS = {"millrace": 1, "millrace-loadgen": 1, "millraced": 8}  # Their sections.
+PROGRAMS = {"millrace": 1, "millrace-loadgen": 1, "millraced": 8, "millrace-gateway": 8}  # Their sections.
 SECTION = re.compile(r"^## (\S+)(?: ([a-z ]+))?\n\n(?:([^`\n]+)\n\n)?```text\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 SETTING = re.compile(r"^- `(\S+)`: (.*(?:\n  .*)*)", re.MULTILINE)
 

@@ -125,6 +125,7 @@ def commands_text(programs: pathlib.Path) -> str:
                       "\n".join(["## millrace connection options\n", "```text", *shared, "```\n"]),
                       *(section(f"millrace {name}", "millrace", name) for name in names),
                       section("millraced", "millraced"),
+                      section("millrace-gateway", "millrace-gateway"),
                       section("millrace-loadgen", "millrace-loadgen")])
 
 
