@@ -20,7 +20,7 @@ from harness.tls import Pki, uri
 EXAMPLE = re.compile(r"^```sh run\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", re.DOTALL | re.M)
 PAGES = [page for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/*/*.md"))]
          if EXAMPLE.search(page.read_text())]
-SITE = "millrace local up --dir site"
+SITE = "millrace local up --dir site --mqtt-port 1883"
 
 # With the page's last process its network and all that it has started go away.
 ALONE = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
