@@ -493,12 +493,22 @@ static bool release(struct mqtt_inbox *inbox)
     return inbox->finished > from;
 }
 
+/* Whether a run in flight may yet let the next message be acknowledged. */
+static bool awaits_first(const struct mqtt_inbox *inbox)
+{
+    for (const struct mqtt_run *run = inbox->runs; run != NULL; run = run->next) {
+        if (run->first == inbox->finished)
+            return true;
+    }
+    return false;
+}
+
 static void step(struct mqtt_inbox *inbox)
 {
     do {
         place_all(inbox);
     } while (release(inbox) && inbox->placed < inbox->end);
-    if (inbox->fault != ERR_OK && inbox->runs == NULL) {
+    if (inbox->fault != ERR_OK && !awaits_first(inbox)) {
         fail(inbox);
         return;
     }

@@ -72,7 +72,7 @@ struct mqtt_inbox {
     uint32_t row_at;     /* The next row of message `placed`. */
     uint64_t retry_ms;   /* When to start again; 0: it is not paused. */
     uint64_t trouble_ms; /* Since when it has failed to store `first`; 0: it has not. */
-    enum err fault;      /* Why it fails once its runs are done; ERR_OK: it does not. */
+    enum err fault;      /* Why it fails after the earlier messages; ERR_OK: it does not. */
     char *fault_text;    /* Owned; may be NULL. */
     bool has_failed;
     struct sparkplug *sparkplug; /* Owned; NULL until the first Sparkplug message. */

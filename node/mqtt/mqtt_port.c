@@ -161,7 +161,8 @@ static enum err take_connect(struct mqtt_conn *conn, const struct mqtt_packet *p
         refuse(conn, MQTT_V311, MQTT_BAD_VERSION);
     if (err != ERR_OK)
         return err;
-    mqtt_stats_printable(connect.client_id, inbox->name, sizeof inbox->name);
+    if (connect.client_id.size > 0)
+        mqtt_stats_printable(connect.client_id, inbox->name, sizeof inbox->name);
     conn->packet_max =
         mqtt_packet_number(&connect.properties, MQTT_MAXIMUM_PACKET_SIZE, UINT32_MAX);
     conn->session.is_terse = conn->packet_max < TERSE_BYTES;

@@ -4,13 +4,14 @@
 #include <stdio.h>
 
 #include "storage/base/log_line.h"
+#include "storage/base/types.h"
 #include "storage/base/utf8.h"
 
 /* Workers add the counts of a whole run of messages at a time, so the lock is seldom contended. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct mqtt_counts total;
 static struct {
-    const char *topic; /* Borrowed from the rule that is counted; NULL: none has been. */
+    uint64_t topic_hash; /* Of the rule that is counted. */
     struct mqtt_counts counts;
 } by_rule[PAYLOAD_RULE_NUMBERS];
 static struct mqtt_rejection rejections[MQTT_REJECTIONS_MAX];
@@ -18,21 +19,20 @@ static uint64_t rejection_count;
 
 /* ---- Counts -------------------------------------------------------------------------------- */
 
-static bool is_counted(const struct payload_rule *rule)
+static uint64_t hash_of(const struct payload_rule *rule)
 {
-    const char *topic = by_rule[rule->number].topic;
-
-    return topic != NULL && (topic == rule->topic || strcmp(topic, rule->topic) == 0);
+    return key_hash(rule->topic, strlen(rule->topic));
 }
 
 void mqtt_stats_add(const struct payload_rule *rule, const struct mqtt_counts *counts)
 {
     struct mqtt_counts *own = &by_rule[rule->number].counts;
+    uint64_t hash = hash_of(rule);
 
     pthread_mutex_lock(&lock);
-    if (!is_counted(rule))
+    if (by_rule[rule->number].topic_hash != hash)
         *own = (struct mqtt_counts){0};
-    by_rule[rule->number].topic = rule->topic;
+    by_rule[rule->number].topic_hash = hash;
     for (size_t i = 0; i < MQTT_COUNTS; i++) {
         own->of[i] += counts->of[i];
         total.of[i] += counts->of[i];
@@ -47,7 +47,7 @@ struct mqtt_counts mqtt_stats_get(const struct payload_rule *rule)
     pthread_mutex_lock(&lock);
     if (rule == NULL)
         counts = total;
-    else if (is_counted(rule))
+    else if (by_rule[rule->number].topic_hash == hash_of(rule))
         counts = by_rule[rule->number].counts;
     pthread_mutex_unlock(&lock);
     return counts;

@@ -394,6 +394,21 @@ Test(mqtt_session, a_lasting_failure_closes_without_an_acknowledgment, .init = s
     stop();
 }
 
+Test(mqtt_session, a_silent_shard_closes_in_time_although_later_messages_are_in_flight,
+     .init = start)
+{
+    answer_at_once = true;
+    connect_device();
+    publish("a", "t v=0i");
+    pass(MQTT_INBOX_GIVE_UP_MS / 2);
+    publish("a", "t v=1i");
+    expect_silence();
+    pass(MQTT_INBOX_GIVE_UP_MS / 2 + 100);
+    pass(0);
+    expect_disconnect(MQTT_BUSY, "2 messages were not acknowledged");
+    stop();
+}
+
 Test(mqtt_session, a_message_waits_for_the_time_of_the_site, .init = start)
 {
     connect_device();

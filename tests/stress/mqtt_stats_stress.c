@@ -1,0 +1,46 @@
+/*
+ * Workers count and sample MQTT messages while the status reads: no count is lost, and no sample is
+ * torn.
+ */
+#include <pthread.h>
+
+#include "node/mqtt/mqtt_stats.h"
+#include "storage/base/check.h"
+#include "storage/base/log_line.h"
+
+enum { THREADS = 4, TURNS = 2000 };
+
+static const struct payload_rule rule = {.name = "rule 1", .topic = "a/#"};
+
+static void *run(void *name)
+{
+    struct mqtt_rejection samples[MQTT_REJECTIONS_MAX];
+
+    for (int i = 0; i < TURNS; i++) {
+        mqtt_stats_add(&rule, &(struct mqtt_counts){.of[MQTT_COUNT_ROWS] = 1});
+        mqtt_stats_reject(name, &rule, 0, slice_from_text(name), slice_from_text(name), name);
+        CHECK(mqtt_stats_get(&rule).of[MQTT_COUNT_ROWS] > (uint64_t)i);
+        for (uint32_t left = mqtt_stats_rejections(samples); left-- > 0;)
+            CHECK(strcmp(samples[left].source, samples[left].reason) == 0);
+    }
+    return NULL;
+}
+
+int main(void)
+{
+    static char names[THREADS][2] = {"a", "b", "c", "d"};
+    const struct payload_rule reloaded = {.name = "rule 1", .topic = "b/#"};
+    pthread_t threads[THREADS];
+
+    log_line_set_level(LOG_ERROR);
+    for (int i = 0; i < THREADS; i++)
+        CHECK(pthread_create(&threads[i], NULL, run, names[i]) == 0);
+    for (int i = 0; i < THREADS; i++)
+        (void)pthread_join(threads[i], NULL);
+    CHECK(mqtt_stats_get(&rule).of[MQTT_COUNT_ROWS] == THREADS * TURNS);
+    CHECK(mqtt_stats_get(&reloaded).of[MQTT_COUNT_ROWS] == 0);
+    mqtt_stats_add(&reloaded, &(struct mqtt_counts){.of[MQTT_COUNT_ROWS] = 1});
+    CHECK(mqtt_stats_get(&reloaded).of[MQTT_COUNT_ROWS] == 1);
+    CHECK(mqtt_stats_get(NULL).of[MQTT_COUNT_ROWS] == THREADS * TURNS + 1);
+    return 0;
+}
