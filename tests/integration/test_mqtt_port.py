@@ -1,6 +1,8 @@
 """The MQTT port: what an acknowledgment promises, bad input, rules, and shutdown. Permissions are in test_access.py."""
 import contextlib
 import itertools
+import re
+import shutil
 import signal
 import socket
 import threading
@@ -8,7 +10,7 @@ import time
 
 import pytest
 
-from harness import TIMEOUT, mqtt, must, wait_until
+from harness import ROOT, TIMEOUT, cannot_run, mqtt, must, spawn, wait_until
 from harness.messages import aggregate
 from harness.mqtt import BAD_PAYLOAD, Client
 
@@ -103,6 +105,30 @@ def test_a_reload_changes_the_rules_of_open_connections(site):
         wait_until(lambda: client.publish("hall/north/temp", "2") == 0 and "halls" in must(
             site.run("query", "--db", "plant", "SHOW MEASUREMENTS")), "the rule is not used")
     assert set(rows(site, "halls")) == {"halls,hall=north temp=2"}
+
+
+@pytest.mark.parametrize("version", ["mqttv311", "mqttv50"])
+def test_the_bridge_of_the_manual_forwards_messages(site, version, tmp_path):
+    program = shutil.which("mosquitto") or shutil.which("/usr/sbin/mosquitto") or cannot_run("mosquitto is missing")
+    bridge = re.search(r"^connection .*?(?=^```)", (ROOT / "docs/write/mqtt.md").read_text(), re.S | re.M)[0]
+    for node in site.nodes:
+        bridge = bridge.replace(f"10.0.0.{node.number}:1883", f"127.0.0.1:{port(node)}")
+    listener = port(site.nodes[0]) + 1
+    (tmp_path / "mosquitto.conf").write_text(
+        f"listener {listener} 127.0.0.1\nallow_anonymous true\n{bridge}bridge_protocol_version {version}\n")
+
+    def connected():
+        with contextlib.suppress(ConnectionRefusedError):
+            return Client(listener)
+
+    with spawn(program, "-c", tmp_path / "mosquitto.conf") as broker:
+        try:
+            with wait_until(connected, "mosquitto does not listen") as client:
+                client.publish_all(numbered(version, range(50)), window=10)
+            wait_until(lambda: site.run("export", "--db", "plant", "--table", version).stdout.count("f0=") == 50,
+                       "the messages are not forwarded")
+        finally:
+            broker.kill()
 
 
 def test_nothing_is_acknowledged_without_a_quorum(site):
