@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "client/gateway/gateway_config.h"
+#include "client/gateway/gateway_modbus.h"
 #include "client/gateway/gateway_try.h"
 #include "client/gateway/gateway_writer.h"
 #include "client/service/service.h"
@@ -45,6 +46,7 @@ struct arguments {
 /* What runs. Each member is NULL until it is started. */
 struct gateway {
     struct gateway_writer *writer;
+    struct gateway_modbus *modbus;
 };
 
 static int wrong(const char *what, const char *which)
@@ -99,12 +101,13 @@ static enum err start(struct gateway *gateway, const struct gateway_config *conf
     gateway->writer = gateway_writer_new(&config->site);
     if (gateway->writer == NULL)
         return err_set(ERR_NO_MEMORY, "no memory to start");
-    return ERR_OK;
+    return gateway_modbus_start(&config->buses, &config->site, gateway->writer, &gateway->modbus);
 }
 
 /* The sources of rows stop before the writer. */
 static void stop(struct gateway *gateway)
 {
+    gateway_modbus_stop(gateway->modbus);
     gateway_writer_free(gateway->writer);
 }
 
@@ -116,6 +119,7 @@ static void log_counters(struct gateway *gateway)
                    "rows: stored=%" PRIu64 " waiting=%" PRIu64 " rejected=%" PRIu64
                    " dropped=%" PRIu64,
                    rows.stored, rows.waiting, rows.rejected, rows.dropped);
+    gateway_modbus_log(gateway->modbus);
 }
 
 /* The threads wait for devices and for the site by design, so there is no progress to watch. */

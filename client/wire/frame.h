@@ -103,6 +103,9 @@ enum frame_type {
     FRAME_REPORT = 82,     /* Peers: free space, and led groups (reports_wire.h); no response */
     FRAME_CUTOFFS = 83,    /* Peers: u32: a shard */
     FRAME_CUTOFFS_OK = 84, /* its cutoffs, by database */
+
+    FRAME_LEASE = 98,    /* to acquire, renew or release leases (lease_wire.h) */
+    FRAME_LEASE_OK = 99, /* the site's time, and which of them are granted */
 };
 
 struct frame_header {

@@ -269,6 +269,8 @@ void meta_order(struct meta *meta, struct order_request *request)
         meta_access(meta, request);
     else if (request->frame == FRAME_CHANGE)
         meta_change_site(meta, request);
+    else if (request->frame == FRAME_LEASE)
+        meta_lease(meta, request);
     else
         meta_database(meta, request);
 }
@@ -285,6 +287,7 @@ void meta_lost(struct meta *meta)
     }
     meta->waiting_end = &meta->waiting;
     meta->site_proposed = 0;
+    meta_lose_leases(meta);
     meta_lose_orders(meta);
 }
 
@@ -409,5 +412,6 @@ void meta_tick(struct meta *meta, uint64_t now_ms)
     meta_answer_orders(meta, now_ms);
     meta_level_tick(meta, now_ms);
     meta_site_tick(meta, now_ms);
+    meta_lease_tick(meta);
     meta_save_tick(meta, now_ms);
 }

@@ -8,6 +8,7 @@
  *    meta_access.c     clients and their permissions
  *    meta_level.c      the feature level of the site
  *    meta_site.c       the site map
+ *    meta_lease.c      the leases of gateways
  *    meta_order.c      proposals, and orders from the request to the response
  *    meta_file.c       the saved state
  */
@@ -16,6 +17,7 @@
 
 #include <stdatomic.h>
 
+#include "client/lease/lease_table.h"
 #include "node/meta/meta.h"
 #include "node/replica/replica.h"
 #include "storage/block/entry.h"
@@ -45,6 +47,9 @@ struct meta {
     struct order_request *orders, **orders_end;
     /* Orders that are applied and not answered yet, by ascending due_ms. */
     struct order_request *decided, **decided_end;
+    bool grants_leases;        /* `leases` was started during the present leadership. */
+    uint32_t leases_published; /* What METRIC_LEASES says. */
+    struct lease_table leases;
 };
 
 /** The state has just been read from the disk: publish its level and its site map. */
@@ -126,5 +131,14 @@ void meta_site_tick(struct meta *meta, uint64_t now_ms);
 /** Apply an ENTRY_SITE_MAP. ERR_CORRUPT, ERR_VERSION. */
 MUST_CHECK enum err meta_apply_site(struct meta *meta, uint64_t index, const void *body,
                                     size_t size);
+
+/* ---- Leases (meta_lease.c) ------------------------------------------------------------------ */
+
+/** Decide a FRAME_LEASE, and respond once a quorum has confirmed that this node leads. */
+void meta_lease(struct meta *meta, struct order_request *request);
+/** As the leader, remove the leases that have expired. */
+void meta_lease_tick(struct meta *meta);
+/** Leadership is lost. Forget all leases. */
+void meta_lose_leases(struct meta *meta);
 
 #endif

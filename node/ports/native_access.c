@@ -27,6 +27,7 @@ static const struct {
     {FRAME_USE, 0}, /* Judged with its database. */
     {FRAME_RESOLVE, ACCESS_READER | ACCESS_WRITER},
     {FRAME_ROW, ACCESS_WRITER},
+    {FRAME_LEASE, ACCESS_WRITER},
     {FRAME_QUERY, ACCESS_READER},
     {FRAME_INFLUXQL, ACCESS_READER | ACCESS_WRITER}, /* The task judges each statement. */
     {FRAME_INFLUXQL_MORE, ACCESS_READER | ACCESS_WRITER},

@@ -542,6 +542,7 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     case FRAME_ACCESS:
     case FRAME_CHANGE:
     case FRAME_FORGET:
+    case FRAME_LEASE:
         serve_order(conn, header, payload, 0);
         break;
     case FRAME_WRITE:

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/lease/lease_wire.h"
 #include "client/wire/message.h"
 #include "node/worker/worker.h"
 #include "storage/base/buf.h"
@@ -30,6 +31,13 @@ enum err router_read_order(uint16_t frame, const struct buf *payload, struct ord
 
     *ret_answer = frame + 1; /* The answer's type follows that of the question. */
     request->frame = frame;
+    if (frame == FRAME_LEASE) { /* Any writer may send it, so bound it before it is forwarded. */
+        struct lease_request lease;
+
+        err = lease_wire_get_request(payload->bytes, payload->size, &lease);
+        if (err != ERR_OK)
+            return err;
+    }
     bytes_put(&request->message, payload->bytes, payload->size);
     if (frame == FRAME_APPLIED) {
         struct reader reader = reader_on(payload->bytes, payload->size);

@@ -112,7 +112,7 @@ struct order_ticket {
 /** What an operator wants in a group's log: in that of the meta group a change to databases
  * (FRAME_DATABASE), to clients (FRAME_ACCESS), to the level (FRAME_FINALIZE) or to the site map
  * (FRAME_CHANGE), in that of a shard a delete (FRAME_DELETE). With `at`, the status of another
- * node (FRAME_STATUS). */
+ * node (FRAME_STATUS). A gateway's FRAME_LEASE takes the same way to the meta leader. */
 struct order_request {
     struct route route;
     uint16_t frame;       /* The type of the frame that asks. */

@@ -72,6 +72,12 @@
       "Replicas that this node deleted after their removal from a Raft group")                     \
     X(METRIC_ARBITER_SINGLE_COPY, gauge, "millrace_arbiter_single_copy_shards",                    \
       "Shards with rows that only one data node has, and not this arbiter's log")                  \
+    X(METRIC_LEASES, gauge, "millrace_leases",                                                     \
+      "Leases of gateways that are in effect; 0 except on the meta group's leader")                \
+    X(METRIC_LEASE_ACQUIRED, counter, "millrace_lease_acquired_total",                             \
+      "Leases that this node granted to a new holder")                                             \
+    X(METRIC_LEASE_REJECTED, counter, "millrace_lease_rejected_total",                             \
+      "Requests for a lease that were rejected because the site has 1024 leases")                  \
     X(METRIC_RAFT_CHANGES, counter, "millrace_raft_configuration_changes_total",                   \
       "Changes to the members of a Raft group that this node proposed as its leader")              \
     X(METRIC_SEGMENT_COMPACTED, counter, "millrace_segment_compacted_total",                       \

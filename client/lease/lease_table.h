@@ -1,0 +1,49 @@
+/*
+ * lease_table.h - the leader's side of leases: who has which, in memory alone.
+ *
+ * Together with lease_holder.h, it ensures that no two holders use a lease at the same time. That
+ * holds for any delay, loss or reordering of messages, if no clock runs over 10% faster than another.
+ *
+ * EXPIRY      A lease is reserved for LEASE_RESERVE_NS from the arrival of its last request, which
+ *             outlasts the holder's LEASE_HOLD_NS.
+ * NEW LEADER  It does not know what its predecessors granted, so it only renews until all of that
+ *             has expired. A holder that keeps running is not interrupted.
+ * QUORUM      The caller decides a request when it arrives, but responds only after a quorum has
+ *             confirmed its leadership since then. So a deposed leader grants nothing, and all that
+ *             an earlier leader granted was requested before the next one was elected.
+ * RELEASE     A release that a later request of its holder has overtaken is ignored.
+ * Thread      One at a time. It reads no clock: `now_ns` is the caller's steady clock, read for this
+ *             call.
+ */
+#ifndef CLIENT_LEASE_LEASE_TABLE_H
+#define CLIENT_LEASE_LEASE_TABLE_H
+
+#include "client/lease/lease_wire.h"
+
+#define LEASE_RESERVE_NS (LEASE_HOLD_NS + LEASE_HOLD_NS / 10)
+
+enum { LEASE_TABLE_MAX = 1024 };
+
+struct lease_table {
+    uint64_t started_ns;
+    uint32_t count;
+    struct lease_entry {
+        uint64_t hash; /* Of the name. Two names with one hash would share a lease. */
+        uint64_t holder;
+        uint64_t sequence; /* The highest that the holder has sent for this lease. */
+        uint64_t until_ns;
+    } entries[LEASE_TABLE_MAX];
+};
+
+/** Begin empty, at a time after this node was elected. */
+void lease_table_start(struct lease_table *table, uint64_t now_ns);
+
+/** Remove the leases that have expired, so that `count` is current. */
+void lease_table_expire(struct lease_table *table, uint64_t now_ns);
+
+/** Decide a request, and fill in the response except for its time. Returns how many leases got a
+ * holder that did not have them. */
+uint32_t lease_table_decide(struct lease_table *table, const struct lease_request *request,
+                            uint64_t now_ns, struct lease_response *ret_response);
+
+#endif
