@@ -4,7 +4,7 @@ Standard input has a line of JSON, {"port": N, "serial": BOOL, "buses": N, "unit
 is closed. A unit maps "coil", "discrete", "holding" and "input" to {address: value}; other addresses are illegal. In
 its first response for holding registers, a unit with "late": true has LATE in each word.
 
-A relay stands between the client and pymodbus. It withholds a response with LATE until the next request arrives, which
+A relay stands between the client and pymodbus. It withholds a response with LATE until that unit's next request, which
 is the worst moment, and prints a line of JSON for each request. The first line has the URLs of the buses.
 """
 import asyncio
@@ -54,7 +54,7 @@ def say(what):
 
 def relay(client, device, header):
     """Copy between two descriptors until one is closed. `header` is the offset of the unit in a request."""
-    withheld, answered = b"", 0.0
+    withheld, answered = {}, 0.0
     with contextlib.suppress(OSError):
         while True:
             source = select.select([client, device], [], [])[0][0]
@@ -65,11 +65,10 @@ def relay(client, device, header):
                 unit, function, *rest = data[header:]
                 say({"unit": unit, "function": function, "address": rest[0] << 8 | rest[1],
                      "count": rest[2] << 8 | rest[3], "silence": time.monotonic() - answered})
-                os.write(client, withheld)
-                withheld = b""
+                os.write(client, withheld.pop(unit, b""))
                 os.write(device, data)
             elif LATE.to_bytes(2, "big") * 2 in data:
-                withheld = data
+                withheld[data[header]] = data
             else:
                 answered = time.monotonic()
                 os.write(client, data)
