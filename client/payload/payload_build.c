@@ -199,6 +199,9 @@ static char *put_sized(char *at, struct slice text)
 enum err payload_build_series(struct payload *payload)
 {
     size_t size = 4 + payload->table.size, tags_size = payload->tag_count * sizeof(struct tag);
+    /* A line may use all of a key, as on other ports, and the ingest has the last word. */
+    size_t size_max =
+        payload->is_verbatim ? KEY_SIZE_MAX + KEY_RESERVE : KEY_SIZE_MAX - KEY_RESERVE;
     struct payload_series *series;
     struct tag *tags;
     void *memory = NULL;
@@ -207,7 +210,7 @@ enum err payload_build_series(struct payload *payload)
 
     for (uint32_t i = 0; i < payload->tag_count; i++)
         size += 4 + payload->tags[i].name.size + payload->tags[i].value.size;
-    if (err == ERR_OK && size > KEY_SIZE_MAX + (payload->is_verbatim ? KEY_RESERVE : -KEY_RESERVE))
+    if (err == ERR_OK && size > size_max)
         err = err_set(ERR_LIMIT, "the table and tags are too long for a series (%zu bytes)", size);
     if (err == ERR_OK)
         err = charge_head(payload, size);

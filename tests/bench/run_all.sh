@@ -27,7 +27,7 @@ run() {
 mkdir -p "$results"
 cmake --preset release >"$results/build.log"
 cmake --build --preset release --target programs bench.echo bench.codec bench.scan bench.catalog bench.years \
-    >>"$results/build.log"
+    bench.payload >>"$results/build.log"
 git describe --always --dirty >"$results/commit.txt"
 
 run history tests/bench/peers/history.py $bin
@@ -46,6 +46,7 @@ run restart tests/bench/bench_restart.py $bin --rounds 6
 run start tests/bench/bench_start.py $bin --rounds 3
 run tls tests/bench/bench_tls.py $bin --rounds 5 --seconds 2
 run codec $bin/bench.codec
+run payload $bin/bench.payload
 run scan $bin/bench.scan --runs 60 history
 run catalog $bin/bench.catalog --case one
 run years tests/bench/bench_years.py $bin
