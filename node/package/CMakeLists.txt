@@ -12,6 +12,9 @@ include(GNUInstallDirs)
 # Who builds only the library can still install it: programs are optional.
 install(TARGETS millraced millrace_cli OPTIONAL COMPONENT daemon)
 install(TARGETS millrace-loadgen OPTIONAL COMPONENT loadgen)
+install(TARGETS millrace-gateway OPTIONAL COMPONENT gateway)
+install(FILES gateway/sysusers.conf DESTINATION lib/sysusers.d RENAME millrace-gateway.conf
+    COMPONENT gateway)
 install(FILES sysusers.conf DESTINATION lib/sysusers.d RENAME millrace.conf COMPONENT daemon)
 install(FILES tmpfiles.conf DESTINATION lib/tmpfiles.d RENAME millrace.conf COMPONENT daemon)
 install(PROGRAMS first-certs.sh DESTINATION share/millrace COMPONENT daemon)
@@ -27,6 +30,8 @@ install(FILES ${man}/millraced.8.gz DESTINATION ${CMAKE_INSTALL_MANDIR}/man8 COM
 install(FILES ${man}/millraced.yaml.5.gz DESTINATION ${CMAKE_INSTALL_MANDIR}/man5 COMPONENT daemon)
 install(FILES ${man}/millrace-loadgen.1.gz
     DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT loadgen)
+install(FILES ${man}/millrace-gateway.8.gz
+    DESTINATION ${CMAKE_INSTALL_MANDIR}/man8 COMPONENT gateway)
 
 # bash finds a completion by the name of the command. Where zsh looks is Debian's choice for /usr.
 set(bash share/bash-completion/completions)
@@ -39,7 +44,15 @@ if(CMAKE_INSTALL_PREFIX STREQUAL /usr)
 endif()
 install(FILES completion.zsh DESTINATION share/zsh/${zsh} RENAME _millrace COMPONENT daemon)
 
-install(SCRIPT install.cmake COMPONENT daemon)
+# install_service(COMPONENT UNIT SETTINGS): the last two are templates for install.cmake.
+function(install_service component unit settings)
+    install(CODE "set(unit \"${CMAKE_CURRENT_SOURCE_DIR}/${unit}\")"
+        CODE "set(settings \"${CMAKE_CURRENT_SOURCE_DIR}/${settings}\")"
+        SCRIPT install.cmake COMPONENT ${component})
+endfunction()
+
+install_service(daemon millraced.service.in millraced.yaml.in)
+install_service(gateway gateway/millrace-gateway.service.in gateway/gateway.yaml.in)
 
 # ---- Packages -----------------------------------------------------------------------------------
 
@@ -55,7 +68,7 @@ set(CPACK_PACKAGE_DIRECTORY ${PROJECT_SOURCE_DIR}/build/packages)
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_SET_DESTDIR ON) # For /etc.
 set(CPACK_STRIP_FILES ON)
-set(CPACK_COMPONENTS_ALL daemon library development loadgen)
+set(CPACK_COMPONENTS_ALL daemon library development loadgen gateway)
 set(CPACK_PROJECT_CONFIG_FILE ${CMAKE_CURRENT_BINARY_DIR}/cpack.cmake)
 set(CPACK_POST_BUILD_SCRIPTS ${CMAKE_CURRENT_SOURCE_DIR}/archive.cmake)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
@@ -90,6 +103,11 @@ CMake files.")
 deb_package(loadgen millrace-loadgen database "Load generator for the Millrace time-series database"
 "This tool generates write load on a site, measures its performance, and
 verifies the outcome of every row.")
+deb_package(gateway millrace-gateway database
+    "Modbus and CoAP gateway for the Millrace time-series database"
+"This service polls Modbus TCP and RTU devices, accepts CoAP messages, and
+stores their values in a site. If several machines run it, one polls each TCP
+bus, and another takes over when that one fails.")
 
 set(CPACK_DEBIAN_DAEMON_PACKAGE_CONTROL_EXTRA
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/conffiles
@@ -103,6 +121,13 @@ systemd | systemd-standalone-sysusers | systemd-sysusers, \
 systemd | systemd-standalone-tmpfiles | systemd-tmpfiles")
 # Not a dependency: a machine without a link has to be able to upgrade.
 set(CPACK_DEBIAN_DAEMON_PACKAGE_RECOMMENDS tzdata)
+set(CPACK_DEBIAN_GATEWAY_PACKAGE_CONTROL_EXTRA
+    ${CMAKE_CURRENT_SOURCE_DIR}/gateway/conffiles
+    ${CMAKE_CURRENT_SOURCE_DIR}/gateway/postinst
+    ${CMAKE_CURRENT_SOURCE_DIR}/gateway/prerm
+    ${CMAKE_CURRENT_SOURCE_DIR}/gateway/postrm)
+set(CPACK_DEBIAN_GATEWAY_PACKAGE_DEPENDS "systemd | systemd-standalone-sysusers | systemd-sysusers")
+set(CPACK_DEBIAN_GATEWAY_PACKAGE_RECOMMENDS tzdata)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY >=)
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/triggers)

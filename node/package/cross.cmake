@@ -14,7 +14,10 @@ set(CMAKE_CXX_COMPILER ${triplet}-g++)
 set(CPACK_DEBIAN_PACKAGE_ARCHITECTURE ${ARCHITECTURE})
 
 cmake_path(SET CMAKE_SYSROOT NORMALIZE ${CMAKE_CURRENT_LIST_DIR}/../../build/sysroot-${ARCHITECTURE})
-if(NOT EXISTS ${CMAKE_SYSROOT})
+execute_process(COMMAND cmp -s ${CMAKE_CURRENT_LIST_DIR}/sysroot.sh ${CMAKE_SYSROOT}/sysroot.sh
+    RESULT_VARIABLE outdated)
+if(outdated)
+    file(REMOVE_RECURSE ${CMAKE_SYSROOT})
     execute_process(COMMAND ${CMAKE_CURRENT_LIST_DIR}/sysroot.sh ${ARCHITECTURE} ${CMAKE_SYSROOT}
         COMMAND_ERROR_IS_FATAL ANY)
 endif()

@@ -25,7 +25,7 @@ if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
 fi
 apt install --download-only --no-install-recommends \
     libc6-dev libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev \
-    libyaml-dev libjansson-dev libssl-dev zlib1g-dev libre2-dev libmodbus-dev $llhttp \
+    libyaml-dev libjansson-dev libssl-dev zlib1g-dev libre2-dev libmodbus-dev libcoap3-dev $llhttp \
     'libraft-dev=0.22.1*' 'libraft0=0.22.1*'
 
 for package in "$work"/archives/*.deb; do
@@ -40,4 +40,5 @@ cat "$work"/archives/*.control/shlibs >"$root/DEBIAN/shlibs"
 find "$root" -lname '/*' | while read -r link; do
     ln -sfnr "$root$(readlink "$link")" "$link"
 done
+cp "$0" "$root/sysroot.sh" # cross.cmake unpacks the folder anew when this script has changed.
 mv -T "$root" "$folder"

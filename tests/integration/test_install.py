@@ -19,12 +19,21 @@ def install(tmp_path_factory):
 
 
 def test_install_has_all_parts(prefix):
-    for program in ("millraced", "millrace", "millrace-loadgen"):
+    for program in ("millraced", "millrace", "millrace-gateway", "millrace-loadgen"):
         said = output_of(prefix / "bin" / program, "--version")
         assert said.startswith(program)
         page, = prefix.glob(f"share/man/man?/{program}.?.gz")
         assert "--help" in output_of("man", "--local-file", page, environment={"MANWIDTH": "120"})
     assert (prefix / "lib/systemd/system/millraced.service").exists()
+
+
+def test_the_example_of_the_gateway_is_valid(prefix):
+    config = prefix / "etc/millrace/gateway.yaml"
+    assert f"--config {config}\n" in (prefix / "lib/systemd/system/millrace-gateway.service").read_text()
+    output_of(prefix / "bin/millrace-gateway", "--config", config, "--check")
+    example = config.read_text().partition("# modbus:")
+    config.write_text((example[1] + example[2]).replace("\n# ", "\n").removeprefix("# "))
+    output_of(prefix / "bin/millrace-gateway", "--config", config, "--check")
 
 
 def test_completion_knows_commands_and_options(prefix):

@@ -1,6 +1,6 @@
 #!/bin/sh
 # inspect.sh ARCHITECTURE: what lintian says of the packages in build/packages/, and systemd of the
-# unit in them. Fails at a warning, and at an exposure above 1.5.
+# units in them. Fails at a warning, and at an exposure above 1.5 (the gateway, with serial ports: 2).
 set -eu
 cd "$(dirname "$0")/../.."
 ending=$(dpkg-parsechangelog -l node/package/debian/changelog -S Version)_$1.deb
@@ -11,3 +11,5 @@ tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 dpkg-deb --extract "build/packages/millrace_$ending" "$tree"
 systemd-analyze security --offline=true --threshold=15 "$tree/usr/lib/systemd/system/millraced.service"
+dpkg-deb --extract "build/packages/millrace-gateway_$ending" "$tree"
+systemd-analyze security --offline=true --threshold=20 "$tree/usr/lib/systemd/system/millrace-gateway.service"

@@ -12,7 +12,7 @@ import pytest
 from harness import ROOT, output_of
 
 VERSION = re.findall(r"project\(millrace VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
-NAMES = ("millrace", "millrace-loadgen", "libmillrace0", "libmillrace-dev")
+NAMES = ("millrace", "millrace-gateway", "millrace-loadgen", "libmillrace0", "libmillrace-dev")
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin", "DEBIAN_FRONTEND": "noninteractive"}
 
 # In the place of the unit.
@@ -72,6 +72,15 @@ def test_node_takes_and_answers_rows(tree: pathlib.Path) -> None:
         millrace-loadgen --duration 1 --verify >&2
     """ + QUERY)
     assert "4.25" in rows and "3.75" in rows
+
+
+def test_gateway_accepts_its_configuration_and_cannot_read_the_key_of_the_node(tree: pathlib.Path) -> None:
+    inside(tree, """
+        dpkg --install --force-confmiss /packages/millrace-gateway_*.deb >&2
+        setpriv --reuid millrace-gateway --regid millrace-gateway --init-groups sh -ec '
+            millrace-gateway --check
+            test ! -r /etc/millrace/tls/node.key'
+    """)
 
 
 def test_node_demands_tls_and_hides_its_key(tree: pathlib.Path) -> None:
