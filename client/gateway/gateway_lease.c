@@ -49,7 +49,7 @@ static enum err on_response(void *ctx, uint16_t type, const uint8_t *payload, si
     return err == ERR_OK ? ERR_END : err;
 }
 
-/* The library gives up a frozen node only after a lease has expired, so choose the next one here. */
+/* The library gives up a frozen node only after a lease would expire, so choose the next here. */
 static void change_node(struct gateway_leases *leases)
 {
     struct io *io = leases->client->io;

@@ -2,7 +2,7 @@
  * lease_table.h - the leader's side of leases: who has which, in memory alone.
  *
  * Together with lease_holder.h, it ensures that no two holders use a lease at the same time. That
- * holds for any delay, loss or reordering of messages, if no clock runs over 10% faster than another.
+ * holds for any delay, loss or reordering of messages, if clock rates differ by at most 10%.
  *
  * EXPIRY      A lease is reserved for LEASE_RESERVE_NS from the arrival of its last request, which
  *             outlasts the holder's LEASE_HOLD_NS.
@@ -12,8 +12,8 @@
  *             confirmed its leadership since then. So a deposed leader grants nothing, and all that
  *             an earlier leader granted was requested before the next one was elected.
  * RELEASE     A release that a later request of its holder has overtaken is ignored.
- * Thread      One at a time. It reads no clock: `now_ns` is the caller's steady clock, read for this
- *             call.
+ * Thread      One at a time. It reads no clock: `now_ns` is the caller's steady clock, read for
+ *             this call.
  */
 #ifndef CLIENT_LEASE_LEASE_TABLE_H
 #define CLIENT_LEASE_LEASE_TABLE_H

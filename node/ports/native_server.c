@@ -512,6 +512,33 @@ static void recover(struct native_conn *conn, uint64_t number, const struct buf 
 
 /* ---- Frames -------------------------------------------------------------------------------- */
 
+/* The requests that concern this node alone. */
+static void serve_node(struct native_conn *conn, const struct frame_header *header,
+                       const struct buf *payload)
+{
+    switch (header->type) {
+    case FRAME_STATUS:
+        serve_status(conn, header, payload);
+        break;
+    case FRAME_SCRUB:
+        scrub(conn, header->request);
+        break;
+    case FRAME_CONFIRM:
+        confirm_clock(conn, header->request);
+        break;
+    case FRAME_RECOVER:
+        recover(conn, header->request, payload);
+        break;
+    case FRAME_DRAIN:
+        drain(conn, header->request, payload);
+        break;
+    default:
+        native_refuse(conn, header->request,
+                      err_set(ERR_INVALID, "frames of type %u are not for this port", header->type),
+                      0);
+    }
+}
+
 static void conn_frame(struct frame_conn *frames, const struct frame_header *header,
                        struct buf *payload)
 {
@@ -564,25 +591,8 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     case FRAME_CANCEL:
         native_query_cancel(conn, header->request);
         break;
-    case FRAME_STATUS:
-        serve_status(conn, header, payload);
-        break;
-    case FRAME_SCRUB:
-        scrub(conn, header->request);
-        break;
-    case FRAME_CONFIRM:
-        confirm_clock(conn, header->request);
-        break;
-    case FRAME_RECOVER:
-        recover(conn, header->request, payload);
-        break;
-    case FRAME_DRAIN:
-        drain(conn, header->request, payload);
-        break;
     default:
-        native_refuse(conn, header->request,
-                      err_set(ERR_INVALID, "frames of type %u are not for this port", header->type),
-                      0);
+        serve_node(conn, header, payload);
     }
 }
 

@@ -11,7 +11,7 @@ import pytest
 
 from harness import BIN, ROOT, TIMEOUT, millrace, must, past_elections, spawn, wait_success, wait_until
 from harness import mqtt, prometheus_wire as wire
-from harness.frames import AUTH, ERROR, STATUS, WRITE, exchange, frame, hello
+from harness.frames import AUTH, ERROR, LEASE, STATUS, WRITE, exchange, frame, hello
 from harness.messages import STORED, Device
 from harness.tls import Pki, ask, configure, connect, settings, uri
 
@@ -290,6 +290,14 @@ def test_a_stranger_is_refused_before_its_payload_comes(site):
     assert ask(site.node.http, site.context("nobody"), question).startswith(b"HTTP/1.1 401")
     answer = site.request("nobody", "/absent", headers={"Content-Encoding": "gzip"}, data="this is no gzip")
     assert (answer.status, answer.headers["Connection"]) == (404, "close")
+
+
+@pytest.mark.parametrize("who", ["nobody", "reader.crt", "writer.crt"])
+def test_only_a_writer_may_request_leases(site, who):
+    with connect(site.node.native, site.context(who)) as secure:
+        exchange(secure, hello())
+        kind, payload = exchange(secure, frame(LEASE, payload=b"\1" * 16 + b"\0\0"))
+    assert ((kind, payload[0]) == (ERROR, DENIED)) == (who != "writer.crt")
 
 
 def test_an_old_client_gets_a_code_that_it_knows(site):
