@@ -70,6 +70,7 @@ def steady(cluster, gateways, seconds):
 
 def failover(cluster, victim, heir, blow):
     begin = int(time.time()) - 1
+    timeouts = heir.said().count("state=timeout")
     time.sleep(random.random())  # Any moment between two renewals.
     victim.process.send_signal(blow)
     wait_polled(cluster, heir.path.stem)
@@ -80,7 +81,8 @@ def failover(cluster, victim, heir, blow):
         victim.process.send_signal(signal.SIGCONT)
     time.sleep(3)
     gaps = [b[0] - a[0] for rows in slots(cluster, begin).values() for a, b in zip(rows, rows[1:])]
-    return {"signal": blow.name, "gap_s": max(gaps), "duplicates": gaps.count(0)}
+    return {"signal": blow.name, "gap_s": max(gaps), "duplicates": gaps.count(0),
+            "timeouts": heir.said().count("state=timeout") - timeouts}
 
 
 def main():
@@ -108,8 +110,8 @@ def main():
               f"{result['core_standby']:.1%} on standby", flush=True)
         for blow in [signal.SIGKILL, signal.SIGSTOP] * arguments.rounds:
             result["failovers"].append(failover(cluster, *gateways, blow))
-            print("{signal}: longest gap {gap_s} s, {duplicates} duplicates".format(**result["failovers"][-1]),
-                  flush=True)
+            print("{signal}: longest gap {gap_s} s, {duplicates} duplicates, {timeouts} device timeouts".format(
+                **result["failovers"][-1]), flush=True)
             gateways.reverse()
     result["load_average"] = os.getloadavg()[0]
     print(f"load average {result['load_average']:.1f}")

@@ -20,6 +20,7 @@ import threading
 import time
 import tty
 
+import pymodbus  # type: ignore
 from pymodbus import server  # type: ignore
 from pymodbus.datastore import ModbusServerContext, ModbusSlaveContext  # type: ignore
 
@@ -89,8 +90,10 @@ def accept(listener, port):
 
 
 async def serve_tcp(context, spec):
+    # After a failover all buses connect at once, and pymodbus 3.0 would keep only 20 waiting.
+    backlog = {"backlog": 512} if pymodbus.__version__.startswith("3.0.") else {}
     task = asyncio.create_task(server.StartAsyncTcpServer(context=context, address=("127.0.0.1", spec["port"]),
-                                                          ignore_missing_slaves=True))
+                                                          ignore_missing_slaves=True, **backlog))
     while not task.done():
         with socket.socket() as probe:
             if probe.connect_ex(("127.0.0.1", spec["port"])) == 0:
