@@ -175,9 +175,9 @@ const char *login_token(const struct login *login)
 
 enum err login_tls(const struct login *login, struct tls **ret_tls)
 {
-    const struct tls_options options = {.files = {value_of(login, LOGIN_TLS_CERT),
-                                                  value_of(login, LOGIN_TLS_KEY),
-                                                  value_of(login, LOGIN_TLS_CA), NULL}};
+    const struct tls_options options = {.files = {.cert = value_of(login, LOGIN_TLS_CERT),
+                                                  .key = value_of(login, LOGIN_TLS_KEY),
+                                                  .ca = value_of(login, LOGIN_TLS_CA)}};
 
     *ret_tls = NULL;
     if ((options.files.cert == NULL) != (options.files.key == NULL))

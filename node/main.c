@@ -15,6 +15,7 @@
 
 #include "client/service/service.h"
 #include "node/lifecycle.h"
+#include "node/mqtt/mqtt_login.h"
 #include "node/ports/keys.h"
 #include "node/settings/change.h"
 #include "node/settings/options.h"
@@ -284,7 +285,8 @@ int main(int argc, char **argv)
         return explain(&arguments, &options);
     if (arguments.print)
         return options_print(&options, stdout) == ERR_OK ? EXIT_SUCCESS : EXIT_FAILURE;
-    if (arguments.check && keys_check(&options) != ERR_OK) {
+    if (arguments.check &&
+        (keys_check(&options) != ERR_OK || mqtt_login_check(&options) != ERR_OK)) {
         fprintf(stderr, "millraced: %s\n", err_detail());
         return EXIT_USAGE;
     }

@@ -101,7 +101,8 @@ static void link_frame(void *ctx, uint64_t from, const struct frame_header *head
         peer_dispatch(ctx, from, header, payload);
         return;
     }
-    status_json(ctx, &json); /* The status is layered above the routing. */
+    /* The status is layered above the routing. A peer asks only for its admin socket. */
+    status_json_for(ctx, NULL, true, &json);
     peer_respond(ctx, from, FRAME_STATUS_OK, header->request, &json, true);
 }
 

@@ -21,7 +21,7 @@ static const struct {
     {"import", cli_import, "import CSV, JSON or an export"},
     {"db", cli_db, "create, alter, drop and list databases, and set their retention"},
     {"delete", cli_delete, "delete rows from a table"},
-    {"mqtt", cli_mqtt, "show the rows that MQTT messages become"},
+    {"mqtt", cli_mqtt, "try MQTT rules, or show brokers and rejections"},
     {"collect", cli_collect, "collect and store system metrics of this machine"},
     {"local", cli_local, "run a site on this machine for evaluation and testing"},
     {"cluster", cli_cluster, "add and remove nodes, check fault tolerance, finalize an upgrade"},

@@ -177,7 +177,8 @@ enum err tls_new(const struct tls_options *options, struct tls **ret_tls)
     tls->options.site = copy(options->site, &failed);
     tls->options.files =
         (struct tls_files){copy(options->files.cert, &failed), copy(options->files.key, &failed),
-                           copy(options->files.ca, &failed), copy(options->files.deny, &failed)};
+                           copy(options->files.ca, &failed), copy(options->files.deny, &failed),
+                           copy(options->files.host, &failed)};
     tls->looked_ms = clk_coarse_ms();
     err = failed ? err_set(ERR_NO_MEMORY, "TLS") : tls_reload(tls);
     if (err == ERR_OK)
@@ -199,5 +200,6 @@ void tls_free(struct tls *tls)
     free((char *)(uintptr_t)tls->options.files.key);
     free((char *)(uintptr_t)tls->options.files.ca);
     free((char *)(uintptr_t)tls->options.files.deny);
+    free((char *)(uintptr_t)tls->options.files.host);
     free(tls);
 }

@@ -220,12 +220,17 @@ static bool verify_chain(X509_STORE_CTX *chain, struct tls_period *ret_period)
 static enum tls_verdict check_period(const struct tls_keys *keys, enum tls_side side, uint64_t node,
                                      struct tls_period period)
 {
-    bool is_peer = node != 0 && (side == TLS_TO_NODE || side == TLS_FROM_NODE);
+    bool is_peer =
+        node != 0 && keys->host == NULL && (side == TLS_TO_NODE || side == TLS_FROM_NODE);
     enum tls_verdict verdict =
         is_peer ? tls_time_check_peer(keys->period, period) : tls_time_check(period);
 
     if (verdict == TLS_VALID)
         return verdict;
+    if (keys->host != NULL) {
+        (void)err_set(ERR_INVALID, "the certificate of %s %s", keys->host, err_detail());
+        return verdict;
+    }
     if (node == 0)
         (void)err_set(ERR_INVALID, "the client's certificate %s", err_detail());
     else
@@ -261,8 +266,11 @@ static enum err check_peer(const struct tls_keys *keys, enum tls_side side, X509
 {
     struct identity identity;
     char serial[sizeof keys->serial];
-    enum err err = identity_of(certificate, &identity);
+    enum err err;
 
+    if (keys->host != NULL) /* The name was verified with the chain. */
+        return ERR_OK;
+    err = identity_of(certificate, &identity);
     if (err != ERR_OK)
         return err;
     write_serial(certificate, serial, sizeof serial);
@@ -421,7 +429,33 @@ static enum err load_own(struct tls_keys *keys, const struct tls_files *files)
     /* A key of another algorithm is taken as that of a second certificate, which is missing. */
     if (SSL_CTX_get0_certificate(keys->context) == NULL)
         return err_set(ERR_INVALID, "%s: key type mismatch", files->key);
-    return check_own(keys, files);
+    if (keys->host == NULL)
+        return check_own(keys, files);
+    keys->period = period_of(SSL_CTX_get0_certificate(keys->context));
+    return ERR_OK;
+}
+
+static enum err expect_host(struct tls_keys *keys, const char *host)
+{
+    X509_VERIFY_PARAM *param = SSL_CTX_get0_param(keys->context);
+
+    keys->host = strdup(host);
+    keys->host_is_address = X509_VERIFY_PARAM_set1_ip_asc(param, host) == 1;
+    X509_VERIFY_PARAM_set_hostflags(param, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+    if (keys->host == NULL ||
+        (!keys->host_is_address && X509_VERIFY_PARAM_set1_host(param, host, 0) != 1))
+        return err_set(ERR_NO_MEMORY, "TLS");
+    ERR_clear_error();
+    return ERR_OK;
+}
+
+static enum err load_cas(struct tls_keys *keys, const char *path)
+{
+    if (path == NULL && keys->host != NULL)
+        return SSL_CTX_set_default_verify_paths(keys->context) == 1
+                   ? ERR_OK
+                   : file_failed("the CAs of the system");
+    return SSL_CTX_load_verify_file(keys->context, path) == 1 ? ERR_OK : file_failed(path);
 }
 
 /* Sessions are never resumed: a ticket would outlive the certificate that it was given to. */
@@ -459,8 +493,10 @@ enum err tls_keys_load(const struct tls_files *files, struct tls_keys **ret_keys
     }
     atomic_init(&keys->owners, 1);
     err = set_up(keys->context, keys);
-    if (err == ERR_OK && SSL_CTX_load_verify_file(keys->context, files->ca) != 1)
-        err = file_failed(files->ca);
+    if (err == ERR_OK && files->host != NULL)
+        err = expect_host(keys, files->host);
+    if (err == ERR_OK)
+        err = load_cas(keys, files->ca);
     if (err == ERR_OK && files->cert != NULL)
         err = load_own(keys, files);
     if (err == ERR_OK && files->deny != NULL)
@@ -484,6 +520,7 @@ void tls_keys_unref(struct tls_keys *keys)
         return;
     SSL_CTX_free(keys->context);
     free(keys->denied);
+    free(keys->host);
     free(keys);
 }
 
@@ -496,9 +533,15 @@ enum err tls_keys_session(struct tls_keys *keys, enum tls_side side, SSL **ret_s
 
     if (session == NULL)
         return err_set(ERR_NO_MEMORY, "a TLS session");
+    /* A server with several names needs to know which one we want. */
+    if (keys->host != NULL && !keys->host_is_address &&
+        SSL_set_tlsext_host_name(session, keys->host) != 1) {
+        SSL_free(session);
+        return err_set(ERR_NO_MEMORY, "a TLS session");
+    }
     (void)SSL_set_app_data(session, (void *)(uintptr_t)side);
-    (void)SSL_set_min_proto_version(session,
-                                    side == TLS_FROM_WEB ? TLS1_2_VERSION : TLS1_3_VERSION);
+    (void)SSL_set_min_proto_version(
+        session, side == TLS_FROM_WEB || keys->host != NULL ? TLS1_2_VERSION : TLS1_3_VERSION);
     if (side == TLS_FROM_NODE)
         verify |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
     SSL_set_verify(session, verify, NULL);

@@ -13,6 +13,9 @@
  * WHO       A certificate is believed if a CA of `ca` vouches for it, it is not denied, and
  *           its dates are acceptable (tls_time.h). A program with a certificate talks only to its
  *           own site. See also identity.h.
+ * HOST      Keys with a `host` are for connections to that server only, such as an MQTT broker. Its
+ *           certificate must have that name or address, and neither side needs a SPIFFE ID. Our
+ *           certificate may come from any CA. TLS 1.2 is accepted.
  * STRENGTH  112 bits at least: RSA of 2048, curves of 224, no SHA-1.
  * Thread    Any. Counted: the last owner frees it.
  */
@@ -37,7 +40,7 @@ struct ssl_ctx_st; /* OpenSSL's SSL_CTX. */
 
 /** Who is at the other end, and which versions of TLS are spoken with it. */
 enum tls_side {
-    TLS_TO_NODE,     /* We connected to a node. 1.3. */
+    TLS_TO_NODE,     /* We connected to a node, with 1.3, or to the keys' `host`. */
     TLS_FROM_NODE,   /* A node connected to us, and shows its certificate. 1.3. */
     TLS_FROM_CLIENT, /* A client connected to us. It may have a certificate. 1.3. */
     TLS_FROM_WEB,    /* The same over HTTP and MQTT, where small devices use 1.2. */
@@ -46,8 +49,9 @@ enum tls_side {
 struct tls_files {
     const char *cert; /* NULL: a client that has none. */
     const char *key;
-    const char *ca;
+    const char *ca;   /* NULL, only with `host`: the CAs of the system. */
     const char *deny; /* NULL: none is denied. */
+    const char *host; /* NULL: the other side belongs to a site. */
 };
 
 struct tls_keys {
@@ -58,6 +62,8 @@ struct tls_keys {
     struct tls_period period; /* Of our certificate and the CAs above it. */
     char serial[48];          /* Of our certificate, in hex. */
     char *denied; /* Owned: serial numbers and SPIFFE IDs, each with a '\n' before and after it. */
+    char *host;   /* Owned; NULL: the keys are for a site. */
+    bool host_is_address;
 };
 
 /** Read and check the files. ERR_INVALID and ERR_IO name the file. */

@@ -61,6 +61,22 @@ uint64_t leadership_healthy_successor(const struct members *members,
     return 0;
 }
 
+uint64_t leadership_next_successor(const struct members *members, const struct group_state *state,
+                                   uint64_t now_ms)
+{
+    uint64_t best = 0;
+
+    for (uint32_t at = 0; at < state->servers; at++) {
+        uint64_t server = state->peers[at].server;
+
+        /* The distance to a lower id wraps, so those come last. */
+        if (standing_of(members, state, at, now_ms) == HEALTHY &&
+            (best == 0 || server - state->server < best - state->server))
+            best = server;
+    }
+    return best;
+}
+
 uint64_t leadership_any_successor(const struct members *members, const struct group_state *state,
                                   uint64_t now_ms)
 {

@@ -31,6 +31,10 @@ uint64_t leadership_rebalance(const struct members *members, const struct group_
 uint64_t leadership_healthy_successor(const struct members *members,
                                       const struct group_state *state, uint64_t now_ms);
 
+/** The healthy peer with the next higher id, or else the lowest, so that all get their turn. */
+uint64_t leadership_next_successor(const struct members *members, const struct group_state *state,
+                                   uint64_t now_ms);
+
 /** For a node that must not lead: a healthy peer, or else the eligible one with most entries. */
 uint64_t leadership_any_successor(const struct members *members, const struct group_state *state,
                                   uint64_t now_ms);

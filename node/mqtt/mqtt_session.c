@@ -348,6 +348,8 @@ static void add_message(struct mqtt_session *session, const struct mqtt_publish 
 {
     bool is_new_id = publish->qos == 2 && !is_unreleased(session, publish->id);
 
+    if (session->events->wants != NULL && !session->events->wants(session, publish->topic))
+        kind = MQTT_INBOX_DUPLICATE;
     if (publish->topic_alias != 0)
         mqtt_session_end(session, MQTT_BAD_TOPIC_ALIAS, "topic aliases are not supported");
     else if ((is_new_id && !hold_id(session, publish->id)) ||

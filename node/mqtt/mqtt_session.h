@@ -36,6 +36,8 @@ struct mqtt_session_events {
     enum err (*packet)(struct mqtt_session *session, const struct mqtt_packet *packet);
     /* Every 100 ms, or up to every second with many sessions, the newest first. May be NULL. */
     void (*tick)(struct mqtt_session *session, uint64_t now_ms);
+    /* Whether a message is to be stored. Otherwise it is only acknowledged. May be NULL. */
+    bool (*wants)(struct mqtt_session *session, struct slice topic);
     /* A Sparkplug node should be sent this rebirth request. It may only write. May be NULL. */
     void (*rebirth)(struct mqtt_session *session, const struct mqtt_publish *request);
     /* The last call, in a turn of its own. `why` is NULL after an orderly end. */

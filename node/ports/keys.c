@@ -25,8 +25,10 @@ static void report(enum err err, const struct tls_keys *keys)
 static enum err read_files(const struct options *options, struct tls **ret_tls)
 {
     const struct tls_options tls = {
-        .files = {options->tls.cert, options->tls.key, options->tls.ca,
-                  options->tls.deny[0] == '\0' ? NULL : options->tls.deny},
+        .files = {.cert = options->tls.cert,
+                  .key = options->tls.key,
+                  .ca = options->tls.ca,
+                  .deny = options->tls.deny[0] == '\0' ? NULL : options->tls.deny},
         .site = options->cluster.id,
         .node = options->node.id,
         .report = report,

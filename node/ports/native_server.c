@@ -423,11 +423,14 @@ static void own_status(struct native_conn *conn, uint64_t number)
 {
     struct message_topology topology;
     bool is_old = conn->level < LEVEL_SITE_MAP;
+    /* Not through the gate, which would count a denied request. */
+    bool is_admin = access_judge(&conn->server->worker->access, &conn->key, ACCESS_ADMIN,
+                                 (struct slice){"", 0}) == ERR_OK;
     struct bytes bytes = {0};
 
     if (is_old)
         native_topology(conn, &topology);
-    status_json_for(conn->server->worker, is_old ? &topology : NULL, &bytes);
+    status_json_for(conn->server->worker, is_old ? &topology : NULL, is_admin, &bytes);
     frame_conn_send_bytes(&conn->frames, FRAME_STATUS_OK, number, &bytes);
 }
 

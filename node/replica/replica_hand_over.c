@@ -4,10 +4,12 @@
  *    the node is drained or stopping   at once, to any node that can lead
  *    its disk is unfit                 the same, but only if the group can spare this node
  *    it has corrupt files              to a healthy node only
+ *    it cannot reach an MQTT broker    the meta group, to the next healthy node
  *    none of these                     to the preferred leader, if that is healthy
  *
  * In the first two cases the node also declines to lead (node/health/peer_reports.h), so that the
- * others do not return the group.
+ * others do not return the group. With mqtt.brokers, the meta group has no preferred leader: that
+ * node may be unable to reach a broker, and every transfer interrupts the subscriptions.
  */
 #include <inttypes.h>
 
@@ -75,11 +77,33 @@ void replica_leave(struct replica *replica, const struct group_state *state, uin
                  replica->number, server);
 }
 
+static void follow_brokers(struct replica *replica, const struct group_state *state,
+                           uint64_t now_ms)
+{
+    struct node *node = replica->worker->node;
+    uint64_t server;
+
+    if (node->subscriber.unreachable == NULL)
+        return;
+    server = leadership_next_successor(&node->members, state, now_ms);
+    if (server == 0 || replica_transfer(replica, server) != ERR_OK)
+        return;
+    log_info("group=%u transferring leadership to node %" PRIu64
+             " because this node cannot reach MQTT broker %s",
+             replica->number, server, node->subscriber.unreachable);
+    node->subscriber.unreachable = NULL;
+    node->subscriber.left_ms = now_ms;
+}
+
 void replica_balance(struct replica *replica, const struct group_state *state, uint64_t now_ms)
 {
     const struct node *node = replica->worker->node;
     uint64_t preferred;
 
+    if (replica->number == META_GROUP && node->options.mqtt.broker_count > 0) {
+        follow_brokers(replica, state, now_ms);
+        return;
+    }
     if (replica->led_since_ms == 0 || now_ms - replica->led_since_ms < LEADERSHIP_REBALANCE_MS)
         return;
     preferred = leadership_rebalance(&node->members, state, node_level(node), now_ms);

@@ -4,6 +4,7 @@
  *     status.c           readiness, and the figures that both reports share
  *     status_json.c      the JSON object behind `millrace status` and GET /status
  *     status_metrics.c   the Prometheus text behind GET /metrics
+ *     status_mqtt.c      the MQTT port and the brokers, in both
  *     status_old.c       its form for clients of releases without a site map
  *     status_site.c      the members, replicas and moves of the whole site, in both
  *     status_tls.c       the certificates in all of these
@@ -29,9 +30,10 @@ bool status_tls_has_problem(const struct node *node);
  * docs/operate/monitoring.md explains the members. */
 void status_json(struct worker *worker, struct bytes *out);
 struct message_topology;
-/** The same for a client below LEVEL_SITE_MAP, which is shown `old_topology`. NULL: any other. */
+/** The same for a client below LEVEL_SITE_MAP, which is shown `old_topology`. NULL: any other.
+ * An admin is also shown the last rejected MQTT messages. */
 void status_json_for(struct worker *worker, const struct message_topology *old_topology,
-                     struct bytes *out);
+                     bool is_admin, struct bytes *out);
 /** Append the counters of all threads, and the gauges of the process and of each shard. */
 void status_metrics(struct worker *worker, struct bytes *out);
 

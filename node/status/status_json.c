@@ -414,13 +414,14 @@ static json_t *node_json(struct worker *worker, const struct site_view *view)
 }
 
 void status_json_for(struct worker *worker, const struct message_topology *old_topology,
-                     struct bytes *out)
+                     bool is_admin, struct bytes *out)
 {
     struct node *node = worker->node;
     struct site_view *view = status_site_view(&node->members, &node->reports, worker_now_ms());
     json_t *root = node_json(worker, view);
     char *text;
 
+    (void)json_object_set_new(root, "mqtt", status_mqtt_json(node, is_admin));
     if (view != NULL && old_topology != NULL)
         status_old_adapt(root, node->server, view, old_topology);
     free(view);
@@ -435,5 +436,5 @@ void status_json_for(struct worker *worker, const struct message_topology *old_t
 
 void status_json(struct worker *worker, struct bytes *out)
 {
-    status_json_for(worker, NULL, out);
+    status_json_for(worker, NULL, false, out);
 }

@@ -160,6 +160,10 @@ struct node {
         uint64_t at_ms;
         bool had_problems; /* Then the peers must be told when the problems are over. */
     } last_report;         /* The last FRAME_DAMAGED that was sent. Worker 0's. */
+    struct {
+        const char *unreachable; /* The MQTT broker that another leader should try; NULL: none. */
+        uint64_t left_ms;        /* When the meta group was last handed over for that; 0: never. */
+    } subscriber;                /* Worker 0's. */
     uv_mutex_t board_lock;
     struct board_group *board; /* Owned, by group. Under board_lock. */
 };

@@ -71,8 +71,8 @@ int main(void)
     (void)alarm(ALARM_S);
     (void)certs_open();
     certs_make("leaf n1 ca spiffe://a.example/site/s/node/1");
-    options.files =
-        (struct tls_files){certs_path("n1.crt"), certs_path("n1.key"), certs_path("ca.crt"), NULL};
+    options.files = (struct tls_files){certs_path("n1.crt"), certs_path("n1.key"),
+                                       certs_path("ca.crt"), NULL, NULL};
     must(tls_new(&options, &tls));
     atomic_store(&running, THREADS);
     for (int i = 0; i < THREADS; i++) {

@@ -12,7 +12,8 @@ static const char usage[] =
     "millrace mqtt try TOPIC PAYLOAD        print the rows that a message would become\n"
     "millrace mqtt try TOPIC < FILE         the same, with the payload from standard input\n"
     "millrace mqtt try                      the same for each line of mosquitto_sub -v\n"
-    "\n"
+    "millrace mqtt status [options]         show brokers, counts by rule and rejected messages\n"
+    "\n" CLI_SITE_HELP "  --json                  status: print JSON\n"
     "  --config FILE           try: use mqtt.rules of this node configuration file\n"
     "  --hex                   try: payloads are hexadecimal, as from mosquitto_sub -F '%t %x'\n"
     "\n"
@@ -21,9 +22,13 @@ static const char usage[] =
     "It fails if a message is rejected. Use --hex for payloads that are binary or have several\n"
     "lines, and for topics with spaces.\n"
     "\n"
+    "status adds up all nodes, each since its start. Only an admin is shown the last 32 rejected\n"
+    "messages. It fails if the site is not subscribed to all topics of all brokers.\n"
+    "\n"
     "Examples\n"
     "  millrace mqtt try zigbee2mqtt/door '{\"contact\":true,\"battery\":97}'\n"
     "  mosquitto_sub -v -t '#' | millrace mqtt try --config /etc/millrace/millraced.yaml\n"
+    "  millrace mqtt status\n"
     "\n" CLI_EXIT_HELP;
 
 /* A payload such as -3.5 would be taken for an option, so hide its sign from the parser. Returns
@@ -42,10 +47,13 @@ static char *hide_negative(int argc, char **argv)
 int cli_mqtt(int argc, char **argv)
 {
     const char *config = NULL;
-    bool hex = false;
+    struct millrace_options connect = {.timeout_ms = 5000};
+    bool hex = false, json = false;
     const struct cli_option options[] = {
         {"config", .text = &config},
         {"hex", .flag = &hex},
+        CLI_SITE_OPTIONS(&connect, "the rules choose the database"),
+        {"json", .flag = &json},
         {0},
     };
     char *negative = hide_negative(argc, argv);
@@ -55,9 +63,14 @@ int cli_mqtt(int argc, char **argv)
         return code;
     if (negative != NULL)
         *negative = '-';
+    if (argc == 1 && strcmp(argv[0], "status") == 0) {
+        cli_option_ignore("mqtt", "config hex ", "it is an option of try");
+        return cli_mqtt_status(&connect, json);
+    }
+    cli_option_ignore("mqtt", "node json ", "it is an option of status");
     if (argc > 3 && strcmp(argv[0], "try") == 0)
         return cli_usage("mqtt", "expected try TOPIC PAYLOAD; put each of them in single quotes");
     if (argc > 0 && strcmp(argv[0], "try") == 0)
         return cli_mqtt_try(config, hex, argc > 1 ? argv[1] : NULL, argc > 2 ? argv[2] : NULL);
-    return cli_usage("mqtt", "expected try");
+    return cli_usage("mqtt", "expected try or status");
 }

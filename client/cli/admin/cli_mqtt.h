@@ -8,8 +8,13 @@
 
 #include <stdbool.h>
 
+#include "client/millrace.h"
+
 /** Print the rows of TOPIC PAYLOAD, of TOPIC with standard input, or of each line of standard
  * input. `config` is a node's configuration file, or NULL. With `hex`, payloads are hexadecimal. */
 int cli_mqtt_try(const char *config, bool hex, const char *topic, const char *payload);
+
+/** Print the connections, brokers, counts and last rejections of all nodes. */
+int cli_mqtt_status(const struct millrace_options *connect, bool json);
 
 #endif

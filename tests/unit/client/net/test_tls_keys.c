@@ -19,8 +19,8 @@ static void set_up(void)
 {
     (void)certs_open();
     certs_make("leaf n1 ca " ID("node/1"));
-    files =
-        (struct tls_files){certs_path("n1.crt"), certs_path("n1.key"), certs_path("ca.crt"), NULL};
+    files = (struct tls_files){certs_path("n1.crt"), certs_path("n1.key"), certs_path("ca.crt"),
+                               NULL, NULL};
 }
 
 TestSuite(tls_keys, .init = set_up, .fini = certs_close);
@@ -142,7 +142,7 @@ Test(tls_keys, refuse_whom_the_list_denies_also_in_a_running_session)
     client = load();
     cr_assert_eq(meet(client, node, TLS_FROM_CLIENT, &from, &to), ERR_OK, "%s", err_detail());
     files = (struct tls_files){certs_path("n1.crt"), certs_path("n1.key"), certs_path("ca.crt"),
-                               certs_path("deny")};
+                               certs_path("deny"), NULL};
     (void)snprintf(serial, sizeof serial, "00%s  # lost\n", client->serial);
     for (unsigned i = 0; i < 3; i++) {
         struct tls_stream new_from, new_to;
@@ -178,7 +178,7 @@ Test(tls_keys, trust_two_cas_while_one_takes_over)
     files.ca = certs_path("both.crt");
     both = load();
     files = (struct tls_files){certs_path("n2.crt"), certs_path("n2.key"), certs_path("next.crt"),
-                               NULL};
+                               NULL, NULL};
     after = load();
 
     cr_assert_eq(meet(before, both, TLS_FROM_NODE, &from, &to), ERR_OK, "%s", err_detail());

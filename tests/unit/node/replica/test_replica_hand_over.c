@@ -68,6 +68,35 @@ Test(replica_hand_over, prefers_a_damaged_server_to_none_but_none_that_leaves)
     cr_assert_eq(successor_of(1), NOBODY);
 }
 
+Test(replica_hand_over, with_brokers_the_meta_group_moves_only_for_them_and_in_turn)
+{
+    struct replica replica = {.worker = &worker, .number = META_GROUP, .led_since_ms = 1};
+
+    begin();
+    now_ms += 10000;
+    for (uint64_t server = 1; server <= NODES; server++)
+        health_of(server)->reported_ms = now_ms;
+    state.server = 2;
+    replica_balance(&replica, &state, now_ms);
+    cr_assert_eq(moved_to, 1, "the preferred leader");
+    moved_to = NOBODY;
+    replica.led_since_ms = 1;
+    node.options.mqtt.broker_count = 1;
+    replica_balance(&replica, &state, now_ms);
+    cr_assert_eq(moved_to, NOBODY);
+    for (state.server = 1; state.server <= NODES; state.server++) {
+        node.subscriber.unreachable = "hall";
+        replica_balance(&replica, &state, now_ms);
+        cr_assert_eq(moved_to, state.server % NODES + 1);
+    }
+    cr_assert_eq(node.subscriber.left_ms, now_ms);
+    state.server = 1;
+    state.peers[1].online = state.peers[2].online = false;
+    node.subscriber.unreachable = "hall";
+    replica_balance(&replica, &state, now_ms + 1);
+    cr_assert_eq(node.subscriber.left_ms, now_ms, "without a successor, no pause begins");
+}
+
 /* Otherwise a transfer to or from this node would wait for the schedule of its write budget. */
 Test(replica_hand_over, each_paced_turn_checks_whether_the_group_needs_its_log)
 {
