@@ -7,7 +7,9 @@
 #include "client/payload/payload_json.h"
 #include "client/payload/payload_lines.h"
 #include "client/payload/payload_senml.h"
+#include "client/payload/payload_sparkplug.h"
 #include "client/payload/payload_type.h"
+#include "client/payload/sparkplug.h"
 #include "client/wire/line_text.h"
 #include "storage/base/check.h"
 
@@ -173,6 +175,8 @@ static enum err decode(struct payload *payload)
     if ((err = check_text("topic", payload->message->topic)) != ERR_OK)
         return err;
     apply_topic(payload);
+    if (format == PAYLOAD_SPARKPLUG)
+        return payload_sparkplug_rows(payload);
     if (text.size == 0 || (err = check_text("payload", text)) != ERR_OK)
         return err;
     if (format == PAYLOAD_LINE)
@@ -204,6 +208,12 @@ static void finish(struct payload *payload)
     result->verdict = result->row_count > 0 ? PAYLOAD_ROWS : PAYLOAD_NOTHING;
 }
 
+static bool is_ignored(const struct payload_mapping *rule, struct slice topic)
+{
+    return rule->ignore ||
+           (rule->format == PAYLOAD_SPARKPLUG && sparkplug_topic(topic).kind == SPARKPLUG_CONTROL);
+}
+
 enum err payload_decode(struct payload *payload, const struct payload_rules *rules,
                         const struct payload_message *message, struct payload_result *ret_result)
 {
@@ -214,7 +224,7 @@ enum err payload_decode(struct payload *payload, const struct payload_rules *rul
     payload->rule = payload_rules_match(rules, message->topic);
     payload->result = (struct payload_result){
         .verdict = PAYLOAD_IGNORED, .rule = &payload->rule->rule, .reason = ""};
-    if (!payload->rule->ignore && (err = decode(payload)) == ERR_OK)
+    if (!is_ignored(payload->rule, message->topic) && (err = decode(payload)) == ERR_OK)
         finish(payload);
     if (err == ERR_NO_MEMORY)
         return err;

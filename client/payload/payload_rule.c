@@ -35,7 +35,8 @@ static const struct payload_mapping built_in[] = {
     DEVICE(7, "chirpstack", "application/+/device/{device}/event/up", chirpstack, "time"),
     DEVICE(8, "ttn", "v3/{application}/devices/{device}/up", ttn, "received_at"),
     [9] = {RULE(9, "edgex", "edgex/events/#"), .format = PAYLOAD_EDGEX, .omits_topic = true},
-    [10] = {RULE(10, "default", "#")},
+    [10] = {RULE(10, "sparkplug", "spBv1.0/#"), .format = PAYLOAD_SPARKPLUG, .omits_topic = true},
+    [11] = {RULE(11, "default", "#")},
 };
 static_assert(PAYLOAD_RULES_MAX + COUNT(built_in) <= PAYLOAD_RULE_NUMBERS, "each has a number");
 

@@ -26,6 +26,7 @@ enum payload_format {
     PAYLOAD_LINE,
     PAYLOAD_TEXT_ONLY,
     PAYLOAD_EDGEX,
+    PAYLOAD_SPARKPLUG,
     PAYLOAD_FORMATS
 };
 

@@ -43,8 +43,8 @@ enum key { TOPIC, TABLE, DATABASE, FORMAT, FIELDS, TAGS, TYPES, TIME, ZONE, IGNO
 
 static const char *const keys[KEYS] = {"topic", "table", "database", "format", "fields",
                                        "tags",  "types", "time",     "zone",   "ignore"};
-static const char *const formats[PAYLOAD_FORMATS] = {"auto", "json", "senml",
-                                                     "line", "text", "edgex"};
+static const char *const formats[PAYLOAD_FORMATS] = {"auto", "json",  "senml",    "line",
+                                                     "text", "edgex", "sparkplug"};
 
 /* ---- YAML ---------------------------------------------------------------------------------- */
 
@@ -366,7 +366,8 @@ static enum err read_key(struct reading *reading, enum key key)
     case FORMAT:
         rule->format = (enum payload_format)index_of(scalar(reading), formats, PAYLOAD_FORMATS);
         if (rule->format == PAYLOAD_FORMATS)
-            return err_set(ERR_INVALID, "\"%s\" is not one of auto, json, senml, line, text, edgex",
+            return err_set(ERR_INVALID,
+                           "\"%s\" is not one of auto, json, senml, line, text, edgex, sparkplug",
                            quote(scalar(reading)).text);
         print(reading, formats[rule->format]);
         return ERR_OK;
@@ -410,7 +411,8 @@ static enum err check_names(struct payload_mapping *rule)
     uint32_t count = 0;
     enum err err = ERR_OK;
 
-    rule->omits_topic = rule->tags.count > 0 || rule->format == PAYLOAD_EDGEX;
+    rule->omits_topic =
+        rule->tags.count > 0 || rule->format == PAYLOAD_EDGEX || rule->format == PAYLOAD_SPARKPLUG;
     while (err == ERR_OK && payload_rule_next_name(&pattern, &topic, &level)) {
         bool is_table = slice_equal(level.name, PAYLOAD_TEXT("_table"));
 

@@ -2,10 +2,12 @@
 
 #include <stdlib.h>
 
+#include "client/payload/sparkplug.h"
 #include "node/decode/decode_payload.h"
 #include "node/exec/database_list.h"
 #include "node/worker/gate.h"
 #include "storage/base/check.h"
+#include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 
 enum {
@@ -16,6 +18,10 @@ enum {
     RUNS_MAX = 32,    /* In flight for one inbox. Later messages gather for a larger run. */
     RUN_BYTES = 2048, /* What a run counts in flight, with its request. */
     INFLIGHT_PARTS = 16,
+    /* Sparkplug births may take this part of limits.inflight_bytes again, on the whole node and
+     * for one connection to the port. They are not counted as in flight. */
+    BIRTHS_PARTS = 2,
+    CONNECTION_BIRTHS_PARTS = 8,
     FULL_BYTES_MAX = 1024 * 1024,
     /* No format has more rows than one for so many bytes. Each may need a timestamp. */
     ROW_BYTES_MIN = 4,
@@ -228,6 +234,8 @@ void mqtt_inbox_fini(struct mqtt_inbox *inbox)
     inbox->retry_ms = 0;
     inbox->end = inbox->finished;
     trim(inbox);
+    sparkplug_free(inbox->sparkplug);
+    inbox->sparkplug = NULL;
     free(inbox->fault_text);
     inbox->fault_text = NULL;
 }
@@ -420,12 +428,43 @@ static enum err decode(struct mqtt_inbox *inbox, struct mqtt_message *message,
     return ERR_OK;
 }
 
+/* Decode a message that may use or change Sparkplug's aliases. */
+static enum err decode_sparkplug(struct mqtt_inbox *inbox, struct mqtt_message *message,
+                                 struct payload_result *result)
+{
+    uint64_t limit = inbox->context->worker->node->options.limits.inflight_bytes;
+    size_t total_max = (size_t)(limit / BIRTHS_PARTS);
+    struct mqtt_publish request = {0};
+    enum err err;
+
+    if (inbox->sparkplug == NULL)
+        inbox->sparkplug = sparkplug_new(
+            inbox->from_broker ? total_max : (size_t)(limit / CONNECTION_BIRTHS_PARTS), total_max);
+    if (inbox->sparkplug == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for Sparkplug births");
+    err = decode(inbox, message, result);
+    if (sparkplug_rebirth(inbox->sparkplug, worker_now_ms(), (uint64_t)clk_wall_ns() / 1000000,
+                          &request.topic, &request.payload))
+        inbox->context->events->rebirth(inbox, &request);
+    return err;
+}
+
 /* False: the message has to wait. */
 static bool place(struct mqtt_inbox *inbox, struct mqtt_message *message)
 {
     struct payload_result result = {0};
-    enum err err = message->kind == MQTT_INBOX_DUPLICATE ? ERR_OK : decode(inbox, message, &result);
+    enum sparkplug_kind kind = sparkplug_topic(text_of(inbox, message).topic).kind;
+    enum err err = ERR_OK;
 
+    /* A retry decodes data again, so its aliases must stay until it is acknowledged. */
+    if (kind == SPARKPLUG_DATA)
+        inbox->aliases_end = inbox->placed + 1;
+    if ((kind == SPARKPLUG_BIRTH || kind == SPARKPLUG_DEATH) &&
+        inbox->aliases_end > inbox->finished)
+        return false;
+    if (message->kind != MQTT_INBOX_DUPLICATE)
+        err = kind == SPARKPLUG_FOREIGN ? decode(inbox, message, &result)
+                                        : decode_sparkplug(inbox, message, &result);
     if (err != ERR_OK) {
         note_failure(inbox, err, worker_now_ms());
         return false;

@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
+#include "client/wire/protobuf.h"
 #include "node/prometheus/metric_reader.h"
-#include "node/prometheus/protobuf.h"
 #include "node/prometheus/snappy.h"
 #include "node/prometheus/xor_chunk.h"
 #include "storage/base/clk.h"

@@ -3,8 +3,8 @@
 #include <inttypes.h>
 
 #include "client/wire/line_text.h"
+#include "client/wire/protobuf.h"
 #include "client/wire/quote.h"
-#include "node/prometheus/protobuf.h"
 #include "storage/base/clk.h"
 
 enum {

@@ -6,10 +6,12 @@
  * Rules that are accepted must read the same after printing. Without them, the topics of `fixed`
  * and of the built-in rules lead to each decoder. Every row must be fit to store, and
  * decoding a message again must give the same rows, since that is how a caller resumes.
+ * A Sparkplug payload is then decoded as each kind of message, so that births have data to follow.
  */
 #include <string.h>
 
 #include "client/payload/payload.h"
+#include "client/payload/sparkplug.h"
 #include "client/wire/line_write.h"
 #include "storage/base/check.h"
 
@@ -115,6 +117,24 @@ static struct slice take(struct slice *rest, char stop)
     return part;
 }
 
+static void run_sparkplug(struct payload *payload, struct payload_message message)
+{
+    static const char *const topics[] = {
+        "spBv1.0/g/DBIRTH/n/d", "spBv1.0/g/DDATA/n/d", "spBv1.0/g/NBIRTH/n", "spBv1.0/g/NDATA/n",
+        "spBv1.0/g/DDEATH/n/d", "spBv1.0/g/NDEATH/n",  "spBv1.0/g/NDATA/n"};
+
+    for (size_t i = 0; i < sizeof topics / sizeof *topics; i++) {
+        struct slice topic, request;
+        uint64_t first;
+
+        message.topic = slice_from_text(topics[i]);
+        first = digest(payload, NULL, &message);
+        if (sparkplug_rebirth(message.sparkplug, i * 20000, 0, &topic, &request))
+            CHECK(slice_equal(topic, slice_from_text("spBv1.0/g/NCMD/n")));
+        CHECK(digest(payload, NULL, &message) == first);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct payload *payload;
@@ -130,10 +150,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         CHECK(payload != NULL && standard != NULL);
     }
     message.topic = take(&message.bytes, ' ');
+    message.sparkplug = sparkplug_new(2048, SIZE_MAX);
+    CHECK(message.sparkplug != NULL);
     payload_explain(payload, check_note, NULL);
     first = digest(payload, own != NULL ? own : standard, &message);
     payload_explain(payload, NULL, NULL);
     CHECK(digest(payload, own != NULL ? own : standard, &message) == first);
+    if (sparkplug_topic(message.topic).kind != SPARKPLUG_FOREIGN)
+        run_sparkplug(payload, message);
+    sparkplug_free(message.sparkplug);
     payload_rules_free(own);
     return 0;
 }

@@ -10,6 +10,7 @@
 #include "client/cli/admin/cli_mqtt.h"
 #include "client/cli/common/cli.h"
 #include "client/payload/payload.h"
+#include "client/payload/sparkplug.h"
 #include "client/wire/line_write.h"
 #include "client/wire/quote.h"
 #include "storage/base/clk.h"
@@ -22,6 +23,7 @@ enum {
 struct trial {
     struct payload_rules *rules;
     struct payload *payload;
+    struct sparkplug *sparkplug;
     bool hex;
     struct bytes input, binary, notes, out;
     unsigned note_count;
@@ -179,7 +181,8 @@ static void print_row(struct trial *trial, const struct payload_result *result, 
 
 static int try_message(struct trial *trial, struct slice topic, struct slice bytes)
 {
-    struct payload_message message = {.topic = topic, .bytes = bytes};
+    struct payload_message message = {
+        .topic = topic, .bytes = bytes, .sparkplug = trial->sparkplug};
     struct payload_result result;
     int64_t now_ns = clk_wall_ns();
 
@@ -248,11 +251,13 @@ int cli_mqtt_try(const char *config, bool hex, const char *topic, const char *pa
     int code = config != NULL ? read_rules(&trial, config) : CLI_OK;
 
     trial.hex = hex;
-    if (code == CLI_OK && (trial.payload = payload_new()) == NULL)
+    if (code == CLI_OK && ((trial.payload = payload_new()) == NULL ||
+                           (trial.sparkplug = sparkplug_new(INPUT_MAX, INPUT_MAX)) == NULL))
         code = cli_error("mqtt", CLI_FAILED, "%s", strerror(ENOMEM));
     if (code == CLI_OK)
         code = try_all(&trial, topic, payload);
     payload_free(trial.payload);
+    sparkplug_free(trial.sparkplug);
     payload_rules_free(trial.rules);
     bytes_fini(&trial.input);
     bytes_fini(&trial.binary);

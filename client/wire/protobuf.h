@@ -6,8 +6,8 @@
  *
  * Thread   Any.
  */
-#ifndef NODE_PROMETHEUS_PROTOBUF_H
-#define NODE_PROMETHEUS_PROTOBUF_H
+#ifndef CLIENT_WIRE_PROTOBUF_H
+#define CLIENT_WIRE_PROTOBUF_H
 
 #include "storage/base/bytes.h"
 #include "storage/base/slice.h"
@@ -18,7 +18,7 @@
 #define PROTOBUF_BYTES(number)   ((number) << 3 | 2)
 #define PROTOBUF_FIXED32(number) ((number) << 3 | 5)
 
-/** The keys of the Label and Sample messages, which remote read and remote write share. */
+/** The keys of Prometheus's Label and Sample, which remote read and remote write share. */
 enum {
     LABEL_NAME = PROTOBUF_BYTES(1),
     LABEL_VALUE = PROTOBUF_BYTES(2),

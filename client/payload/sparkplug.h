@@ -1,0 +1,127 @@
+/*
+ * sparkplug.h - what a source of Sparkplug B messages remembers: births, and rebirth requests.
+ *
+ *     spBv1.0/GROUP/TYPE/NODE[/DEVICE]
+ *
+ * A birth gives the name, alias and type of each metric. Later messages may have only the alias.
+ *
+ * BIRTHS    A birth replaces the last one of its node or device. That of a node also drops those of
+ *           its devices. A death drops them too, unless its bdSeq is that of another session.
+ * RESUMING  Only births and deaths change the rows of other messages. A caller that may decode data
+ *           again must not decode a later birth or death until then.
+ * REBIRTH   A node is asked for its births at most once in SPARKPLUG_REBIRTH_MS.
+ * Memory    A birth that exceeds a limit is not remembered. No other birth is dropped for it.
+ * Thread    One at a time for a `struct sparkplug`.
+ */
+#ifndef CLIENT_PAYLOAD_SPARKPLUG_H
+#define CLIENT_PAYLOAD_SPARKPLUG_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "client/wire/protobuf.h"
+#include "storage/base/err.h"
+#include "storage/base/slice.h"
+
+enum { SPARKPLUG_REBIRTH_MS = 30000 };
+
+enum sparkplug_kind {
+    SPARKPLUG_FOREIGN, /* The topic is not one of Sparkplug B. */
+    SPARKPLUG_BIRTH,
+    SPARKPLUG_DEATH,
+    SPARKPLUG_DATA,
+    SPARKPLUG_CONTROL, /* A command, or the state of a host application. */
+};
+
+/** The levels of a topic, borrowed from it. They are set for births, deaths and data. */
+struct sparkplug_topic {
+    enum sparkplug_kind kind;
+    struct slice group, node;
+    struct slice device; /* Empty: the message is the node's own. */
+};
+
+struct sparkplug_topic sparkplug_topic(struct slice topic);
+
+struct sparkplug;
+
+/** `bytes_max` limits this source, and `total_max` the sum of all in the process. NULL: there is no
+ * memory. */
+struct sparkplug *sparkplug_new(size_t bytes_max, size_t total_max);
+void sparkplug_free(struct sparkplug *sparkplug); /* NULL is allowed. */
+
+/**
+ * Call this after each payload_decode() of a Sparkplug message. True: its node should be sent this
+ * message with QoS 0, which is valid until the next call.
+ *
+ * now_ms is monotonic, and wall_ms counts from 1970.
+ */
+bool sparkplug_rebirth(struct sparkplug *sparkplug, uint64_t now_ms, uint64_t wall_ms,
+                       struct slice *ret_topic, struct slice *ret_payload);
+
+/* ---- For the decoder ----------------------------------------------------------------------- */
+
+#define SPARKPLUG_NO_SESSION UINT64_MAX /* A message has no bdSeq. */
+
+/** The keys of the messages Payload and Metric in Eclipse Tahu's sparkplug_b.proto. */
+enum {
+    SPARKPLUG_PAYLOAD_TIME = PROTOBUF_VARINT(1),
+    SPARKPLUG_PAYLOAD_METRIC = PROTOBUF_BYTES(2),
+    SPARKPLUG_PAYLOAD_UUID = PROTOBUF_BYTES(4),
+    SPARKPLUG_METRIC_NAME = PROTOBUF_BYTES(1),
+    SPARKPLUG_METRIC_ALIAS = PROTOBUF_VARINT(2),
+    SPARKPLUG_METRIC_TIME = PROTOBUF_VARINT(3),
+    SPARKPLUG_METRIC_TYPE = PROTOBUF_VARINT(4),
+    SPARKPLUG_METRIC_IS_TRANSIENT = PROTOBUF_VARINT(6),
+    SPARKPLUG_METRIC_IS_NULL = PROTOBUF_VARINT(7),
+    SPARKPLUG_METRIC_INT = PROTOBUF_VARINT(10),
+    SPARKPLUG_METRIC_LONG = PROTOBUF_VARINT(11),
+    SPARKPLUG_METRIC_FLOAT = PROTOBUF_FIXED32(12),
+    SPARKPLUG_METRIC_DOUBLE = PROTOBUF_FIXED64(13),
+    SPARKPLUG_METRIC_BOOLEAN = PROTOBUF_VARINT(14),
+    SPARKPLUG_METRIC_STRING = PROTOBUF_BYTES(15),
+    SPARKPLUG_METRIC_BYTES = PROTOBUF_BYTES(16),
+    SPARKPLUG_METRIC_DATA_SET = PROTOBUF_BYTES(17),
+    SPARKPLUG_METRIC_TEMPLATE = PROTOBUF_BYTES(18),
+    SPARKPLUG_METRIC_EXTENSION = PROTOBUF_BYTES(19),
+};
+
+/** Those of its data types that the code tells apart. */
+enum sparkplug_type {
+    SPARKPLUG_UNKNOWN = 0,
+    SPARKPLUG_INT8 = 1,
+    SPARKPLUG_INT16 = 2,
+    SPARKPLUG_INT32 = 3,
+    SPARKPLUG_UINT8 = 5,
+    SPARKPLUG_UINT16 = 6,
+    SPARKPLUG_UINT32 = 7,
+    SPARKPLUG_UINT64 = 8,
+    SPARKPLUG_BOOLEAN = 11,
+};
+
+struct sparkplug_metric {
+    struct slice name;
+    uint64_t alias;
+    uint32_t type; /* enum sparkplug_type */
+    bool has_alias;
+};
+
+struct sparkplug_birth;
+
+/** Drop what a birth replaces, or what a death with this bdSeq ends. */
+void sparkplug_forget(struct sparkplug *sparkplug, const struct sparkplug_topic *topic,
+                      uint64_t session);
+/** Copy the metrics of a birth, after sparkplug_forget(). Errors: ERR_LIMIT, ERR_NO_MEMORY. */
+MUST_CHECK enum err sparkplug_remember(struct sparkplug *sparkplug,
+                                       const struct sparkplug_topic *topic, uint64_t session,
+                                       const struct sparkplug_metric *metrics, uint32_t count);
+
+/** The birth of a topic's node or device, until the next birth or death. NULL: there is none. */
+const struct sparkplug_birth *sparkplug_birth(const struct sparkplug *sparkplug,
+                                              const struct sparkplug_topic *topic);
+/** Find a metric by its name, or else by an alias that only it has. NULL: there is none. */
+const struct sparkplug_metric *sparkplug_find(const struct sparkplug_birth *birth,
+                                              const struct sparkplug_metric *wanted);
+/** Note for sparkplug_rebirth() that a message has needed a birth. */
+void sparkplug_miss(struct sparkplug *sparkplug, const struct sparkplug_topic *topic);
+
+#endif
