@@ -97,7 +97,8 @@ add_rooms(service service)
 target_link_libraries(service PUBLIC wire base)
 
 add_rooms(gateway_core gateway)
-target_link_libraries(gateway_core PUBLIC millrace_core payload PRIVATE PkgConfig::YAML PkgConfig::MODBUS)
+target_link_libraries(gateway_core PUBLIC millrace_core payload
+    PRIVATE PkgConfig::YAML PkgConfig::MODBUS PkgConfig::COAP)
 
 add_executable(millrace-gateway gateway/gateway_main.c)
 target_compile_definitions(millrace-gateway PRIVATE MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")

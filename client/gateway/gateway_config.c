@@ -4,17 +4,19 @@ static void read_sections(struct gateway_config *config, const char *path, struc
 {
     struct gateway_value root = gateway_yaml_parse(config->yaml, path, text);
 
-    gateway_yaml_keys(root, "log_level, site, modbus, profiles");
+    gateway_yaml_keys(root, "log_level, site, modbus, profiles, coap");
     config->log_level = (enum log_level)gateway_yaml_choice(gateway_yaml_get(root, "log_level"),
                                                             "error, warn, info, debug", LOG_INFO);
     gateway_site_read(gateway_yaml_get(root, "site"), &config->site);
     gateway_buses_read(root, &config->buses);
+    gateway_coap_config_read(gateway_yaml_get(root, "coap"), &config->coap);
 }
 
 /* `text` NULL: read it from the file. */
 static enum err read_config(struct gateway_config *config, const char *path,
                             const struct slice *text)
 {
+    struct slice whole;
     enum err err;
 
     *config = (struct gateway_config){.yaml = gateway_yaml_new()};
@@ -22,8 +24,11 @@ static enum err read_config(struct gateway_config *config, const char *path,
         return err_set(ERR_NO_MEMORY, "no memory to read %s", path);
     if (text != NULL)
         gateway_yaml_deny_files(config->yaml);
-    read_sections(config, path, text != NULL ? *text : gateway_yaml_load(config->yaml, path));
+    whole = text != NULL ? *text : gateway_yaml_load(config->yaml, path);
+    read_sections(config, path, whole);
     err = gateway_yaml_error(config->yaml);
+    if (err == ERR_OK)
+        err = gateway_coap_config_rules(&config->coap, path, whole);
     if (err != ERR_OK)
         gateway_config_fini(config);
     return err;
@@ -41,6 +46,7 @@ enum err gateway_config_parse(struct gateway_config *config, const char *path, s
 
 void gateway_config_fini(struct gateway_config *config)
 {
+    gateway_coap_config_fini(&config->coap);
     gateway_yaml_free(config->yaml);
     *config = (struct gateway_config){0};
 }

@@ -5,6 +5,7 @@
  *     site: {nodes: [10.0.0.1, 10.0.0.2], tls_ca: ca.crt, token_file: token}      gateway_site.h
  *     modbus: [...]                                                               gateway_bus.h
  *     profiles: {...}                                                             gateway_profile.h
+ *     coap: {...}                                                             gateway_coap_config.h
  *
  * Each protocol reads its own sections, with gateway_yaml.h.
  *
@@ -14,6 +15,7 @@
 #define CLIENT_GATEWAY_GATEWAY_CONFIG_H
 
 #include "client/gateway/gateway_bus.h"
+#include "client/gateway/gateway_coap_config.h"
 #include "client/gateway/gateway_site.h"
 #include "storage/base/log_line.h"
 
@@ -22,6 +24,7 @@ struct gateway_config {
     enum log_level log_level;
     struct gateway_site site;
     struct gateway_buses buses;
+    struct gateway_coap_config coap;
 };
 
 /** Read a file and those that it names. Errors: those of gateway_yaml_error(). After an error

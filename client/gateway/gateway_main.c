@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/gateway/gateway_coap.h"
 #include "client/gateway/gateway_config.h"
 #include "client/gateway/gateway_modbus.h"
 #include "client/gateway/gateway_try.h"
@@ -47,6 +48,7 @@ struct arguments {
 struct gateway {
     struct gateway_writer *writer;
     struct gateway_modbus *modbus;
+    struct gateway_coap *coap;
 };
 
 static int wrong(const char *what, const char *which)
@@ -98,9 +100,14 @@ static int parse(int argc, char **argv, struct arguments *arguments)
 
 static enum err start(struct gateway *gateway, const struct gateway_config *config)
 {
+    enum err err;
+
     gateway->writer = gateway_writer_new(&config->site);
     if (gateway->writer == NULL)
         return err_set(ERR_NO_MEMORY, "no memory to start");
+    err = gateway_coap_start(&config->coap, &config->site, gateway->writer, &gateway->coap);
+    if (err != ERR_OK)
+        return err;
     return gateway_modbus_start(&config->buses, &config->site, gateway->writer, &gateway->modbus);
 }
 
@@ -108,6 +115,7 @@ static enum err start(struct gateway *gateway, const struct gateway_config *conf
 static void stop(struct gateway *gateway)
 {
     gateway_modbus_stop(gateway->modbus);
+    gateway_coap_stop(gateway->coap);
     gateway_writer_free(gateway->writer);
 }
 
@@ -120,6 +128,7 @@ static void log_counters(struct gateway *gateway)
                    " dropped=%" PRIu64,
                    rows.stored, rows.waiting, rows.rejected, rows.dropped);
     gateway_modbus_log(gateway->modbus);
+    gateway_coap_log(gateway->coap);
 }
 
 /* The threads wait for devices and for the site by design, so there is no progress to watch. */

@@ -255,10 +255,12 @@ enum err payload_build_row(struct payload *payload, struct payload_time time, ui
     return ERR_OK;
 }
 
+/* A full row is not shared further: a Sparkplug birth can have thousands of metrics. */
 static bool is_row_of(const struct payload_draft *row, const struct payload_series *series,
                       struct payload_time time)
 {
     return row->time.ns == time.ns && row->time.is_own == time.is_own &&
+           row->count < LINE_FIELDS_MAX &&
            (row->series == series || slice_equal(row->series->head, series->head));
 }
 

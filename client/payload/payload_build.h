@@ -97,7 +97,8 @@ MUST_CHECK enum err payload_build_series(struct payload *payload);
 /** Begin a row of that series. */
 MUST_CHECK enum err payload_build_row(struct payload *payload, struct payload_time time,
                                       uint32_t *ret_row);
-/** The same, but return the row that this function has made for that series and time, if any. */
+/** The same, but return a row that this function has made for that series and time, unless there is
+ * none or it is full. */
 MUST_CHECK enum err payload_build_shared_row(struct payload *payload, struct payload_time time,
                                              uint32_t *ret_row);
 

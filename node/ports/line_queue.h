@@ -15,7 +15,7 @@
 #ifndef NODE_PORTS_LINE_QUEUE_H
 #define NODE_PORTS_LINE_QUEUE_H
 
-#include "node/settings/networks.h"
+#include "client/net/networks.h"
 #include "node/status/line_source.h"
 #include "node/worker/worker.h"
 

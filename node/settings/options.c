@@ -6,10 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/net/networks.h"
 #include "client/wire/line_protocol.h"
 #include "client/wire/quote.h"
 #include "node/settings/machine.h"
-#include "node/settings/networks.h"
 #include "node/settings/options_mqtt.h"
 #include "node/settings/options_yaml.h"
 #include "node/settings/setting.h"

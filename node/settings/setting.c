@@ -7,9 +7,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "client/net/networks.h"
 #include "client/wire/amount.h"
 #include "client/wire/quote.h"
-#include "node/settings/networks.h"
 #include "node/settings/options.h"
 
 #define KIB UINT64_C(1024)

@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "node/settings/networks.h"
+#include "client/net/networks.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"

@@ -9,7 +9,7 @@ set -eu
 packages="
     cmake ninja-build gcc g++ pkg-config libc6-dev python3
     libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev libyaml-dev
-    libjansson-dev libre2-dev libssl-dev zlib1g-dev libmodbus-dev"
+    libjansson-dev libre2-dev libssl-dev zlib1g-dev libmodbus-dev libcoap3-dev"
 
 # Debian 12 and Ubuntu 24.04 have llhttp only as C sources, in a package for Node.js.
 if grep -qsxE 'VERSION_CODENAME=(bookworm|noble)' /etc/os-release; then
@@ -29,7 +29,7 @@ for purpose in "$@"; do
         curl openssl tzdata" ;;
     # Only the earlier releases, which the upgrade tests build, use http-parser.
     test) more="clang clang-format libcriterion-dev python3-pytest python3-pytest-xdist
-        curl git iproute2 libhttp-parser-dev man-db mold openssl tzdata" ;;
+        curl git iproute2 libcoap3-bin libhttp-parser-dev man-db mold openssl tzdata" ;;
     lint) more="ansible ansible-lint clang-tidy flake8 lintian mypy shellcheck systemd" ;;
     debian) more="docker-compose mmdebstrap qemu-user python3-yaml" ;;
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;

@@ -4,7 +4,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
-#include "node/settings/networks.h"
+#include "client/net/networks.h"
 #include "node/settings/options.h"
 
 Test(networks, have_the_addresses_under_their_prefix)

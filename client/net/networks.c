@@ -1,4 +1,4 @@
-#include "node/settings/networks.h"
+#include "client/net/networks.h"
 
 #include <arpa/inet.h>
 #include <stdlib.h>

@@ -8,8 +8,8 @@
  *
  * Thread   Any.
  */
-#ifndef NODE_SETTINGS_NETWORKS_H
-#define NODE_SETTINGS_NETWORKS_H
+#ifndef CLIENT_NET_NETWORKS_H
+#define CLIENT_NET_NETWORKS_H
 
 #include <netinet/in.h>
 #include <stdbool.h>

@@ -1,0 +1,563 @@
+#include "client/gateway/gateway_coap.h"
+
+#include <arpa/inet.h>
+#include <coap3/coap.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+/* libcoap defines the levels of syslog, two of which have the names of ours. */
+#undef LOG_INFO
+#undef LOG_DEBUG
+
+#include "client/gateway/gateway_coap_recent.h"
+#include "client/gateway/gateway_lease.h"
+#include "client/payload/payload.h"
+#include "client/wire/quote.h"
+#include "storage/base/clk.h"
+#include "storage/base/log_line.h"
+#include "storage/base/thread.h"
+
+enum {
+    /* With these two, no request that was cut off by libcoap's buffer of 1472 bytes passes. */
+    BODY_MAX = 1024,
+    OPTIONS_MAX = 400,
+    OPTION_HEAD_MAX = 5,
+    TOKEN_MAX = 8,
+    REASON_SIZE = 160,
+    PENDING_MAX = 1024,
+    IDLE_PEERS_MAX = 256, /* libcoap visits all peers for each datagram. */
+    /* libcoap keeps a confirmable response until its ACK, or for 93 s, and does not say which. So
+     * a period has at most so many of them, and further responses are sent once. */
+    CONFIRMABLE_MAX = 4096,
+    CONFIRMABLE_MS = 100000,
+    RETRY_AFTER_S = 5,
+    POLL_MS = 1000,
+    LOG_EVERY_MS = 10000,
+};
+
+enum count { STORED, EMPTY, REPEATED, REJECTED, UNAVAILABLE, DENIED, COUNTS };
+
+struct outcome {
+    coap_pdu_code_t code; /* 0: there is none yet. */
+    char reason[REASON_SIZE];
+};
+
+/* A request whose rows the writer has. */
+struct request {
+    struct gateway_coap *coap;
+    coap_session_t *session; /* Referenced. */
+    struct gateway_coap_exchange *exchange;
+    bool is_confirmable;
+    unsigned unwanted; /* The value of its option No-Response (RFC 7967). */
+    size_t token_size, topic_size;
+    uint8_t token[TOKEN_MAX];
+    char topic[OPTIONS_MAX];
+
+    /* Guarded by the mutex. */
+    uint32_t rows_left;
+    struct outcome outcome;
+    struct request *next;
+};
+
+struct gateway_coap {
+    const struct gateway_coap_config *config;
+    struct gateway_writer *writer;
+    struct gateway_leases *clock; /* Owned. */
+    struct thread thread;
+    bool has_thread;
+    int wake; /* An eventfd. */
+    _Atomic bool is_stopping;
+    _Atomic uint64_t counts[COUNTS];
+
+    pthread_mutex_t mutex;
+    struct request *finished; /* Guarded by the mutex; the newest first. */
+
+    /* For the thread alone. */
+    coap_context_t *context; /* Owned. */
+    struct payload *payload; /* Owned. */
+    uint32_t pending;
+    uint32_t confirmable; /* Responses of the period that ends at `period_ms`. */
+    uint64_t period_ms;
+    int64_t next_ns; /* The earliest arrival time of the next request. */
+    struct line row;
+    struct gateway_coap_recent recent;
+};
+
+/* ---- Responses ----------------------------------------------------------------------------- */
+
+static struct outcome outcome_of(coap_pdu_code_t code, const char *reason)
+{
+    struct outcome outcome = {.code = code};
+    struct slice text = {reason, strnlen(reason, REASON_SIZE - 1)};
+
+    memcpy(outcome.reason, reason, encoding_valid(text));
+    return outcome;
+}
+
+static struct outcome unavailable(const char *reason)
+{
+    return outcome_of(COAP_RESPONSE_CODE_SERVICE_UNAVAILABLE, reason);
+}
+
+static void add_number(coap_pdu_t *pdu, coap_option_num_t option, unsigned value)
+{
+    uint8_t bytes[4];
+
+    (void)coap_add_option(pdu, option, coap_encode_var_safe(bytes, sizeof bytes, value), bytes);
+}
+
+static void fill_response(coap_pdu_t *response, const struct outcome *outcome)
+{
+    coap_pdu_set_code(response, outcome->code);
+    if (outcome->code == COAP_RESPONSE_CODE_SERVICE_UNAVAILABLE)
+        add_number(response, COAP_OPTION_MAXAGE, RETRY_AFTER_S);
+    if (outcome->code == COAP_RESPONSE_CODE_REQUEST_TOO_LARGE)
+        add_number(response, COAP_OPTION_SIZE1, BODY_MAX);
+    (void)coap_add_data(response, strlen(outcome->reason), (const uint8_t *)outcome->reason);
+}
+
+static struct in6_addr address_of(const coap_session_t *session)
+{
+    const coap_address_t *peer = coap_session_get_addr_remote(session);
+    struct sockaddr_storage storage = {0};
+
+    memcpy(&storage, &peer->addr, sizeof peer->addr);
+    return networks_address(&storage);
+}
+
+static void count_failure(const struct request *request, const struct outcome *outcome)
+{
+    bool may_pass = outcome->code == COAP_RESPONSE_CODE_SERVICE_UNAVAILABLE;
+    struct in6_addr address = address_of(request->session);
+    char from[INET6_ADDRSTRLEN];
+
+    request->coap->counts[may_pass ? UNAVAILABLE : REJECTED]++;
+    if (may_pass)
+        log_every(LOG_EVERY_MS, LOG_WARN, "coap: cannot store requests now: %s", outcome->reason);
+    else
+        log_every(LOG_EVERY_MS, LOG_WARN, "coap: rejected \"%s\" from %s: %s",
+                  quote((struct slice){request->topic, request->topic_size}).text,
+                  networks_format(&address, from), outcome->reason);
+}
+
+static bool may_confirm(struct gateway_coap *coap)
+{
+    uint64_t now_ms = clk_coarse_ms();
+
+    if (now_ms >= coap->period_ms ||
+        (coap->confirmable == CONFIRMABLE_MAX && coap_can_exit(coap->context))) {
+        coap->period_ms = now_ms + CONFIRMABLE_MS;
+        coap->confirmable = 0;
+    }
+    if (coap->confirmable == CONFIRMABLE_MAX)
+        return false;
+    coap->confirmable++;
+    return true;
+}
+
+/* This does without libcoap's coap_async_t, which is found by the token alone: it would drop the
+ * next request of a device that uses no tokens. */
+static void send_separately(const struct request *request)
+{
+    coap_session_t *session = request->session;
+    bool confirms = request->is_confirmable && may_confirm(request->coap);
+    coap_pdu_t *response = coap_new_pdu(confirms ? COAP_MESSAGE_CON : COAP_MESSAGE_NON,
+                                        request->outcome.code, session);
+
+    if (response == NULL)
+        return;
+    (void)coap_add_token(response, request->token_size, request->token);
+    fill_response(response, &request->outcome);
+    /* Otherwise responses to a device that sleeps would queue up, for 93 s each. */
+    coap_session_set_nstart(session, UINT16_MAX);
+    (void)coap_send(session, response);
+}
+
+static void finish(struct request *request)
+{
+    coap_pdu_code_t code = request->outcome.code;
+
+    request->exchange->is_pending = false;
+    request->exchange->is_stored = code == COAP_RESPONSE_CODE_CHANGED;
+    if (request->exchange->is_stored)
+        request->coap->counts[STORED]++;
+    else
+        count_failure(request, &request->outcome);
+    if ((request->unwanted >> (COAP_RESPONSE_CLASS(code) - 1) & 1) == 0)
+        send_separately(request);
+    coap_session_release(request->session);
+    request->coap->pending--;
+    free(request);
+}
+
+static void finish_all(struct gateway_coap *coap)
+{
+    struct request *newest, *oldest = NULL, *next;
+
+    pthread_mutex_lock(&coap->mutex);
+    newest = coap->finished;
+    coap->finished = NULL;
+    pthread_mutex_unlock(&coap->mutex);
+    for (; newest != NULL; oldest = newest, newest = next) {
+        next = newest->next;
+        newest->next = oldest;
+    }
+    for (; oldest != NULL; oldest = next) {
+        next = oldest->next;
+        finish(oldest);
+    }
+}
+
+/* ---- Rows ---------------------------------------------------------------------------------- */
+
+/* On any thread. A failure that may pass outranks a rejection, since a retry can store more. */
+static void settle(struct request *request, uint32_t rows, enum err err)
+{
+    struct gateway_coap *coap = request->coap;
+
+    pthread_mutex_lock(&coap->mutex);
+    if (err != ERR_OK && !gateway_writer_is_rejection(err))
+        request->outcome = unavailable(err_detail());
+    else if (err != ERR_OK && request->outcome.code == COAP_RESPONSE_CODE_CHANGED)
+        request->outcome = outcome_of(COAP_RESPONSE_CODE_BAD_REQUEST, err_detail());
+    if ((request->rows_left -= rows) == 0) {
+        request->next = coap->finished;
+        coap->finished = request;
+        if (request->next == NULL)
+            (void)eventfd_write(coap->wake, 1);
+    }
+    pthread_mutex_unlock(&coap->mutex);
+}
+
+static void row_done(void *ctx, enum err err)
+{
+    settle(ctx, 1, err);
+}
+
+/* Give the rows that were just decoded to the writer. False: there is no memory. */
+static bool submit(const struct request *draft, const struct payload_result *result)
+{
+    struct gateway_coap *coap = draft->coap;
+    struct slice database = result->rule->database.size > 0
+                                ? result->rule->database
+                                : slice_from_text(coap->config->database);
+    struct request *request = malloc(sizeof *request);
+
+    if (request == NULL)
+        return false;
+    *request = *draft;
+    request->rows_left = result->row_count;
+    request->outcome.code = COAP_RESPONSE_CODE_CHANGED;
+    request->exchange->is_pending = true;
+    (void)coap_session_reference(request->session);
+    coap->pending++;
+    for (uint32_t at = 0; at < result->row_count; at++) {
+        payload_row(coap->payload, at, request->exchange->arrival_ns, &coap->row);
+        if (gateway_writer_put(coap->writer, database, &coap->row, row_done, request) != ERR_OK) {
+            settle(request, result->row_count - at, ERR_BUSY);
+            break;
+        }
+    }
+    return true;
+}
+
+/* Give a request its arrival time, once. False: the site's time is unknown. */
+static bool stamp(struct gateway_coap *coap, struct gateway_coap_exchange *exchange,
+                  uint32_t stamps)
+{
+    int64_t now_ns = 0;
+
+    if (exchange->arrival_ns != 0)
+        return true;
+    if (!gateway_lease_time(coap->clock, &now_ns))
+        return false;
+    exchange->arrival_ns = now_ns > coap->next_ns ? now_ns : coap->next_ns;
+    coap->next_ns = exchange->arrival_ns + stamps;
+    return true;
+}
+
+/* The outcome has no code if the response is separate. */
+static struct outcome store(struct request *request, struct slice body)
+{
+    struct gateway_coap *coap = request->coap;
+    struct payload_message message = {.topic = {request->topic, request->topic_size},
+                                      .bytes = body};
+    struct payload_result result;
+
+    if (payload_decode(coap->payload, coap->config->rules, &message, &result) != ERR_OK)
+        return unavailable(err_detail());
+    if (result.verdict == PAYLOAD_REJECTED)
+        return outcome_of(COAP_RESPONSE_CODE_BAD_REQUEST, result.reason);
+    if (result.row_count == 0) {
+        coap->counts[EMPTY]++;
+        return outcome_of(COAP_RESPONSE_CODE_CHANGED, "");
+    }
+    if (coap->is_stopping)
+        return unavailable("the gateway is shutting down");
+    if (coap->pending == PENDING_MAX)
+        return unavailable("too many requests await the site");
+    if (!stamp(coap, request->exchange, result.stamps))
+        return unavailable("the gateway has not reached the site yet");
+    return submit(request, &result) ? (struct outcome){0} : unavailable("no memory for a request");
+}
+
+/* ---- Requests ------------------------------------------------------------------------------ */
+
+static bool is_text(unsigned format)
+{
+    return format == COAP_MEDIATYPE_TEXT_PLAIN || format == COAP_MEDIATYPE_APPLICATION_JSON ||
+           format == COAP_MEDIATYPE_APPLICATION_SENML_JSON ||
+           format == COAP_MEDIATYPE_APPLICATION_OCTET_STREAM;
+}
+
+static unsigned number_in(const coap_opt_t *option)
+{
+    return coap_decode_var_bytes(coap_opt_value(option), coap_opt_length(option));
+}
+
+/* Set the topic and `unwanted`. The outcome has no code if the options are acceptable. */
+static struct outcome read_options(struct request *request, const coap_pdu_t *pdu)
+{
+    coap_opt_iterator_t options;
+    const coap_opt_t *option;
+    size_t total = 0, levels = 0;
+
+    if (coap_option_iterator_init(pdu, &options, COAP_OPT_ALL) == NULL)
+        return (struct outcome){0};
+    while ((option = coap_option_next(&options)) != NULL) {
+        size_t size = coap_opt_length(option);
+
+        if ((total += OPTION_HEAD_MAX + size) > OPTIONS_MAX)
+            return outcome_of(COAP_RESPONSE_CODE_BAD_OPTION, "the path and options are too long");
+        if (options.number == COAP_OPTION_URI_PATH) {
+            if (levels++ > 0)
+                request->topic[request->topic_size++] = '/';
+            memcpy(request->topic + request->topic_size, coap_opt_value(option), size);
+            request->topic_size += size;
+        } else if (options.number == COAP_OPTION_NORESPONSE) {
+            request->unwanted = number_in(option);
+        } else if (options.number == COAP_OPTION_CONTENT_FORMAT && !is_text(number_in(option))) {
+            return outcome_of(COAP_RESPONSE_CODE_UNSUPPORTED_CONTENT_FORMAT,
+                              "send text, JSON or SenML in JSON");
+        } else if (options.number == COAP_OPTION_BLOCK1 && number_in(option) >> 3 != 0) {
+            /* Block 0 without the flag "more" is a whole payload. 4.13 would make a client try
+             * smaller blocks (RFC 7959, 2.9.3). */
+            return outcome_of(COAP_RESPONSE_CODE_BAD_OPTION,
+                              "block-wise transfers are not supported; send at most 1024 bytes");
+        }
+    }
+    return (struct outcome){0};
+}
+
+static struct gateway_coap_exchange *find_exchange(const struct request *request, int message_id,
+                                                   struct slice body)
+{
+    uint64_t parts[] = {key_hash(request->token, request->token_size),
+                        key_hash(request->topic, request->topic_size),
+                        key_hash(body.data, body.size)};
+    struct gateway_coap_key key = {
+        .address = address_of(request->session),
+        .content = key_hash(parts, sizeof parts),
+        .port = coap_address_get_port(coap_session_get_addr_remote(request->session)),
+        .message_id = (uint32_t)message_id};
+
+    return gateway_coap_recent_get(&request->coap->recent, &key, clk_coarse_ms());
+}
+
+static struct outcome take(struct request *request, const coap_pdu_t *pdu)
+{
+    coap_bin_const_t token = coap_pdu_get_token(pdu);
+    struct outcome outcome = read_options(request, pdu);
+    struct slice body = {"", 0};
+    const uint8_t *data;
+
+    if (outcome.code != 0)
+        return outcome;
+    if (coap_get_data(pdu, &body.size, &data))
+        body.data = (const char *)data;
+    if (body.size > BODY_MAX)
+        return outcome_of(COAP_RESPONSE_CODE_REQUEST_TOO_LARGE, "send at most 1024 bytes");
+    if (token.length > TOKEN_MAX)
+        return outcome_of(COAP_RESPONSE_CODE_BAD_REQUEST, "the token is longer than 8 bytes");
+    if ((request->token_size = token.length) > 0)
+        memcpy(request->token, token.s, token.length);
+    request->exchange = find_exchange(request, coap_pdu_get_mid(pdu), body);
+    if (!request->exchange->is_pending && !request->exchange->is_stored)
+        return store(request, body);
+    request->coap->counts[REPEATED]++;
+    return (struct outcome){.code = request->exchange->is_stored ? COAP_RESPONSE_CODE_CHANGED : 0};
+}
+
+/* If the response gets no code, libcoap sends an empty ACK, or nothing to a NON request. */
+static void handle(coap_resource_t *resource, coap_session_t *session, const coap_pdu_t *pdu,
+                   const coap_string_t *query, coap_pdu_t *response)
+{
+    struct gateway_coap *coap = coap_resource_get_userdata(resource);
+    struct request request = {.coap = coap,
+                              .session = session,
+                              .is_confirmable = coap_pdu_get_type(pdu) == COAP_MESSAGE_CON};
+    struct in6_addr address = address_of(session);
+    char from[INET6_ADDRSTRLEN];
+    struct outcome outcome;
+
+    (void)query;
+    if (!networks_have(&coap->config->allow, &address)) {
+        coap->counts[DENIED]++;
+        log_every(LOG_EVERY_MS, LOG_WARN, "coap: denied a request: %s is not in coap.allow",
+                  networks_format(&address, from));
+        /* Without a reason, so that a forged sender gets no more bytes than were sent. */
+        coap_pdu_set_code(response, COAP_RESPONSE_CODE_FORBIDDEN);
+        return;
+    }
+    outcome = take(&request, pdu);
+    if (outcome.code != 0)
+        fill_response(response, &outcome);
+    if (outcome.code != 0 && outcome.code != COAP_RESPONSE_CODE_CHANGED)
+        count_failure(&request, &outcome);
+}
+
+/* ---- The thread ---------------------------------------------------------------------------- */
+
+static void run(void *arg)
+{
+    struct gateway_coap *coap = arg;
+    struct pollfd ready[] = {{.fd = coap->wake, .events = POLLIN},
+                             {.fd = coap_context_get_coap_fd(coap->context), .events = POLLIN}};
+
+    while (!coap->is_stopping || coap->pending > 0) {
+        eventfd_t count;
+
+        if (poll(ready, 2, POLL_MS) > 0 && ready[0].revents != 0) {
+            (void)eventfd_read(coap->wake, &count);
+            finish_all(coap);
+        }
+        (void)coap_io_process(coap->context, COAP_IO_NO_WAIT);
+    }
+}
+
+/* Any datagram can cause one of these. */
+static void log_library(coap_log_t level, const char *text)
+{
+    (void)level;
+    log_every(LOG_EVERY_MS, LOG_DEBUG, "libcoap: %.*s", (int)strcspn(text, "\n"), text);
+}
+
+/* libcoap sets SO_REUSEADDR, so it would share a port that is in use, and it keeps no errno. */
+static enum err check_port(const struct gateway_coap_config *config, const coap_address_t *address)
+{
+    int fd = socket(address->addr.sa.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    enum err err = ERR_OK;
+
+    if (fd < 0 || bind(fd, &address->addr.sa, address->size) != 0)
+        err = err_set(ERR_IO, "cannot bind UDP port %u of %s: %s; check coap.host and coap.port",
+                      config->port, config->host, strerror(errno));
+    if (fd >= 0)
+        (void)close(fd);
+    return err;
+}
+
+static enum err open_port(struct gateway_coap *coap)
+{
+    const struct gateway_coap_config *config = coap->config;
+    coap_resource_t *resource;
+    coap_address_t address;
+    enum err err;
+
+    coap_address_init(&address);
+    if (inet_pton(AF_INET, config->host, &address.addr.sin.sin_addr) == 1) {
+        address.addr.sa.sa_family = AF_INET;
+        address.size = sizeof address.addr.sin;
+    } else if (inet_pton(AF_INET6, config->host, &address.addr.sin6.sin6_addr) == 1) {
+        address.addr.sa.sa_family = AF_INET6;
+        address.size = sizeof address.addr.sin6;
+    }
+    coap_address_set_port(&address, config->port);
+    if ((err = check_port(config, &address)) != ERR_OK)
+        return err;
+    coap->context = coap_new_context(NULL);
+    if (coap->context == NULL || coap_new_endpoint(coap->context, &address, COAP_PROTO_UDP) == NULL)
+        return err_set(ERR_IO, "libcoap cannot open UDP port %u of %s", config->port, config->host);
+    if (coap_context_get_coap_fd(coap->context) < 0)
+        return err_set(ERR_UNAVAILABLE, "libcoap was built without epoll");
+    coap_context_set_max_idle_sessions(coap->context, IDLE_PEERS_MAX);
+    resource = coap_resource_unknown_init(handle);
+    if (resource == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory to start CoAP");
+    coap_register_request_handler(resource, COAP_REQUEST_POST, handle);
+    coap_resource_set_userdata(resource, coap);
+    coap_add_resource(coap->context, resource);
+    return ERR_OK;
+}
+
+enum err gateway_coap_start(const struct gateway_coap_config *config,
+                            const struct gateway_site *site, struct gateway_writer *writer,
+                            struct gateway_coap **ret_coap)
+{
+    struct gateway_coap *coap;
+    enum err err;
+
+    *ret_coap = NULL;
+    if (config->port == 0)
+        return ERR_OK;
+    coap = calloc(1, sizeof *coap);
+    if (coap == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory to start CoAP");
+    coap->config = config;
+    coap->writer = writer;
+    coap->payload = payload_new();
+    coap->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    pthread_mutex_init(&coap->mutex, NULL);
+    coap_startup();
+    coap_set_log_handler(log_library);
+    err = coap->payload == NULL || coap->wake < 0
+              ? err_set(ERR_NO_MEMORY, "no memory or file descriptor to start CoAP")
+              : open_port(coap);
+    if (err == ERR_OK)
+        err = gateway_leases_start(site, NULL, 0, &coap->clock);
+    if (err == ERR_OK)
+        err = thread_start(&coap->thread, "coap", 0, run, coap);
+    coap->has_thread = err == ERR_OK;
+    if (err != ERR_OK) {
+        gateway_coap_stop(coap);
+        return err;
+    }
+    log_info("coap: listening on UDP port %u of %s", config->port, config->host);
+    *ret_coap = coap;
+    return ERR_OK;
+}
+
+void gateway_coap_stop(struct gateway_coap *coap)
+{
+    if (coap == NULL)
+        return;
+    if (coap->has_thread) {
+        coap->is_stopping = true;
+        (void)eventfd_write(coap->wake, 1);
+        thread_join(&coap->thread);
+    }
+    gateway_leases_stop(coap->clock);
+    if (coap->context != NULL)
+        coap_free_context(coap->context);
+    coap_cleanup();
+    if (coap->wake >= 0)
+        (void)close(coap->wake);
+    pthread_mutex_destroy(&coap->mutex);
+    payload_free(coap->payload);
+    free(coap);
+}
+
+void gateway_coap_log(struct gateway_coap *coap)
+{
+    if (coap == NULL)
+        return;
+    log_line_write(LOG_INFO,
+                   "coap: stored=%" PRIu64 " empty=%" PRIu64 " repeated=%" PRIu64
+                   " rejected=%" PRIu64 " unavailable=%" PRIu64 " denied=%" PRIu64,
+                   coap->counts[STORED], coap->counts[EMPTY], coap->counts[REPEATED],
+                   coap->counts[REJECTED], coap->counts[UNAVAILABLE], coap->counts[DENIED]);
+}

@@ -1,0 +1,35 @@
+/*
+ * gateway_coap.h - stores the POST and PUT requests of CoAP devices, with the path as the topic.
+ *
+ *     request --> client/payload --> gateway_writer.h --commit--> separate response
+ *        '--> empty ACK, which promises nothing
+ *
+ * RESPONSES  2.04: all rows are committed, or there are none. 4.xx: the request can never be stored
+ *            whole. 5.03: a retry may succeed, and some rows may be stored already.
+ * REPEATS    A retransmission of a request that is pending or stored is not stored again. After a
+ *            failure it is tried again with the first arrival time, so its rows replace themselves.
+ * LIMITS     A request is one datagram: block-wise transfers are refused. Pending requests, peers
+ *            and responses that await their ACK are bounded.
+ * Thread     The main one. One thread of its own makes all other calls to libcoap.
+ */
+#ifndef CLIENT_GATEWAY_GATEWAY_COAP_H
+#define CLIENT_GATEWAY_GATEWAY_COAP_H
+
+#include "client/gateway/gateway_coap_config.h"
+#include "client/gateway/gateway_writer.h"
+
+struct gateway_coap;
+
+/** Bind the port and start the thread; without a port, set NULL. The arguments are borrowed until
+ * the stop. An unreachable site is no error. */
+MUST_CHECK enum err gateway_coap_start(const struct gateway_coap_config *config,
+                                       const struct gateway_site *site,
+                                       struct gateway_writer *writer,
+                                       struct gateway_coap **ret_coap);
+/** Respond to the pending requests once the writer has tried them, and free. NULL is allowed. */
+void gateway_coap_stop(struct gateway_coap *coap);
+
+/** Log a line with the counters. NULL is allowed. */
+void gateway_coap_log(struct gateway_coap *coap);
+
+#endif

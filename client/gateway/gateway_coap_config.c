@@ -1,0 +1,63 @@
+#include "client/gateway/gateway_coap_config.h"
+
+#include <arpa/inet.h>
+
+#include "client/gateway/gateway_site.h"
+
+enum { DEFAULT_PORT = 5683 };
+
+/* Read "NETWORK,..." or a list of them. */
+static void read_allow(struct gateway_value value, struct networks *all)
+{
+    bool list = !gateway_yaml_is_scalar(value);
+    uint32_t count = list ? gateway_yaml_items(value, NETWORKS_MAX) : 1;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct networks some;
+
+        if (!networks_parse(gateway_yaml_text(list ? gateway_yaml_at(value, i) : value, ""),
+                            &some) ||
+            all->count + some.count > NETWORKS_MAX) {
+            gateway_yaml_fail(value, "expected at most %d networks such as 10.0.0.0/8 or fd00::/8",
+                              NETWORKS_MAX);
+            return;
+        }
+        memcpy(all->network + all->count, some.network, some.count * sizeof *some.network);
+        all->count += some.count;
+    }
+    if (all->count == 0)
+        gateway_yaml_fail(value, "list the networks that may send, such as [10.0.0.0/8]");
+}
+
+void gateway_coap_config_read(struct gateway_value section, struct gateway_coap_config *ret_config)
+{
+    struct gateway_value host;
+    struct in6_addr address;
+
+    *ret_config = (struct gateway_coap_config){0};
+    if (!gateway_yaml_has(section))
+        return;
+    gateway_yaml_keys(section, "host, port, allow, database, rules");
+    ret_config->port =
+        (uint16_t)gateway_yaml_int(gateway_yaml_get(section, "port"), 1, UINT16_MAX, DEFAULT_PORT);
+    host = gateway_yaml_get(section, "host");
+    ret_config->host = gateway_yaml_text(host, "0.0.0.0");
+    if (inet_pton(AF_INET, ret_config->host, &address) != 1 &&
+        inet_pton(AF_INET6, ret_config->host, &address) != 1)
+        gateway_yaml_fail(host, "expected an IP address, such as 10.0.0.1 or \"::\"");
+    read_allow(gateway_yaml_get(section, "allow"), &ret_config->allow);
+    ret_config->database = gateway_site_database(gateway_yaml_get(section, "database"));
+}
+
+enum err gateway_coap_config_rules(struct gateway_coap_config *config, const char *path,
+                                   struct slice text)
+{
+    return config->port != 0 ? payload_rules_read(path, text, "coap.rules", &config->rules)
+                             : ERR_OK;
+}
+
+void gateway_coap_config_fini(struct gateway_coap_config *config)
+{
+    payload_rules_free(config->rules);
+    config->rules = NULL;
+}

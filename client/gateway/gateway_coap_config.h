@@ -1,0 +1,31 @@
+/*
+ * gateway_coap_config.h - the section `coap` of the gateway's configuration.
+ *
+ *     coap: {allow: [10.0.0.0/8], host: 0.0.0.0, port: 5683, database: plant, rules: [...]}
+ *
+ * Thread   Any, once it is read.
+ */
+#ifndef CLIENT_GATEWAY_GATEWAY_COAP_CONFIG_H
+#define CLIENT_GATEWAY_GATEWAY_COAP_CONFIG_H
+
+#include "client/gateway/gateway_yaml.h"
+#include "client/net/networks.h"
+#include "client/payload/payload_rules.h"
+
+/** The texts are borrowed from the configuration. */
+struct gateway_coap_config {
+    uint16_t port;    /* 0: the section is absent. */
+    const char *host; /* An IPv4 or IPv6 address. */
+    struct networks allow;
+    const char *database;        /* For rules that name none. */
+    struct payload_rules *rules; /* Owned; may be NULL. */
+};
+
+/** Read the section, except for its rules. Errors are kept in its gateway_yaml. */
+void gateway_coap_config_read(struct gateway_value section, struct gateway_coap_config *ret_config);
+/** Then read the rules from the text of the file. Errors: those of payload_rules_read(). */
+MUST_CHECK enum err gateway_coap_config_rules(struct gateway_coap_config *config, const char *path,
+                                              struct slice text);
+void gateway_coap_config_fini(struct gateway_coap_config *config);
+
+#endif
