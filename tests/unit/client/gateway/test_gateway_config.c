@@ -38,6 +38,15 @@ Test(gateway_config, an_empty_file_has_the_defaults)
     (void)accept_text("site:\nmodbus:\nprofiles:\n");
 }
 
+Test(gateway_config, coap_is_off_without_its_section)
+{
+    (void)accept_text("log_level: info\n");
+    cr_assert_eq(config.coap.port, 0);
+    (void)accept_text("coap: {allow: [10.0.0.0/8, '::1'], rules: [{topic: a, table: t}]}");
+    cr_assert(config.coap.port == 5683 && config.coap.allow.count == 2);
+    cr_assert_str_eq(payload_rules_at(config.coap.rules, 0)->topic, "a");
+}
+
 Test(gateway_config, paths_start_from_the_file)
 {
     (void)accept_text("site: {nodes: [a, 'b:1'], tls_ca: ca.crt, tls_key: /k, buffer: 1MiB}");
@@ -112,6 +121,10 @@ Test(gateway_config, errors_have_file_line_and_cause)
         {BUS("bus: 'tcp://h', timeout: 0s"), "g:2: timeout: expected 1ms to 30000ms"},
         {BUS("bus: 'tcp://h'}, {bus: 'tcp://H:502'"), "g:2: bus: is listed twice"},
         {BUS("bus: 'tcp://h'}, {bus: 'tcp://i', devices: []"), "g:2: devices: expected at least"},
+        {"coap: {port: 5683}", "g:1: allow: list the networks"},
+        {"coap: {allow: [10.0.0.0/33]}", "g:1: allow: expected at most 64 networks"},
+        {"coap: {allow: 10.0.0.1, host: here}", "g:1: host: expected an IP address"},
+        {"coap:\n  allow: 10.0.0.1\n  rules: [{topic: a, format: cbor}]", "g:3: "},
         {DEVICE("unit: 1"), "g:2: devices: the key \"name\" is missing"},
         {DEVICE("name: d, unit: 250"), "g:2: unit: 248 to 254 are reserved"},
         {DEVICE("name: d}, {name: d, profile: p"), "g:2: name: a device on tcp://h:502 has"},

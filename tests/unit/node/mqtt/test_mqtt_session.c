@@ -369,6 +369,60 @@ Test(mqtt_session, a_failed_block_is_repeated_with_the_same_timestamps, .init = 
     stop();
 }
 
+/* Payloads of Sparkplug B with one Int32 metric, whose alias is 1. */
+#define BIRTH(name, value) "\x12\x09\x0a\x01" name "\x10\x01\x20\x03\x50" value
+#define DATA(value)        "\x12\x04\x10\x01\x50" value
+
+Test(mqtt_session, a_birth_waits_for_data_that_may_be_repeated, .init = start)
+{
+    connect_device();
+    publish("spBv1.0/g/NBIRTH/n", BIRTH("a", "\x01"));
+    respond();
+    expect_ack(MQTT_PUBACK, 1, MQTT_SUCCESS);
+    publish("spBv1.0/g/NDATA/n", DATA("\x02"));
+    publish("spBv1.0/g/NBIRTH/n", "\x18\x01"); /* It has no metrics. */
+    refuse = ERR_TOO_OLD;
+    respond();
+    expect_silence();
+    refuse = ERR_OK;
+    pass(100);
+    respond();
+    expect_ack(MQTT_PUBACK, 2, MQTT_SUCCESS);
+    expect_ack(MQTT_PUBACK, 3, MQTT_SUCCESS);
+    cr_assert(counted(MQTT_COUNT_ROWS) == 2 && counted(MQTT_COUNT_LEFT_OUT) == 0);
+    stop();
+}
+
+/* A SUBSCRIBE or UNSUBSCRIBE of MQTT 5, for the commands of all nodes. */
+static void change_subscription(bool adds)
+{
+    bytes_put_u8(&out, adds ? 0x82 : 0xa2);
+    bytes_put_u8(&out, 21 + adds);
+    bytes_put(&out, "\0\x63\0\0\x10spBv1.0/g/NCMD/+", 21 + (size_t)adds);
+    send_out(SIZE_MAX);
+    (void)expect_packet(adds ? MQTT_SUBACK : MQTT_UNSUBACK);
+}
+
+Test(mqtt_session, a_rebirth_request_needs_a_subscription, .init = start)
+{
+    struct mqtt_publish request;
+    struct mqtt_packet packet;
+
+    connect_device();
+    change_subscription(true);
+    publish("spBv1.0/g/NDATA/n", DATA("\x02"));
+    packet = expect_packet(MQTT_PUBLISH);
+    cr_assert_eq(mqtt_packet_get_publish(&packet, version, &request), ERR_OK);
+    cr_assert(slice_equal(request.topic, S("spBv1.0/g/NCMD/n")) && request.qos == 0);
+    expect_ack(MQTT_PUBACK, 1, MQTT_SUCCESS);
+    change_subscription(false);
+    publish("spBv1.0/g/NDATA/other", DATA("\x02"));
+    expect_ack(MQTT_PUBACK, 2, MQTT_SUCCESS);
+    expect_silence();
+    cr_assert_eq(counted(MQTT_COUNT_LEFT_OUT), 2);
+    stop();
+}
+
 Test(mqtt_session, a_lasting_failure_closes_without_an_acknowledgment, .init = start)
 {
     connect_device();
