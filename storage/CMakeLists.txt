@@ -9,6 +9,10 @@ target_include_directories(base PUBLIC ${PROJECT_SOURCE_DIR})
 target_include_directories(base SYSTEM PRIVATE ${XXHASH_INCLUDE_DIRS})
 target_link_libraries(base PUBLIC sanitizers Threads::Threads m)
 
+if(SANITIZE OR FUZZ) # At -O1, the hash of keys makes a checked call of memcpy() for every word.
+    set_source_files_properties(base/types.c PROPERTIES COMPILE_OPTIONS -O2)
+endif()
+
 add_rooms(block codec block query)
 target_link_libraries(block PUBLIC base PRIVATE ${LZ4_STATIC})
 

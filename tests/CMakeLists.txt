@@ -7,6 +7,13 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4) # Tests keep small 64-bit numbers in a size_t wi
     add_compile_options(-w)
 endif()
 
+# Hundreds of programs are linked here, and mold needs a third of the time. It is optional.
+include(CheckLinkerFlag)
+if(NOT CMAKE_CROSSCOMPILING AND NOT CMAKE_INTERPROCEDURAL_OPTIMIZATION)
+    check_linker_flag(C -fuse-ld=mold HAVE_MOLD)
+    add_link_options($<$<BOOL:${HAVE_MOLD}>:-fuse-ld=mold>)
+endif()
+
 add_subdirectory(support)
 add_custom_target(quick) # What the quick suite runs besides the programs.
 
@@ -32,6 +39,9 @@ function(unit_test folder module)
     if(SANITIZE OR CMAKE_CROSSCOMPILING) # Optimizing the assertions doubles the time to compile them.
         set_source_files_properties(unit/${folder}/test_${module}.c PROPERTIES COMPILE_OPTIONS -O0)
     endif()
+    if(NOT CMAKE_CROSSCOMPILING_EMULATOR)
+        target_compile_options(${name} PRIVATE -include tests/support/assertions.h)
+    endif()
     link_what_it_includes(${name} ${CMAKE_CURRENT_SOURCE_DIR}/unit/${folder}/test_${module}.c)
     get_property(target GLOBAL PROPERTY "target of ${folder}")
     target_link_libraries(${name} PRIVATE ${target} PkgConfig::CRITERION)
@@ -54,6 +64,17 @@ if(NOT SANITIZE MATCHES thread AND NOT FUZZ)
     endforeach()
     target_link_libraries(unit.client.wire.encoding PRIVATE PkgConfig::JANSSON)
     target_link_libraries(unit.storage.text.quoted_text PRIVATE PkgConfig::JANSSON)
+endif()
+
+# The report goes to grep: summary.py would count the planted failures.
+if(NOT SANITIZE AND NOT FUZZ AND NOT CMAKE_CROSSCOMPILING_EMULATOR)
+    add_executable(assertions_test support/assertions_test.c)
+    target_link_libraries(assertions_test PRIVATE base warnings PkgConfig::CRITERION)
+    add_dependencies(quick assertions_test)
+    set(report "_test.c:20: .*one == 2 is false.*it is 1.*Passing: 1 . Failing: 5 . Crashing: 0")
+    add_test(NAME unit.assertions.self_test COMMAND sh -c
+        "$<TARGET_FILE:assertions_test> --jobs 1 --color=never 2>&1 | grep -qzE '${report}'")
+    set_tests_properties(unit.assertions.self_test PROPERTIES LABELS unit)
 endif()
 
 foreach(sub stress sim fuzz bench integration)

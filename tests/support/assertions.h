@@ -1,0 +1,55 @@
+/*
+ * assertions.h - Criterion's most used assertions, in a form that compiles faster.
+ *
+ * Criterion expands each assertion to the whole code of a report, which takes most of the time to
+ * compile a unit test. These have the same arguments and print the same report through one call.
+ * The build includes this header before each unit test, so a test does not name it.
+ */
+#ifndef TESTS_SUPPORT_ASSERTIONS_H
+#define TESTS_SUPPORT_ASSERTIONS_H
+
+#pragma GCC system_header /* As Criterion's: the message may be left out. */
+
+#include <criterion/criterion.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+/** Report a failure and end the test. The format starts with a space, so that it is never empty. */
+__attribute__((noreturn, format(printf, 4, 5))) static inline void
+assertion_failed(const char *file, unsigned line, const char *condition, const char *format, ...)
+{
+    struct criterion_assert_stats report = {.file = file, .line = line};
+    va_list arguments;
+    char *message;
+    int size;
+
+    va_start(arguments, format);
+    size = vasprintf(&message, format, arguments);
+    va_end(arguments);
+    report.message = size > 1 ? message + 1 : condition;
+    criterion_send_assert(&report);
+    if (size >= 0)
+        free(message);
+    criterion_abort_test();
+}
+
+#define ASSERTION(condition, text, ...)                                               \
+    do {                                                                              \
+        if (!(condition))                                                             \
+            assertion_failed(__FILE__, __LINE__, "The expression " text " is false.", \
+                             " " __VA_ARGS__);                                        \
+    } while (0)
+
+#undef cr_assert
+#undef cr_assert_not
+#undef cr_assert_null
+#undef cr_assert_not_null
+#undef cr_assert_eq
+
+#define cr_assert(a, ...)          ASSERTION(a, #a, __VA_ARGS__)
+#define cr_assert_not(a, ...)      ASSERTION(!(a), "!(" #a ")", __VA_ARGS__)
+#define cr_assert_null(a, ...)     ASSERTION((a) == NULL, "(" #a ") == NULL", __VA_ARGS__)
+#define cr_assert_not_null(a, ...) ASSERTION((a) != NULL, "(" #a ") != NULL", __VA_ARGS__)
+#define cr_assert_eq(a, b, ...)    ASSERTION((a) == (b), "(" #a ") == (" #b ")", __VA_ARGS__)
+
+#endif

@@ -1,0 +1,42 @@
+/* Each assertion of assertions.h can fail. The build compares the output with what is planted. */
+#include "tests/support/assertions.h"
+
+static int one = 1;
+
+Test(planted, a_nothing)
+{
+    int calls = 0;
+
+    cr_assert(++calls);
+    cr_assert_not(++calls == 0);
+    cr_assert_null(NULL);
+    cr_assert_not_null(&one);
+    cr_assert_eq(++calls, 3, "%d", ++calls);
+    cr_assert_eq(calls, 3);
+}
+
+Test(planted, b_true)
+{
+    cr_assert(one == 2);
+    abort();
+}
+
+Test(planted, c_not)
+{
+    cr_assert_not(one);
+}
+
+Test(planted, d_null)
+{
+    cr_assert_null(&one);
+}
+
+Test(planted, e_not_null)
+{
+    cr_assert_not_null(NULL);
+}
+
+Test(planted, f_equal)
+{
+    cr_assert_eq(one, 2, "it is %d", one);
+}
