@@ -220,11 +220,25 @@ char *number_text_float(char *at, uint64_t bits, bool exponents)
     return put_decimal(at, digits, power, exponents);
 }
 
+/* 15, or more if no text with fewer digits reads back as the number. */
+static int digits_needed(double number)
+{
+    uint64_t size, digits;
+    int power;
+
+    memcpy(&size, &number, sizeof size);
+    size = size << 1 >> 1;
+    if (size == 0 || !number_text_is_finite(size))
+        return 15;
+    digits = shortest(size, &power);
+    return digits % 10 == 0 ? 15 : 15 + (digits >= E8 * E8 / 10) + (digits >= E8 * E8);
+}
+
 void number_text_float_g(double number, char out[static NUMBER_TEXT_SIZE])
 {
-    for (int digits = 15; digits <= 17; digits++) {
+    for (int digits = digits_needed(number);; digits++) {
         (void)snprintf(out, NUMBER_TEXT_SIZE, "%.*g", digits, number);
-        if (strtod(out, NULL) == number)
+        if (digits == 17 || strtod(out, NULL) == number)
             return;
     }
 }

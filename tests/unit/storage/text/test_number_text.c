@@ -128,3 +128,23 @@ Test(number_text, float_g_adds_digits_only_when_needed)
     number_text_float_g(-2.2250738585072014e-308, text);
     cr_assert_str_eq(text, "-2.2250738585072014e-308");
 }
+
+Test(number_text, float_g_is_the_first_precision_that_reads_back)
+{
+    uint64_t state = seed_of_run("float_g");
+
+    for (uint64_t i = 0; i < 20000; i++) {
+        uint64_t bits = i < 4096 ? i << 52 : seed_next(&state) >> (i % 8 == 0 ? i % 61 : 0);
+        char expected[NUMBER_TEXT_SIZE];
+        double value;
+
+        memcpy(&value, &bits, sizeof value);
+        for (int digits = 15; digits <= 17; digits++) {
+            (void)snprintf(expected, sizeof expected, "%.*g", digits, value);
+            if (strtod(expected, NULL) == value)
+                break;
+        }
+        number_text_float_g(value, text);
+        cr_assert_str_eq(text, expected);
+    }
+}
