@@ -13,7 +13,7 @@ import urllib.request
 
 from .ports import release_ports, reserve_ports
 from .programs import BIN, Load, run, spawn, wait_success
-from .waiting import TIMEOUT, past_elections, wait_until
+from .waiting import COMMAND_PAUSE, TIMEOUT, past_elections, wait_until
 
 
 class Node:
@@ -275,7 +275,8 @@ class Cluster:
             self.wait_retired(*nodes)
 
     def wait_retired(self, *nodes):
-        wait_until(lambda: {node.number for node in nodes} <= set(self.site_map()["retired"]), self.site_map)
+        wait_until(lambda: {node.number for node in nodes} <= set(self.site_map()["retired"]), self.site_map,
+                   pause_max=COMMAND_PAUSE)
         for node in filter(Node.is_up, nodes):
             assert node.wait_exit() == 2, node.tail()
         self.wait_settled()
@@ -286,7 +287,8 @@ class Cluster:
 
     def wait_settled(self):
         """Until all replicas are where the site map wants them; returns site_map()."""
-        return wait_until(lambda: (found := self.site_map())["settled"] and found, self.site_map)
+        return wait_until(lambda: (found := self.site_map())["settled"] and found, self.site_map,
+                          pause_max=COMMAND_PAUSE)
 
     def natives(self):
         return ",".join(f"127.0.0.1:{n.native}" for n in self.nodes)

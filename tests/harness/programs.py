@@ -6,7 +6,7 @@ import signal
 import subprocess
 from typing import Any, Callable, Optional
 
-from .waiting import TIMEOUT, wait_until
+from .waiting import COMMAND_PAUSE, TIMEOUT, wait_until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(os.environ.get("MILLRACE_BIN", ROOT / "build/dev/bin")).resolve()
@@ -14,6 +14,18 @@ BIN = pathlib.Path(os.environ.get("MILLRACE_BIN", ROOT / "build/dev/bin")).resol
 # A sanitizer's report must fail the test that provoked it.
 SANITIZERS = {"UBSAN_OPTIONS": "halt_on_error=1", "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":exitcode=99"}
 ENVIRONMENT = os.environ | SANITIZERS
+
+
+def repetitions(variable: str, usual: int) -> int:
+    """How often a test repeats one random step: this environment variable, else `usual`.
+
+    With AddressSanitizer it is half of that, rounded up. The steps cost several times as much there, and run the
+    same code each time.
+    """
+    if variable in os.environ:
+        return int(os.environ[variable])
+    daemon = BIN / "millraced"
+    return (usual + 1) // 2 if daemon.exists() and b"__asan_init" in daemon.read_bytes() else usual
 
 
 def words_of(command: tuple[Any, ...]) -> list[str | bytes]:
@@ -56,7 +68,7 @@ def wait_success(command: Callable[[], "subprocess.CompletedProcess[Any]"]) -> A
         results.append(command())
         return results[-1].returncode == 0
 
-    wait_until(succeeds, lambda: results[-1])
+    wait_until(succeeds, lambda: results[-1], pause_max=COMMAND_PAUSE)
     return results[-1].stdout
 
 

@@ -15,6 +15,9 @@ TIMEOUT = 120 * TIME_SCALE
 # any silent connection, and the test would pass for the wrong reason.
 CLOSE_TIMEOUT = 50
 
+# The longest pause between checks that each start a program, which takes tens of milliseconds with a sanitizer.
+COMMAND_PAUSE = 0.3
+
 Result = TypeVar("Result")
 
 

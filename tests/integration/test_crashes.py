@@ -30,7 +30,8 @@ def test_random_nodes_are_killed_under_load(cluster):
         time.sleep(0.2 + chance.random())
         victim.start()
         cluster.wait_ready()
-    load.verified()
+    cluster.wait_rows(load)
+    load.stop().verified()
     cluster.wait_ready()
     cluster.wait_equal()
 
@@ -39,13 +40,14 @@ def test_all_nodes_are_killed_at_once(cluster):
     for cycle in range(CYCLES):
         load = load_for(cluster, 5, "--seed", str(cycle))
         cluster.wait_rows(load)
-        time.sleep(1.5)
+        time.sleep(1)
         for node in cluster.nodes:
             node.kill()
         for node in cluster.nodes:
             node.start()
         cluster.wait_ready()
-        load.verified()
+        cluster.wait_rows(load)
+        load.stop().verified()
     cluster.wait_equal()
 
 
@@ -77,8 +79,9 @@ def test_a_planned_restart_fails_no_request(cluster):
 def test_what_was_sealed_is_there_after_a_restart(make_cluster):
     cluster = make_cluster(settings="storage: {seal_bytes: 64KiB}\n")
     cluster.start()
-    cluster.load("--duration", "4", "--series", "5000", "--verify").verified()
-    wait_until(lambda: all(s["segments"] > 0 for s in cluster.nodes[0].status()["shards"]), "nothing was sealed")
+    load = cluster.load("--duration", "3600", "--series", "5000", "--verify")
+    wait_until(lambda: all(s["segments"] > 1 for s in cluster.nodes[0].status()["shards"]), "too little was sealed")
+    load.stop().verified()
     before = cluster.wait_equal()
     for node in cluster.nodes:
         node.kill()

@@ -12,12 +12,12 @@ import time
 
 import pytest
 
-from harness import TIMEOUT, replica_files, wait_until
+from harness import TIMEOUT, repetitions, replica_files, wait_until
 from harness.faults import HEADER, MAGIC, flip, logs, wait_rejoined
 from harness.rows import fill, read, write_rows
 
 SEED = int(os.environ.get("SEED", random.randrange(1 << 32)))
-ROUNDS = int(os.environ.get("DAMAGES", "3"))
+ROUNDS = repetitions("DAMAGES", 3)
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB}\n"
 
 
@@ -186,12 +186,10 @@ def test_who_was_left_behind(make_cluster):
     node = cluster.nodes[2]
     node.kill()
     first = min((cluster.nodes[0].dir / "log").glob("*.log")).name
-    load = cluster.load("--workload", "random", "--duration", "180")
-    wait_until(lambda: load.poll() is not None or all(
-        min((n.dir / "log").glob("*.log")).name > first for n in cluster.nodes[:2]),
-               "the log keeps it all", 2 * TIMEOUT)
-    load.stop().communicate(timeout=TIMEOUT)
-    assert all(min((n.dir / "log").glob("*.log")).name > first for n in cluster.nodes[:2])
+    # Random strings fill the log with far less work than numbers.
+    ballast = "".join(f'ballast,k=k{i} s="{os.urandom(16000).hex()}" 1\n' for i in range(32))
+    wait_until(lambda: all(min((n.dir / "log").glob("*.log")).name > first for n in cluster.nodes[:2]) or
+               cluster.nodes[0].write("/write", ballast), "the log keeps it all", 2 * TIMEOUT, pause_max=0)
     node.start()
     wait_until(lambda: "started from a snapshot" in node.log.read_text(errors="replace"), node.tail)
     wait_rejoined(cluster, node)

@@ -9,12 +9,12 @@ import time
 
 import pytest
 
-from harness import TIME_SCALE, shard_files, wait_until
+from harness import TIME_SCALE, repetitions, shard_files, wait_until
 from harness.faults import flip
 
 SEED = int(os.environ.get("SEED", random.randrange(1 << 32)))
 # Damages of each kind of file: few for each change, 1000 by hand.
-COUNT = int(os.environ.get("DAMAGES", "4"))
+COUNT = repetitions("DAMAGES", 4)
 NOW = time.time_ns()  # In a window that is not over: its few segments stay as they are.
 SETTINGS = "storage: {seal_bytes: 64KiB}\n"
 KINDS = {"segment": "shard-*/*.mrs", "catalog": "shard-*/*.mrc", "manifest": "shard-*/manifest.mrm*",
@@ -41,10 +41,11 @@ class SealedSite:
         assert len(self.whole.splitlines()) > 1000
 
     def write(self, turn):
-        # Digits by chance: they fill a segment with few rows.
-        text = "".join(f"d,k=k{i % 97},t={turn % 7} v={self.chance.random()},"
-                       f"w={self.chance.random()} {NOW + turn * 4000 + i}\n"
-                       for i in range(4000))
+        # Random numbers fill a segment with few rows. The tests read all of them often, and integers print fastest.
+        def fields():
+            return f"v={self.chance.random()}" + "".join(f",{name}={self.chance.getrandbits(63)}i" for name in "wxyz")
+
+        text = "".join(f"d,k=k{i % 97},t={turn % 7} {fields()} {NOW + turn * 1000 + i}\n" for i in range(1000))
         self.nodes[turn % 3].write("/write", text)
 
     def settle(self):

@@ -4,12 +4,12 @@ import os
 import random
 import time
 
-from harness import TIME_SCALE, wait_until
+from harness import TIME_SCALE, repetitions, wait_until
 from harness.faults import flip, logs
 from harness.rows import read, write_rows
 
 SEED = int(os.environ.get("SEED", random.randrange(1 << 32)))
-COUNT = int(os.environ.get("DAMAGES", "6"))
+COUNT = repetitions("DAMAGES", 6)
 
 
 def wait_mended(node, path):
