@@ -4,6 +4,7 @@
 #   ./check.sh              the quick suite: one build, all unit tests, a short simulation, and
 #                           cluster tests of writes, queries and failover
 #   ./check.sh all          the stages below
+#   ./check.sh rest         the same without the unit tests that the quick suite runs
 #   ./check.sh unit style   only these stages
 #
 #   style        layers, sizes, names, format                        preset dev
@@ -35,11 +36,11 @@ all="style lint unit stress fuzz sim integration package fleet-short"
 [ $# != 0 ] || set -- quick
 stages=
 for stage in "$@"; do
-    case " quick all $all fleet debian cross --cross clients " in
+    case " quick all rest $all fleet debian cross --cross clients " in
     *" $stage "*) ;;
-    *) echo "unknown stage $stage; choose from: quick all $all fleet debian cross clients" >&2; exit 2 ;;
+    *) echo "unknown stage $stage; choose from: quick all rest $all fleet debian cross clients" >&2; exit 2 ;;
     esac
-    [ "$stage" != all ] || stage=$all
+    case $stage in all | rest) stage="$stage $all" ;; esac
     stages="$stages $stage"
 done
 as_root=
@@ -117,14 +118,17 @@ build() (
     exit "$(cat "$code")"
 ) 9>"$logs/$1.lock"
 
-# tests PRESET TARGET LABEL: build the target, run the tests of this label; their results go to an
-# XML file.
-tests() {
-    build "$1" "$2" || return 1
-    run "$1-$3" ctest --preset "$1" --label-regex "^($3)\$" --no-tests=error \
+# tests PRESET TARGET LABEL [OPTION...]: build the target, run the tests of this label; their results
+# go to an XML file. One at a time in a preset's folder, where CTest keeps its state.
+tests() (
+    preset=$1 label=$3
+    build "$preset" "$2" || exit 1
+    shift 3
+    flock 8
+    run "$preset-$label" ctest --preset "$preset" --label-regex "^($label)\$" --no-tests=error \
         --test-output-size-passed 4000 --test-output-truncation head \
-        --output-junit "$PWD/$logs/$1-$3.xml"
-}
+        --output-junit "$PWD/$logs/$preset-$label.xml" "$@"
+) 8>"$logs/$1-tests.lock"
 
 # earlier_release NAME RELEASE FOLDER: build the programs that upgrades are tested from.
 earlier_release() {
@@ -162,27 +166,36 @@ quick_suite() {
         --output-junit "$PWD/$logs/quick-unit.xml"
 }
 
-# What only computes, and does not mind waiting, gets the time that clusters and hosts leave over.
+# meanwhile FUNCTION: what only computes, and does not mind waiting, gets the time that the other
+# tests leave over.
 meanwhile() {
-    niceness=19
+    (niceness=19 && "$1") &
+    background="$background $!"
+}
+
+builds() {
     if wanted unit; then build asan all; fi
     if wanted style unit; then build dev all; fi
     if wanted stress; then build tsan stress; fi
     if wanted fuzz; then build fuzz fuzzers; fi
-    if wanted style; then tests dev all style; fi
-    if wanted sim; then tests asan millrace-sim sim; fi
-    if wanted lint; then
-        for linter in shellcheck flake8 mypy ansible-lint clang-tidy; do
-            run "lint-$linter" tests/lint.sh "$linter"
-        done
-    fi
+}
+
+linters() {
+    for linter in shellcheck flake8 mypy ansible-lint clang-tidy; do
+        run "lint-$linter" tests/lint.sh "$linter"
+    done
+}
+
+simulations() {
+    tests release millrace-sim sim
+    tests asan millrace-sim sim
 }
 
 if wanted quick; then quick_suite; fi
 
-meanwhile &
-background=$!
+background=
 trap 'kill $background 2>/dev/null; exit 130' INT TERM
+meanwhile builds
 
 if wanted integration fleet fleet-short; then
     earlier_release first-release 0.1.0 build/old/bin && export MILLRACE_OLD_BIN="$PWD/build/old/bin"
@@ -202,23 +215,30 @@ if wanted package fleet fleet-short && run package-build cmake --workflow --pres
         run fleet tests/fleet/run --short --junit-xml "$PWD/$logs/fleet.xml"
     fi
 fi
-if wanted sim; then build release millrace-sim; fi
-(niceness=19 && if wanted sim; then tests release millrace-sim sim; fi) &
-background="$background $!"
+if wanted sim; then meanwhile simulations; fi
+if wanted lint; then meanwhile linters; fi
 if wanted integration; then cluster_tests asan; fi
+
+# Many unit tests wait for timers, so there are more of them than cores.
+if wanted unit; then
+    tests asan all unit --parallel "$((jobs + 2))"
+    tests asan all fuzz
+    if wanted quick rest; then
+        tests dev all unit --exclude-regex '^unit\.'
+    else
+        tests dev all unit --parallel "$((jobs + 2))"
+    fi
+    tests dev all fuzz
+fi
+if wanted style; then tests dev all style; fi
+if wanted stress; then tests tsan stress stress; fi
 
 for job in $background; do
     wait "$job" || [ -e "$logs/failed-steps" ] || echo meanwhile >"$logs/failed-steps"
 done
 trap - INT TERM
 
-if wanted unit; then
-    tests dev all unit
-    tests dev all fuzz
-    tests asan all unit
-    tests asan all fuzz
-fi
-if wanted stress; then tests tsan stress stress; fi
+# Fuzzers run for a fixed time, so they get the cores to themselves.
 if wanted fuzz; then tests fuzz fuzzers fuzz; fi
 
 if wanted debian && can_isolate debian && run debian-build node/package/build.sh; then
