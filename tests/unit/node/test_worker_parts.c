@@ -7,6 +7,8 @@
 #include "node/exec/query_task.h"
 #include "node/exec/schema_look.h"
 #include "node/ingest/ingest.h"
+#include "node/mqtt/mqtt_session.h"
+#include "node/mqtt/mqtt_subscriber.h"
 #include "node/ports/ports.h"
 #include "node/routing/query.h"
 #include "node/worker_turn.h"
@@ -34,6 +36,8 @@ FAKE(database_list_open)
 FAKE(schema_look_open)
 FAKE(query_task_open)
 FAKE(ingest_open)
+FAKE(mqtt_session_open_all)
+FAKE(mqtt_subscriber_open)
 PORT_TABLE(FAKE)
 
 #define NAME(open) #open " "
