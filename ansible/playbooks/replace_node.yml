@@ -94,4 +94,4 @@
     millrace_pki_renew: "{{ not millrace_machine.has_data }}"
     millrace_service_rejoin: "{{ not millrace_machine.has_data and not millrace_plan.has_map }}"
     millrace_cluster_timeout: 14400  # It fetches all data of the site.
-  roles: [disk, install, clock, tuning, firewall, backup, pki, config, service, cluster]
+  roles: [disk, install, clock, tuning, firewall, backup, pki, config, service, cluster, gateway]

@@ -102,4 +102,4 @@
   become: true
   gather_facts: false
   force_handlers: true
-  roles: [members]
+  roles: [members, gateway]

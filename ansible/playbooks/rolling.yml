@@ -75,3 +75,12 @@
         success_msg: "Site {{ rolling_site }} runs {{ rolling_to }}."
         fail_msg: "Site {{ rolling_site }}: {{ rolling_story }}"
       when: rolling_mates is defined and inventory_hostname == rolling_mates | first and not ansible_check_mode
+
+- name: Gateways follow their nodes
+  hosts: "{{ 'millrace' if rolling_for | default('') in ['upgrade', 'rollback'] else '!all' }}"
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Gateway
+      ansible.builtin.include_role: {name: gateway, tasks_from: release}
+      when: millrace_gateway | default({}) | length > 0 and rolling_mates is defined and rolling_failures | length == 0

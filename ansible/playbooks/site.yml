@@ -1,7 +1,7 @@
 ---
 # From bare machines to sites that run. It may be run again at any time: it changes what differs from the inventory.
 # While a host is down, it does on the others what needs no restart.
-# --tags takes a part of it: machine, node, clients, observe.
+# --tags takes a part of it: machine, node, clients, gateway, observe.
 - name: Machines and nodes
   hosts: millrace
   become: true
@@ -34,7 +34,7 @@
         - millrace_can_grow and not millrace_plan.has_map and not ansible_check_mode
         - not millrace_is_joining and (millrace_plan.is_new or millrace_plan.joining | length > 0)
 
-- name: Members
+- name: Members and gateways
   hosts: millrace
   become: true
   gather_facts: false
@@ -43,7 +43,9 @@
   vars:
     millrace_common_excuses_down: true
     millrace_common_removes: true
-  roles: [members]
+  roles:
+    - members
+    - {role: gateway, tags: gateway}
 
 - name: Nodes that need a restart for it
   ansible.builtin.import_playbook: rolling.yml

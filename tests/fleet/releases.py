@@ -2,7 +2,7 @@
 """releases.py FOLDER: the packages that were just built, three other releases made of them, and Debian's bundle.
 
     FIRST    the daemon of commit 60f9892, which had no package; only where build/old has it
-    NEXT     today's daemon under another number
+    NEXT     today's daemon and gateway under another number
     BROKEN   a daemon that does not start
 """
 import pathlib
@@ -62,12 +62,13 @@ def main() -> None:
     folder = pathlib.Path(sys.argv[1]).resolve()
     folder.mkdir(parents=True)
     arch = run("dpkg", "--print-architecture").strip()
-    for name in ("millrace", "millrace-loadgen"):
+    for name in ("millrace", "millrace-gateway", "millrace-loadgen"):
         shutil.copy(ROOT / f"build/packages/{name}_{TODAY}_{arch}.deb", folder)
     package = folder / f"millrace_{TODAY}_{arch}.deb"
     if FIRST_DAEMON.exists():
         repack(package, FIRST, make_first)
     repack(package, NEXT, make_next)
+    repack(folder / f"millrace-gateway_{TODAY}_{arch}.deb", NEXT, lambda tree: None)
     repack(package, BROKEN, make_broken)
     release = run("sh", "-c", ". /etc/os-release; echo $VERSION_CODENAME").strip()
     subprocess.run(["ansible-playbook", "-i", "localhost,", "playbooks/bundle.yml", "-e",

@@ -53,6 +53,9 @@ CASES = {
     "last_network_removed": (look(admits_clients=True), "would block the clients that it admits now"),
     "misspelt_setting": ({**look(installed=TODAY), "millrace_settings": {"udp": {"alow": "192.0.2.0/24"}}}, "alow"),
     "budget_too_small": ({**look(installed=TODAY), "millrace_log_writes_per_day": "5MB"}, "must be at least 1GB"),
+    "mqtt_rule_without_topic": ({**look(installed=TODAY), "millrace_mqtt_rules": [{"table": "t"}]}, "topic"),
+    "mqtt_broker": ({**look(installed=TODAY), "millrace_mqtt_brokers": [
+        {"name": "hall", "url": "mqtt://192.0.2.9", "topics": ["#"], "user": "u", "password": "p"}]}, None),
     "other_nodes": (look(stored={"node_ids": [1, 2, 3]}), "the node ids 1, 2, 3, but the inventory lists 1"),
     "other_nodes_in_a_restore": ({**look(stored={"node_ids": [1, 2, 3]}), **RESTORES}, None),
     "zone_with_a_blank": ({"millrace_zone": "rack 1"}, "A millrace_zone has up to 31 letters"),

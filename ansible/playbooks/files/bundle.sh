@@ -39,7 +39,8 @@ apt() {
         -o Debug::NoLocking=true "$@"
 }
 
-set -- "$(realpath "$packages")"/millrace_*_"$arch".deb "$(realpath "$packages")"/millrace-loadgen_*_"$arch".deb
+folder=$(realpath "$packages")
+set -- "$folder"/millrace_*_"$arch".deb "$folder"/millrace-gateway_*_"$arch".deb "$folder"/millrace-loadgen_*_"$arch".deb
 [ -e "$1" ] || { echo "bundle.sh: no millrace_*_$arch.deb in $packages" >&2; exit 1; }
 
 apt update

@@ -111,7 +111,9 @@ def start_isolated(settings: dict[str, Any], data: pathlib.Path) -> None:
     """Starts and stops a node that can reach no other. If memory runs out, the kernel ends it and not the old node."""
     with tempfile.TemporaryDirectory() as folder:
         config, log, socket = (pathlib.Path(folder, name) for name in ("config", "log", "socket"))
-        config.write_text(json.dumps(settings))
+        # The credentials for brokers may not be on the machine yet.
+        trial = {**settings, "mqtt": {**settings["mqtt"], "brokers": []}} if settings.get("mqtt") else settings
+        config.write_text(json.dumps(trial))
         # The certificate for the new site name does not exist yet, and the namespace has no address.
         overrides = [f"node.data_dir={data}", f"listen.admin_socket={socket}", "listen.host=0.0.0.0",
                      "listen.admin_host=0.0.0.0", "tls.cert=", "tls.key=", "tls.ca=", "tls.deny=", "tls.mode=accept",

@@ -11,7 +11,9 @@ argument_specs:
         type: list
         elements: dict
         default: []
-        description: The clients of the site. A reader C(prometheus) is added where the inventory has that group.
+        description: >-
+          The clients of the site. A reader C(prometheus) is added where the inventory has that group. Unless they are
+          listed, the writers C(mqtt) and C(gateway) are added for C(millrace_mqtt_brokers) and C(millrace_gateway).
         options:
           name:
             type: str

@@ -2,3 +2,7 @@
 millrace_settings: {}
 millrace_log_writes_per_day: ""
 millrace_log_writes_burst: ""
+millrace_mqtt_port: 0
+millrace_mqtt_database: ""
+millrace_mqtt_rules: []
+millrace_mqtt_brokers: []

@@ -20,6 +20,40 @@ argument_specs:
         type: raw
         default: ""
         description: How much unused budget a node saves up for bursts. Empty keeps the node's default.
+      millrace_mqtt_port:
+        type: int
+        default: 0
+        description: >-
+          The port to which devices publish, such as 8883; 0 for none. The firewall opens it to
+          C(millrace_firewall_clients). Releases before 0.6.0 ignore all C(millrace_mqtt_) variables.
+      millrace_mqtt_database:
+        type: str
+        default: ""
+        description: The database for MQTT messages. Empty keeps the node's default.
+      millrace_mqtt_rules:
+        type: list
+        elements: dict
+        default: []
+        description: The rules that map topics to rows, as in the setting C(mqtt.rules).
+      millrace_mqtt_brokers:
+        type: list
+        elements: dict
+        default: []
+        description: >-
+          The brokers that the site subscribes to. The role writes their credentials to C(/etc/millrace/mqtt). Keep
+          passwords and keys in a vault.
+        options:
+          name: {type: str, required: true, description: A name for status and metrics.}
+          url: {type: str, required: true, description: "C(mqtt://HOST[:PORT]) or C(mqtts://HOST[:PORT])."}
+          topics: {type: list, elements: str, required: true, description: The topic filters to subscribe to.}
+          database: {type: str, description: The database for its messages.}
+          client_id: {type: str, description: The site's client ID at the broker.}
+          rebirth: {type: bool, description: Whether the site may request Sparkplug rebirths.}
+          user: {type: str, description: The user name at the broker.}
+          password: {type: str, no_log: true, description: The password of that user.}
+          tls_ca: {type: str, description: "The CA certificates that the broker is checked against, as PEM text."}
+          tls_cert: {type: str, description: "A client certificate, as PEM text."}
+          tls_key: {type: str, no_log: true, description: "Its private key, as PEM text."}
   compare:
     short_description: Sees whether the file is what the inventory says, and changes nothing
     options: *options

@@ -1,4 +1,8 @@
 ---
+- name: Credentials for MQTT brokers
+  ansible.builtin.include_tasks: mqtt.yml
+  when: millrace_mqtt_brokers | length > 0 and not millrace_blank
+
 # No node restarts while a host is down. A setting that no node has started with must not wait for the next power cut.
 - name: See whether the configuration needs a restart
   ansible.builtin.shell:

@@ -2,6 +2,7 @@
 millrace_config_all: >-
   {{ millrace_config_base | combine(millrace_config_secure if millrace_has_tls else {},
                                     millrace_config_budget if millrace_config_supports_budget else {},
+                                    millrace_config_mqtt if millrace_version is version('0.6', '>=') else {},
                                     {'cluster': {'join': true}} if millrace_config_joins else {},
                                     millrace_settings, recursive=true) }}
 millrace_config_base:
@@ -39,6 +40,21 @@ millrace_config_budget: >-
   {%- set per_day = automatic if millrace_log_writes_per_day == 'auto' else millrace_log_writes_per_day -%}
   {%- set burst = {} if millrace_log_writes_burst == '' else {'writes_burst': millrace_log_writes_burst} -%}
   {{ {} if per_day in ['', 0, '0'] else {'log': dict(burst, writes_per_day=per_day)} }}
+
+# The keys of a broker whose values go into files, and the settings that name those files.
+millrace_config_credentials: {password: password_file, tls_ca: tls_ca, tls_cert: tls_cert, tls_key: tls_key}
+millrace_config_mqtt: >-
+  {%- set brokers = [] -%}
+  {%- for broker in millrace_mqtt_brokers -%}
+  {%- set entry = dict(broker.items() | rejectattr('0', 'in', millrace_config_credentials)) -%}
+  {%- for key, setting in millrace_config_credentials.items() if key in broker -%}
+  {%- set _ = entry.update({setting: '/etc/millrace/mqtt/' ~ broker.name ~ '.' ~ key}) -%}
+  {%- endfor -%}
+  {%- set _ = brokers.append(entry) -%}
+  {%- endfor -%}
+  {%- set section = dict({'port': millrace_mqtt_port | int, 'database': millrace_mqtt_database, 'rules': millrace_mqtt_rules,
+                          'brokers': brokers}.items() | selectattr('1')) -%}
+  {{ {'mqtt': section} if section else {} }}
 
 # Runs before the new file, $0, takes its place: so an interrupted run cannot forget a restart. A release that cannot
 # explain a change is restarted.

@@ -8,6 +8,8 @@
       or 127.0.0.1 if all clients run on the nodes.
     quiet: true
   vars:
-    # The clients udp and tcp have their networks in millrace_settings.
-    names: "{{ millrace_clients | default([]) | selectattr('roles') | map(attribute='name') | difference(['udp', 'tcp']) | sort }}"
+    # The clients udp and tcp have their networks in millrace_settings. mqtt and gateway run on the nodes.
+    names: >-
+      {{ millrace_clients | default([]) | selectattr('roles') | map(attribute='name')
+         | difference(['udp', 'tcp', 'mqtt', 'gateway']) | sort }}
     has_own_rule: "{{ millrace_firewall_rules | select('search', '740[01]') | list | length > 0 }}"

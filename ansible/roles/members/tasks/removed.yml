@@ -17,6 +17,9 @@
         cmd: systemctl disable --now millrace-backup.timer
         removes: /etc/systemd/system/timers.target.wants/millrace-backup.timer
 
+    - name: Stop its gateway
+      ansible.builtin.import_tasks: ../../gateway/tasks/stop.yml
+
     - name: Erase its data
       millrace_restore:
         step: discard

@@ -1,0 +1,35 @@
+---
+- name: Install the gateway
+  ansible.builtin.include_role:
+    name: install
+  vars:
+    millrace_install_package: millrace-gateway
+    millrace_install_version: "{{ millrace_installed }}"
+
+- name: Set it up
+  # In check mode, neither the package's group nor the token may exist yet.
+  when: not ansible_check_mode or millrace_install_missing.stdout | length == 0
+  block:
+    - name: Token of the gateway
+      ansible.builtin.copy:
+        src: "{{ millrace_gateway_token }}"
+        dest: /etc/millrace/gateway.token
+        owner: root
+        group: millrace-gateway
+        mode: "0640"
+      diff: false
+      when: millrace_has_tls and (millrace_gateway_token is file or not ansible_check_mode)
+
+    - name: Configuration of the gateway
+      ansible.builtin.copy:
+        content: |
+          # Written by Ansible (millrace.edge.gateway). Change millrace_gateway in the inventory instead.
+          {{ millrace_gateway_all | to_nice_yaml(indent=2, sort_keys=false) }}
+        dest: /etc/millrace/gateway.yaml
+        owner: root
+        group: root
+        mode: "0644"
+        validate: millrace-gateway --config %s --check
+
+    - name: Start the gateway
+      ansible.builtin.import_tasks: start.yml
