@@ -29,7 +29,8 @@ for purpose in "$@"; do
         curl openssl tzdata" ;;
     # Only the earlier releases, which the upgrade tests build, use http-parser.
     test) more="clang clang-format libcriterion-dev python3-pytest python3-pytest-xdist
-        curl git iproute2 libcoap3-bin libhttp-parser-dev man-db mold openssl tzdata" ;;
+        curl git iproute2 libcoap3-bin libhttp-parser-dev man-db mold openssl tzdata
+        mosquitto mosquitto-clients python3-pymodbus python3-serial python3-serial-asyncio" ;;
     lint) more="ansible ansible-lint clang-tidy flake8 lintian mypy shellcheck systemd" ;;
     debian) more="docker-compose mmdebstrap qemu-user python3-yaml" ;;
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
