@@ -24,11 +24,11 @@ static void show(const struct sim_replica *replica)
         return;
     voting = state.non_voting ? " mute" : "";
     (void)printf("    server %" PRIu64 " group %u%s%s: leader %" PRIu64 " term %" PRIu64
-                 ", first %" PRIu64 " last %" PRIu64 " durable %" PRIu64 " commit %" PRIu64
-                 " applied %" PRIu64 " sealed %" PRIu64 "\n",
+                 ", first %" PRIu64 " last %" PRIu64 " of term %" PRIu64 " durable %" PRIu64
+                 " commit %" PRIu64 " applied %" PRIu64 " sealed %" PRIu64 "\n",
                  state.server, replica->number, states[replica->rejoin.state], voting, state.leader,
-                 state.term, state.first, state.last, state.durable, state.commit, state.applied,
-                 replica->store.sealed_index);
+                 state.term, state.first, state.last, state.last_term, state.durable, state.commit,
+                 state.applied, replica->store.sealed_index);
     if (state.leading && !state.configuration_committed)
         (void)printf("      configuration %" PRIu64 " is not committed\n",
                      state.configuration_index);

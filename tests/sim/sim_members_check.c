@@ -156,6 +156,10 @@ void sim_members_check_leader(const struct sim_replica *replica, const struct gr
             sim_node_bit(state->peers[i].server);
     if (seen.index < history->committed.index)
         sim_found(replica->node->sim, replica, "MEMBERS: a committed configuration is undone");
+    /* A new leader without a map can commit the last proposal and promote a learner in one tick. */
+    if (sim_map_of(replica->node)->version == 0 && seen.index > history->newest.index &&
+        history->newest.index > history->committed.index && history->newest.index <= state->commit)
+        history->committed = history->newest;
     if (seen.index > history->committed.index && seen.index != history->newest.index)
         check_step(replica, &seen);
     history->newest = seen;
