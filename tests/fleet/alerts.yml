@@ -143,6 +143,23 @@ tests:
         exp_samples:
           - {labels: '{alertname="MillraceReleasesDiffer", site="half"}', value: 1}
 
+  - name: MQTT
+    interval: 1m
+    input_series:
+      - {series: 'millrace_mqtt_broker_up{job="millrace", site="steady", node="1", broker="a"}', values: '1x55 0x5'}
+      - {series: 'millrace_mqtt_broker_up{job="millrace", site="steady", node="2", broker="a"}', values: '0x55 1x5'}
+      - {series: 'millrace_mqtt_broker_up{job="millrace", site="deaf", node="1", broker="a"}', values: '1x60'}
+      - {series: 'millrace_mqtt_broker_up{job="millrace", site="deaf", node="1", broker="b"}', values: '0x58 1 0'}
+      - {series: 'millrace_mqtt_messages_total{job="millrace", site="steady", outcome="stored"}', values: '0+9x60'}
+      - {series: 'millrace_mqtt_messages_total{job="millrace", site="steady", outcome="rejected"}', values: '0x50 7x10'}
+      - {series: 'millrace_mqtt_messages_total{job="millrace", site="garbled", outcome="rejected"}', values: '0+1x60'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="MillraceMqttBrokerDown", site="deaf"}', value: 1}
+          - {labels: '{alertname="MillraceMqttRejected", site="garbled"}', value: 1}
+
   - name: clocks, seals and copies
     interval: 1m
     input_series:

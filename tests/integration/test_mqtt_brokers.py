@@ -16,6 +16,7 @@ from harness.mosquitto import Mosquitto, brokers_of, section, wait_subscriber
 from harness.tls import Pki, settings
 
 PASSWORD = "correct horse"
+long = pytest.mark.skipif("MILLRACE_LONG" not in os.environ, reason="waits for timeouts; set MILLRACE_LONG=1")
 
 
 @pytest.fixture(autouse=True)
@@ -135,7 +136,7 @@ def test_tls_checks_the_name_and_the_password_stays_secret(make_cluster, tmp_pat
         wait_problem(node, "ca", "its certificate")
         wait_problem(node, "system", "its certificate")
         wait_problem(node, "plain", "does not seem to use TLS")
-        assert broker.log().count("New client connected") == 2
+        assert set(re.findall(r" as millrace-test-(\w+)", broker.log())) == {"good"}
 
         status = node.run("mqtt", "status")
         assert status.returncode == 1 and "IP address mismatch" in status.stdout
@@ -213,7 +214,44 @@ def test_an_old_broker_and_the_permissions_of_the_client_mqtt(make_cluster, tmp_
         assert node.wait_exit() == 0
 
 
-@pytest.mark.skipif(not os.environ.get("MILLRACE_LONG_TESTS"), reason="takes over a minute; set MILLRACE_LONG_TESTS=1")
+def test_rebirth_needs_its_setting_and_a_restart_of_the_broker_is_survived(make_cluster, tmp_path):
+    unknown_alias = bytes.fromhex("1204 1005 5001")
+    with Mosquitto(tmp_path / "broker") as broker:
+        cluster = make_cluster(nodes=1, shards=1, settings=section(*(
+            {"name": name, "url": f"mqtt://127.0.0.1:{broker.port}", "topics": [f"spBv1.0/{name}/#"],
+             "rebirth": name == "asks"} for name in ("quiet", "asks")))).start()
+        node = cluster.nodes[0]
+        for name in ("quiet", "asks"):
+            wait_subscriber(cluster, name)
+        broker.stop()
+        broker.start()
+        for name in ("quiet", "asks"):
+            wait_problem(node, name, "has lost the session")
+            wait_subscriber(cluster, name)
+        with mqtt.Client(broker.port) as device, mqtt.Client(broker.port, client_id="watcher") as watcher:
+            watcher.subscribe("spBv1.0/+/NCMD/#")
+            device.publish("spBv1.0/quiet/NDATA/n", unknown_alias)
+            wait_until(lambda: any(node.status()["mqtt"]["counts"].values()), node.tail)
+            device.publish("spBv1.0/asks/NDATA/n", unknown_alias)
+            request = watcher.read().body
+            assert request.startswith(mqtt.string("spBv1.0/asks/NCMD/n")) and b"Node Control/Rebirth" in request
+
+
+@long
+def test_a_broker_that_falls_silent_is_left(make_cluster, tmp_path):
+    with Mosquitto(tmp_path / "broker") as broker:
+        cluster = make_cluster(nodes=1, shards=1, settings=section(
+            {"name": "hall", "url": f"mqtt://127.0.0.1:{broker.port}", "topics": ["#"]})).start()
+        node = wait_subscriber(cluster, "hall")
+        broker.process.send_signal(signal.SIGSTOP)
+        try:
+            wait_problem(node, "hall", "has not responded")
+        finally:
+            broker.process.send_signal(signal.SIGCONT)
+        wait_subscriber(cluster, "hall")
+
+
+@long
 def test_leadership_moves_to_the_node_that_reaches_the_broker_and_stays(make_cluster, tmp_path):
     with Mosquitto(tmp_path / "broker") as broker, socket.create_server(("127.0.0.1", 0)) as silent:
         cluster = make_cluster(shards=1)

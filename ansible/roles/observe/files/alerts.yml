@@ -248,3 +248,20 @@ groups:
         annotations:
           summary: "{{ $labels.node }} of site {{ $labels.site }} sees a node that runs on a stale data directory"
           action: "That node does not vote. 'millrace status' reports what may be missing, and what to do."
+
+      # A subscriber that cannot store reconnects again and again, and is up for a moment each time.
+      - alert: MillraceMqttBrokerDown
+        expr: sum by (site, broker) (avg_over_time(millrace_mqtt_broker_up{job="millrace"}[5m])) < 0.5
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Site {{ $labels.site }} is not subscribed to MQTT broker {{ $labels.broker }}"
+          action: "The broker drops messages once its queue is full. 'millrace mqtt status' shows the reason."
+
+      - alert: MillraceMqttRejected
+        expr: sum by (site) (rate(millrace_mqtt_messages_total{job="millrace", outcome="rejected"}[10m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Site {{ $labels.site }} keeps rejecting MQTT messages"
+          action: "'millrace mqtt status' shows the last ones. Correct the device, or add a rule for its topic."
