@@ -73,6 +73,9 @@ def backup(tmp_path_factory):
     with node(settings_of(folder / "data", "old"), folder) as cli:
         cli("cluster", "finalize")
         cli("write", "-", "--db", "plant", input="pump pressure=4.25\n")
+        # --shards works once the node has saved its first site map, a moment after it has applied it.
+        part = [BIN / "millrace", "backup", "--node", folder / "socket", "--shards=0", folder / "data", folder / "part"]
+        wait_until(lambda: subprocess.run(part, capture_output=True, check=False).returncode == 0, "no map is saved")
     run(BIN / "millrace", "backup", folder / "data", folder / "backup")
     return folder / "backup"
 

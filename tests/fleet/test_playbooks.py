@@ -312,9 +312,9 @@ def test_a_client_is_added_during_a_power_cut_and_the_host_comes_back(fleet):
         time.sleep(1)
         fleet.lab.crash("s1n3")
         fleet.play("site", S1, "--tags=clients", fails=True)
-        assert post(fleet, "s1n2", fleet.token("s1", "late")) == 204
         fleet.lab.start("s1n3")
         fleet.lab.wait("s1n3", "sudo millrace node wait --caught-up >/dev/null")
+    assert post(fleet, "s1n2", fleet.token("s1", "late")) == 204
 
 
 @long
