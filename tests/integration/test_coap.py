@@ -174,3 +174,16 @@ def test_a_lost_site_gives_service_unavailable(make_cluster, tmp_path):
     with running(site, tmp_path, rules=[{"topic": "other", "database": "other"}]) as (_, device):
         site.nodes[0].kill()
         assert device.post("other", "1").code == "5.03"
+
+
+def test_responses_that_await_their_ack_are_bounded(site, tmp_path):
+    with running(site, tmp_path) as (_, device):
+        kinds = {}
+        for sent in range(64, 4096 + 65, 64):
+            for _ in range(64):
+                device.socket.send(device.request("asleep", "1"))
+            while len(kinds) < min(sent, 4095) or sent > 4096 and NON not in kinds.values():
+                data = device.socket.recv(2000)
+                if data[1] != 0:
+                    kinds[data[2:4]] = data[0] >> 4 & 3
+        assert 4000 < list(kinds.values()).count(CON) <= 4096
