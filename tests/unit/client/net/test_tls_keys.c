@@ -265,3 +265,37 @@ Test(tls_keys, reject_a_certificate_whose_ca_has_expired)
     tls_stream_close(&to);
     tls_keys_unref(keys);
 }
+
+Test(tls_keys, for_a_host_check_its_name_and_dates)
+{
+    static const struct {
+        const char *host, *why;
+    } cases[] = {{"broker.example", NULL},
+                 {"127.0.0.1", NULL},
+                 {"other.example", "mismatch"},
+                 {"127.0.0.2", "mismatch"},
+                 {"broker.example", "the certificate of broker.example has expired"}};
+    struct tls_keys *server;
+
+    certs_make("leaf n1 ca '' subjectAltName=URI:" ID("node/1") ",DNS:broker.example,IP:127.0.0.1");
+    server = load();
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct tls_stream from, to;
+        struct tls_keys *client;
+
+        files = (struct tls_files){.ca = certs_path("ca.crt"), .host = cases[i].host};
+        client = load();
+        if (i + 1 == sizeof cases / sizeof *cases)
+            set_site_time(server->expires_s + 1);
+        cr_assert_eq(meet(client, server, TLS_FROM_WEB, &from, &to),
+                     cases[i].why == NULL ? ERR_OK : ERR_IO, "%s", cases[i].host);
+        if (cases[i].why == NULL)
+            cr_assert_eq(tls_keys_check(client, from.session), ERR_OK, "%s", err_detail());
+        else
+            cr_assert_not_null(strstr(err_detail(), cases[i].why), "%s", err_detail());
+        tls_stream_close(&from);
+        tls_stream_close(&to);
+        tls_keys_unref(client);
+    }
+    tls_keys_unref(server);
+}
