@@ -84,6 +84,10 @@ static bool judge(const struct shard *shard, const struct schema_database *datab
     if (database->drop > cutoff.drop) {
         order.drop = database->drop;
         order.flags = has_flags ? SEAL_RETIRES : 0;
+    } else if (!shard->worker->access_current) {
+        /* A drop is final, but the retention may have changed since this node saved it. */
+        *ret_order = order;
+        return false;
     } else if (!database->dropped &&
                (database->retention_ns > 0 || database->retention_bytes > 0) &&
                (number = store_database_find(shard->store, order.name)) != DATABASE_NONE) {
@@ -156,7 +160,8 @@ struct buf *shard_seal_order(struct shard *shard, struct slice tombstone, bool *
     count = judge_all(shard, orders, ret_drops, &erases);
     if (!erases)
         shard->drops_done = schema->drop_max;
-    if (!*ret_drops && site_time_before(&shard->worker->node->time, 0) != INT64_MIN)
+    if (!*ret_drops && shard->worker->access_current &&
+        site_time_before(&shard->worker->node->time, 0) != INT64_MIN)
         shard->alters_done = schema->altered_max;
     content = (struct seal_content){.databases = orders,
                                     .database_count = count,

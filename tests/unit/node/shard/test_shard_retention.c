@@ -91,6 +91,7 @@ static void set_up(void)
     store_rig_init(&replica);
     cr_assert_eq(store_rig_open(&replica), ERR_OK, "%s", err_detail());
     node.workers = &worker;
+    worker.access_current = true;
     node.time.passed_ns = clk_wall_ns();
     shard.store = replica.store;
     shard.deletes_end = &shard.deletes;
@@ -166,6 +167,23 @@ Test(shard_retention, nothing_goes_that_nobody_limits)
     cr_assert_not(drops);
 }
 
+Test(shard_retention, nothing_goes_by_a_retention_that_may_be_outdated)
+{
+    const struct schema_database hour = {.retention_ns = (uint64_t)HOUR_NS};
+    struct seal_database first;
+    bool drops;
+
+    know("db", &hour);
+    put("cpu", 0);
+    seal();
+    worker.access_current = false;
+    (void)look(&drops, &first);
+    cr_assert_not(drops);
+    worker.access_current = true;
+    (void)look(&drops, &first);
+    cr_assert(drops);
+}
+
 Test(shard_retention, whole_windows_go_when_they_are_too_old)
 {
     const struct schema_database hour = {.retention_ns = (uint64_t)HOUR_NS};
@@ -238,6 +256,7 @@ Test(shard_retention, a_dropped_database_is_erased_once_and_takes_no_rows)
     seal();
     know("db", &dropped);
     cr_assert(shard_looks_for_drops(&shard, shard.looked_ms), "at once");
+    worker.access_current = false;
     cr_assert_eq(shard_check_database(&shard, table), ERR_BUSY, "it may be made again by now");
     shard.worker->access_current = true;
     cr_assert_eq(shard_check_database(&shard, table), ERR_NOT_FOUND);
