@@ -3,6 +3,7 @@
 Each cluster has its own directories and ports. It signals only the processes that it started, and ends them in close().
 """
 import json
+import os
 import pathlib
 import re
 import signal
@@ -54,6 +55,14 @@ class Node:
         self.process.send_signal(signal.SIGKILL)
         self.process.wait()
         self.killed = self.process
+
+    def freeze(self):
+        """SIGSTOP. On a busy machine its threads run on for a while, so wait until they have all stopped."""
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+    def thaw(self):
+        self.process.send_signal(signal.SIGCONT)
 
     def stop(self):
         """SIGTERM; the exit code."""
@@ -209,16 +218,17 @@ class Cluster:
         def converged():
             # Figures from before this call may lack the caller's last write.
             age_max = (time.monotonic() - start) * 1000 - 1
-            found = [node.status()["shards"] for node in self.nodes if node.is_up()]
-            fresh = all(shard["age_ms"] < age_max for shards in found for shard in shards)
-            same = all(len({shard["applied"] for shard in replicas}) == 1 for replicas in zip(*found))
+            statuses = [node.status() for node in self.nodes if node.is_up()]
+            found = [[status["shards"][i] for status in statuses if should_store(status, i)]
+                     for i in range(len(statuses[0]["shards"]))]
+            fresh = all(shard["age_ms"] < age_max for replicas in found for shard in replicas)
+            same = all(len({shard["applied"] for shard in replicas}) == 1 for replicas in found)
             return found if fresh and same else None
 
         all_shards = wait_until(converged, "replicas do not converge")
-        for i in range(len(all_shards[0])):
-            assert len({s[i]["chain"] for s in all_shards}) == 1, f"shard {i} differs"
-            assert len({s[i]["rows"] for s in all_shards}) == 1, f"shard {i} differs"
-        return all_shards[0]
+        for i, replicas in enumerate(all_shards):
+            assert len({(shard["chain"], shard["rows"]) for shard in replicas}) == 1, f"shard {i} differs"
+        return [replicas[0] for replicas in all_shards]
 
     def finalize(self):
         """Raise the feature level, and wait until every node has done so."""
@@ -324,6 +334,13 @@ class Cluster:
         for base in self.blocks:
             release_ports(base)
         return codes
+
+
+def should_store(status, shard):
+    """Whether the node of this status should have a copy of the shard."""
+    site = status.get("site")
+    return not site or (status["server"] in site["shards"][shard]["target"]
+                        and not any(node["arbiter"] for node in site["nodes"] if node["id"] == status["server"]))
 
 
 def total(cluster, what):

@@ -1,6 +1,5 @@
 """Faults in a data directory: flipped bits and stale copies, and waiting for a node to recover from them."""
 import shutil
-import signal
 import struct
 import subprocess
 
@@ -39,10 +38,10 @@ def flip(path, at, chance):
 def snapshot(node):
     """A copy of one moment, as a file system makes it."""
     copy = node.dir.with_suffix(".copy")
-    node.process.send_signal(signal.SIGSTOP)
+    node.freeze()
     wait_until(lambda: subprocess.run(["cp", "-aT", "--sparse=always", node.dir, copy], check=False).returncode == 0,
                "no copy")
-    node.process.send_signal(signal.SIGCONT)
+    node.thaw()
     return copy
 
 

@@ -12,7 +12,6 @@ import os
 import random
 import resource
 import shutil
-import signal
 import time
 
 from harness import must, wait_until
@@ -64,11 +63,11 @@ class Chaos:
         self.hold()
 
     def suspend(self, node):
-        node.process.send_signal(signal.SIGSTOP)
+        node.freeze()
         self.hold()
         self.slept_s[node] += 3600
         self.clocks.set(node, 0, self.slept_s[node])
-        node.process.send_signal(signal.SIGCONT)
+        node.thaw()
 
     def kill_leader(self, _):
         leader = self.cluster.wait_leader(self.chance.randrange(4))

@@ -87,11 +87,11 @@ def rows(site, table, database="default"):
 
 @contextlib.contextmanager
 def frozen(site):
-    site.nodes[0].process.send_signal(signal.SIGSTOP)
+    site.nodes[0].freeze()
     try:
         yield
     finally:
-        site.nodes[0].process.send_signal(signal.SIGCONT)
+        site.nodes[0].thaw()
 
 
 def test_the_response_follows_the_commit_and_repeats_are_stored_once(site, tmp_path):

@@ -3,7 +3,6 @@ its names and values, also when a leader is killed on the way; no cut file is ta
 import json
 import os
 import random
-import signal
 import subprocess
 
 import pytest
@@ -172,11 +171,11 @@ def test_an_export_goes_on_when_a_node_hangs(make_cluster):
                    stderr=subprocess.PIPE, text=True)
     first = export.stdout.readline()
     node = cluster.wait_leader(3)
-    node.process.send_signal(signal.SIGSTOP)
+    node.freeze()
     try:
         rest = export.stdout.read()
         assert export.wait(timeout=TIMEOUT) == 0, export.stderr.read()
         assert first + rest == whole
     finally:
-        node.process.send_signal(signal.SIGCONT)
+        node.thaw()
     cluster.wait_equal()

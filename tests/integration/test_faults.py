@@ -1,6 +1,5 @@
 """Disks that fill up or fail, nodes that hang, senders that send too much: every fault has its
 answer, what was acknowledged stays, and service resumes by itself."""
-import signal
 import socket
 import struct
 import time
@@ -174,9 +173,9 @@ def test_a_count_of_starts_that_is_damaged_stops_a_start(make_cluster):
 
 
 def hang(node, seconds):
-    node.process.send_signal(signal.SIGSTOP)
+    node.freeze()
     time.sleep(seconds)
-    node.process.send_signal(signal.SIGCONT)
+    node.thaw()
 
 
 def another_leader(cluster, asked):
@@ -215,13 +214,13 @@ def test_text_goes_on_when_the_leader_hangs(cluster):
     sender = cluster.nodes[0]
     assert post_rows(sender, 0, 100)[0] == 204
     victim = another_leader(cluster, sender)
-    victim.process.send_signal(signal.SIGSTOP)
+    victim.freeze()
     try:
         for i in range(1, 20):
             code, body = sender.request(sender.http, "/write", numbered_rows(i * 100, 100))  # Without a retry.
             assert code == 204, (code, body)
     finally:
-        victim.process.send_signal(signal.SIGCONT)
+        victim.thaw()
     cluster.wait_ready()
     cluster.wait_equal()
     assert count_rows(cluster) == 2000
@@ -239,14 +238,14 @@ def test_a_query_goes_on_when_a_leader(make_cluster, how):
     if how == "dies":
         victim.kill()
     else:
-        victim.process.send_signal(signal.SIGSTOP)
+        victim.freeze()
     try:
         assert count_rows(cluster, node=asked) == 1000
     finally:
         if how == "dies":
             victim.start()
         else:
-            victim.process.send_signal(signal.SIGCONT)
+            victim.thaw()
     cluster.wait_ready()
 
 

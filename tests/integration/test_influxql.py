@@ -3,7 +3,6 @@ import concurrent.futures
 import contextlib
 import http.client
 import json
-import signal
 
 import pytest
 
@@ -63,12 +62,12 @@ def test_a_node_that_has_missed_the_policy_does_not_write_to_the_database(site):
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", late.http, timeout=TIMEOUT)) as connection:
         write(late, "/write?db=b&rp=r", 1)
         connection.connect()
-        late.process.send_signal(signal.SIGSTOP)
+        late.freeze()
         try:
             assert "error" not in ask(other, "CREATE RETENTION POLICY r ON b DURATION INF")
             connection.request("POST", "/write?db=b&rp=r", b"m v=2i 2")
         finally:
-            late.process.send_signal(signal.SIGCONT)
+            late.thaw()
         if connection.getresponse().status != 204:
             write(late, "/write?db=b&rp=r", 2)
     assert (values(site, "b"), values(site, "b/r")) == ([1], [2])

@@ -1,7 +1,6 @@
 """One row, one answer: for devices that send frames, and through the library. Rights are in test_access.py."""
 import contextlib
 import re
-import signal
 import socket
 import threading
 
@@ -116,7 +115,7 @@ def test_a_leader_dies_and_each_row_is_stored_once(site):
         wait_until(lambda: max(total(site, "rows")) > library.before, "the library does not write")
         with Device(site.nodes[leader.number % 3]) as device:
             assert device.use("device") == STORED
-            leader.process.send_signal(signal.SIGSTOP)
+            leader.freeze()
             device.send(rows)
             leader.kill()
             assert set(device.answers(rows)) == {STORED}

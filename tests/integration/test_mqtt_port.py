@@ -137,14 +137,14 @@ def test_nothing_is_acknowledged_without_a_quorum(site):
         assert client.publish("quorum/0", '{"f0":0}') == 0
         try:
             for other in others:
-                other.process.send_signal(signal.SIGSTOP)
+                other.freeze()
             numbers = client.start([*numbered("quorum", range(1, 21)), ("quorum", "{broken")])
             client.ping()
             time.sleep(0.5)  # Longer is no safer: an early acknowledgment takes milliseconds.
             client.ping()  # A PUBACK would come first.
         finally:
             for other in others:
-                other.process.send_signal(signal.SIGCONT)
+                other.thaw()
         assert [client.ack()[1:] for _ in numbers] == list(zip(numbers, [0] * 20 + [BAD_PAYLOAD]))
     site.wait_ready()
     assert aggregate(site, "plant", "sum", "quorum") == sum(range(21))
