@@ -1,4 +1,4 @@
-"""Site s4, of one host, takes MQTT messages and polls a Modbus device. Each test goes on from the one before."""
+"""Site s4, of one host, takes MQTT and CoAP messages and polls a Modbus device. Each test goes on from the last."""
 import socket
 import socketserver
 import ssl
@@ -50,8 +50,9 @@ def test_devices_publish_and_are_polled(fleet):
         millrace_mqtt_rules=[{"topic": "hall/{machine}/{_field}", "table": "machines"}],
         millrace_mqtt_brokers=[{"name": "hall", "url": f"mqtt://{CONTROLLER}", "topics": ["#"], "user": "millrace",
                                 "password": PASSWORD}],
-        millrace_gateway={"profiles": {"meter": {"fields": {"volts": {"holding": 0}}}}, "modbus": [
-            {"bus": f"tcp://{CONTROLLER}:502", "devices": [{"name": "press", "profile": "meter"}]}]})
+        millrace_gateway={
+            "coap": {"allow": [CONTROLLER]}, "profiles": {"meter": {"fields": {"volts": {"holding": 0}}}},
+            "modbus": [{"bus": f"tcp://{CONTROLLER}:502", "devices": [{"name": "press", "profile": "meter"}]}]})
     output = fleet.play("site", "--diff")
     assert not warnings(output) and PASSWORD not in output and fleet.token("s4", "gateway") not in output
     assert fleet.lab.ssh(HOST, "sudo -u millrace cat /etc/millrace/mqtt/hall.password") == PASSWORD + "\n"
@@ -65,6 +66,9 @@ def test_devices_publish_and_are_polled(fleet):
         assert [device.read().kind for _ in range(2)] == [mqtt.CONNACK, mqtt.PUBACK]
     assert "machines,machine=press bar=4.25" in fleet.command("s4", "export", "--db", "plant")
     wait_until(lambda: polls(fleet), "the gateway stores nothing")
+    with socket.socket(type=socket.SOCK_DGRAM) as sensor:
+        sensor.sendto(b"\x50\x02\x00\x01\xb4tank\xff7.5", (address, 5683))  # POST /tank, not confirmable.
+    wait_until(lambda: "value=7.5" in fleet.command("s4", "export"), "the CoAP message is not stored")
     assert changes(fleet.play("site")) == 0
 
 

@@ -1,4 +1,11 @@
 ---
 - name: Gateway
-  ansible.builtin.include_tasks: "{{ 'run.yml' if millrace_gateway and millrace_gateway_supported else 'stop.yml' }}"
   when: millrace_state != 'absent' and not millrace_blank
+  block:
+    - name: Run the gateway
+      ansible.builtin.include_tasks: run.yml
+      when: millrace_gateway | length > 0 and millrace_gateway_supported
+
+    - name: Do without it
+      ansible.builtin.import_tasks: stop.yml
+      when: millrace_gateway | length == 0 or not millrace_gateway_supported

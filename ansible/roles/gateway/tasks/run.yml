@@ -21,10 +21,8 @@
       when: millrace_has_tls and (millrace_gateway_token is file or not ansible_check_mode)
 
     - name: Configuration of the gateway
-      ansible.builtin.copy:
-        content: |
-          # Written by Ansible (millrace.edge.gateway). Change millrace_gateway in the inventory instead.
-          {{ millrace_gateway_all | to_nice_yaml(indent=2, sort_keys=false) }}
+      ansible.builtin.template:
+        src: gateway.yaml.j2
         dest: /etc/millrace/gateway.yaml
         owner: root
         group: root
