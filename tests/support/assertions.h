@@ -8,7 +8,11 @@
 #ifndef TESTS_SUPPORT_ASSERTIONS_H
 #define TESTS_SUPPORT_ASSERTIONS_H
 
-#pragma GCC system_header /* As Criterion's: the message may be left out. */
+/* The message may be left out, as with Criterion. */
+#pragma GCC system_header
+#ifdef __clang__
+#pragma clang diagnostic ignored "-Wgnu-zero-variadic-macro-arguments"
+#endif
 
 #include <criterion/criterion.h>
 #include <stdarg.h>
