@@ -34,9 +34,10 @@ for purpose in "$@"; do
     lint) more="ansible ansible-lint clang-tidy flake8 lintian mypy shellcheck systemd" ;;
     debian) more="docker-compose mmdebstrap qemu-user python3-yaml" ;;
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
+    devices) more="mosquitto-clients nodejs node-mqtt openssl python3-paho-mqtt" ;;
     prometheus) more="prometheus" ;;
     browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;
-    *) echo "$purpose: unknown; known are build, quick, package, arm64, armhf, test, lint, debian, clients, prometheus, browser" >&2
+    *) echo "$purpose: unknown; known are build, quick, package, arm64, armhf, test, lint, debian, clients, devices, prometheus, browser" >&2
         exit 2 ;;
     esac
     packages="$packages $more"
