@@ -10,13 +10,18 @@ import re
 
 import pytest
 
-from harness import wait_success
+from harness import Load, wait_success
 
 REFUSED = 1  # Exit code of a program that cannot run with these files.
 LEVEL = 6
 # What it says then, by the level that it speaks.
 # Releases that know the charter read it first. It has its new version once the node has the site map.
 REFUSAL = r"(meta.mrc: written in version 5|charter: written in version 2), this program reads"
+
+
+def programs_of(release):
+    name = f"MILLRACE_{release}_BIN"
+    return pathlib.Path(os.environ.get(name) or pytest.skip(f"{name} is not set")).resolve()
 
 
 def change(node, programs):
@@ -42,9 +47,8 @@ def expect_level(cluster, level):
 # Native clients find the leaders themselves; over HTTP the nodes forward rows.
 @pytest.mark.parametrize("release, protocol", [("OLD", "native"), ("OLD", "http"), ("PREVIOUS", "http")])
 def test_a_site_is_upgraded_goes_back_and_is_finalized_under_load(make_cluster, release, protocol):
-    programs = os.environ.get(f"MILLRACE_{release}_BIN") or pytest.skip(f"MILLRACE_{release}_BIN is not set")
     cluster = make_cluster()
-    new, old = cluster.nodes[0].bin, pathlib.Path(programs).resolve()
+    new, old = cluster.nodes[0].bin, programs_of(release)
     for node in cluster.nodes:
         node.bin = old
     cluster.start()
@@ -78,3 +82,26 @@ def test_a_site_is_upgraded_goes_back_and_is_finalized_under_load(make_cluster, 
     cluster.wait_rows(load)
     load.stop().verified()
     cluster.wait_equal()
+
+
+@pytest.mark.parametrize("library", ["OLD", "PREVIOUS"])
+def test_an_upgraded_site_grows_while_an_old_library_writes(make_cluster, library):
+    cluster = make_cluster(workers=1)
+    new = cluster.nodes[0].bin
+    for node in cluster.nodes:
+        node.bin = programs_of("PREVIOUS")
+    cluster.start().finalize()
+    load = Load("--nodes", cluster.natives(), "--rate", "500", "--batch", "50", "--series", "200", "--duration", "3600",
+                "--verify", "--json", "-", programs=programs_of(library))
+    cluster.loads.append(load)
+    cluster.wait_rows(load)
+    for node in cluster.nodes:
+        change(node, new)
+    refused = cluster.run("cluster", "add", "4", "127.0.0.1")
+    assert refused.returncode == 1 and "cluster finalize" in refused.stderr, refused
+    cluster.finalize()
+    added = cluster.add_node()
+    cluster.remove_node(cluster.nodes[0])
+    assert all(added.number in shard["voters"] for shard in cluster.site_map()["shards"])
+    cluster.wait_rows(load)
+    assert '"errors": {}' in load.stop().verified()

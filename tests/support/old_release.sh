@@ -1,5 +1,5 @@
 #!/bin/sh
-# Build millraced of an earlier release, once: upgrades are tested from it. The first one, which is the
+# Build millraced and the load generator of an earlier release, once. The first release, which is the
 # default, goes into build/old/bin, the others into build/old-RELEASE/bin.
 # Without optimization and debug information, for speed. A clone that has no such commit, and cannot
 # fetch it, gets no program, and the tests say that they are skipped.
@@ -22,7 +22,7 @@ case $release in
     ;;
 esac
 
-[ ! -x "$old/bin/millraced" ] || exit 0
+[ ! -x "$old/bin/millrace-loadgen" ] || exit 0
 if ! git cat-file -e "$commit^{commit}" && ! git fetch --depth 1 origin "$commit"; then
     echo "release $release is not in this clone: upgrades are not tested"
     exit 0
@@ -32,4 +32,4 @@ mkdir -p "$old/source"
 git archive "$commit" | tar -x -C "$old/source"
 cmake -G Ninja -S "$old/source" -B "$old" -D CMAKE_BUILD_TYPE=Debug -D CMAKE_C_FLAGS_DEBUG= \
     -D BUILD_TESTING=OFF
-cmake --build "$old" --target millraced
+cmake --build "$old" --target millraced millrace-loadgen
