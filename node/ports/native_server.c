@@ -521,6 +521,8 @@ static void serve_node(struct native_conn *conn, const struct frame_header *head
 {
     switch (header->type) {
     case FRAME_STATUS:
+        /* The handshake is over, and a library asks only the nodes that it knows for a status. */
+        native_topology_push(conn, UINT64_MAX);
         serve_status(conn, header, payload);
         break;
     case FRAME_SCRUB:

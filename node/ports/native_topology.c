@@ -7,7 +7,8 @@
  * leader, so the nodes need not agree on the stand-in.
  *
  * A library that is idle, or an old one that only queries, never requests the topology again, and
- * would lose the site with the last node that it knows. So it is sent one when the nodes change.
+ * would lose the site with the last node that it knows. So it is sent one when the nodes change,
+ * and when it connects to a site whose nodes may have changed meanwhile.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -158,7 +159,9 @@ void native_topology_greet(struct native_conn *conn, struct slice agent)
     if (agent.size < sizeof library - 1 || memcmp(agent.data, library, sizeof library - 1) != 0)
         return;
     conn->push_ms = worker_now_ms() + HANDSHAKE_MS_MAX;
-    conn->nodes_digest = nodes_digest(conn->server);
+    /* The first map has the founders. After any other, the library may have missed a change. */
+    if (members_version(&conn->server->worker->node->members) <= 1)
+        conn->nodes_digest = nodes_digest(conn->server);
 }
 
 void native_topology_push(struct native_conn *conn, uint64_t now_ms)
