@@ -12,7 +12,7 @@
 #   unit, fuzz   unit and property tests, seeds of the fuzzers       presets dev and asan
 #   stress       threads against each other                          preset tsan
 #   fuzz         each decoder for 5 seconds                          preset fuzz
-#   sim          2000 seeds of groups in one process                 preset release (asan: 200)
+#   sim          thousands of seeds of groups in one process         presets release and asan
 #   integration  clusters of real processes                          presets release and asan
 #   package      Debian packages; what lintian and systemd say       preset release
 #   fleet-short  the playbooks on one site of real hosts             the packages
