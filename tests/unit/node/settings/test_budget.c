@@ -102,6 +102,8 @@ Test(budget, what_is_in_force_can_be_loaded_and_stays)
             cr_assert_eq(options_print(&options, out), ERR_OK);
             cr_assert_eq(fclose(out), 0);
             cr_assert_eq(options_parse(&again, "printed", text, size), ERR_OK, "%s", err_detail());
+            cr_assert_not(again.storage.seal_bytes_derived, "a printed value counts as given");
+            again.storage.seal_bytes_derived = options.storage.seal_bytes_derived;
             cr_assert_arr_eq(&options.storage, &again.storage, sizeof options.storage);
             cr_assert_arr_eq(&options.limits, &again.limits, sizeof options.limits);
             free(text);
