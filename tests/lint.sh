@@ -34,6 +34,7 @@ clang-tidy)
     esac
     clang-tidy --quiet "$@" -- -std=gnu11 -I. -Iclient -fno-caret-diagnostics -D_GNU_SOURCE \
         -DMILLRACE_VERSION_TEXT='"0"' -DSIMD_TABLE=simd_kernels_scalar \
+        -isystem /usr/include/modbus \
         -isystem /usr/share/include/llhttp # Where Debian 12 has that header.
     ;;
 *) echo "$linter: unknown" >&2; exit 2 ;;

@@ -387,9 +387,9 @@ static void put_properties(struct bytes *out, enum mqtt_version version,
     start = begin_sized(out);
     if (properties == NULL)
         return;
-    for (uint8_t id = 0; id < MQTT_PROPERTIES; id++) {
+    for (unsigned id = 0; id < MQTT_PROPERTIES; id++) {
         if (properties->present >> id & 1 && property_table[id].kind <= U32) {
-            bytes_put_u8(out, id);
+            bytes_put_u8(out, (uint8_t)id);
             put_number(out, properties->numbers[id], property_table[id].kind);
         }
     }
