@@ -1,6 +1,6 @@
 #!/bin/sh
-# Build millraced and the load generator of an earlier release, once. The first release, which is the
-# default, goes into build/old/bin, the others into build/old-RELEASE/bin.
+# Build the server, the CLI and the load generator of an earlier release, once. The first release, which
+# is the default, goes into build/old/bin, the others into build/old-RELEASE/bin.
 # Without optimization and debug information, for speed. A clone that has no such commit, and cannot
 # fetch it, gets no program, and the tests say that they are skipped.
 #
@@ -32,4 +32,4 @@ mkdir -p "$old/source"
 git archive "$commit" | tar -x -C "$old/source"
 cmake -G Ninja -S "$old/source" -B "$old" -D CMAKE_BUILD_TYPE=Debug -D CMAKE_C_FLAGS_DEBUG= \
     -D BUILD_TESTING=OFF
-cmake --build "$old" --target millraced millrace-loadgen
+cmake --build "$old" --target millraced millrace_cli millrace-loadgen
