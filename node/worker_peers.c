@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "node/cluster/peer_map.h"
@@ -101,6 +102,33 @@ void worker_peers_save_map(struct node *node)
     node->saved_map.version = map.version;
 }
 
+static void save_run(struct pool_job *job)
+{
+    worker_peers_save_map(job->worker->node);
+}
+
+static void save_done(struct pool_job *job)
+{
+    job->worker->node->saved_map.saving = false;
+    free(job);
+}
+
+static void save_in_pool(struct worker *worker, uint64_t now_ms)
+{
+    struct node *node = worker->node;
+    struct pool_job *job;
+
+    if (node->saved_map.saving || now_ms < node->saved_map.retry_ms ||
+        members_version(&node->members) == node->saved_map.version)
+        return;
+    job = malloc(sizeof *job);
+    if (job == NULL)
+        return; /* The next tick tries again. */
+    *job = (struct pool_job){.run = save_run, .done = save_done};
+    node->saved_map.saving = true;
+    worker_pool(worker, job);
+}
+
 /* ---- Peers --------------------------------------------------------------------------------- */
 
 static bool is_retired(void *ctx, uint64_t server)
@@ -166,8 +194,8 @@ static void update_peers(void *ctx)
 void worker_peers_tick(struct worker *worker, uint64_t now_ms)
 {
     update_peers(worker);
-    if (worker->number == 0 && now_ms >= worker->node->saved_map.retry_ms)
-        worker_peers_save_map(worker->node);
+    if (worker->number == 0 && worker->phase == WORKER_RUNNING)
+        save_in_pool(worker, now_ms);
 }
 
 /* ---- The handshake ------------------------------------------------------------------------- */

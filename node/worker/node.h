@@ -123,6 +123,7 @@ struct node {
         uint64_t version;  /* Of the last map that was saved, or did not need to be. */
         uint32_t digest;   /* map_file_digest() of the saved one; 0: there is none. */
         uint64_t retry_ms; /* After a failure: when to try again. */
+        bool saving;       /* Meanwhile the other members belong to a job in the pool. */
     } saved_map;           /* Worker 0's. */
     struct site_time time;
     /* The most shards that any node has or is to get; 0: all of them. Worker 0 writes it. */

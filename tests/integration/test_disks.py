@@ -65,6 +65,20 @@ def test_leadership_leaves_a_disk_that_hangs_or_is_slow(troubled, sync_ms):
     cluster.wait_equal()
 
 
+def test_a_node_whose_disk_hangs_still_responds_when_the_nodes_change(troubled):
+    cluster, disks, victim, other = troubled()
+    disks.set(victim, sync_ms=HANGS)
+    wait_until(lambda: other.run("cluster", "add", "4", "127.0.0.1", "--peer-port", other.peer + 3).returncode == 0,
+               "the node is not added")
+    # It cannot apply the entry, but a peer that reconnects brings the map.
+    assert other.stop() == 0
+    disks.start(other)
+    other.wait_ready()
+    wait_until(lambda: len(victim.status()["site"]["nodes"]) == 4, "the map does not arrive")
+    wait_until(lambda: post_rows(other, 100, 100)[0] == 204 and follows(victim), "it goes on leading")
+    assert count_rows(cluster, node=victim) == 200
+
+
 def test_a_node_that_alone_is_full_knows_who_leads_and_refuses_rows(troubled):
     cluster, disks, victim, other = troubled()
     disks.set(victim, full=True)
