@@ -55,10 +55,13 @@ enum err reports_wire_open(struct reader payload, uint32_t groups, struct node_r
     struct node_report node = {0};
     struct group_report report;
     struct reader rest;
+    uint8_t intact;
 
     node.disk_total_bytes = reader_u64(&payload);
     node.disk_free_bytes = reader_u64(&payload);
-    node.replicas.intact = reader_u8(&payload) != 0;
+    intact = reader_u8(&payload);
+    payload.bad |= intact > 1;
+    node.replicas.intact = intact == 1;
     node.replicas.copy_group = reader_u16(&payload);
     node.replicas.copied_bytes = reader_u64(&payload);
     node.replicas.copy_bytes = reader_u64(&payload);
@@ -71,7 +74,7 @@ enum err reports_wire_open(struct reader payload, uint32_t groups, struct node_r
             return err_set(ERR_INVALID, "group %u has an invalid configuration", group);
     }
     if (!reader_done(&payload))
-        return err_set(ERR_INVALID, "the report is truncated");
+        return err_set(ERR_INVALID, "the report is truncated or malformed");
     *ret_node = node;
     *ret_rest = rest;
     return ERR_OK;

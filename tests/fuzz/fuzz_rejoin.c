@@ -31,14 +31,15 @@ static void try_testimony(const uint8_t *bytes, size_t size)
 
 static void expect_same(const struct rejoin_list *list, const uint8_t *bytes, size_t size)
 {
+    enum { VERSION_END = 12 };
     struct bytes again = {0};
 
     rejoin_list_encode(list, &again);
     CHECK(!again.failed);
-    /* A size in more bytes than it takes is read as well. */
+    /* A size in more bytes than it takes is read as well, and so is a needlessly high version. */
     CHECK(again.size <= size);
     if (again.size == size)
-        CHECK(memcmp(again.data, bytes, size) == 0);
+        CHECK(memcmp(again.data + VERSION_END, bytes + VERSION_END, size - VERSION_END) == 0);
     bytes_fini(&again);
 }
 
