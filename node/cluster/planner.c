@@ -15,6 +15,7 @@ struct survey {
     uint32_t up;        /* The other nodes, if they are not down. */
     uint32_t receiving; /* Nodes that wait for a shard. */
     bool shards_settled;
+    uint64_t data_bytes;               /* One copy of all shards. */
     uint32_t zone[SITE_NODES_MAX];     /* By node: the nodes of its zone. */
     uint32_t replicas[SITE_NODES_MAX]; /* By node: the shards that have it in their target. */
     uint32_t leaders[SITE_NODES_MAX];  /* By node: the shards that prefer it as their leader. */
@@ -75,6 +76,7 @@ static struct survey survey_of(const struct site_map *map, const struct planner_
         SITE_EACH (at, group->target)
             survey.replicas[at]++;
         survey.leaders[group->leader]++;
+        survey.data_bytes += facts->group_bytes[g];
         survey.receiving |= group->target & ~group->voters;
         survey.shards_settled &= site_map_group_is_settled(map, g);
     }
@@ -96,6 +98,8 @@ static bool has_room(const struct survey *survey, uint32_t at, uint32_t g)
     uint64_t reserve = total / 100 * (100 - PLANNER_DISK_PERCENT_MAX);
     uint64_t free_bytes = survey->facts->disks[at].free_bytes;
 
+    if (reserve > PLANNER_SPARE_BYTES + survey->data_bytes)
+        reserve = PLANNER_SPARE_BYTES + survey->data_bytes;
     return g == META || total == 0 || survey->map->nodes[at].arbiter ||
            (free_bytes >= reserve && free_bytes - reserve >= survey->facts->group_bytes[g]);
 }

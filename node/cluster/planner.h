@@ -13,7 +13,7 @@
  * `balance`, and pause while a node is down but not yet dead. Counts stand in for sizes, since
  * hashing makes the shards alike.
  *
- * INVARIANTS  A node receives one shard at a time, and none that would fill its disk past 80 %.
+ * INVARIANTS  A node receives one shard at a time, and none that would leave its disk too full.
  *             A replica on a dead node stays in the target until another node can take it.
  *             A group without a live quorum keeps its target.
  *             A target always has a data node, and its preferred leader is one.
@@ -25,6 +25,9 @@
 #include "client/membership/site_map.h"
 
 enum { PLANNER_DISK_PERCENT_MAX = 80 };
+/* A large disk may be mostly filled by others. It still has room if it keeps this much free for
+ * the log and compactions, and as much again as the site stores. */
+#define PLANNER_SPARE_BYTES (UINT64_C(8) << 30)
 
 /** What the planner knows besides the map. Zeroed: all nodes are up, and all disks have room. */
 struct planner_facts {

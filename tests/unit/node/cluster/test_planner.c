@@ -154,12 +154,24 @@ Test(planner, fills_no_disk_past_its_limit)
 {
     found(1, 1);
     grow(2, 1);
-    facts.group_bytes[1] = 10 * GIB;
+    facts.group_bytes[1] = 20 * GIB;
     facts.disks[1].total_bytes = 100 * GIB;
-    facts.disks[1].free_bytes = 29 * GIB;
+    facts.disks[1].free_bytes = 39 * GIB;
     cr_assert_eq(settle(), 0);
     cr_assert_eq(waits_for(), PLANNER_SPACE);
-    facts.disks[1].free_bytes = 31 * GIB;
+    facts.disks[1].free_bytes = 41 * GIB;
+    cr_assert_eq(settle(), 1);
+}
+
+Test(planner, a_small_site_fits_on_a_large_disk_that_others_have_mostly_filled)
+{
+    found(1, 1);
+    grow(2, 1);
+    facts.group_bytes[1] = GIB;
+    facts.disks[1].total_bytes = 1000 * GIB;
+    facts.disks[1].free_bytes = 9 * GIB;
+    cr_assert_eq(settle(), 0);
+    facts.disks[1].free_bytes = 11 * GIB;
     cr_assert_eq(settle(), 1);
 }
 
