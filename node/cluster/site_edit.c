@@ -257,9 +257,9 @@ static enum err refuse(enum planner_wait wait, uint32_t group)
                        name);
     case PLANNER_SPACE:
         return err_set(ERR_LIMIT,
-                       "no node has room for %s without filling its disk past %d %%; add a node or "
-                       "free some space",
-                       name, (int)PLANNER_DISK_PERCENT_MAX);
+                       "no node has room for %s and the space that it must keep free; add a node "
+                       "or free some space",
+                       name);
     default:
         return ERR_OK;
     }
