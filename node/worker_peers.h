@@ -26,8 +26,8 @@ MUST_CHECK enum err worker_peers_connect(struct worker *worker);
 
 /** Follow a new map. Worker 0 has the pool save it. */
 void worker_peers_tick(struct worker *worker, uint64_t now_ms);
-/** Save the map if its nodes have changed; a failure is logged. It blocks on the disk, so it runs in
- * the pool, or on the main thread after the workers have ended. */
+/** Save the map if its nodes have changed; a failure is logged. It blocks on the disk, so it runs
+ * in the pool, or on the main thread after the workers have ended. */
 void worker_peers_save_map(struct node *node);
 
 #endif
