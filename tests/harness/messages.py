@@ -7,9 +7,10 @@ import tempfile
 
 from .frames import AUTH, ERROR, HELLO_OK, ROW, ROW_OK, USE, frame, hello
 from .programs import BIN, must, spawn
-from .waiting import TIMEOUT
+from .waiting import TIMEOUT, wait_until
 
 Answer = collections.namedtuple("Answer", "code retry_ms text")
+CATCHING_UP = b"does not know the default retention policy yet"
 STORED = Answer(0, 0, b"")
 
 
@@ -43,8 +44,13 @@ class Device:
         return kind, range(number, number + (struct.unpack("<I", payload)[0] if kind == ROW_OK else 1)), STORED
 
     def ask(self, kind, payload):
-        self.socket.sendall(frame(kind, 0, payload))
-        return self.read()[2]
+        """Like a device, it retries while the meta group changes its leader, which can happen at any time."""
+        def final_answer():
+            self.socket.sendall(frame(kind, 0, payload))
+            answer = self.read()[2]
+            return None if CATCHING_UP in answer.text else answer
+
+        return wait_until(final_answer, "the node does not catch up")
 
     def use(self, database, precision="ns"):
         return self.ask(USE, b"".join(bytes([len(word)]) + word.encode() for word in (database, precision)))
@@ -63,9 +69,18 @@ class Device:
         return [answers[number] for number in rows]
 
     def write(self, *lines):
-        rows = dict(enumerate(lines))
-        self.send(rows)
-        return self.answers(rows)
+        """It retries as ask() does."""
+        rows, answers = dict(enumerate(lines)), {}
+
+        def are_final():
+            self.send(rows)
+            answers.update(zip(rows, self.answers(rows)))
+            for number in [number for number in rows if CATCHING_UP not in answers[number].text]:
+                del rows[number]
+            return not rows
+
+        wait_until(are_final, "the node does not catch up")
+        return list(answers.values())
 
 
 def applied(cluster):
