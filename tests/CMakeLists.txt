@@ -8,10 +8,14 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4) # Tests keep small 64-bit numbers in a size_t wi
 endif()
 
 # Hundreds of programs are linked here, and mold needs a third of the time. It is optional.
+# When the code ends within a few bytes of a page boundary, mold 1.10 starts the RELRO segment in a
+# page that is not mapped, and the program cannot be loaded. Test programs do not need that segment.
 include(CheckLinkerFlag)
 if(NOT CMAKE_CROSSCOMPILING AND NOT CMAKE_INTERPROCEDURAL_OPTIMIZATION)
     check_linker_flag(C -fuse-ld=mold HAVE_MOLD)
-    add_link_options($<$<BOOL:${HAVE_MOLD}>:-fuse-ld=mold>)
+    if(HAVE_MOLD)
+        add_link_options(-fuse-ld=mold LINKER:-z,norelro)
+    endif()
 endif()
 
 add_subdirectory(support)
