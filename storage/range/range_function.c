@@ -1,0 +1,429 @@
+#include "storage/range/range_function.h"
+
+#include "storage/base/check.h"
+#include "storage/range/range_sum.h"
+
+enum { WORK_PER_CHECK = 1 << 20 };
+
+/* The window of one step, and what the next step can reuse. */
+struct window {
+    const int64_t *times_ms;
+    const double *values;
+    uint32_t count;   /* Of all samples. */
+    uint32_t lo, hi;  /* The window has the samples lo to hi - 1. */
+    int64_t end_ms;   /* Inclusive. */
+    int64_t range_ms; /* Its length. */
+    uint64_t work;    /* Samples visited since the limits were checked. */
+};
+
+static inline void move_to(struct window *window, int64_t end_ms)
+{
+    while (window->hi < window->count && window->times_ms[window->hi] <= end_ms)
+        window->hi++;
+    while (window->lo < window->hi && window->times_ms[window->lo] <= end_ms - window->range_ms)
+        window->lo++;
+    window->end_ms = end_ms;
+}
+
+static double seconds(int64_t ms)
+{
+    return (double)ms / 1000;
+}
+
+static enum err check_work(struct window *window, const struct scan_limits *limits)
+{
+    if (window->work < WORK_PER_CHECK || limits == NULL)
+        return ERR_OK;
+    window->work = 0;
+    return scan_check(limits);
+}
+
+/* ---- Instant selectors --------------------------------------------------------------------- */
+
+static uint32_t run_instant(const struct range_windows *windows, struct window window, double *out)
+{
+    uint32_t found = 0;
+
+    for (uint32_t step = 0; step < windows->steps; step++) {
+        move_to(&window, windows->first_ms + step * windows->step_ms);
+        if (window.lo == window.hi || range_is_stale(&window.values[window.hi - 1])) {
+            range_set_stale(&out[step]);
+            continue;
+        }
+        out[step] = windows->function == RANGE_INSTANT ? window.values[window.hi - 1]
+                                                       : seconds(window.times_ms[window.hi - 1]);
+        found++;
+    }
+    return found;
+}
+
+/* ---- rate, increase and delta -------------------------------------------------------------- */
+
+/* How the change between the first and the last sample is scaled to the whole window. It depends on
+ * the timestamps alone, so with a fixed scrape interval it is computed once for all steps. */
+struct extrapolation {
+    int64_t before_ms, sampled_ms; /* Up to the first sample, and from there to the last. */
+    uint32_t intervals;
+    double before, sampled, after; /* Seconds that count. */
+    double divisor, factor;
+};
+
+static double factor_of(const struct extrapolation *scale, double before)
+{
+    return (scale->sampled + before + scale->after) / scale->sampled / scale->divisor;
+}
+
+static void extrapolate(struct extrapolation *scale, int64_t range_ms)
+{
+    double interval;
+
+    scale->sampled = seconds(scale->sampled_ms);
+    scale->before = seconds(scale->before_ms);
+    scale->after = seconds(range_ms - scale->before_ms - scale->sampled_ms);
+    interval = scale->sampled / scale->intervals;
+    /* A longer gap means that the series begins or ends inside the window. */
+    if (scale->before >= interval * 1.1)
+        scale->before = interval / 2;
+    if (scale->after >= interval * 1.1)
+        scale->after = interval / 2;
+    scale->factor = factor_of(scale, scale->before);
+}
+
+/* A counter is not extrapolated to below zero. */
+static inline double counter_factor(const struct extrapolation *scale, double first, double change)
+{
+    double to_zero;
+
+    /* The margin covers the rounding, and most counters need no division. */
+    if (scale->sampled * first > 2 * scale->before * change || !(change > 0 && first >= 0))
+        return scale->factor;
+    to_zero = scale->sampled * (first / change);
+    return to_zero < scale->before ? factor_of(scale, to_zero) : scale->factor;
+}
+
+/* The first sample after `at` that is below its predecessor; `count` if there is none. */
+static uint32_t next_reset(const double *values, uint32_t count, uint32_t at)
+{
+    while (++at < count && !(values[at] < values[at - 1])) {
+    }
+    return at;
+}
+
+static double add_resets(const double *values, uint32_t from, uint32_t end, double change)
+{
+    for (uint32_t at = from; at < end; at++) {
+        if (values[at] < values[at - 1])
+            change += values[at - 1];
+    }
+    return change;
+}
+
+static enum err run_rate(const struct range_windows *windows, struct window window,
+                         const struct scan_limits *limits, double *out, uint32_t *ret_count)
+{
+    struct extrapolation scale = {
+        .divisor = windows->function == RANGE_RATE ? seconds(windows->range_ms) : 1};
+    bool is_counter = windows->function != RANGE_DELTA;
+    uint32_t reset = is_counter ? 0 : window.count, found = 0;
+
+    for (uint32_t step = 0; step < windows->steps; step++) {
+        int64_t before_ms, sampled_ms;
+        double first, change;
+
+        move_to(&window, windows->first_ms + step * windows->step_ms);
+        if (window.hi - window.lo < 2) {
+            range_set_stale(&out[step]);
+            continue;
+        }
+        before_ms = window.times_ms[window.lo] - (window.end_ms - window.range_ms);
+        sampled_ms = window.times_ms[window.hi - 1] - window.times_ms[window.lo];
+        if (before_ms != scale.before_ms || sampled_ms != scale.sampled_ms ||
+            window.hi - window.lo - 1 != scale.intervals) {
+            scale.before_ms = before_ms;
+            scale.sampled_ms = sampled_ms;
+            scale.intervals = window.hi - window.lo - 1;
+            extrapolate(&scale, window.range_ms);
+        }
+        first = window.values[window.lo];
+        change = window.values[window.hi - 1] - first;
+        if (reset <= window.lo)
+            reset = next_reset(window.values, window.count, window.lo);
+        if (reset < window.hi) {
+            enum err err = check_work(&window, limits);
+
+            if (err != ERR_OK)
+                return err;
+            window.work += window.hi - reset;
+            change = add_resets(window.values, reset, window.hi, change);
+        }
+        out[step] = change * (is_counter ? counter_factor(&scale, first, change) : scale.factor);
+        found++;
+    }
+    *ret_count = found;
+    return ERR_OK;
+}
+
+/* ---- Functions that read the whole window -------------------------------------------------- */
+
+static double sum_of(const double *values, uint32_t count, double scale)
+{
+    struct range_sum sum = {0};
+
+    for (uint32_t i = 0; i < count; i++)
+        range_sum_add(&sum, values[i] * scale);
+    return range_sum_value(sum);
+}
+
+static double mean_of(const double *values, uint32_t count)
+{
+    double sum = sum_of(values, count, 1);
+
+    /* The mean of finite values is finite even if their sum overflows. */
+    return isfinite(sum) ? sum / count : sum_of(values, count, 0x1p-32) / count * 0x1p32;
+}
+
+/* Welford's method. */
+static double variance_of(const double *values, uint32_t count)
+{
+    struct range_sum mean = {0}, squares = {0};
+
+    for (uint32_t i = 0; i < count; i++) {
+        double distance = values[i] - range_sum_value(mean);
+
+        range_sum_add(&mean, distance / (i + 1));
+        range_sum_add(&squares, distance * (values[i] - range_sum_value(mean)));
+    }
+    return range_sum_value(squares) / count;
+}
+
+/* NaN is the result only if all values are NaN. */
+static double extreme_of(const double *values, uint32_t count, bool largest)
+{
+    double best = values[0];
+
+    for (uint32_t i = 1; i < count; i++) {
+        if ((largest ? values[i] > best : values[i] < best) || isnan(best))
+            best = values[i];
+    }
+    return best;
+}
+
+static double count_changes(const double *values, uint32_t count, bool only_resets)
+{
+    uint32_t changes = 0;
+
+    for (uint32_t i = 1; i < count; i++) {
+        changes += only_resets
+                       ? values[i] < values[i - 1]
+                       : values[i] != values[i - 1] && !(isnan(values[i]) && isnan(values[i - 1]));
+    }
+    return changes;
+}
+
+/* Fit a line by least squares. Returns its slope per second, and its value at `origin_ms`. */
+static double fit_line(const struct window *window, int64_t origin_ms, double *ret_intercept)
+{
+    struct range_sum sum_x = {0}, sum_y = {0}, sum_xy = {0}, sum_xx = {0};
+    double first = window->values[window->lo], count = window->hi - window->lo, x, y, slope;
+    bool is_constant = true;
+
+    for (uint32_t at = window->lo; at < window->hi; at++) {
+        x = seconds(window->times_ms[at] - origin_ms);
+        y = window->values[at];
+        is_constant = is_constant && y == first;
+        range_sum_add(&sum_x, x);
+        range_sum_add(&sum_y, y);
+        range_sum_add(&sum_xy, x * y);
+        range_sum_add(&sum_xx, x * x);
+    }
+    if (is_constant && isfinite(first)) {
+        *ret_intercept = first;
+        return 0;
+    }
+    x = range_sum_value(sum_x);
+    y = range_sum_value(sum_y);
+    slope = (range_sum_value(sum_xy) - x * y / count) / (range_sum_value(sum_xx) - x * x / count);
+    *ret_intercept = y / count - slope * x / count;
+    return slope;
+}
+
+/* ---- Quantiles ----------------------------------------------------------------------------- */
+
+static void swap(double *one, double *other)
+{
+    double kept = *one;
+
+    *one = *other;
+    *other = kept;
+}
+
+/* Reorder values without NaN so that `rank` is in its sorted place, with none larger before it and
+ * none smaller after it. Pivots are pseudo-random, so no natural order of the input is slow. */
+static void select_rank(double *values, uint32_t count, uint32_t rank)
+{
+    uint32_t lo = 0, hi = count;
+    uint64_t state = count;
+
+    while (hi - lo > 1) {
+        uint32_t below = lo, above = hi;
+        double pivot;
+
+        state = state * UINT64_C(6364136223846793005) + 1;
+        pivot = values[lo + (uint32_t)(state >> 32) % (hi - lo)];
+        for (uint32_t at = lo; at < above;) {
+            if (values[at] < pivot)
+                swap(&values[at++], &values[below++]);
+            else if (values[at] > pivot)
+                swap(&values[at], &values[--above]);
+            else
+                at++;
+        }
+        if (rank < below)
+            hi = below;
+        else if (rank >= above)
+            lo = above;
+        else
+            return;
+    }
+}
+
+double range_function_quantile(double quantile, double *values, uint32_t count)
+{
+    double rank, weight, upper;
+    uint32_t nans = 0, lower;
+
+    if (count == 0 || isnan(quantile))
+        return NAN;
+    if (quantile < 0 || quantile > 1)
+        return quantile < 0 ? -HUGE_VAL : HUGE_VAL;
+    for (uint32_t at = 0; at < count; at++) {
+        if (isnan(values[at]))
+            swap(&values[at], &values[nans++]);
+    }
+    rank = quantile * (count - 1);
+    lower = (uint32_t)rank;
+    if (lower < nans)
+        return NAN;
+    select_rank(values + nans, count - nans, lower - nans);
+    weight = rank - lower;
+    upper = lower + 1 < count ? extreme_of(values + lower + 1, count - lower - 1, false)
+                              : values[lower];
+    return values[lower] * (1 - weight) + upper * weight;
+}
+
+/* ---- All other functions ------------------------------------------------------------------- */
+
+static uint32_t samples_needed(uint32_t function)
+{
+    return function >= RANGE_IRATE && function <= RANGE_PREDICT_LINEAR ? 2 : 1;
+}
+
+static double of_whole_window(const struct window *window, uint32_t function, double argument,
+                              double *scratch)
+{
+    const double *values = window->values + window->lo;
+    uint32_t count = window->hi - window->lo;
+    double slope, intercept;
+
+    switch (function) {
+    case RANGE_DERIV:
+        return fit_line(window, window->times_ms[window->lo], &intercept);
+    case RANGE_PREDICT_LINEAR:
+        slope = fit_line(window, window->end_ms, &intercept);
+        return slope * argument + intercept;
+    case RANGE_RESETS:
+    case RANGE_CHANGES:
+        return count_changes(values, count, function == RANGE_RESETS);
+    case RANGE_AVG:
+        return mean_of(values, count);
+    case RANGE_MIN:
+    case RANGE_MAX:
+        return extreme_of(values, count, function == RANGE_MAX);
+    case RANGE_SUM:
+        return sum_of(values, count, 1);
+    case RANGE_QUANTILE:
+        memcpy(scratch, values, count * sizeof *values);
+        return range_function_quantile(argument, scratch, count);
+    case RANGE_STDDEV:
+        return sqrt(variance_of(values, count));
+    default:
+        CHECK(function == RANGE_STDVAR);
+        return variance_of(values, count);
+    }
+}
+
+static double of_window(struct window *window, uint32_t function, double argument, double *scratch)
+{
+    const double *last = &window->values[window->hi - 1];
+    const int64_t *last_ms = &window->times_ms[window->hi - 1];
+
+    switch (function) {
+    case RANGE_IRATE:
+        return (last[0] < last[-1] ? last[0] : last[0] - last[-1]) /
+               seconds(last_ms[0] - last_ms[-1]);
+    case RANGE_IDELTA:
+        return last[0] - last[-1];
+    case RANGE_COUNT:
+        return window->hi - window->lo;
+    case RANGE_FIRST:
+        return window->values[window->lo];
+    case RANGE_LAST:
+        return *last;
+    case RANGE_PRESENT:
+        return 1;
+    default:
+        window->work += window->hi - window->lo;
+        return of_whole_window(window, function, argument, scratch);
+    }
+}
+
+/* Returns how many samples are left. */
+static uint32_t drop_stale(struct range_samples samples)
+{
+    uint32_t kept = 0;
+
+    while (kept < samples.count && !range_is_stale(&samples.values[kept]))
+        kept++;
+    for (uint32_t at = kept; at < samples.count; at++) {
+        samples.times_ms[kept] = samples.times_ms[at];
+        samples.values[kept] = samples.values[at];
+        kept += !range_is_stale(&samples.values[at]);
+    }
+    return kept;
+}
+
+enum err range_function_run(const struct range_windows *windows, struct range_samples samples,
+                            const struct scan_limits *limits, double *ret_values,
+                            uint32_t *ret_count)
+{
+    struct window window = {.times_ms = samples.times_ms,
+                            .values = samples.values,
+                            .count = samples.count,
+                            .range_ms = windows->range_ms};
+    uint32_t function = windows->function, found = 0;
+
+    CHECK(function > RANGE_SAMPLES && function < RANGE_FUNCTION_END);
+    if (function <= RANGE_TIMESTAMP) {
+        *ret_count = run_instant(windows, window, ret_values);
+        return ERR_OK;
+    }
+    window.count = drop_stale(samples);
+    if (function <= RANGE_DELTA)
+        return run_rate(windows, window, limits, ret_values, ret_count);
+    for (uint32_t step = 0; step < windows->steps; step++) {
+        double argument = windows->arguments != NULL ? windows->arguments[step] : windows->argument;
+        enum err err = check_work(&window, limits);
+
+        if (err != ERR_OK)
+            return err;
+        move_to(&window, windows->first_ms + step * windows->step_ms);
+        if (window.hi - window.lo < samples_needed(function)) {
+            range_set_stale(&ret_values[step]);
+            continue;
+        }
+        ret_values[step] = of_window(&window, function, argument, samples.scratch);
+        found++;
+    }
+    *ret_count = found;
+    return ERR_OK;
+}
