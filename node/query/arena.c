@@ -54,3 +54,16 @@ char *arena_copy(struct arena *arena, struct slice text)
         memcpy(copy, text.data, text.size);
     return copy;
 }
+
+void arena_absorb(struct arena *arena, struct arena *from)
+{
+    while (from->blocks != NULL) {
+        void **block = from->blocks;
+
+        from->blocks = *block;
+        *block = arena->blocks;
+        arena->blocks = block;
+    }
+    arena->size += from->size;
+    arena_fini(from);
+}

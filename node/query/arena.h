@@ -24,5 +24,7 @@ void arena_fini(struct arena *arena);
 MUST_CHECK void *arena_take(struct arena *arena, uint32_t count, size_t size);
 /** A copy with a NUL behind it. NULL: as above. */
 MUST_CHECK char *arena_copy(struct arena *arena, struct slice text);
+/** Take over all pieces of `from`, which has the same account and is empty afterward. */
+void arena_absorb(struct arena *arena, struct arena *from);
 
 #endif
