@@ -106,6 +106,9 @@ enum frame_type {
 
     FRAME_LEASE = 98,    /* to acquire, renew or release leases (lease_wire.h) */
     FRAME_LEASE_OK = 99, /* the site's time, and which of them are granted */
+
+    FRAME_MARK = 100,    /* to read or change the marks of one shard (mark_request.h) */
+    FRAME_MARK_OK = 101, /* those marks */
 };
 
 struct frame_header {

@@ -1,0 +1,110 @@
+/*
+ * mark.h - a named position of a reader in the changes of one database, in one shard.
+ *
+ *     row time ->   |  since 9120, upto 871455  |  since 871455  |       ranges cover all times
+ *               INT64_MIN                     from_ns
+ *
+ * A mark is part of the shard's replicated state (storage/marks.h), so it fails over, moves and is
+ * restored with the rows that it describes. Its key is the database, the kind and the name. Its
+ * *owner* is an uplink, a subscriber or a continuous query, and changes it with mark_request.h.
+ *
+ * RANGES    The owner has handled every value in a range that was written up to log index `since`.
+ *           Seals and compactions keep the rows on either side of `since` and `upto` apart, and the
+ *           backlog is calculated from them. A lower `since` is always safe.
+ * DELETES   With `wants_deletes`, the shard copies each later tombstone of the database into the
+ *           mark, unchanged, where it waits until the owner clears it. A tombstone that does not
+ *           fit is added to `overflow` instead. Neither changes the version.
+ * DROPS     Dropping the database removes its marks.
+ *
+ *     string database | u8 kind | string name | u64 version | u8 wants deletes
+ *     u8 ranges, then for each: i64 from, u64 since, u64 upto | string state
+ *     refused | string refusal | i64 advanced | overflow | lost | u32 deletes | string their list
+ *     a gap is: u64 count, and unless that is 0: i64 first, i64 last, u64 index
+ *
+ * Thread    Any.
+ */
+#ifndef STORAGE_BLOCK_MARK_H
+#define STORAGE_BLOCK_MARK_H
+
+#include "storage/base/bytes.h"
+#include "storage/base/err.h"
+
+enum {
+    MARKS_PER_DATABASE = 16,
+    MARK_POSITIONS_PER_DATABASE = 12, /* So that subscribers cannot lock out an uplink. */
+    MARKS_PER_SHARD = 1024,
+    MARK_NAME_MAX = 255,
+    MARK_RANGES_MAX = 16,
+    MARK_STATE_MAX = 20 * 1024,
+    MARK_TEXT_MAX = 255,
+    MARK_DELETES_SIZE_MAX = 1024 * 1024, /* Bytes of the tombstones that wait in one mark. */
+};
+
+/* These numbers are stored. */
+enum mark_kind {
+    MARK_POSITION = 1, /* Of a subscriber. Changing it requires the reader role. */
+    MARK_UPLINK = 2,   /* Requires the writer role, and appears in the node's status. */
+    MARK_ROLLUP = 3,   /* Of a continuous query. Requires the admin role. */
+    MARK_KIND_END
+};
+
+struct mark_key {
+    struct slice database; /* The storage name (client/wire/policy.h). */
+    enum mark_kind kind;
+    struct slice name; /* 1 to MARK_NAME_MAX bytes of UTF-8 without control characters. */
+};
+
+/** The rows from `from_ns` up to the `from_ns` of the next range. */
+struct mark_range {
+    int64_t from_ns; /* INT64_MIN in the first range, and ascending. */
+    uint64_t since;  /* 0: nothing is handled yet. */
+    uint64_t upto;   /* Where the pass in progress ends, not below `since`; 0: there is none. */
+};
+
+/** Rows that were skipped, as the time range that includes all of them. */
+struct mark_gap {
+    uint64_t count;            /* 0: there are none, and the other members are 0. */
+    int64_t first_ns, last_ns; /* Both inclusive. */
+    uint64_t index;            /* The log index of the latest addition; 0 in `refused`. */
+};
+
+/** All slices are borrowed. */
+struct mark {
+    struct mark_key key;
+    uint64_t version; /* The log index of the last MARK_SET; 0: the mark does not exist. */
+
+    /* ---- Set by the owner ---- */
+
+    bool wants_deletes;
+    uint32_t range_count; /* 1 to MARK_RANGES_MAX. */
+    struct mark_range ranges[MARK_RANGES_MAX];
+    struct slice state;      /* Up to MARK_STATE_MAX bytes that only the owner understands. */
+    struct mark_gap refused; /* Counts the rows that the target can never accept. */
+    struct slice refusal;    /* The latest reason; up to MARK_TEXT_MAX bytes. */
+
+    /* ---- Set by the shard, and ignored in a MARK_SET ---- */
+
+    int64_t advanced_ns;      /* The site's time when `since` of the last range last increased. */
+    struct mark_gap overflow; /* Counts the tombstones that did not fit. */
+    struct mark_gap lost;     /* Counts the times that retention removed unhandled rows. */
+    uint32_t delete_count;    /* Tombstones that wait. */
+    struct slice deletes;     /* Those, for tombstones_next(). Empty in a MARK_LIST. */
+};
+
+/** A mark that does not exist yet: one range, in which nothing is handled. */
+struct mark mark_initial(struct mark_key key);
+/** The last time of range `at`, inclusive. */
+int64_t mark_range_last(const struct mark *mark, uint32_t at);
+/** Add `count` to a gap, and extend it to include these times. */
+void mark_gap_add(struct mark_gap *gap, uint64_t count, int64_t first_ns, int64_t last_ns);
+
+/** Order by database, kind and name: negative, 0 or positive. */
+int mark_key_compare(const struct mark_key *a, const struct mark_key *b);
+/** ERR_INVALID says what is wrong with a key. */
+MUST_CHECK enum err mark_key_check(const struct mark_key *key);
+
+void mark_put(const struct mark *mark, struct bytes *out);
+/** Decode the next mark from untrusted bytes, which the result borrows. ERR_INVALID. */
+MUST_CHECK enum err mark_get(struct reader *reader, struct mark *ret_mark);
+
+#endif
