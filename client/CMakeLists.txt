@@ -76,11 +76,16 @@ endif()
 add_rooms(payload parse payload)
 target_link_libraries(payload PUBLIC wire base PRIVATE PkgConfig::YAML m)
 
+# ---- The targets of uplinks, for the command line program and the gateway -----------------------
+
+add_rooms(remote remote)
+target_link_libraries(remote PUBLIC millrace_core PRIVATE m)
+
 # ---- The command line program -------------------------------------------------------------------
 
 # Its parts are a library for their tests.
 add_rooms(millrace_cli_core cli/read cli/common cli/output cli/data cli/admin)
-target_link_libraries(millrace_cli_core PUBLIC millrace_core payload PkgConfig::ZLIB)
+target_link_libraries(millrace_cli_core PUBLIC millrace_core payload remote PkgConfig::ZLIB)
 
 # The commands that read a node's files. The library and the other commands know nothing of storage.
 add_rooms(millrace_cli_files cli/offline)
@@ -97,7 +102,7 @@ add_rooms(service service)
 target_link_libraries(service PUBLIC wire base)
 
 add_rooms(gateway_core gateway)
-target_link_libraries(gateway_core PUBLIC millrace_core payload
+target_link_libraries(gateway_core PUBLIC millrace_core payload remote
     PRIVATE PkgConfig::YAML PkgConfig::MODBUS PkgConfig::COAP)
 
 add_executable(millrace-gateway gateway/gateway_main.c)
