@@ -14,7 +14,7 @@
 
 enum { TIMEOUT_MS = 30000, PAGE_AGAIN_MS = 10000 };
 
-static const char *const agg_names[QUERY_AGG_END] = {
+static const char *const agg_names[QUERY_DIGEST] = {
     [QUERY_RAW] = "none", [QUERY_COUNT] = "count", [QUERY_MIN] = "min",     [QUERY_MAX] = "max",
     [QUERY_SUM] = "sum",  [QUERY_MEAN] = "mean",   [QUERY_FIRST] = "first", [QUERY_LAST] = "last",
 };
@@ -103,7 +103,7 @@ static enum err fill(const struct millrace_query *from, struct query *query)
     query->every_ns = from->every_ns;
     query->last = from->last != 0;
     query->limit = from->limit;
-    err = find_name("aggregate", from->agg, agg_names, QUERY_AGG_END, &query->agg);
+    err = find_name("aggregate", from->agg, agg_names, QUERY_DIGEST, &query->agg);
     if (err == ERR_OK)
         err = find_name("consistency", from->consistency, consistency_names, QUERY_ANY + 1,
                         &query->consistency);

@@ -337,12 +337,17 @@ static bool needs_all(const struct query *query)
     return query == NULL || query->about == QUERY_DATABASES;
 }
 
+static bool reads_sources(const struct query *query)
+{
+    return query->about == QUERY_ROWS || query->changes.on;
+}
+
 static void add_segments(struct snapshot *snapshot, struct store *store, const struct query *query)
 {
     int64_t from_ns = needs_all(query) ? INT64_MIN : query->from_ns;
     int64_t last_ns = needs_all(query) ? INT64_MAX : query->to_ns;
 
-    if (!needs_all(query) && query->about != QUERY_ROWS)
+    if (!needs_all(query) && !reads_sources(query))
         return;
     for (uint32_t i = store_next_segment(store, 0, from_ns, last_ns); i < store->segment_count;
          i = store_next_segment(store, i + 1, from_ns, last_ns)) {
@@ -353,12 +358,24 @@ static void add_segments(struct snapshot *snapshot, struct store *store, const s
     }
 }
 
+static struct head_view view_head(const struct head *head, const struct query_changes *changes)
+{
+    struct head_view view = head_view(head);
+    const struct head_block *later;
+
+    if (changes->on)
+        view.count = head_after(head, changes->since, &view.blocks);
+    if (changes->on && changes->upto != 0)
+        view.count -= head_after(head, changes->upto, &later);
+    return view;
+}
+
 static void add_head(struct snapshot *snapshot, const struct head *head, const struct query *query)
 {
     if (!needs_all(query)) {
-        if (query->about == QUERY_ROWS && head->rows > 0 && head->time_max_ns >= query->from_ns &&
+        if (reads_sources(query) && head->rows > 0 && head->time_max_ns >= query->from_ns &&
             head->time_min_ns <= query->to_ns)
-            snapshot->head = head_view(head);
+            snapshot->head = view_head(head, &query->changes);
         return;
     }
     for (uint32_t i = 0; i < head->count; i++) {

@@ -318,7 +318,9 @@ bool store_lacks_catalog(const struct store *store)
 bool store_needs(const struct store *store, const struct query *query,
                  const struct segment_info *info)
 {
-    return query->about == QUERY_ROWS && info->time_max_ns >= query->from_ns &&
+    return (query->about == QUERY_ROWS || query->changes.on) &&
+           query_has_indexes(query, info->first_index, info->last_index) &&
+           info->time_max_ns >= query->from_ns &&
            (info->time_min_ns < query->to_ns || query->to_ns == INT64_MAX) &&
            info->database < store->databases.count &&
            slice_equal(store->databases.names[info->database], slice_from_text(query->database)) &&

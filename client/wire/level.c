@@ -76,6 +76,8 @@ uint32_t level_of_query(const struct query *query)
 {
     bool is_new = query_has_tail(query) || (query->about < QUERY_TABLES && query->table[0] == '\0');
 
+    if (query_tells_state(query))
+        return LEVEL_CHANGES;
     if (query->filter.size > ROW_FILTER_LEVEL_4_SIZE_MAX ||
         (query->filter.size > 0 && row_filter_has(query->filter, ROW_FILTER_TIME)))
         return LEVEL_LARGE_QUERIES;

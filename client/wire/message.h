@@ -166,7 +166,8 @@ struct message_query_end {
     uint64_t stale_ms; /* For QUERY_ANY: how old the answer may be; else 0. */
     uint64_t leader;   /* For ERR_NOT_LEADER: the server that leads; 0: unknown. */
     struct slice text;
-    struct query_place next; /* Where the next page begins. */
+    struct query_place next;  /* Where the next page begins. */
+    struct query_state state; /* Sent only if the query asks for it: query_tells_state(). */
 };
 void message_put_query_end(const struct message_query_end *message, struct bytes *out);
 MUST_CHECK enum err message_get_query_end(const void *bytes, size_t size,

@@ -14,7 +14,9 @@ enum {
     FLAG_SKIP_NAN = 4,
     FLAG_SLICE = 8,
     FLAG_ROW_SET = 16,
-    FLAGS_END = 32,
+    FLAG_CHANGES = 32,
+    FLAG_BOUND = 64,
+    FLAGS_END = 128,
 };
 
 static void put_name(const char *name, struct bytes *out)
@@ -62,8 +64,18 @@ void message_put_query(const struct query *query, uint32_t shard, uint32_t timeo
     bytes_put_u64(out, (uint64_t)query->origin_ns);
     bytes_put_u8(out, (uint8_t)(query->but * FLAG_BUT | query->times * FLAG_TIMES |
                                 query->skip_nan * FLAG_SKIP_NAN | query->slice.on * FLAG_SLICE |
-                                query->row_set * FLAG_ROW_SET));
+                                query->row_set * FLAG_ROW_SET | query->changes.on * FLAG_CHANGES |
+                                (query->bound.name != NULL) * FLAG_BOUND));
     bytes_put_string(out, query->filter.size > 0 ? query->filter.data : "", query->filter.size);
+    if (query->changes.on) {
+        bytes_put_u64(out, query->changes.since);
+        bytes_put_u64(out, query->changes.upto);
+        bytes_put_u32(out, query->changes.page_bytes);
+    }
+    if (query->bound.name != NULL) {
+        put_name(query->bound.name, out);
+        put_name(query->bound.value, out);
+    }
     if (!query->slice.on)
         return;
     bytes_put_u8(out, query->slice.descending);
@@ -143,6 +155,16 @@ static void get_tail(struct reader *r, struct query *query, struct bytes *room)
     query->slice.on = flags & FLAG_SLICE;
     query->row_set = flags & FLAG_ROW_SET;
     query->filter = reader_slice(r, ROW_FILTER_SIZE_MAX);
+    query->changes.on = flags & FLAG_CHANGES;
+    if (query->changes.on) {
+        query->changes.since = reader_u64(r);
+        query->changes.upto = reader_u64(r);
+        query->changes.page_bytes = reader_u32(r);
+    }
+    if (flags & FLAG_BOUND) {
+        query->bound.name = get_name(r, 1, room);
+        query->bound.value = get_text(r, 1, TAG_VALUE_SIZE_MAX, room);
+    }
     r->bad |= flags >= FLAGS_END || !query_has_tail(query);
     if (!r->bad)
         query->filter.data = copy_text(query->filter, room);
@@ -175,8 +197,9 @@ static enum err check_query(const struct query *query)
         return err_set(ERR_INVALID, "query: a list of tables cannot be filtered by tags");
     if (query->about != QUERY_ROWS && (query->last || query->agg != QUERY_RAW))
         return err_set(ERR_INVALID, "query: series, labels and values cannot be aggregated");
-    if (query->page.on && (query->about != QUERY_ROWS || query->last || query->agg != QUERY_RAW ||
-                           (query->limit > 0 && !query->slice.on)))
+    if (query->page.on &&
+        ((!query->changes.on && (query->about != QUERY_ROWS || query->agg != QUERY_RAW)) ||
+         query->last || (query->limit > 0 && !query->slice.on)))
         return err_set(ERR_INVALID, "query: paging applies only to raw rows, without a limit");
     if (query->about == QUERY_VALUES && query->field_count != 1)
         return err_set(ERR_INVALID, "query: listing values requires one label, not %u",
@@ -249,6 +272,10 @@ void message_put_query_end(const struct message_query_end *message, struct bytes
     message_put_text(message->text, out);
     bytes_put_u32(out, message->next.series);
     bytes_put_u64(out, (uint64_t)message->next.time_ns);
+    if (message->state.applied_index == 0)
+        return;
+    bytes_put_u64(out, message->state.applied_index);
+    bytes_put_u64(out, (uint64_t)message->state.cutoff_ns);
 }
 
 enum err message_get_query_end(const void *bytes, size_t size, struct message_query_end *ret)
@@ -262,6 +289,12 @@ enum err message_get_query_end(const void *bytes, size_t size, struct message_qu
     ret->text = reader_slice(&r, MESSAGE_TEXT_MAX);
     ret->next.series = reader_u32(&r);
     ret->next.time_ns = (int64_t)reader_u64(&r);
+    ret->state = (struct query_state){0};
+    if (reader_left(&r) > 0) {
+        ret->state.applied_index = reader_u64(&r);
+        ret->state.cutoff_ns = (int64_t)reader_u64(&r);
+        r.bad |= ret->state.applied_index == 0;
+    }
     if (!reader_done(&r))
         return message_malformed("QUERY_END", size);
     if (ret->code >= ERR_PUBLIC_COUNT)

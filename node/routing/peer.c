@@ -258,7 +258,8 @@ static void query_done(struct route *route)
                                     .stale_ms = request->stale_ms,
                                     .leader = route->answer.leader,
                                     .text = {route->answer.text, strlen(route->answer.text)},
-                                    .next = request->next};
+                                    .next = request->next,
+                                    .state = request->state};
     struct bytes bytes = {0};
 
     for (uint32_t i = 0;

@@ -76,6 +76,7 @@ struct query_run {
     uint64_t started_ns, deadline_ms;
     uint64_t rows, bytes, stale_ms;
     struct query_place place; /* Where the next page begins. */
+    struct query_state state;
     uint32_t under_way, left;
     /* The loop over the shards is running, so an answer must not end the query yet. */
     bool starting;
@@ -270,7 +271,8 @@ static bool end_if_done(struct query_run *run)
                                          .rows = run->rows,
                                          .stale_ms = run->stale_ms,
                                          .text = {run->text, strlen(run->text)},
-                                         .next = run->place};
+                                         .next = run->place,
+                                         .state = run->state};
         run->sink.end(run->sink.ctx, &end);
     }
     free_run(run);
@@ -364,6 +366,10 @@ static void take_parts(struct query_run *run, struct query_request *request)
     if (rows_max(run) == 0)
         run->rows += request->rows;
     run->place = request->next;
+    if (run->state.applied_index == 0 || request->state.cutoff_ns > run->state.cutoff_ns)
+        run->state.cutoff_ns = request->state.cutoff_ns;
+    if (request->state.applied_index > run->state.applied_index)
+        run->state.applied_index = request->state.applied_index;
     if (request->stale_ms > run->stale_ms)
         run->stale_ms = request->stale_ms;
     for (uint32_t i = 0; i < request->part_count && run->code == ERR_OK; i++) {

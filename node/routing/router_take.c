@@ -95,6 +95,7 @@ static enum err take_query_part(struct worker *worker, struct query_request *req
             return err;
         request->rows = end.rows;
         request->next = end.next;
+        request->state = end.state;
         request->stale_ms = end.stale_ms;
         request->route.answer.code = (enum err)end.code;
         request->route.answer.leader = end.leader;

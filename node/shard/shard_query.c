@@ -18,7 +18,9 @@
 #include "storage/base/metric.h"
 #include "storage/base/probe.h"
 #include "storage/scan/scan.h"
+#include "storage/scan/scan_changes.h"
 #include "storage/scan/scan_databases.h"
+#include "storage/scan/scan_hash.h"
 #include "storage/scan/scan_labels.h"
 #include "storage/scan/scan_row_set.h"
 #include "storage/scan/scan_slice.h"
@@ -33,7 +35,8 @@ enum {
     /* Limit for the memory of a page. Rows beyond the page would only be read again for the next
      * one. */
     PAGE_MEMORY = 4 * PAGE_BYTES,
-    PAGES_AT_ONCE = 4, /* So many fit the budget of answers, on whichever node asks. */
+    SMALL_PAGE_MEMORY = 8 << 20, /* The same for a small page. It still holds the largest row. */
+    PAGES_AT_ONCE = 4,           /* So many fit the budget of answers, on whichever node asks. */
 };
 
 struct scan_task {
@@ -101,8 +104,11 @@ static enum err scan_to_aggregate(struct scan_task *task)
 
     if (err != ERR_OK)
         return err;
-    err = scan_aggregate_found(task->snapshot, task->request->query, &task->limits, aggregate,
-                               task->found.wanted ? &task->found : NULL);
+    if (task->request->query->agg == QUERY_DIGEST)
+        err = scan_hash(task->snapshot, task->request->query, &task->limits, aggregate);
+    else
+        err = scan_aggregate_found(task->snapshot, task->request->query, &task->limits, aggregate,
+                                   task->found.wanted ? &task->found : NULL);
     if (err == ERR_OK) {
         aggregate_encode(aggregate, &bytes);
         err = add_part(task->request, &bytes, true);
@@ -126,6 +132,9 @@ static void scan_in_pool(struct pool_job *job)
         task->err = scan_to_aggregate(task);
     else if (task->request->query->about == QUERY_DATABASES)
         task->err = scan_databases(task->snapshot, &task->limits, take_batch, task->request);
+    else if (task->request->query->about == QUERY_TABLES && task->request->query->changes.on)
+        task->err = scan_changes_tables(task->snapshot, task->request->query, &task->limits,
+                                        take_batch, task->request);
     else if (task->request->query->about != QUERY_ROWS)
         task->err = scan_labels(task->snapshot, task->request->query, &task->limits, take_batch,
                                 task->request);
@@ -163,6 +172,16 @@ static void answer(struct shard *shard, struct query_request *request, enum err 
     } else {
         router_answer(shard->worker, &request->route);
     }
+}
+
+/* Call this at the moment whose rows the response has. */
+static void note_state(const struct shard *shard, struct query_request *request)
+{
+    if (!query_tells_state(request->query))
+        return;
+    request->state.applied_index = store_applied_index(shard->store);
+    request->state.cutoff_ns =
+        store_database_cutoff(shard->store, slice_from_text(request->query->database)).before_ns;
 }
 
 static bool is_canceled(const struct scan_task *task)
@@ -279,6 +298,7 @@ static void run_scans(struct worker *worker)
         task->err = store_check_damage(task->shard->store, task->request->query);
         if (task->err == ERR_OK) {
             store_last_begin(task->shard->store, task->request->query, &task->found);
+            note_state(task->shard, task->request);
             task->snapshot = store_snapshot(task->shard->store, task->request->query);
             if (task->snapshot == NULL)
                 task->err = err_set(ERR_NO_MEMORY, "a snapshot");
@@ -296,6 +316,7 @@ static void run_scans(struct worker *worker)
 static struct scan_limits limits_of(const struct shard *shard, struct query_request *request)
 {
     const struct options_limits *limits = &shard->worker->node->options.limits;
+    const struct query_changes *changes = &request->query->changes;
     uint32_t timeout_ms = request->timeout_ms;
     /* A scan may take this twice: for rows, and for an aggregate. */
     uint64_t memory =
@@ -317,6 +338,11 @@ static struct scan_limits limits_of(const struct shard *shard, struct query_requ
         scan.page_bytes = scan.result_bytes / 2;
     if (request->query->page.on && scan.memory_bytes > PAGE_MEMORY)
         scan.memory_bytes = PAGE_MEMORY;
+    if (changes->on && changes->page_bytes > 0 && changes->page_bytes < scan.page_bytes) {
+        scan.page_bytes = changes->page_bytes;
+        if (scan.memory_bytes > SMALL_PAGE_MEMORY + 2 * scan.page_bytes)
+            scan.memory_bytes = SMALL_PAGE_MEMORY + 2 * scan.page_bytes;
+    }
     return scan;
 }
 
@@ -348,6 +374,7 @@ static bool answer_empty(struct shard *shard, struct query_request *request)
 {
     if (store_last_serves(request->query) || !store_match_is_empty(shard->store, request->query))
         return false;
+    note_state(shard, request);
     request->next = (struct query_place){.series = QUERY_PLACE_END};
     answer(shard, request, ERR_OK);
     return true;

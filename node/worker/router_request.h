@@ -146,10 +146,11 @@ struct query_request {
     /* The result. */
     struct query_part *parts; /* Owned. */
     uint32_t part_count;
-    uint64_t bytes;          /* Bytes of all parts together. */
-    uint64_t rows;           /* Rows of all parts together. */
-    uint64_t stale_ms;       /* Since the replica heard its leader: it may lack what came after. */
-    struct query_place next; /* Where the next page begins. */
+    uint64_t bytes;           /* Bytes of all parts together. */
+    uint64_t rows;            /* Rows of all parts together. */
+    uint64_t stale_ms;        /* Since the replica heard its leader: it may lack what came after. */
+    struct query_place next;  /* Where the next page begins. */
+    struct query_state state; /* Zeroed unless query_tells_state(). */
 };
 
 /** Read a piece of a file: of another node's, or of this node's for another one. */

@@ -32,7 +32,7 @@ enum err aggregate_new(const struct query *query, uint64_t memory_max,
         return err_set(ERR_NO_MEMORY, "aggregate: no memory to start");
     }
     aggregate->query = query;
-    aggregate->agg = (enum query_agg)query->agg;
+    aggregate->agg = query->agg == QUERY_DIGEST ? QUERY_SUM : (enum query_agg)query->agg;
     aggregate->shift_ns = query->every_ns > 0 ? query->origin_ns % query->every_ns : 0;
     if (aggregate->shift_ns < 0)
         aggregate->shift_ns += query->every_ns;

@@ -282,14 +282,15 @@ static enum err put_tag(const struct result *result, uint32_t tag, struct column
     return err;
 }
 
-static enum err put_field(enum query_agg agg, const struct aggregate_field *field,
+static enum err put_field(const struct aggregate *aggregate, const struct aggregate_field *field,
                           const struct result *result, struct columns *columns)
 {
     struct column *column = NULL;
-    bool exact = true;
+    enum query_agg agg = aggregate->agg;
+    bool exact = true, wraps = aggregate->query->agg == QUERY_DIGEST;
     enum err err;
 
-    for (uint32_t row = 0; row < field->count && exact && agg == QUERY_SUM; row++)
+    for (uint32_t row = 0; row < field->count && exact && agg == QUERY_SUM && !wraps; row++)
         exact = aggregate_cell_is_exact(agg, field->type, &field->cells[row]);
     err = add_column(columns, (struct slice){field->name, field->name_size}, COLUMN_FIELD,
                      aggregate_cell_type(agg, field->type, exact), &column);
@@ -341,7 +342,7 @@ static enum err put_all(const struct aggregate *aggregate, const struct result *
     for (uint32_t i = 0; i < result->name_count && err == ERR_OK; i++)
         err = put_tag(result, i, columns);
     for (uint32_t i = 0; i < aggregate->field_count && err == ERR_OK; i++)
-        err = put_field(aggregate->agg, &aggregate->fields[result->fields[i]], result, columns);
+        err = put_field(aggregate, &aggregate->fields[result->fields[i]], result, columns);
     for (uint32_t i = 0; i < aggregate->field_count && query->times && err == ERR_OK; i++)
         err = put_times(&aggregate->fields[result->fields[i]], result, columns);
     return err;

@@ -8,6 +8,7 @@
  *           lists without a table. They are sent only if used, and an older node refuses them.
  * LEVEL 5   has ROW_FILTER_TIME in a filter. Lists, which ignore times, keep every series that
  *           could pass at some time.
+ * LEVEL 6   has `changes` and QUERY_DIGEST.
  */
 #ifndef STORAGE_QUERY_QUERY_H
 #define STORAGE_QUERY_QUERY_H
@@ -29,6 +30,7 @@ enum query_agg {
     QUERY_MEAN = 5,
     QUERY_FIRST = 6,
     QUERY_LAST = 7,
+    QUERY_DIGEST = 8, /* Hashes for comparing two sites: query_set_digest(). */
     QUERY_AGG_END
 };
 
@@ -115,6 +117,27 @@ struct query_slice {
     uint64_t after_count;
 };
 
+/*
+ * Restricts a query to the rows that one shard stored after a log index. Rows have no index, but
+ * head blocks and segments do: the query reads those that end after `since` and begin at or before
+ * `upto`. So it misses no value that was written in that range, and may return others again.
+ *
+ * Indexes are the shard's own, so the query must be a page, and linearizable. It may ask for raw
+ * rows, for an aggregate, or for QUERY_TABLES (scan_changes.h).
+ */
+struct query_changes {
+    bool on;             /* False: the other members are not used. */
+    uint64_t since;      /* Exclusive; 0: from the beginning. */
+    uint64_t upto;       /* Inclusive; 0: up to the applied index. */
+    uint32_t page_bytes; /* Lowers the size of a page of raw rows, as columns; 0: it does not. */
+};
+
+/** What a query with `changes` or a digest also learns: the state of the shards that it read. */
+struct query_state {
+    uint64_t applied_index; /* The highest of the shards. 0: the query did not ask. */
+    int64_t cutoff_ns; /* The database's latest cutoff: earlier rows are gone. INT64_MIN: none. */
+};
+
 struct query {
     const char *database;
     const char *table;
@@ -150,7 +173,32 @@ struct query {
     struct query_slice slice;
     /* Level 5. The page says which rows match, without their values (scan_row_set.h). */
     bool row_set;
+    /* Level 6. */
+    struct query_changes changes;
+    /* A digest hashes series as if they had this tag too, and as if their own tags NAME, NAME_,
+     * NAME__ and so on had one more underscore: as an uplink sends them. `name` NULL: no tag. */
+    struct query_match bound;
 };
+
+/** Make a query a digest. Its result has the tags "field" and "type" (field_type_name()), and for
+ * each of them and each window two unsigned fields: the "count" of values, and the sum of their
+ * "hash"es modulo 2^64 (scan_hash.h). */
+void query_set_digest(struct query *query);
+
+/** Whether the response has a struct query_state. */
+static inline bool query_tells_state(const struct query *query)
+{
+    return query->changes.on || query->agg == QUERY_DIGEST;
+}
+
+/** Whether a head block or segment with rows of these log indexes belongs to the query. */
+static inline bool query_has_indexes(const struct query *query, uint64_t first, uint64_t last)
+{
+    const struct query_changes *changes = &query->changes;
+
+    return !changes->on ||
+           (last > changes->since && (changes->upto == 0 || first <= changes->upto));
+}
 
 /** Whether one of the members behind `page` is used. */
 bool query_has_tail(const struct query *query);

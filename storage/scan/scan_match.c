@@ -352,6 +352,30 @@ enum err scan_match_find_chained(const struct catalog_view *view, const uint32_t
     return ERR_OK;
 }
 
+enum err scan_match_find_among(const struct catalog_view *view, const uint32_t *ids, uint32_t count,
+                               const struct query *query, const struct scan_limits *limits,
+                               struct scan_match *ret_match)
+{
+    struct finder finder = {.view = view, .limits = limits, .match = {.table = CATALOG_NONE}};
+    enum err err = label_match_new(query->where, query->where_count, &finder.conditions);
+
+    if (!scan_match_table(view, query, &finder.match.table))
+        count = 0;
+    for (uint32_t i = 0; i < count && ids[i] < view->count && err == ERR_OK; i++) {
+        if (i % KEYS_A_CHECK == 0)
+            err = scan_check(limits);
+        if (err == ERR_OK)
+            err = find_in_keys(&finder, NULL, ids[i], ids[i] + 1);
+    }
+    label_match_free(finder.conditions);
+    if (err != ERR_OK) {
+        scan_match_fini(&finder.match);
+        return err;
+    }
+    *ret_match = finder.match;
+    return ERR_OK;
+}
+
 void scan_match_fini(struct scan_match *match)
 {
     scan_filter_free(match->filter);

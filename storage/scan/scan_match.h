@@ -45,6 +45,13 @@ MUST_CHECK enum err scan_match_find_chained(const struct catalog_view *view, con
                                             const struct scan_limits *limits,
                                             struct scan_match *ret_match);
 
+/** As scan_match_find(), by looking at each of these series, whose ids ascend. The query has no
+ * filter, and its page is not looked at. */
+MUST_CHECK enum err scan_match_find_among(const struct catalog_view *view, const uint32_t *ids,
+                                          uint32_t count, const struct query *query,
+                                          const struct scan_limits *limits,
+                                          struct scan_match *ret_match);
+
 /** Find the number of the query's table. False: it is not in this shard. */
 bool scan_match_table(const struct catalog_view *view, const struct query *query,
                       uint32_t *ret_table);

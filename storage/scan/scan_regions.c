@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/scan/scan_changes.h"
 #include "storage/scan/scan_filter.h"
 #include "storage/scan/scan_head.h"
 
@@ -56,7 +57,10 @@ enum err scan_regions_init(struct scan_regions *regions, const struct snapshot *
         .limits = limits,
         .row_size = 8 + 9 * (double)fields,
     };
-    err = scan_match_find(snapshot->series, query, limits, &regions->match);
+    if (query != NULL && query->changes.on)
+        err = scan_changes_match(snapshot, query, limits, &regions->match);
+    else
+        err = scan_match_find(snapshot->series, query, limits, &regions->match);
     if (err != ERR_OK)
         return err;
     if (snapshot->head.count > 0) {

@@ -459,7 +459,7 @@ static void fill(struct aggregate *aggregate, enum field_type type)
 
 Test(aggregate, refuses_every_cut_of_a_part)
 {
-    for (uint32_t agg = QUERY_COUNT; agg < QUERY_AGG_END; agg++) {
+    for (uint32_t agg = QUERY_COUNT; agg < QUERY_DIGEST; agg++) {
         enum field_type type = agg == QUERY_FIRST ? FIELD_STRING
                                : agg == QUERY_SUM ? FIELD_INT
                                                   : FIELD_FLOAT;

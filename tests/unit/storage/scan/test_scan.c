@@ -80,7 +80,7 @@ static struct query random_aggregate(uint64_t *chance)
     struct query query = random_query(chance);
     bool all_types;
 
-    query.agg = 1 + (uint32_t)seed_below(chance, QUERY_AGG_END - 1);
+    query.agg = 1 + (uint32_t)seed_below(chance, QUERY_DIGEST - 1);
     query.every_ns = widths[seed_below(chance, 5)];
     query.group_count = (uint32_t)seed_below(chance, 4);
     for (uint32_t i = 0; i < query.group_count; i++)
@@ -615,7 +615,7 @@ static struct query random_history_query(uint64_t *chance, int64_t now)
     static const char *const hosts[] = {"a", "d", "none"};
     struct query query = everything();
 
-    query.agg = 1 + (uint32_t)seed_below(chance, QUERY_AGG_END - 1);
+    query.agg = 1 + (uint32_t)seed_below(chance, QUERY_DIGEST - 1);
     query.every_ns = widths[seed_below(chance, 6)];
     if (seed_below(chance, 2) == 0)
         query.group_by[query.group_count++] = "host";

@@ -133,7 +133,7 @@ static struct query make_query(struct bytes *program, int *ret_field)
     struct query query = {.database = "db", .table = "t", .to_ns = INT64_MAX, .skip_nan = true};
     bool sums, extreme;
 
-    query.agg = below(5) == 0 ? QUERY_LAST : (uint32_t)below(QUERY_AGG_END);
+    query.agg = below(5) == 0 ? QUERY_LAST : (uint32_t)below(QUERY_DIGEST);
     sums = query.agg == QUERY_SUM || query.agg == QUERY_MEAN;
     extreme = query.agg == QUERY_MIN || query.agg == QUERY_MAX;
     *ret_field = below(2) ? FLOAT : sums ? INT : below(extreme ? TEXT : FIELDS);

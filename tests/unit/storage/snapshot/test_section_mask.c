@@ -282,7 +282,7 @@ static size_t check(void)
     size_t values = 0;
 
     check_rows(snapshot);
-    for (uint32_t agg = QUERY_COUNT; agg < QUERY_AGG_END; agg++)
+    for (uint32_t agg = QUERY_COUNT; agg < QUERY_DIGEST; agg++)
         if (agg != QUERY_MEAN)
             check_aggregate(snapshot, below(agg > QUERY_MEAN ? FIELDS : TEXT), agg);
     snapshot_free(snapshot);

@@ -1,0 +1,32 @@
+/*
+ * scan_changes.h - which tables and series have rows in the sources of a query with `changes`.
+ *
+ * store_snapshot() has chosen the sources by their log indexes. A reader that keeps up asks several
+ * times a second, so the cost here depends on those sources, not on the size of the catalog.
+ *
+ * Thread   The scan's.
+ */
+#ifndef STORAGE_SCAN_SCAN_CHANGES_H
+#define STORAGE_SCAN_SCAN_CHANGES_H
+
+#include "storage/scan/scan_match.h"
+
+/**
+ * List the tables that may have rows in the query's range of time. No row is decoded. The result
+ * has the tag "table", and these fields:
+ *
+ *     values               unsigned: an estimate of the values, at least 1
+ *     time_min, time_max   integers: all those rows are in this range, both ends inclusive
+ *
+ * Errors  those of `batch`, segment_hold() and scan_check(); ERR_CORRUPT, ERR_NO_MEMORY
+ */
+MUST_CHECK enum err scan_changes_tables(const struct snapshot *snapshot, const struct query *query,
+                                        const struct scan_limits *limits, scan_batch_cb batch,
+                                        void *arg);
+
+/** As scan_match_find(), but without series that no source of the loaded snapshot can have. */
+MUST_CHECK enum err scan_changes_match(const struct snapshot *snapshot, const struct query *query,
+                                       const struct scan_limits *limits,
+                                       struct scan_match *ret_match);
+
+#endif
