@@ -81,11 +81,15 @@ target_link_libraries(payload PUBLIC wire base PRIVATE PkgConfig::YAML m)
 add_rooms(remote remote)
 target_link_libraries(remote PUBLIC millrace_core PRIVATE m)
 
+# Their configuration and positions.
+add_rooms(uplink_core gateway/config uplink)
+target_link_libraries(uplink_core PUBLIC remote millrace_core PRIVATE PkgConfig::YAML)
+
 # ---- The command line program -------------------------------------------------------------------
 
 # Its parts are a library for their tests.
 add_rooms(millrace_cli_core cli/read cli/common cli/output cli/data cli/admin)
-target_link_libraries(millrace_cli_core PUBLIC millrace_core payload remote PkgConfig::ZLIB)
+target_link_libraries(millrace_cli_core PUBLIC millrace_core payload uplink_core PkgConfig::ZLIB)
 
 # The commands that read a node's files. The library and the other commands know nothing of storage.
 add_rooms(millrace_cli_files cli/offline)
@@ -102,8 +106,8 @@ add_rooms(service service)
 target_link_libraries(service PUBLIC wire base)
 
 add_rooms(gateway_core gateway)
-target_link_libraries(gateway_core PUBLIC millrace_core payload remote
-    PRIVATE PkgConfig::YAML PkgConfig::MODBUS PkgConfig::COAP)
+target_link_libraries(gateway_core PUBLIC millrace_core payload uplink_core
+    PRIVATE PkgConfig::MODBUS PkgConfig::COAP)
 
 add_executable(millrace-gateway gateway/gateway_main.c)
 target_compile_definitions(millrace-gateway PRIVATE MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/gateway/gateway_site.h"
+#include "client/gateway/config/gateway_site.h"
 #include "client/wire/quote.h"
 #include "storage/base/clk.h"
 

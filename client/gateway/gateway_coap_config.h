@@ -8,7 +8,7 @@
 #ifndef CLIENT_GATEWAY_GATEWAY_COAP_CONFIG_H
 #define CLIENT_GATEWAY_GATEWAY_COAP_CONFIG_H
 
-#include "client/gateway/gateway_yaml.h"
+#include "client/gateway/config/gateway_yaml.h"
 #include "client/net/networks.h"
 #include "client/payload/payload_rules.h"
 

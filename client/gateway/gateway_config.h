@@ -6,6 +6,7 @@
  *     modbus: [...]                                                               gateway_bus.h
  *     profiles: {...}                                                             gateway_profile.h
  *     coap: {...}                                                             gateway_coap_config.h
+ *     uplinks: [...]                                                              uplink_config.h
  *
  * Each protocol reads its own sections, with gateway_yaml.h.
  *
@@ -14,9 +15,10 @@
 #ifndef CLIENT_GATEWAY_GATEWAY_CONFIG_H
 #define CLIENT_GATEWAY_GATEWAY_CONFIG_H
 
+#include "client/gateway/config/gateway_site.h"
 #include "client/gateway/gateway_bus.h"
 #include "client/gateway/gateway_coap_config.h"
-#include "client/gateway/gateway_site.h"
+#include "client/uplink/uplink_config.h"
 #include "storage/base/log_line.h"
 
 struct gateway_config {
@@ -25,6 +27,7 @@ struct gateway_config {
     struct gateway_site site;
     struct gateway_buses buses;
     struct gateway_coap_config coap;
+    struct uplink_configs uplinks;
 };
 
 /** Read a file and those that it names. Errors: those of gateway_yaml_error(). After an error

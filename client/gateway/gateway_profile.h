@@ -13,8 +13,8 @@
 #ifndef CLIENT_GATEWAY_GATEWAY_PROFILE_H
 #define CLIENT_GATEWAY_GATEWAY_PROFILE_H
 
+#include "client/gateway/config/gateway_yaml.h"
 #include "client/gateway/gateway_field.h"
-#include "client/gateway/gateway_yaml.h"
 
 enum {
     GATEWAY_PROFILES_MAX = 256,

@@ -16,7 +16,7 @@
 #ifndef CLIENT_GATEWAY_GATEWAY_WRITER_H
 #define CLIENT_GATEWAY_GATEWAY_WRITER_H
 
-#include "client/gateway/gateway_site.h"
+#include "client/gateway/config/gateway_site.h"
 #include "client/wire/line_protocol.h"
 
 enum { GATEWAY_WRITER_DATABASES_MAX = 64 };

@@ -1,4 +1,4 @@
-#include "client/gateway/gateway_yaml.h"
+#include "client/gateway/config/gateway_yaml.h"
 
 #include <errno.h>
 #include <inttypes.h>

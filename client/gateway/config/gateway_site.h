@@ -9,7 +9,7 @@
 #ifndef CLIENT_GATEWAY_GATEWAY_SITE_H
 #define CLIENT_GATEWAY_GATEWAY_SITE_H
 
-#include "client/gateway/gateway_yaml.h"
+#include "client/gateway/config/gateway_yaml.h"
 #include "client/millrace.h"
 
 /** The texts are borrowed from the configuration. */
@@ -24,6 +24,9 @@ void gateway_site_read(struct gateway_value section, struct gateway_site *ret_si
 
 /** Check that the certificates and the key are usable, without connecting. */
 MUST_CHECK enum err gateway_site_check(const struct gateway_site *site);
+
+/** Read "HOST:PORT,..." or a list of addresses, and join them by commas. NULL: there are none. */
+const char *gateway_site_nodes(struct gateway_value value);
 
 /** The name of a database, or "default" if the value is absent. */
 const char *gateway_site_database(struct gateway_value value);

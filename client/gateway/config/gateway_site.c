@@ -1,4 +1,4 @@
-#include "client/gateway/gateway_site.h"
+#include "client/gateway/config/gateway_site.h"
 
 #include <stdio.h>
 
@@ -10,8 +10,7 @@
 
 enum { BUFFER_MIN = 64 * 1024, BUFFER_BYTES = 64 * 1024 * 1024, BUFFER_MAX = 1024 * 1024 * 1024 };
 
-/* Read "HOST:PORT,..." or a list of them. */
-static const char *read_nodes(struct gateway_value value)
+const char *gateway_site_nodes(struct gateway_value value)
 {
     bool list = !gateway_yaml_is_scalar(value);
     uint32_t count = list ? gateway_yaml_items(value, IO_SEEDS_MAX) : 1;
@@ -59,7 +58,7 @@ void gateway_site_read(struct gateway_value section, struct gateway_site *ret_si
     struct millrace_login *login = &ret_site->login;
 
     gateway_yaml_keys(section, "nodes, tls_ca, tls_cert, tls_key, token_file, buffer");
-    ret_site->nodes = read_nodes(gateway_yaml_get(section, "nodes"));
+    ret_site->nodes = gateway_site_nodes(gateway_yaml_get(section, "nodes"));
     login->size = sizeof *login;
     login->tls_ca = gateway_yaml_path(gateway_yaml_get(section, "tls_ca"), NULL);
     login->tls_cert = gateway_yaml_path(gateway_yaml_get(section, "tls_cert"), NULL);

@@ -1,0 +1,245 @@
+#include "client/uplink/uplink_spans.h"
+
+#include "storage/base/check.h"
+
+enum { FLAG_SUSPECT = 1, FLAG_REFILL = 2 };
+
+static_assert((UPLINK_SPANS_MAX + 1) * (NAME_SIZE_MAX + 96) <= MARK_STATE_MAX, "any state fits");
+
+void uplink_spans_init(struct uplink_spans *spans)
+{
+    memset(spans, 0, offsetof(struct uplink_spans, span));
+    spans->count = 1;
+    spans->span[0] = (struct uplink_span){.from_ns = INT64_MIN};
+}
+
+/* ---- Encoding ------------------------------------------------------------------------------ */
+
+static void put_place(const struct uplink_place *place, struct bytes *out)
+{
+    bytes_put_string(out, place->table, strlen(place->table));
+    bytes_put_varint(out, place->at.series);
+    bytes_put_u64(out, (uint64_t)place->at.time_ns);
+}
+
+enum err uplink_spans_write(const struct uplink_spans *spans, struct mark *mark,
+                            struct bytes *state)
+{
+    bool refill = spans->refill.tombstone != 0;
+
+    bytes_clear(state);
+    bytes_put_u8(state, UPLINK_SPANS_VERSION);
+    bytes_put_u8(state,
+                 (uint8_t)((spans->suspect ? FLAG_SUSPECT : 0) | (refill ? FLAG_REFILL : 0)));
+    bytes_put_u64(state, spans->owner);
+    bytes_put_u64(state, spans->target);
+    bytes_put_u64(state, (uint64_t)spans->verified_ns);
+    bytes_put_varint(state, spans->deleted);
+    if (refill) {
+        bytes_put_varint(state, spans->refill.tombstone);
+        bytes_put_varint(state, spans->refill.shard);
+        put_place(&spans->refill.place, state);
+    }
+    for (uint32_t i = 0; i < spans->count; i++) {
+        const struct uplink_span *span = &spans->span[i];
+
+        mark->ranges[i] = (struct mark_range){span->from_ns, span->since, span->upto};
+        bytes_put_u64(state, (uint64_t)span->sent_ns);
+        if (span->upto != 0) {
+            bytes_put_u64(state, (uint64_t)span->began_ns);
+            put_place(&span->place, state);
+        }
+    }
+    mark->range_count = spans->count;
+    mark->state = (struct slice){(const char *)state->data, state->size};
+    return state->failed ? err_set(ERR_NO_MEMORY, "no memory for an uplink's position") : ERR_OK;
+}
+
+static uint32_t get_number(struct reader *reader)
+{
+    uint64_t number = reader_varint(reader);
+
+    reader->bad |= number > UINT32_MAX;
+    return (uint32_t)number;
+}
+
+/* A time of the site's clock. Differences between such times must not overflow. */
+static int64_t get_clock(struct reader *reader)
+{
+    uint64_t time_ns = reader_u64(reader);
+
+    reader->bad |= time_ns > INT64_MAX;
+    return (int64_t)time_ns;
+}
+
+static void get_place(struct reader *reader, struct uplink_place *place)
+{
+    struct slice table = reader_slice(reader, NAME_SIZE_MAX);
+
+    memcpy(place->table, table.data, table.size);
+    place->table[table.size] = '\0';
+    reader->bad |= strlen(place->table) != table.size;
+    place->at.series = get_number(reader);
+    place->at.time_ns = (int64_t)reader_u64(reader);
+}
+
+static void get_state(struct reader *reader, struct uplink_spans *spans)
+{
+    unsigned flags = reader_u8(reader);
+
+    reader->bad |= flags > (FLAG_SUSPECT | FLAG_REFILL);
+    spans->suspect = (flags & FLAG_SUSPECT) != 0;
+    spans->owner = reader_u64(reader);
+    spans->target = reader_u64(reader);
+    spans->verified_ns = get_clock(reader);
+    spans->deleted = reader_varint(reader);
+    if ((flags & FLAG_REFILL) != 0) {
+        spans->refill.tombstone = reader_varint(reader);
+        spans->refill.shard = get_number(reader);
+        get_place(reader, &spans->refill.place);
+        reader->bad |= spans->refill.tombstone == 0;
+    }
+    for (uint32_t i = 0; i < spans->count; i++) {
+        struct uplink_span *span = &spans->span[i];
+
+        span->sent_ns = get_clock(reader);
+        if (span->upto != 0) {
+            span->began_ns = get_clock(reader);
+            get_place(reader, &span->place);
+        }
+    }
+}
+
+enum err uplink_spans_read(struct uplink_spans *spans, const struct mark *mark)
+{
+    struct reader reader = reader_on(mark->state.data, mark->state.size);
+    unsigned version = reader_u8(&reader);
+
+    uplink_spans_init(spans);
+    if (version > UPLINK_SPANS_VERSION)
+        return err_set(ERR_VERSION, "the position has version %u: upgrade this program", version);
+    spans->count = mark->range_count;
+    for (uint32_t i = 0; i < spans->count; i++) {
+        const struct mark_range *range = &mark->ranges[i];
+
+        spans->span[i] = (struct uplink_span){
+            .from_ns = range->from_ns, .since = range->since, .upto = range->upto};
+    }
+    if (mark->state.size == 0)
+        return ERR_OK;
+    get_state(&reader, spans);
+    if (version == UPLINK_SPANS_VERSION && reader_done(&reader))
+        return ERR_OK;
+    uplink_spans_init(spans);
+    return err_set(ERR_INVALID, "the position is malformed: remove it with `millrace uplink "
+                                "forget`, after which all rows are sent again");
+}
+
+/* ---- Splitting and joining ----------------------------------------------------------------- */
+
+static bool same_state(const struct uplink_span *a, const struct uplink_span *b)
+{
+    return a->since == b->since && a->upto == b->upto &&
+           (a->upto == 0 || (a->place.at.series == b->place.at.series &&
+                             a->place.at.time_ns == b->place.at.time_ns &&
+                             !strcmp(a->place.table, b->place.table)));
+}
+
+/* Whether `other` has sent all that `span` has, so that the state of `span` is valid for both. */
+static bool is_covered(const struct uplink_span *span, const struct uplink_span *other)
+{
+    return same_state(span, other) || (span->since <= other->since && span->upto <= other->since);
+}
+
+void uplink_spans_join(struct uplink_spans *spans, uint32_t at)
+{
+    struct uplink_span *first = &spans->span[at], *second = first + 1;
+    int64_t from_ns = first->from_ns;
+
+    CHECK(at + 1 < spans->count);
+    if (is_covered(second, first)) {
+        *first = *second;
+    } else if (!is_covered(first, second)) {
+        if (second->since < first->since)
+            *first = *second;
+        first->upto = 0;
+    }
+    first->from_ns = from_ns;
+    spans->count--;
+    memmove(second, second + 1, (spans->count - at - 1) * sizeof *second);
+}
+
+/* The width of the timestamps for which joining a span and the next one discards progress. */
+static uint64_t join_cost(const struct uplink_spans *spans, uint32_t at)
+{
+    const struct uplink_span *first = &spans->span[at], *second = first + 1;
+    uint64_t before = (uint64_t)second->from_ns - (uint64_t)first->from_ns;
+    uint64_t after = (uint64_t)uplink_spans_end(spans, at + 1) - (uint64_t)second->from_ns;
+
+    return (is_covered(first, second) ? 0 : before) + (is_covered(second, first) ? 0 : after);
+}
+
+static void make_room(struct uplink_spans *spans, uint32_t more)
+{
+    while (spans->count + more > UPLINK_SPANS_MAX) {
+        uint32_t best = 0;
+
+        for (uint32_t i = 1; i + 2 < spans->count; i++) {
+            if (join_cost(spans, i) <= join_cost(spans, best))
+                best = i;
+        }
+        uplink_spans_join(spans, best);
+    }
+}
+
+static uint32_t find(const struct uplink_spans *spans, int64_t time_ns)
+{
+    uint32_t at = spans->count - 1;
+
+    while (spans->span[at].from_ns > time_ns)
+        at--;
+    return at;
+}
+
+void uplink_spans_split(struct uplink_spans *spans, int64_t time_ns)
+{
+    struct uplink_span *span;
+
+    if (time_ns == INT64_MAX || spans->span[find(spans, time_ns)].from_ns == time_ns)
+        return;
+    make_room(spans, 1);
+    span = &spans->span[find(spans, time_ns)];
+    memmove(span + 1, span, (size_t)(spans->span + spans->count - span) * sizeof *span);
+    span[1].from_ns = time_ns;
+    spans->count++;
+}
+
+void uplink_spans_rewind(struct uplink_spans *spans, int64_t from_ns, int64_t to_ns)
+{
+    if (from_ns >= to_ns)
+        return;
+    make_room(spans, 2);
+    uplink_spans_split(spans, from_ns);
+    uplink_spans_split(spans, to_ns);
+    for (uint32_t i = find(spans, from_ns); i < spans->count && spans->span[i].from_ns < to_ns; i++)
+        spans->span[i] = (struct uplink_span){.from_ns = spans->span[i].from_ns};
+    for (uint32_t i = spans->count - 1; i > 0; i--) {
+        const struct uplink_span *span = &spans->span[i];
+
+        if (span->since == 0 && span->upto == 0 && same_state(span, span - 1))
+            uplink_spans_join(spans, i - 1);
+    }
+}
+
+enum err uplink_spans_resend(struct mark *mark, int64_t from_ns, int64_t to_ns, struct bytes *state)
+{
+    struct uplink_spans spans;
+    enum err err = uplink_spans_read(&spans, mark);
+
+    if (err != ERR_OK)
+        return err;
+    uplink_spans_rewind(&spans, from_ns, to_ns);
+    /* A sender must notice the request even if the range was due anyway. */
+    spans.owner++;
+    return uplink_spans_write(&spans, mark, state);
+}
