@@ -107,6 +107,9 @@ enum frame_type {
     FRAME_LEASE = 98,    /* to acquire, renew or release leases (lease_wire.h) */
     FRAME_LEASE_OK = 99, /* the site's time, and which of them are granted */
 
+    FRAME_ROLLUP = 112,    /* Peers: to create or drop a continuous query (rollup_list.h) */
+    FRAME_ROLLUP_OK = 113, /* empty */
+
     FRAME_MARK = 100,    /* to read or change the marks of one shard (mark_request.h) */
     FRAME_MARK_OK = 101, /* those marks */
 };

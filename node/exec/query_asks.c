@@ -103,6 +103,7 @@ static void take_end(void *ctx, const struct message_query_end *end)
     if (end->stale_ms > asks->env->stale_ms)
         asks->env->stale_ms = end->stale_ms;
     own->ask->next = end->next;
+    own->ask->state = end->state;
     own->answered = true;
     own->run = NULL;
     asks->under_way--;

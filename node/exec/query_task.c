@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "node/decode/decode_rows.h"
 #include "node/exec/query_asks.h"
 #include "node/exec/query_memory.h"
 #include "node/exec/query_turn.h"
@@ -36,21 +37,24 @@ static_assert((int)JOB_REST_MS >= (int)META_SPREAD_MS, "all nodes know of an ord
 /*
  *     STEPPING --> LOOKING, ORDERING, RESTING, SENDING --> STEPPING
  *         |   '--> QUEUED --> ASKING --------------------> STEPPING
- *         v          ^-- RESTING, if answers found no memory
+ *         |          ^-- RESTING, if answers found no memory
+ *         |---> WRITING <--> RESTING, after a transient error --> STEPPING
+ *         v
  *       FAILED <-- SENDING, if nobody reads
  *
  * While STEPPING another thread may have the job, its env and the asks.
  */
-enum { STEPPING, LOOKING, QUEUED, ASKING, ORDERING, RESTING, SENDING, FAILED, STATES };
+enum { STEPPING, LOOKING, QUEUED, ASKING, ORDERING, WRITING, RESTING, SENDING, FAILED, STATES };
 
 static const struct sm_state states[STATES] = {
     [STEPPING] = {"stepping", SM_TO(STEPPING) | SM_TO(LOOKING) | SM_TO(QUEUED) | SM_TO(ORDERING) |
-                                  SM_TO(RESTING) | SM_TO(SENDING) | SM_TO(FAILED)},
+                                  SM_TO(WRITING) | SM_TO(RESTING) | SM_TO(SENDING) | SM_TO(FAILED)},
     [LOOKING] = {"looking", SM_TO(STEPPING)},
     [QUEUED] = {"queued", SM_TO(ASKING) | SM_TO(STEPPING)},
     [ASKING] = {"asking", SM_TO(STEPPING)},
     [ORDERING] = {"ordering", SM_TO(STEPPING)},
-    [RESTING] = {"resting", SM_TO(STEPPING) | SM_TO(QUEUED)},
+    [WRITING] = {"writing", SM_TO(STEPPING) | SM_TO(RESTING)},
+    [RESTING] = {"resting", SM_TO(STEPPING) | SM_TO(QUEUED) | SM_TO(WRITING)},
     [SENDING] = {"sending", SM_TO(STEPPING) | SM_TO(FAILED)},
     [FAILED] = {"failed", SM_FINAL},
 };
@@ -83,7 +87,9 @@ struct query_task {
     bool changes;      /* As far as the worker knows. */
     bool gone;         /* The port has freed it. */
     struct query_turn turn;
-    struct erase *erase; /* Under way. */
+    struct erase *erase;          /* Under way. */
+    struct ingest_request *write; /* In flight. */
+    struct bytes response;        /* To the last order. */
 
     struct pool_job step;
     bool on_worker; /* Where the current step runs. */
@@ -114,7 +120,8 @@ static void count_memory(struct query_task *task)
     memory_hold(BUDGET_ANSWERS, &task->env.memory.held, task->env.memory.used);
     /* The port has a copy of the last piece. */
     memory_hold(BUDGET_ANSWERS, &task->counted,
-                sizeof *task + task->with.bytes + 2 * task->env.out.capacity);
+                sizeof *task + task->with.bytes + 2 * task->env.out.capacity +
+                    task->env.write.rows.bytes.capacity + task->response.capacity);
 }
 
 /* Not while STEPPING. */
@@ -161,6 +168,8 @@ static enum err step_a_while(struct query_task *task)
         err = task->with.job->step(task->with.job, &task->env, &task->said);
     } while (err == ERR_OK && task->said == JOB_MORE && !job_is_full(&task->env) &&
              (task->on_worker ? job_is_brief(task->with.job) : clk_now_ns() < until_ns));
+    if (task->env.write.rows.bytes.failed)
+        return err_set(ERR_NO_MEMORY, "no memory for the rows to write");
     return task->env.out.failed ? err_set(ERR_NO_MEMORY, "no memory for the response") : err;
 }
 
@@ -346,8 +355,12 @@ static void destroy(struct query_task *task)
         task->next->link = task->link;
     if (task->erase != NULL)
         erase_leave(task->erase);
+    if (task->write != NULL)
+        ingest_abandon(task->write);
     free_job(task);
     leave_turn(task);
+    job_rows_fini(&task->env.write.rows);
+    bytes_fini(&task->response);
     bytes_fini(&task->env.out);
     bytes_fini(&task->client.databases);
     memory_hold(BUDGET_ANSWERS, &task->env.memory.held, 0);
@@ -437,6 +450,11 @@ static void changed(struct route *route)
     struct err_note outcome = {.code = route->answer.code};
 
     memcpy(outcome.detail, route->answer.text, sizeof outcome.detail);
+    bytes_fini(&order->task->response);
+    order->task->response = order->request.answer;
+    order->task->env.order.response =
+        (struct slice){(const char *)order->request.answer.data, order->request.answer.size};
+    order->request.answer = (struct bytes){0};
     ordered(order->task, &outcome);
     router_free_order(&order->request);
 }
@@ -450,7 +468,7 @@ static enum err start_order(struct query_task *task)
     if (err != ERR_OK)
         return err;
     move(task, ORDERING);
-    if (order->change == NULL)
+    if (order->change == NULL && order->frame == 0)
         return erase_start(task->worker, order->tombstone, ordered, task, &task->erase);
     own = calloc(1, sizeof *own);
     if (own == NULL)
@@ -458,10 +476,75 @@ static enum err start_order(struct query_task *task)
     own->task = task;
     own->request.route =
         (struct route){.kind = ROUTE_ORDER, .origin = task->worker, .done = changed};
-    own->request.frame = FRAME_DATABASE;
-    message_put_database(order->change, &own->request.message);
+    own->request.frame = order->change != NULL ? FRAME_DATABASE : order->frame;
+    own->request.group = order->group;
+    if (order->change != NULL)
+        message_put_database(order->change, &own->request.message);
+    else
+        bytes_put(&own->request.message, order->message.data, order->message.size);
     router_order(task->worker, &own->request);
     return ERR_OK;
+}
+
+/* Writing the same rows twice does no harm. A fenced job fails instead: it may be stale. */
+static void write_failed(struct query_task *task, enum err err)
+{
+    bool is_transient = err == ERR_BUSY || (task->with.fence.ingest == NULL &&
+                                            (err == ERR_UNAVAILABLE || err == ERR_TIMEOUT));
+
+    if (is_transient && task->worker->phase == WORKER_RUNNING &&
+        worker_now_ms() + JOB_REST_MS < task->asks.deadline_ms) {
+        task->rest_ms = JOB_REST_MS;
+        move(task, RESTING);
+        return;
+    }
+    job_rows_clear(&task->env.write.rows);
+    go_on(task, err_wrap(err == ERR_TIMEOUT ? ERR_UNAVAILABLE : err, "writing the result"));
+}
+
+static void written(void *ctx, const struct ingest_result *result)
+{
+    struct query_task *task = ctx;
+    struct job_write *write = &task->env.write;
+
+    task->write = NULL;
+    if (result->code != ERR_OK) {
+        write_failed(task, err_set(result->code, "%s", result->text));
+        return;
+    }
+    write->stored = result->accepted;
+    write->rejected = result->rejected;
+    err_save(&write->rejection, result->error_count == 0 ? ERR_OK
+                                                         : err_set(result->errors[0].code, "%s",
+                                                                   result->errors[0].text));
+    task->env.taken += write->rows.bytes.size;
+    job_rows_clear(&write->rows);
+    start_clock(task);
+    go_on(task, ERR_OK);
+}
+
+static void start_write(struct query_task *task)
+{
+    struct worker *worker = task->worker;
+    const struct job_write *write = &task->env.write;
+    const struct access_client *client = access_find(&worker->access, &task->with.key);
+    struct ingest *fenced = task->with.fence.ingest;
+    struct ingest_options options = {
+        .database = write->database,
+        .time_unit_ns = 1,
+        .allowance = client == NULL ? NULL : &worker->node->allowances[client->slot]};
+    enum err err =
+        gate_judge(worker, &task->with.key, ACCESS_WRITER, slice_from_text(write->database));
+
+    move(task, WRITING);
+    if (err == ERR_OK)
+        err = decode_rows_begin(fenced != NULL ? fenced : ingest_of(worker), &options, written,
+                                task, &task->write);
+    if (err != ERR_OK) {
+        write_failed(task, err);
+        return;
+    }
+    ingest_input(task->write, (const char *)write->rows.bytes.data, write->rows.bytes.size, true);
 }
 
 /* Jobs that began anew together would take each other's memory again. So chance parts them. */
@@ -481,6 +564,8 @@ static enum err obey(struct query_task *task)
         return start_order(task);
     if (task->said == JOB_LOOK)
         start_look(task);
+    else if (task->said == JOB_WRITE)
+        start_write(task);
     else if (task->said == JOB_REST)
         start_rest(task);
     else if (worker_now_ms() >= task->asks.deadline_ms)
@@ -502,7 +587,8 @@ static void stepped(struct pool_job *step)
         return;
     }
     task->changes = task->env.changes;
-    if (task->changes) /* No change is planned with what may be old. */
+    if (task->changes &&
+        task->asks.consistency == QUERY_ANY) /* No change is planned with what may be old. */
         task->asks.consistency = QUERY_LEADER;
     count_memory(task);
     if (task->with.job == NULL || (task->said != JOB_MORE && task->said != JOB_ASK))
@@ -547,7 +633,9 @@ static void end_stalled(struct query_task *task, bool clogged)
 
 static void end_rest(struct query_task *task, uint64_t now_ms)
 {
-    if (now_ms >= task->asks.deadline_ms && memory_is_short())
+    if (task->said == JOB_WRITE)
+        start_write(task);
+    else if (now_ms >= task->asks.deadline_ms && memory_is_short())
         go_on(task, err_set(ERR_UNAVAILABLE,
                             "the node is too close to its memory.limit to run this query"));
     else if (now_ms >= task->asks.deadline_ms)

@@ -4,6 +4,7 @@
  *     task --step()--> job --JOB_LOOK-->  the task fetches the schema         --.
  *      ^                   --JOB_ASK--->  asks the shards                       |
  *      |                   --JOB_ORDER->  carries out an order                  |
+ *      |                   --JOB_WRITE->  stores the rows in `write`            |
  *      |                   --JOB_REST-->  lets JOB_REST_MS pass                 |
  *      |                   --JOB_MORE-->  sends what is in `out`, if it is much |
  *      '------------------------------------ until JOB_DONE or an error <-------'
@@ -24,18 +25,20 @@
 
 #include "client/wire/access.h"
 #include "node/query/job_memory.h"
+#include "node/query/job_rows.h"
 #include "node/query/job_schema.h"
 #include "storage/query/columns.h"
 #include "storage/query/query.h"
 
 enum {
-    JOB_PIECE = 60 * 1024, /* With the row that passes it, it mostly fits 64 KiB. */
+    JOB_PIECE = 60 * 1024,       /* With the row that passes it, it mostly fits 64 KiB. */
+    JOB_ROWS_BYTES = 256 * 1024, /* Of the rows of one JOB_WRITE; the last may go beyond. */
     JOB_REST_MS = 200,
     JOB_BRIEF_NAMES = 256,
     JOB_BRIEF_BYTES = 64 * 1024, /* The largest result of an ask that a brief step processes. */
 };
 
-enum job_next { JOB_MORE, JOB_LOOK, JOB_ASK, JOB_ORDER, JOB_REST, JOB_DONE };
+enum job_next { JOB_MORE, JOB_LOOK, JOB_ASK, JOB_ORDER, JOB_REST, JOB_DONE, JOB_WRITE };
 
 /** A query of the site and its whole answer. It is zeroed at first, and may be asked again. The
  * task sets the consistency, judges the right to read, and asks on through a change of leader. */
@@ -43,20 +46,36 @@ struct job_ask {
     struct query query; /* What it points to stays until the next step. */
     /* ERR_OK, or ERR_LIMIT: there are no columns, and the job may ask for less. */
     struct err_note outcome;
-    struct columns columns;  /* All batches in one. Without rows it may have no columns. */
-    uint64_t charged;        /* Bytes that the account has for `columns`. */
-    struct query_place next; /* After a page. */
+    struct columns columns;   /* All batches in one. Without rows it may have no columns. */
+    uint64_t charged;         /* Bytes that the account has for `columns`. */
+    struct query_place next;  /* After a page. */
+    struct query_state state; /* After a query for changes. */
     /* The job would rather ask for less than wait for memory: ERR_BUSY is ERR_LIMIT. */
     bool yields;
 };
 
-/** A change to a database, which is sent once, or a delete (node/routing/erase.h). What it points
- * to stays until the next step. */
+/** A change to a database or another request, which is sent once, or a delete
+ * (node/routing/erase.h). What it points to stays until the next step. */
 struct job_order {
-    const struct message_database *change; /* NULL: it is a delete. */
+    const struct message_database *change; /* NULL: it is one of the next two. */
     struct slice tombstone;
+    uint16_t frame;        /* Not 0: a request of this type for the leader of a group. */
+    uint32_t group;        /* 0: the meta group; otherwise a shard plus 1. */
+    struct slice message;  /* The payload of that frame. */
+    struct slice response; /* The result: that of its response, until the next order. */
     struct slice database; /* The task judges whether the asker may change it. */
     struct err_note outcome;
+};
+
+/** Rows to store. The job adds rows until job_is_full(), and says JOB_WRITE. The task checks the
+ * permission to write, retries transient errors within limits.query_time, clears the rows,
+ * and restarts the job's time. After an error, some of the rows may be stored. */
+struct job_write {
+    const char *database; /* A storage name (client/wire/policy.h). It stays until the next step. */
+    struct job_rows rows;
+    /* The result of the last write: */
+    uint64_t stored, rejected; /* Rows. */
+    struct err_note rejection; /* Why the first rejected row was. */
 };
 
 /** What a job wants to see. */
@@ -70,6 +89,7 @@ struct job_look {
     bool fresh;
     /* A list of what the asker needs: u8, one of these roles; string, for this database. */
     struct slice rights;
+    bool rollups; /* With the continuous queries. */
 };
 
 /** What a task and its job share. It outlives the job. */
@@ -79,7 +99,7 @@ struct job_env {
     uint32_t shards, replicas, level;
     struct job_memory memory;
     struct bytes out;  /* The job appends. The task counts it, and takes bytes between steps. */
-    uint64_t taken;    /* Bytes that it has taken so far. */
+    uint64_t taken;    /* Bytes that it has taken so far, also of stored rows. */
     size_t slack;      /* Bytes that a piece may have beyond JOB_PIECE. */
     uint64_t stale_ms; /* The age of the oldest replica that has answered. */
     /* From one JOB_LOOK to the next: */
@@ -91,6 +111,7 @@ struct job_env {
     struct job_ask *asks;
     uint32_t ask_count;
     struct job_order order;
+    struct job_write write;
     bool changes;      /* From its first step on: it goes on even if nobody reads the answer. */
     bool broken;       /* What was taken must not pass for a whole answer. */
     uint32_t restarts; /* For lack of memory. Rests grow with them, and time runs on. */
@@ -116,10 +137,16 @@ static inline bool job_is_brief(const struct job *job)
     return job->is_brief != NULL && job->is_brief(job);
 }
 
-/** Whether it is time for JOB_MORE. */
+/** Whether it is time for JOB_WRITE. */
+static inline bool job_has_enough_rows(const struct job_env *env)
+{
+    return env->write.rows.bytes.size >= JOB_ROWS_BYTES || env->write.rows.bytes.failed;
+}
+
+/** Whether it is time for JOB_MORE, or for JOB_WRITE. */
 static inline bool job_is_full(const struct job_env *env)
 {
-    return env->out.size >= JOB_PIECE + env->slack || env->out.failed;
+    return env->out.size >= JOB_PIECE + env->slack || env->out.failed || job_has_enough_rows(env);
 }
 
 /** Whether a job is to free what it has, say JOB_REST and begin anew: jobs that kept their memory

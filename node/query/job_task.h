@@ -8,13 +8,23 @@
 
 #include "client/wire/access.h"
 
+struct ingest;
 struct job;
+
+/** Keeps the writes and deletes of a job from overtaking those of its successor on another node.
+ * Zeroed, there is no fence. */
+struct job_fence {
+    struct ingest *ingest; /* Borrowed. It sends its blocks in this epoch. */
+    uint64_t producer;
+    uint32_t epoch;
+};
 
 struct job_task {
     struct job *job; /* The task takes it over. It may outlive the port's request. */
     uint64_t bytes;  /* What the job has allocated without an account. */
     struct access_key key;
     uint32_t consistency; /* enum query_consistency */
+    struct job_fence fence;
     /* Called when there is a piece or an error, and every 100 ms; never from within a call of the
      * port. It may free the task. */
     void (*wake)(void *ctx);

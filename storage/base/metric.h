@@ -78,6 +78,20 @@
       "Leases that this node granted to a new holder")                                             \
     X(METRIC_LEASE_REJECTED, counter, "millrace_lease_rejected_total",                             \
       "Requests for a lease that were rejected because the site has 1024 leases")                  \
+    X(METRIC_ROLLUP_ROUNDS, counter, "millrace_rollup_rounds_total",                               \
+      "Rounds of continuous queries that this node completed")                                     \
+    X(METRIC_ROLLUP_FAILURES, counter, "millrace_rollup_failures_total",                           \
+      "Times that a continuous query failed, and was left for a retry")                            \
+    X(METRIC_ROLLUP_WINDOWS, counter, "millrace_rollup_windows_total",                             \
+      "Windows that continuous queries computed")                                                  \
+    X(METRIC_ROLLUP_SKIPPED, counter, "millrace_rollup_skipped_windows_total",                     \
+      "Changed windows that were skipped because retention had reached them")                      \
+    X(METRIC_ROLLUP_ROWS, counter, "millrace_rollup_rows_total",                                   \
+      "Rows that continuous queries wrote")                                                        \
+    X(METRIC_ROLLUP_REJECTED, counter, "millrace_rollup_rejected_rows_total",                      \
+      "Rows of continuous queries that their target rejected")                                     \
+    X(METRIC_ROLLUP_CLEARS, counter, "millrace_rollup_clears_total",                               \
+      "Times that a continuous query cleared windows after a delete")                              \
     X(METRIC_RAFT_CHANGES, counter, "millrace_raft_configuration_changes_total",                   \
       "Changes to the members of a Raft group that this node proposed as its leader")              \
     X(METRIC_SEGMENT_COMPACTED, counter, "millrace_segment_compacted_total",                       \

@@ -38,6 +38,7 @@ enum entry_kind {
     ENTRY_RETIRE = 8,   /* From level 5 on: retires series that have no rows (retire_order.h). */
     ENTRY_SITE_MAP = 9, /* Group 0 only, from level 6 on: replaces the site map (site_map.h). */
     ENTRY_MARK = 10,    /* From level 6 on: changes a mark (mark_request.h). */
+    ENTRY_ROLLUP = 11,  /* Group 0 only, from level 6 on: a continuous query (rollup_list.h). */
     ENTRY_KIND_END
 };
 

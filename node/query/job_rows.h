@@ -1,0 +1,53 @@
+/*
+ * job_rows.h - typed rows that a job writes, on their way to node/decode/decode_rows.h.
+ *
+ *     job_rows_series(), { job_rows_row(), { job_rows_value() } }, job_rows_series(), ...
+ *
+ *     row     string head, empty if it is that of the row before | i64 time | u16 values | values
+ *     head    '#' | string table | for each tag: string name, string value
+ *     value   string name | u8 type | u64 bits, or string
+ *
+ * A head never equals one of line protocol, where '#' begins a comment. The bytes stay within the
+ * process. Names are checked by the reader, so that a bad row is rejected like any other.
+ *
+ * Memory   A lack of it shows in `bytes.failed`.
+ * Thread   One at a time.
+ */
+#ifndef NODE_QUERY_JOB_ROWS_H
+#define NODE_QUERY_JOB_ROWS_H
+
+#include "client/wire/line_protocol.h"
+#include "storage/base/bytes.h"
+
+/** A zeroed struct is empty and valid. */
+struct job_rows {
+    struct bytes bytes;
+    struct bytes head; /* Of the current series. It outlasts job_rows_clear(). */
+    bool has_head;     /* `bytes` has a row of that series. */
+    int64_t time_ns;   /* Of the current row. */
+    size_t count_at;   /* Where its number of values is; 0: it has no value yet. */
+};
+
+void job_rows_fini(struct job_rows *rows);
+/** Remove all rows. Call it only between two rows. */
+void job_rows_clear(struct job_rows *rows);
+
+/** Begin a series. Tags may be in any order, and those with an empty value are left out. */
+void job_rows_series(struct job_rows *rows, struct slice table, const struct tag *tags,
+                     uint32_t tag_count);
+/** Add a tag to a series that has no row yet. */
+void job_rows_tag(struct job_rows *rows, struct tag tag);
+/** Begin a row. One that gets no value is not written. */
+void job_rows_row(struct job_rows *rows, int64_t time_ns);
+/** Add a value to the row, at most UINT16_MAX times. */
+void job_rows_value(struct job_rows *rows, const struct line_field *value);
+
+/**
+ * Read the next row, which borrows from the bytes.
+ *
+ * head     that of the row before, which this updates
+ * Errors   ERR_END; ERR_LIMIT, ERR_INVALID: this row cannot be stored, and only its table is set
+ */
+MUST_CHECK enum err job_rows_next(struct reader *reader, struct slice *head, struct line *row);
+
+#endif
