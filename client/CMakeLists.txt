@@ -9,7 +9,7 @@ include(CMakePackageConfigHelpers)
 add_rooms(wire wire lease membership mqtt net)
 target_link_libraries(wire PUBLIC block base PkgConfig::UV PkgConfig::OPENSSL)
 
-add_rooms(millrace_core . marks)
+add_rooms(millrace_core . marks changes)
 target_compile_definitions(millrace_core PRIVATE MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")
 target_link_libraries(millrace_core
     PUBLIC wire block base PkgConfig::UV PkgConfig::JANSSON)

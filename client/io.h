@@ -79,6 +79,8 @@ struct io {
     _Atomic bool can_resolve;
     /* Relaxed. The highest feature level of the site that a greeting has reported, or 0. */
     _Atomic uint32_t site_level;
+    /* Relaxed. The recovery generation of the node that greeted last. */
+    _Atomic uint32_t site_era;
     /* Relaxed. Rows go to the policy that `watch` names, and a node has named no other since. */
     _Atomic bool policy_is_current;
 

@@ -88,6 +88,7 @@ static enum err ready_cb(void *ctx, struct session *session, const struct messag
     if (io->outlived)
         return err_set(ERR_INVALID, IO_OUTLIVED);
     io->cluster = hello->cluster;
+    atomic_store_explicit(&io->site_era, session_era(session), memory_order_relaxed);
     if (session_level(session) >= LEVEL_POLICIES)
         atomic_store_explicit(&io->can_resolve, true, memory_order_relaxed);
     if (session_site_level(session) > atomic_load_explicit(&io->site_level, memory_order_relaxed))

@@ -144,6 +144,7 @@ static enum err on_answer(void *ctx, uint16_t type, const uint8_t *payload, size
         return err_set(ERR_INVALID, "query: received %u rows, but %" PRIu64 " were sent",
                        (unsigned)result->columns.rows, end.rows);
     result->stale_ms = end.stale_ms;
+    result->state = end.state;
     return ERR_END;
 }
 
@@ -230,11 +231,6 @@ enum err query_make(struct millrace *m, const struct millrace_query *from, struc
     else
         free(query);
     return err;
-}
-
-static uint32_t timeout_of(const struct millrace_query *from)
-{
-    return from->timeout_ms ? from->timeout_ms : TIMEOUT_MS;
 }
 
 enum err query_ask(struct query_asker *asker, const struct query *query,
@@ -334,7 +330,7 @@ static void forget_page(void *ctx)
     bytes_clear(&page->batches);
 }
 
-static enum err hand_out(const struct millrace_query *from, const struct page *page,
+static enum err hand_out(const struct query *from, const struct page *page,
                          millrace_part_cb on_part, void *ctx)
 {
     const uint8_t *at = page->batches.data, *end = at + page->batches.size;
@@ -362,21 +358,34 @@ static enum err hand_out(const struct millrace_query *from, const struct page *p
     return err;
 }
 
+enum err query_page(const struct query_asker *asker, const struct query *query,
+                    millrace_part_cb on_part, void *ctx, struct query_place *ret_next)
+{
+    struct page page = {0};
+    enum err err = run(asker->m, query, asker->timeout_ms ? asker->timeout_ms : TIMEOUT_MS,
+                       asker->again_ms ? asker->again_ms : PAGE_AGAIN_MS,
+                       &(struct taker){on_page, forget_page, &page});
+
+    if (err == ERR_OK)
+        err = hand_out(query, &page, on_part, ctx);
+    if (err == ERR_OK)
+        *ret_next = page.next;
+    bytes_fini(&page.batches);
+    return err;
+}
+
 static enum err scan_shard(struct millrace *m, const struct millrace_query *from,
                            struct query *query, millrace_part_cb on_part, void *ctx)
 {
     int64_t from_ns = query->from_ns;
-    struct page page = {0};
+    struct query_asker asker = {.m = m, .timeout_ms = from->timeout_ms, .again_ms = from->again_ms};
+    struct query_place next = {0};
     enum err err;
 
-    do {
-        err = run(m, query, timeout_of(from), from->again_ms ? from->again_ms : PAGE_AGAIN_MS,
-                  &(struct taker){on_page, forget_page, &page});
-        if (err == ERR_OK)
-            err = hand_out(from, &page, on_part, ctx);
-    } while (err == ERR_OK && turn_page(query, from_ns, page.next));
+    do
+        err = query_page(&asker, query, on_part, ctx, &next);
+    while (err == ERR_OK && turn_page(query, from_ns, next));
     query->from_ns = from_ns;
-    bytes_fini(&page.batches);
     return err;
 }
 

@@ -30,4 +30,9 @@ MUST_CHECK enum err query_make(struct millrace *m, const struct millrace_query *
 MUST_CHECK enum err query_ask(struct query_asker *asker, const struct query *query,
                               struct millrace_result *result);
 
+/** Read one page, with a timeout of its own. Once all of it has arrived, its batches go to
+ * on_part on this thread. ERR_CANCELED: that has returned something other than 0. */
+MUST_CHECK enum err query_page(const struct query_asker *asker, const struct query *query,
+                               millrace_part_cb on_part, void *ctx, struct query_place *ret_next);
+
 #endif

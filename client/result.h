@@ -9,6 +9,7 @@
 
 #include "client/millrace.h"
 #include "storage/query/columns.h"
+#include "storage/query/query.h"
 
 struct millrace_result {
     struct columns columns; /* The rows in the order in which they came. */
@@ -16,6 +17,7 @@ struct millrace_result {
     uint32_t row_count;
     uint32_t *order; /* Owned: numbers of columns, in the order of the result. */
     uint64_t stale_ms;
+    struct query_state state; /* Zeroed unless query_tells_state(). */
 };
 
 /** Add the columns of one batch. ERR_LIMIT: the result would have too many rows; ERR_INVALID. */

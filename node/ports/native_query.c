@@ -77,7 +77,7 @@ static enum err resolve(const struct native_conn *conn, struct message_query *me
     struct bytes bytes = {0};
     enum err err;
 
-    if (conn->level < LEVEL_POLICIES || query.about == QUERY_DATABASES)
+    if (conn->level < LEVEL_POLICIES || query.about == QUERY_DATABASES || query.changes.on)
         return ERR_OK;
     err = query.consistency == QUERY_ANY
               ? policy_resolve(schema_map_policies(&worker->schema), name, &storage)

@@ -26,9 +26,6 @@ static enum err check_changes(const struct query *query)
     if ((query->about != QUERY_ROWS && query->about != QUERY_TABLES) || query->last ||
         query->slice.on || query->row_set)
         return err_set(ERR_INVALID, "query: changes are read as raw rows, aggregates or tables");
-    /* A filter would see an overwritten row without the fields that older sources have. */
-    if (query->filter.size > 0)
-        return err_set(ERR_INVALID, "query: changes can be chosen by tags, but not by a filter");
     if (query->changes.upto != 0 && query->changes.upto < query->changes.since)
         return err_set(ERR_INVALID, "query: the range of changes ends before it begins");
     return ERR_OK;
@@ -51,6 +48,9 @@ static enum err check_filter(const struct query *query)
     if (err == ERR_OK && has_fields && (query->last || query->about != QUERY_ROWS))
         return err_set(ERR_INVALID,
                        "query: lists and last values can be filtered by tags, but not by fields");
+    /* It would see an overwritten row without the fields that older sources have. */
+    if (err == ERR_OK && has_fields && query->changes.on && query->changes.since > 0)
+        return err_set(ERR_INVALID, "query: changes can be filtered by tags, but not by fields");
     if (err == ERR_OK && query->last && row_filter_has(query->filter, ROW_FILTER_TIME))
         return err_set(ERR_INVALID, "query: last values cannot be filtered by time");
     return err;
@@ -77,7 +77,7 @@ enum err query_check_tail(const struct query *query)
         return err_set(ERR_INVALID, "query: a digest covers all values, grouped by field and type");
     if (query->bound.name != NULL && query->agg != QUERY_DIGEST)
         return err_set(ERR_INVALID, "query: only a digest can have a bound tag");
-    if (query->changes.on)
-        return check_changes(query);
+    if (query->changes.on && check_changes(query) != ERR_OK)
+        return ERR_INVALID;
     return query->filter.size > 0 ? check_filter(query) : ERR_OK;
 }

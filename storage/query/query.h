@@ -123,7 +123,8 @@ struct query_slice {
  * `upto`. So it misses no value that was written in that range, and may return others again.
  *
  * Indexes are the shard's own, so the query must be a page, and linearizable. It may ask for raw
- * rows, for an aggregate, or for QUERY_TABLES (scan_changes.h).
+ * rows, for an aggregate, or for QUERY_TABLES (scan_changes.h). Its `database` is a storage name,
+ * which is not resolved to the default retention policy.
  */
 struct query_changes {
     bool on;             /* False: the other members are not used. */

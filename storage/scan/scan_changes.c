@@ -262,7 +262,7 @@ enum err scan_changes_match(const struct snapshot *snapshot, const struct query 
         roaring_bitmap_remove_range_closed(series, 0, query->page.series_first - 1);
     if (query->page.series_last < UINT32_MAX)
         roaring_bitmap_remove_range_closed(series, query->page.series_last + 1, UINT32_MAX);
-    if (roaring_bitmap_get_cardinality(series) <= SINGLE_IDS_MAX)
+    if (roaring_bitmap_get_cardinality(series) <= SINGLE_IDS_MAX && query->filter.size == 0)
         err = match_few(snapshot, query, limits, series, ret_match);
     else
         err = match_many(snapshot, query, limits, series, ret_match);
