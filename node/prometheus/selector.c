@@ -157,7 +157,7 @@ static bool take(char **at, const char *signs)
     return true;
 }
 
-static enum err take_text(char **at, struct slice *ret_text)
+enum err selector_take_text(char **at, struct slice *ret_text)
 {
     char mark, *start, *to;
 
@@ -201,11 +201,11 @@ static enum err take_matcher(struct selector *selector, struct job_memory *memor
     struct slice name = take_word(at), value = {"", 0};
     bool quoted = name.size == 0;
 
-    if (quoted && take_text(at, &name) != ERR_OK)
+    if (quoted && selector_take_text(at, &name) != ERR_OK)
         return ERR_INVALID;
     for (unsigned op = QUERY_NOT_MATCHES + 1; op-- > 0;) {
         if (take(at, signs[op]))
-            return take_text(at, &value) != ERR_OK
+            return selector_take_text(at, &value) != ERR_OK
                        ? ERR_INVALID
                        : selector_add(selector, memory, name, op, value);
     }

@@ -34,6 +34,8 @@ MUST_CHECK enum err selector_add(struct selector *selector, struct job_memory *m
 /** Add the matchers of a text, which is overwritten. */
 MUST_CHECK enum err selector_parse(struct selector *selector, struct job_memory *memory,
                                    char *text);
+/** Decode the quoted string at *at in place, and move *at behind it. */
+MUST_CHECK enum err selector_take_text(char **at, struct slice *ret_text);
 
 /** The name that a metric has to equal, borrowed; "": there is none. */
 const char *selector_name(const struct selector *selector);

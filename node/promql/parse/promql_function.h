@@ -59,7 +59,9 @@ enum promql_type {
     X(LN, "ln", 'v', "v")                                   \
     X(LOG10, "log10", 'v', "v")                             \
     X(LOG2, "log2", 'v', "v")                               \
+    X(MAX_OF, "max_of", 's', "ss")                          \
     X(MAX_OVER_TIME, "max_over_time", 'v', "m")             \
+    X(MIN_OF, "min_of", 's', "ss")                          \
     X(MIN_OVER_TIME, "min_over_time", 'v', "m")             \
     X(MINUTE, "minute", 'v', "v?")                          \
     X(MONTH, "month", 'v', "v?")                            \
@@ -68,6 +70,7 @@ enum promql_type {
     X(PRESENT_OVER_TIME, "present_over_time", 'v', "m")     \
     X(QUANTILE_OVER_TIME, "quantile_over_time", 'v', "sm")  \
     X(RAD, "rad", 'v', "v")                                 \
+    X(RANGE, "range", 's', "")                              \
     X(RATE, "rate", 'v', "m")                               \
     X(RESETS, "resets", 'v', "m")                           \
     X(ROUND, "round", 'v', "vs?")                           \
@@ -80,6 +83,7 @@ enum promql_type {
     X(SQRT, "sqrt", 'v', "v")                               \
     X(STDDEV_OVER_TIME, "stddev_over_time", 'v', "m")       \
     X(STDVAR_OVER_TIME, "stdvar_over_time", 'v', "m")       \
+    X(STEP, "step", 's', "")                                \
     X(SUM_OVER_TIME, "sum_over_time", 'v', "m")             \
     X(TAN, "tan", 'v', "v")                                 \
     X(TANH, "tanh", 'v', "v")                               \
@@ -99,8 +103,9 @@ struct promql_signature {
 
 /** The signature of a function other than PROMQL_FN_NONE. */
 const struct promql_signature *promql_function_signature(enum promql_function function);
-/** PROMQL_FN_NONE: there is no such function here. */
-enum promql_function promql_function_find(struct slice name);
+/** Find a function of expressions, or one of durations: step, range, min_of and max_of, whose case
+ * does not matter. PROMQL_FN_NONE: there is none. */
+enum promql_function promql_function_find(struct slice name, bool in_duration);
 /** Why a function of Prometheus is not supported, as the rest of a sentence that starts with its
  * name. NULL: it is not one of those. */
 const char *promql_function_refusal(struct slice name);

@@ -9,7 +9,7 @@
  * A tree has passed all type checks. Parentheses and unary plus leave no node.
  *
  * Limits   The text has at most pattern_text_max() bytes, the tree PROMQL_NODES_MAX nodes and a
- *          depth of PROMQL_DEPTH_MAX. Durations and timestamps are within PROMQL_TIME_MAX_MS.
+ *          depth of PROMQL_DEPTH_MAX, and PROMQL_PATTERNS_MAX regular expressions in matchers.
  * Memory   The job's account. The tree does not borrow from the text.
  * Thread   The job's. A finished tree does not change.
  */
@@ -20,15 +20,15 @@
 #include "node/promql/parse/promql_function.h"
 #include "node/query/arena.h"
 
-enum { PROMQL_NODES_MAX = 4096, PROMQL_DEPTH_MAX = 256 };
+enum { PROMQL_NODES_MAX = 4096, PROMQL_DEPTH_MAX = 256, PROMQL_PATTERNS_MAX = 512 };
 
-/* About 300,000 years. The offsets and ranges along any path of a tree add up without overflow. */
+/* About 300,000 years. Durations have at most 292 years, so no path of a tree overflows it much. */
 #define PROMQL_TIME_MAX_MS INT64_C(9007199254740992)
 
 enum promql_kind {
     PROMQL_NUMBER,
     PROMQL_TEXT,
-    PROMQL_SELECTOR, /* With `range_ms` it is a range selector. */
+    PROMQL_SELECTOR, /* A range selector has the type PROMQL_MATRIX. */
     PROMQL_SUBQUERY,
     PROMQL_CALL,
     PROMQL_AGGREGATE,
@@ -96,11 +96,14 @@ struct promql_node {
     struct slice text; /* TEXT. A NUL follows it. */
 
     struct selector *selector; /* SELECTOR */
-    int64_t range_ms;          /* SELECTOR, SUBQUERY. 0: an instant selector. */
+    int64_t range_ms;          /* SELECTOR, SUBQUERY. */
     int64_t step_ms;           /* SUBQUERY. 0: the default. */
     int64_t offset_ms;         /* SELECTOR, SUBQUERY */
     enum promql_anchor anchor; /* SELECTOR, SUBQUERY: the @ modifier. */
     int64_t at_ms;             /* For PROMQL_AT_TIME. */
+    /* A duration that depends on step() or range() has a formula (promql_duration.h), and its
+     * member above is 0. Otherwise these are NULL. */
+    const struct promql_node *range_formula, *step_formula, *offset_formula;
 
     enum promql_function function;       /* CALL */
     enum promql_aggregation aggregation; /* AGGREGATE */
@@ -135,10 +138,15 @@ void promql_tree_fini(struct promql_tree *tree);
 /** Parse a duration such as 1h30m, as in expressions, URLs and rule files. ERR_INVALID. */
 MUST_CHECK enum err promql_tree_duration(struct slice text, int64_t *ret_ms);
 
+/** Whether a text may name a label: it is UTF-8 without a NUL, and not empty. */
+bool promql_tree_is_label_name(struct slice name);
+
 /** How operators, aggregations and types are written. Static memory. */
 const char *promql_tree_operator_name(enum promql_operator op);
 const char *promql_tree_aggregation_name(enum promql_aggregation aggregation);
 const char *promql_tree_type_name(enum promql_type type);
+/** How tightly an operator binds, from 1 for `or`. */
+unsigned promql_tree_precedence(enum promql_operator op);
 
 static inline bool promql_is_comparison(enum promql_operator op)
 {

@@ -1,0 +1,17 @@
+/*
+ * promql_print.h - writes a syntax tree as PromQL, on one line and in a canonical form.
+ *
+ * Parsing the text gives the same tree again.
+ *
+ * Thread   Any.
+ */
+#ifndef NODE_PROMQL_PARSE_PROMQL_PRINT_H
+#define NODE_PROMQL_PARSE_PROMQL_PRINT_H
+
+#include "node/promql/parse/promql_tree.h"
+#include "storage/base/bytes.h"
+
+/** Append the expression. A failed allocation sets `out->failed`. */
+void promql_print(struct bytes *out, const struct promql_node *node);
+
+#endif
