@@ -43,7 +43,8 @@ static enum err ask(struct millrace *m, const struct bytes *tombstone)
     enum err err = calls == NULL ? err_set(ERR_NO_MEMORY, "%u deletes", shards) : ERR_OK;
 
     for (uint32_t i = 0; i < shards && err == ERR_OK; i++) {
-        struct message_delete message = {i, {(const char *)tombstone->data, tombstone->size}};
+        struct message_delete message = {
+            .shard = i, .tombstone = {(const char *)tombstone->data, tombstone->size}};
         struct bytes bytes = {0};
 
         message_put_delete(&message, &bytes);

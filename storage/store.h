@@ -77,7 +77,8 @@ uint64_t store_applied_index(const struct store *store);
  *
  * Errors  ERR_INVALID, ERR_TOO_OLD (a row is from before the cutoff), ERR_LIMIT (too many series),
  *         ERR_BUSY (the head is full), ERR_SEQUENCE (an entry is missing before it, or its epoch is
- *         over), ERR_NO_MEMORY. On an error the store is as it was.
+ *         over), ERR_DENIED (a series lacks the tag that the header names), ERR_NO_MEMORY. On an
+ *         error the store is as it was.
  * ret_duplicate  the sequence was committed or is in flight already: do not propose. Answer when
  *         the group has applied everything proposed so far: store_has_applied().
  */
@@ -110,6 +111,11 @@ void store_set_series_limits(struct store *store, uint32_t series_max, uint64_t 
 void store_set_head_limits(struct store *store, uint64_t head_bytes_max, uint64_t seal_bytes);
 /** How many series the shard has, with those of admitted entries. */
 uint32_t store_series(const struct store *store);
+
+/** Whether this is the last entry that was admitted of a producer. `sequence` 0: any of the epoch.
+ * ERR_SEQUENCE. */
+MUST_CHECK enum err store_check_fence(const struct store *store, uint64_t producer, uint32_t epoch,
+                                      uint64_t sequence);
 
 /** Whether the rows of an entry that admission called a duplicate are stored. Ask when everything
  * that was proposed before its admission is applied. */

@@ -95,6 +95,37 @@ static enum err check_block(const struct store *store, const struct block_view *
     return ERR_OK;
 }
 
+static enum err check_tag(const struct store *store, struct slice key, uint64_t tag)
+{
+    struct key_parts parts;
+
+    if (key_parse(key.data, key.size, &parts) != 0) /* New keys were checked with their block. */
+        return err_set(ERR_BUSY, "shard %u: the catalog is corrupt, and awaits repair",
+                       store->options.shard);
+    for (size_t i = 0; i < parts.tag_count; i++)
+        if (entry_tag_hash(parts.tags[i].name, parts.tags[i].value) == tag)
+            return ERR_OK;
+    return err_set(ERR_DENIED, "shard %u: a series lacks the tag that this client is bound to",
+                   store->options.shard);
+}
+
+/* Ids are easy to guess, so the keys of known series are checked too. */
+static enum err check_tags(const struct store *store, const struct block_view *view, uint64_t tag)
+{
+    struct catalog_view catalog = catalog_view(store->catalog);
+    char room[CATALOG_KEY_ROOM];
+    enum err err = ERR_OK;
+    struct slice key;
+    size_t at = 0;
+
+    for (uint32_t i = 0; i < view->header.known && err == ERR_OK; i++)
+        err = check_tag(store, catalog_view_key(&catalog, block_view_id(view, i), room), tag);
+    while (err == ERR_OK && block_view_next_key(view, &at, &key.data, &key.size))
+        err = check_tag(store, key, tag);
+    catalog_view_fini(&catalog);
+    return err;
+}
+
 /* Check that the series of every run belongs to the table of its section. */
 static enum err check_section(const struct store *store, const struct block_view *view,
                               struct block *block, uint32_t at, uint32_t *places, uint32_t *counts)
@@ -308,6 +339,8 @@ static enum err admit(struct store *store, struct buf *entry, const struct entry
     enum err err = check_block(store, view);
 
     CHECK(!store_lacks_catalog(store)); /* Without it, known keys would get new ids. */
+    if (err == ERR_OK && header->tag != 0)
+        err = check_tags(store, view, header->tag);
     if (err == ERR_OK)
         err = tentative_reserve(&store->tentative);
     store->limit = (struct store_limit){.tentative = series > catalog_count(store->catalog)};
@@ -391,6 +424,20 @@ bool store_has_applied(const struct store *store, const struct buf *entry)
     return header.producer != 0 &&
            producers_judge(store_producer(store, header.producer, false), header.epoch,
                            header.sequence) == PRODUCERS_DUPLICATE;
+}
+
+enum err store_check_fence(const struct store *store, uint64_t producer, uint32_t epoch,
+                           uint64_t sequence)
+{
+    const struct producer_state *last = store_producer(store, producer, true);
+
+    if (last != NULL && last->epoch == epoch && (sequence == 0 || last->sequence == sequence))
+        return ERR_OK;
+    return err_set(ERR_SEQUENCE,
+                   "shard %u: the delete is stale: it follows epoch %u sequence %" PRIu64
+                   ", but its producer is at epoch %u sequence %" PRIu64,
+                   store->options.shard, epoch, sequence, last == NULL ? 0 : last->epoch,
+                   last == NULL ? 0 : last->sequence);
 }
 
 void store_retract(struct store *store)

@@ -140,6 +140,14 @@ void target_release(struct target *target)
     target->ops->release(target);
 }
 
+void target_use(struct target *target, struct slice policy)
+{
+    CHECK(policy.size < sizeof target->policy);
+    if (policy.size > 0)
+        memcpy(target->policy, policy.data, policy.size);
+    target->policy[policy.size] = '\0';
+}
+
 uint64_t target_room(struct target *target)
 {
     return target->state.claimed ? target->ops->room(target) : 0;

@@ -127,10 +127,11 @@ struct target_ops {
 
 struct target {
     const struct target_ops *ops;
-    struct target_options options; /* Its strings are owned. */
-    struct target_state state;     /* For callers to read. */
-    uint32_t failures;             /* Errors since a page was last settled. */
-    uint64_t claimed_ns;           /* When target_claim() last returned. */
+    struct target_options options;  /* Its strings are owned. */
+    struct target_state state;      /* For callers to read. */
+    char policy[NAME_SIZE_MAX + 1]; /* As target_use() has set it. */
+    uint32_t failures;              /* Errors since a page was last settled. */
+    uint64_t claimed_ns;            /* When target_claim() last returned. */
 };
 
 /** Close the connection and free the target. Pages in flight are dropped. NULL is allowed. */
@@ -145,6 +146,10 @@ MUST_CHECK enum err target_claim(struct target *target);
 
 /** End the claim and close the connection, as a sender does that has lost its lease. */
 void target_release(struct target *target);
+
+/** Choose the center's retention policy for the following pages, deletes and queries. Empty, as at
+ * first: its default policy. Changing it often makes blocks small. At most NAME_SIZE_MAX bytes. */
+void target_use(struct target *target, struct slice policy);
 
 /** How many values the next page should have at most. 0: call target_wait() first. */
 uint64_t target_room(struct target *target);

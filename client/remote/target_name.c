@@ -3,23 +3,22 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/wire/access.h"
+#include "client/wire/quote.h"
 #include "storage/base/check.h"
 #include "storage/block/choice.h"
 
+static_assert((int)TARGET_TAG_MAX == (int)ACCESS_TAG_MAX, "any bound tag fits");
+
 enum err target_name_parse(struct slice text, struct target_tag *ret_tag)
 {
-    const char *equals = text.size == 0 ? NULL : memchr(text.data, '=', text.size);
-    size_t name = equals == NULL ? 0 : (size_t)(equals - text.data);
-    size_t value = equals == NULL ? 0 : text.size - name - 1;
+    struct tag tag;
 
-    if (name == 0 || value == 0 || name > TARGET_TAG_MAX || value > TARGET_TAG_MAX ||
-        memchr(text.data, '\0', text.size) != NULL)
-        return err_set(ERR_INVALID,
-                       "invalid tag \"%.*s\": expected NAME=VALUE, each of 1 to %d bytes",
-                       (int)(text.size < 80 ? text.size : 80), text.data, (int)TARGET_TAG_MAX);
+    if (!access_split_tag(text, &tag))
+        return err_set(ERR_INVALID, "invalid tag \"%s\": " ACCESS_TAG_RULE, quote(text).text);
     memset(ret_tag, 0, sizeof *ret_tag);
-    memcpy(ret_tag->name, text.data, name);
-    memcpy(ret_tag->value, equals + 1, value);
+    memcpy(ret_tag->name, tag.name.data, tag.name.size);
+    memcpy(ret_tag->value, tag.value.data, tag.value.size);
     return ERR_OK;
 }
 

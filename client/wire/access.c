@@ -5,6 +5,11 @@
 
 #include "storage/base/check.h"
 
+enum {
+    TAG_TEXT_MAX = 2 * ACCESS_TAG_MAX + 1,
+    HAS_TAG = 0x80, /* In the number of a saved client's tokens: its bound tag follows them. */
+};
+
 #define NAME(slice) (int)(slice).size, (slice).data
 
 /* ---- Looking up ---------------------------------------------------------------------------- */
@@ -73,7 +78,7 @@ bool access_allows(const struct access_client *client, unsigned roles, struct sl
 {
     struct reader reader = reader_on(client->databases.data, client->databases.size);
 
-    if ((client->roles & roles) == 0)
+    if (((client->tag[0] != '\0' ? ACCESS_BOUND : client->roles) & roles) == 0)
         return false;
     if (database.size == 0 || client->databases.size == 0)
         return true;
@@ -91,6 +96,34 @@ const struct access_client *access_find(const struct access *access, const struc
     if (key->kind == ACCESS_CERTIFICATE)
         return find(access, slice_from_text(key->name));
     return key->kind == ACCESS_TOKEN ? access_by_token(access, key->hash) : NULL;
+}
+
+bool access_split_tag(struct slice text, struct tag *ret_tag)
+{
+    const char *equals = text.size == 0 ? NULL : memchr(text.data, '=', text.size);
+    struct tag tag;
+
+    if (equals == NULL)
+        return false;
+    tag.name = (struct slice){text.data, (size_t)(equals - text.data)};
+    tag.value = (struct slice){equals + 1, text.size - tag.name.size - 1};
+    if (tag.name.size == 0 || tag.name.size > ACCESS_TAG_MAX || tag.value.size == 0 ||
+        tag.value.size > ACCESS_TAG_MAX || equals[-1] == '\\' || text.data[text.size - 1] == '\\' ||
+        slice_equal(tag.name, slice_from_text("time")))
+        return false;
+    for (size_t i = 0; i < text.size; i++)
+        if ((unsigned char)text.data[i] < ' ')
+            return false;
+    *ret_tag = tag;
+    return true;
+}
+
+bool access_bound_tag(const struct access *access, const struct access_key *key,
+                      struct tag *ret_tag)
+{
+    const struct access_client *client = access_find(access, key);
+
+    return client != NULL && access_split_tag(slice_from_text(client->tag), ret_tag);
 }
 
 static const char *role_name(unsigned roles)
@@ -115,6 +148,9 @@ enum err access_judge(const struct access *access, const struct access_key *key,
                        key->kind == ACCESS_TOKEN ? "this token" : "client ", key->name);
     if (access_allows(client, roles | ACCESS_ADMIN, database))
         return ERR_OK;
+    if (client->tag[0] != '\0' && (roles & ACCESS_BOUND) == 0)
+        return err_set(ERR_DENIED, "client %s is bound to a tag, so it may only run an uplink",
+                       client->name);
     if (!access_allows(client, roles | ACCESS_ADMIN, (struct slice){"", 0}))
         return err_set(ERR_DENIED, "client %s does not have the %s role", client->name,
                        role_name(roles));
@@ -182,13 +218,29 @@ void access_put_order(const struct access_order *order, struct bytes *out)
     bytes_put_string(out, order->databases.data, order->databases.size);
     bytes_put_string(out, order->token.data, order->token.size);
     put_limits(order->limits, out);
+    if (order->tag.size > 0)
+        bytes_put_string(out, order->tag.data, order->tag.size);
+}
+
+static enum err check_tag(const struct access_order *order)
+{
+    struct tag tag;
+
+    if (!access_split_tag(order->tag, &tag))
+        return err_set(ERR_INVALID, "client %.*s: invalid tag: " ACCESS_TAG_RULE,
+                       NAME(order->name));
+    if (order->roles != ACCESS_WRITER)
+        return err_set(ERR_INVALID,
+                       "client %.*s: a client with a tag must have only the writer role",
+                       NAME(order->name));
+    return ERR_OK;
 }
 
 enum err access_get_order(const void *bytes, size_t size, struct access_order *ret)
 {
     struct reader reader = reader_on(bytes, size);
     uint64_t greatest;
-    bool sets, adds;
+    bool sets, adds, binds;
 
     ret->op = reader_u8(&reader);
     ret->name = reader_slice(&reader, size);
@@ -196,6 +248,8 @@ enum err access_get_order(const void *bytes, size_t size, struct access_order *r
     ret->databases = reader_slice(&reader, size);
     ret->token = reader_slice(&reader, size);
     greatest = take_limits(&reader, ret->limits);
+    binds = reader_left(&reader) > 0;
+    ret->tag = binds ? reader_slice(&reader, size) : (struct slice){"", 0};
     if (!reader_done(&reader))
         return err_set(ERR_INVALID, "ACCESS frame of %zu bytes: missing field or trailing data",
                        size);
@@ -223,7 +277,7 @@ enum err access_get_order(const void *bytes, size_t size, struct access_order *r
     if (ret->token.size != (adds ? ACCESS_HASH_SIZE : 0))
         return err_set(ERR_INVALID, "client %.*s: invalid token hash of %zu bytes", NAME(ret->name),
                        ret->token.size);
-    return ERR_OK;
+    return binds ? check_tag(ret) : ERR_OK;
 }
 
 /* ---- Changing ------------------------------------------------------------------------------ */
@@ -304,6 +358,10 @@ static enum err set(struct access *access, const struct access_order *order)
     client->databases = databases;
     client->roles = order->roles;
     memcpy(client->limits, order->limits, sizeof client->limits);
+    CHECK(order->tag.size < sizeof client->tag);
+    memset(client->tag, 0, sizeof client->tag);
+    if (order->tag.size > 0)
+        memcpy(client->tag, order->tag.data, order->tag.size);
     return ERR_OK;
 }
 
@@ -337,18 +395,30 @@ void access_put(const struct access *access, bool hashes, struct bytes *out)
     bytes_put_u32(out, access->count);
     for (uint32_t i = 0; i < access->count; i++) {
         const struct access_client *client = &access->clients[i];
+        bool saves_tag = hashes && client->tag[0] != '\0';
 
         bytes_put_string(out, client->name, strlen(client->name));
         bytes_put_u8(out, client->roles);
         bytes_put_string(out, client->databases.data, client->databases.size);
         put_limits(client->limits, out);
-        bytes_put_u8(out, client->token_count);
+        bytes_put_u8(out, (uint8_t)(client->token_count | (saves_tag ? HAS_TAG : 0)));
         if (hashes)
             bytes_put(out, client->tokens, (size_t)client->token_count * ACCESS_HASH_SIZE);
+        if (saves_tag)
+            bytes_put_string(out, client->tag, strlen(client->tag));
+    }
+    for (uint32_t i = 0; i < access->count && !hashes; i++) {
+        const struct access_client *client = &access->clients[i];
+
+        if (client->tag[0] == '\0')
+            continue;
+        bytes_put_string(out, client->name, strlen(client->name));
+        bytes_put_string(out, client->tag, strlen(client->tag));
     }
 }
 
-enum err access_get_info(struct reader *reader, struct access_info *ret_info)
+/* `ret_has_tag` NULL: the record must not announce a tag. */
+static enum err get_info(struct reader *reader, struct access_info *ret_info, bool *ret_has_tag)
 {
     struct access_info info;
     uint64_t greatest;
@@ -358,12 +428,39 @@ enum err access_get_info(struct reader *reader, struct access_info *ret_info)
     info.databases = reader_slice(reader, ACCESS_DATABASES_BYTES);
     greatest = take_limits(reader, info.limits);
     info.token_count = reader_u8(reader);
+    if (ret_has_tag != NULL) {
+        *ret_has_tag = (info.token_count & HAS_TAG) != 0;
+        info.token_count &= HAS_TAG - 1;
+    }
     if (reader->bad || !is_name(info.name) || !are_roles(info.roles) ||
         !are_databases(info.databases) || info.token_count > ACCESS_TOKENS_MAX ||
         greatest > ACCESS_LIMIT_MAX)
         return err_set(ERR_INVALID, "invalid client record");
     *ret_info = info;
     return ERR_OK;
+}
+
+enum err access_get_info(struct reader *reader, struct access_info *ret_info)
+{
+    return get_info(reader, ret_info, NULL);
+}
+
+struct slice access_listed_tag(struct slice list, struct slice name)
+{
+    struct reader reader = reader_on(list.data, list.size);
+    struct access_info info;
+
+    for (uint32_t count = reader_u32(&reader); count > 0; count--)
+        if (access_get_info(&reader, &info) != ERR_OK)
+            return (struct slice){"", 0};
+    while (reader_left(&reader) > 0) {
+        struct slice owner = reader_slice(&reader, ACCESS_NAME_MAX);
+        struct slice tag = reader_slice(&reader, TAG_TEXT_MAX);
+
+        if (slice_equal(owner, name))
+            return tag;
+    }
+    return (struct slice){"", 0};
 }
 
 static enum err get_client(struct reader *reader, struct access *access)
@@ -373,9 +470,10 @@ static enum err get_client(struct reader *reader, struct access *access)
     struct access_client *client;
     const uint8_t *tokens;
     size_t size;
+    bool has_tag;
     enum err err;
 
-    if (access_get_info(reader, &info) != ERR_OK || find(access, info.name) != NULL)
+    if (get_info(reader, &info, &has_tag) != ERR_OK || find(access, info.name) != NULL)
         return err_set(ERR_CORRUPT, "the record of client %u is corrupt", access->count);
     size = (size_t)info.token_count * ACCESS_HASH_SIZE;
     tokens = reader_take(reader, size);
@@ -385,11 +483,14 @@ static enum err get_client(struct reader *reader, struct access *access)
     order.roles = info.roles;
     order.databases = info.databases;
     memcpy(order.limits, info.limits, sizeof order.limits);
+    if (has_tag)
+        order.tag = reader_slice(reader, TAG_TEXT_MAX);
+    if (has_tag && check_tag(&order) != ERR_OK)
+        return err_set(ERR_CORRUPT, "the tag of client %u is corrupt", access->count);
     err = access_apply(access, &order);
     if (err != ERR_OK)
         return err;
     client = find(access, info.name);
-    CHECK(client != NULL);
     CHECK(client != NULL);
     memcpy(client->tokens, tokens, size);
     client->token_count = info.token_count;

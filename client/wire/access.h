@@ -8,6 +8,8 @@
  *
  * TOKENS   Only their SHA-256 is sent and stored. A client has up to two, the older one first, so
  *          that a new one can be given out before the old one ends.
+ * BOUND    From level 6 on, a writer may be bound to a tag, as the uplink of a site is. It then has
+ *          ACCESS_BOUND in place of its role, so only code that checks the tag lets it in.
  * LIMITS   ACCESS_CLIENTS_MAX clients, ACCESS_DATABASES_BYTES of names of databases for each.
  * Thread   One.
  */
@@ -28,10 +30,13 @@ enum {
     ACCESS_DATABASES_BYTES = 8192,
     ACCESS_TOKENS_MAX = 2,
     ACCESS_HASH_SIZE = 32,
+    ACCESS_TAG_MAX = 255, /* Bytes of the name of a bound tag, and of its value. */
 };
 
 /* Bits: a client may have several roles. docs/operate/authentication.md has their permissions. */
 enum access_role { ACCESS_READER = 1, ACCESS_WRITER = 2, ACCESS_ADMIN = 4, ACCESS_ROLES = 7 };
+/* Bits only for access_judge() and access_allows(). */
+enum { ACCESS_BOUND = 8, ACCESS_ANY = ACCESS_ROLES | ACCESS_BOUND };
 
 /* What a client may use of each node (node/worker/allowance.h). The numbers are sent. */
 enum access_limit { ACCESS_ROWS, ACCESS_BYTES, ACCESS_SERIES, ACCESS_CONNECTIONS, ACCESS_LIMITS };
@@ -47,10 +52,18 @@ struct access_client {
     uint8_t tokens[ACCESS_TOKENS_MAX][ACCESS_HASH_SIZE]; /* The older one first. */
     /* Owned. Names of databases, each a string (bytes_put_string()); none: all databases. */
     struct bytes databases;
-    uint64_t limits[ACCESS_LIMITS]; /* By enum access_limit; 0: none. */
+    uint64_t limits[ACCESS_LIMITS];   /* By enum access_limit; 0: none. */
+    char tag[2 * ACCESS_TAG_MAX + 2]; /* The bound tag as "NAME=VALUE"; "": there is none. */
     /* Below ACCESS_CLIENTS_MAX, and this client's alone while it exists. Copied, but not stored. */
     uint32_t slot;
 };
+
+#define ACCESS_TAG_RULE                                                                  \
+    "expected NAME=VALUE, each of 1 to 255 bytes without control characters or a final " \
+    "backslash, "                                                                        \
+    "and a NAME other than time"
+/** Split "NAME=VALUE" at its first '='. The result borrows. False: it is no valid bound tag. */
+bool access_split_tag(struct slice text, struct tag *ret_tag);
 
 /** All clients. A zeroed struct is empty and valid. */
 struct access {
@@ -89,6 +102,9 @@ static inline bool access_stranger_is_late(uint64_t age_ms, uint32_t newer)
 
 /** Find the client that a key belongs to now. NULL: none. */
 const struct access_client *access_find(const struct access *access, const struct access_key *key);
+/** The tag that the client of a key is bound to, borrowed from the book. False: it has none. */
+bool access_bound_tag(const struct access *access, const struct access_key *key,
+                      struct tag *ret_tag);
 /** Whether this key may do what needs one of these roles, for this database. An admin may
  * do everything. ERR_DENIED says why not. */
 MUST_CHECK enum err access_judge(const struct access *access, const struct access_key *key,
@@ -106,7 +122,7 @@ bool access_allows(const struct access_client *client, unsigned roles, struct sl
 
 /* What a frame ACCESS asks for; the numbers are sent. */
 enum access_op {
-    ACCESS_SET = 1,        /* Make the client, or replace its roles, databases and limits. */
+    ACCESS_SET = 1,        /* Make the client, or replace its roles, databases, limits and tag. */
     ACCESS_DROP = 2,       /* Remove the client and its tokens. */
     ACCESS_ADD_TOKEN = 3,  /* Give it another token, unless it has that one. */
     ACCESS_DROP_TOKEN = 4, /* End its older token. */
@@ -120,6 +136,7 @@ struct access_order {
     struct slice databases;         /* For ACCESS_SET, as in struct access_client; else empty. */
     struct slice token;             /* For ACCESS_ADD_TOKEN, its hash; else empty. */
     uint64_t limits[ACCESS_LIMITS]; /* For ACCESS_SET; else 0. */
+    struct slice tag;               /* For ACCESS_SET of a writer, "NAME=VALUE" or empty. */
 };
 void access_put_order(const struct access_order *order, struct bytes *out);
 /** ERR_INVALID names the field. Strings are borrowed from the payload. */
@@ -146,5 +163,8 @@ struct access_info {
 };
 /** Read the next client of a list without hashes, after its count. ERR_INVALID. */
 MUST_CHECK enum err access_get_info(struct reader *reader, struct access_info *ret_info);
+/** The bound tag of a client in such a list, borrowed; empty: none. Tags follow the last client,
+ * where older programs do not look. */
+struct slice access_listed_tag(struct slice list, struct slice name);
 
 #endif

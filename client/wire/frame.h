@@ -107,6 +107,11 @@ enum frame_type {
     FRAME_LEASE = 98,    /* to acquire, renew or release leases (lease_wire.h) */
     FRAME_LEASE_OK = 99, /* the site's time, and which of them are granted */
 
+    FRAME_CLAIM = 106,     /* for an epoch that is higher than all earlier ones; empty */
+    FRAME_CLAIM_OK = 107,  /* u64: that epoch */
+    FRAME_UPLINK = 108,    /* the connection is an uplink's, so forward its writes; empty */
+    FRAME_UPLINK_OK = 109, /* the client's bound tag as NAME=VALUE, or empty */
+
     FRAME_ROLLUP = 112,    /* Peers: to create or drop a continuous query (rollup_list.h) */
     FRAME_ROLLUP_OK = 113, /* empty */
 

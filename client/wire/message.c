@@ -285,9 +285,17 @@ enum err message_get_declare(const void *bytes, size_t size, struct message_decl
 
 /* ---- DELETE -------------------------------------------------------------------------------- */
 
+/* In the number of the shard, so that an older node rejects the delete. */
+#define DELETE_FENCED UINT32_C(0x80000000)
+
 void message_put_delete(const struct message_delete *message, struct bytes *out)
 {
-    bytes_put_u32(out, message->shard);
+    bytes_put_u32(out, message->shard | (message->fence.producer != 0 ? DELETE_FENCED : 0));
+    if (message->fence.producer != 0) {
+        bytes_put_u64(out, message->fence.producer);
+        bytes_put_u32(out, message->fence.epoch);
+        bytes_put_u64(out, message->fence.sequence);
+    }
     bytes_put(out, message->tombstone.data, message->tombstone.size);
 }
 
@@ -297,6 +305,14 @@ enum err message_get_delete(const void *bytes, size_t size, struct message_delet
     struct tombstone tombstone;
 
     ret->shard = reader_u32(&r);
+    ret->fence = (struct message_fence){0};
+    if (ret->shard & DELETE_FENCED) {
+        ret->shard -= DELETE_FENCED;
+        ret->fence.producer = reader_u64(&r);
+        ret->fence.epoch = reader_u32(&r);
+        ret->fence.sequence = reader_u64(&r);
+        r.bad |= ret->fence.producer == 0;
+    }
     if (r.bad)
         return message_malformed("DELETE", size);
     ret->tombstone = (struct slice){(const char *)r.at, reader_left(&r)};

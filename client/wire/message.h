@@ -123,10 +123,20 @@ void message_put_declare(const struct message_declare *message, struct bytes *ou
 MUST_CHECK enum err message_get_declare(const void *bytes, size_t size,
                                         struct message_declare *ret);
 
-/* The shard, then a tombstone (tombstone.h), which is checked too. */
+/* From level 6 on. A delete with a fence is rejected with ERR_SEQUENCE unless this is the last entry
+ * that the shard has admitted of the producer. So it cannot overtake that producer's later rows. */
+struct message_fence {
+    uint64_t producer; /* 0: there is no fence. */
+    uint32_t epoch;
+    uint64_t sequence; /* 0: any of this epoch. */
+};
+enum { MESSAGE_FENCE_AT = 4 }; /* The offset of the producer in the payload. */
+
+/* The shard, a fence if there is one, then a tombstone (tombstone.h), which is checked too. */
 struct message_delete {
     uint32_t shard;
     struct slice tombstone;
+    struct message_fence fence;
 };
 void message_put_delete(const struct message_delete *message, struct bytes *out);
 MUST_CHECK enum err message_get_delete(const void *bytes, size_t size, struct message_delete *ret);

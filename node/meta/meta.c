@@ -269,6 +269,8 @@ void meta_order(struct meta *meta, struct order_request *request)
         meta_access(meta, request);
     else if (request->frame == FRAME_CHANGE)
         meta_change_site(meta, request);
+    else if (request->frame == FRAME_CLAIM)
+        meta_claim(meta, request);
     else if (request->frame == FRAME_LEASE)
         meta_lease(meta, request);
     else
@@ -375,6 +377,9 @@ static enum err apply_entry(struct meta *meta, uint64_t index, const struct buf 
         return meta_apply_level(meta, index, body, size);
     case ENTRY_SITE_MAP:
         return meta_apply_site(meta, index, body, size);
+    case ENTRY_CLAIM:
+        meta_apply_claim(meta, index);
+        return ERR_OK;
     case ENTRY_FORGET:
         return meta_apply_forget(meta, index, body, size);
     default:

@@ -15,6 +15,7 @@
  *    ENTRY_ACCESS     access_order       changes a client (client/wire/access.h)
  *    ENTRY_FORGET     a table's key      frees the table's types; from level 5 on, the name of a
  *                                        field may follow, and then only its type is freed
+ *    ENTRY_CLAIM      u8 0               none: its index is the epoch of a sender (meta_claim.c)
  *    ENTRY_LEVEL      u32                raises the feature level (meta_level.c)
  *    ENTRY_SITE_MAP   site_map           replaces the site map, if its version is the next one
  *

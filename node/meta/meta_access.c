@@ -13,6 +13,10 @@ static enum err propose(struct meta *meta, struct order_request *request,
     if (err == ERR_OK && meta->state.level < LEVEL_ACCESS)
         err = err_set(ERR_VERSION, "access control is not available at feature level 1: complete "
                                    "the upgrade with millrace cluster finalize");
+    if (err == ERR_OK && order->tag.size > 0 && meta->state.level < LEVEL_UPLINKS)
+        err = err_set(ERR_VERSION,
+                      "a bound tag requires feature level %d: run millrace cluster finalize",
+                      (int)LEVEL_UPLINKS);
     return err != ERR_OK
                ? err
                : meta_propose(meta, ENTRY_ACCESS, &request->message, &request->wait_index);

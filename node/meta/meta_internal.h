@@ -9,6 +9,7 @@
  *    meta_level.c      the feature level of the site
  *    meta_site.c       the site map
  *    meta_lease.c      the leases of gateways
+ *    meta_claim.c      epochs for senders that must fence their predecessors
  *    meta_order.c      proposals, and orders from the request to the response
  *    meta_file.c       the saved state
  */
@@ -131,6 +132,12 @@ void meta_site_tick(struct meta *meta, uint64_t now_ms);
 /** Apply an ENTRY_SITE_MAP. ERR_CORRUPT, ERR_VERSION. */
 MUST_CHECK enum err meta_apply_site(struct meta *meta, uint64_t index, const void *body,
                                     size_t size);
+
+/* ---- Claims (meta_claim.c) ------------------------------------------------------------------ */
+
+/** Propose an ENTRY_CLAIM for a FRAME_CLAIM. The response is its index. */
+void meta_claim(struct meta *meta, struct order_request *request);
+void meta_apply_claim(struct meta *meta, uint64_t index);
 
 /* ---- Leases (meta_lease.c) ------------------------------------------------------------------ */
 

@@ -11,8 +11,10 @@
 #include "client/wire/message.h"
 #include "node/ports/native_internal.h"
 #include "node/worker/gate.h"
+#include "storage/block/tombstone.h"
 
-/* What frames need one of these roles. Those that are not listed are an admin's. */
+/* What frames need one of these roles. Those that are not listed are an admin's. Wherever
+ * ACCESS_BOUND appears, the payload is checked against the client's tag or concerns no series. */
 static const struct {
     uint16_t type;
     uint8_t roles; /* 0: none. */
@@ -22,13 +24,16 @@ static const struct {
     {FRAME_AUTH, 0},
     {FRAME_CANCEL, 0}, /* Of a query that the connection may have asked. */
     {FRAME_TOPOLOGY, ACCESS_READER | ACCESS_WRITER},
-    {FRAME_DECLARE, ACCESS_WRITER},
-    {FRAME_WRITE, ACCESS_WRITER},
+    {FRAME_DECLARE, ACCESS_WRITER | ACCESS_BOUND},
+    {FRAME_WRITE, ACCESS_WRITER | ACCESS_BOUND},
+    {FRAME_UPLINK, ACCESS_ANY},
+    {FRAME_CLAIM, ACCESS_WRITER | ACCESS_BOUND},
+    {FRAME_DELETE, ACCESS_ADMIN | ACCESS_BOUND},
     {FRAME_USE, 0}, /* Judged with its database. */
-    {FRAME_RESOLVE, ACCESS_READER | ACCESS_WRITER},
+    {FRAME_RESOLVE, ACCESS_ANY},
     {FRAME_ROW, ACCESS_WRITER},
     {FRAME_LEASE, ACCESS_WRITER},
-    {FRAME_QUERY, ACCESS_READER},
+    {FRAME_QUERY, ACCESS_READER | ACCESS_BOUND},
     {FRAME_INFLUXQL, ACCESS_READER | ACCESS_WRITER}, /* The task judges each statement. */
     {FRAME_INFLUXQL_MORE, ACCESS_READER | ACCESS_WRITER},
     {FRAME_STATUS, ACCESS_READER},
@@ -71,7 +76,7 @@ enum err native_access_greet(struct native_conn *conn)
     /* A client of level 1 has no token to show, and one that is early had better try another
      * node. */
     if (err == ERR_OK && (conn->level < LEVEL_ACCESS || (named && !worker->access_current)))
-        err = native_access_judge(conn, ACCESS_ROLES, no_database);
+        err = native_access_judge(conn, ACCESS_ANY, no_database);
     return err;
 }
 
@@ -90,7 +95,7 @@ enum err native_access_token(struct native_conn *conn, const struct buf *payload
     if (client == NULL)
         return trusted && worker->access_current
                    ? ERR_OK
-                   : gate_judge(worker, &key, ACCESS_ROLES, no_database);
+                   : gate_judge(worker, &key, ACCESS_ANY, no_database);
     memcpy(conn->name, client->name, sizeof conn->name);
     if (!trusted)
         conn->key = key;
@@ -127,14 +132,71 @@ bool native_access_wants(void *frames, const struct frame_header *header)
     return err == ERR_OK;
 }
 
+/* Replace a producer with one that only this client can name. */
+static enum err own_producer(const struct native_conn *conn, uint64_t *producer)
+{
+    char text[sizeof *producer + sizeof conn->name];
+    uint8_t hash[TOKEN_HASH_SIZE];
+    enum err err;
+
+    if (conn->name[0] == '\0' || *producer == 0)
+        return ERR_OK;
+    memcpy(text, producer, sizeof *producer);
+    memcpy(text + sizeof *producer, conn->name, sizeof conn->name);
+    err = token_hash(text, sizeof *producer + strlen(conn->name), hash);
+    if (err != ERR_OK)
+        return err;
+    memcpy(producer, hash, sizeof *producer);
+    *producer |= 1; /* 0 would mean that there is none. */
+    return ERR_OK;
+}
+
+/* A table key begins with the name of its database. */
+static struct slice database_of(struct slice table_key)
+{
+    struct reader reader = reader_on(table_key.data, table_key.size);
+
+    return reader_slice(&reader, NAME_SIZE_MAX);
+}
+
+static enum err check_delete(const struct native_conn *conn, struct buf *payload)
+{
+    struct message_delete message;
+    struct tombstone tombstone;
+    unsigned roles = ACCESS_ADMIN;
+    struct tag tag;
+    enum err err = message_get_delete(payload->bytes, payload->size, &message);
+
+    if (err == ERR_OK)
+        err = tombstone_get(message.tombstone.data, message.tombstone.size, &tombstone);
+    if (err != ERR_OK)
+        return err;
+    if (access_bound_tag(&conn->server->worker->access, &conn->key, &tag) &&
+        native_uplink_may_delete(&tombstone, tag))
+        roles |= ACCESS_BOUND;
+    err = native_access_judge(conn, roles, database_of(tombstone.table_key));
+    if (err == ERR_OK)
+        err = own_producer(conn, &message.fence.producer);
+    if (err == ERR_OK && message.fence.producer != 0)
+        memcpy(payload->bytes + MESSAGE_FENCE_AT, &message.fence.producer, sizeof(uint64_t));
+    return err;
+}
+
 bool native_access_allows(struct native_conn *conn, const struct frame_header *header,
-                          const struct buf *payload)
+                          struct buf *payload)
 {
     struct message_database message;
     enum err err;
 
     if (!native_access_wants(&conn->frames, header))
         return false;
+    if (header->type == FRAME_DELETE) {
+        err = check_delete(conn, payload);
+        if (err != ERR_OK)
+            native_refuse(conn, header->request, err,
+                          err == ERR_DENIED || err == ERR_INVALID ? 0 : NATIVE_RETRY_MS);
+        return err == ERR_OK;
+    }
     if (header->type != FRAME_DATABASE)
         return true;
     /* A reader of all databases may list them. Everything else requires an admin. */
@@ -164,22 +226,21 @@ void native_access_tick(struct native_server *server, uint64_t now_ms)
     }
 }
 
-enum err native_access_producer(const struct native_conn *conn, struct entry_header header,
-                                struct buf *entry)
+enum err native_access_entry(const struct native_conn *conn, struct entry_header header,
+                             struct buf *entry)
 {
-    char text[sizeof header.producer + sizeof conn->name];
-    uint8_t hash[TOKEN_HASH_SIZE];
+    struct tag tag;
     enum err err;
 
-    if (conn->name[0] == '\0' || header.producer == 0)
+    if (header.tag != 0) /* Replicas of an older release would reject the entry. */
+        return err_set(ERR_INVALID, "entry: flags or reserved bytes are not zero");
+    if (conn->name[0] == '\0')
         return ERR_OK;
-    memcpy(text, &header.producer, sizeof header.producer);
-    memcpy(text + sizeof header.producer, conn->name, sizeof conn->name);
-    err = token_hash(text, sizeof header.producer + strlen(conn->name), hash);
+    err = own_producer(conn, &header.producer);
     if (err != ERR_OK)
         return err;
-    memcpy(&header.producer, hash, sizeof header.producer);
-    header.producer |= 1; /* 0 would mean that there is none. */
+    if (access_bound_tag(&conn->server->worker->access, &conn->key, &tag))
+        header.tag = entry_tag_hash(tag.name, tag.value);
     entry_stamp(&header);
     memcpy(entry->bytes, &header, sizeof header);
     return ERR_OK;
@@ -193,19 +254,16 @@ enum err native_access_judge(const struct native_conn *conn, unsigned roles, str
 enum err native_access_declare(const struct native_conn *conn, const struct buf *payload)
 {
     struct reader reader = reader_on(payload->bytes, payload->size);
-    struct reader key;
-    struct slice name;
 
-    name.data = reader_string(&reader, KEY_SIZE_MAX, &name.size);
-    key = reader_on(name.data, name.size);
-    name.data = reader_string(&key, NAME_SIZE_MAX, &name.size);
     /* Without a name, the declaration is refused for that. */
-    return native_access_judge(conn, ACCESS_WRITER, name);
+    return native_access_judge(conn, ACCESS_WRITER | ACCESS_BOUND,
+                               database_of(reader_slice(&reader, KEY_SIZE_MAX)));
 }
 
 const struct access_key *native_access_limits(const struct native_conn *conn)
 {
     const struct access_client *client = access_find(&conn->server->worker->access, &conn->key);
 
-    return client != NULL && client->databases.size > 0 ? &conn->key : NULL;
+    return client != NULL && (client->databases.size > 0 || client->tag[0] != '\0') ? &conn->key
+                                                                                    : NULL;
 }

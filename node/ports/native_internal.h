@@ -6,6 +6,7 @@
  *    native_rows.c       single-row messages
  *    native_query.c      queries
  *    native_influxql.c   InfluxQL statements
+ *    native_uplink.c     uplinks of other sites, and what a client with a bound tag may request
  *    native_access.c     authentication, and who may send which frame
  *
  * Each worker has its own listener. Requests complete in any order. A connection with more than
@@ -32,6 +33,8 @@ enum { NATIVE_STRANGER_PAYLOAD = 4096, NATIVE_STRANGER_OUT = 64 * 1024 };
 struct ingest;
 struct message_topology;
 struct native_query;
+struct query;
+struct tombstone;
 struct native_run;
 
 struct native_influxql {
@@ -47,8 +50,9 @@ struct native_conn {
     uint64_t since_ms;              /* When it was accepted, or last seen to be no stranger's. */
     bool admin; /* It came over the admin socket, so whoever uses it may do everything. */
     bool greeted;
-    struct access_key key;          /* Who uses it. Set with the HELLO. */
-    struct allowance *seat;         /* Of the client that it is counted for; NULL: none. */
+    bool uplink;            /* Its client reaches no other node, so its writes are forwarded. */
+    struct access_key key;  /* Who uses it. Set with the HELLO. */
+    struct allowance *seat; /* Of the client that it is counted for; NULL: none. */
     char name[ACCESS_NAME_MAX + 1]; /* Of its client, even where none is required; "": none. */
     uint32_t level;                 /* What the client speaks (client/wire/level.h). */
     /* Number of requests that are not answered. The struct is freed after the last one. */
@@ -140,23 +144,33 @@ MUST_CHECK enum err native_access_greet(struct native_conn *conn);
 MUST_CHECK enum err native_access_token(struct native_conn *conn, const struct buf *payload);
 /** Whether the client of this frame_conn may send a frame of this type. Otherwise it is refused. */
 bool native_access_wants(void *frames, const struct frame_header *header);
-/** The same for a complete frame, whose payload may require a further permission. */
+/** The same for a complete frame, whose payload may require a further permission. It also makes
+ * the producer in the fence of a delete the client's own. */
 bool native_access_allows(struct native_conn *conn, const struct frame_header *header,
-                          const struct buf *payload);
+                          struct buf *payload);
 /** Close the connections of strangers that have had their time. */
 void native_access_tick(struct native_server *server, uint64_t now_ms);
-/** Make the producer of an entry the client's own, so that no other can use up its numbers.
- * `header` is a copy of the entry's. ERR_NO_MEMORY. */
-MUST_CHECK enum err native_access_producer(const struct native_conn *conn,
-                                           struct entry_header header, struct buf *entry);
+/** Make the producer of an entry the client's own, so that no other can use up its numbers, and
+ * add the client's bound tag. `header` is a copy of the entry's. ERR_INVALID, ERR_NO_MEMORY. */
+MUST_CHECK enum err native_access_entry(const struct native_conn *conn, struct entry_header header,
+                                        struct buf *entry);
 /** Whether the client has one of these roles for a database. */
 MUST_CHECK enum err native_access_judge(const struct native_conn *conn, unsigned roles,
                                         struct slice database);
 /** The same for the payload of a DECLARE. */
 MUST_CHECK enum err native_access_declare(const struct native_conn *conn,
                                           const struct buf *payload);
-/** By whose databases the rows of a write are to be judged. NULL: all are allowed. */
+/** By whose databases and tag the rows of a write are to be judged. NULL: all are allowed. */
 const struct access_key *native_access_limits(const struct native_conn *conn);
+
+/* ---- native_uplink.c ----------------------------------------------------------------------- */
+
+/** Serve UPLINK. */
+void native_uplink_begin(struct native_conn *conn, uint64_t number, const struct buf *payload);
+/** Whether a delete removes only rows of series with this tag. */
+bool native_uplink_may_delete(const struct tombstone *tombstone, struct tag tag);
+/** Whether a query is a digest or lists tables, and sees only series with this tag. */
+bool native_uplink_may_query(const struct query *query, struct tag tag);
 
 /* ---- native_query.c ------------------------------------------------------------------------ */
 

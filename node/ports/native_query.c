@@ -58,10 +58,15 @@ void native_query_abandon_all(struct native_conn *conn)
 static enum err check_access(const struct native_conn *conn, const struct query *query)
 {
     const struct access_key *limits = native_access_limits(conn);
+    unsigned roles = ACCESS_READER;
+    struct tag tag;
 
+    if (access_bound_tag(&conn->server->worker->access, &conn->key, &tag) &&
+        native_uplink_may_query(query, tag))
+        roles |= ACCESS_BOUND;
     if ((query->about == QUERY_DATABASES || query->database[0] == '\0') && limits != NULL)
         return err_set(ERR_DENIED, "listing all databases requires permission to read all of them");
-    return native_access_judge(conn, ACCESS_READER,
+    return native_access_judge(conn, roles,
                                (struct slice){query->database, strlen(query->database)});
 }
 

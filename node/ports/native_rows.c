@@ -147,7 +147,7 @@ void native_rows_resolve(struct native_conn *conn, uint64_t number, const struct
     enum err err =
         name.size == 0 || name.size > NAME_SIZE_MAX
             ? err_set(ERR_INVALID, "RESOLVE: invalid name length of %zu bytes", name.size)
-            : native_access_judge(conn, ACCESS_ROLES, name);
+            : native_access_judge(conn, ACCESS_ANY, name);
 
     if (err == ERR_OK)
         err = database_list_resolve(conn->server->worker, name, &storage);

@@ -283,7 +283,7 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
     if (err == ERR_OK)
         err = native_check_inflight(node);
     if (err == ERR_OK)
-        err = native_access_producer(conn, entry, payload);
+        err = native_access_entry(conn, entry, payload);
     if (err == ERR_OK) {
         write = calloc(1, sizeof *write);
         if (write == NULL)
@@ -575,10 +575,14 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     case FRAME_CHANGE:
     case FRAME_FORGET:
     case FRAME_LEASE:
+    case FRAME_CLAIM:
         serve_order(conn, header, payload, 0);
         break;
     case FRAME_WRITE:
         serve_write(conn, header, payload);
+        break;
+    case FRAME_UPLINK:
+        native_uplink_begin(conn, header->request, payload);
         break;
     case FRAME_USE:
         native_rows_use(conn, header->request, payload);

@@ -180,7 +180,7 @@ bool native_topology_forwards(const struct native_conn *conn, uint32_t shard)
 {
     const struct node *node = conn->server->worker->node;
 
-    return conn->admin ||
+    return conn->admin || conn->uplink ||
            (shard < node->shards && is_hidden(conn, node_leader(node, group_of_shard(shard))));
 }
 

@@ -188,8 +188,9 @@ static void send_request(struct leg *leg)
         put_forget(&erase->tombstone, leg->item, &request->message);
     } else {
         request->frame = FRAME_DELETE;
-        message_put_delete(&(struct message_delete){leg->item, {erase->bytes, erase->size}},
-                           &request->message);
+        message_put_delete(
+            &(struct message_delete){.shard = leg->item, .tombstone = {erase->bytes, erase->size}},
+            &request->message);
     }
     leg->out = true;
     router_order(erase->worker, request);

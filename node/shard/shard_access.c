@@ -1,6 +1,6 @@
 /*
- * Writes of clients: held to their databases, their limits and the site's feature level. A write
- * that is forwarded carries no identity, so the node that forwards it does the first two.
+ * Writes of clients: held to their databases and tag, their limits and the site's feature level. A
+ * write that is forwarded carries no identity, so the node that forwards it does the first two.
  */
 #include "client/wire/level.h"
 #include "client/wire/message.h"
@@ -9,6 +9,7 @@
 #include "node/worker/gate.h"
 #include "storage/base/clk.h"
 #include "storage/block/block_reader.h"
+#include "storage/block/choice.h"
 #include "storage/block/entry.h"
 
 enum err shard_open_block(const struct write_request *request, struct block_view *ret_view,
@@ -37,7 +38,19 @@ static enum err judge(const struct worker *worker, const struct access_key *key,
     name.data = reader_string(&reader, NAME_SIZE_MAX, &name.size);
     if (name.size == 0) /* An empty name would stand for any. */
         return err_set(ERR_INVALID, "a series has no database");
-    return gate_judge(worker, key, ACCESS_WRITER, name);
+    return gate_judge(worker, key, ACCESS_WRITER | ACCESS_BOUND, name);
+}
+
+/* Admission compares only hashes, which a client could make collide in a key of its own. */
+static enum err check_tag(struct tag tag, const char *series, size_t size)
+{
+    struct key_parts parts;
+
+    if (key_parse(series, size, &parts) == 0 &&
+        slice_equal(choice_tag(&parts, tag.name), tag.value))
+        return ERR_OK;
+    return err_set(ERR_DENIED, "this client may write only series with the tag %.*s=%.*s",
+                   (int)tag.name.size, tag.name.data, (int)tag.value.size, tag.value.data);
 }
 
 enum err shard_check_access(const struct worker *worker, const struct write_request *request,
@@ -46,9 +59,12 @@ enum err shard_check_access(const struct worker *worker, const struct write_requ
     enum err err = ERR_OK;
     const char *key;
     size_t at = 0, size;
+    struct tag tag;
+    bool is_bound;
 
     if (!request->limited)
         return ERR_OK;
+    is_bound = access_bound_tag(&worker->access, &request->key, &tag);
     /* That covers series that are named by id: admission holds each to its section's table. */
     for (uint32_t s = 0; s < block_sections(block) && err == ERR_OK; s++) {
         const struct block_section *section = block_section(block, s);
@@ -56,8 +72,11 @@ enum err shard_check_access(const struct worker *worker, const struct write_requ
         err = judge(worker, &request->key, section->table_key, section->table_key_size);
     }
     /* A block may make series without rows. */
-    while (err == ERR_OK && block_view_next_key(view, &at, &key, &size))
+    while (err == ERR_OK && block_view_next_key(view, &at, &key, &size)) {
         err = judge(worker, &request->key, key, size);
+        if (err == ERR_OK && is_bound)
+            err = check_tag(tag, key, size);
+    }
     return err;
 }
 

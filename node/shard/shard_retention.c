@@ -265,6 +265,9 @@ static enum err propose_delete(struct shard *shard, struct order_request *reques
     bool drops;
     enum err err = message_get_delete(request->message.data, request->message.size, &message);
 
+    if (err == ERR_OK && message.fence.producer != 0)
+        err = store_check_fence(shard->store, message.fence.producer, message.fence.epoch,
+                                message.fence.sequence);
     if (err == ERR_OK)
         err = check_delete(shard, message.tombstone);
     if (err == ERR_OK) {

@@ -4,6 +4,7 @@
 
 #include "storage/base/buf.h"
 #include "storage/base/crc32c.h"
+#include "storage/base/types.h"
 
 /* The checksum covers all of the header that follows it. */
 enum { CRC_FROM = offsetof(struct entry_header, size) };
@@ -11,6 +12,13 @@ enum { CRC_FROM = offsetof(struct entry_header, size) };
 static uint32_t sum(const struct entry_header *header)
 {
     return crc32c(0, (const uint8_t *)header + CRC_FROM, sizeof *header - CRC_FROM);
+}
+
+uint64_t entry_tag_hash(struct slice name, struct slice value)
+{
+    uint64_t hashes[] = {key_hash(name.data, name.size), key_hash(value.data, value.size)};
+
+    return key_hash(hashes, sizeof hashes) | 1;
 }
 
 void entry_stamp(struct entry_header *header)

@@ -8,12 +8,14 @@
  *
  *     0 | magic "MRE1" | crc | size | kind version flags |
  *    16 | producer | epoch | shard | sequence |
- *    40 | zeros | 64
+ *    40 | tag | zeros | 64
  *
  * EXACTLY ONCE   Each producer numbers its entries, separately for each shard. The first sequence
  *                in an epoch is 1, and each following one is the last plus 1. The shard applies
  *                only the next sequence. It answers that an older one is done, and refuses one
  *                after a gap (ERR_SEQUENCE). Entries of producer 0 are always applied.
+ * TAG            From level 6 on, the node that receives a block from a client with a bound tag
+ *                writes the tag's hash here. The leader admits only series that have this tag.
  */
 #ifndef STORAGE_BLOCK_ENTRY_H
 #define STORAGE_BLOCK_ENTRY_H
@@ -24,6 +26,7 @@
 
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
+#include "storage/base/slice.h"
 
 struct buf;
 
@@ -39,6 +42,7 @@ enum entry_kind {
     ENTRY_SITE_MAP = 9, /* Group 0 only, from level 6 on: replaces the site map (site_map.h). */
     ENTRY_MARK = 10,    /* From level 6 on: changes a mark (mark_request.h). */
     ENTRY_ROLLUP = 11,  /* Group 0 only, from level 6 on: a continuous query (rollup_list.h). */
+    ENTRY_CLAIM = 12,   /* Group 0 only, from level 6 on: its index is an epoch (meta.h). */
     ENTRY_KIND_END
 };
 
@@ -60,9 +64,13 @@ struct entry_header {
     uint32_t epoch;    /* 24 */
     uint32_t shard;    /* 28: the shard that the sender routed to */
     uint64_t sequence; /* 32 */
-    uint8_t zero[24];  /* 40 */
+    uint64_t tag;      /* 40: entry_tag_hash(); 0 = none */
+    uint8_t zero[16];  /* 48 */
 };
 static_assert(sizeof(struct entry_header) == 64, "stored on disk: the size cannot change");
+
+/** The hash of a tag, for the header. It is never 0. */
+uint64_t entry_tag_hash(struct slice name, struct slice value);
 
 /** Set magic, version and checksum of a header whose other fields are set. */
 void entry_stamp(struct entry_header *header);

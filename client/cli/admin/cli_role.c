@@ -15,6 +15,7 @@ static const char usage[] =
     "millrace role list [--json]                       list all clients\n"
     "\n" CLI_NODE_HELP
     "  --db DB                 set: restrict the client to one or more databases (default: all)\n"
+    "  --tag NAME=VALUE        set: make the client an uplink, limited to series with this tag\n"
     "  --rows-per-second N     set: rate limit for rows written\n"
     "  --bytes-per-second N    set: rate limit for bytes written, as blocks or line protocol\n"
     "  --series-per-minute N   set: rate limit for new series\n"
@@ -30,11 +31,13 @@ static const char usage[] =
     "Examples\n"
     "  millrace role set press-7 writer --db plant\n"
     "  millrace token add press-7\n"
+    "  millrace role set ship-7 writer --db fleet --tag site=ship-7\n"
     "\n" CLI_EXIT_HELP;
 
 struct arguments {
     struct millrace_options connect;
     struct bytes databases;
+    const char *tag;
     uint64_t limits[ACCESS_LIMITS];
     bool json;
 };
@@ -48,10 +51,16 @@ enum { ROLES = sizeof roles / sizeof *roles };
 
 /* ---- Listing ------------------------------------------------------------------------------- */
 
-static json_t *to_json(const struct access_info *info)
+static struct slice tag_of(const struct bytes *answer, struct slice name)
+{
+    return access_listed_tag((struct slice){(const char *)answer->data, answer->size}, name);
+}
+
+static json_t *to_json(const struct access_info *info, struct slice tag)
 {
     struct reader reader = reader_on(info->databases.data, info->databases.size);
     json_t *its_roles = json_array(), *databases = json_array(), *limits = json_object();
+    json_t *client;
 
     for (enum access_limit i = 0; i < ACCESS_LIMITS; i++)
         (void)json_object_set_new(limits, access_limit_name(i),
@@ -65,9 +74,12 @@ static json_t *to_json(const struct access_info *info)
 
         (void)json_array_append_new(databases, cli_print_json_text(name, size));
     }
-    return json_pack("{s:s%, s:o, s:o, s:i, s:o}", "name", info->name.data, info->name.size,
-                     "roles", its_roles, "databases", databases, "tokens", (int)info->token_count,
-                     "limits", limits);
+    client = json_pack("{s:s%, s:o, s:o, s:i, s:o}", "name", info->name.data, info->name.size,
+                       "roles", its_roles, "databases", databases, "tokens", (int)info->token_count,
+                       "limits", limits);
+    if (tag.size > 0)
+        (void)json_object_set_new(client, "tag", cli_print_json_text(tag.data, tag.size));
+    return client;
 }
 
 static void print_list(const char *title, const json_t *names, int width)
@@ -112,7 +124,7 @@ static int list(const struct bytes *answer, bool as_json)
             json_decref(clients);
             return cli_error("role", CLI_FAILED, "%s", err_detail());
         }
-        (void)json_array_append_new(clients, to_json(&info));
+        (void)json_array_append_new(clients, to_json(&info, tag_of(answer, info.name)));
     }
     if (as_json) {
         json_t *root = json_pack("{s:O}", "clients", clients);
@@ -128,6 +140,8 @@ static int list(const struct bytes *answer, bool as_json)
             print_list("", json_object_get(client, "roles"), 20);
             printf(" %6d  ", (int)json_integer_value(json_object_get(client, "tokens")));
             print_list("all", json_object_get(client, "databases"), 0);
+            if (json_object_get(client, "tag") != NULL)
+                printf("  tag %s", json_string_value(json_object_get(client, "tag")));
             print_limits(json_object_get(client, "limits"));
             putchar('\n');
         }
@@ -179,6 +193,10 @@ static void warn_of_lifted(struct millrace *m, const struct access_order *order)
                 "role", 0,
                 "warning: %s was restricted to some databases; without --db it has access to all",
                 order->name.data);
+        if (tag_of(&answer, info.name).size > 0 && order->tag.size == 0)
+            cli_error("role", 0,
+                      "warning: %s was bound to a tag; without --tag it may write any series",
+                      order->name.data);
         for (enum access_limit i = 0; i < ACCESS_LIMITS; i++)
             if (info.limits[i] != 0 && order->limits[i] == 0)
                 cli_error("role", 0, "warning: this removes the limit %s of %s",
@@ -230,6 +248,15 @@ static int run_words(const struct arguments *arguments, int count, char **words)
     if (order.op != ACCESS_SET &&
         cli_option_given("db rows-per-second bytes-per-second series-per-minute connections "))
         return cli_usage("role", "--db and limits apply only to set");
+    if (arguments->tag != NULL) {
+        struct tag tag;
+
+        order.tag = slice_from_text(arguments->tag);
+        if (order.roles != ACCESS_WRITER)
+            return cli_usage("role", "--tag applies only to set with the role writer alone");
+        if (!access_split_tag(order.tag, &tag))
+            return cli_usage("role", "invalid --tag \"%s\": " ACCESS_TAG_RULE, arguments->tag);
+    }
     memcpy(order.limits, arguments->limits, sizeof order.limits);
     if (count > 1)
         order.name = (struct slice){words[1], strlen(words[1])};
@@ -255,6 +282,7 @@ int cli_role(int argc, char **argv)
     const struct cli_option options[] = {
         {"node", .text = &arguments.connect.nodes},
         {"db", .parse = parse_database, .ctx = &arguments.databases},
+        {"tag", .text = &arguments.tag},
         {"rows-per-second", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_ROWS]},
         {"bytes-per-second", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_BYTES]},
         {"series-per-minute", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_SERIES]},

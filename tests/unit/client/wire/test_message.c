@@ -716,7 +716,7 @@ static enum err decode_delete(const void *bytes, size_t size)
 
 Test(message, delete_comes_back_as_it_was)
 {
-    struct message_delete sent = {7, {TOMBSTONE, sizeof TOMBSTONE - 1}}, back;
+    struct message_delete sent = {7, {TOMBSTONE, sizeof TOMBSTONE - 1}, {0}}, back;
     struct bytes bytes = {0};
 
     message_put_delete(&sent, &bytes);
@@ -777,7 +777,8 @@ static void put_samples(struct bytes *frames)
     put_frame(FRAME_DATABASE, &payload, frames);
     message_put_database_info(&info, &payload);
     put_frame(FRAME_DATABASE_OK, &payload, frames);
-    message_put_delete(&(struct message_delete){7, {TOMBSTONE, sizeof TOMBSTONE - 1}}, &payload);
+    message_put_delete(&(struct message_delete){7, {TOMBSTONE, sizeof TOMBSTONE - 1}, {0}},
+                       &payload);
     put_frame(FRAME_DELETE, &payload, frames);
     bytes_fini(&payload);
 }

@@ -699,7 +699,7 @@ static void empty_a_series(uint32_t level)
     apply_to(1);
     expect_end(request, ERR_OK);
     tombstone_put(&tombstone, &bytes);
-    message_put_delete(&(struct message_delete){0, {(char *)bytes.data, bytes.size}},
+    message_put_delete(&(struct message_delete){.tombstone = {(char *)bytes.data, bytes.size}},
                        &deletion.message);
     bytes_fini(&bytes);
     deletion.route = (struct route){.origin = &worker, .done = delete_done};

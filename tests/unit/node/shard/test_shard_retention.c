@@ -304,7 +304,7 @@ static void deleted(struct route *route)
 
 static void ask_delete(const char *tombstone, size_t size)
 {
-    struct message_delete message = {0, {tombstone, size}};
+    struct message_delete message = {.tombstone = {tombstone, size}};
     struct order_request *request = calloc(1, sizeof *request);
 
     request->route.done = deleted;

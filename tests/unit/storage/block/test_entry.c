@@ -72,7 +72,7 @@ Test(entry, check_refuses_what_this_version_does_not_know)
     entry_stamp(&header);
     cr_assert_eq(entry_check(&header, header.size, &back), ERR_INVALID);
     header = sample();
-    header.zero[23] = 1;
+    header.zero[15] = 1;
     entry_stamp(&header);
     cr_assert_eq(entry_check(&header, header.size, &back), ERR_INVALID);
     header = sample();

@@ -1,0 +1,82 @@
+/*
+ * native_uplink.c - uplinks of other sites, and what a client with a bound tag may request.
+ *
+ * The sender adds its tag to each delete and query, and the node only checks that it is there. So
+ * a request means the same with a bound tag and without one.
+ */
+#include <string.h>
+
+#include "node/ports/native_internal.h"
+#include "storage/block/choice.h"
+#include "storage/block/tombstone.h"
+#include "storage/query/query.h"
+
+void native_uplink_begin(struct native_conn *conn, uint64_t number, const struct buf *payload)
+{
+    const struct worker *worker = conn->server->worker;
+    /* By name, so that the series are the same whether or not the site requires authentication. */
+    struct access_key key = {.kind = ACCESS_CERTIFICATE};
+    const struct access_client *client;
+    struct bytes tag = {0};
+
+    if (payload->size != 0) {
+        native_refuse(conn, number,
+                      err_set(ERR_INVALID, "UPLINK: unexpected payload of %u bytes", payload->size),
+                      0);
+        return;
+    }
+    if (!worker->access_current) {
+        native_refuse(conn, number,
+                      err_set(ERR_UNAVAILABLE, "this node has not yet loaded the list of clients"),
+                      NATIVE_RETRY_MS);
+        return;
+    }
+    memcpy(key.name, conn->name, sizeof key.name);
+    client = access_find(&worker->access, &key);
+    if (client != NULL)
+        bytes_put_text(&tag, client->tag);
+    conn->uplink = true;
+    conn->push_ms = 0; /* It has no use for topologies, and its link may be metered. */
+    frame_conn_send_bytes(&conn->frames, FRAME_UPLINK_OK, number, &tag);
+}
+
+/* Whether the choice is "tag = value AND ...". */
+static bool begins_with_tag(struct slice choice, struct tag tag)
+{
+    struct reader reader = reader_on(choice.data, choice.size);
+    struct choice_part all = choice_next(&reader), first;
+
+    if (all.kind != CHOICE_ALL || reader_left(&all.operands) == 0)
+        return false;
+    first = choice_next(&all.operands);
+    return first.kind == CHOICE_IN && slice_equal(first.tag, tag.name) &&
+           choice_set_count(first.set) == 1 && choice_set_has(first.set, tag.value);
+}
+
+bool native_uplink_may_delete(const struct tombstone *tombstone, struct tag tag)
+{
+    for (uint32_t i = 0; i < tombstone->condition_count; i++)
+        if (!tombstone->conditions[i].negate &&
+            slice_equal(tombstone->conditions[i].tag, tag.name) &&
+            slice_equal(tombstone->conditions[i].value, tag.value))
+            return true;
+    /* A tombstone with a set of rows has no choice. */
+    return tombstone->choice.size > 0 && begins_with_tag(tombstone->choice, tag);
+}
+
+bool native_uplink_may_query(const struct query *query, struct tag tag)
+{
+    bool is_digest = query->about == QUERY_ROWS && query->agg == QUERY_DIGEST;
+    bool lists_tables = query->about == QUERY_VALUES && query->field_count == 1 &&
+                        slice_equal(slice_from_text(query->fields[0]), tag.name);
+
+    /* A reader of changes would also make the shard cut its segments. */
+    if (!(is_digest || lists_tables) || query->changes.on)
+        return false;
+    for (uint32_t i = 0; i < query->where_count; i++)
+        if (query->where[i].op == QUERY_EQUAL &&
+            slice_equal(slice_from_text(query->where[i].name), tag.name) &&
+            slice_equal(slice_from_text(query->where[i].value), tag.value))
+            return true;
+    return false;
+}
