@@ -88,6 +88,8 @@ static enum err load_databases(struct store *store)
         err = cutoffs_copy(&manifest->cutoffs, &store->cutoffs);
     if (err == ERR_OK)
         err = store_retired_load(store, manifest->retired);
+    if (err == ERR_OK)
+        err = marks_load(&store->marks, &manifest->marks);
     store->cutoff_max_ns = cutoffs_max(&store->cutoffs);
     bytes_put(&store->tombstones, manifest->tombstones.data, manifest->tombstones.size);
     if (err == ERR_OK && store->tombstones.failed)
@@ -242,6 +244,7 @@ void store_close(struct store *store)
     free(store->retiring.ids);
     store_sweep_fini(store);
     bytes_fini(&store->tombstones);
+    marks_fini(&store->marks);
     head_fini(&store->head);
     last_cache_fini(&store->last);
     last_follow_fini(&store->last_follow);

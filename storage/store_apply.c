@@ -231,9 +231,10 @@ static enum err freeze(struct store *store, uint64_t index, struct buf *order)
     job->rows = store->rows;
     job->points = store->points;
     producers_encode(store->producers, &job->producers);
-    if (job->producers.failed) {
+    marks_encode(&store->marks, &job->marks);
+    if (job->producers.failed || job->marks.failed) {
         seal_job_free(job);
-        return err_set(ERR_NO_MEMORY, "producers of a seal");
+        return err_set(ERR_NO_MEMORY, "producers and marks of a seal");
     }
     job->before = store->seals;
     store->seals = job;
@@ -280,6 +281,7 @@ static enum err take_drops(struct store *store, uint64_t index, struct seal_orde
             cutoff.drop = database.drop;
             cutoff.erased_index = index;
             cutoff.before_ns = INT64_MIN; /* The old cutoff belonged to the dropped database. */
+            marks_drop(&store->marks, database.name);
             last_cache_forget(&store->last);
             if ((database.flags & SEAL_RETIRES) != 0)
                 err = store_retire(store, database.name);
@@ -311,11 +313,14 @@ static enum err apply_seal(struct store *store, uint64_t index, struct buf *entr
         return ERR_OK;
     }
     news = order.upto > store->frozen_index || order.compactions_left > 0 || order.cleans_left > 0;
+    store_marks_take_losses(store, index, order);
     err = take_drops(store, index, order, &news);
     if (err != ERR_OK)
         return err;
     if (order.tombstone.size > 0) {
         err = store_retire_deleted(store, order.tombstone);
+        if (err == ERR_OK)
+            err = marks_add_tombstone(&store->marks, index, order.tombstone);
         if (err != ERR_OK)
             return err;
         tombstones_add(&store->tombstones, index, order.tombstone);
@@ -514,6 +519,8 @@ static enum err apply_entry(struct store *store, uint64_t index, struct buf *ent
         return apply_block(store, index, entry, &header, ret_outcome);
     if (header.kind == ENTRY_SEAL)
         return apply_seal(store, index, entry, ret_outcome, ret_job);
+    if (header.kind == ENTRY_MARK)
+        return store_marks_apply(store, index, entry);
     if (header.kind == ENTRY_RETIRE)
         return store_retire_ordered(store, entry, ret_outcome);
     (void)err_set(ERR_INVALID, "entry of kind %u in the log of shard %u", header.kind,

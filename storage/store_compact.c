@@ -255,6 +255,20 @@ static enum err list_segments(const struct store *store, struct compact_segment 
     return ERR_OK;
 }
 
+static void find_stretches(const struct store *store, struct compact_segment *segments,
+                           uint32_t count)
+{
+    uint32_t database = DATABASE_NONE;
+    struct store_cuts cuts = {.count = 0};
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (segments[i].database != database)
+            store_marks_cuts(store, segments[i].database, &cuts);
+        database = segments[i].database;
+        segments[i].stretch = store_marks_cuts_below(&cuts, segments[i].last_index);
+    }
+}
+
 enum err store_plan_compactions(const struct store *store, const struct compact_rules *rules,
                                 struct seal_compaction *ret_compactions, uint32_t *ret_count)
 {
@@ -267,6 +281,8 @@ enum err store_plan_compactions(const struct store *store, const struct compact_
     if (store->seals != NULL || compactions_next(&store->compactions) != NULL)
         return ERR_OK;
     err = list_segments(store, &segments, &count);
+    if (err == ERR_OK)
+        find_stretches(store, segments, count);
     if (err == ERR_OK)
         err = compact_plan(segments, count, rules, PLAN_MOST, ret_compactions, ret_count);
     free(segments);

@@ -17,6 +17,7 @@
 #include "storage/snapshot/head.h"
 #include "storage/snapshot/retired.h"
 #include "storage/store.h"
+#include "storage/store_marks.h"
 #include "storage/tentative.h"
 
 enum {
@@ -63,6 +64,19 @@ struct store_sweep {
     bool job_out;
 };
 
+/** The last query for changes of some reader: store_marks.h. */
+struct store_reader {
+    bool is_used;
+    uint32_t database;
+    uint64_t since, upto;
+    uint64_t seen_ms;
+};
+
+struct store_cuts {
+    uint32_t count;
+    uint64_t indexes[STORE_CUTS_MAX]; /* Ascending. */
+};
+
 struct store {
     struct store_options options; /* Its `dir` is the next member. */
     char *dir;                    /* Owned. */
@@ -88,6 +102,9 @@ struct store {
     struct store_retired retired;
     struct store_retiring retiring;
     struct store_sweep sweep;
+    struct marks marks;
+    enum marks_verdict marks_verdict;               /* What store_marks_verdict() returns. */
+    struct store_reader readers[STORE_READERS_MAX]; /* Not replicated. */
 
     uint64_t applied_index; /* The last log index that was applied. */
     uint64_t sealed_index;  /* Everything up to this log index is in `segments`. */
@@ -157,6 +174,14 @@ void store_suspect_database(struct store *store, uint64_t index, struct slice na
 /** Go on to the next range if all empty series of this one are retired. */
 void store_sweep_settle(struct store *store);
 void store_sweep_fini(struct store *store);
+
+/** Apply an ENTRY_MARK. ERR_INVALID, ERR_NO_MEMORY. */
+MUST_CHECK enum err store_marks_apply(struct store *store, uint64_t index, const struct buf *entry);
+/** Record the unread rows that an order removes, before its cutoffs are applied. */
+void store_marks_take_losses(struct store *store, uint64_t index, struct seal_order order);
+/** The cuts of a database that compactions heed. */
+void store_marks_cuts(const struct store *store, uint32_t database, struct store_cuts *ret_cuts);
+uint32_t store_marks_cuts_below(const struct store_cuts *cuts, uint64_t index);
 
 struct last_found;
 /** Remember which series a query is about. */

@@ -11,6 +11,7 @@
 #include "client/wire/message.h"
 #include "node/ports/native_internal.h"
 #include "node/worker/gate.h"
+#include "storage/block/mark_request.h"
 #include "storage/block/tombstone.h"
 
 /* What frames need one of these roles. Those that are not listed are an admin's. Wherever
@@ -33,6 +34,7 @@ static const struct {
     {FRAME_RESOLVE, ACCESS_ANY},
     {FRAME_ROW, ACCESS_WRITER},
     {FRAME_LEASE, ACCESS_WRITER},
+    {FRAME_MARK, ACCESS_READER}, /* judge_mark() checks the operation. */
     {FRAME_QUERY, ACCESS_READER | ACCESS_BOUND},
     {FRAME_INFLUXQL, ACCESS_READER | ACCESS_WRITER}, /* The task judges each statement. */
     {FRAME_INFLUXQL_MORE, ACCESS_READER | ACCESS_WRITER},
@@ -182,30 +184,53 @@ static enum err check_delete(const struct native_conn *conn, struct buf *payload
     return err;
 }
 
+/* A reader of all databases may list them. Everything else requires an admin. */
+static enum err judge_database(const struct native_conn *conn, const struct buf *payload)
+{
+    struct message_database message;
+
+    if (message_get_database(payload->bytes, payload->size, &message) == ERR_OK &&
+        message.op == DATABASE_LIST && native_access_limits(conn) == NULL)
+        return ERR_OK;
+    return native_access_judge(conn, ACCESS_ADMIN, no_database);
+}
+
+static enum err judge_mark(const struct native_conn *conn, const struct buf *payload)
+{
+    static const uint8_t to_change[MARK_KIND_END] = {[MARK_POSITION] = ACCESS_READER,
+                                                     [MARK_UPLINK] = ACCESS_WRITER,
+                                                     [MARK_ROLLUP] = ACCESS_ADMIN};
+    struct mark_request request;
+    const struct mark_key *key = &request.mark.key;
+    enum err err;
+
+    if (mark_request_get(payload->bytes, payload->size, &request) != ERR_OK)
+        return ERR_OK; /* It is rejected as invalid. */
+    if (key->database.size == 0 && native_access_limits(conn) != NULL)
+        return err_set(ERR_DENIED, "client %s is limited to some databases: name one", conn->name);
+    /* Every response has the mark, whose tombstones name series. */
+    err = native_access_judge(conn, ACCESS_READER, key->database);
+    if (err != ERR_OK || request.op == MARK_GET || request.op == MARK_LIST)
+        return err;
+    return native_access_judge(conn, to_change[key->kind], key->database);
+}
+
 bool native_access_allows(struct native_conn *conn, const struct frame_header *header,
                           struct buf *payload)
 {
-    struct message_database message;
-    enum err err;
+    enum err err = ERR_OK;
 
     if (!native_access_wants(&conn->frames, header))
         return false;
-    if (header->type == FRAME_DELETE) {
+    if (header->type == FRAME_DELETE)
         err = check_delete(conn, payload);
-        if (err != ERR_OK)
-            native_refuse(conn, header->request, err,
-                          err == ERR_DENIED || err == ERR_INVALID ? 0 : NATIVE_RETRY_MS);
-        return err == ERR_OK;
-    }
-    if (header->type != FRAME_DATABASE)
-        return true;
-    /* A reader of all databases may list them. Everything else requires an admin. */
-    if (message_get_database(payload->bytes, payload->size, &message) == ERR_OK &&
-        message.op == DATABASE_LIST && native_access_limits(conn) == NULL)
-        return true;
-    err = native_access_judge(conn, ACCESS_ADMIN, no_database);
+    else if (header->type == FRAME_DATABASE)
+        err = judge_database(conn, payload);
+    else if (header->type == FRAME_MARK)
+        err = judge_mark(conn, payload);
     if (err != ERR_OK)
-        native_refuse(conn, header->request, err, err == ERR_DENIED ? 0 : NATIVE_RETRY_MS);
+        native_refuse(conn, header->request, err,
+                      err == ERR_DENIED || err == ERR_INVALID ? 0 : NATIVE_RETRY_MS);
     return err == ERR_OK;
 }
 

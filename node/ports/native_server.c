@@ -576,6 +576,7 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     case FRAME_FORGET:
     case FRAME_LEASE:
     case FRAME_CLAIM:
+    case FRAME_MARK:
         serve_order(conn, header, payload, 0);
         break;
     case FRAME_WRITE:

@@ -291,6 +291,8 @@ static void run_order(struct worker *worker, void *arg)
         replica_serve_applied(worker->replicas[request->group], request);
     else if (request->group == META_GROUP)
         meta_order(worker->node->meta, request);
+    else if (request->frame == FRAME_MARK)
+        shard_mark(shard_of(worker->node, shard_of_group(request->group)), request);
     else
         shard_delete(shard_of(worker->node, shard_of_group(request->group)), request);
 }

@@ -477,6 +477,7 @@ enum err shard_apply(void *machine, uint64_t index, struct buf *payload)
         err = store_apply(shard->store, index, payload, &outcome, &job);
     if (err != ERR_OK)
         return err;
+    shard_marks_applied(shard, index);
     atomic_store_explicit(&shard->worker->node->series[shard->id], store_series(shard->store),
                           memory_order_relaxed);
     if (index >= shard->seal_index)
@@ -495,6 +496,7 @@ enum err shard_apply(void *machine, uint64_t index, struct buf *payload)
 static void fail_others(struct shard *shard, enum err code, const char *why)
 {
     replica_fail_reads(shard->replica);
+    shard_marks_fail(shard, code, why);
     if (shard->deletes != NULL) /* Those that are applied only wait for a sweep. */
         shard_end_deletes(shard, store_applied_index(shard->store), ERR_OK);
     shard_end_deletes(shard, UINT64_MAX, err_set(code, "shard %u: %s", shard->id, why));

@@ -79,6 +79,10 @@ struct shard {
     uint64_t alters_done; /* The same for changes of a retention. */
     struct shard_sweep sweep;
 
+    /* ---- Marks (shard_marks.c) ---- */
+
+    struct order_request *marks; /* Changes that are proposed, by ascending wait_index. */
+
     /* ---- Compaction (shard_compact.c) ---- */
 
     struct shard_aged quiet;    /* Segments up to this entry are not written to any more. */
@@ -101,7 +105,7 @@ static inline struct shard *shard_of(const struct node *node, uint32_t id)
     return replica_of(node, group_of_shard(id))->machine;
 }
 
-/* Each of these four ends its request with route.done(), whatever happens. */
+/* Each of these five ends its request with route.done(), whatever happens. */
 
 /** Store a block, as the leader. */
 void shard_write(struct shard *shard, struct write_request *request);
@@ -109,6 +113,8 @@ void shard_write(struct shard *shard, struct write_request *request);
 void shard_query(struct shard *shard, struct query_request *request);
 /** Delete rows, as the leader. */
 void shard_delete(struct shard *shard, struct order_request *request);
+/** Read or change marks, as the leader. */
+void shard_mark(struct shard *shard, struct order_request *order);
 /** Read a piece of a file, or the manifest's record of a segment, for another node. */
 void shard_piece(struct shard *shard, struct piece_request *request);
 

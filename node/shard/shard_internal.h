@@ -4,6 +4,7 @@
  *    shard_replica.c     opens the store, and has the callbacks for the replica
  *    shard.c             admits writes, applies entries, and responds to the writers
  *    shard_query.c       runs queries in the pool
+ *    shard_marks.c       reads and changes marks
  *    shard_damage.c      reports corrupt files, and serves pieces of intact ones to other nodes
  *    shard_repair.c      installs repaired files
  *    shard_access.c      permissions and rate limits of writers
@@ -46,6 +47,13 @@ void shard_step_down(void *machine);
 void shard_cancel(void *machine);
 /** Continue with the writes that wait for a leader, once there is one. */
 void shard_end_turn(void *machine);
+
+/* ---- shard_marks.c -------------------------------------------------------------------------- */
+
+/** Right after an entry was applied: respond to the request that waits for it, if there is one. */
+void shard_marks_applied(struct shard *shard, uint64_t index);
+/** End all changes that are proposed. */
+void shard_marks_fail(struct shard *shard, enum err code, const char *why);
 
 /* ---- shard_damage.c, shard_repair.c --------------------------------------------------------- */
 

@@ -27,6 +27,7 @@
 #include "storage/snapshot/snapshot.h"
 #include "storage/store_damage.h"
 #include "storage/store_last.h"
+#include "storage/store_marks.h"
 #include "storage/store_match.h"
 
 enum {
@@ -177,11 +178,16 @@ static void answer(struct shard *shard, struct query_request *request, enum err 
 /* Call this at the moment whose rows the response has. */
 static void note_state(const struct shard *shard, struct query_request *request)
 {
-    if (!query_tells_state(request->query))
+    const struct query *query = request->query;
+
+    if (!query_tells_state(query))
         return;
+    if (query->changes.on)
+        store_marks_note_reader(shard->store, slice_from_text(query->database),
+                                query->changes.since, query->changes.upto, worker_now_ms());
     request->state.applied_index = store_applied_index(shard->store);
     request->state.cutoff_ns =
-        store_database_cutoff(shard->store, slice_from_text(request->query->database)).before_ns;
+        store_database_cutoff(shard->store, slice_from_text(query->database)).before_ns;
 }
 
 static bool is_canceled(const struct scan_task *task)

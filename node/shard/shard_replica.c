@@ -10,6 +10,7 @@
 #include "node/worker/memory.h"
 #include "storage/base/log_line.h"
 #include "storage/store_damage.h"
+#include "storage/store_marks.h"
 
 /* ---- Opening ------------------------------------------------------------------------------- */
 
@@ -244,6 +245,7 @@ static void op_tick(void *machine, const struct board_group *board, uint64_t now
 {
     struct shard *shard = machine;
 
+    store_marks_expire_readers(shard->store, now_ms);
     shard_compact_tick(shard, now_ms);
     shard_sweep_tick(shard);
     if (board->group.ready && shard->worker->phase == WORKER_RUNNING && shard->seal_index == 0)

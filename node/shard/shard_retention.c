@@ -13,6 +13,7 @@
 #include "storage/block/seal_order.h"
 #include "storage/block/tombstone.h"
 #include "storage/catalog/database_map.h"
+#include "storage/store_marks.h"
 #include "storage/store_proof.h"
 #include "storage/store_retired.h"
 
@@ -143,6 +144,25 @@ static uint32_t judge_all(const struct shard *shard, struct seal_database *order
     return count;
 }
 
+/* Add the cuts and losses of the marks. NULL: no memory. */
+static struct buf *make_order(const struct shard *shard, struct seal_content content)
+{
+    struct bytes cuts = {0}, losses = {0};
+    struct buf *entry = NULL;
+
+    if (node_level(shard->worker->node) >= LEVEL_MARKS) {
+        store_marks_list_cuts(shard->store, &cuts);
+        store_marks_list_losses(shard->store, content.databases, content.database_count, &losses);
+    }
+    content.cuts = (struct slice){(const char *)cuts.data, cuts.size};
+    content.losses = (struct slice){(const char *)losses.data, losses.size};
+    if (!cuts.failed && !losses.failed)
+        entry = seal_order_entry(shard->id, store_applied_index(shard->store), &content);
+    bytes_fini(&cuts);
+    bytes_fini(&losses);
+    return entry;
+}
+
 struct buf *shard_seal_order(struct shard *shard, struct slice tombstone, bool *ret_drops)
 {
     const struct schema_map *schema = &shard->worker->schema;
@@ -171,7 +191,7 @@ struct buf *shard_seal_order(struct shard *shard, struct slice tombstone, bool *
                                     .cleans = cleans,
                                     .clean_count = shard_compact_cleans(shard, cleans)};
     *ret_drops |= shard_compact_is_due(shard, content.compaction_count + content.clean_count);
-    entry = seal_order_entry(shard->id, store_applied_index(shard->store), &content);
+    entry = make_order(shard, content);
     free(orders);
     return entry;
 }

@@ -8,6 +8,7 @@
 #include "node/worker/worker.h"
 #include "storage/base/buf.h"
 #include "storage/base/check.h"
+#include "storage/block/mark_request.h"
 
 void router_free_write(struct write_request *request)
 {
@@ -21,6 +22,17 @@ void router_free_declare(struct declare_request *request)
     bytes_fini(&request->message);
     free(request->types);
     free(request);
+}
+
+static enum err read_mark(const struct buf *payload, struct order_request *request)
+{
+    struct mark_request mark;
+    enum err err = mark_request_get(payload->bytes, payload->size, &mark);
+
+    if (err != ERR_OK)
+        return err;
+    request->group = group_of_shard(mark.shard);
+    return request->group == META_GROUP ? err_set(ERR_INVALID, "no such shard") : ERR_OK;
 }
 
 enum err router_read_order(uint16_t frame, const struct buf *payload, struct order_request *request,
@@ -47,6 +59,8 @@ enum err router_read_order(uint16_t frame, const struct buf *payload, struct ord
                    ? ERR_OK
                    : err_set(ERR_INVALID, "malformed APPLIED request: expected a group number");
     }
+    if (frame == FRAME_MARK)
+        return read_mark(payload, request);
     if (frame != FRAME_DELETE)
         return ERR_OK;
     err = message_get_delete(payload->bytes, payload->size, &message);

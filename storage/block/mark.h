@@ -4,7 +4,7 @@
  *     row time ->   |  since 9120, upto 871455  |  since 871455  |       ranges cover all times
  *               INT64_MIN                     from_ns
  *
- * A mark is part of the shard's replicated state (storage/marks.h), so it fails over, moves and is
+ * A mark is part of the shard's replicated state (snapshot/marks.h), so it fails over, moves and is
  * restored with the rows that it describes. Its key is the database, the kind and the name. Its
  * *owner* is an uplink, a subscriber or a continuous query, and changes it with mark_request.h.
  *
@@ -42,8 +42,8 @@ enum {
 
 /* These numbers are stored. */
 enum mark_kind {
-    MARK_POSITION = 1, /* Of a subscriber. Changing it requires the reader role. */
-    MARK_UPLINK = 2,   /* Requires the writer role, and appears in the node's status. */
+    MARK_POSITION = 1, /* Of a subscriber. Any reader of the database may change it. */
+    MARK_UPLINK = 2,   /* Requires the writer role too, and appears in the node's status. */
     MARK_ROLLUP = 3,   /* Of a continuous query. Requires the admin role. */
     MARK_KIND_END
 };

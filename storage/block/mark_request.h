@@ -20,7 +20,7 @@
  *           succeeds without a log write, whatever its version, so a retry is safe.
  * ERRORS    ERR_VERSION: the site is below LEVEL_MARKS; ERR_LIMIT: too many marks; ERR_NOT_FOUND:
  *           the database was dropped; ERR_INVALID: also for an index that the log has not reached;
- *           ERR_DENIED: enum mark_kind names the roles, and reading requires the reader role.
+ *           ERR_DENIED: all need the reader role for the database, and enum mark_kind names more.
  *
  *     request    u32 shard | u8 op | by op: mark (mark.h), or key | two u64, or report
  *     response   u64 applied index | i64 cutoff | u8 conflict | for each: mark, backlog, report

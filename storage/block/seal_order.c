@@ -15,22 +15,45 @@ static void put_compaction(const struct seal_compaction *compaction, struct byte
         bytes_put_u64(out, compaction->inputs[i]);
 }
 
+void seal_order_put_cuts(const struct seal_cuts *cuts, struct bytes *out)
+{
+    CHECK(cuts->count <= SEAL_CUTS_PER_DATABASE);
+    bytes_put_string(out, cuts->database.data, cuts->database.size);
+    bytes_put_u8(out, (uint8_t)cuts->count);
+    for (uint32_t i = 0; i < cuts->count; i++)
+        bytes_put_u64(out, cuts->indexes[i]);
+}
+
+void seal_order_put_loss(const struct seal_loss *loss, struct bytes *out)
+{
+    bytes_put_string(out, loss->key.database.data, loss->key.database.size);
+    bytes_put_u8(out, (uint8_t)loss->key.kind);
+    bytes_put_string(out, loss->key.name.data, loss->key.name.size);
+    bytes_put_u64(out, (uint64_t)loss->first_ns);
+    bytes_put_u64(out, (uint64_t)loss->last_ns);
+}
+
 /* Leave out what is empty at the end: older programs know only that form. */
 static void put_end(const struct seal_content *content, struct bytes *out)
 {
+    bool has_lists = content->cuts.size > 0 || content->losses.size > 0;
     uint8_t flags = 0;
 
     for (uint32_t i = 0; i < content->database_count; i++)
         flags |= content->databases[i].flags;
-    if (content->clean_count == 0 && flags == 0)
+    if (content->clean_count == 0 && flags == 0 && !has_lists)
         return;
     bytes_put_u32(out, content->clean_count);
     for (uint32_t i = 0; i < content->clean_count; i++) {
         bytes_put_u64(out, content->cleans[i].number);
         bytes_put_u64(out, content->cleans[i].index);
     }
-    for (uint32_t i = 0; flags != 0 && i < content->database_count; i++)
+    for (uint32_t i = 0; (flags != 0 || has_lists) && i < content->database_count; i++)
         bytes_put_u8(out, content->databases[i].flags);
+    if (!has_lists)
+        return;
+    bytes_put_string(out, content->cuts.data, content->cuts.size);
+    bytes_put_string(out, content->losses.data, content->losses.size);
 }
 
 struct buf *seal_order_entry(uint32_t shard, uint64_t upto, const struct seal_content *content)
@@ -116,8 +139,32 @@ static void check_flags(struct seal_order *order, struct reader *reader)
         return;
     for (uint32_t i = 0; i < order->left; i++)
         flags |= reader_u8(reader);
-    if (flags == 0 || flags > (SEAL_RETIRES | SEAL_REOPENS))
+    if ((flags == 0 && reader_left(reader) == 0) || flags > (SEAL_RETIRES | SEAL_REOPENS))
         reader->bad = true;
+}
+
+static struct reader read_list(struct reader *reader)
+{
+    struct slice list = reader_slice(reader, ENTRY_SIZE_MAX);
+
+    return reader_on(list.data, list.size);
+}
+
+static void check_lists(struct seal_order *order, struct reader *reader)
+{
+    struct seal_order rest;
+    struct seal_cuts cuts;
+    struct seal_loss loss;
+    bool has_any = false;
+
+    if (reader_left(reader) == 0)
+        return;
+    order->cuts = read_list(reader);
+    order->losses = read_list(reader);
+    rest = *order;
+    while (seal_order_cuts(&rest, &cuts) || seal_order_loss(&rest, &loss))
+        has_any = true;
+    reader->bad |= !has_any || !reader_done(&rest.cuts) || !reader_done(&rest.losses);
 }
 
 /* Check the compactions and all that follows them. */
@@ -131,6 +178,7 @@ static enum err check_compactions(struct seal_order *order, struct reader *reade
         (void)read_compaction(reader);
     check_cleans(order, reader);
     check_flags(order, reader);
+    check_lists(order, reader);
     if (reader_done(reader))
         return ERR_OK;
     return err_set(ERR_INVALID,
@@ -206,4 +254,41 @@ bool seal_order_clean(struct seal_order *order, struct seal_clean *ret_clean)
     order->cleans_left--;
     *ret_clean = read_clean(&order->cleans);
     return true;
+}
+
+bool seal_order_cuts(struct seal_order *order, struct seal_cuts *ret_cuts)
+{
+    struct reader *reader = &order->cuts;
+    struct seal_cuts cuts = {0};
+
+    if (reader_left(reader) == 0)
+        return false;
+    cuts.database = reader_slice(reader, NAME_SIZE_MAX);
+    cuts.count = reader_u8(reader);
+    reader->bad |= cuts.count == 0 || cuts.count > SEAL_CUTS_PER_DATABASE;
+    for (uint32_t i = 0; i < cuts.count && !reader->bad; i++) {
+        cuts.indexes[i] = reader_u64(reader);
+        reader->bad |= i > 0 && cuts.indexes[i] <= cuts.indexes[i - 1];
+    }
+    if (!reader->bad)
+        *ret_cuts = cuts;
+    return !reader->bad;
+}
+
+bool seal_order_loss(struct seal_order *order, struct seal_loss *ret_loss)
+{
+    struct reader *reader = &order->losses;
+    struct seal_loss loss;
+
+    if (reader_left(reader) == 0)
+        return false;
+    loss.key.database = reader_slice(reader, NAME_SIZE_MAX);
+    loss.key.kind = (enum mark_kind)reader_u8(reader);
+    loss.key.name = reader_slice(reader, MARK_NAME_MAX);
+    loss.first_ns = (int64_t)reader_u64(reader);
+    loss.last_ns = (int64_t)reader_u64(reader);
+    reader->bad |= loss.first_ns > loss.last_ns;
+    if (!reader->bad)
+        *ret_loss = loss;
+    return !reader->bad;
 }

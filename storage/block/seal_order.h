@@ -7,6 +7,7 @@
  *     u32 compactions | for each: u32 inputs, u64 number of each
  *     unless there are none: u32 clean segments | for each: u64 number, u64 log index
  *     from level 2 on, unless all are 0: u8 flags of each database; the count before is there then
+ *     from level 6 on, unless both are empty: string cuts, string losses; all before is there then
  *
  * A replica may depend only on the log of its shard, so the order has everything else that a seal
  * needs.
@@ -17,6 +18,10 @@
  * COMPACTIONS  Segments that become one, in the order of the manifest (manifest.h).
  * CLEAN        Segments in which deletes up to a log index hide no row (proof.h), so that they need
  *              not be rewritten for these deletes.
+ * CUTS         For each: string database, u8 count, u64 each: log indexes, ascending. Rows up to
+ *              such an index and rows after it go into separate segments (store_marks.h).
+ * LOSSES       For each: string database, u8 kind, string name, i64 first, i64 last. The cutoff
+ *              removes rows of these times that the owner of that mark has not handled.
  *
  * A compaction or a clean segment that does not match the segments of the shard is skipped, on all
  * replicas alike.
@@ -28,6 +33,7 @@
 #include "storage/base/bytes.h"
 #include "storage/base/err.h"
 #include "storage/base/types.h"
+#include "storage/block/mark.h"
 
 #define SEAL_WINDOW_DEFAULT_NS (INT64_C(86400) * 1000000000)
 #define SEAL_WINDOW_MIN_NS     (INT64_C(60) * 1000000000)
@@ -36,7 +42,8 @@ enum {
     SEAL_DATABASES_MAX = 4096,
     SEAL_COMPACTIONS_MAX = 16,
     SEAL_INPUTS_MAX = 64,
-    SEAL_CLEANS_MAX = 256
+    SEAL_CLEANS_MAX = 256,
+    SEAL_CUTS_PER_DATABASE = 8, /* Each one can cost a file for every window of time. */
 };
 
 /* These numbers are stored. */
@@ -66,6 +73,17 @@ struct seal_clean {
     uint64_t index;  /* The deletes up to this log index hide none of its rows. */
 };
 
+struct seal_cuts {
+    struct slice database; /* Borrowed. */
+    uint32_t count;        /* 1 or more. */
+    uint64_t indexes[SEAL_CUTS_PER_DATABASE];
+};
+
+struct seal_loss {
+    struct mark_key key;       /* Borrowed. */
+    int64_t first_ns, last_ns; /* Both inclusive. */
+};
+
 /** What a leader orders. All pointers are borrowed. */
 struct seal_content {
     const struct seal_database *databases;
@@ -74,7 +92,8 @@ struct seal_content {
     const struct seal_compaction *compactions;
     uint32_t compaction_count; /* At most SEAL_COMPACTIONS_MAX. */
     const struct seal_clean *cleans;
-    uint32_t clean_count; /* At most SEAL_CLEANS_MAX. */
+    uint32_t clean_count;      /* At most SEAL_CLEANS_MAX. */
+    struct slice cuts, losses; /* From seal_order_put_cuts() and seal_order_put_loss(). */
 };
 
 /** An order that is being read. Borrows the entry's bytes. */
@@ -82,15 +101,19 @@ struct seal_order {
     /* The log index that the leader had applied when it made the order. If it is not above the last
      * seal, the order is outdated. */
     uint64_t upto;
-    uint32_t left;             /* Databases that seal_order_next() has not returned yet. */
-    struct reader reader;      /* At the next database. */
-    struct reader flags;       /* At its flags; empty: all are 0. */
-    struct slice tombstone;    /* A delete, encoded (tombstone.h). Empty: none. */
-    uint32_t compactions_left; /* Compactions that seal_order_compaction() has not returned yet. */
-    struct reader compactions; /* At the next compaction. */
-    uint32_t cleans_left;      /* Clean segments that seal_order_clean() has not returned yet. */
-    struct reader cleans;      /* At the next clean segment. */
+    uint32_t left;              /* Databases that seal_order_next() has not returned yet. */
+    struct reader reader;       /* At the next database. */
+    struct reader flags;        /* At its flags; empty: all are 0. */
+    struct slice tombstone;     /* A delete, encoded (tombstone.h). Empty: none. */
+    uint32_t compactions_left;  /* Compactions that seal_order_compaction() has not returned yet. */
+    struct reader compactions;  /* At the next compaction. */
+    uint32_t cleans_left;       /* Clean segments that seal_order_clean() has not returned yet. */
+    struct reader cleans;       /* At the next clean segment. */
+    struct reader cuts, losses; /* At the next of each. */
 };
+
+void seal_order_put_cuts(const struct seal_cuts *cuts, struct bytes *out);
+void seal_order_put_loss(const struct seal_loss *loss, struct bytes *out);
 
 /** The whole entry of an order for `shard`. Owner: the caller. NULL: no memory. */
 struct buf *seal_order_entry(uint32_t shard, uint64_t upto, const struct seal_content *content);
@@ -104,5 +127,9 @@ bool seal_order_next(struct seal_order *order, struct seal_database *ret_databas
 bool seal_order_compaction(struct seal_order *order, struct seal_compaction *ret_compaction);
 /** The next clean segment of an order; false after the last. */
 bool seal_order_clean(struct seal_order *order, struct seal_clean *ret_clean);
+/** The cuts of the next database that has any; false after the last. */
+bool seal_order_cuts(struct seal_order *order, struct seal_cuts *ret_cuts);
+/** The next loss of an order; false after the last. */
+bool seal_order_loss(struct seal_order *order, struct seal_loss *ret_loss);
 
 #endif

@@ -192,11 +192,12 @@ static void rewrite_dead(struct planner *planner)
 
 /* ---- The plan ------------------------------------------------------------------------------ */
 
-static bool same_window(const struct planner *planner, uint32_t a, uint32_t b)
+static bool same_stretch(const struct planner *planner, uint32_t a, uint32_t b)
 {
     const struct compact_segment *left = &planner->segments[a], *right = &planner->segments[b];
 
-    return left->database == right->database && left->window_first_ns == right->window_first_ns;
+    return left->database == right->database && left->window_first_ns == right->window_first_ns &&
+           left->stretch == right->stretch;
 }
 
 static void plan_windows(struct planner *planner)
@@ -208,7 +209,7 @@ static void plan_windows(struct planner *planner)
         end = first + 1;
         if (is_full(planner, order[first]) || !is_free(planner, order[first]))
             continue;
-        while (end < planner->count && same_window(planner, order[first], order[end]) &&
+        while (end < planner->count && same_stretch(planner, order[first], order[end]) &&
                !is_full(planner, order[end]) && is_free(planner, order[end]))
             end++;
         merge_tiers(planner, order + first, end - first);

@@ -13,6 +13,7 @@
  *           segments become one, unless one of them is nearly all of it.
  * DEAD      A segment is rewritten, alone if need be, if it has rows that are due to be erased
  *           (proof.h), or if most of it is before the cutoff.
+ * CUTS      Only segments of one `stretch` are merged, so nothing is merged across a cut.
  * RUNS      Rows of a later segment win over those of an earlier one. So no other segment of the
  *           same database with overlapping times may lie between the inputs, or between them and
  *           the place of the merged segment (manifest.h).
@@ -34,6 +35,7 @@ struct compact_segment {
     uint32_t database;
     int64_t window_first_ns, window_last_ns;
     uint64_t last_index; /* The log index up to which it has rows. */
+    uint32_t stretch;    /* How many cuts of its database are below `last_index`. */
     uint64_t bytes;      /* 0: it has no rows. */
     bool busy;           /* Not to be chosen: it is not made yet, or waits to be dropped. */
     bool dead;           /* To be rewritten: DEAD, above. */

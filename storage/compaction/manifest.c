@@ -9,6 +9,7 @@
 #include "storage/block/tombstone.h"
 #include "storage/disk/twin.h"
 #include "storage/snapshot/cutoffs.h"
+#include "storage/snapshot/marks.h"
 #include "storage/snapshot/retired.h"
 
 enum {
@@ -25,6 +26,7 @@ void manifest_fini(struct manifest *manifest)
     bytes_fini(&manifest->cutoffs);
     buf_unref(manifest->retired);
     bytes_fini(&manifest->tombstones);
+    bytes_fini(&manifest->marks);
     bytes_fini(&manifest->producers);
     *manifest = (struct manifest){0};
 }
@@ -72,7 +74,7 @@ enum err manifest_copy(const struct manifest *from, struct manifest *ret_copy)
     size_t size = from->segment_count * sizeof *copy.segments;
     enum err err;
 
-    copy.producers = copy.cutoffs = copy.tombstones = (struct bytes){0};
+    copy.producers = copy.cutoffs = copy.tombstones = copy.marks = (struct bytes){0};
     copy.compactions = (struct compactions){0};
     copy.segments = malloc(size + 1);
     if (copy.segments == NULL)
@@ -80,7 +82,9 @@ enum err manifest_copy(const struct manifest *from, struct manifest *ret_copy)
     if (size > 0)
         memcpy(copy.segments, from->segments, size);
     copy.retired = retired_share(from->retired);
-    err = compactions_copy(&from->compactions, &copy.compactions);
+    bytes_put(&copy.marks, from->marks.data, from->marks.size);
+    err = copy.marks.failed ? err_set(ERR_NO_MEMORY, "marks")
+                            : compactions_copy(&from->compactions, &copy.compactions);
     if (err != ERR_OK) {
         manifest_fini(&copy);
         return err;
@@ -257,10 +261,13 @@ static struct compaction get_compaction(struct reader *reader)
 }
 
 /* The lowest one that can say it all. */
-static uint16_t version_for(const struct bytes *tombstones, bool has_retired)
+static uint16_t version_for(const struct manifest *manifest)
 {
-    enum tombstone_form form = tombstones_form(tombstones);
+    enum tombstone_form form = tombstones_form(&manifest->tombstones);
+    bool has_retired = manifest->retired != NULL;
 
+    if (manifest->marks.size > 0)
+        return MANIFEST_VERSION_LEVEL_6;
     if (form == TOMBSTONE_EXTENDED)
         return MANIFEST_VERSION_LEVEL_5;
     if (form == TOMBSTONE_WIDE)
@@ -271,7 +278,7 @@ static uint16_t version_for(const struct bytes *tombstones, bool has_retired)
 
 void manifest_encode(const struct manifest *manifest, struct bytes *out)
 {
-    uint16_t version = version_for(&manifest->tombstones, manifest->retired != NULL);
+    uint16_t version = version_for(manifest);
     size_t start = out->size;
     uint64_t size;
     uint32_t crc;
@@ -302,6 +309,9 @@ void manifest_encode(const struct manifest *manifest, struct bytes *out)
         bytes_put_u32(out, manifest->retired == NULL ? 0 : manifest->retired->size);
     if (manifest->retired != NULL)
         bytes_put(out, manifest->retired->bytes, manifest->retired->size);
+    if (version >= MANIFEST_VERSION_LEVEL_6)
+        bytes_put_u32(out, (uint32_t)manifest->marks.size);
+    bytes_put(out, manifest->marks.data, manifest->marks.size);
     bytes_put(out, manifest->producers.data, manifest->producers.size);
     if (out->failed)
         return;
@@ -453,8 +463,8 @@ static enum err get_retired(struct manifest *manifest, struct reader *reader, ui
     const uint8_t *bytes = reader_take(reader, size);
     uint32_t series = catalog_files_series(&manifest->catalog);
 
-    if (reader->bad || version != version_for(&manifest->tombstones, size > 0) ||
-        size > series / 8 + 1 || (size > series / 8 && bytes[size - 1] >> series % 8 != 0))
+    if (reader->bad || size > series / 8 + 1 ||
+        (size > series / 8 && bytes[size - 1] >> series % 8 != 0))
         return err_set(ERR_CORRUPT, "%u bytes of retired series do not fit", size);
     if (size == 0)
         return ERR_OK;
@@ -488,6 +498,10 @@ static enum err get_body(struct manifest *manifest, struct reader *reader, uint1
         err = get_list(reader, tombstones_check, &manifest->tombstones);
     if (err == ERR_OK)
         err = get_retired(manifest, reader, version);
+    if (err == ERR_OK && version >= MANIFEST_VERSION_LEVEL_6)
+        err = get_list(reader, marks_check, &manifest->marks);
+    if (err == ERR_OK && version != version_for(manifest))
+        err = err_set(ERR_CORRUPT, "its contents do not fit format version %u", version);
     if (err != ERR_OK)
         return err;
     bytes_put(&manifest->producers, reader->at, reader_left(reader));
@@ -517,10 +531,10 @@ enum err manifest_decode(const void *bytes, size_t size, struct manifest *ret_ma
         return err;
     (void)reader_u64(&reader); /* Skip magic and checksum. */
     version = reader_u16(&reader);
-    if (version < MANIFEST_VERSION || version > MANIFEST_VERSION_LEVEL_5)
+    if (version < MANIFEST_VERSION || version > MANIFEST_VERSION_LEVEL_6)
         return err_set(ERR_VERSION,
                        "unsupported format version %u; this release reads versions %d to %d",
-                       version, MANIFEST_VERSION, MANIFEST_VERSION_LEVEL_5);
+                       version, MANIFEST_VERSION, MANIFEST_VERSION_LEVEL_6);
     (void)reader_u16(&reader);
     manifest.shard = reader_u32(&reader);
     if (reader_u64(&reader) != size)

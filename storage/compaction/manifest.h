@@ -14,6 +14,7 @@
  *     u32 bytes of cutoffs, cutoffs (cutoffs.h)
  *     u32 bytes of tombstones, tombstones (tombstone.h)
  *     from version 5 on: u32 bytes of retired series, their set (retired.h)
+ *     from version 8 on: u32 bytes of marks, marks (marks.h)
  *     producers (producers.h)
  *
  * ORDER     Segments are in log order: by last index, then by number. If two have a row of the same
@@ -43,6 +44,7 @@ enum {
     MANIFEST_VERSION_LEVEL_2 = 5,
     MANIFEST_VERSION_LEVEL_4 = 6, /* Only with a wide tombstone. */
     MANIFEST_VERSION_LEVEL_5 = 7, /* Only with a tombstone of level 5. */
+    MANIFEST_VERSION_LEVEL_6 = 8, /* Only with marks. */
     MANIFEST_SEGMENTS_MAX = 1 << 20,
     MANIFEST_SIZE_MAX = 256 * 1024 * 1024, /* Bytes: bounds what a reader allocates. */
 };
@@ -61,6 +63,7 @@ struct manifest {
     struct bytes cutoffs;           /* Owned: cutoffs.h. */
     struct bytes tombstones;        /* Owned: deletes that may still hide rows of segments. */
     struct buf *retired;            /* Counted: retired.h. */
+    struct bytes marks;             /* Owned: as marks_encode() makes it. */
     struct bytes producers;         /* Owned: as producers_encode() makes it. */
 };
 

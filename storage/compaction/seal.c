@@ -70,6 +70,7 @@ void seal_job_free(struct seal_job *job)
     buf_unref(job->retired);
     bytes_fini(&job->producers);
     bytes_fini(&job->cutoffs);
+    bytes_fini(&job->marks);
     bytes_fini(&job->tombstones);
     catalog_view_fini(&job->series);
     catalog_run_unref(job->run);
@@ -164,8 +165,16 @@ void seal_remove_file(const struct sealer *sealer, uint64_t number, const char *
         log_warn("failed to remove the obsolete file %s: %s", path, err_detail());
 }
 
-static enum err write_part(struct seal_job *job, const struct rules *rules,
-                           const struct seal_part *part, struct manifest *manifest)
+/* The frozen blocks between two cuts. */
+struct stretch {
+    uint64_t first_index, last_index;
+    const struct head_block *blocks;
+    uint32_t count;
+};
+
+static enum err write_stretch(struct seal_job *job, const struct rules *rules,
+                              const struct seal_part *part, const struct stretch *stretch,
+                              struct manifest *manifest)
 {
     const struct sealer *sealer = job->sealer;
     int64_t cutoff_ns = rules->rules[part->database].cutoff_ns;
@@ -175,14 +184,14 @@ static enum err write_part(struct seal_job *job, const struct rules *rules,
                                   .tombstones = rules->tombstones,
                                   .tombstone_count = rules->tombstone_count};
     struct segment_info info = {.number = manifest->next_segment,
-                                .first_index = manifest->sealed_index + 1,
-                                .last_index = job->last_index};
+                                .first_index = stretch->first_index,
+                                .last_index = stretch->last_index};
     struct segment_writer *writer = NULL;
     bool empty = false; /* EMPTY in seal_parts.h. */
     enum err err = segment_writer_new(sealer->disk, sealer->dir, manifest->shard, &info, &writer);
 
     if (err == ERR_OK)
-        err = merge_blocks(job->blocks, job->block_count, &job->series, &filter, sealer->memory,
+        err = merge_blocks(stretch->blocks, stretch->count, &job->series, &filter, sealer->memory,
                            sealer->cancel, writer);
     if (err == ERR_OK)
         empty = segment_writer_count(writer) == 0;
@@ -196,7 +205,7 @@ static enum err write_part(struct seal_job *job, const struct rules *rules,
         return ERR_OK;
     }
     metric_add(METRIC_WRITTEN_SEALED, info.size);
-    info.clean_index = info.last_index;
+    info.clean_index = job->last_index;
     info.bound_ns = info.time_max_ns;
     info.database = part->database;
     info.window_first_ns = part->from_ns;
@@ -214,6 +223,52 @@ static enum err write_part(struct seal_job *job, const struct rules *rules,
     return ERR_OK;
 }
 
+static struct seal_cuts cuts_of(const struct seal_job *job, struct slice database)
+{
+    struct seal_order order;
+    struct seal_cuts cuts;
+
+    CHECK(seal_order_read(job->order, &order) == ERR_OK); /* It was, when it was applied. */
+    while (seal_order_cuts(&order, &cuts))
+        if (slice_equal(cuts.database, database))
+            return cuts;
+    return (struct seal_cuts){.count = 0};
+}
+
+/* Cuts outside of the seal are skipped: another seal may have been ordered just before it. */
+static enum err write_part(struct seal_job *job, const struct rules *rules,
+                           const struct seal_part *part, struct manifest *manifest)
+{
+    struct seal_cuts cuts = cuts_of(job, rules->databases.names[part->database]);
+    uint64_t after = manifest->sealed_index;
+    uint32_t at = 0;
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i <= cuts.count && err == ERR_OK; i++) {
+        struct stretch stretch = {after + 1, i < cuts.count ? cuts.indexes[i] : job->last_index,
+                                  job->blocks + at, 0};
+        bool may_have_rows = false;
+
+        if (stretch.last_index <= after || stretch.last_index > job->last_index)
+            continue;
+        for (; at < job->block_count && job->blocks[at].index <= stretch.last_index; at++) {
+            may_have_rows |= job->blocks[at].time_min_ns <= part->last_ns &&
+                             job->blocks[at].time_max_ns >= part->from_ns;
+            stretch.count++;
+        }
+        if (may_have_rows)
+            err = write_stretch(job, rules, part, &stretch, manifest);
+        after = stretch.last_index;
+    }
+    return err;
+}
+
+static int compare_segments(const void *a, const void *b)
+{
+    return manifest_compare(segment_info(*(struct segment *const *)a),
+                            segment_info(*(struct segment *const *)b));
+}
+
 static enum err write_segments(struct seal_job *job, const struct rules *rules,
                                struct manifest *manifest)
 {
@@ -225,6 +280,8 @@ static enum err write_segments(struct seal_job *job, const struct rules *rules,
     for (uint32_t i = 0; i < count && err == ERR_OK; i++)
         err = write_part(job, rules, &parts[i], manifest);
     free(parts);
+    if (job->segment_count > 1)
+        qsort(job->segments, job->segment_count, sizeof(struct segment *), compare_segments);
     if (err == ERR_OK) {
         job->room = malloc(((size_t)manifest->segment_count + 1) * sizeof(struct segment *));
         if (job->room == NULL)
@@ -303,8 +360,10 @@ static enum err copy_manifest(const struct seal_job *job, struct manifest *ret_m
     buf_unref(ret_manifest->retired);
     ret_manifest->retired = retired_share(job->retired);
     bytes_put(&ret_manifest->producers, job->producers.data, job->producers.size);
-    if (ret_manifest->producers.failed)
-        err = err_set(ERR_NO_MEMORY, "producers");
+    bytes_clear(&ret_manifest->marks);
+    bytes_put(&ret_manifest->marks, job->marks.data, job->marks.size);
+    if (ret_manifest->producers.failed || ret_manifest->marks.failed)
+        err = err_set(ERR_NO_MEMORY, "producers and marks");
     if (err == ERR_OK)
         err = cutoffs_copy(&job->cutoffs, &ret_manifest->cutoffs);
     if (err != ERR_OK)

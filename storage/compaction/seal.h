@@ -17,6 +17,8 @@
  * DROPS      An order may raise a database's cutoff, or drop the whole database (seal_order.h). As
  *            soon as it is applied, no reader sees the rows before it (cutoffs.h, snapshot.h). The
  *            job leaves them out, and drops segments that have no other rows.
+ * CUTS       At each of its cuts (seal_order.h), the parts of a database are split again, by
+ *            log index. Each segment then has the indexes between two cuts.
  * COMPACTIONS  An order may name segments that are to become one. The job only notes them in the
  *            manifest; compact.h merges them later. An order may also name segments of which
  *            deletes hide nothing: the job notes that, too.
@@ -60,11 +62,11 @@ struct seal_job {
     uint64_t last_index;       /* The log index of the ENTRY_SEAL. */
     struct head_block *blocks; /* Owned, their entries counted: what is frozen. */
     uint32_t block_count;
-    struct buf *retired;             /* Counted: retired.h. */
-    struct buf *order;               /* The ENTRY_SEAL, counted. */
-    struct catalog_view series;      /* Owned. */
-    uint64_t chain, rows, points;    /* The store's figures, as of last_index. */
-    struct bytes producers, cutoffs; /* Owned. Of the store, as of last_index. */
+    struct buf *retired;                    /* Counted: retired.h. */
+    struct buf *order;                      /* The ENTRY_SEAL, counted. */
+    struct catalog_view series;             /* Owned. */
+    uint64_t chain, rows, points;           /* The store's figures, as of last_index. */
+    struct bytes producers, cutoffs, marks; /* Owned. Of the store, as of last_index. */
 
     bool sealed;             /* The seal is done: the manifest on the disk has it. */
     uint64_t manifest_bytes; /* Once `sealed`: what it wrote of the manifest and its copy. */
@@ -72,7 +74,7 @@ struct seal_job {
     struct bytes tombstones;
     struct compactions compactions; /* Once `sealed`: compactions that are not made yet. */
     struct catalog_run *run;        /* The new catalog file, counted; NULL: no new series. */
-    struct segment **segments;      /* Owned: the new segments, opened. */
+    struct segment **segments;      /* Owned: the new segments, opened, in log order. */
     uint32_t segment_count, segment_capacity;
     uint64_t *dropped; /* Owned: numbers of dropped segments, ascending. */
     uint32_t dropped_count;
@@ -81,8 +83,8 @@ struct seal_job {
     struct segment **room; /* Owned: memory for the store's new list of segments. */
 };
 
-/** A job that freezes `count` blocks. The caller fills in order, series, sums, producers, cutoffs
- * and tombstones. ERR_NO_MEMORY. */
+/** A job that freezes `count` blocks. The caller fills in order, series, sums, producers, cutoffs,
+ * marks and tombstones. ERR_NO_MEMORY. */
 MUST_CHECK enum err seal_job_new(struct sealer *sealer, const struct head_block *blocks,
                                  uint32_t count, struct seal_job **ret_job);
 void seal_job_free(struct seal_job *job); /* NULL is allowed. */

@@ -1,0 +1,365 @@
+#include "storage/snapshot/marks.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "storage/base/check.h"
+#include "storage/block/tombstone.h"
+#include "storage/catalog/database_map.h"
+
+enum {
+    POSITIONS_PER_SHARD = MARKS_PER_SHARD / MARKS_PER_DATABASE * MARK_POSITIONS_PER_DATABASE,
+    TOMBSTONE_OVERHEAD = 8 + 3, /* Bytes of its index and its size in a list, at most. */
+};
+
+static void item_fini(struct marks_item *item)
+{
+    bytes_fini(&item->texts);
+    bytes_fini(&item->deletes);
+    bytes_fini(&item->report);
+}
+
+void marks_fini(struct marks *marks)
+{
+    for (uint32_t i = 0; i < marks->count; i++)
+        item_fini(&marks->items[i]);
+    free(marks->items);
+    *marks = (struct marks){0};
+}
+
+/* ---- Finding ------------------------------------------------------------------------------- */
+
+/* The place of the first mark that is not below the key. */
+static uint32_t place_of(const struct marks *marks, const struct mark_key *key)
+{
+    uint32_t low = 0, high = marks->count;
+
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if (mark_key_compare(&marks->items[middle].mark.key, key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+struct marks_item *marks_find(const struct marks *marks, const struct mark_key *key)
+{
+    uint32_t at = place_of(marks, key);
+
+    if (at == marks->count || mark_key_compare(&marks->items[at].mark.key, key) != 0)
+        return NULL;
+    return &marks->items[at];
+}
+
+uint32_t marks_of(const struct marks *marks, struct slice database, uint32_t *ret_first)
+{
+    uint32_t first = place_of(marks, &(struct mark_key){.database = database}), end = first;
+
+    while (end < marks->count && slice_equal(marks->items[end].mark.key.database, database))
+        end++;
+    *ret_first = first;
+    return end - first;
+}
+
+/* ---- Judging ------------------------------------------------------------------------------- */
+
+static bool has_same_owned(const struct mark *a, const struct mark *b)
+{
+    return a->wants_deletes == b->wants_deletes && a->range_count == b->range_count &&
+           memcmp(a->ranges, b->ranges, a->range_count * sizeof *a->ranges) == 0 &&
+           memcmp(&a->refused, &b->refused, sizeof a->refused) == 0 &&
+           slice_equal(a->state, b->state) && slice_equal(a->refusal, b->refusal);
+}
+
+static uint32_t count_positions(const struct marks *marks, uint32_t first, uint32_t count)
+{
+    uint32_t positions = 0;
+
+    for (uint32_t i = first; i < first + count; i++)
+        positions += marks->items[i].mark.key.kind == MARK_POSITION;
+    return positions;
+}
+
+static enum err check_room(const struct marks *marks, const struct mark_key *key)
+{
+    uint32_t first, count = marks_of(marks, key->database, &first);
+    bool is_position = key->kind == MARK_POSITION;
+
+    if (count >= MARKS_PER_DATABASE ||
+        (is_position && count_positions(marks, first, count) >= MARK_POSITIONS_PER_DATABASE))
+        return err_set(ERR_LIMIT,
+                       "a database can have %d uplinks and named subscriptions, of which %d "
+                       "subscriptions; remove one of database \"%.*s\" first",
+                       (int)MARKS_PER_DATABASE, (int)MARK_POSITIONS_PER_DATABASE,
+                       (int)key->database.size, key->database.data);
+    if (marks->count >= MARKS_PER_SHARD ||
+        (is_position && count_positions(marks, 0, marks->count) >= POSITIONS_PER_SHARD))
+        return err_set(ERR_LIMIT,
+                       "a site can have %d uplinks and named subscriptions, of which %d "
+                       "subscriptions; remove one first",
+                       (int)MARKS_PER_SHARD, (int)POSITIONS_PER_SHARD);
+    return ERR_OK;
+}
+
+/* A position beyond the log would skip rows that are still to be written. */
+static enum err check_indexes(const struct mark *mark, uint64_t applied_index)
+{
+    for (uint32_t i = 0; i < mark->range_count; i++) {
+        const struct mark_range *range = &mark->ranges[i];
+        uint64_t index = range->upto > range->since ? range->upto : range->since;
+
+        if (index > applied_index)
+            return err_set(ERR_INVALID,
+                           "position %" PRIu64 " is beyond the end of the log at %" PRIu64
+                           "; if the site was restored, resume from the saved position",
+                           index, applied_index);
+    }
+    return ERR_OK;
+}
+
+static bool clears_overflow(const struct mark *mark, const struct mark_request *request)
+{
+    return mark->overflow.count > 0 && mark->overflow.index <= request->overflow_upto;
+}
+
+static bool clears_any(const struct mark *mark, const struct mark_request *request)
+{
+    struct reader deletes = reader_on(mark->deletes.data, mark->deletes.size);
+
+    return clears_overflow(mark, request) ||
+           (mark->delete_count > 0 && reader_u64(&deletes) <= request->deletes_upto);
+}
+
+enum marks_verdict marks_judge(const struct marks *marks, const struct mark_request *request,
+                               uint64_t applied_index)
+{
+    const struct mark *wanted = &request->mark;
+    const struct marks_item *item = marks_find(marks, &wanted->key);
+    uint64_t version = item == NULL ? 0 : item->mark.version;
+
+    if (request->op == MARK_CLEAR)
+        return item != NULL && clears_any(&item->mark, request) ? MARKS_CHANGE : MARKS_SAME;
+    if (request->op == MARK_REMOVE ? item == NULL
+                                   : item != NULL && has_same_owned(&item->mark, wanted))
+        return MARKS_SAME;
+    if (wanted->version != MARK_VERSION_ANY && wanted->version != version)
+        return MARKS_CONFLICT;
+    if (request->op == MARK_REMOVE)
+        return MARKS_CHANGE;
+    if (check_indexes(wanted, applied_index) != ERR_OK)
+        return MARKS_AHEAD;
+    return item != NULL || check_room(marks, &wanted->key) == ERR_OK ? MARKS_CHANGE : MARKS_FULL;
+}
+
+/* ---- Changing ------------------------------------------------------------------------------ */
+
+static void point_at_deletes(struct marks_item *item)
+{
+    item->mark.deletes = (struct slice){(const char *)item->deletes.data, item->deletes.size};
+}
+
+/* Make `mark` the item's, with copies of its texts. The item keeps its own tombstones. */
+static enum err take_mark(struct marks_item *item, struct mark mark)
+{
+    struct slice *texts[] = {&mark.key.database, &mark.key.name, &mark.state, &mark.refusal};
+    struct bytes copy = {0};
+    size_t at = 0;
+
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        bytes_put(&copy, texts[i]->data, texts[i]->size);
+    if (copy.failed) {
+        bytes_fini(&copy);
+        return err_set(ERR_NO_MEMORY, "a mark");
+    }
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; at += texts[i++]->size)
+        texts[i]->data = (const char *)copy.data + at;
+    bytes_fini(&item->texts);
+    item->texts = copy;
+    item->mark = mark;
+    point_at_deletes(item);
+    return ERR_OK;
+}
+
+/* Insert a zeroed item. NULL: no memory. */
+static struct marks_item *insert(struct marks *marks, uint32_t at)
+{
+    if (!ARRAY_GROW(marks->items, marks->capacity, marks->count, 2))
+        return NULL;
+    memmove(marks->items + at + 1, marks->items + at, (marks->count - at) * sizeof *marks->items);
+    marks->count++;
+    marks->items[at] = (struct marks_item){0};
+    return &marks->items[at];
+}
+
+static void remove_items(struct marks *marks, uint32_t first, uint32_t count)
+{
+    if (count == 0)
+        return;
+    for (uint32_t i = first; i < first + count; i++)
+        item_fini(&marks->items[i]);
+    marks->count -= count;
+    memmove(marks->items + first, marks->items + first + count,
+            (marks->count - first) * sizeof *marks->items);
+}
+
+static void clear_deletes(struct marks_item *item, uint64_t upto)
+{
+    struct reader reader = reader_on(item->deletes.data, item->deletes.size);
+    struct tombstone tombstone;
+    size_t left = item->deletes.size;
+
+    while (tombstones_next(&reader, &tombstone, NULL) && tombstone.index <= upto) {
+        left = reader_left(&reader);
+        item->mark.delete_count--;
+    }
+    if (left == 0) {
+        bytes_fini(&item->deletes);
+        item->mark.delete_count = 0;
+    } else {
+        memmove(item->deletes.data, item->deletes.data + item->deletes.size - left, left);
+        item->deletes.size = left;
+    }
+    point_at_deletes(item);
+}
+
+static uint64_t live_since(const struct mark *mark)
+{
+    return mark->ranges[mark->range_count - 1].since;
+}
+
+static enum err set(struct marks *marks, struct mark mark, uint64_t index, int64_t time_ns)
+{
+    struct marks_item *item = marks_find(marks, &mark.key);
+    bool advances = item == NULL || live_since(&mark) > live_since(&item->mark);
+
+    if (item == NULL)
+        item = insert(marks, place_of(marks, &mark.key));
+    if (item == NULL)
+        return err_set(ERR_NO_MEMORY, "%u marks", marks->count + 1);
+    if (!mark.wants_deletes) {
+        clear_deletes(item, UINT64_MAX);
+        item->mark.overflow = (struct mark_gap){0};
+    }
+    mark.version = index;
+    mark.advanced_ns = advances ? time_ns : item->mark.advanced_ns;
+    mark.overflow = item->mark.overflow;
+    mark.lost = item->mark.lost;
+    mark.delete_count = item->mark.delete_count;
+    return take_mark(item, mark);
+}
+
+enum err marks_change(struct marks *marks, const struct mark_request *request, uint64_t index,
+                      int64_t time_ns)
+{
+    struct marks_item *item = marks_find(marks, &request->mark.key);
+
+    if (request->op == MARK_SET)
+        return set(marks, request->mark, index, time_ns);
+    CHECK(item != NULL);
+    if (request->op == MARK_REMOVE) {
+        remove_items(marks, (uint32_t)(item - marks->items), 1);
+        return ERR_OK;
+    }
+    clear_deletes(item, request->deletes_upto);
+    if (clears_overflow(&item->mark, request))
+        item->mark.overflow = (struct mark_gap){0};
+    return ERR_OK;
+}
+
+enum err marks_add_tombstone(struct marks *marks, uint64_t index, struct slice bytes)
+{
+    size_t size = bytes.size + TOMBSTONE_OVERHEAD, total = 0;
+    struct tombstone tombstone;
+    uint32_t first, count;
+
+    if (marks->count == 0)
+        return ERR_OK;
+    CHECK(tombstone_get(bytes.data, bytes.size, &tombstone) == ERR_OK);
+    count = marks_of(marks, database_map_name(tombstone.table_key), &first);
+    for (uint32_t i = 0; i < marks->count; i++)
+        total += marks->items[i].deletes.size;
+    for (uint32_t i = first; i < first + count; i++) {
+        struct marks_item *item = &marks->items[i];
+
+        if (!item->mark.wants_deletes)
+            continue;
+        if (item->deletes.size + size > MARK_DELETES_SIZE_MAX ||
+            total + size > MARKS_DELETES_SIZE_MAX) {
+            mark_gap_add(&item->mark.overflow, 1, tombstone.first_ns, tombstone.last_ns);
+            item->mark.overflow.index = index;
+            continue;
+        }
+        tombstones_add(&item->deletes, index, bytes);
+        if (item->deletes.failed)
+            return err_set(ERR_NO_MEMORY, "the deletes of a mark");
+        item->mark.delete_count++;
+        point_at_deletes(item);
+        total += size;
+    }
+    return ERR_OK;
+}
+
+void marks_drop(struct marks *marks, struct slice database)
+{
+    uint32_t first, count = marks_of(marks, database, &first);
+
+    remove_items(marks, first, count);
+}
+
+/* ---- Encoding ------------------------------------------------------------------------------ */
+
+void marks_encode(const struct marks *marks, struct bytes *out)
+{
+    for (uint32_t i = 0; i < marks->count; i++)
+        mark_put(&marks->items[i].mark, out);
+}
+
+static uint32_t count_deletes(const struct mark *mark)
+{
+    struct reader reader = reader_on(mark->deletes.data, mark->deletes.size);
+    uint32_t count = 0;
+
+    while (tombstones_next(&reader, NULL, NULL))
+        count++;
+    return count;
+}
+
+enum err marks_check(const void *bytes, size_t size)
+{
+    struct reader reader = reader_on(bytes, size);
+    struct mark_key before = {0};
+
+    for (uint32_t count = 0; reader_left(&reader) > 0; count++) {
+        struct mark mark;
+
+        if (mark_get(&reader, &mark) != ERR_OK)
+            return err_wrap(ERR_CORRUPT, "mark %u", count);
+        if (count == MARKS_PER_SHARD || mark_key_compare(&before, &mark.key) >= 0 ||
+            mark.version == 0 || mark.delete_count != count_deletes(&mark))
+            return err_set(ERR_CORRUPT, "mark %u is out of order, or inconsistent", count);
+        before = mark.key;
+    }
+    return ERR_OK;
+}
+
+enum err marks_load(struct marks *marks, const struct bytes *encoded)
+{
+    struct reader reader = reader_on(encoded->data, encoded->size);
+    enum err err = ERR_OK;
+
+    while (err == ERR_OK && reader_left(&reader) > 0) {
+        struct marks_item *item = insert(marks, marks->count);
+        struct mark mark;
+
+        CHECK(mark_get(&reader, &mark) == ERR_OK);
+        if (item != NULL)
+            bytes_put(&item->deletes, mark.deletes.data, mark.deletes.size);
+        err = item == NULL || item->deletes.failed ? err_set(ERR_NO_MEMORY, "marks")
+                                                   : take_mark(item, mark);
+    }
+    return err;
+}

@@ -1,0 +1,69 @@
+/*
+ * marks.h - all marks of a shard (storage/block/mark.h), as a function of its log.
+ *
+ *     encoded: the marks, ascending by key
+ *
+ * LIMITS    MARKS_PER_DATABASE and MARKS_PER_SHARD, of which subscribers get three quarters. The
+ *           waiting tombstones take MARK_DELETES_SIZE_MAX bytes in a mark, and
+ *           MARKS_DELETES_SIZE_MAX in all. So marks never hold back a delete.
+ * Errors    After ERR_NO_MEMORY, only marks_fini() is allowed.
+ * Thread    The worker that owns the shard.
+ */
+#ifndef STORAGE_SNAPSHOT_MARKS_H
+#define STORAGE_SNAPSHOT_MARKS_H
+
+#include "storage/block/mark_request.h"
+
+enum { MARKS_DELETES_SIZE_MAX = 16 * MARK_DELETES_SIZE_MAX };
+
+struct marks_item {
+    struct mark mark;     /* Borrows from the next two members. */
+    struct bytes texts;   /* Owned: key, state and refusal. */
+    struct bytes deletes; /* Owned. */
+
+    /* Not replicated: what this node has seen as the leader. */
+    int64_t caught_up_ns; /* When the last range was last found to have no backlog. */
+    struct bytes report;  /* Owned: the last MARK_REPORT request. */
+    uint64_t reported_ms; /* When that arrived. */
+};
+
+struct marks {
+    struct marks_item *items; /* Owned, ascending by key. */
+    uint32_t count, capacity;
+};
+
+/** What a MARK_SET, MARK_REMOVE or MARK_CLEAR does. */
+enum marks_verdict {
+    MARKS_CHANGE,
+    MARKS_SAME,     /* The mark already is as requested. */
+    MARKS_CONFLICT, /* It has another version. */
+    MARKS_FULL,     /* A limit is reached; err_detail() says which. */
+    MARKS_AHEAD,    /* It has an index that the log has not reached; err_detail() says which. */
+};
+
+void marks_fini(struct marks *marks); /* A zeroed struct is empty and valid. */
+
+/** NULL: there is no such mark. Valid until the marks change. */
+struct marks_item *marks_find(const struct marks *marks, const struct mark_key *key);
+/** The marks of a database are the items from *ret_first on; returns how many there are. */
+uint32_t marks_of(const struct marks *marks, struct slice database, uint32_t *ret_first);
+
+/** Judge a request, in a shard that has applied the log up to `applied_index`. */
+enum marks_verdict marks_judge(const struct marks *marks, const struct mark_request *request,
+                               uint64_t applied_index);
+/** Apply a request whose verdict is MARKS_CHANGE, at this log index. ERR_NO_MEMORY. */
+MUST_CHECK enum err marks_change(struct marks *marks, const struct mark_request *request,
+                                 uint64_t index, int64_t time_ns);
+/** Copy a valid tombstone into the marks that want it. ERR_NO_MEMORY. */
+MUST_CHECK enum err marks_add_tombstone(struct marks *marks, uint64_t index,
+                                        struct slice tombstone);
+/** Remove the marks of a database. */
+void marks_drop(struct marks *marks, struct slice database);
+
+void marks_encode(const struct marks *marks, struct bytes *out);
+/** Check that bytes from a disk are encoded marks. ERR_CORRUPT. */
+MUST_CHECK enum err marks_check(const void *bytes, size_t size);
+/** Fill empty `marks` from checked bytes. ERR_NO_MEMORY. */
+MUST_CHECK enum err marks_load(struct marks *marks, const struct bytes *encoded);
+
+#endif
