@@ -8,13 +8,7 @@ target_compile_definitions(node_core PUBLIC MILLRACE_VERSION_TEXT="${PROJECT_VER
 target_link_libraries(node_core
     PUBLIC replication storage payload wire block base PkgConfig::UV llhttp
     PRIVATE PkgConfig::YAML PkgConfig::ZLIB PkgConfig::JANSSON)
-
-add_custom_command(OUTPUT http_page_text.c
-    COMMAND ${CMAKE_COMMAND} -DOUT=${CMAKE_CURRENT_BINARY_DIR}/http_page_text.c
-        -P ${CMAKE_CURRENT_SOURCE_DIR}/http/page/embed.cmake
-    DEPENDS http/page/embed.cmake http/page/page.html http/page/page.css http/page/page.js
-    VERBATIM)
-target_sources(node_core PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/http_page_text.c)
+include(http/page/page.cmake)
 
 add_executable(millraced main.c)
 target_link_libraries(millraced PRIVATE node_core service allocator warnings)

@@ -1,9 +1,9 @@
 /*
- * http_page.c - the page at /: one constant document, which the build makes of the folder `page`.
+ * http_page.c - the web UI at /: one constant document, which the build makes of the folder `page`.
  *
- * It has no data, so it needs no rights. Its script asks /page/status and /query by GET, for which
- * a browser sends no `Origin` to the page's own node. So the rules of http_cors.c have no exception
- * for it, and it can change nothing (ADR 54).
+ * It has no data, so it needs no permission. Its script requests /page/status, /query and /api/v1
+ * by GET, for which a browser sends no `Origin` to the page's own node. So the rules of http_cors.c
+ * have no exception for it, and it can change nothing (ADR 54).
  */
 #include <stdio.h>
 #include <string.h>

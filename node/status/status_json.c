@@ -123,11 +123,14 @@ static json_t *clock_json(struct node *node)
         [SITE_CLOCK_MEDIAN] = "median",   [SITE_CLOCK_COUNTED] = "counted",
         [SITE_CLOCK_UNHEARD] = "unknown", [SITE_CLOCK_UNKNOWN] = "unknown"};
     struct clock_state state = clock_watch_state(node);
+    int64_t now_ns = site_time_now(&node->time); /* As in now() of a query. */
 
-    return json_pack("{s:s, s:b, s:b, s:I, s:b, s:I}", "site_time", sources[state.source],
-                     "trusted", state.trusted, "synchronized", state.synchronized, "skew_ms",
-                     (json_int_t)(state.skew_ns / NS_PER_MS), "retention_waits", state.late_ns < 0,
-                     "retention_late_s", (json_int_t)(state.late_ns / NS_PER_S));
+    return json_pack(
+        "{s:s, s:b, s:b, s:I, s:b, s:I, s:I}", "site_time", sources[state.source], "trusted",
+        state.trusted, "synchronized", state.synchronized, "skew_ms",
+        (json_int_t)(state.skew_ns / NS_PER_MS), "retention_waits", state.late_ns < 0,
+        "retention_late_s", (json_int_t)(state.late_ns / NS_PER_S), "unix_ms",
+        (json_int_t)((now_ns > SITE_TIME_UNKNOWN ? now_ns : clk_wall_ns()) / NS_PER_MS));
 }
 
 static json_t *disk_json(const struct node *node)

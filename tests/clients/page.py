@@ -1,9 +1,10 @@
 #!/usr/bin/python3
-"""Uses the page at / in Chromium, with sites on loopback, and leaves screenshots to look at.
+"""Uses the web UI in Chromium, with sites on loopback, and leaves screenshots to look at.
 
-    MILLRACE_BIN=build/release/bin tests/clients/page.py [FOLDER]        default: build/screenshots
+    MILLRACE_BIN=build/release/bin tests/clients/page.py [FOLDER [PART...]]        default: build/screenshots
 """
 import contextlib
+import csv
 import math
 import os
 import pathlib
@@ -11,72 +12,16 @@ import subprocess
 import sys
 import tempfile
 import time
-from typing import Any
+import urllib.parse
+from collections.abc import Callable
 
+from browser import Browser
 from harness import BIN, ROOT, Cluster, Node, output_of, wait_until
 from harness.tls import Pki, configure, settings
 from run import HOST
 
 MARKUP = "<img/src/onerror=\"document.title='hit'\"></script><b>&amp;"
-
-
-class Browser:
-    def __init__(self, shots: pathlib.Path) -> None:
-        from selenium import webdriver
-        options = webdriver.ChromeOptions()
-        flags = ["--headless", "--no-proxy-server", "--disable-component-update", "--disable-dev-shm-usage",
-                 f"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE {HOST}"]
-        for flag in flags + ["--no-sandbox"] * (os.getuid() == 0):  # Chromium has none for root.
-            options.add_argument(flag)
-        options.accept_insecure_certs = True  # The CA is the test's own.
-        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-        service = webdriver.chrome.service.Service("/usr/bin/chromedriver")
-        self.driver: Any = webdriver.Chrome(service=service, options=options)
-        self.keys, self.shots = webdriver.Keys, shots
-
-    def close(self) -> None:
-        self.driver.quit()
-
-    def open(self, node: Node, path: str = "/") -> None:
-        self.driver.get(f"{node.scheme()}://{HOST}:{node.http}{path}")
-
-    def value(self, expression: str, *arguments: Any) -> Any:
-        return self.driver.execute_script(f"return {expression}", *arguments)
-
-    def texts(self, selector: str) -> list[str]:
-        return self.value("[...document.querySelectorAll(arguments[0])].filter(e => e.checkVisibility())"
-                          ".map(e => e.textContent)", selector)
-
-    def see(self, selector: str, text: str) -> None:
-        try:
-            wait_until(lambda: any(text in found for found in self.texts(selector)), f"{selector} lacks {text}")
-        except AssertionError:
-            print(self.value("document.body.innerText")[:2000], self.driver.get_log("browser"), file=sys.stderr)
-            raise
-
-    def press(self, *keys: str) -> None:
-        self.driver.switch_to.active_element.send_keys(*keys)
-
-    def ask(self, q: str) -> None:
-        box = self.driver.find_element("id", "q")
-        box.clear()
-        box.send_keys(q, self.keys.CONTROL, self.keys.ENTER)
-        wait_until(lambda: self.texts("#took") != ["Running…"], f"{q} does not end")
-
-    def shoot(self, name: str, scheme: str = "light", width: int = 1200) -> None:
-        order = self.driver.execute_cdp_cmd
-        order("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
-        height = 600
-        for _ in range(2):  # The height follows from the width.
-            order("Emulation.setDeviceMetricsOverride",
-                  {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600})
-            self.value("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
-            height = self.value("document.documentElement.scrollHeight")
-        self.driver.save_screenshot(str(self.shots / f"{name}.png"))
-        assert self.value("document.documentElement.scrollWidth") <= width, f"{name} is wider than the screen"
-        assert self.value("performance.getEntriesByType('resource').every(e => e.name.startsWith(origin))")
-        # Errors of the script and breaches of the policy, but not the refusals of the node.
-        assert not (said := [line for line in self.driver.get_log("browser") if line["source"] != "network"]), said
+LEGEND = ".u-legend th"
 
 
 def write(node: Node, lines: str, token: str = "") -> None:
@@ -89,52 +34,213 @@ def waves() -> str:
                    f" {now - s}\n" for n in range(4) for s in range(0, 3600, 10))
 
 
+def link(browser: Browser) -> dict[str, str]:
+    return dict(urllib.parse.parse_qsl(browser.value("location.hash")[1:]))
+
+
+def open_waves(browser: Browser, node: Node) -> None:
+    browser.open(node)
+    browser.see(LEGEND, "cpu.mean host=press-3")
+
+
 def first_visit(browser: Browser, site: Cluster) -> None:
     browser.open(site.nodes[0])
-    browser.see("#answer", "no data yet")
+    browser.see("#result", "no data yet")
     browser.shoot("empty")
     write(site.nodes[0], waves())
     for node in reversed(site.nodes):
-        browser.open(node)
+        open_waves(browser, node)
         browser.see("#who", f"node {node.number}")
-        browser.see("li", "cpu.mean host=press-3")
-    assert (len(browser.texts("#nodes tr")), len(browser.texts("#shards tr"))) == (4, 5)
-    write(site.nodes[0], waves())
-    wait_until(lambda: browser.texts("dd")[1] not in ("0", "…"), "no rate of rows")
-    browser.shoot("light")
     browser.shoot("dark", "dark")
     browser.shoot("telephone", width=360)
-    assert browser.value("[...document.querySelectorAll('path')].map(e => e.getBBox().width > 200 && "
-                         "e.getBBox().width < 360)") == [True] * 4
+    browser.shoot("light")
+    browser.click("#show-health")
+    browser.see("#nodes", "this node")
+    assert (len(browser.texts("#nodes tr")), len(browser.texts("#shards tr"))) == (4, 5)
+    wait_until(lambda: write(site.nodes[0], waves()) or browser.texts("dd")[1] not in ("0", "…"), "no rate of rows")
+    assert not browser.texts("#problems p")
 
 
-def odd_answers(browser: Browser, site: Cluster) -> None:
+def tree(browser: Browser, site: Cluster) -> None:
+    write(site.nodes[0], "".join(f'oven,line=a temp={n},door="open" {1700000000 + n}\n' for n in range(30)))
+    open_waves(browser, site.nodes[0])
+    browser.click("#schema summary", "host")
+    browser.click("#schema .item", "press-2")
+    assert "\"host\" = 'press-2'" in link(browser)["q"] and len(browser.texts(LEGEND)) == 2
+    browser.type("filter", "OV")
+    assert browser.texts("#schema > details > summary") == ["oven"]
+    browser.click("#schema summary", "oven")  # Its rows are old, so the range moves to them.
+    browser.see(LEGEND, "oven.mean line=a")
+    assert link(browser)["to"] == "2023-11-14T22:13:50.000Z"
+    browser.click("#schema .item", "door")
+    assert browser.texts("#result td").count("open") == 30
+    browser.shoot("tree")
+
+
+def time_range(browser: Browser, site: Cluster) -> None:
+    open_waves(browser, site.nodes[0])
+    browser.shoot("light")
+    browser.point(100)
+    shown_time, name, value = browser.texts(".tooltip > *")
+    at = shown_time.replace(" ", "T", 1).replace(" UTC", "Z")
+    stored = site.run("query", f"SELECT mean(usage_user) FROM cpu WHERE host = '{name.split('=')[1]}' AND time >= "
+                      f"'{at}' AND time < '{at}' + 10s", "--db", "plant", "--format", "csv").stdout
+    assert math.isclose(float(stored.split(",")[-1]), float(value)), (stored, value)
+    browser.driver.save_screenshot(str(browser.shots / "pointer.png"))
+    browser.click(LEGEND, "press-1")
+    browser.point(-100, 50)
+    zoomed = link(browser)
+    assert "last" not in zoomed and zoomed["from"] < at, zoomed
+    assert browser.texts(".u-off th") == ["cpu.mean host=press-1"]
+    browser.shoot("zoom")
+    browser.click("#zoom-out")
+    assert link(browser)["from"] < zoomed["from"] < zoomed["to"] < link(browser)["to"]
+    browser.driver.back()
+    wait_until(lambda: browser.value("from.value").replace(" ", "T") in zoomed["from"], "Back does not zoom in")
+    for start, error in (("yesterday", "is invalid"), ("2200-01-01", "is empty")):
+        browser.type("from", start, browser.keys.ENTER)
+        browser.see("#error", error)
+
+    browser.select("range", "5m")
+    browser.run("SELECT * FROM live WHERE time >= $from AND time < $to")
+    browser.see("#result", "No rows")
+    browser.select("refresh", "2s")
+    browser.type("q", "SELECT half")
+    write(site.nodes[0], "live v=4711")
+    browser.see("#result td", "4711")
+    assert browser.value("q.value") == "SELECT half"
+
+
+def links_and_history(browser: Browser, site: Cluster) -> None:
+    q = "SELECT max(usage_user) FROM cpu WHERE host != 'a&b=c #%+' AND time >= $from GROUP BY time($interval)"
+    open_waves(browser, site.nodes[0])
+    browser.select("range", "15m")
+    browser.run(q)
+    browser.run("SELECT broken(")
+    browser.run(q)
+    browser.click("#copy-link")
+    address = browser.find("#link").get_property("value")
+    browser.open(site.nodes[1], "/#" + address.partition("#")[2])
+    browser.see(LEGEND, "cpu.max")
+    assert browser.value("[q.value, range.value, db.value]") == [q, "15m", "plant"]
+    browser.open(site.nodes[0], "/#db=nowhere&last=__proto__&from=x&language=sql&refresh=0s&q=SELECT+*+FROM+cpu")
+    browser.see("#error", "nowhere")
+    assert browser.value("[range.value, language.value, refresh.value]") == ["1h", "influxql", ""]
+    browser.click("#history-card summary")
+    entries = browser.texts("#history code")
+    assert entries[0] == q and entries.count(q) == 1 and "SELECT broken(" not in entries
+    browser.click("#history .item")
+    browser.see(LEGEND, "cpu.max")
+    browser.shoot("history")
+    browser.click("#clear-history")
+    assert not browser.texts("#history-card") and browser.value("localStorage.history") == "[]"
+
+
+def complete(browser: Browser, *steps: tuple[str, str]) -> str:
+    """Type each text, wait for the entry, and take it. Returns the query."""
+    browser.type("q")
+    for text, entry in steps:
+        browser.press(text)
+        wait_until(lambda: browser.texts("[role=option] div")[:1] == [entry], f"{text} does not offer {entry}")
+        browser.press(browser.keys.TAB)
+    return browser.value("q.value")
+
+
+def completion(browser: Browser, site: Cluster) -> None:
+    open_waves(browser, site.nodes[0])
+    assert complete(browser, ("sel", "SELECT"), ("me", "mean"), ("usage_user) FROM c", "cpu"), (" WHERE ho", "host"),
+                    (" = '-2", "press-2"), (" AND time > $f", "$from")) == (
+        "SELECT mean(usage_user) FROM \"cpu\" WHERE \"host\" = 'press-2' AND time > $from")
+    browser.press(" AND ", browser.keys.CONTROL, " ")
+    browser.see("[role=option]", "usage_user")
+    browser.shoot("completion")
+    browser.press(browser.keys.DOWN, browser.keys.ENTER)
+    assert browser.value("q.value").endswith(' AND "usage_user"')
+    for name in browser.value("document.scripts[0].text.match(/INFLUXQL_FUNCTIONS = [^;]*/)[0].match(/\\b[a-z]\\w+/g)")[1:]:
+        response = site.nodes[0].post("/query?db=plant", f"q=SELECT+{name}()+FROM+cpu".encode())[1]
+        assert "number of arguments" in str(response), (name, response)
+
+
+def promql(browser: Browser, site: Cluster) -> None:
+    open_waves(browser, site.nodes[0])
+    browser.select("language", "promql")
+    browser.see(LEGEND, "cpu_usage_user host=press-3")
+    assert complete(browser, ("avg_o", "avg_over_time"), ("usage", "cpu_usage_user"), ("{h", "host"),
+                    ('!="-1', "press-1")) == 'avg_over_time(cpu_usage_user{host!="press-1"'
+    browser.press("}[5m])", browser.keys.CONTROL, browser.keys.ENTER)
+    wait_until(lambda: browser.texts(LEGEND)[1:] == [f"host=press-{n}" for n in (0, 2, 3)], "not three lines")
+    browser.run("cpu_usage_user > 45")
+    browser.shoot("promql", "dark")
+    browser.select("language", "instant")
+    for q, cell in (("count(cpu_usage_user)", "4"), ("1 / 0", "+Inf"), ('"text"', "text")):
+        browser.run(q)
+        assert browser.texts("#result td")[1:] == [cell]
+    browser.run("rate(cpu_usage_user")
+    browser.see("#error", "parse error")
+    for name in browser.value("document.scripts[0].text.match(/PROMQL_FUNCTIONS = [^;]*/)[0].match(/\\b[a-z]\\w+/g)")[1:]:
+        response = str(site.nodes[0].get(f"/api/v1/query?query={name}(1,1,1,1,1,1)", site.nodes[0].http)[1])
+        assert "unknown function" not in response and "experimental" not in response, (name, response)
+    assert "unknown function" in str(site.nodes[0].get("/api/v1/query?query=nope(1)", site.nodes[0].http)[1])
+
+
+def odd_results(browser: Browser, site: Cluster) -> None:
     name, text = "m" + MARKUP.replace("=", "\\="), MARKUP.replace('"', '\\"')
     write(site.nodes[0], "".join(f'm{MARKUP},t{name}={name} {name}={n % 5},s="{text}",z=9007199254740993i '
                                  f"{1700000000 + 86400 * n}\n" for n in range(40)))
     write(site.nodes[0], "".join(f"wide a=1,b=1,c=1,d=1,e=1,f=1,g=1,h=1,i=1 {n}\n" for n in range(25000)))
     write(site.nodes[0], "".join(f"pumps,id={n % 50} bar=0.{n % 77:04} {1700000000 + n // 50}\n" for n in range(2000)))
-    browser.open(site.nodes[0])
-    browser.see("li", "press")
-    for key in (browser.keys.TAB, browser.keys.TAB, browser.keys.DOWN):
-        browser.press(key)
-    browser.see("li", f"m{MARKUP}.mean tm{MARKUP}=m{MARKUP}")
+    open_waves(browser, site.nodes[0])
+    browser.click("#schema summary", MARKUP)
+    browser.see(LEGEND, f"m{MARKUP}.mean tm{MARKUP}=m{MARKUP}")
+    browser.point(0)
+    browser.see(".tooltip", MARKUP)
     browser.shoot("markup")
-    browser.press(browser.keys.DOWN)
-    browser.see("li", "pumps.max")
+    browser.click("#schema summary", "pumps")
+    browser.see(LEGEND, "pumps.max")
+    browser.run("SELECT bar FROM pumps GROUP BY id")
+    browser.see("#result", "the first 20 of 50 lines")
     browser.shoot("many-series", width=700)
-    browser.ask("SELECT * FROM /^m/ LIMIT 3")
-    assert {MARKUP, "9007199254740993"} <= set(browser.texts("td")) and not browser.texts("img, #ask b")
+    browser.run("SELECT * FROM /^m/ LIMIT 3")
+    assert {MARKUP, "9007199254740993"} <= set(browser.texts("td")) and not browser.texts("img, #editor b")
     browser.shoot("markup-telephone", "dark", 360)
-    for q, selector, said in [("SELECT * FROM wide", "#answer", "too large for the web UI"),
-                              ("SELECT * FROM nothing", "#answer", "No rows"),
+    for q, selector, said in [("SELECT * FROM wide", "#result", "too large for the web UI"),
+                              ("SELECT * FROM nothing", "#result", "No rows"),
                               ("DROP MEASUREMENT cpu", "#error", "is read-only"),
+                              ("SELECT * INTO copy FROM cpu", "#error", "is read-only"),
                               ("SHOW DATABASES; SHOW MEASUREMENTS", "td", "cpu"),
                               ('SELECT * FROM "<b>"..cpu', "#error", "<b>"),
                               ("SELECT mean(usage_user FROM cpu", "#error", "error parsing query")]:
-        browser.ask(q)
+        browser.run(q)
         browser.see(selector, said)
     browser.shoot("error")
+
+
+def downloads(browser: Browser, site: Cluster) -> None:
+    write(site.nodes[0], 'notes,who=@me s="=1+1",v=-2,z=9007199254740993i 1\nnotes,who=Zoë s="a,\\"b\\"",v=0.1 2')
+    write(site.nodes[0], "".join(f"wide a=1,b=1,c=1,d=1,e=1,f=1,g=1,h=1,i=1 {n}\n" for n in range(25000)))
+    open_waves(browser, site.nodes[0])
+    browser.run("SELECT * FROM notes")
+    assert browser.download(site.dir / "notes").read_text() == site.run(
+        "query", "SELECT * FROM notes", "--db", "plant", "--format", "csv").stdout.replace("table,", "").replace("notes,", "")
+    browser.run("SELECT * FROM wide")  # More than the page shows.
+    with browser.download(site.dir / "wide").open() as file:
+        assert len(list(csv.DictReader(file))) == 25000
+
+
+def devices(browser: Browser, site: Cluster) -> None:
+    write(site.nodes[0], "".join(
+        f'modbus_status,bus=tcp://10.0.0.7:502,device={device} state="{state}",error="{error}",machine="gw-1",'
+        f"failed={len(error)}i {int(time.time()) - seconds}\n"
+        for device, state, error, seconds in [("press-1", "timeout", "no response in 500 ms", 70), ("press-1", "ok", "", 9),
+                                              ("meter", "timeout", "no response in 500 ms", 20), ("oven", "ok", "", 7200)]))
+    browser.open(site.nodes[0], "/#health")
+    browser.see("#problems", "2 Modbus devices")
+    assert (states := browser.texts("#modbus td:nth-child(3)")) == ["timeout", "not reported", "ok"], states
+    browser.shoot("devices")
+    browser.click("#show-explore")
+    browser.see(LEGEND, "press-3")
+    browser.see("#problem-count", "1")
+    site.nodes[0].post("/query?db=plant", b"q=DROP+MEASUREMENT+modbus_status")
 
 
 def foreign_page(browser: Browser, site: Cluster) -> None:
@@ -148,15 +254,16 @@ def foreign_page(browser: Browser, site: Cluster) -> None:
 
 
 def failures(browser: Browser, site: Cluster) -> None:
-    browser.open(site.nodes[0])
-    browser.see("li", "press")
+    browser.open(site.nodes[0], "/#health")
     site.nodes[2].kill()
     browser.see("#nodes", "down")
+    browser.see("#problems", "Node 3 is down")
     site.nodes[1].kill()
     wait_until(lambda: not any(shard["leader"] for shard in site.nodes[0].status()["shards"]), "a leader is left")
     browser.open(site.nodes[0])
     browser.see("#state", "waiting")
-    browser.see("li", "press")
+    browser.see(LEGEND, "press")
+    browser.click("#show-health")
     site.nodes[0].kill()
     browser.see("#trouble", "is not responding")
     browser.shoot("down", "dark")
@@ -165,7 +272,7 @@ def failures(browser: Browser, site: Cluster) -> None:
 
 
 def moves(browser: Browser, site: Cluster) -> None:
-    browser.open(site.nodes[0])
+    browser.open(site.nodes[0], "/#health")
     output_of(BIN / "millrace", "cluster", "set", "--move-rate", "1MiB", "--node", site.natives())
     site.load("--duration", "4", "--rate", "100000", "--series", "1000").output()
     site.add_node(zone="hall-b", wait=False)
@@ -201,10 +308,14 @@ def tokens(browser: Browser, site: Cluster) -> None:
         browser.see("#trouble", said)
     browser.shoot("token-refused", "dark", 360)
     browser.press(token["reader"], browser.keys.ENTER)
-    browser.see("li", "press")
-    assert token["reader"] not in browser.value("JSON.stringify([performance.getEntries(), localStorage])")
+    browser.see(LEGEND, "press")
+    assert token["reader"] not in browser.value("JSON.stringify([performance.getEntries(), localStorage, location])")
     browser.driver.find_element("id", "leave").click()
     browser.see("#login", "Authentication required")
+
+
+def is_wanted(part: Callable[..., None]) -> bool:
+    return part.__name__ in sys.argv[2:] or not sys.argv[2:]
 
 
 def main() -> None:
@@ -215,11 +326,14 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(Browser(shots)) as browser:
         with contextlib.closing(Cluster(f"{folder}/open")) as site:
             site.start()
-            for part in (first_visit, odd_answers, foreign_page, failures, moves):
+            first_visit(browser, site)
+            for part in filter(is_wanted, (tree, time_range, links_and_history, completion, promql, odd_results,
+                                           downloads, devices, foreign_page, failures, moves)):
                 part(browser, site)
-        with contextlib.closing(Cluster(f"{folder}/closed", nodes=1, shards=1)) as site:
-            tokens(browser, site)
-    print(f"The page works. Screenshots are in {shots}.")
+        if is_wanted(tokens):
+            with contextlib.closing(Cluster(f"{folder}/closed", nodes=1, shards=1)) as site:
+                tokens(browser, site)
+    print(f"The web UI works. Screenshots are in {shots}.")
 
 
 if __name__ == "__main__":

@@ -18,6 +18,7 @@ from harness import ROOT, TIMEOUT, cannot_run, must, output_of, run, spawn, wait
 SERVICES = yaml.safe_load((ROOT / "compose.yaml").read_text())["services"]
 ADDRESSES = {name: f"192.0.2.{number}" for number, name in enumerate(SERVICES, 1)}
 PATH = "PATH=/usr/local/bin:/usr/sbin:/usr/bin"
+UPLOT = "/usr/local/share/javascript/uplot"
 ISOLATED = ["unshare", "--pid", "--mount", "--kill-child", "sh", "-ec"]
 MOUNTS = 'mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; '
 
@@ -46,6 +47,8 @@ def build_image(tmp_path_factory):
     server = output_of("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian").split()[0]
     output_of("mmdebstrap", "--variant=minbase", "--dpkgopt=force-unsafe-io", "trixie", work / "base",
               f"deb {server} trixie main")
+    # The tree lacks this machine's configuration of npm, so it gets the package that was downloaded with it.
+    copy(pathlib.Path(UPLOT), work / "base", UPLOT)
     stages = {}
     recipe = (ROOT / "Containerfile").read_text().replace("\\\n", "")
     for instruction, text in re.findall(r"^([^#\s]+) (.*)$", recipe, re.MULTILINE):

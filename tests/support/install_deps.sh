@@ -47,6 +47,11 @@ done
 raft_version=0.22.1
 raft_sha256=7e45b6f24f3671c9bfd5b146814493f87cb2e560712bd469c1f5969a4b94291a
 
+# uPlot, which the web UI embeds, is an npm package; Debian and Ubuntu do not have it.
+uplot_version=1.6.32
+uplot_sha256=4b8a8191e425658e3ea8c8c1314b0fc679c861ee3a1af2b20c7b16ba50b5133d
+uplot_folder=/usr/local/share/javascript/uplot
+
 missing_of() {
     for package in "$@"; do
         dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null | grep -qx installed ||
@@ -67,12 +72,16 @@ raft_is_there() {
     pkg-config --exact-version="$raft_version" raft 2>/dev/null
 }
 
+uplot_is_there() {
+    grep -qsF "(v$uplot_version)" "$uplot_folder/uPlot.iife.min.js"
+}
+
 if ! command -v dpkg-query >/dev/null; then
-    echo "install_deps.sh supports only Debian and Ubuntu; needed are: $packages libraft $raft_version" >&2
+    echo "install_deps.sh supports only Debian and Ubuntu; needed are: $packages libraft $raft_version uPlot $uplot_version" >&2
     exit 1
 fi
 # shellcheck disable=SC2046,SC2086  # Lists of words.
-if [ -z "$(missing_of $packages $(clang_runtime))" ] && raft_is_there; then
+if [ -z "$(missing_of $packages $(clang_runtime))" ] && raft_is_there && uplot_is_there; then
     exit 0
 fi
 
@@ -124,6 +133,20 @@ build_raft() {
         $as_root make install)
 }
 
+# The archive comes from the registry that npm is configured for, and must have the pinned checksum.
+# Nothing in it is executed.
+install_uplot() (
+    command -v npm >/dev/null || apt install --no-install-recommends npm
+    work=$(mktemp -d)
+    trap 'rm -rf "$work"' EXIT
+    cd "$work"
+    npm pack --ignore-scripts --loglevel error "uplot@$uplot_version"
+    echo "$uplot_sha256  uplot-$uplot_version.tgz" | sha256sum --check --quiet
+    tar -xf "uplot-$uplot_version.tgz"
+    $as_root install -D -m 644 -t "$uplot_folder" package/LICENSE package/dist/uPlot.min.css \
+        package/dist/uPlot.iife.min.js
+)
+
 # shellcheck source=/dev/null
 . /etc/os-release
 apt update
@@ -131,6 +154,7 @@ apt update
 apt install --no-install-recommends $packages
 # shellcheck disable=SC2046
 apt install --no-install-recommends $(clang_runtime)
+if ! uplot_is_there; then install_uplot; fi
 if ! raft_is_there; then
     if [ "$VERSION_CODENAME" = bookworm ]; then
         enable_backports

@@ -1,12 +1,18 @@
-# cmake -DOUT=FILE.c -P embed.cmake: makes one document of the page's three files, and writes it as C
-# (http_page_text), plain and packed, with the hashes that allow its style and its script.
+# cmake -DOUT=FILE.c -DUPLOT_DIR=FOLDER -P embed.cmake: joins the web UI's files and uPlot into one
+# document, and writes it as C (http_page_text), plain and compressed, with the hashes that allow its
+# style sheet and its script.
 
-function(read_short suffix)
-    file(READ ${CMAKE_CURRENT_LIST_DIR}/page.${suffix} text)
+# The scripts become one module, in this order, so they share their top-level names.
+set(scripts dom request range chart result schema suggest completion history explore health devices
+    main)
+
+# Appends a file of ours without its indentation and comment lines. No string in it may span lines.
+function(append_short name result)
+    file(READ ${CMAKE_CURRENT_LIST_DIR}/${name} text)
     string(REGEX REPLACE "\n *//[^\n]*" "" text "\n${text}")
     string(REGEX REPLACE "\n[ \n]+" "\n" text "${text}")
     string(STRIP "${text}" text)
-    set(${suffix} "${text}" PARENT_SCOPE)
+    set(${result} "${${result}}${text}\n" PARENT_SCOPE)
 endfunction()
 
 # SHA-256 in base64: three hexadecimal digits make two of its own.
@@ -25,9 +31,13 @@ function(hash_of text result)
     set(${result} "'sha256-${base64}='" PARENT_SCOPE)
 endfunction()
 
-read_short(html)
-read_short(css)
-read_short(js)
+file(READ ${UPLOT_DIR}/uPlot.min.css css)
+file(READ ${UPLOT_DIR}/uPlot.iife.min.js js)
+append_short(page.html html)
+append_short(page.css css)
+foreach(script ${scripts})
+    append_short(${script}.js js)
+endforeach()
 hash_of("${css}" css_hash)
 hash_of("${js}" js_hash)
 string(CONFIGURE "${html}" html @ONLY)

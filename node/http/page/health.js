@@ -1,0 +1,70 @@
+// health.js - the health of the site's nodes and shards, from this node's status.
+//
+// Each function that shows a part of the status returns the problems in it, as sentences.
+
+const alarm = text => make('b', {class: 'bad'}, text);
+const detail = text => make('div', {class: 'detail'}, text);
+const plural = (count, noun) => `${count} ${noun}${count == 1 ? '' : 's'}`;
+
+function showNodes(status) {
+  const rows = status.nodes.map(node => {
+    const member = status.site?.nodes.find(one => one.id == node.server) ?? {replicas: status.shards.length};
+    const state = /dead|leaving/.test(member.state) ? member.state : node.up ? 'up' : 'down';
+    return [node.server, `${node.host}:${node.http_port}`, member.zone,
+      !node.up ? alarm(state) : state == 'up' && node.server == status.server ? 'this node' : state,
+      member.arbiter ? 'arbiter' : member.replicas, status.shards.filter(shard => shard.leader == node.server).length];
+  });
+  put('nodes', table(['node', 'address', 'zone', 'state', 'replicas', 'leads'], rows, at => at > 3));
+  return status.nodes.filter(node => !node.up).map(node => `Node ${node.server} is down.`);
+}
+
+// A node that restarts counts anew, and a replica that has just arrived brings all its rows.
+function rateOf(status, before, shard, what) {
+  const earlier = before?.uptime_s <= status.uptime_s && before.shards[shard.shard];
+  return earlier?.hosted ? Math.max(0, shard[what] - earlier[what]) * 1000 / (status.at - before.at) : 0;
+}
+
+function showShards(status, before) {
+  const rows = status.shards.map(shard => [
+    shard.shard, shard.leader || alarm('none'),
+    (status.site?.shards[shard.shard].voters ?? status.nodes.map(node => node.server)).join(' '),
+    ...shard.hosted ? [short(shard.series), before ? short(rateOf(status, before, shard, 'rows')) : '…', shard.behind]
+      : ['–', '–', '–']]);
+  const leaderless = status.shards.filter(shard => !shard.leader).length;
+  put('shards', table(['shard', 'leader', 'replicas', 'series', 'rows/s', 'behind'], rows, at => at > 2));
+  return leaderless ? [`There is no leader for ${plural(leaderless, 'shard')}.`] : [];
+}
+
+function showMoves({site}) {
+  $('placement').hidden = !site || site.settled;
+  put('waits', site?.waits_for ?? '');
+  put('moves', ...site?.moves.length ? [table(['shard', 'from', 'to', 'progress', 'copied'], site.moves.map(move => [
+    move.shard, move.from || '', move.to || '',
+    make('progress', move.bytes ? {max: move.bytes, value: move.copied_bytes} : {}),
+    `${bytes(move.copied_bytes)} of ${bytes(move.bytes)}`]), at => at > 3)] : []);
+  return [];
+}
+
+function showTotals(status, before) {
+  const sum = of => status.shards.reduce((total, shard) => total + of(shard), 0);
+  const rate = what => sum(shard => rateOf(status, before, shard, what));
+  // A node counts only the shards that it stores.
+  const budget = status.write_budget, here = status.shards.every(shard => shard.hosted) ? '' : ' here';
+  put('rates', ...Object.entries({
+    ['Points/s' + here]: short(before ? rate('points') : status.points_per_s),
+    ['Rows/s' + here]: before ? short(rate('rows')) : '…',
+    ['Series' + here]: short(sum(shard => shard.series)),
+    ['Stored' + here]: bytes(sum(shard => shard.segment_bytes + shard.head_bytes)),
+    Memory: bytes(status.memory_bytes),
+    'Written/day': status.disk.written_bytes_per_day ? bytes(status.disk.written_bytes_per_day) : '…',
+    ...budget.bytes_per_day && {
+      'Write budget': budget.paced ? `paced, ${budget.interval_ms} ms` : `${bytes(budget.left_bytes)} left`},
+    'Nodes up': `${status.nodes.filter(node => node.up).length} of ${status.nodes.length}`,
+  }).map(([name, value]) => make('div', {class: 'card'}, make('dt', {}, name), make('dd', {}, value))));
+  return [
+    status.disk.full && 'The disk of this node is full.',
+    status.disk.seals_failing && 'This node cannot write segments. Its log has the cause.',
+    status.damaged.length && `This node is repairing ${plural(status.damaged.length, 'corrupt file')}.`,
+    status.memory_short && 'This node is short of memory, and slows writes down.',
+  ].filter(Boolean);
+}

@@ -1,0 +1,68 @@
+// result.js - a result as rows: in a table, and as CSV.
+
+const ROWS_SHOWN = 500;
+
+// Series can differ in their tags and columns, so a row has a cell for those of all series.
+function gridOf(series) {
+  const union = lists => [...new Set(lists.flat())];
+  const isNamed = series.some(one => one.name != series[0].name);
+  const tags = union(series.map(one => Object.keys(one.tags ?? {})));
+  const columns = union(series.map(one => one.columns)), times = columns[0] == 'time' ? columns.splice(0, 1) : [];
+  function* rows() {
+    for (const one of series) {
+      const values = new Map(Object.entries(one.tags ?? {}));
+      const shared = [...isNamed ? [one.name] : [], ...tags.map(tag => values.get(tag))];
+      const places = columns.map(column => one.columns.indexOf(column));
+      for (const row of one.values) yield [...times.map(() => row[0]), ...shared, ...places.map(at => row[at])];
+    }
+  }
+  return {names: [...times, ...isNamed ? ['name'] : [], ...tags, ...columns], rows: rows(),
+    count: series.reduce((count, one) => count + one.values.length, 0)};
+}
+
+function elementsOf(result, span, zoom) {
+  const notes = result.messages.map(text => make('p', {}, text)), {names, rows, count} = gridOf(result.series);
+  const shown = [];
+  if (result.isCut) {
+    notes.push(make('p', {class: 'error'},
+      'The result is too large for the web UI. Narrow the query, download it as CSV, or use millrace query.'));
+  }
+  if (!count) return result.isCut ? notes : [...notes, make('p', {}, 'No rows. Check the names and the time range.')];
+  for (const row of rows) {
+    if (shown.push(row) == ROWS_SHOWN) break;
+  }
+  return [...notes, ...chartOf(result, span, zoom), scrollable(table(names, shown)),
+    note(`Rows 1 to ${shown.length} of ${count}`)];
+}
+
+// ---- CSV ----
+
+// Text that a spreadsheet would evaluate gets an apostrophe, and the timestamp of its row gets quotes (ADR 63).
+const isFormula = cell => typeof cell == 'string' && /^'* *[-=+@\t\r\n＝＋－＠]/.test(cell);
+const csvQuoted = text => `"${text.replaceAll('"', '""')}"`;
+
+function csvLine(cells, hasTime) {
+  const isMarked = hasTime && cells.some(isFormula);
+  return cells.map((cell, at) => {
+    const text = String(cell ?? '');
+    if (isFormula(cell)) return csvQuoted('\'' + text);
+    return cell === '' || /[",;\t\r\n]/.test(text) || isMarked && at == 0 ? csvQuoted(text) : text;
+  }).join(',') + '\n';
+}
+
+// An empty line separates the results of several statements.
+function csvOf(results) {
+  const lines = [];
+  for (const {series} of results.filter(result => result.series.length)) {
+    const {names, rows} = gridOf(series);
+    lines.push((lines.length ? '\n' : '') + csvLine(names, false));
+    for (const row of rows) lines.push(csvLine(row, names[0] == 'time'));
+  }
+  return new Blob([lines.join('')], {type: 'text/csv;charset=utf-8'});
+}
+
+function save(name, blob) {
+  const link = make('a', {href: URL.createObjectURL(blob), download: name});
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), 60 * SECOND);
+}

@@ -1,0 +1,101 @@
+"""Chromium, driven through Selenium, for the tests of the web UI."""
+import os
+import pathlib
+import sys
+from typing import Any
+
+from harness import Node, wait_until
+from run import HOST
+
+
+class Browser:
+    def __init__(self, shots: pathlib.Path) -> None:
+        from selenium import webdriver
+        options = webdriver.ChromeOptions()
+        flags = ["--headless", "--no-proxy-server", "--disable-component-update", "--disable-dev-shm-usage",
+                 f"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE {HOST}"]
+        for flag in flags + ["--no-sandbox"] * (os.getuid() == 0):  # Chromium has none for root.
+            options.add_argument(flag)
+        options.accept_insecure_certs = True  # The CA is the test's own.
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+        service = webdriver.chrome.service.Service("/usr/bin/chromedriver")
+        self.driver: Any = webdriver.Chrome(service=service, options=options)
+        self.keys, self.actions, self.shots = webdriver.Keys, webdriver.ActionChains, shots
+
+    def close(self) -> None:
+        self.driver.quit()
+
+    def open(self, node: Node, path: str = "/") -> None:
+        self.driver.get("about:blank")  # Otherwise an address that differs after its # does not load the page.
+        self.driver.get(f"{node.scheme()}://{HOST}:{node.http}{path}")
+
+    def value(self, expression: str, *arguments: Any) -> Any:
+        return self.driver.execute_script(f"return {expression}", *arguments)
+
+    def texts(self, selector: str) -> list[str]:
+        return self.value("[...document.querySelectorAll(arguments[0])].filter(e => e.checkVisibility())"
+                          ".map(e => e.textContent)", selector)
+
+    def see(self, selector: str, text: str) -> None:
+        try:
+            wait_until(lambda: any(text in found for found in self.texts(selector)), f"{selector} lacks {text}")
+        except AssertionError:
+            print(self.value("document.body.innerText")[:2000], self.driver.get_log("browser"), file=sys.stderr)
+            raise
+
+    def press(self, *keys: str) -> None:
+        self.driver.switch_to.active_element.send_keys(*keys)
+
+    def find(self, selector: str, text: str = "") -> Any:
+        """The first visible element with this text."""
+        self.see(selector, text)
+        return self.value("[...document.querySelectorAll(arguments[0])]"
+                          ".find(e => e.checkVisibility() && e.textContent.includes(arguments[1]))", selector, text)
+
+    def wait_idle(self) -> None:
+        wait_until(lambda: self.value("took.textContent") != "Running…", "the query does not end")
+
+    def click(self, selector: str, text: str = "") -> None:
+        self.find(selector, text).click()
+        self.wait_idle()
+
+    def select(self, name: str, value: str) -> None:
+        self.driver.find_element("css selector", f"#{name} [value='{value}']").click()
+        self.wait_idle()
+
+    def type(self, name: str, *keys: str) -> None:
+        """Replace the text of a box."""
+        self.driver.find_element("id", name).send_keys(self.keys.CONTROL, "a", self.keys.NULL, self.keys.DELETE, *keys)
+
+    def run(self, q: str) -> None:
+        self.type("q", q, self.keys.CONTROL, self.keys.ENTER)
+        self.wait_idle()
+
+    def point(self, start: int, end: int | None = None) -> None:
+        """Move the pointer to so many pixels from the chart's center, and drag it to `end`."""
+        actions = self.actions(self.driver, duration=0).move_to_element_with_offset(self.find(".u-over"), start, 0)
+        if end is not None:
+            actions.click_and_hold().move_by_offset(end - start, 0).release()
+        actions.perform()
+        self.wait_idle()
+
+    def download(self, folder: pathlib.Path) -> pathlib.Path:
+        self.driver.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(folder)})
+        self.click("#download")
+        wait_until(lambda: any(folder.glob("*.csv")), "nothing is downloaded")
+        return next(folder.glob("*.csv"))
+
+    def shoot(self, name: str, scheme: str = "light", width: int = 1280) -> None:
+        order = self.driver.execute_cdp_cmd
+        order("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
+        height = 800
+        for _ in range(2):  # The height follows from the width.
+            order("Emulation.setDeviceMetricsOverride",
+                  {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600})
+            self.value("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
+            height = self.value("document.documentElement.scrollHeight")
+        self.driver.save_screenshot(str(self.shots / f"{name}.png"))
+        assert self.value("document.documentElement.scrollWidth") <= width, f"{name} is wider than the screen"
+        assert self.value("performance.getEntriesByType('resource').every(e => e.name.startsWith(origin))")
+        # Errors of the script and breaches of the policy, but not the refusals of the node.
+        assert not (said := [line for line in self.driver.get_log("browser") if line["source"] != "network"]), said
