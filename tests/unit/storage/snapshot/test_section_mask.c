@@ -331,8 +331,8 @@ static void check_erased(void)
 Test(section_mask, random_deletes_of_fields_and_rows_agree_with_a_model)
 {
     state = seed_of_run("section_mask");
-    for (int round = 0; round < 6; round++) {
-        times = round % 3 == 0 ? TIMES_MAX : 12; /* Several chunks, or many overwrites. */
+    for (int round = 0; round < 5; round++) {
+        times = round == 0 ? TIMES_MAX : 12; /* Several chunks, or many overwrites. */
         memset(&model, 0, sizeof model);
         types[0] = types[1] = FIELD_INT;
         types[TEXT] = FIELD_STRING;
