@@ -268,7 +268,7 @@ static void write_load(FILE *out, const struct result *result)
     }
     write_amount(out, plan->connections, "connection", "connections");
     if (plan_has_messages(plan))
-        write_amount(out, plan->in_flight, "under way", "under way");
+        write_amount(out, plan->in_flight, "in flight", "in flight");
     write_amount(out, plan->batch, "row at a time", "rows at a time");
     fprintf(out, "%.1f&nbsp;s", result->tally.seconds);
 }
@@ -281,6 +281,10 @@ static void write_header(FILE *out, const struct result *result, const struct se
     if (search->count == 0) {
         html_number(out, tally_per_s(tally, tally->counts.rows));
         fputs(" rows a second", out);
+        if (result->plan.rate != 0) { /* Otherwise the figure reads as the site's capacity. */
+            fputs(", at a requested rate of ", out);
+            html_number(out, (double)result->plan.rate);
+        }
     } else if (search->best > 0) {
         html_number(out, (double)search->best);
         fprintf(out, " rows a second keep a P99 of %g&nbsp;ms", result->plan.p99_ms);

@@ -129,6 +129,11 @@ def test_text_stays_text_and_the_token_stays_here(tmp_path):
     assert NAME in page.texts and NAME in shlex.split(next(text for text in page.texts if "--db" in text))
 
 
+def test_the_headline_of_a_paced_run_names_the_requested_rate(tmp_path):
+    against(stored, "--rate", "500", "--html", tmp_path / "page")
+    assert any(text.endswith("at a requested rate of 500") for text in Page(tmp_path / "page").texts)
+
+
 def test_find_max_names_a_rate_or_fails():
     assert against(stored, "--find-max", "60000", "--rate", "400000000")[0]["find_max"]["rate"] == 10**9
     found = against(stored, "--find-max", "0.00001", "--rate", "1", "--series", "1", code=1)[0]["find_max"]
