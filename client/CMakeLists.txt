@@ -76,6 +76,11 @@ endif()
 add_rooms(payload parse payload)
 target_link_libraries(payload PUBLIC wire base PRIVATE PkgConfig::YAML m)
 
+# ---- The status of uplinks, for the node and the command line program ---------------------------
+
+add_rooms(mark_status marks/status)
+target_link_libraries(mark_status PUBLIC block base PkgConfig::JANSSON)
+
 # ---- The targets of uplinks, for the command line program and the gateway -----------------------
 
 add_rooms(remote remote)
@@ -89,7 +94,7 @@ target_link_libraries(uplink_core PUBLIC remote millrace_core PRIVATE PkgConfig:
 
 # Its parts are a library for their tests.
 add_rooms(millrace_cli_core cli/read cli/common cli/output cli/data cli/admin)
-target_link_libraries(millrace_cli_core PUBLIC millrace_core payload uplink_core PkgConfig::ZLIB)
+target_link_libraries(millrace_cli_core PUBLIC millrace_core mark_status payload uplink_core PkgConfig::ZLIB)
 
 # The commands that read a node's files. The library and the other commands know nothing of storage.
 add_rooms(millrace_cli_files cli/offline)

@@ -6,7 +6,7 @@ add_rooms(node_core
     ingest decode http repair exec mqtt status ports .)
 target_compile_definitions(node_core PUBLIC MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")
 target_link_libraries(node_core
-    PUBLIC replication storage payload wire block base PkgConfig::UV llhttp
+    PUBLIC replication storage mark_status payload wire block base PkgConfig::UV llhttp
     PRIVATE PkgConfig::YAML PkgConfig::ZLIB PkgConfig::JANSSON)
 include(http/page/page.cmake)
 

@@ -22,6 +22,7 @@ static const struct {
     {"db", cli_db, "create, alter, drop and list databases, and set their retention"},
     {"delete", cli_delete, "delete rows from a table"},
     {"mqtt", cli_mqtt, "try MQTT rules, or show brokers and rejections"},
+    {"uplink", cli_uplink, "show, verify, rewind and remove the uplinks to a center"},
     {"collect", cli_collect, "collect and store system metrics of this machine"},
     {"local", cli_local, "run a site on this machine for evaluation and testing"},
     {"cluster", cli_cluster, "add and remove nodes, check fault tolerance, finalize an upgrade"},

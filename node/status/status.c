@@ -245,6 +245,7 @@ void status_tick(struct worker *worker, uint64_t now_ms)
     if (worker->number != 0)
         return;
     describe_copy(worker->node);
+    status_uplinks_tick(worker, now_ms);
     if (now_ms - ms_before < RATE_MS)
         return;
     measure_written(worker->node);

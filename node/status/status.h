@@ -8,6 +8,7 @@
  *     status_old.c       its form for clients of releases without a site map
  *     status_site.c      the members, replicas and moves of the whole site, in both
  *     status_tls.c       the certificates in all of these
+ *     status_uplinks.c   the uplinks of the whole site, in both
  *
  * A report never waits for another worker. Figures about Raft groups come from the node's board,
  * and are up to 100 ms old.

@@ -54,4 +54,10 @@ void status_tls_metrics(const struct node *node, struct bytes *out);
 json_t *status_mqtt_json(const struct node *node, bool is_admin);
 void status_mqtt_metrics(const struct node *node, struct bytes *out);
 
+/** On worker 0, every 100 ms: poll the shards for their uplinks, if it is time. */
+void status_uplinks_tick(struct worker *worker, uint64_t now_ms);
+/** The member "uplinks" of the status. The caller owns the result. NULL: no memory. */
+json_t *status_uplinks_json(const struct node *node);
+void status_uplinks_metrics(const struct node *node, struct bytes *out);
+
 #endif

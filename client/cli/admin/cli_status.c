@@ -10,6 +10,7 @@
 #include "client/cli/admin/cli_json.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_size.h"
+#include "client/cli/common/cli_time.h"
 #include "client/cli/output/cli_table.h"
 #include "client/wire/level.h"
 
@@ -45,19 +46,6 @@ static const char *string(const json_t *object, const char *key)
 static void put_integer(struct cli_table *table, const json_t *object, const char *key)
 {
     cli_table_cell(table, "%" PRId64, cli_json_integer(object, key));
-}
-
-/* Format a duration in its two largest units: "5d 3h", "12m 5s". */
-static void format_uptime(double seconds, char out[TEXT_SIZE])
-{
-    uint64_t whole = seconds > 0 && seconds < 1e12 ? (uint64_t)seconds : 0;
-
-    if (whole >= 86400)
-        snprintf(out, TEXT_SIZE, "%" PRIu64 "d %" PRIu64 "h", whole / 86400, whole / 3600 % 24);
-    else if (whole >= 3600)
-        snprintf(out, TEXT_SIZE, "%" PRIu64 "h %" PRIu64 "m", whole / 3600, whole / 60 % 60);
-    else
-        snprintf(out, TEXT_SIZE, "%" PRIu64 "m %" PRIu64 "s", whole / 60, whole % 60);
 }
 
 /* ---- Nodes --------------------------------------------------------------------------------- */
@@ -256,7 +244,7 @@ static void put_node(struct cli_table *table, const json_t *node, bool ready)
         if (cli_json_integer(shard, "leader") == cli_json_integer(node, "server"))
             leads++;
     }
-    format_uptime(json_number_value(json_object_get(node, "uptime_s")), uptime);
+    cli_time_format_duration(json_number_value(json_object_get(node, "uptime_s")), uptime);
     cli_size_format((uint64_t)cli_json_integer(node, "memory_bytes"), memory);
     if (cli_json_integer(node, "points_total") >= WRITTEN_POINTS_MIN)
         snprintf(written, sizeof written, "%.2fx",

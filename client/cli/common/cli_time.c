@@ -1,5 +1,7 @@
 #include "client/cli/common/cli_time.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
@@ -101,4 +103,16 @@ void cli_time_format(int64_t time_ns, char out[CLI_TIME_SIZE])
     int64_t ns = time_ns % SECOND;
 
     number_text_utc(time_ns / SECOND - (ns < 0), (uint32_t)(ns < 0 ? ns + SECOND : ns), out);
+}
+
+void cli_time_format_duration(double seconds, char out[CLI_TIME_SIZE])
+{
+    uint64_t whole = seconds > 0 && seconds < 1e12 ? (uint64_t)seconds : 0;
+
+    if (whole >= 86400)
+        snprintf(out, CLI_TIME_SIZE, "%" PRIu64 "d %" PRIu64 "h", whole / 86400, whole / 3600 % 24);
+    else if (whole >= 3600)
+        snprintf(out, CLI_TIME_SIZE, "%" PRIu64 "h %" PRIu64 "m", whole / 3600, whole / 60 % 60);
+    else
+        snprintf(out, CLI_TIME_SIZE, "%" PRIu64 "m %" PRIu64 "s", whole / 60, whole % 60);
 }
