@@ -45,6 +45,7 @@ if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
     set_source_files_properties(
         codec/column_int.c codec/column_int_read.c codec/column_float.c codec/column_time.c
         codec/pack.c block/block_reader.c block/block_view.c aggregate/aggregate_sum.c
+        range/range_fold.c range/range_function.c range/range_stream.c
         PROPERTIES COMPILE_OPTIONS -O3)
 endif()
 
@@ -65,7 +66,7 @@ list(FILTER RE2_LINK_LIBRARIES EXCLUDE REGEX "/libre2\\.[^/]*$")
 target_link_libraries(re2_interface PRIVATE ${RE2_LIBRARY} ${RE2_LINK_LIBRARIES} Threads::Threads)
 
 add_rooms(storage
-    aggregate range catalog segment snapshot compaction last_values scan . verify)
+    aggregate range catalog segment snapshot compaction last_values scan scan/range . verify)
 target_link_libraries(storage
     PUBLIC block base PRIVATE
     re2_interface PkgConfig::XXHASH PkgConfig::PCRE2 ${ROARING} ${LZ4_STATIC})

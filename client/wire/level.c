@@ -78,6 +78,8 @@ uint32_t level_of_query(const struct query *query)
 
     if (query_tells_state(query))
         return LEVEL_CHANGES;
+    if (query->range.on)
+        return LEVEL_RANGES;
     if (query->filter.size > ROW_FILTER_LEVEL_4_SIZE_MAX ||
         (query->filter.size > 0 && row_filter_has(query->filter, ROW_FILTER_TIME)))
         return LEVEL_LARGE_QUERIES;

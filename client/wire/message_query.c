@@ -16,12 +16,29 @@ enum {
     FLAG_ROW_SET = 16,
     FLAG_CHANGES = 32,
     FLAG_BOUND = 64,
-    FLAGS_END = 128,
+    FLAG_RANGE = 128,
 };
 
 static void put_name(const char *name, struct bytes *out)
 {
     bytes_put_string(out, name, strlen(name));
+}
+
+static void put_range(const struct query_range *range, struct bytes *out)
+{
+    bytes_put_u8(out, range->list);
+    if (range->list != QUERY_ROWS)
+        return;
+    bytes_put_u8(out, range->function);
+    bytes_put_u8(out, range->aggregation);
+    bytes_put_u8(out, range->classic);
+    put_name(range->name, out);
+    bytes_put_u32(out, range->k);
+    bytes_put_u32(out, range->steps);
+    bytes_put_u64(out, (uint64_t)range->first_ms);
+    bytes_put_u64(out, (uint64_t)range->step_ms);
+    bytes_put_u64(out, (uint64_t)range->range_ms);
+    bytes_put_u64(out, float_to_bits(range->argument));
 }
 
 void message_put_query(const struct query *query, uint32_t shard, uint32_t timeout_ms,
@@ -65,7 +82,8 @@ void message_put_query(const struct query *query, uint32_t shard, uint32_t timeo
     bytes_put_u8(out, (uint8_t)(query->but * FLAG_BUT | query->times * FLAG_TIMES |
                                 query->skip_nan * FLAG_SKIP_NAN | query->slice.on * FLAG_SLICE |
                                 query->row_set * FLAG_ROW_SET | query->changes.on * FLAG_CHANGES |
-                                (query->bound.name != NULL) * FLAG_BOUND));
+                                (query->bound.name != NULL) * FLAG_BOUND |
+                                query->range.on * FLAG_RANGE));
     bytes_put_string(out, query->filter.size > 0 ? query->filter.data : "", query->filter.size);
     if (query->changes.on) {
         bytes_put_u64(out, query->changes.since);
@@ -76,6 +94,8 @@ void message_put_query(const struct query *query, uint32_t shard, uint32_t timeo
         put_name(query->bound.name, out);
         put_name(query->bound.value, out);
     }
+    if (query->range.on)
+        put_range(&query->range, out);
     if (!query->slice.on)
         return;
     bytes_put_u8(out, query->slice.descending);
@@ -143,6 +163,24 @@ static void get_query_names(struct reader *r, struct query *query, struct bytes 
         query->group_by[i] = get_name(r, 1, room);
 }
 
+static void get_range(struct reader *r, struct query_range *range, struct bytes *room)
+{
+    range->on = true;
+    range->list = reader_u8(r);
+    if (range->list != QUERY_ROWS)
+        return;
+    range->function = reader_u8(r);
+    range->aggregation = reader_u8(r);
+    range->classic = message_get_bool(r);
+    range->name = get_text(r, 1, 2 * NAME_SIZE_MAX + 2, room); /* A table and a field. */
+    range->k = reader_u32(r);
+    range->steps = reader_u32(r);
+    range->first_ms = (int64_t)reader_u64(r);
+    range->step_ms = (int64_t)reader_u64(r);
+    range->range_ms = (int64_t)reader_u64(r);
+    range->argument = float_from_bits(reader_u64(r));
+}
+
 static void get_tail(struct reader *r, struct query *query, struct bytes *room)
 {
     uint8_t flags;
@@ -165,7 +203,9 @@ static void get_tail(struct reader *r, struct query *query, struct bytes *room)
         query->bound.name = get_name(r, 1, room);
         query->bound.value = get_text(r, 1, TAG_VALUE_SIZE_MAX, room);
     }
-    r->bad |= flags >= FLAGS_END || !query_has_tail(query);
+    if (flags & FLAG_RANGE)
+        get_range(r, &query->range, room);
+    r->bad |= !query_has_tail(query);
     if (!r->bad)
         query->filter.data = copy_text(query->filter, room);
     if (!query->slice.on)
@@ -210,7 +250,7 @@ static enum err check_query(const struct query *query)
     if (query->last && query->agg != QUERY_RAW)
         return err_set(ERR_INVALID, "query: 'last' and an aggregate are mutually exclusive");
     if (query->agg == QUERY_RAW &&
-        (query->every_ns > 0 || (query->group_count > 0 && !query->slice.on)))
+        (query->every_ns > 0 || (query->group_count > 0 && !query->slice.on && !query->range.on)))
         return err_set(ERR_INVALID, "query: windows and groups require an aggregate, such as mean");
     return query_check_tail(query);
 }

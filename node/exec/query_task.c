@@ -130,17 +130,37 @@ static void exempt_memory(const struct query_task *task)
     query_memory_own(task->admitted, task->env.memory.held + task->counted + task->asks.encoded);
 }
 
+static bool has_own_timeout(const struct query_task *task)
+{
+    return task->with.timeout_ms > 0 &&
+           task->with.timeout_ms < task->worker->node->options.limits.query_time_ms;
+}
+
+static uint32_t time_limit_ms(const struct query_task *task)
+{
+    return has_own_timeout(task) ? task->with.timeout_ms
+                                 : task->worker->node->options.limits.query_time_ms;
+}
+
 static void start_clock(struct query_task *task)
 {
-    task->asks.deadline_ms = worker_now_ms() + task->worker->node->options.limits.query_time_ms;
+    task->asks.deadline_ms = worker_now_ms() + time_limit_ms(task);
+}
+
+static uint64_t deadline_ns(const struct query_task *task)
+{
+    uint64_t now_ms = worker_now_ms(), end_ms = task->asks.deadline_ms;
+
+    return clk_now_ns() + (end_ms > now_ms ? end_ms - now_ms : 0) * NS_PER_MS;
 }
 
 static enum err too_long(const struct query_task *task)
 {
     return err_set(ERR_TIMEOUT,
-                   "the query took longer than limits.query_time (%" PRIu32
+                   "the query took longer than %s (%" PRIu32
                    " ms): select a shorter time range or fewer series",
-                   task->worker->node->options.limits.query_time_ms);
+                   has_own_timeout(task) ? "its timeout" : "limits.query_time",
+                   time_limit_ms(task));
 }
 
 /* ---- Steps, in any thread ------------------------------------------------------------------ */
@@ -195,6 +215,8 @@ static void run_step(struct pool_job *step)
         err = job->fail(job, &task->env, err);
     if (err == ERR_OK)
         err = step_a_while(task);
+    if (err == ERR_TIMEOUT) /* Perhaps from within the step. */
+        err = too_long(task);
     err_save(&task->error, err);
     if (err != ERR_OK || task->said == JOB_DONE)
         free_job(task);
@@ -385,6 +407,7 @@ static void go_on(struct query_task *task, enum err err)
         query_asks_end(&task->asks);
     exempt_memory(task);
     task->env.level = node_level(task->worker->node);
+    task->env.deadline_ns = deadline_ns(task);
     move(task, STEPPING);
     schedule_step(task);
 }

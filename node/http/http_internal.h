@@ -13,6 +13,7 @@
  *   http_job.c         responses that a query job produces
  *   http_query.c       InfluxQL
  *   http_prometheus.c  remote write, remote read and federation
+ *   http_promql.c      the Prometheus query API
  *   http_page.c        the page at /
  *
  * Thread   The worker's.
@@ -138,6 +139,7 @@ struct http_job_reply {
     void (*refuse)(struct http_conn *conn, enum err err);
     uint64_t bytes;       /* As in struct job_task. */
     uint32_t consistency; /* enum query_consistency */
+    uint32_t timeout_ms;  /* As in struct job_task. */
 };
 
 /** A part of the current request. */

@@ -125,6 +125,7 @@ void http_job_start(struct http_conn *conn, struct job *job, const struct http_j
         .bytes = reply->bytes,
         .key = conn->request.key,
         .consistency = reply->consistency,
+        .timeout_ms = reply->timeout_ms,
         .wake = pump,
         .ctx = conn,
     };

@@ -15,6 +15,7 @@
 
 #include "node/http/http_form.h"
 #include "node/http/http_internal.h"
+#include "node/http/http_promql.h"
 #include "node/prometheus/federate.h"
 #include "node/prometheus/remote_read.h"
 
@@ -206,12 +207,12 @@ static void refuse_read(struct http_conn *conn, enum err err)
 static bool decode_policy(const struct http_request *request, char policy[NAME_SIZE_MAX + 1])
 {
     policy[0] = '\0';
-    return !is_influxdb_path(request->url) ||
+    return (!is_influxdb_path(request->url) && !http_promql_is_route(request->route)) ||
            http_form_decode(http_form_find(http_url_form(request), "rp"), policy,
                             NAME_SIZE_MAX + 1);
 }
 
-static void read_begin(struct http_conn *conn)
+void http_prometheus_read_begin(struct http_conn *conn)
 {
     char database[NAME_SIZE_MAX + 1], policy[NAME_SIZE_MAX + 1];
 
@@ -222,13 +223,14 @@ static void read_begin(struct http_conn *conn)
                     NAME_SIZE_MAX);
 }
 
-static struct metric_scope scope_of(const struct http_conn *conn)
+struct metric_scope http_prometheus_scope(const struct http_conn *conn)
 {
     const char *tables = conn->server->options.plain_tables;
     struct metric_scope scope = {.plain_tables = tables != NULL ? tables : "",
                                  .classic = conn->request.prometheus.is_old};
 
-    (void)decode_name(&conn->request, scope.database); /* read_begin() has checked both. */
+    (void)decode_name(&conn->request,
+                      scope.database); /* http_prometheus_read_begin() has checked both. */
     (void)decode_policy(&conn->request, scope.policy);
     return scope;
 }
@@ -257,7 +259,7 @@ static void start(struct http_conn *conn, enum err err, struct job *job,
 
 static void read_end(struct http_conn *conn)
 {
-    struct metric_scope scope = scope_of(conn);
+    struct metric_scope scope = http_prometheus_scope(conn);
     struct http_job_reply reply = {.type = PROTOBUF};
     struct job *job = NULL;
     bool streamed = false;
@@ -297,16 +299,21 @@ static enum err find_selectors(struct slice form, struct bytes *texts)
     return ERR_OK;
 }
 
+enum err http_prometheus_selectors(const struct http_conn *conn, struct bytes *texts)
+{
+    enum err err = find_selectors(http_url_form(&conn->request), texts);
+
+    return err == ERR_OK ? find_selectors(slice_of(&conn->request.query.form), texts) : err;
+}
+
 static void federate_end(struct http_conn *conn)
 {
-    struct metric_scope scope = scope_of(conn);
+    struct metric_scope scope = http_prometheus_scope(conn);
     struct http_job_reply reply = {.type = "text/plain; version=0.0.4; charset=utf-8"};
     struct bytes texts = {0};
     struct job *job = NULL;
-    enum err err = find_selectors(http_url_form(&conn->request), &texts);
+    enum err err = http_prometheus_selectors(conn, &texts);
 
-    if (err == ERR_OK)
-        err = find_selectors(slice_of(&conn->request.query.form), &texts);
     if (err == ERR_OK)
         err = federate_new(&scope, slice_of(&texts), &reply.bytes, &job);
     bytes_fini(&texts);
@@ -315,32 +322,19 @@ static void federate_end(struct http_conn *conn)
 
 /* ---- The table ----------------------------------------------------------------------------- */
 
-static void refuse_promql(struct http_conn *conn)
-{
-    static const char body[] =
-        "{\"status\":\"error\",\"errorType\":\"not_found\",\"error\":\"PromQL and its API are not "
-        "supported: query a Prometheus server whose remote_read points to /api/v1/read on this "
-        "node, or send InfluxQL to /query\"}\n";
-
-    http_answer(conn, &(struct http_answer){.status = HTTP_STATUS_NOT_FOUND,
-                                            .type = "application/json",
-                                            .body = {body, sizeof body - 1}});
-}
-
 const struct http_route *http_prometheus_route(const char *url)
 {
     enum { GET = 1 << HTTP_GET, POST = 1 << HTTP_POST };
     static const struct http_route routes[] = {
         {"/api/v1/write", POST, write_begin, http_write_body, write_end, ACCESS_WRITER},
-        {"/api/v1/read", POST, read_begin, http_query_body, read_end, ACCESS_READER},
+        {"/api/v1/read", POST, http_prometheus_read_begin, http_query_body, read_end,
+         ACCESS_READER},
         {INFLUXDB "write", POST, write_begin, http_write_body, write_end, ACCESS_WRITER},
-        {INFLUXDB "read", POST, read_begin, http_query_body, read_end, ACCESS_READER},
-        {"/federate", GET | POST, read_begin, http_query_body, federate_end, ACCESS_READER},
+        {INFLUXDB "read", POST, http_prometheus_read_begin, http_query_body, read_end,
+         ACCESS_READER},
+        {"/federate", GET | POST, http_prometheus_read_begin, http_query_body, federate_end,
+         ACCESS_READER},
     };
-    static const struct http_route promql = {"/api/v1/", GET | POST, NULL, NULL, refuse_promql, 0};
-    static const char *const promql_words[] = {
-        "query",    "query_range", "query_exemplars", "series",  "labels", "label",
-        "metadata", "rules",       "alerts",          "targets", "status", "format_query"};
     struct slice name = name_in(url);
     struct slice path = {name.data + name.size, strcspn(name.data + name.size, "?")};
 
@@ -350,13 +344,5 @@ const struct http_route *http_prometheus_route(const char *url)
         if (slice_equal(path, (struct slice){routes[i].path, strlen(routes[i].path)}))
             return &routes[i];
     }
-    if (strncmp(path.data, promql.path, strlen(promql.path)) != 0)
-        return NULL;
-    path.data += strlen(promql.path);
-    path.size = strcspn(path.data, "/?");
-    for (size_t i = 0; i < sizeof promql_words / sizeof *promql_words; i++) {
-        if (slice_equal(path, (struct slice){promql_words[i], strlen(promql_words[i])}))
-            return &promql;
-    }
-    return NULL;
+    return http_promql_route(path);
 }

@@ -51,6 +51,7 @@ struct http_options {
     /* Static. The program's version for /health and headers, such as "0.1.0". */
     const char *version;
     const char *plain_tables; /* Borrowed: prometheus.plain_tables. NULL: none. */
+    uint32_t lookback_ms;     /* prometheus.lookback */
 };
 
 /** What the server needs from the node. */

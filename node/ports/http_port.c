@@ -88,6 +88,7 @@ static enum err start_server(struct worker *worker, bool admin, struct http_serv
         .connections = &worker->node->connections,
         .version = MILLRACE_VERSION_TEXT,
         .plain_tables = options->prometheus.plain_tables,
+        .lookback_ms = options->prometheus.lookback_ms,
     };
     struct http_handlers handlers = {
         .ctx = worker,

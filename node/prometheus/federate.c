@@ -16,7 +16,7 @@ struct federate {
     struct selector *selectors; /* Owned. */
     uint32_t selector_count;
     struct metric_reader *reader; /* Owned; NULL: it has not begun. */
-    char name[METRIC_NAME_ROOM];  /* Of the last line. */
+    char name[RANGE_NAME_ROOM];   /* Of the last line. */
     size_t name_size;
     bool parsed;
     bool rests; /* It is about to begin anew. */
@@ -46,7 +46,7 @@ static void put_label(struct bytes *out, const struct tag *label)
     bytes_put_text(out, "\"");
 }
 
-static const struct tag *find_label(const struct metric_labels *labels, const char *name)
+static const struct tag *find_label(const struct range_labels *labels, const char *name)
 {
     for (uint32_t i = 0; i < labels->count; i++) {
         if (slice_equal(labels->labels[i].name, (struct slice){name, strlen(name)}))
@@ -59,7 +59,7 @@ static void put_line(struct federate *federate, const struct metric_sample *samp
                      struct bytes *out)
 {
     static const struct tag no_instance = {{"instance", 8}, {"", 0}};
-    const struct metric_labels *labels = sample->labels;
+    const struct range_labels *labels = sample->labels;
     const struct tag *name = find_label(labels, SELECTOR_NAME);
     const char *before = "{";
     char numbers[2 * NUMBER_TEXT_ROOM], *end;

@@ -95,7 +95,7 @@ static enum err try_field(struct metric_list *list, struct job_memory *memory,
     const char *asked = selector_name(entry.selector);
     bool written = strcmp(entry.field, REMOTE_WRITE_FIELD) == 0;
     bool by_table = written && strcmp(asked, entry.table) == 0;
-    char classic[METRIC_NAME_ROOM];
+    char classic[RANGE_NAME_ROOM];
     enum err err;
 
     metric_name_of(entry.table, entry.field, scope->plain_tables, classic);

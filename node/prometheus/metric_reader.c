@@ -2,11 +2,9 @@
 
 #include "node/query/row_reader.h"
 #include "storage/base/clk.h"
-#include "storage/codec/column_string.h"
 
 enum {
-    BATCH_MAX = 64,             /* So many fields are asked for at once, */
-    SOURCE_BYTES = 1024 * 1024, /* if the account has so much for each. */
+    SOURCE_BYTES = 1024 * 1024, /* What the account needs for each field of a batch. */
     STEP_WORK = 1 << 16,        /* Samples of one step. */
     SERIES_WORK = 16,           /* What a series counts there, for each source. */
 };
@@ -25,11 +23,8 @@ struct source {
 
 struct metric_reader {
     struct metric_wish wish;
-    struct metric_scope scope; /* That of the wish, with the storage name of its policy. */
-    uint32_t looks;            /* At the schema. The second is fresh. */
-    bool listed;
-    uint32_t narrowed; /* Selectors whose fields are final. */
-    struct metric_list list;
+    struct metric_finder finder;
+    uint32_t looks;
     uint32_t entry_at; /* The first that has no source yet. */
 
     struct source *sources; /* Owned. */
@@ -38,9 +33,9 @@ struct metric_reader {
     uint32_t merged_from, merged_to; /* The sources that are merged now. */
     struct source *current;          /* Has the current series; NULL: there is none. */
     bool asking;
-    struct job_ask ask; /* For a list of tables or tags. */
+    struct job_ask ask; /* For a list of tags. */
     uint32_t work;
-    struct metric_labels labels;
+    struct range_labels labels;
 };
 
 static enum err end_step(enum job_next how, enum job_next *next)
@@ -59,6 +54,10 @@ enum err metric_reader_new(struct job_env *env, const struct metric_wish *wish,
     if (reader == NULL)
         return env->memory.refused;
     reader->wish = *wish;
+    reader->finder = (struct metric_finder){.asked = wish->scope,
+                                            .selectors = wish->selectors,
+                                            .selector_count = wish->selector_count,
+                                            .looks = wish->looks ? wish->looks : &reader->looks};
     *ret_reader = reader;
     return ERR_OK;
 }
@@ -93,72 +92,11 @@ void metric_reader_free(struct metric_reader *reader, struct job_env *env)
         return;
     end_batch(reader, env);
     job_ask_clear(env, &reader->ask);
-    metric_list_fini(&reader->list, env);
+    metric_finder_fini(&reader->finder, env);
     job_memory_free(&env->memory, reader);
 }
 
 /* ---- Fields -------------------------------------------------------------------------------- */
-
-static enum err look(struct metric_reader *reader, struct job_env *env, bool fresh,
-                     enum job_next *next)
-{
-    metric_list_fini(&reader->list, env);
-    reader->looks = fresh ? 2 : 1;
-    env->look = (struct job_look){.database = reader->wish.scope->database, .fresh = fresh};
-    return end_step(JOB_LOOK, next);
-}
-
-/* A site that nobody has written to yet is no error, but a name with a typo is. */
-static enum err check_database(const struct job_schema *schema, const char *name)
-{
-    bool found = strcmp(name, "default") == 0;
-
-    for (uint32_t i = 0; i < schema->database_count && !found; i++)
-        found = strcmp(schema->databases[i].info.name.data, name) == 0;
-    return found ? ERR_OK : err_set(ERR_NOT_FOUND, "database not found: %s", name);
-}
-
-/* Put the storage name of the policy that is read into the reader's own scope. */
-static enum err find_policy(struct metric_reader *reader, const struct job_schema *schema)
-{
-    const struct metric_scope *asked = reader->wish.scope;
-    struct policy_list list = job_schema_policies(schema->databases, schema->database_count);
-    struct slice database = {asked->database, strlen(asked->database)};
-    struct slice policy = {asked->policy, strlen(asked->policy)};
-    struct policy_storage storage;
-    enum err err = ERR_OK;
-
-    if (policy.size == 0)
-        err = policy_resolve(list, database, &storage);
-    else if (!policy_find(list, database, policy, &storage))
-        err = err_set(ERR_NOT_FOUND, "retention policy not found: %s", asked->policy);
-    if (err != ERR_OK)
-        return err;
-    reader->scope = *asked;
-    memcpy(reader->scope.database, storage.text, storage.size + 1);
-    return ERR_OK;
-}
-
-static enum err find_fields(struct metric_reader *reader, struct job_env *env, enum job_next *next)
-{
-    const struct metric_wish *wish = &reader->wish;
-    enum err err;
-
-    if (reader->looks == 0)
-        return look(reader, env,
-                    wish->selector_count > 1 || selector_name(wish->selectors)[0] == '\0', next);
-    err = find_policy(reader, env->schema);
-    if (err != ERR_OK)
-        return reader->looks == 1 ? look(reader, env, true, next) : err;
-    err =
-        metric_list_fill(&reader->list, env, &reader->scope, wish->selectors, wish->selector_count);
-    if (err != ERR_END)
-        return err == ERR_OK ? end_step(JOB_MORE, next) : err;
-    if (reader->list.count == 0 && reader->looks == 1)
-        return look(reader, env, true, next);
-    reader->listed = true;
-    return check_database(env->schema, reader->scope.database);
-}
 
 static enum err ask(struct metric_reader *reader, struct job_env *env, enum job_next *next)
 {
@@ -167,35 +105,16 @@ static enum err ask(struct metric_reader *reader, struct job_env *env, enum job_
     return end_step(JOB_ASK, next);
 }
 
-static enum err narrow(struct metric_reader *reader, struct job_env *env, enum job_next *next)
-{
-    const struct selector *selector = &reader->wish.selectors[reader->narrowed];
-    enum err err = ERR_OK;
-
-    if (!reader->asking && reader->list.count > BATCH_MAX &&
-        metric_list_question(&reader->scope, selector, &reader->ask.query)) {
-        reader->asking = true;
-        return ask(reader, env, next);
-    }
-    if (reader->asking && reader->ask.outcome.code == ERR_OK)
-        err = metric_list_narrow(&reader->list, env, selector, &reader->ask);
-    job_ask_clear(env, &reader->ask);
-    reader->ask.outcome.code = ERR_OK;
-    reader->asking = false;
-    reader->narrowed++;
-    return err;
-}
-
 static enum err begin_batch(struct metric_reader *reader, struct job_env *env, enum job_next *next)
 {
-    const struct metric_list *list = &reader->list;
+    const struct metric_list *list = &reader->finder.list;
     uint32_t first = reader->entry_at, end = first + 1;
     uint64_t most = env->memory.limit / SOURCE_BYTES;
 
     end_batch(reader, env);
     if (first == list->count || reader->wish.from_ns >= reader->wish.to_ns)
         return end_step(JOB_DONE, next);
-    while (end < list->count && ((end - first < BATCH_MAX && end - first < most) ||
+    while (end < list->count && ((end - first < METRIC_BATCH_MAX && end - first < most) ||
                                  strcmp(list->entries[end].name, list->entries[end - 1].name) == 0))
         end++;
     reader->sources = job_memory_take(&env->memory, end - first, sizeof *reader->sources, what);
@@ -209,44 +128,12 @@ static enum err begin_batch(struct metric_reader *reader, struct job_env *env, e
 
 /* ---- Sources ------------------------------------------------------------------------------- */
 
-/* Whether a matcher may have the classic name of a tag that is spelled otherwise. */
-static bool needs_tags(const struct metric_entry *entry)
-{
-    for (uint32_t i = 0; entry->classic && i < entry->selector->count; i++) {
-        const struct query_match *matcher = &entry->selector->matchers[i];
-
-        if (!metric_list_decides(matcher) && strchr(matcher->name, '_') != NULL)
-            return true;
-    }
-    return false;
-}
-
-/* The tag of that very name, or else the first that appears under it, or else the name itself. */
-static struct slice tag_of(const struct columns *tags, const char *label)
-{
-    struct slice own = {label, strlen(label)}, found = own;
-
-    for (uint32_t row = 0; tags->count > 0 && tags->columns->text.size > 0 && row < tags->rows;
-         row++) {
-        uint64_t place = tags->columns->present[row] ? tags->columns->values[row] : 0;
-        struct slice tag = {(const char *)tags->columns->text.data + column_string_offset(place),
-                            column_string_size(place)};
-
-        if (slice_equal(tag, own))
-            return own;
-        if (metric_name_is_label(tag, label) &&
-            (found.data == label || slice_compare(tag, found) < 0))
-            found = tag;
-    }
-    return found;
-}
-
 static enum err put_conditions(struct source *source, const struct columns *tags,
                                struct job_memory *memory, struct query *query)
 {
     for (uint32_t i = 0; i < source->entry->selector->count; i++) {
         struct query_match matcher = source->entry->selector->matchers[i];
-        struct slice tag = tag_of(tags, matcher.name);
+        struct slice tag = metric_finder_tag(tags, matcher.name);
 
         if (metric_list_decides(&matcher))
             continue;
@@ -267,13 +154,13 @@ static enum err open_source(struct metric_reader *reader, struct job_env *env, e
     const struct metric_wish *wish = &reader->wish;
     struct source *source = &reader->sources[reader->opened];
     uint64_t bytes = env->memory.limit / 4 / reader->source_count / env->shards + 1;
-    struct query query = {.database = reader->scope.database,
+    struct query query = {.database = reader->finder.scope.database,
                           .table = source->entry->table,
                           .from_ns = wish->from_ns,
                           .to_ns = wish->to_ns};
     enum err err;
 
-    reader->asking = !reader->asking && needs_tags(source->entry);
+    reader->asking = !reader->asking && metric_finder_needs_tags(source->entry);
     if (reader->asking) {
         query.about = QUERY_LABELS;
         reader->ask.query = query;
@@ -399,7 +286,7 @@ static enum err choose(struct metric_reader *reader, struct job_env *env, enum j
 static void merge_next(struct metric_reader *reader)
 {
     const struct source *sources = reader->sources;
-    bool all = !reader->wish.newest && reader->source_count == reader->list.count;
+    bool all = !reader->wish.newest && reader->source_count == reader->finder.list.count;
     uint32_t from = reader->merged_to, to = from + 1;
 
     while (to < reader->source_count &&
@@ -414,10 +301,8 @@ static enum err go_on(struct metric_reader *reader, struct job_env *env, enum jo
 {
     enum err err;
 
-    if (!reader->listed)
-        return find_fields(reader, env, next);
-    if (reader->narrowed < reader->wish.selector_count)
-        return narrow(reader, env, next);
+    if (!reader->finder.done)
+        return metric_finder_step(&reader->finder, env, next);
     if (reader->opened < reader->source_count)
         return open_source(reader, env, next);
     if (reader->source_count > 0 && reader->merged_to == 0 && reader->asks == NULL)
@@ -446,8 +331,8 @@ static enum err next_series(struct metric_reader *reader, struct job_env *env, e
     if (err != ERR_OK)
         return err;
     tags = row_reader_tags(reader->current->rows);
-    metric_name_labels(reader->current->entry->name, tags->tags, tags->count,
-                       reader->current->entry->classic, &reader->labels);
+    range_labels_of(reader->current->entry->name, tags->tags, tags->count,
+                    reader->current->entry->classic, &reader->labels);
     return ERR_OK;
 }
 

@@ -1,7 +1,7 @@
 /*
  * metric_reader.h - the samples that selectors mean, series by series: any number of both.
  *
- *     schema --metric_list.h--> fields --a row_reader.h for each of a batch--> merged by labels
+ *     schema --metric_finder.h--> fields --a row_reader.h for each of a batch--> merged by labels
  *
  * ONCE     Fields of one name are in one batch. A series that several have, or that several
  *          selectors mean, comes from the first alone: that of the longest table.
@@ -13,7 +13,7 @@
 #ifndef NODE_PROMETHEUS_METRIC_READER_H
 #define NODE_PROMETHEUS_METRIC_READER_H
 
-#include "node/prometheus/metric_list.h"
+#include "node/prometheus/metric_finder.h"
 #include "node/prometheus/metric_name.h"
 
 struct metric_reader;
@@ -24,11 +24,12 @@ struct metric_wish {
     uint32_t selector_count;
     int64_t from_ns, to_ns; /* As in a query. */
     bool newest;            /* One sample a series. They come by name, else in no useful order. */
+    uint32_t *looks;        /* As in struct metric_finder; may be NULL. */
 };
 
 struct metric_sample {
     /* With the first sample of a series, else NULL. Borrowed until the next call. */
-    const struct metric_labels *labels;
+    const struct range_labels *labels;
     int64_t time_ms; /* Rounded down, so it may repeat. */
     uint64_t value;  /* The bits of a float. */
 };
@@ -42,7 +43,7 @@ void metric_reader_free(struct metric_reader *reader, struct job_env *env); /* N
  * Get the next sample.
  *
  * Errors   ERR_END: there is none now, and *next says how the step has to end; JOB_DONE: there
- *          are no more. ERR_NOT_FOUND: the database. Those of row_reader.h and metric_list.h.
+ *          are no more. ERR_NOT_FOUND: the database. Those of row_reader.h and metric_finder.h.
  */
 MUST_CHECK enum err metric_reader_next(struct metric_reader *reader, struct job_env *env,
                                        struct metric_sample *ret_sample, enum job_next *next);

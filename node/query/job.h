@@ -97,6 +97,7 @@ struct job_env {
     /* The task's: */
     int64_t now_ns; /* The same for the whole request. */
     uint32_t shards, replicas, level;
+    uint64_t deadline_ns; /* As in struct scan_limits, for a step that cannot be split. */
     struct job_memory memory;
     struct bytes out;  /* The job appends. The task counts it, and takes bytes between steps. */
     uint64_t taken;    /* Bytes that it has taken so far, also of stored rows. */

@@ -24,6 +24,7 @@ struct job_task {
     uint64_t bytes;  /* What the job has allocated without an account. */
     struct access_key key;
     uint32_t consistency; /* enum query_consistency */
+    uint32_t timeout_ms;  /* Lowers limits.query_time; 0: it does not. */
     struct job_fence fence;
     /* Called when there is a piece or an error, and every 100 ms; never from within a call of the
      * port. It may free the task. */

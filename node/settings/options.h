@@ -145,6 +145,7 @@ struct options {
     } databases;
     struct {
         char plain_tables[OPTIONS_PATH_MAX];
+        uint32_t lookback_ms;
     } prometheus;
     struct {
         uint32_t election_ms;

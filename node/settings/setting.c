@@ -126,6 +126,9 @@ const struct setting settings[] = {
      "How to handle a line that is not valid UTF-8, unless the request specifies an encoding: "
      "utf-8 rejects it, latin1 converts it, and bytes stores it unchanged."},
 
+    {"prometheus.lookback", SETTING_TIME, AT(prometheus.lookback_ms), SECOND, 30 * DAY, "5m", NULL,
+     "How long a sample remains the current value of its series in PromQL. Raise it for devices "
+     "that report less often."},
     {"prometheus.plain_tables", SETTING_NAMES, AT(prometheus.plain_tables), 0, 0, "prometheus",
      NULL, "Tables whose fields are exposed as metrics without the table name as a prefix."},
     {"raft.election", SETTING_TIME, AT(raft.election_ms), 50, MINUTE, "300ms", NULL,

@@ -17,6 +17,7 @@
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
 #include "storage/base/probe.h"
+#include "storage/scan/range/scan_range.h"
 #include "storage/scan/scan.h"
 #include "storage/scan/scan_changes.h"
 #include "storage/scan/scan_databases.h"
@@ -139,6 +140,9 @@ static void scan_in_pool(struct pool_job *job)
     else if (task->request->query->about != QUERY_ROWS)
         task->err = scan_labels(task->snapshot, task->request->query, &task->limits, take_batch,
                                 task->request);
+    else if (task->request->query->range.on)
+        task->err = scan_range(task->snapshot, task->request->query, &task->limits, take_batch,
+                               task->request);
     else if (task->request->query->row_set)
         task->err = scan_row_set(task->snapshot, task->request->query, &task->limits, take_batch,
                                  task->request, &task->request->next);

@@ -124,6 +124,13 @@
       "Times that a query needed the leader of the meta group")                                    \
     X(METRIC_QUERY_STEPS, counter, "millrace_query_thread_steps_total",                            \
       "Steps of queries that ran on a query thread instead of a worker")                           \
+    X(METRIC_PROMQL_QUERIES, counter, "millrace_promql_queries_total", "PromQL queries over HTTP") \
+    X(METRIC_PROMQL_FAILED, counter, "millrace_promql_failed_total",                               \
+      "Requests to the Prometheus query API that were answered with an error")                     \
+    X(METRIC_PROMQL_PUSHED, counter, "millrace_promql_pushdowns_total",                            \
+      "PromQL selectors that the shards evaluated")                                                \
+    X(METRIC_PROMQL_FETCHED, counter, "millrace_promql_raw_loads_total",                           \
+      "PromQL selectors whose samples the shards sent to the coordinating node")                   \
     X(METRIC_QUERY_PAUSED, counter, "millrace_query_paused_milliseconds_total",                    \
       "Time that query threads paused to give priority to writes")                                 \
     X(METRIC_SCAN_ENDED, counter, "millrace_scan_ended_total",                                     \

@@ -8,7 +8,7 @@ bool query_has_tail(const struct query *query)
 {
     return query->origin_ns != 0 || query->but || query->times || query->skip_nan ||
            query->slice.on || query->row_set || query->filter.size > 0 || query->changes.on ||
-           query->bound.name != NULL;
+           query->bound.name != NULL || query->range.on;
 }
 
 void query_set_digest(struct query *query)
@@ -28,6 +28,34 @@ static enum err check_changes(const struct query *query)
         return err_set(ERR_INVALID, "query: changes are read as raw rows, aggregates or tables");
     if (query->changes.upto != 0 && query->changes.upto < query->changes.since)
         return err_set(ERR_INVALID, "query: the range of changes ends before it begins");
+    return ERR_OK;
+}
+
+static enum err check_range(const struct query *query)
+{
+    const struct query_range *range = &query->range;
+
+    if (range->list != QUERY_ROWS && range->list != QUERY_LABELS && range->list != QUERY_VALUES)
+        return err_set(ERR_INVALID, "query: a range query can list only tags and their values");
+    if (range->list != QUERY_ROWS && query->about == range->list)
+        return query->table[0] == '\0' && query->where_count == 0 && query->filter.size == 0
+                   ? ERR_OK
+                   : err_set(ERR_INVALID, "query: a merged list covers all series of a database");
+    if (query->about != QUERY_ROWS || query->agg != QUERY_RAW || query->last || query->page.on ||
+        query->field_count != 1 || query->limit > 0 || query->filter.size > 0 || query->skip_nan)
+        return err_set(ERR_INVALID, "query: a range query reads the raw rows of one field");
+    if (range->list == QUERY_VALUES && query->group_count != 1)
+        return err_set(ERR_INVALID, "query: listing values requires one tag");
+    if (range->list != QUERY_ROWS)
+        return ERR_OK;
+    if (range->name == NULL || range->name[0] == '\0' || range->steps == 0 ||
+        range->steps > QUERY_STEPS_MAX)
+        return err_set(ERR_INVALID, "query: a range query needs a name and 1 to %d steps",
+                       QUERY_STEPS_MAX);
+    if (range->first_ms < -QUERY_RANGE_MS_MAX || range->first_ms > QUERY_RANGE_MS_MAX ||
+        range->range_ms < 0 || range->range_ms > QUERY_RANGE_MS_MAX || range->step_ms < 0 ||
+        range->step_ms > QUERY_RANGE_MS_MAX / range->steps)
+        return err_set(ERR_INVALID, "query: the times of a range query are out of range");
     return ERR_OK;
 }
 
@@ -61,7 +89,7 @@ enum err query_check_tail(const struct query *query)
     bool chooses = query->agg == QUERY_MIN || query->agg == QUERY_MAX ||
                    query->agg == QUERY_FIRST || query->agg == QUERY_LAST;
 
-    if (query->but && query->agg == QUERY_RAW && !query->slice.on)
+    if (query->but && query->agg == QUERY_RAW && !query->slice.on && !query->range.on)
         return err_set(ERR_INVALID, "query: grouping requires an aggregate, such as mean");
     if (query->times && !chooses)
         return err_set(ERR_INVALID,
@@ -77,6 +105,8 @@ enum err query_check_tail(const struct query *query)
         return err_set(ERR_INVALID, "query: a digest covers all values, grouped by field and type");
     if (query->bound.name != NULL && query->agg != QUERY_DIGEST)
         return err_set(ERR_INVALID, "query: only a digest can have a bound tag");
+    if (query->range.on && check_range(query) != ERR_OK)
+        return ERR_INVALID;
     if (query->changes.on && check_changes(query) != ERR_OK)
         return ERR_INVALID;
     return query->filter.size > 0 ? check_filter(query) : ERR_OK;

@@ -8,7 +8,7 @@
  *           lists without a table. They are sent only if used, and an older node refuses them.
  * LEVEL 5   has ROW_FILTER_TIME in a filter. Lists, which ignore times, keep every series that
  *           could pass at some time.
- * LEVEL 6   has `changes` and QUERY_DIGEST.
+ * LEVEL 6   has `changes`, `range` and QUERY_DIGEST.
  */
 #ifndef STORAGE_QUERY_QUERY_H
 #define STORAGE_QUERY_QUERY_H
@@ -76,6 +76,7 @@ enum {
     QUERY_TAGS_MAX = 32,
     QUERY_PATTERN_MAX = 64 * 1024,    /* Bytes of a pattern that every node of level 4 takes. */
     QUERY_LONG_PATTERN_MAX = 2 << 20, /* From level 5 on, if the node has the memory. */
+    QUERY_STEPS_MAX = 1 << 17,        /* Of query_range. One series or group fits into a frame. */
     QUERY_AFTER_MAX = 128 * 1024,     /* Bytes of query_slice.after. */
 };
 
@@ -139,6 +140,30 @@ struct query_state {
     int64_t cutoff_ns; /* The database's latest cutoff: earlier rows are gone. INT64_MIN: none. */
 };
 
+/*
+ * Makes a query for the raw rows of one field a part of a PromQL query (scan_range.h). The shards
+ * compute a function of each series at each step, and aggregate the results by `group_by` and
+ * `but`, which name labels here. The query's times have to cover all windows.
+ */
+struct query_range {
+    bool on; /* False: the other members are not used. */
+    /* QUERY_LABELS, or QUERY_VALUES of the tag group_by[0]: only make this list, of the series that
+     * have a value in the query's times. If it equals `about`, the query is an ordinary list of all
+     * tables, but has each text once, and no tables. The members below are not used for lists. */
+    uint8_t list;
+    uint8_t function;    /* enum range_function */
+    uint8_t aggregation; /* enum range_aggregation */
+    bool classic;        /* As for range_labels_of(), */
+    const char *name;    /* and so is the name of the metric. */
+    uint32_t k;          /* Of topk and bottomk. */
+    uint32_t steps;      /* From here on as in struct range_windows. */
+    int64_t first_ms, step_ms, range_ms;
+    double argument;
+};
+
+/** No time, range or span of all steps is further from 0, so that their sums cannot overflow. */
+#define QUERY_RANGE_MS_MAX (INT64_C(1) << 61)
+
 struct query {
     const char *database;
     const char *table;
@@ -179,6 +204,7 @@ struct query {
     /* A digest hashes series as if they had this tag too, and as if their own tags NAME, NAME_,
      * NAME__ and so on had one more underscore: as an uplink sends them. `name` NULL: no tag. */
     struct query_match bound;
+    struct query_range range;
 };
 
 /** Make a query a digest. Its result has the tags "field" and "type" (field_type_name()), and for

@@ -25,6 +25,12 @@ static inline void move_to(struct window *window, int64_t end_ms)
     window->end_ms = end_ms;
 }
 
+static inline bool has_two_times(const struct window *window)
+{
+    return window->lo < window->hi &&
+           window->times_ms[window->lo] < window->times_ms[window->hi - 1];
+}
+
 static double seconds(int64_t ms)
 {
     return (double)ms / 1000;
@@ -131,7 +137,7 @@ static enum err run_rate(const struct range_windows *windows, struct window wind
         double first, change;
 
         move_to(&window, windows->first_ms + step * windows->step_ms);
-        if (window.hi - window.lo < 2) {
+        if (!has_two_times(&window)) {
             range_set_stale(&out[step]);
             continue;
         }
@@ -313,9 +319,23 @@ double range_function_quantile(double quantile, double *values, uint32_t count)
 
 /* ---- All other functions ------------------------------------------------------------------- */
 
-static uint32_t samples_needed(uint32_t function)
+static bool has_result(const struct window *window, uint32_t function)
 {
-    return function >= RANGE_IRATE && function <= RANGE_PREDICT_LINEAR ? 2 : 1;
+    return function <= RANGE_PREDICT_LINEAR ? has_two_times(window) : window->lo < window->hi;
+}
+
+static double last_change(struct window *window, bool is_rate)
+{
+    uint32_t last = window->hi - 1, before = last - 1;
+    double change;
+
+    for (; window->times_ms[before] == window->times_ms[last]; before--)
+        window->work++;
+    change = window->values[last] - window->values[before];
+    if (!is_rate)
+        return change;
+    return (change < 0 ? window->values[last] : change) /
+           seconds(window->times_ms[last] - window->times_ms[before]);
 }
 
 static double of_whole_window(const struct window *window, uint32_t function, double argument,
@@ -354,21 +374,16 @@ static double of_whole_window(const struct window *window, uint32_t function, do
 
 static double of_window(struct window *window, uint32_t function, double argument, double *scratch)
 {
-    const double *last = &window->values[window->hi - 1];
-    const int64_t *last_ms = &window->times_ms[window->hi - 1];
-
     switch (function) {
     case RANGE_IRATE:
-        return (last[0] < last[-1] ? last[0] : last[0] - last[-1]) /
-               seconds(last_ms[0] - last_ms[-1]);
     case RANGE_IDELTA:
-        return last[0] - last[-1];
+        return last_change(window, function == RANGE_IRATE);
     case RANGE_COUNT:
         return window->hi - window->lo;
     case RANGE_FIRST:
         return window->values[window->lo];
     case RANGE_LAST:
-        return *last;
+        return window->values[window->hi - 1];
     case RANGE_PRESENT:
         return 1;
     default:
@@ -377,8 +392,7 @@ static double of_window(struct window *window, uint32_t function, double argumen
     }
 }
 
-/* Returns how many samples are left. */
-static uint32_t drop_stale(struct range_samples samples)
+uint32_t range_function_drop_stale(struct range_samples samples)
 {
     uint32_t kept = 0;
 
@@ -407,7 +421,7 @@ enum err range_function_run(const struct range_windows *windows, struct range_sa
         *ret_count = run_instant(windows, window, ret_values);
         return ERR_OK;
     }
-    window.count = drop_stale(samples);
+    window.count = range_function_drop_stale(samples);
     if (function <= RANGE_DELTA)
         return run_rate(windows, window, limits, ret_values, ret_count);
     for (uint32_t step = 0; step < windows->steps; step++) {
@@ -417,7 +431,7 @@ enum err range_function_run(const struct range_windows *windows, struct range_sa
         if (err != ERR_OK)
             return err;
         move_to(&window, windows->first_ms + step * windows->step_ms);
-        if (window.hi - window.lo < samples_needed(function)) {
+        if (!has_result(&window, function)) {
             range_set_stale(&ret_values[step]);
             continue;
         }

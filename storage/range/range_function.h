@@ -12,6 +12,8 @@
  * NO VALUE  A step without a result holds the stale marker, a NaN that no function returns.
  * STALE     The two instant functions have no result where the newest sample of the window is a
  *           stale marker. All others ignore stale markers.
+ * SAME TIME Every sample counts. But rates, deltas and slopes need samples of two different times,
+ *           and irate() and idelta() go back to the last sample of an earlier time.
  * Thread    Any; nothing is shared.
  */
 #ifndef STORAGE_RANGE_RANGE_FUNCTION_H
@@ -26,8 +28,6 @@
 #include "storage/query/scan_limits.h"
 
 #define RANGE_STALE_BITS UINT64_C(0x7ff0000000000002)
-/** No time, range or span of all steps is further from 0, so that their sums cannot overflow. */
-#define RANGE_MS_MAX (INT64_C(1) << 60)
 
 /* The numbers are part of the protocol: append only. */
 enum range_function {
@@ -57,6 +57,7 @@ enum range_function {
     RANGE_FUNCTION_END
 };
 
+/** The caller makes sure that no start or end of a window overflows. */
 struct range_windows {
     uint32_t function; /* enum range_function */
     uint32_t steps;    /* At least 1. */
@@ -69,7 +70,7 @@ struct range_windows {
 
 /** The samples of one series. range_function_run() overwrites both arrays. */
 struct range_samples {
-    int64_t *times_ms; /* Strictly ascending. */
+    int64_t *times_ms; /* Ascending. Rows within one millisecond have the same time. */
     double *values;
     double *scratch; /* Room for `count` values. Only RANGE_QUANTILE needs it. */
     uint32_t count;
@@ -100,6 +101,9 @@ MUST_CHECK enum err range_function_run(const struct range_windows *windows,
                                        struct range_samples samples,
                                        const struct scan_limits *limits, double *ret_values,
                                        uint32_t *ret_count);
+
+/** Remove the stale markers. Returns the number of samples that are left. */
+uint32_t range_function_drop_stale(struct range_samples samples);
 
 /** The quantile of `count` values, which it reorders, as quantile() and quantile_over_time() define
  * it. NaN sorts first. */

@@ -7,6 +7,7 @@
 #include "storage/base/shown_name.h"
 #include "storage/block/key_map.h"
 #include "storage/catalog/catalog_run.h"
+#include "storage/catalog/database_map.h"
 #include "storage/scan/scan_match.h"
 
 enum {
@@ -285,6 +286,16 @@ static enum err put_all_series(struct labels *labels)
     return err;
 }
 
+static enum err put_match(struct labels *labels)
+{
+    enum err err;
+
+    if (labels->query->about == QUERY_SERIES)
+        return put_all_series(labels);
+    err = gather_texts(labels);
+    return err == ERR_OK ? put_texts(labels) : err;
+}
+
 static enum err put_matching(struct labels *labels)
 {
     enum err err = scan_match_find_chained(labels->view, labels->chains, labels->query,
@@ -295,11 +306,7 @@ static enum err put_matching(struct labels *labels)
         if (!retired_has(labels->retired, labels->match.ids[i]))
             labels->match.ids[kept++] = labels->match.ids[i];
     labels->match.count = kept;
-    if (err == ERR_OK && labels->query->about == QUERY_SERIES)
-        return put_all_series(labels);
-    if (err == ERR_OK)
-        err = gather_texts(labels);
-    return err == ERR_OK ? put_texts(labels) : err;
+    return err == ERR_OK ? put_match(labels) : err;
 }
 
 /* ---- Tables -------------------------------------------------------------------------------- */
@@ -379,12 +386,37 @@ static enum err put_tables(struct labels *labels)
     return err;
 }
 
+/* One list for all tables of the database. */
+static enum err put_database(struct labels *labels)
+{
+    const struct catalog_view *view = labels->view;
+    struct slice database = slice_from_text(labels->query->database);
+    bool *is_asked_table = calloc((size_t)view->tables + 1, sizeof *is_asked_table);
+
+    labels->match.ids = calloc((size_t)view->count + 1, sizeof *labels->match.ids);
+    if (is_asked_table == NULL || labels->match.ids == NULL) {
+        free(is_asked_table);
+        return err_set(ERR_NO_MEMORY, "scan: no memory for %u series", view->count);
+    }
+    for (uint32_t table = 0; table < view->tables; table++)
+        is_asked_table[table] =
+            slice_equal(database_map_name(catalog_view_table_key(view, table)), database);
+    for (uint32_t id = 0; id < view->count; id++) {
+        uint32_t table = catalog_view_table(view, id);
+
+        if (table < view->tables && is_asked_table[table] && !retired_has(labels->retired, id))
+            labels->match.ids[labels->match.count++] = id;
+    }
+    free(is_asked_table);
+    return put_match(labels);
+}
+
 /* ---- The answer ---------------------------------------------------------------------------- */
 
-enum err scan_labels(const struct snapshot *snapshot, const struct query *query,
-                     const struct scan_limits *limits, scan_batch_cb batch, void *arg)
+static struct labels labels_of(const struct snapshot *snapshot, const struct query *query,
+                               const struct scan_limits *limits, scan_batch_cb batch, void *arg)
 {
-    struct labels labels = {
+    return (struct labels){
         .view = snapshot->series,
         .retired = snapshot->retired,
         .query = query,
@@ -393,8 +425,30 @@ enum err scan_labels(const struct snapshot *snapshot, const struct query *query,
         .arg = arg,
         .bytes_left = limits->result_bytes,
         .rows_left = query->limit > 0 ? query->limit : UINT64_MAX,
-        .tells_table = query->about != QUERY_TABLES && query->table[0] == '\0',
+        .tells_table = query->about != QUERY_TABLES && query->table[0] == '\0' && !query->range.on,
     };
+}
+
+enum err scan_labels_of(const struct snapshot *snapshot, const struct query *query,
+                        const struct scan_match *match, const struct scan_limits *limits,
+                        scan_batch_cb batch, void *arg)
+{
+    struct labels labels = labels_of(snapshot, query, limits, batch, arg);
+    enum err err;
+
+    labels.match = *match;
+    err = put_match(&labels);
+    if (err == ERR_OK || err == ERR_END)
+        err = flush(&labels);
+    columns_fini(&labels.columns);
+    block_arena_fini(&labels.arena);
+    return err;
+}
+
+enum err scan_labels(const struct snapshot *snapshot, const struct query *query,
+                     const struct scan_limits *limits, scan_batch_cb batch, void *arg)
+{
+    struct labels labels = labels_of(snapshot, query, limits, batch, arg);
     enum err err;
 
     if (query->about == QUERY_VALUES && query->field_count != 1)
@@ -404,6 +458,8 @@ enum err scan_labels(const struct snapshot *snapshot, const struct query *query,
         labels.chains = scan_match_chain(labels.view);
     if (query->about == QUERY_TABLES || labels.tells_table)
         err = put_tables(&labels);
+    else if (query->range.on)
+        err = put_database(&labels);
     else
         err = put_matching(&labels);
     if (err == ERR_OK || err == ERR_END)

@@ -7,6 +7,7 @@
  *     QUERY_TABLES   a row for each table of the database: tag "table"
  *
  * If the query names no table, the first three are those of each table, with the field "table".
+ * With `range`, it is one list for all tables.
  *
  * Without conditions, labels and values are read from the lists that each run has. Several shards
  * may return the same row: the caller removes duplicates.
@@ -26,5 +27,12 @@
  */
 MUST_CHECK enum err scan_labels(const struct snapshot *snapshot, const struct query *query,
                                 const struct scan_limits *limits, scan_batch_cb batch, void *arg);
+
+struct scan_match;
+
+/** As scan_labels(), for these series of the query's table. */
+MUST_CHECK enum err scan_labels_of(const struct snapshot *snapshot, const struct query *query,
+                                   const struct scan_match *match, const struct scan_limits *limits,
+                                   scan_batch_cb batch, void *arg);
 
 #endif

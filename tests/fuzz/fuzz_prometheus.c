@@ -29,9 +29,9 @@ static void unpack(struct slice block)
 
 static void check_labels(const struct line *line)
 {
-    static struct metric_labels made;
+    static struct range_labels made;
 
-    metric_name_labels("", line->tags, line->tag_count, true, &made);
+    range_labels_of("", line->tags, line->tag_count, true, &made);
     CHECK(made.count == line->tag_count + 1);
     for (uint32_t i = 1; i < made.count; i++)
         CHECK(slice_compare(made.labels[i - 1].name, made.labels[i].name) < 0);

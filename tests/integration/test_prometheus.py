@@ -106,7 +106,7 @@ def test_what_cannot_get_better_is_no_5xx(site):
             ("read", wire.pack(field(2, 7)), {}, 400, "SAMPLES"),
             ("read", wire.pack(wire.read_message([[("a", "=~", "a.)|(b")]], True)), {}, 400, "regular expression"),
             ("read?db=typo", wire.pack(wire.read_message([[ALL]], True)), {}, 404, "typo"),
-            ("query?query=1", None, {}, 404, "remote_read"), ("label/job/values", None, {}, 404, "PromQL")]:
+            ("targets", None, {}, 404, "not supported")]:
         answer = send(site.nodes[0], "/api/v1/" + path, sent, headers)
         assert answer.status == status and word in answer.body.decode(), (path, answer)
     assert read(site, "default", ALL) == []

@@ -3,7 +3,10 @@
  * much as they can: a selector, under a range function, under an aggregation.
  *
  * A query has one source, and runs its loads one after the other. The source looks at the schema
- * once, because each JOB_LOOK restarts the clock of limits.query_time.
+ * at most twice, because each JOB_LOOK restarts the clock of limits.query_time.
+ *
+ * Below LEVEL_RANGES, and for more than QUERY_STEPS_MAX steps, the shards send their samples, and
+ * the function is computed here, series by series. The results are the same.
  *
  * Memory   The job's account.
  * Thread   The job's.
@@ -15,6 +18,7 @@
 #include "node/promql/parse/promql_tree.h"
 #include "node/promql/series/promql_notes.h"
 #include "node/promql/series/promql_set.h"
+#include "storage/range/range_function.h"
 
 struct promql_load;
 
@@ -22,7 +26,7 @@ struct promql_load;
 struct promql_source {
     const struct metric_scope *scope; /* Borrowed. */
     struct promql_notes *warnings;    /* Borrowed. */
-    bool looked;                      /* env->schema is that of the scope. */
+    uint32_t looks;                   /* For metric_finder.h. */
 };
 
 /** What it points to is borrowed until the load is freed. */
@@ -37,7 +41,8 @@ struct promql_wish {
     bool raw;
     /* PROMQL_FN_NONE: the newest sample of the window, unless it is a staleness marker.
      * PROMQL_FN_TIMESTAMP: the timestamp of that sample, in seconds. Otherwise it is a function of
-     * a range vector, but not absent_over_time. predict_linear counts from the end of the window. */
+     * a range vector, but not absent_over_time. predict_linear counts from the end of the
+     * window. */
     enum promql_function function;
     double argument; /* Of quantile_over_time and predict_linear. */
     /* An offer, which the load may decline. `grouping` never contains __name__. */
@@ -55,6 +60,9 @@ struct promql_loaded {
      * leave out samples that cannot be among the chosen ones. */
     bool aggregated;
 };
+
+/** What computes a function, as in a wish. RANGE_SAMPLES: it is no such function. */
+enum range_function promql_load_function(enum promql_function function);
 
 /** The errors of the account. */
 MUST_CHECK enum err promql_load_new(struct job_env *env, struct promql_source *source,

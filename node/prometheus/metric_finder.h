@@ -1,0 +1,51 @@
+/*
+ * metric_finder.h - finds the fields that selectors mean, and the tags that their labels mean.
+ *
+ * It uses the node's own copy of the schema if that has the one metric that is named, and a fresh
+ * one otherwise.
+ *
+ * Memory   The job's account.
+ * Thread   The job's.
+ */
+#ifndef NODE_PROMETHEUS_METRIC_FINDER_H
+#define NODE_PROMETHEUS_METRIC_FINDER_H
+
+#include "node/prometheus/metric_list.h"
+
+enum { METRIC_BATCH_MAX = 64 }; /* So many fields are queried at once. */
+
+/** With the first four members, which are borrowed, and the rest zeroed, it is ready. */
+struct metric_finder {
+    const struct metric_scope *asked;
+    const struct selector *selectors;
+    uint32_t selector_count;
+    /* 0 at first. Finders that run one after the other may share it, and with it the schema. */
+    uint32_t *looks;
+
+    bool done;                 /* The next two are final. */
+    struct metric_scope scope; /* As asked, but with the storage name of its policy. */
+    struct metric_list list;
+
+    bool listed, asking;
+    uint32_t narrowed; /* Selectors whose fields are final. */
+    struct job_ask ask;
+};
+
+void metric_finder_fini(struct metric_finder *finder, struct job_env *env);
+
+/**
+ * Go on until `done` is set.
+ *
+ * Errors   ERR_END: *next says how the step has to end; ERR_NOT_FOUND: the database or the policy;
+ *          those of metric_list.h.
+ */
+MUST_CHECK enum err metric_finder_step(struct metric_finder *finder, struct job_env *env,
+                                       enum job_next *next);
+
+/** Whether a matcher may have the classic name of a tag that is spelled otherwise. */
+bool metric_finder_needs_tags(const struct metric_entry *entry);
+/** From the result of QUERY_LABELS: the tag of that very name, or else the first that appears under
+ * it, or else `label` itself. */
+struct slice metric_finder_tag(const struct columns *tags, const char *label);
+
+#endif

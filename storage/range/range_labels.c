@@ -1,0 +1,164 @@
+#include "storage/range/range_labels.h"
+
+#include "storage/base/utf8.h"
+
+static const struct slice name_label = {RANGE_LABELS_NAME, sizeof RANGE_LABELS_NAME - 1};
+
+/* ---- Names --------------------------------------------------------------------------------- */
+
+size_t range_labels_put_classic(char *name, size_t size, struct slice part, bool colons)
+{
+    for (size_t at = 0; at < part.size && at < NAME_SIZE_MAX; at++) {
+        char sign = part.data[at];
+        bool digit = '0' <= sign && sign <= '9';
+
+        if (digit && size == 0)
+            name[size++] = '_';
+        if (digit || ('a' <= (sign | 0x20) && (sign | 0x20) <= 'z') || (colons && sign == ':'))
+            name[size++] = sign;
+        else if ((sign & 0xc0) != 0x80 || size == 0) /* One for all bytes of a character. */
+            name[size++] = '_';
+    }
+    return size;
+}
+
+static bool is_utf8(struct slice text)
+{
+    for (size_t at = 0, size; at < text.size; at += size) {
+        size = utf8_size((const uint8_t *)text.data + at, text.size - at);
+        if (size == 0)
+            return false;
+    }
+    return true;
+}
+
+/* ---- Labels -------------------------------------------------------------------------------- */
+
+/* False: its name is taken. */
+static bool insert(struct range_labels *labels, struct tag label)
+{
+    uint32_t at = labels->count;
+    int order = 1;
+
+    while (at > 0 && (order = slice_compare(label.name, labels->labels[at - 1].name)) < 0)
+        at--;
+    if (order == 0)
+        return false;
+    memmove(&labels->labels[at + 1], &labels->labels[at], (labels->count++ - at) * sizeof label);
+    labels->labels[at] = label;
+    return true;
+}
+
+/* One value that is not UTF-8 would make Prometheus refuse the whole answer. It is read as Latin-1,
+ * into *room. */
+static struct slice as_utf8(struct slice value, char **room)
+{
+    const char *start = *room;
+
+    if (is_utf8(value))
+        return value;
+    for (size_t at = 0; at < value.size; at++) {
+        uint8_t byte = (uint8_t)value.data[at];
+
+        if (byte >= 0x80)
+            *(*room)++ = (char)(0xc0 | byte >> 6);
+        *(*room)++ = (char)(byte >= 0x80 ? byte & 0xbf : byte);
+    }
+    return (struct slice){start, (size_t)(*room - start)};
+}
+
+void range_labels_of(const char *name, const struct tag *tags, uint32_t count, bool classic,
+                     struct range_labels *ret_labels)
+{
+    struct tag own = {name_label, slice_from_text(name)}, renamed[TAG_COUNT_MAX];
+    char *room = ret_labels->text, spelled[RANGE_NAME_ROOM];
+    size_t size = 0;
+    uint32_t renamed_count = 0;
+
+    ret_labels->labels[0] = own;
+    ret_labels->count = 1;
+    for (uint32_t i = 0; i < count; i++) {
+        struct tag tag = tags[i];
+        bool stays =
+            classic
+                ? slice_equal(tag.name, (struct slice){spelled, range_labels_put_classic(
+                                                                    spelled, 0, tag.name, false)})
+                : is_utf8(tag.name);
+
+        size += tag.name.size + 2 * tag.value.size;
+        if (size > 3 * KEY_SIZE_MAX)
+            break; /* No key has such tags, but they come from another node. */
+        if (tag.value.size == 0 ||
+            (slice_equal(tag.name, own.name) && slice_equal(tag.value, own.value)))
+            continue;
+        tag.value = as_utf8(tag.value, &room);
+        if (!stays || !insert(ret_labels, tag))
+            renamed[renamed_count++] = tag;
+    }
+    for (uint32_t i = 0; i < renamed_count; i++) {
+        struct tag label = {{room, range_labels_put_classic(room, 0, renamed[i].name, false)},
+                            renamed[i].value};
+
+        while (!insert(ret_labels, label))
+            room[label.name.size++] = '_';
+        room += label.name.size;
+    }
+}
+
+/* ---- Encoded labels ------------------------------------------------------------------------ */
+
+void range_labels_encode(const struct range_labels *labels, struct bytes *out)
+{
+    for (uint32_t i = 0; i < labels->count; i++) {
+        bytes_put_string(out, labels->labels[i].name.data, labels->labels[i].name.size);
+        bytes_put_string(out, labels->labels[i].value.data, labels->labels[i].value.size);
+    }
+}
+
+void range_labels_select(struct slice labels, const char *const *names, uint32_t count,
+                         bool without, struct bytes *out)
+{
+    struct reader reader = reader_on(labels.data, labels.size);
+
+    while (reader_left(&reader) > 0) {
+        const uint8_t *start = reader.at;
+        struct slice name = reader_slice(&reader, SIZE_MAX);
+        bool is_listed = without && slice_equal(name, name_label);
+
+        (void)reader_slice(&reader, SIZE_MAX);
+        for (uint32_t i = 0; i < count && !is_listed; i++)
+            is_listed = slice_equal(name, slice_from_text(names[i]));
+        if (is_listed != without)
+            bytes_put(out, start, (size_t)(reader.at - start));
+    }
+}
+
+bool range_labels_are_valid(struct slice labels)
+{
+    struct reader reader = reader_on(labels.data, labels.size);
+    struct slice before = {"", 0};
+    size_t shortest = 0;
+
+    while (reader_left(&reader) > 0) {
+        struct slice name = reader_slice(&reader, RANGE_NAME_ROOM);
+        struct slice value = reader_slice(&reader, 2 * TAG_VALUE_SIZE_MAX);
+
+        if (value.size == 0 || slice_compare(before, name) >= 0)
+            return false;
+        shortest += 2 + name.size + value.size + (name.size >> 7 > 0) + (value.size >> 7 > 0) +
+                    (value.size >> 14 > 0);
+        before = name;
+    }
+    return reader_done(&reader) && shortest == labels.size;
+}
+
+int range_labels_compare(struct slice left, struct slice right)
+{
+    struct reader one = reader_on(left.data, left.size), other = reader_on(right.data, right.size);
+    int order = 0;
+
+    /* After its end, a reader gives empty strings, which sort first. */
+    while (order == 0 && (reader_left(&one) > 0 || reader_left(&other) > 0))
+        order = slice_compare(reader_slice(&one, SIZE_MAX), reader_slice(&other, SIZE_MAX));
+    return order;
+}

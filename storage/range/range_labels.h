@@ -1,0 +1,49 @@
+/*
+ * range_labels.h - the labels under which Prometheus sees the tags of a series.
+ *
+ * A *classic* name is one that every Prometheus takes: letters, digits and _, in metrics also the
+ * colon. Any other character becomes _, and a first digit gets one before it.
+ *
+ * Shards group series by labels, and send them *encoded*: for each label, in the order of the
+ * names, a varint size and the name, then a varint size and the value. Neither is empty.
+ *
+ * Thread   Any.
+ */
+#ifndef STORAGE_RANGE_RANGE_LABELS_H
+#define STORAGE_RANGE_RANGE_LABELS_H
+
+#include "storage/base/bytes.h"
+#include "storage/base/types.h"
+
+#define RANGE_LABELS_NAME "__name__"
+
+enum { RANGE_NAME_ROOM = 2 * NAME_SIZE_MAX + 3 }; /* Bytes for the name of a metric, with a NUL. */
+
+/** The labels of a series, with __name__, in the order of their names. */
+struct range_labels {
+    struct tag labels[TAG_COUNT_MAX + 1]; /* They borrow from `text`, the tags and the name. */
+    uint32_t count;
+    char text[3 * KEY_SIZE_MAX + TAG_COUNT_MAX * (TAG_COUNT_MAX + 2)];
+};
+
+/** Append the classic form of `part` to a name of `size` bytes. Returns its new size, which is at
+ * most NAME_SIZE_MAX + 1 more. */
+size_t range_labels_put_classic(char *name, size_t size, struct slice part, bool colons);
+
+/** Make labels of the tags of a key. A name that is taken already gets _ appended. A tag __name__
+ * that repeats the name is left out. */
+void range_labels_of(const char *name, const struct tag *tags, uint32_t count, bool classic,
+                     struct range_labels *ret_labels);
+
+/** Append all labels, encoded. */
+void range_labels_encode(const struct range_labels *labels, struct bytes *out);
+/** Append those of encoded labels that have one of the names; or, with `without`, those that do
+ * not, except for __name__. */
+void range_labels_select(struct slice labels, const char *const *names, uint32_t count,
+                         bool without, struct bytes *out);
+/** Whether untrusted bytes are encoded labels. */
+bool range_labels_are_valid(struct slice labels);
+/** Compare encoded labels in the order of Prometheus: label by label, names before values. */
+int range_labels_compare(struct slice left, struct slice right);
+
+#endif

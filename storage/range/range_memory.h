@@ -1,0 +1,32 @@
+/*
+ * range_memory.h - the account that range computations charge: that of a scan, or of a job.
+ *
+ * Nothing is refunded piece by piece. The owner of the account takes back `used` at the end.
+ *
+ * Thread   One at a time.
+ */
+#ifndef STORAGE_RANGE_RANGE_MEMORY_H
+#define STORAGE_RANGE_RANGE_MEMORY_H
+
+#include <stdint.h>
+
+#include "storage/base/err.h"
+
+struct range_memory {
+    /* Whether `bytes` more are allowed. An error has its detail set, and names the limit. */
+    enum err (*allow)(struct range_memory *memory, uint64_t bytes, const char *what);
+    uint64_t used;
+};
+
+/** `what` is for the text of an error: "the groups". */
+MUST_CHECK static inline enum err range_memory_charge(struct range_memory *memory, uint64_t bytes,
+                                                      const char *what)
+{
+    enum err err = memory->allow(memory, bytes, what);
+
+    if (err == ERR_OK)
+        memory->used += bytes;
+    return err;
+}
+
+#endif

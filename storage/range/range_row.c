@@ -1,0 +1,103 @@
+#include "storage/range/range_row.h"
+
+#include "storage/codec/column_string.h"
+#include "storage/range/range_function.h"
+#include "storage/range/range_labels.h"
+
+enum { LABELS, STEPS, COLUMN_COUNT };
+
+static bool has_step(const uint8_t *bitmap, uint32_t step)
+{
+    return (bitmap[step / 8] >> step % 8 & 1) != 0;
+}
+
+static enum err put_steps(struct columns *batch, const double *planes, uint32_t plane_count,
+                          uint32_t steps)
+{
+    struct bytes *text = &batch->columns[STEPS].text;
+    size_t start = text->size, bitmap_size = (steps + 7) / 8;
+    uint8_t *bitmap = bytes_add(text, bitmap_size + (size_t)plane_count * steps * sizeof *planes);
+    uint8_t *at;
+
+    if (bitmap == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for a series of %u steps", steps);
+    memset(bitmap, 0, bitmap_size);
+    at = bitmap + bitmap_size;
+    for (uint32_t plane = 0; plane < plane_count; plane++) {
+        for (uint32_t step = 0; step < steps; step++) {
+            if (range_is_stale(&planes[step]))
+                continue;
+            bitmap[step / 8] |= (uint8_t)(1u << step % 8);
+            memcpy(at, &planes[(size_t)plane * steps + step], sizeof *planes);
+            at += sizeof *planes;
+        }
+    }
+    text->size = (size_t)(at - text->data);
+    columns_set(batch, STEPS, column_string_make((uint32_t)start, (uint32_t)(at - bitmap)));
+    return ERR_OK;
+}
+
+enum err range_row_put(struct columns *batch, struct slice labels, const double *planes,
+                       uint32_t plane_count, uint32_t steps)
+{
+    static const char *const names[COLUMN_COUNT] = {"labels", "steps"};
+    enum err err = ERR_OK;
+
+    for (uint32_t i = batch->count, at; i < COLUMN_COUNT && err == ERR_OK; i++)
+        err = columns_column(batch, slice_from_text(names[i]), COLUMN_FIELD, FIELD_STRING, &at);
+    if (err == ERR_OK)
+        err = columns_row(batch);
+    if (err == ERR_OK)
+        err = columns_set_string(batch, LABELS, labels.data, labels.size);
+    return err == ERR_OK ? put_steps(batch, planes, plane_count, steps) : err;
+}
+
+static struct slice cell_of(const struct column *column, uint32_t row)
+{
+    uint64_t place = column->values[row];
+
+    if (column->type != FIELD_STRING || !column->present[row] || column_string_size(place) == 0)
+        return (struct slice){"", 0};
+    return (struct slice){(const char *)column->text.data + column_string_offset(place),
+                          column_string_size(place)};
+}
+
+static bool get_steps(struct slice cell, uint32_t plane_count, uint32_t steps, double *planes)
+{
+    const uint8_t *bitmap = (const uint8_t *)cell.data, *at;
+    size_t bitmap_size = (steps + 7) / 8, found = 0;
+
+    if (cell.size < bitmap_size)
+        return false;
+    for (uint32_t step = 0; step < steps; step++)
+        found += has_step(bitmap, step);
+    if (cell.size != bitmap_size + found * plane_count * sizeof *planes)
+        return false;
+    at = bitmap + bitmap_size;
+    if (found == steps) {
+        memcpy(planes, at, cell.size - bitmap_size);
+        return true;
+    }
+    for (uint32_t plane = 0; plane < plane_count; plane++) {
+        for (uint32_t step = 0; step < steps; step++, planes++) {
+            if (has_step(bitmap, step)) {
+                memcpy(planes, at, sizeof *planes);
+                at += sizeof *planes;
+            } else {
+                range_set_stale(planes);
+            }
+        }
+    }
+    return true;
+}
+
+enum err range_row_get(const struct columns *batch, uint32_t row, uint32_t plane_count,
+                       uint32_t steps, struct slice *ret_labels, double *ret_planes)
+{
+    if (batch->count != COLUMN_COUNT ||
+        !range_labels_are_valid(cell_of(&batch->columns[LABELS], row)) ||
+        !get_steps(cell_of(&batch->columns[STEPS], row), plane_count, steps, ret_planes))
+        return err_set(ERR_INVALID, "a shard returned a malformed series for a range query");
+    *ret_labels = cell_of(&batch->columns[LABELS], row);
+    return ERR_OK;
+}
