@@ -16,7 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "client/hash_index.h"
+#include "client/index/hash_index.h"
 #include "storage/base/types.h"
 
 /* Fields of one table: as many as a site has in total. Only a row is limited to FIELD_COUNT_MAX. */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/hash_index.h"
+#include "client/index/hash_index.h"
 
 /* A row while rows are being sorted. */
 struct sort_row {

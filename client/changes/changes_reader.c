@@ -3,7 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/client.h"
 #include "client/query.h"
+#include "client/wire/level.h"
 #include "storage/base/check.h"
 
 enum { PAGE_BYTES = 1 << 20, RETRY_MS = 10000 };
@@ -87,6 +89,10 @@ enum err changes_reader_tables(struct millrace *m, const struct changes_range *r
         return ERR_NO_MEMORY;
     query->about = QUERY_TABLES;
     err = query_ask(&asker, query, &result);
+    if (err == ERR_INVALID &&
+        atomic_load_explicit(&m->io->site_level, memory_order_relaxed) < LEVEL_CHANGES)
+        err = err_wrap(ERR_VERSION, "reading changes requires feature level %d: upgrade the site",
+                       (int)LEVEL_CHANGES);
     if (err == ERR_OK && result.state.applied_index == 0)
         err = err_set(ERR_INVALID, "the list of changed tables lacks the log index");
     if (err == ERR_OK && result.row_count > 0)

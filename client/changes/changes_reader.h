@@ -9,7 +9,7 @@
  * and perhaps others (struct query_changes). It may be resumed at any place, at any later time, and
  * whichever replica leads then. Reads are linearizable.
  *
- * Errors   Those of a query. ERR_VERSION: a leader is below LEVEL_CHANGES. A call retries through
+ * Errors   Those of a query. ERR_VERSION: a node is below LEVEL_CHANGES. A call retries through
  *          changes of leader until its timeout.
  * Thread   The one that uses the struct millrace. Calls block.
  */
@@ -65,7 +65,8 @@ struct changes_page {
      * each tag and field. 0: 1 MiB. */
     uint32_t bytes;
     /* Called for each batch of the page, usually once; never for an empty page. part->columns has
-     * the rows by series and time. Anything but 0 ends the call with ERR_CANCELED. */
+     * the rows by series and time. The fields of a very wide row are spread over several batches.
+     * Anything but 0 ends the call with ERR_CANCELED. */
     millrace_part_cb on_part;
     void *ctx;
 };

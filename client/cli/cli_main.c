@@ -17,6 +17,7 @@ static const struct {
     {"status", cli_status, "show the nodes, shards and leaders of a site"},
     {"write", cli_write, "write line protocol from files or standard input"},
     {"query", cli_query, "query or plot rows, aggregates and latest values"},
+    {"tail", cli_tail, "print rows as they are written, and resume from a saved position"},
     {"export", cli_export, "export a database as line protocol, CSV or JSON"},
     {"import", cli_import, "import CSV, JSON or an export"},
     {"db", cli_db, "create, alter, drop and list databases, and set their retention"},

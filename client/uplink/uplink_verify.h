@@ -4,7 +4,7 @@
  *     for each table of either end
  *         split its time into steps that one query can hash
  *         compare the digests of days
- *         where days differ:   site's hours, then marks, then center's hours, then site's hours again
+ *         where days differ: the site's hours, its marks, the center's hours, the site's again
  *
  * Only digests cross the link, and only rows above the retention cutoffs of both ends count. Writes
  * and the uplink may go on meanwhile: an hour is *different* only if the site's rows stayed the

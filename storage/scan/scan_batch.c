@@ -9,6 +9,8 @@
 
 enum {
     CELL_SIZE = sizeof(uint64_t) + 1,
+    WIDE_COLUMNS = 1024, /* More tags and fields than this make a table wide. */
+    WIDE_FIELDS = 512,   /* The most fields in one batch of a wide table. */
     SERIES_AHEAD = 1024, /* Series whose tags are looked up together. */
 };
 
@@ -422,6 +424,107 @@ static bool has_value(const struct scan_chunk *chunk, uint32_t row)
     return false;
 }
 
+/* ---- Wide tables --------------------------------------------------------------------------- */
+
+/* Readers of changes cannot list the fields in advance, and must not get stuck at a table with more
+ * columns than a result can have. Its batches hold one series each, and a share of its fields. */
+static bool is_wide(const struct scan_batch *batch)
+{
+    return batch->decode->query->changes.on &&
+           batch->tags.count + shown_count(batch) > WIDE_COLUMNS;
+}
+
+/* How many of the rows, at least one, fill a batch. */
+static uint32_t wide_rows(const struct scan_batch *batch, const struct scan_chunk *chunk,
+                          uint32_t start, uint32_t rows)
+{
+    uint64_t size = 0;
+    uint32_t count = 0;
+
+    for (; count < rows && size < batch_bytes(batch); count++) {
+        size += (1 + batch->parts.tag_count + chunk->field_count) * CELL_SIZE;
+        for (uint32_t f = 0; f < chunk->field_count; f++)
+            if (chunk->fields[f].text != NULL && chunk->fields[f].present[start + count])
+                size += chunk->fields[f].bits[start + count] >> 32;
+    }
+    return count;
+}
+
+static enum err put_wide_tags(struct scan_batch *batch)
+{
+    struct columns *columns = &batch->columns;
+    enum err err = ERR_OK;
+
+    for (size_t i = 0; i < batch->parts.tag_count && err == ERR_OK; i++) {
+        struct slice value = batch->parts.tags[i].value;
+        uint32_t at = 0;
+
+        err = columns_column(columns, batch->tags.keys[batch->tag_numbers[i]], COLUMN_TAG,
+                             FIELD_STRING, &at);
+        if (err == ERR_OK && columns->rows > 1)
+            columns_set(columns, at, columns->columns[at].values[0]);
+        else if (err == ERR_OK)
+            err = columns_set_string(columns, at, value.data, value.size);
+    }
+    return err;
+}
+
+/* Add a row if it has any of the WIDE_FIELDS fields from `first` on. `places` are their columns. */
+static enum err put_wide_row(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t row,
+                             uint32_t first, uint32_t *places)
+{
+    struct columns *columns = &batch->columns;
+    bool begun = false;
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < WIDE_FIELDS && first + i < chunk->field_count && err == ERR_OK; i++) {
+        const struct scan_values *values = &chunk->fields[first + i];
+        const struct scan_column *column = &batch->decode->columns[values->column];
+        uint64_t bits = values->bits[row];
+
+        if (!values->present[row])
+            continue;
+        if (!begun && (err = columns_row(columns)) == ERR_OK) {
+            columns_set(columns, 0, (uint64_t)chunk->times_ns[row]);
+            err = put_wide_tags(batch);
+            begun = true;
+        }
+        if (err == ERR_OK && places[i] == 0) /* Column 0 is the time. */
+            err = columns_column(columns, column->name, COLUMN_FIELD, column->type, &places[i]);
+        if (err == ERR_OK && values->text != NULL)
+            err = columns_set_string(columns, places[i], values->text + (uint32_t)bits,
+                                     (size_t)(bits >> 32));
+        else if (err == ERR_OK)
+            columns_set(columns, places[i], bits);
+    }
+    return err;
+}
+
+static enum err put_wide(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t start,
+                         uint32_t *rows)
+{
+    enum err err = scan_batch_flush(batch);
+
+    *rows = batch->page_left > 0 ? wide_rows(batch, chunk, start, *rows) : 1;
+    for (uint32_t first = 0; first < chunk->field_count && err == ERR_OK; first += WIDE_FIELDS) {
+        uint32_t places[WIDE_FIELDS] = {0}, at = 0;
+
+        columns_fini(&batch->columns);
+        err =
+            columns_column(&batch->columns, (struct slice){"time", 4}, COLUMN_TIME, FIELD_INT, &at);
+        for (uint32_t row = start; row < start + *rows && err == ERR_OK; row++)
+            err = put_wide_row(batch, chunk, row, first, places);
+        batch->size = (size_t)batch->columns.rows * batch->columns.count * CELL_SIZE;
+        for (uint32_t i = 0; i < batch->columns.count; i++)
+            batch->size += batch->columns.columns[i].text.size;
+        if (err == ERR_OK)
+            err = scan_batch_flush(batch);
+    }
+    return err;
+}
+
+/* ---- Adding -------------------------------------------------------------------------------- */
+
 enum err scan_batch_add(void *arg, uint32_t id, const struct scan_chunk *chunk, uint32_t start,
                         uint32_t rows)
 {
@@ -438,7 +541,8 @@ enum err scan_batch_add(void *arg, uint32_t id, const struct scan_chunk *chunk, 
 
             if (batch->rows_left == 0)
                 return ERR_END;
-            err = put_rows(batch, chunk, at, &some);
+            err = is_wide(batch) ? put_wide(batch, chunk, at, &some)
+                                 : put_rows(batch, chunk, at, &some);
             at += some;
             if (err == ERR_OK && batch->page_left == 0)
                 err = end_page(batch, chunk->times_ns[at - 1]);

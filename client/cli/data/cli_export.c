@@ -15,6 +15,7 @@
 #include "client/cli/data/cli_influxql.h"
 #include "client/cli/data/cli_typo.h"
 #include "client/cli/output/cli_file.h"
+#include "client/cli/output/cli_rows.h"
 #include "client/millrace.h"
 #include "storage/base/bytes.h"
 #include "storage/base/clk.h"
@@ -171,9 +172,7 @@ struct export
     struct millrace *m;
     struct cli_wide wide;
     struct cli_row_printer printer;
-    struct cli_row_field *fields; /* Owned: the fields of the part that is being printed. */
-    struct cli_row_cell *cells;   /* Owned: the values of one row, in the order of `fields`. */
-    size_t capacity;              /* Number of elements in `fields` and in `cells`. */
+    struct cli_rows parts;
     uint64_t rows, started_ns;
     bool progress;  /* Show the progress on the terminal. */
     bool no_memory; /* The export ended early, because there was no memory. */
@@ -181,97 +180,14 @@ struct export
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
 
-static bool begin_part(struct export *export, const struct millrace_result *part, size_t columns)
-{
-    uint32_t count = 0;
-
-    if (columns > export->capacity) {
-        struct cli_row_field *fields = realloc(export->fields, columns * sizeof *fields);
-        struct cli_row_cell *cells;
-
-        if (fields == NULL)
-            return false;
-        export->fields = fields;
-        cells = realloc(export->cells, columns * sizeof *cells);
-        if (cells == NULL)
-            return false;
-        export->cells = cells;
-        export->capacity = columns;
-    }
-    for (size_t column = 0; column < columns; column++) {
-        const char *name = millrace_result_name(part, column);
-
-        if (millrace_result_kind(part, column) == MILLRACE_FIELD)
-            export->fields[count++] = (struct cli_row_field){
-                {name, strlen(name)}, (enum field_type)millrace_result_type(part, column)};
-    }
-    return cli_row_fields(&export->printer, export->fields, count);
-}
-
-static struct cli_row_cell cell_of(const struct millrace_value *value)
-{
-    struct cli_row_cell cell = {.present = true};
-
-    switch (value->type) {
-    case MILLRACE_FLOAT_TYPE:
-        memcpy(&cell.bits, &value->as.f, sizeof cell.bits);
-        break;
-    case MILLRACE_BOOL_TYPE:
-        cell.bits = value->as.b != 0;
-        break;
-    case MILLRACE_STRING_TYPE:
-        cell.text = (struct slice){value->as.s.data, value->as.s.size};
-        break;
-    default:
-        cell.bits = value->as.u; /* Signed and unsigned integers share the same bits. */
-        break;
-    }
-    return cell;
-}
-
-static bool print_row(struct export *export, const struct millrace_result *part, size_t at,
-                      size_t columns)
-{
-    const struct millrace_options *connect = &export->select.connect;
-    struct tag tags[TAG_COUNT_MAX];
-    const char *database = connect->database ? connect->database : "default";
-    struct cli_row row = {.database = {database, strlen(database)},
-                          .table = {export->query.table, strlen(export->query.table)},
-                          .tags = tags,
-                          .cells = export->cells};
-    uint32_t field = 0;
-
-    for (size_t column = 0; column < columns; column++) {
-        const char *name = millrace_result_name(part, column);
-        struct millrace_value value;
-        bool present = millrace_result_get(part, at, column, &value);
-
-        switch (millrace_result_kind(part, column)) {
-        case MILLRACE_TIME:
-            row.time_ns = value.as.i;
-            break;
-        case MILLRACE_TAG:
-            if (present && row.tag_count < TAG_COUNT_MAX)
-                tags[row.tag_count++] =
-                    (struct tag){{name, strlen(name)}, {value.as.s.data, value.as.s.size}};
-            break;
-        default:
-            export->cells[field++] = present ? cell_of(&value) : (struct cli_row_cell){0};
-            break;
-        }
-    }
-    export->rows++;
-    return cli_row_print(&export->printer, &row);
-}
-
 static int take_part(void *ctx, const struct millrace_result *part)
 {
     struct export *export = ctx;
-    size_t columns = millrace_result_columns(part), rows = millrace_result_rows(part);
+    const char *database = export->select.connect.database;
 
-    export->no_memory = !begin_part(export, part, columns);
-    for (size_t at = 0; at < rows && !export->no_memory && !ferror(export->printer.out); at++)
-        export->no_memory = !print_row(export, part, at, columns);
+    export->no_memory = !cli_rows_print(&export->parts, &export->printer,
+                                        database ? database : "default", export->query.table, part);
+    export->rows += millrace_result_rows(part);
     cli_progress_show(export->printer.bytes, export->rows);
     return export->no_memory || ferror(export->printer.out);
 }
@@ -477,20 +393,12 @@ static int run(struct export *export)
     code = name_unsaid(export, code);
     cli_row_fini(&export->printer);
     bytes_fini(&export->wide.names);
-    free(export->fields);
-    free(export->cells);
+    cli_rows_fini(&export->parts);
     millrace_close(export->m);
     return code;
 }
 
 /* ---- Options ------------------------------------------------------------------------------- */
-
-static int parse_format(const struct cli_option *option, char *value)
-{
-    if (!cli_row_format(value, option->ctx))
-        return cli_option_refuse(option, value, "expected " CLI_ROW_FORMATS);
-    return CLI_OK;
-}
 
 static int check(struct export *export)
 {
@@ -516,7 +424,7 @@ int cli_export(int argc, char **argv)
     static struct export export = {.query = {.timeout_ms = 120000, .again_ms = 10000}};
     const struct cli_option options[] = {
         CLI_SELECT_OPTIONS(&export.select),
-        {"format", .parse = parse_format, .ctx = &export.printer.format},
+        {"format", .parse = cli_rows_parse_format, .ctx = &export.printer.format},
         {"raw", .flag = &export.printer.verbatim},
         {"consistency", .text = &export.query.consistency},
         {"again", .seconds_ms = &export.query.again_ms},

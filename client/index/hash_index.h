@@ -10,8 +10,8 @@
  *
  * Open addressing with linear probing. At most half full; nothing is ever removed.
  */
-#ifndef CLIENT_HASH_INDEX_H
-#define CLIENT_HASH_INDEX_H
+#ifndef CLIENT_INDEX_HASH_INDEX_H
+#define CLIENT_INDEX_HASH_INDEX_H
 
 #include <stdbool.h>
 #include <stdint.h>

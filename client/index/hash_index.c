@@ -1,4 +1,4 @@
-#include "client/hash_index.h"
+#include "client/index/hash_index.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  */
 #include <criterion/criterion.h>
 
-#include "client/hash_index.h"
+#include "client/index/hash_index.h"
 #include "tests/support/seed.h"
 
 Test(hash_index, finds_nothing_when_empty)
