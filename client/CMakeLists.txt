@@ -87,8 +87,8 @@ target_link_libraries(mark_status PUBLIC block base PkgConfig::JANSSON)
 add_rooms(remote remote)
 target_link_libraries(remote PUBLIC millrace_core PRIVATE m)
 
-# Their configuration and positions.
-add_rooms(uplink_core gateway/config uplink)
+# Their configuration, positions, verification and sender.
+add_rooms(uplink_core gateway/config uplink uplink/send)
 target_link_libraries(uplink_core PUBLIC remote millrace_core PRIVATE PkgConfig::YAML)
 
 # ---- The command line program -------------------------------------------------------------------

@@ -158,10 +158,13 @@ enum err changes_reader_page(struct millrace *m, const struct changes_range *ran
     enum err err = ERR_OK;
 
     CHECK(page->where_count <= QUERY_TAGS_MAX);
+    CHECK(page->field_count <= QUERY_FIELDS_MAX);
     if (query == NULL)
         return ERR_NO_MEMORY;
     for (; query->where_count < page->where_count; query->where_count++)
         query->where[query->where_count] = page->where[query->where_count];
+    for (; query->field_count < page->field_count; query->field_count++)
+        query->fields[query->field_count] = page->fields[query->field_count];
     query->filter = page->filter;
     query->changes.page_bytes = page->bytes > 0 ? page->bytes : PAGE_BYTES;
     while (err == ERR_OK && counted.parts == 0 && at.series != QUERY_PLACE_END)

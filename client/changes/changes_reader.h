@@ -60,6 +60,8 @@ struct changes_page {
     const char *table;
     const struct query_match *where; /* Conditions on tags, at most QUERY_TAGS_MAX. */
     uint32_t where_count;
+    const char *const *fields; /* At most QUERY_FIELDS_MAX; none: all. */
+    uint32_t field_count;
     struct slice filter; /* row_filter.h; it may name fields only if `since` is 0. */
     /* The page ends with the row that reaches this size. A row takes 9 bytes for its time and for
      * each tag and field. 0: 1 MiB. */

@@ -14,6 +14,7 @@ enum {
     RETRY_MS = 100,   /* After a failed request. */
     REQUEST_MS = 700, /* So that a renewal can try two more nodes before the lease expires. */
     CONNECT_MS = 2000,
+    REOPEN_MS = 5000, /* Of failures. A client refuses a site that was restored: it has a new id. */
     LOG_EVERY_MS = 10000,
 };
 
@@ -35,6 +36,7 @@ struct gateway_leases {
     uint64_t server;         /* The node to ask; 0: any. */
     uint32_t turn;           /* Counts the changes of that node. */
     uint64_t answered_ns;    /* When a request last succeeded, or the thread started. */
+    uint64_t opened_ns;      /* When `client` was. */
     bool complained;         /* A failure was logged since then. */
 };
 
@@ -136,8 +138,16 @@ static uint64_t step(struct gateway_leases *leases)
     struct lease_response response;
     enum err err = ERR_OK;
 
-    if (leases->client == NULL)
+    if (leases->client != NULL && leases->complained &&
+        clk_boot_ns() - leases->opened_ns > (uint64_t)REOPEN_MS * NS_PER_MS) {
+        (void)millrace_close(leases->client);
+        leases->client = NULL;
+    }
+    if (leases->client == NULL) {
         err = (enum err)millrace_open_as(&options, &leases->site->login, &leases->client);
+        leases->opened_ns = clk_boot_ns();
+        leases->server = 0;
+    }
     if (err != ERR_OK) {
         (void)note_failure(leases, ERR_UNAVAILABLE);
         return RENEW_MS;

@@ -1,5 +1,5 @@
 /*
- * gateway_lease.h - which machine may poll a bus, and the site's time.
+ * gateway_lease.h - which machine may poll a bus or run an uplink, and the site's time.
  *
  * Every machine runs the gateway with the same file. The site grants the lease of a name to one of
  * them at a time. A thread requests and renews all leases in the background, and connects to the

@@ -1,0 +1,230 @@
+#include "client/gateway/gateway_uplinks.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "client/gateway/gateway_uplink.h"
+#include "client/marks/mark_call.h"
+#include "storage/base/clk.h"
+#include "storage/base/log_line.h"
+#include "storage/base/thread.h"
+
+enum { LOOK_MS = 500, REPORT_TIMEOUT_MS = 2000 };
+
+static_assert((int)UPLINKS_MAX <= (int)GATEWAY_LEASES_MAX, "each uplink has a lease");
+
+struct entry {
+    struct gateway_uplink *uplink; /* Owned; NULL: it was not started. */
+    char lease[GATEWAY_LEASE_NAME_MAX + 1];
+    char target[MARK_TEXT_MAX + 1];
+    /* For the reporter alone. */
+    uint64_t due_ms;
+    struct gateway_uplink_state reported;
+};
+
+struct gateway_uplinks {
+    const struct uplink_configs *configs;
+    const struct gateway_site *site;
+    const char *lease_names[UPLINKS_MAX];
+    struct gateway_leases *leases;
+    char host[MARK_TEXT_MAX + 1];
+
+    struct thread reporter;
+    bool reports;
+    struct millrace *client; /* The reporter's; NULL: it is not connected. */
+    pthread_mutex_t mutex;
+    pthread_cond_t wake;
+    bool stopping; /* Guarded by `mutex`. */
+
+    struct entry entries[];
+};
+
+/* ---- Reports ------------------------------------------------------------------------------- */
+
+/* A URL may have credentials before its host and in its query. */
+static void describe_target(const struct uplink_config *config, char *text, size_t room)
+{
+    const char *to = config->target.to;
+    const char *host = config->is_http ? strstr(to, "://") + 3 : to;
+    int scheme = (int)(host - to);
+
+    for (const char *at = host; *at != '\0' && !strchr("/?#", *at); at++)
+        host = *at == '@' ? at + 1 : host;
+    (void)snprintf(text, room, "%.*s%.*s", scheme, to, (int)strcspn(host, "?#"), host);
+}
+
+static enum err report(struct gateway_uplinks *uplinks, uint32_t at)
+{
+    const struct entry *entry = &uplinks->entries[at];
+    const struct gateway_uplink_state *state = &entry->reported;
+    struct millrace_options options = {.nodes = uplinks->site->nodes,
+                                       .timeout_ms = REPORT_TIMEOUT_MS};
+    struct mark_key key = {policy_storage_name(&state->storage), MARK_UPLINK,
+                           slice_from_text(uplinks->configs->all[at].target.name)};
+    struct mark_report report = {.sender = slice_from_text(uplinks->host),
+                                 .target = slice_from_text(entry->target),
+                                 .error = slice_from_text(state->error),
+                                 .notice = slice_from_text(state->notice),
+                                 .lag_ms = state->lag_ms,
+                                 .sent_rows = state->rows,
+                                 .sent_bytes = state->bytes,
+                                 .errors = state->errors};
+    enum err err = ERR_OK;
+
+    if (uplinks->client == NULL)
+        err = (enum err)millrace_open_as(&options, &uplinks->site->login, &uplinks->client);
+    return err == ERR_OK ? mark_call_report(uplinks->client, key, &report) : err;
+}
+
+static void report_if_due(struct gateway_uplinks *uplinks, uint32_t at)
+{
+    struct entry *entry = &uplinks->entries[at];
+    struct gateway_uplink_state state;
+    enum err err;
+
+    gateway_uplink_state(entry->uplink, &state);
+    /* A sender that is blocked may not have noticed that its lease is gone. */
+    if (!state.sending || !gateway_lease_held(uplinks->leases, at)) {
+        entry->due_ms = 0;
+        return;
+    }
+    if (clk_coarse_ms() < entry->due_ms && strcmp(state.error, entry->reported.error) == 0 &&
+        strcmp(state.notice, entry->reported.notice) == 0)
+        return;
+    entry->reported = state;
+    err = report(uplinks, at);
+    entry->due_ms = clk_coarse_ms() + (err == ERR_OK ? MARK_REPORT_EVERY_MS : 2 * LOOK_MS);
+    if (err == ERR_OK)
+        return;
+    /* The sender logs what is wrong with the site. A restored one needs a new client. */
+    log_debug("uplink=%s could not report: %s", uplinks->configs->all[at].target.name,
+              err_detail());
+    if (err == ERR_TIMEOUT || err == ERR_UNAVAILABLE) {
+        (void)millrace_close(uplinks->client);
+        uplinks->client = NULL;
+    }
+}
+
+static bool pause_reports(struct gateway_uplinks *uplinks, uint64_t ms)
+{
+    bool stopping;
+
+    pthread_mutex_lock(&uplinks->mutex);
+    if (!uplinks->stopping && ms > 0)
+        thread_wait(&uplinks->wake, &uplinks->mutex, ms);
+    stopping = uplinks->stopping;
+    pthread_mutex_unlock(&uplinks->mutex);
+    return !stopping;
+}
+
+static void run_reports(void *arg)
+{
+    struct gateway_uplinks *uplinks = arg;
+
+    for (uint32_t at = 0; pause_reports(uplinks, at == 0 ? LOOK_MS : 0);
+         at = (at + 1) % uplinks->configs->count)
+        report_if_due(uplinks, at);
+    (void)millrace_close(uplinks->client);
+}
+
+void gateway_uplinks_log(struct gateway_uplinks *uplinks)
+{
+    for (uint32_t i = 0; uplinks != NULL && i < uplinks->configs->count; i++) {
+        struct gateway_uplink_state state;
+
+        gateway_uplink_state(uplinks->entries[i].uplink, &state);
+        log_line_write(LOG_INFO,
+                       "uplink=%s sending=%d rows=%" PRIu64 " bytes=%" PRIu64 " deletes=%" PRIu64
+                       " refused=%" PRIu64 " errors=%" PRIu64,
+                       uplinks->configs->all[i].target.name, state.sending, state.rows, state.bytes,
+                       state.deletes, state.refused, state.errors);
+    }
+}
+
+/* ---- Starting and stopping ----------------------------------------------------------------- */
+
+enum err gateway_uplinks_check(const struct uplink_configs *configs)
+{
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < configs->count && err == ERR_OK; i++)
+        err = gateway_uplink_check(&configs->all[i]);
+    return err;
+}
+
+static enum err start_threads(struct gateway_uplinks *uplinks)
+{
+    const struct uplink_configs *configs = uplinks->configs;
+    enum err err =
+        gateway_leases_start(uplinks->site, uplinks->lease_names, configs->count, &uplinks->leases);
+
+    for (uint32_t i = 0; i < configs->count && err == ERR_OK; i++)
+        err = gateway_uplink_start(configs, i, uplinks->site, uplinks->leases,
+                                   &uplinks->entries[i].uplink);
+    if (err == ERR_OK)
+        err = thread_start(&uplinks->reporter, "uplink-report", 0, run_reports, uplinks);
+    uplinks->reports = err == ERR_OK;
+    return err;
+}
+
+enum err gateway_uplinks_start(const struct uplink_configs *configs,
+                               const struct gateway_site *site,
+                               struct gateway_uplinks **ret_uplinks)
+{
+    struct gateway_uplinks *uplinks;
+    enum err err;
+
+    if (configs->count == 0)
+        return ERR_OK;
+    uplinks = calloc(1, sizeof *uplinks + configs->count * sizeof *uplinks->entries);
+    if (uplinks == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for uplinks");
+    uplinks->configs = configs;
+    uplinks->site = site;
+    if (gethostname(uplinks->host, sizeof uplinks->host - 1) != 0 || uplinks->host[0] == '\0')
+        (void)snprintf(uplinks->host, sizeof uplinks->host, "gateway");
+    for (uint32_t i = 0; i < configs->count; i++) {
+        struct entry *entry = &uplinks->entries[i];
+
+        (void)snprintf(entry->lease, sizeof entry->lease, "uplink %s of %s",
+                       configs->all[i].target.name, configs->all[i].target.database);
+        uplinks->lease_names[i] = entry->lease;
+        describe_target(&configs->all[i], entry->target, sizeof entry->target);
+    }
+    pthread_mutex_init(&uplinks->mutex, NULL);
+    thread_cond_init(&uplinks->wake);
+    err = start_threads(uplinks);
+    if (err != ERR_OK) {
+        struct err_note why;
+
+        err_save(&why, err);
+        gateway_uplinks_stop(uplinks);
+        return err_restore(&why);
+    }
+    *ret_uplinks = uplinks;
+    return ERR_OK;
+}
+
+void gateway_uplinks_stop(struct gateway_uplinks *uplinks)
+{
+    uint32_t started = 0;
+
+    if (uplinks == NULL)
+        return;
+    for (; started < uplinks->configs->count && uplinks->entries[started].uplink != NULL; started++)
+        gateway_uplink_wind_down(uplinks->entries[started].uplink);
+    pthread_mutex_lock(&uplinks->mutex);
+    uplinks->stopping = true;
+    pthread_cond_signal(&uplinks->wake);
+    pthread_mutex_unlock(&uplinks->mutex);
+    if (uplinks->reports)
+        thread_join(&uplinks->reporter);
+    for (uint32_t i = 0; i < started; i++)
+        gateway_uplink_stop(uplinks->entries[i].uplink);
+    gateway_leases_stop(uplinks->leases);
+    pthread_cond_destroy(&uplinks->wake);
+    pthread_mutex_destroy(&uplinks->mutex);
+    free(uplinks);
+}

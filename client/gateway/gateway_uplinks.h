@@ -1,0 +1,31 @@
+/*
+ * gateway_uplinks.h - all uplinks of a gateway: their leases, and their reports to the site.
+ *
+ * A sender may block on its link for long, so one more thread sends the reports that `millrace
+ * uplink status` and /metrics show. They are not written to the log.
+ *
+ * Thread   The main thread.
+ */
+#ifndef CLIENT_GATEWAY_GATEWAY_UPLINKS_H
+#define CLIENT_GATEWAY_GATEWAY_UPLINKS_H
+
+#include "client/gateway/config/gateway_site.h"
+#include "client/uplink/uplink_config.h"
+
+struct gateway_uplinks;
+
+/** Check the targets' options and files, without connecting. ERR_INVALID, ERR_NO_MEMORY. */
+MUST_CHECK enum err gateway_uplinks_check(const struct uplink_configs *configs);
+
+/** Start them. Both arguments are borrowed until the stop. An unreachable site or target is no
+ * error. Without uplinks, *ret_uplinks is unchanged. */
+MUST_CHECK enum err gateway_uplinks_start(const struct uplink_configs *configs,
+                                          const struct gateway_site *site,
+                                          struct gateway_uplinks **ret_uplinks);
+/** Save their positions, release their leases, and free. NULL is allowed, as below. */
+void gateway_uplinks_stop(struct gateway_uplinks *uplinks);
+
+/** Log a line of counters for each. */
+void gateway_uplinks_log(struct gateway_uplinks *uplinks);
+
+#endif

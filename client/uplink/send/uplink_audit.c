@@ -1,0 +1,138 @@
+#include "client/uplink/send/uplink_audit.h"
+
+#include <stdlib.h>
+
+#include "client/remote/target_site.h"
+#include "client/uplink/uplink_verify.h"
+#include "storage/base/thread.h"
+
+#define HOUR_NS ((uint64_t)NS_PER_S * 3600)
+
+enum { RANGES_MAX = 1024 };
+
+struct uplink_audit {
+    const struct gateway_site *site;
+    struct uplink_verify verify; /* Owns its target. */
+    struct thread thread;
+    atomic_bool cancel;
+    atomic_bool done;
+
+    /* The thread's, until it is done. */
+    struct uplink_audit_result result;
+    struct uplink_range ranges[RANGES_MAX];
+};
+
+static int compare_ranges(const void *a, const void *b)
+{
+    int64_t left = ((const struct uplink_range *)a)->from_ns;
+    int64_t right = ((const struct uplink_range *)b)->from_ns;
+
+    return (left > right) - (left < right);
+}
+
+/* Sort the ranges, and join those that are at most `gap_ns` apart. */
+static void join_ranges(struct uplink_verified *verified, uint64_t gap_ns)
+{
+    struct uplink_range *ranges = verified->ranges;
+    uint32_t count = 0;
+
+    qsort(ranges, verified->range_count, sizeof *ranges, compare_ranges);
+    for (uint32_t i = 0; i < verified->range_count; i++) {
+        struct uplink_range *last = count > 0 ? &ranges[count - 1] : NULL;
+
+        if (last == NULL || (ranges[i].from_ns > last->to_ns &&
+                             (uint64_t)ranges[i].from_ns - (uint64_t)last->to_ns > gap_ns))
+            ranges[count++] = ranges[i];
+        else if (ranges[i].to_ns > last->to_ns)
+            last->to_ns = ranges[i].to_ns;
+    }
+    verified->range_count = count;
+}
+
+static enum err on_difference(void *ctx, const struct uplink_difference *difference)
+{
+    struct uplink_audit_result *result = ctx;
+    struct uplink_verified *verified = &result->verified;
+    uint64_t width_ns = (uint64_t)difference->to_ns - (uint64_t)difference->from_ns;
+    uint64_t hours = (width_ns - 1) / HOUR_NS + 1;
+    bool surplus = difference->center_values > difference->site_values;
+
+    if (difference->verdict == UPLINK_DIFFERENT && surplus)
+        result->hours_surplus += hours;
+    if (difference->site_values == 0 || (verified->doubt == UPLINK_DOUBT_AGE &&
+                                         (difference->verdict != UPLINK_DIFFERENT || surplus)))
+        return ERR_OK;
+    result->hours_resent += hours;
+    verified->ranges[verified->range_count++] =
+        (struct uplink_range){difference->from_ns, difference->to_ns};
+    if (verified->range_count < RANGES_MAX)
+        return ERR_OK;
+    for (uint64_t gap_ns = 0; verified->range_count > RANGES_MAX / 2; gap_ns = 2 * gap_ns + HOUR_NS)
+        join_ranges(verified, gap_ns);
+    return ERR_OK;
+}
+
+static void run(void *arg)
+{
+    struct uplink_audit *audit = arg;
+    struct millrace_options options = {.nodes = audit->site->nodes};
+    struct uplink_verify_totals totals = {0};
+    enum err err = (enum err)millrace_open_as(&options, &audit->site->login, &audit->verify.m);
+
+    if (err == ERR_OK)
+        err = uplink_verify_run(&audit->verify, &totals);
+    err_save(&audit->result.error, err);
+    (void)millrace_close(audit->verify.m);
+    join_ranges(&audit->result.verified, 0);
+    audit->result.values = totals.values;
+    /* Pairs with the acquire load in uplink_audit_result(). */
+    atomic_store_explicit(&audit->done, true, memory_order_release);
+}
+
+enum err uplink_audit_start(const struct gateway_site *site, const struct uplink_config *config,
+                            const char *storage, const struct uplink_status *status,
+                            int64_t site_ns, struct uplink_audit **ret_audit)
+{
+    struct uplink_audit *audit = calloc(1, sizeof *audit);
+    enum err err;
+
+    if (audit == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for a verification");
+    audit->site = site;
+    audit->verify = (struct uplink_verify){.config = config,
+                                           .storage = storage,
+                                           .from_ns = INT64_MIN,
+                                           .to_ns = INT64_MAX,
+                                           .cancel = &audit->cancel,
+                                           .on_difference = on_difference,
+                                           .ctx = &audit->result};
+    audit->result.verified =
+        (struct uplink_verified){status->target, status->doubt, site_ns, audit->ranges, 0};
+    err = target_site_new(&config->target, &audit->verify.target);
+    if (err == ERR_OK)
+        err = thread_start(&audit->thread, "uplink-verify", 0, run, audit);
+    if (err != ERR_OK) {
+        target_free(audit->verify.target);
+        free(audit);
+        return err;
+    }
+    *ret_audit = audit;
+    return ERR_OK;
+}
+
+const struct uplink_audit_result *uplink_audit_result(struct uplink_audit *audit)
+{
+    /* Pairs with the release store in run(). */
+    return atomic_load_explicit(&audit->done, memory_order_acquire) ? &audit->result : NULL;
+}
+
+void uplink_audit_free(struct uplink_audit *audit)
+{
+    if (audit == NULL)
+        return;
+    atomic_store(&audit->cancel, true);
+    target_interrupt(audit->verify.target);
+    thread_join(&audit->thread);
+    target_free(audit->verify.target);
+    free(audit);
+}

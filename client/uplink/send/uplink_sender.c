@@ -1,0 +1,782 @@
+#include "client/uplink/send/uplink_sender.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/uplink/send/uplink_delete.h"
+#include "client/uplink/send/uplink_lane.h"
+#include "client/uplink/send/uplink_plan.h"
+#include "storage/base/check.h"
+
+/* Between the checkpoints of a long pass. A broken link repeats what was sent in that time. */
+#define CHECKPOINT_NS ((uint64_t)NS_PER_S)
+#define RETRY_NS      ((uint64_t)NS_PER_S)
+
+/* A lane, and when it is served. */
+struct shard {
+    struct uplink_lane lane;
+    bool poll_due, live_due; /* In this round. */
+    uint64_t retry_ns;
+    struct err_note error;
+};
+
+/* The delete that is being forwarded. */
+struct deletion {
+    struct shard *shard; /* Whose tombstone it is; NULL: there is no plan. */
+    uint64_t index;
+    struct uplink_delete plan;
+    struct uplink_list list; /* The tables of the shard that the refill reads. */
+    uint64_t retry_ns;
+    struct err_note error;
+};
+
+struct uplink_sender {
+    const struct uplink_config *config;
+    struct uplink_source *source;
+    struct target *target;
+    struct uplink_lanes lanes;
+    struct uplink_clock clock; /* When this step began. */
+    uint64_t round_ns;         /* When the next round begins. */
+    uint64_t began_ns;         /* When this one began; 0: all its marks have been read. */
+    uint32_t live_turn, backlog_turn;
+    struct uplink_share share;
+    struct deletion deletion;
+    struct err_note target_error; /* Of this step. */
+    uint64_t rows, deletes;
+    struct shard shards[];
+};
+
+struct uplink_sender *uplink_sender_new(const struct uplink_config *config,
+                                        struct uplink_source *source, struct target *target,
+                                        uint64_t seed)
+{
+    struct uplink_sender *sender =
+        calloc(1, sizeof *sender + source->shards * sizeof *sender->shards);
+
+    if (sender == NULL)
+        return NULL;
+    sender->config = config;
+    sender->source = source;
+    sender->target = target;
+    sender->lanes = (struct uplink_lanes){
+        .source = source,
+        .key = {slice_from_text(source->storage), MARK_UPLINK,
+                slice_from_text(config->target.name)},
+        .wants_deletes = config->forwards_deletes,
+        .can_verify = !config->is_http,
+    };
+    rand_init(&sender->lanes.random, seed);
+    for (uint32_t i = 0; i < source->shards; i++) {
+        sender->shards[i].lane.lanes = &sender->lanes;
+        sender->shards[i].lane.shard = i;
+    }
+    return sender;
+}
+
+void uplink_sender_free(struct uplink_sender *sender)
+{
+    if (sender == NULL)
+        return;
+    for (uint32_t i = 0; i < sender->source->shards; i++)
+        uplink_lane_fini(&sender->shards[i].lane);
+    uplink_delete_fini(&sender->deletion.plan);
+    changes_reader_fini(&sender->deletion.list.tables);
+    free(sender);
+}
+
+/* ---- Failures of the site ------------------------------------------------------------------ */
+
+/* Requests that time out block the other shards too, so they may take a third of the time. */
+static uint64_t retry_time(struct uplink_sender *sender)
+{
+    uint64_t now_ns = sender->source->ops->clock(sender->source).now_ns;
+
+    return now_ns + RETRY_NS + 2 * (now_ns - sender->clock.now_ns);
+}
+
+/* Take the outcome of a shard's work. A conflict is no failure: the lane is loaded again. */
+static void conclude(struct uplink_sender *sender, struct shard *shard, enum err err)
+{
+    if (sender->target_error.code != ERR_OK)
+        return;
+    if (err != ERR_OK && err != ERR_SEQUENCE) {
+        err_save(&shard->error, err_wrap(err, "shard %u", shard->lane.shard));
+        shard->retry_ns = retry_time(sender);
+    } else {
+        shard->error.code = ERR_OK;
+    }
+    if (!shard->lane.loaded)
+        shard->poll_due = true;
+}
+
+static bool is_ready(const struct uplink_sender *sender, const struct shard *shard)
+{
+    return shard->lane.loaded && shard->retry_ns <= sender->clock.now_ns;
+}
+
+static bool all_loaded(const struct uplink_sender *sender)
+{
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        if (!sender->shards[i].lane.loaded)
+            return false;
+    }
+    return true;
+}
+
+/* ---- Claims -------------------------------------------------------------------------------- */
+
+static uint64_t hash_with(uint64_t hash, const char *text)
+{
+    uint64_t pair[2] = {hash, text != NULL ? key_hash(text, strlen(text)) : 0};
+
+    return key_hash(pair, sizeof pair);
+}
+
+/* All that decides where a row ends up, and whether. Addresses are not part of that. */
+static uint64_t identify(const struct uplink_sender *sender)
+{
+    const struct target_state *state = &sender->target->state;
+    uint64_t center[2] = {state->cluster, state->era};
+    uint64_t hash = hash_with(key_hash(center, sizeof center), sender->target->options.into);
+
+    hash = hash_with(hash_with(hash, state->tag.name), state->tag.value);
+    for (uint32_t i = 0; i < sender->config->table_count; i++)
+        hash = hash_with(hash, sender->config->tables[i]);
+    return hash | 1;
+}
+
+enum err uplink_sender_claim(struct uplink_sender *sender)
+{
+    enum err err;
+
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        struct shard *shard = &sender->shards[i];
+
+        sender->clock = sender->source->ops->clock(sender->source);
+        err = uplink_lane_prepare(&shard->lane);
+        conclude(sender, shard, err);
+        if (err != ERR_OK)
+            break;
+    }
+    err = target_claim(sender->target);
+    if (err == ERR_OK)
+        sender->lanes.target = identify(sender);
+    sender->round_ns = sender->began_ns = 0;
+    return err;
+}
+
+void uplink_sender_end(struct uplink_sender *sender)
+{
+    const struct target_state *state = &sender->target->state;
+    bool settled = state->settled == state->written && sender->target_error.code == ERR_OK;
+    enum err err = ERR_OK;
+
+    /* After one failure the others would probably time out as well. */
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        struct uplink_lane *lane = &sender->shards[i].lane;
+        bool saves = lane->loaded && lane->owned && (err == ERR_OK || err == ERR_SEQUENCE);
+
+        if (saves && settled && lane->changed) {
+            lane->checkpoint.open = false;
+            err = uplink_lane_checkpoint(lane, state->written, sender->clock.now_ns);
+        }
+        if (saves && lane->checkpoint.open && lane->checkpoint.page <= state->settled)
+            err = uplink_lane_save(lane);
+        lane->loaded = false;
+    }
+    sender->deletion.shard = NULL;
+    sender->target_error.code = ERR_OK;
+}
+
+void uplink_sender_refused(struct uplink_sender *sender, const struct target_refusal *refusal)
+{
+    struct uplink_lanes *lanes = &sender->lanes;
+
+    mark_gap_add(&lanes->refused, refusal->values, refusal->first_ns, refusal->last_ns);
+    (void)snprintf(lanes->refusal, sizeof lanes->refusal, "%s", refusal->text);
+}
+
+/* ---- Pages --------------------------------------------------------------------------------- */
+
+struct reading {
+    struct uplink_sender *sender;
+    struct changes_range range;
+    struct uplink_list *list;
+    const struct uplink_delete *refill; /* NULL: it is for a span. */
+    bool live;
+    const char *table;
+    uint64_t values;
+};
+
+static bool same_range(const struct changes_range *a, const struct changes_range *b)
+{
+    return a->storage == b->storage && a->shard == b->shard && a->since == b->since &&
+           a->upto == b->upto && a->from_ns == b->from_ns && a->to_ns == b->to_ns;
+}
+
+static enum err list_tables(struct reading *reading)
+{
+    struct uplink_source *source = reading->sender->source;
+    struct uplink_list *list = reading->list;
+    enum err err;
+
+    if (same_range(&list->range, &reading->range))
+        return ERR_OK;
+    list->range.storage = NULL;
+    err = source->ops->tables(source, &reading->range, &list->tables);
+    if (err == ERR_OK)
+        list->range = reading->range;
+    return err;
+}
+
+/* Move a place to the first table, from its own on, that has rows left. False: there is none. */
+static bool find_table(const struct reading *reading, struct uplink_place *place)
+{
+    const struct changes_tables *tables = &reading->list->tables;
+    uint32_t low = 0, high = tables->count;
+
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        int order = strcmp(tables->tables[middle].name, place->table);
+
+        if (order < 0 || (order == 0 && place->at.series == QUERY_PLACE_END))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    for (; low < tables->count; low++) {
+        const char *name = tables->tables[low].name;
+
+        if (!uplink_config_has_table(reading->sender->config, name) ||
+            (reading->refill != NULL && !uplink_delete_has_table(reading->refill, name)))
+            continue;
+        if (strcmp(name, place->table) != 0) {
+            (void)snprintf(place->table, sizeof place->table, "%s", name);
+            place->at = CHANGES_PLACE_FIRST;
+        }
+        return true;
+    }
+    return false;
+}
+
+static int write_part(void *ctx, const struct millrace_result *part)
+{
+    struct reading *reading = ctx;
+    struct uplink_sender *sender = reading->sender;
+    const struct columns *columns = &part->columns;
+    struct target_page page = {slice_from_text(reading->table), columns, 0, columns->rows};
+    enum err err = target_write(sender->target, &page);
+
+    if (err != ERR_OK) {
+        err_save(&sender->target_error, err);
+        return 1;
+    }
+    sender->rows += columns->rows;
+    for (uint32_t i = 0; i < columns->count; i++)
+        reading->values += columns->columns[i].kind == COLUMN_FIELD ? columns->rows : 0;
+    return 0;
+}
+
+/* Send the page at a place, and advance that. ERR_END: no page is left. */
+static enum err send_page(struct reading *reading, struct uplink_place *place)
+{
+    struct uplink_sender *sender = reading->sender;
+    struct changes_page page = {
+        .table = place->table,
+        .bytes = uplink_plan_page_bytes(target_room(sender->target), reading->live),
+        .on_part = write_part,
+        .ctx = reading};
+    enum err err = list_tables(reading);
+
+    if (err != ERR_OK)
+        return err;
+    if (!find_table(reading, place))
+        return ERR_END;
+    if (reading->refill != NULL) {
+        page.filter = (struct slice){(const char *)reading->refill->filter.data,
+                                     reading->refill->filter.size};
+        page.fields = reading->refill->fields;
+        page.field_count = reading->refill->field_count;
+    }
+    reading->table = place->table;
+    err = sender->source->ops->page(sender->source, &reading->range, &page, &place->at);
+    uplink_plan_count(&sender->share, reading->live, reading->values);
+    return err == ERR_OK && !find_table(reading, place) ? ERR_END : err;
+}
+
+/* ---- Passes -------------------------------------------------------------------------------- */
+
+static struct reading reading_of(struct uplink_sender *sender, struct uplink_lane *lane,
+                                 uint32_t at)
+{
+    const struct uplink_span *span = &lane->spans.span[at];
+    bool live = at + 1 == lane->spans.count;
+
+    return (struct reading){.sender = sender,
+                            .range = {sender->source->storage, lane->shard, span->since, span->upto,
+                                      span->from_ns, uplink_spans_end(&lane->spans, at), 0},
+                            .list = live ? &lane->live_list : &lane->backlog_list,
+                            .live = live};
+}
+
+static void end_pass(struct uplink_sender *sender, struct uplink_lane *lane, uint32_t at)
+{
+    struct uplink_span *span = &lane->spans.span[at];
+
+    span->since = span->upto;
+    span->sent_ns = span->began_ns;
+    span->upto = 0;
+    lane->changed |=
+        uplink_plan_join(&lane->spans, sender->clock.site_ns, sender->config->every_ns);
+    lane->urgent = lane->changed;
+}
+
+/* A pass without rows ends at once, and is no reason to save the mark. */
+static enum err begin_pass(struct uplink_sender *sender, struct uplink_lane *lane, uint32_t at)
+{
+    struct uplink_span *span = &lane->spans.span[at];
+    struct reading reading = reading_of(sender, lane, at);
+    const struct changes_tables *tables = &reading.list->tables;
+    enum err err;
+
+    reading.range.upto = reading.live ? 0 : lane->highest;
+    reading.list->range.storage = NULL;
+    err = list_tables(&reading);
+    if (err != ERR_OK)
+        return err;
+    if (tables->state.applied_index < lane->highest) {
+        lane->loaded = false;
+        return err_set(ERR_UNAVAILABLE, "its log ends before the uplink's position");
+    }
+    if (reading.live)
+        lane->highest = reading.list->range.upto = tables->state.applied_index;
+    span->upto = lane->highest;
+    span->began_ns =
+        reading.live ? sender->clock.site_ns : lane->spans.span[lane->spans.count - 1].sent_ns;
+    span->place = (struct uplink_place){.at = CHANGES_PLACE_FIRST};
+    if (tables->count == 0) {
+        end_pass(sender, lane, at);
+    } else if (reading.live) {
+        lane->listed_ns = lane->listed_ns != 0 ? lane->listed_ns : sender->clock.now_ns;
+        (void)uplink_plan_split(&lane->spans, sender->clock.site_ns, sender->config->every_ns);
+    }
+    return ERR_OK;
+}
+
+static enum err continue_pass(struct uplink_sender *sender, struct uplink_lane *lane, uint32_t at)
+{
+    struct reading reading = reading_of(sender, lane, at);
+    enum err err = uplink_lane_own(lane);
+
+    if (err != ERR_OK)
+        return err;
+    err = send_page(&reading, &lane->spans.span[at].place);
+    lane->changed |= err == ERR_OK || err == ERR_END;
+    if (err == ERR_END)
+        end_pass(sender, lane, at);
+    return err == ERR_END ? ERR_OK : err;
+}
+
+static struct uplink_span *live_span(struct shard *shard)
+{
+    return &shard->lane.spans.span[shard->lane.spans.count - 1];
+}
+
+static enum err poll_shard(struct uplink_sender *sender, struct shard *shard)
+{
+    struct uplink_lane *lane = &shard->lane;
+    int64_t site_ns = sender->clock.site_ns, every_ns = sender->config->every_ns;
+    enum err err = uplink_lane_poll(lane);
+
+    if (err != ERR_OK || !lane->loaded)
+        return err;
+    shard->poll_due = false;
+    shard->live_due = true;
+    lane->changed |= uplink_plan_join(&lane->spans, site_ns, every_ns);
+    if (live_span(shard)->upto != 0)
+        (void)uplink_plan_split(&lane->spans, site_ns, every_ns);
+    return ERR_OK;
+}
+
+/* Each of the functions named try_ does one piece of work, or returns false. */
+static bool try_round(struct uplink_sender *sender)
+{
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        struct shard *shard = &sender->shards[i];
+        enum err err;
+
+        if (shard->retry_ns > sender->clock.now_ns)
+            continue;
+        if (shard->poll_due) {
+            err = poll_shard(sender, shard);
+        } else if (shard->lane.loaded && shard->live_due && live_span(shard)->upto == 0) {
+            err = begin_pass(sender, &shard->lane, shard->lane.spans.count - 1);
+            shard->live_due = err != ERR_OK;
+        } else {
+            continue;
+        }
+        conclude(sender, shard, err);
+        return true;
+    }
+    return false;
+}
+
+static bool try_live(struct uplink_sender *sender)
+{
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        struct shard *shard = &sender->shards[(sender->live_turn + i) % sender->source->shards];
+
+        if (is_ready(sender, shard) && live_span(shard)->upto != 0) {
+            sender->live_turn = shard->lane.shard + 1;
+            conclude(sender, shard,
+                     continue_pass(sender, &shard->lane, shard->lane.spans.count - 1));
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool try_backlog(struct uplink_sender *sender)
+{
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        struct shard *shard = &sender->shards[(sender->backlog_turn + i) % sender->source->shards];
+        struct uplink_lane *lane = &shard->lane;
+        uint32_t at;
+
+        if (is_ready(sender, shard) && uplink_plan_backlog(&lane->spans, &at)) {
+            sender->backlog_turn = lane->shard + 1;
+            conclude(sender, shard,
+                     lane->spans.span[at].upto == 0 ? begin_pass(sender, lane, at)
+                                                    : continue_pass(sender, lane, at));
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- Deletes ------------------------------------------------------------------------------- */
+
+static void finish_delete(struct uplink_lane *lane, uint64_t index)
+{
+    lane->spans.deleted = index;
+    lane->spans.refill.tombstone = 0;
+    lane->changed = lane->urgent = true;
+}
+
+/* A user's delete leaves the same tombstone in each shard. Those that were read before the center
+ * deleted need no delete of their own, and the first shard's refill covers them. */
+static void finish_twins(struct uplink_sender *sender)
+{
+    const struct bytes *original = &sender->deletion.plan.original;
+
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        struct shard *shard = &sender->shards[i];
+        struct tombstone twin;
+        struct slice bytes;
+
+        if (shard != sender->deletion.shard && shard->lane.loaded &&
+            shard->lane.spans.refill.tombstone == 0 &&
+            uplink_lane_tombstone(&shard->lane, &twin, &bytes) &&
+            slice_equal(bytes, (struct slice){(const char *)original->data, original->size}))
+            finish_delete(&shard->lane, twin.index);
+    }
+}
+
+static enum err delete_at_center(struct uplink_sender *sender)
+{
+    struct deletion *deletion = &sender->deletion;
+    const struct tombstone *tombstone = &deletion->plan.tombstone;
+    struct uplink_lane *lane = &deletion->shard->lane;
+    enum err err = deletion->plan.only_refills ? ERR_OK : target_delete(sender->target, tombstone);
+
+    if (err == ERR_TOO_LARGE) {
+        /* A wider delete would remove rows that nobody has asked to delete. */
+        uplink_sender_refused(
+            sender, &(struct target_refusal){
+                        .first_ns = tombstone->first_ns,
+                        .last_ns = tombstone->last_ns,
+                        .values = 1,
+                        .text = "a delete was too large for the center: run `millrace uplink "
+                                "verify --repair --exact`"});
+    } else if (err != ERR_OK) {
+        err_save(&sender->target_error, err);
+        return err;
+    }
+    finish_twins(sender);
+    sender->deletes++;
+    lane->spans.refill = (struct uplink_refill){.tombstone = deletion->index};
+    lane->changed = true;
+    deletion->list.range.storage = NULL;
+    return ERR_OK;
+}
+
+static enum err refill(struct uplink_sender *sender)
+{
+    struct deletion *deletion = &sender->deletion;
+    const struct tombstone *tombstone = &deletion->plan.tombstone;
+    struct uplink_lane *lane = &deletion->shard->lane;
+    struct uplink_refill *at = &lane->spans.refill;
+    struct reading reading = {
+        .sender = sender,
+        .range = {sender->source->storage, at->shard, 0, 0, tombstone->first_ns,
+                  tombstone->last_ns < INT64_MAX ? tombstone->last_ns + 1 : INT64_MAX, 0},
+        .list = &deletion->list,
+        .refill = &deletion->plan};
+    enum err err;
+
+    if (at->shard >= sender->source->shards) {
+        finish_delete(lane, deletion->index);
+        return ERR_OK;
+    }
+    err = send_page(&reading, &at->place);
+    lane->changed |= err == ERR_OK || err == ERR_END;
+    if (err == ERR_END)
+        *at = (struct uplink_refill){.tombstone = at->tombstone, .shard = at->shard + 1};
+    return err == ERR_END ? ERR_OK : err;
+}
+
+static enum err forward(struct uplink_sender *sender, struct shard *shard, uint64_t index,
+                        struct slice tombstone)
+{
+    struct deletion *deletion = &sender->deletion;
+    struct uplink_lane *lane = &shard->lane;
+    int64_t cutoff_ns = INT64_MIN;
+    enum err err;
+
+    /* A lane that is not owned was loaded since the plan was made, and its list may be older than
+     * another sender's delete. */
+    if (!lane->owned) {
+        deletion->shard = NULL;
+        return uplink_lane_own(lane);
+    }
+    if (deletion->shard != shard || deletion->index != index) {
+        for (uint32_t i = 0; i < sender->source->shards; i++) {
+            if (sender->shards[i].lane.reply.response.cutoff_ns > cutoff_ns)
+                cutoff_ns = sender->shards[i].lane.reply.response.cutoff_ns;
+        }
+        err = uplink_delete_plan(&deletion->plan, tombstone, sender->config, sender->source,
+                                 cutoff_ns);
+        deletion->shard = err == ERR_OK ? shard : NULL;
+        deletion->index = index;
+        deletion->list.range.storage = NULL;
+        return err;
+    }
+    if (deletion->plan.is_empty) {
+        finish_delete(lane, index);
+        return ERR_OK;
+    }
+    return lane->spans.refill.tombstone == index ? refill(sender) : delete_at_center(sender);
+}
+
+/* A refill reads all shards, so nothing is deleted while one of them fails. */
+static bool try_delete(struct uplink_sender *sender)
+{
+    struct deletion *deletion = &sender->deletion;
+    uint32_t shards = sender->source->shards;
+    uint32_t first = deletion->shard != NULL ? deletion->shard->lane.shard : 0;
+
+    if (deletion->retry_ns > sender->clock.now_ns)
+        return false;
+    for (uint32_t i = 0; i < shards; i++) {
+        if (!is_ready(sender, &sender->shards[i]))
+            return false;
+    }
+    for (uint32_t i = 0; i < shards; i++) {
+        struct shard *shard = &sender->shards[(first + i) % shards];
+        struct tombstone tombstone;
+        struct slice bytes;
+        enum err err;
+
+        if (!uplink_lane_tombstone(&shard->lane, &tombstone, &bytes))
+            continue;
+        err = forward(sender, shard, tombstone.index, bytes);
+        /* The shard that has failed may be another one, so this one's rows go on. */
+        if (err != ERR_OK && err != ERR_SEQUENCE && sender->target_error.code == ERR_OK) {
+            err_save(&deletion->error, err_wrap(err, "cannot forward a delete"));
+            deletion->retry_ns = retry_time(sender);
+        } else {
+            deletion->error.code = ERR_OK;
+        }
+        shard->poll_due |= !shard->lane.loaded;
+        return true;
+    }
+    deletion->error.code = ERR_OK;
+    return false;
+}
+
+/* ---- Steps --------------------------------------------------------------------------------- */
+
+static uint64_t checkpoint_time(const struct uplink_lane *lane)
+{
+    if (!lane->loaded || !lane->changed || lane->checkpoint.open)
+        return UINT64_MAX;
+    return lane->urgent ? 0 : lane->checkpoint.taken_ns + CHECKPOINT_NS;
+}
+
+static bool try_save(struct uplink_sender *sender)
+{
+    const struct target_state *state = &sender->target->state;
+
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        struct shard *shard = &sender->shards[i];
+        struct uplink_lane *lane = &shard->lane;
+        enum err err;
+
+        if (!is_ready(sender, shard))
+            continue;
+        if (checkpoint_time(lane) <= sender->clock.now_ns)
+            err = uplink_lane_checkpoint(lane, state->written, sender->clock.now_ns);
+        else if (lane->checkpoint.open && lane->checkpoint.page <= state->settled)
+            err = uplink_lane_save(lane);
+        else
+            continue;
+        if (err != ERR_OK || !lane->checkpoint.open)
+            conclude(sender, shard, err);
+        return true;
+    }
+    return false;
+}
+
+static uint64_t wake_time(const struct uplink_sender *sender)
+{
+    uint64_t now_ns = sender->clock.now_ns, wake_ns = sender->round_ns;
+
+    if (sender->deletion.retry_ns > now_ns && sender->deletion.retry_ns < wake_ns)
+        wake_ns = sender->deletion.retry_ns;
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        const struct shard *shard = &sender->shards[i];
+        uint64_t due_ns =
+            shard->retry_ns > now_ns ? shard->retry_ns : checkpoint_time(&shard->lane);
+
+        wake_ns = due_ns < wake_ns ? due_ns : wake_ns;
+    }
+    return wake_ns;
+}
+
+static bool try_page(struct uplink_sender *sender, bool *ret_live)
+{
+    bool owed = uplink_plan_is_owed(&sender->share);
+
+    *ret_live = false;
+    if (owed && (try_delete(sender) || try_backlog(sender)))
+        return true;
+    if (owed)
+        sender->share.owed = 0;
+    *ret_live = try_live(sender);
+    return *ret_live || (!owed && (try_delete(sender) || try_backlog(sender)));
+}
+
+static void begin_round(struct uplink_sender *sender)
+{
+    uint64_t now_ns = sender->clock.now_ns, every_ns = (uint64_t)sender->config->every_ns;
+
+    sender->round_ns = now_ns - sender->round_ns < every_ns && sender->round_ns != 0
+                           ? sender->round_ns + every_ns
+                           : now_ns + every_ns;
+    sender->began_ns = now_ns;
+    for (uint32_t i = 0; i < sender->source->shards; i++)
+        sender->shards[i].poll_due = true;
+}
+
+/* If reading the marks takes most of a round, the next one waits, so that pages get their time. */
+static void end_polls(struct uplink_sender *sender)
+{
+    uint64_t now_ns = sender->clock.now_ns, earliest_ns = now_ns + (now_ns - sender->began_ns);
+
+    if (sender->round_ns < earliest_ns)
+        sender->round_ns = earliest_ns;
+    sender->began_ns = 0;
+}
+
+enum err uplink_sender_step(struct uplink_sender *sender, uint64_t *ret_wake_ns)
+{
+    bool live;
+
+    CHECK(sender->target->state.claimed);
+    sender->clock = sender->source->ops->clock(sender->source);
+    if (sender->began_ns == 0 && sender->round_ns <= sender->clock.now_ns)
+        begin_round(sender);
+    *ret_wake_ns = 0;
+    if (try_save(sender) || try_round(sender))
+        return ERR_OK;
+    if (sender->began_ns != 0)
+        end_polls(sender);
+    if (target_room(sender->target) == 0 || !try_page(sender, &live))
+        *ret_wake_ns = wake_time(sender);
+    else if (!live) /* The live pages of a round share blocks; waiting would send each by itself. */
+        *ret_wake_ns = sender->clock.now_ns;
+    return sender->target_error.code != ERR_OK ? err_restore(&sender->target_error) : ERR_OK;
+}
+
+/* ---- Status and verification --------------------------------------------------------------- */
+
+static enum uplink_doubt doubt_of(const struct uplink_sender *sender)
+{
+    enum uplink_doubt doubt = UPLINK_NO_DOUBT;
+
+    if (!sender->lanes.can_verify || !all_loaded(sender))
+        return UPLINK_NO_DOUBT;
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        const struct uplink_spans *spans = &sender->shards[i].lane.spans;
+
+        if (spans->suspect)
+            return UPLINK_DOUBT_TARGET;
+        if (sender->clock.site_ns - spans->verified_ns > UPLINK_VERIFY_EVERY_NS)
+            doubt = UPLINK_DOUBT_AGE;
+    }
+    return doubt;
+}
+
+static bool is_idle(struct shard *shard)
+{
+    struct uplink_lane *lane = &shard->lane;
+    struct tombstone tombstone;
+
+    return lane->loaded && !shard->poll_due && !shard->live_due && !lane->changed &&
+           !lane->checkpoint.open && lane->spans.count == 1 && live_span(shard)->upto == 0 &&
+           !uplink_lane_tombstone(lane, &tombstone, NULL);
+}
+
+void uplink_sender_status(struct uplink_sender *sender, struct uplink_status *ret_status)
+{
+    uint64_t now_ns = sender->source->ops->clock(sender->source).now_ns, oldest_ns = now_ns;
+
+    *ret_status = (struct uplink_status){.site_error = sender->deletion.error,
+                                         .is_idle = true,
+                                         .rows = sender->rows,
+                                         .deletes = sender->deletes,
+                                         .target = sender->lanes.target,
+                                         .doubt = doubt_of(sender)};
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        struct shard *shard = &sender->shards[i];
+        const struct uplink_lane *lane = &shard->lane;
+        uint64_t listed_ns = lane->checkpoint.open && lane->checkpoint.listed_ns != 0
+                                 ? lane->checkpoint.listed_ns
+                                 : lane->listed_ns;
+
+        if (shard->error.code != ERR_OK)
+            ret_status->site_error = shard->error;
+        if (lane->loaded && listed_ns != 0 && listed_ns < oldest_ns)
+            oldest_ns = listed_ns;
+        ret_status->is_idle &= is_idle(shard);
+    }
+    ret_status->lag_ns = now_ns - oldest_ns;
+}
+
+bool uplink_sender_verified(struct uplink_sender *sender, const struct uplink_verified *verified)
+{
+    if (!all_loaded(sender))
+        return false;
+    for (uint32_t i = 0; i < sender->source->shards && verified->target == sender->lanes.target;
+         i++) {
+        struct uplink_lane *lane = &sender->shards[i].lane;
+
+        for (uint32_t k = 0; k < verified->range_count; k++)
+            uplink_spans_rewind(&lane->spans, verified->ranges[k].from_ns,
+                                verified->ranges[k].to_ns);
+        lane->spans.suspect &= verified->doubt != UPLINK_DOUBT_TARGET;
+        lane->spans.verified_ns = verified->began_ns;
+        lane->changed = lane->urgent = true;
+    }
+    return true;
+}

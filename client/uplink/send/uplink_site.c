@@ -1,0 +1,115 @@
+#include "client/uplink/send/uplink_site.h"
+
+#include <stdlib.h>
+
+#include "client/client_policy.h"
+#include "client/query.h"
+#include "storage/base/clk.h"
+
+/* A request for a mark has to outlast an election. A page may have to scan a lot for its rows. */
+enum { MARK_TIMEOUT_MS = 5000, QUERY_TIMEOUT_MS = 20000 };
+
+static struct uplink_site *site_of(struct uplink_source *source)
+{
+    return (struct uplink_site *)source;
+}
+
+static enum err note(struct uplink_source *source, enum err err)
+{
+    if (err == ERR_OK)
+        site_of(source)->answered_ns = clk_now_ns();
+    return err;
+}
+
+static struct uplink_clock read_clock(struct uplink_source *source)
+{
+    int64_t site_ns = clk_wall_ns() + site_of(source)->offset_ns;
+
+    return (struct uplink_clock){clk_now_ns(), site_ns > 0 ? site_ns : 0};
+}
+
+static enum err call_mark(struct uplink_source *source, const struct mark_request *request,
+                          struct mark_reply *reply)
+{
+    return note(source, mark_call(site_of(source)->m, request, reply));
+}
+
+static enum err read_tables(struct uplink_source *source, const struct changes_range *range,
+                            struct changes_tables *tables)
+{
+    struct changes_range timed = *range;
+
+    timed.timeout_ms = QUERY_TIMEOUT_MS;
+    return note(source, changes_reader_tables(site_of(source)->m, &timed, tables));
+}
+
+static enum err read_page(struct uplink_source *source, const struct changes_range *range,
+                          const struct changes_page *page, struct query_place *place)
+{
+    struct changes_range timed = *range;
+
+    timed.timeout_ms = QUERY_TIMEOUT_MS;
+    return note(source, changes_reader_page(site_of(source)->m, &timed, page, place));
+}
+
+static enum err read_series(struct uplink_source *source, const char *table, struct query_page ids,
+                            struct columns *tags)
+{
+    struct changes_range all = {
+        .storage = source->storage, .from_ns = INT64_MIN, .to_ns = INT64_MAX};
+    struct query_asker asker = {.m = site_of(source)->m, .timeout_ms = QUERY_TIMEOUT_MS};
+    struct query *query = changes_reader_query(&all, table);
+    struct millrace_result result = {0};
+    enum err err;
+
+    if (query == NULL)
+        return ERR_NO_MEMORY;
+    query->changes.on = false;
+    query->about = QUERY_SERIES;
+    query->page = ids;
+    err = query_ask(&asker, query, &result);
+    if (err == ERR_OK)
+        err = columns_append(tags, &result.columns);
+    result_fini(&result);
+    free(query);
+    return note(source, err);
+}
+
+enum err uplink_site_open(struct uplink_site *site, const struct gateway_site *nodes,
+                          const char *database)
+{
+    static const struct uplink_source_ops ops = {read_clock, call_mark, read_tables, read_page,
+                                                 read_series};
+    struct millrace_options options = {.nodes = nodes->nodes, .timeout_ms = MARK_TIMEOUT_MS};
+    enum err err;
+
+    *site = (struct uplink_site){.answered_ns = clk_now_ns()};
+    err = (enum err)millrace_open_as(&options, &nodes->login, &site->m);
+    if (err != ERR_OK)
+        return err;
+    atomic_store_explicit(&site->m->io->keeps_era, true, memory_order_relaxed);
+    err = client_policy_resolve(site->m, database, &site->storage);
+    if (err != ERR_OK) {
+        struct err_note why;
+
+        err_save(&why, err);
+        uplink_site_close(site);
+        return err_restore(&why);
+    }
+    site->source = (struct uplink_source){&ops, site->storage.text, io_shards(site->m->io)};
+    return ERR_OK;
+}
+
+void uplink_site_close(struct uplink_site *site)
+{
+    (void)millrace_close(site->m);
+    site->m = NULL;
+}
+
+bool uplink_site_has_moved(struct uplink_site *site, const char *database)
+{
+    struct policy_storage storage;
+
+    return client_policy_resolve(site->m, database, &storage) == ERR_OK &&
+           strcmp(storage.text, site->storage.text) != 0;
+}

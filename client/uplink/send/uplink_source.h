@@ -1,0 +1,40 @@
+/*
+ * uplink_source.h - what a sender needs from its own site: marks, rows and the time.
+ *
+ * uplink_site.h implements it with the client library, and the simulation with a model.
+ *
+ * Errors   Calls block for a few seconds at most. No error is permanent.
+ * Thread   The sender's.
+ */
+#ifndef CLIENT_UPLINK_SEND_UPLINK_SOURCE_H
+#define CLIENT_UPLINK_SEND_UPLINK_SOURCE_H
+
+#include "client/changes/changes_reader.h"
+#include "client/marks/mark_call.h"
+
+struct uplink_clock {
+    uint64_t now_ns; /* Steady, on the scale of the target's times. */
+    int64_t site_ns; /* Since 1970, and not negative. */
+};
+
+struct uplink_source {
+    const struct uplink_source_ops *ops;
+    const char *storage; /* The storage name of the database. */
+    uint32_t shards;
+};
+
+struct uplink_source_ops {
+    struct uplink_clock (*clock)(struct uplink_source *source);
+    /* As mark_call(), changes_reader_tables() and changes_reader_page(). */
+    enum err (*mark)(struct uplink_source *source, const struct mark_request *request,
+                     struct mark_reply *reply);
+    enum err (*tables)(struct uplink_source *source, const struct changes_range *range,
+                       struct changes_tables *tables);
+    enum err (*page)(struct uplink_source *source, const struct changes_range *range,
+                     const struct changes_page *page, struct query_place *place);
+    /* Append a row of tags for each series of the table that `ids` includes. */
+    enum err (*series)(struct uplink_source *source, const char *table, struct query_page ids,
+                       struct columns *tags);
+};
+
+#endif
