@@ -35,7 +35,7 @@ for purpose in "$@"; do
     debian) more="docker-compose mmdebstrap qemu-user python3-yaml" ;;
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
     devices) more="mosquitto-clients nodejs node-mqtt openssl python3-paho-mqtt" ;;
-    prometheus) more="prometheus" ;;
+    prometheus) more="prometheus python3-numpy" ;;
     browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;
     *) echo "$purpose: unknown; known are build, quick, package, arm64, armhf, test, lint, debian, clients, devices, prometheus, browser" >&2
         exit 2 ;;

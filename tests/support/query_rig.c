@@ -10,6 +10,7 @@
 #include "storage/base/check.h"
 #include "storage/block/block_builder.h"
 #include "storage/block/tombstone.h"
+#include "storage/scan/range/scan_range.h"
 #include "storage/scan/scan.h"
 #include "storage/scan/scan_databases.h"
 #include "storage/scan/scan_labels.h"
@@ -182,6 +183,8 @@ static enum err scan_shard(const struct snapshot *shard, const struct query *que
         return scan_databases(shard, &limits, take_batch, &ask->columns);
     if (query->about != QUERY_ROWS)
         return scan_labels(shard, query, &limits, take_batch, &ask->columns);
+    if (query->range.on)
+        return scan_range(shard, query, &limits, take_batch, &ask->columns);
     if (query->row_set)
         return scan_row_set(shard, query, &limits, take_batch, &ask->columns, &ask->next);
     if (query->slice.on)
