@@ -32,6 +32,7 @@ static uint64_t memory_bytes = 64 << 20;
 struct pattern {
     char what[SHOWN_MAX + 1];
     enum pattern_kind kind;
+    bool captures;
     /* With neither `re2` nor `pcre`, the pattern is the set `words`. */
     struct block_arena arena; /* The memory of `words`. */
     struct key_map words;
@@ -164,9 +165,9 @@ static size_t expansion_of(struct slice text)
     return nodes;
 }
 
-static struct pattern_re2 *new_re2(struct slice text, enum pattern_kind kind, size_t nodes)
+static struct pattern_re2 *new_re2(const struct pattern *pattern, struct slice text, size_t nodes)
 {
-    return pattern_re2_new(text.data, text.size, kind == PATTERN_WHOLE,
+    return pattern_re2_new(text.data, text.size, pattern->kind == PATTERN_WHOLE, pattern->captures,
                            RE2_BYTES + (int64_t)nodes * RE2_BYTES_PER_NODE);
 }
 
@@ -186,9 +187,10 @@ static void search_by_characters(struct pattern *pattern, struct slice text, siz
     }
     bytes_put(&wrapped, quoted ? "\\E)" : ")", quoted ? 3 : 1);
     pattern_re2_free(pattern->re2);
-    pattern->re2 = wrapped.failed ? NULL
-                                  : new_re2((struct slice){(char *)wrapped.data, wrapped.size},
-                                            PATTERN_ANYWHERE, nodes);
+    pattern->re2 =
+        wrapped.failed
+            ? NULL
+            : new_re2(pattern, (struct slice){(char *)wrapped.data, wrapped.size}, nodes);
     bytes_fini(&wrapped);
 }
 
@@ -224,7 +226,7 @@ static enum err compile_re2(struct pattern *pattern, struct slice text)
 
     if (text.size > share_of_memory(RE2_TEXT_SHARE, RE2_TEXT_MAX) || expansion > EXPANSION_MAX)
         return too_large(pattern);
-    pattern->re2 = new_re2(text, pattern->kind, nodes);
+    pattern->re2 = new_re2(pattern, text, nodes);
     err = check_re2(pattern);
     if (err == ERR_OK && pattern->kind == PATTERN_ANYWHERE && contains(text, "\\B")) {
         search_by_characters(pattern, text, nodes);
@@ -232,6 +234,8 @@ static enum err compile_re2(struct pattern *pattern, struct slice text)
     }
     if (err == ERR_OK) {
         pattern->value_max = WORK_MAX / (pattern_re2_size(pattern->re2) + 1);
+        if (pattern->captures) /* An instruction may copy the bounds of all groups. */
+            pattern->value_max /= pattern_re2_group_count(pattern->re2) + 1;
     } else {
         pattern_re2_free(pattern->re2);
         pattern->re2 = NULL;
@@ -264,8 +268,8 @@ static enum err compile(struct pattern *pattern, struct slice text)
     return err_restore(&why);
 }
 
-enum err pattern_new(struct slice text, enum pattern_kind kind, const char *what,
-                     struct pattern **ret_pattern)
+static enum err create(struct slice text, enum pattern_kind kind, bool captures, const char *what,
+                       struct pattern **ret_pattern)
 {
     struct pattern *pattern;
     struct slice list;
@@ -281,13 +285,28 @@ enum err pattern_new(struct slice text, enum pattern_kind kind, const char *what
         return no_memory(what);
     (void)snprintf(pattern->what, sizeof pattern->what, "%.60s", what);
     pattern->kind = kind;
-    err = is_list(text, kind, &list) ? make_set(pattern, list) : compile(pattern, text);
+    pattern->captures = captures;
+    if (captures)
+        err = compile_re2(pattern, text);
+    else
+        err = is_list(text, kind, &list) ? make_set(pattern, list) : compile(pattern, text);
     if (err != ERR_OK) {
         pattern_free(pattern);
         return err;
     }
     *ret_pattern = pattern;
     return ERR_OK;
+}
+
+enum err pattern_new(struct slice text, enum pattern_kind kind, const char *what,
+                     struct pattern **ret_pattern)
+{
+    return create(text, kind, false, what, ret_pattern);
+}
+
+enum err pattern_new_capturing(struct slice text, const char *what, struct pattern **ret_pattern)
+{
+    return create(text, PATTERN_ANYWHERE, true, what, ret_pattern);
 }
 
 void pattern_free(struct pattern *pattern)
@@ -387,4 +406,12 @@ enum err pattern_test(struct pattern *pattern, struct slice value, bool *ret_fit
                    "the regular expression for %s takes over %s for the value %.*s: simplify it, "
                    "and use RE2 syntax, which needs no backtracking",
                    pattern->what, err_detail(), shown, value.data);
+}
+
+struct slice pattern_group(const struct pattern *pattern, struct slice name)
+{
+    struct slice text;
+
+    text.data = pattern_re2_group(pattern->re2, name.data, name.size, &text.size);
+    return text;
 }

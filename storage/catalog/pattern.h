@@ -45,6 +45,9 @@ size_t pattern_text_max(void);
  */
 MUST_CHECK enum err pattern_new(struct slice text, enum pattern_kind kind, const char *what,
                                 struct pattern **ret_pattern);
+/** As pattern_new() for PATTERN_ANYWHERE, but groups capture their text, and only RE2 is used. */
+MUST_CHECK enum err pattern_new_capturing(struct slice text, const char *what,
+                                          struct pattern **ret_pattern);
 void pattern_free(struct pattern *pattern); /* NULL is allowed. */
 
 /** Whether `text` is a set, which compiles in time linear in its size. */
@@ -52,5 +55,9 @@ bool pattern_is_set(struct slice text, enum pattern_kind kind);
 
 /** Whether the pattern matches a value. ERR_LIMIT: it takes too much work; ERR_NO_MEMORY. */
 MUST_CHECK enum err pattern_test(struct pattern *pattern, struct slice value, bool *ret_fits);
+
+/** What the group with this number or name captured when pattern_test() last found a match; empty:
+ * nothing. Borrowed from the value or the pattern, until the next test. */
+struct slice pattern_group(const struct pattern *pattern, struct slice name);
 
 #endif

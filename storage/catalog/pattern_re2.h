@@ -30,9 +30,11 @@ enum pattern_re2_status {
  *
  * whole        It must match the whole value, over bytes, and a dot matches any byte. Otherwise it
  *              is searched for, over UTF-8.
+ * captures     Groups capture their text.
  * memory_max   Bytes for the program and its cache of states; parsing takes more.
  */
-struct pattern_re2 *pattern_re2_new(const char *text, size_t size, bool whole, int64_t memory_max);
+struct pattern_re2 *pattern_re2_new(const char *text, size_t size, bool whole, bool captures,
+                                    int64_t memory_max);
 void pattern_re2_free(struct pattern_re2 *program); /* NULL is allowed. */
 
 /** Whether it was compiled. *ret_reason is borrowed from the program. */
@@ -42,8 +44,15 @@ enum pattern_re2_status pattern_re2_check(const struct pattern_re2 *program,
 /** The number of instructions: the most steps that one byte of a value takes. */
 uint32_t pattern_re2_size(const struct pattern_re2 *program);
 
+/** The number of groups that capture. */
+uint32_t pattern_re2_group_count(const struct pattern_re2 *program);
+
 /** 1: it matches. 0: it does not. -1: no memory. */
-int pattern_re2_match(const struct pattern_re2 *program, const char *value, size_t size);
+int pattern_re2_match(struct pattern_re2 *program, const char *value, size_t size);
+
+/** What a group captured in the last match, borrowed from its value. `name` may be a number. */
+const char *pattern_re2_group(const struct pattern_re2 *program, const char *name, size_t size,
+                              size_t *ret_size);
 
 #ifdef __cplusplus
 }
