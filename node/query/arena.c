@@ -28,7 +28,10 @@ static uint8_t *add_block(struct arena *arena, size_t size)
 
 void *arena_take(struct arena *arena, uint32_t count, size_t size)
 {
-    size = (count * size + 7) / 8 * 8;
+    /* A product that overflows becomes one that no account has room for. */
+    if (__builtin_mul_overflow(count, size, &size) || size > SIZE_MAX / 2)
+        size = SIZE_MAX / 2;
+    size = (size + 7) / 8 * 8;
     if (size >= arena->left) {
         size_t room = arena->size < BLOCK_SIZE_MAX ? arena->size + BLOCK_SIZE_MIN : BLOCK_SIZE_MAX;
         uint8_t *block;

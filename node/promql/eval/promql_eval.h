@@ -19,9 +19,10 @@
 #include "node/promql/load/promql_load.h"
 
 enum {
-    PROMQL_STEPS_MAX = 11000,           /* Of a range query, not counting its start. */
-    PROMQL_LOOKBACK_MS = 5 * 60 * 1000, /* The default. */
-    PROMQL_SUBQUERY_STEP_MS = 60 * 1000 /* The default. */
+    PROMQL_STEPS_MAX = 11000,            /* Of a range query, not counting its start. */
+    PROMQL_SUBQUERY_STEPS_MAX = 4000000, /* Keeps the work for one series short. */
+    PROMQL_LOOKBACK_MS = 5 * 60 * 1000,  /* The default. */
+    PROMQL_SUBQUERY_STEP_MS = 60 * 1000  /* The default. */
 };
 
 struct promql_eval;
@@ -38,7 +39,7 @@ struct promql_request {
 /**
  * type     set
  * SCALAR   one series without labels, on a grid of one step
- * VECTOR   on a grid of one step; in the order of a sort or topk at the root, else by labels
+ * VECTOR   on a grid of one step; by labels, unless sort, topk or the like has ordered it
  * MATRIX   raw or on a grid, by labels; every range query has this type
  * STRING   empty, on a grid of one step; `text` has the value
  *

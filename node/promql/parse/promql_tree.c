@@ -255,6 +255,12 @@ static int compare_names(const void *left, const void *right)
     return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
 }
 
+bool promql_tree_has_name(struct promql_names names, struct slice name)
+{
+    return names.count > 0 &&
+           bsearch(&name, names.each, names.count, sizeof name, compare_names) != NULL;
+}
+
 static struct promql_names parse_names(struct parser *parser)
 {
     struct slice *names = NULL;

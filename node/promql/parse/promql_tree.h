@@ -140,6 +140,7 @@ MUST_CHECK enum err promql_tree_duration(struct slice text, int64_t *ret_ms);
 
 /** Whether a text may name a label: it is UTF-8 without a NUL, and not empty. */
 bool promql_tree_is_label_name(struct slice name);
+bool promql_tree_has_name(struct promql_names names, struct slice name);
 
 /** How operators, aggregations and types are written. Static memory. */
 const char *promql_tree_operator_name(enum promql_operator op);

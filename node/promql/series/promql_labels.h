@@ -15,6 +15,15 @@
 #include "storage/base/types.h"
 
 #define PROMQL_NAME_LABEL ((struct slice){"__name__", 8})
+#define PROMQL_TYPE_LABEL ((struct slice){"__type__", 8})
+#define PROMQL_UNIT_LABEL ((struct slice){"__unit__", 8})
+
+/** Whether a label describes the metric, and so is dropped where the quantity changes. */
+static inline bool promql_labels_is_metadata(struct slice name)
+{
+    return slice_equal(name, PROMQL_NAME_LABEL) || slice_equal(name, PROMQL_TYPE_LABEL) ||
+           slice_equal(name, PROMQL_UNIT_LABEL);
+}
 
 static inline struct slice promql_labels_take(struct slice *rest)
 {

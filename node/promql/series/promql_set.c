@@ -102,19 +102,15 @@ void promql_set_drop_name(struct promql_series *series)
     struct slice rest = series->labels;
     struct tag label;
 
-    for (size_t before = 0; promql_labels_next(&rest, &label);
+    for (size_t before = 0; promql_labels_next(&rest, &label) && (uint8_t)label.name.data[0] <= '_';
          before = series->labels.size - rest.size) {
-        int order = slice_compare(label.name, PROMQL_NAME_LABEL);
-
-        if (order == 0) {
+        if (promql_labels_is_metadata(label.name)) {
             /* The bytes are this series' own, in the set's arena. */
             char *start = (char *)(uintptr_t)rest.data - before;
 
             memmove(start, series->labels.data, before);
             series->labels = (struct slice){start, before + rest.size};
         }
-        if (order >= 0)
-            return;
     }
 }
 

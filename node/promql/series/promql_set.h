@@ -84,7 +84,7 @@ MUST_CHECK enum err promql_set_relabel(struct promql_set *set, struct promql_ser
  * afterward. The errors of the account. */
 MUST_CHECK enum err promql_set_absorb(struct promql_set *set, struct promql_set *from);
 
-/** Remove the label __name__. */
+/** Remove the labels __name__, __type__ and __unit__. */
 void promql_set_drop_name(struct promql_series *series);
 /** Whether a series has no sample. */
 bool promql_set_is_empty(const struct promql_series *series);

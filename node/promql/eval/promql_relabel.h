@@ -1,0 +1,14 @@
+/*
+ * promql_relabel.h - functions that write labels: label_replace, label_join and absent.
+ *
+ * Thread   The job's.
+ */
+#ifndef NODE_PROMQL_EVAL_PROMQL_RELABEL_H
+#define NODE_PROMQL_EVAL_PROMQL_RELABEL_H
+
+#include "node/promql/eval/promql_op.h"
+
+/** The passes of one of these. Those of absent also follow present_over_time for absent_over_time. */
+const struct promql_pass *promql_relabel_passes(const struct promql_node *node);
+
+#endif
