@@ -130,6 +130,9 @@ add_subdirectory(loadgen)
 
 add_custom_target(programs DEPENDS
     millraced millrace_cli millrace-gateway millrace-loadgen millrace_shared millrace_static example)
+if(TARGET millrace_python)
+    add_dependencies(programs millrace_python)
+endif()
 add_subdirectory(node/package) # Installs what the folders above have built.
 
 # Who builds only what is shipped needs no test library.

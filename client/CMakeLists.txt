@@ -9,7 +9,7 @@ include(CMakePackageConfigHelpers)
 add_rooms(wire wire lease membership mqtt net)
 target_link_libraries(wire PUBLIC block base PkgConfig::UV PkgConfig::OPENSSL)
 
-add_rooms(millrace_core index . marks changes)
+add_rooms(millrace_core index . arrow marks changes)
 target_compile_definitions(millrace_core PRIVATE MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")
 target_link_libraries(millrace_core
     PUBLIC wire block base PkgConfig::UV PkgConfig::JANSSON)
@@ -60,7 +60,7 @@ install(TARGETS millrace_shared millrace_static EXPORT millrace-targets
     LIBRARY COMPONENT library NAMELINK_COMPONENT development ARCHIVE COMPONENT development)
 install(EXPORT millrace-targets NAMESPACE millrace::
     DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/millrace COMPONENT development)
-install(FILES millrace.h millrace_changes.h
+install(FILES millrace.h millrace_arrow.h millrace_changes.h
     millrace_messages.h TYPE INCLUDE COMPONENT development)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/millrace.pc
     DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
@@ -71,6 +71,8 @@ install(FILES ${CMAKE_CURRENT_BINARY_DIR}/millrace-config.cmake
 if(LIBRARY_ONLY)
     return()
 endif()
+
+include(python/python.cmake)
 
 # ---- Device messages, for the node, the command line program and the gateway ----------------------
 
@@ -132,6 +134,7 @@ if(CXX_COMPILER)
     add_test(NAME client.header_is_cxx
         COMMAND ${CXX_COMPILER} -std=c++11 -Wall -Wextra -Wpedantic -Werror -fsyntax-only -x c++
                 ${CMAKE_CURRENT_SOURCE_DIR}/millrace_changes.h
+                ${CMAKE_CURRENT_SOURCE_DIR}/millrace_arrow.h
                 ${CMAKE_CURRENT_SOURCE_DIR}/millrace.h ${CMAKE_CURRENT_SOURCE_DIR}/millrace_messages.h)
     set_tests_properties(client.header_is_cxx PROPERTIES LABELS unit)
 endif()

@@ -3,17 +3,10 @@
 #include <string.h>
 
 #include "client/site.h"
+#include "client/wire/level.h"
 #include "storage/base/check.h"
 
 /* ---- Start and end ------------------------------------------------------------------------- */
-
-void call_start(struct io *io, struct call *call)
-{
-    call->next = io->calls;
-    io->calls = call;
-    call->deadline_ns = io->now_ns + call->timeout_ns;
-    call_tick(io, call);
-}
 
 /* Give the call back to its caller and wake it up. The detail of `code` is this thread's. */
 static void finish(struct io *io, struct call *call, enum err code)
@@ -31,6 +24,34 @@ static void finish(struct io *io, struct call *call, enum err code)
     call->done = true;
     pthread_cond_broadcast(&io->changed);
     pthread_mutex_unlock(&io->mutex);
+}
+
+/* Let the node stop working on a request. */
+static void cancel(struct session *session, enum frame_type type, uint64_t request)
+{
+    bool is_text = type == FRAME_INFLUXQL || type == FRAME_INFLUXQL_MORE;
+
+    if (!session || !session_is_ready(session))
+        return;
+    /* An older node would reject further statements until it has responded to this one. */
+    if (is_text && session_level(session) < LEVEL_TYPED)
+        session_close(session, "a query was canceled");
+    else if ((is_text || type == FRAME_QUERY || type == FRAME_CANCEL) &&
+             session_send(session, FRAME_CANCEL, request, NULL) != ERR_OK)
+        session_close(session, "no memory to cancel a query");
+}
+
+void call_start(struct io *io, struct call *call)
+{
+    call->next = io->calls;
+    io->calls = call;
+    call->deadline_ns = io->now_ns + call->timeout_ns;
+    if (call->type == FRAME_CANCEL) {
+        cancel(call->over, call->type, call->request);
+        finish(io, call, ERR_OK);
+    } else {
+        call_tick(io, call);
+    }
 }
 
 /* Ask again, at any node. The error is kept, to be reported if the time runs out. */
@@ -87,10 +108,13 @@ void call_tick(struct io *io, struct call *call)
 {
     struct session *session;
 
+    if (atomic_load_explicit(&call->canceled, memory_order_relaxed)) {
+        cancel(call->session, call->type, call->request);
+        finish(io, call, err_set(ERR_CANCELED, IO_CANCELED));
+        return;
+    }
     if (io->now_ns >= call->deadline_ns) {
-        if (call->session && session_is_ready(call->session) && call->type == FRAME_QUERY &&
-            session_send(call->session, FRAME_CANCEL, call->request, NULL) != ERR_OK)
-            session_close(call->session, "no memory to cancel a query");
+        cancel(call->session, call->type, call->request);
         finish(io, call,
                err_set(ERR_TIMEOUT, "no response within %u ms%s%s",
                        (unsigned)(call->timeout_ns / 1000000),

@@ -38,12 +38,15 @@ struct call {
     struct session *session;
     uint64_t request;
 
+    _Atomic bool canceled; /* Relaxed. The caller has given up, and waits only for `done`. */
+
     /* Guarded by io.mutex. */
     bool done;
     struct err_note result;
 };
 
-/** Take over a call from its caller, and send it if a node is ready. */
+/** Take over a call from its caller, and send it if a node is ready. A call of type FRAME_CANCEL
+ * names the `request` to cancel and its session, `over`. It is done without a response. */
 void call_start(struct io *io, struct call *call);
 /** Send the call if a node is ready, or end it if its time is over. It may be gone afterwards. */
 void call_tick(struct io *io, struct call *call);

@@ -14,10 +14,10 @@
 #include "storage/base/clk.h"
 #include "storage/block/block.h"
 
-#define OPEN_WAIT_NS UINT64_C(5000000000)
-#define MS_NS        UINT64_C(1000000)
+#define MS_NS UINT64_C(1000000)
 
 enum {
+    CONNECT_MS = 5000,
     BATCH_ROWS = 4096,
     LINGER_MS = 5,
     INFLIGHT = 8,
@@ -140,6 +140,8 @@ static enum err open_rows(struct millrace *m, const struct millrace_options *opt
 
 static void free_client(struct millrace *m)
 {
+    if (m->cursor)
+        *m->cursor = NULL;
     if (m->io) {
         io_linger(m->io, NULL);
         io_stop(m->io); /* Batches refer to series, so the names are freed after them. */
@@ -158,26 +160,19 @@ static void free_client(struct millrace *m)
 }
 
 /* Find out where to connect, and how. */
-static enum err log_in(struct millrace *m, const struct millrace_options *options,
-                       const struct millrace_login *given, struct io_options *io)
+static enum err log_in(struct millrace *m, const struct login *login, struct io_options *io)
 {
-    struct login login;
-    const char *nodes;
-    enum err err = login_init(&login, given);
+    const char *nodes = login->values[LOGIN_NODE];
+    enum err err = parse_seeds(nodes ? nodes : "127.0.0.1", io);
 
-    if (err != ERR_OK)
-        return err;
-    nodes = options->nodes ? options->nodes : login.values[LOGIN_NODE];
-    err = parse_seeds(nodes ? nodes : "127.0.0.1", io);
     if (err == ERR_OK)
-        err = login_tls(&login, &m->tls);
+        err = login_tls(login, &m->tls);
     io->tls = m->tls;
-    if (err == ERR_OK && login_token(&login)) {
-        io->token = m->token = strdup(login_token(&login));
+    if (err == ERR_OK && login_token(login)) {
+        io->token = m->token = strdup(login_token(login));
         if (!m->token)
             err = err_set(ERR_NO_MEMORY, "a token");
     }
-    login_fini(&login);
     return err;
 }
 
@@ -190,9 +185,9 @@ static enum err find_encoding(struct millrace *m)
     return err_set(ERR_INVALID, "MILLRACE_ENCODING is \"%s\": expected " ENCODING_NAMES, name);
 }
 
-static enum millrace_code open_client(const struct millrace_options *options,
-                                      const struct millrace_login *login, bool knows_denied,
-                                      struct millrace **ret)
+static enum millrace_code start_client(const struct millrace_options *options,
+                                       const struct login *login, bool knows_denied,
+                                       struct millrace **ret)
 {
     struct io_options io = {
         .knows_denied = knows_denied,
@@ -212,9 +207,10 @@ static enum millrace_code open_client(const struct millrace_options *options,
     if (err == ERR_OK)
         err = find_encoding(m);
     if (err == ERR_OK)
-        err = log_in(m, options, login, &io);
+        err = log_in(m, login, &io);
     if (err == ERR_OK)
-        err = io_start(&io, OPEN_WAIT_NS, &m->io);
+        err = io_start(&io, or_default(login->url.numbers[URL_CONNECT_TIMEOUT], CONNECT_MS) * MS_NS,
+                       &m->io);
     if (err == ERR_OK)
         err = open_rows(m, options);
     if (err != ERR_OK) {
@@ -226,6 +222,33 @@ static enum millrace_code open_client(const struct millrace_options *options,
     }
     *ret = m;
     return MILLRACE_OK;
+}
+
+/* A connection string supplies the options that the caller has left at zero. */
+static enum millrace_code open_client(const struct millrace_options *given,
+                                      const struct millrace_login *as, bool knows_denied,
+                                      struct millrace **ret)
+{
+    struct millrace_options options = *given;
+    struct login login;
+    enum millrace_code code = (enum millrace_code)login_init_at(&login, as, given->nodes);
+
+    if (code != MILLRACE_OK)
+        return code;
+    if (!options.database)
+        options.database = login.url.texts[URL_DATABASE];
+    if (!options.bytes_max)
+        options.bytes_max = login.url.numbers[URL_BUFFER];
+    options.timeout_ms = or_default(options.timeout_ms, login.url.numbers[URL_TIMEOUT]);
+    options.linger_ms = or_default(options.linger_ms, login.url.numbers[URL_LINGER]);
+    code = start_client(&options, &login, knows_denied, ret);
+    login_fini(&login);
+    return code;
+}
+
+enum millrace_code millrace_connect(const char *text, struct millrace **ret)
+{
+    return open_client(&(struct millrace_options){.nodes = text}, NULL, true, ret);
 }
 
 enum millrace_code millrace_open(const struct millrace_options *options, struct millrace **ret)

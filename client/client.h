@@ -25,6 +25,9 @@ struct millrace {
     struct line_field *fields; /* Owned. Scratch for millrace_write(): FIELD_COUNT_MAX elements. */
     enum encoding encoding;    /* What becomes of names and lines that are not UTF-8. */
     struct bytes converted;    /* Owned. Scratch for names that were Latin-1. */
+    /* Borrowed: the first member of the text query in flight, which points back here. Setting that
+     * to NULL ends the query (client/arrow/cursor.h). NULL: there is none. */
+    struct millrace **cursor;
     char error[ERR_DETAIL_MAX];
 };
 

@@ -4,10 +4,20 @@
 #include <stdio.h>
 
 #include "client/call.h"
+#include "client/millrace_arrow.h"
 
 #define BACKOFF_FIRST_NS UINT64_C(5000000)
 #define BACKOFF_MAX_NS   UINT64_C(500000000)
 #define TOPOLOGY_WAIT_NS UINT64_C(250000000) /* A status must not wait long for a stalled node. */
+#define CHECK_EVERY_NS   UINT64_C(50000000)
+
+/* What millrace_cancel_when() has set for this thread. */
+static _Thread_local struct {
+    int (*check)(void *ctx);
+    void *ctx;
+    uint64_t due_ns;
+    bool canceled; /* The result of the check in the last wait. */
+} canceling;
 
 /* ---- What senders and calls ask for -------------------------------------------------------- */
 
@@ -151,14 +161,62 @@ void io_linger(struct io *io, struct rows *rows)
     pthread_mutex_unlock(&io->mutex);
 }
 
+void millrace_cancel_when(int (*check)(void *ctx), void *ctx)
+{
+    canceling.check = check;
+    canceling.ctx = ctx;
+}
+
+enum err io_check_canceled(void)
+{
+    canceling.canceled = false;
+    if (canceling.check == NULL || uv_hrtime() < canceling.due_ns)
+        return ERR_OK;
+    canceling.canceled = canceling.check(canceling.ctx) != 0;
+    canceling.due_ns = uv_hrtime() + CHECK_EVERY_NS;
+    return canceling.canceled ? err_set(ERR_CANCELED, IO_CANCELED) : ERR_OK;
+}
+
+bool io_was_canceled(void)
+{
+    return canceling.canceled;
+}
+
 bool io_wait_changed(struct io *io, uint64_t until_ns)
 {
     uint64_t now_ns = uv_hrtime();
+    enum err err;
 
+    canceling.canceled = false;
     if (now_ns >= until_ns)
         return false;
+    if (canceling.check != NULL && now_ns >= canceling.due_ns) {
+        pthread_mutex_unlock(&io->mutex);
+        err = io_check_canceled();
+        pthread_mutex_lock(&io->mutex);
+        return err == ERR_OK;
+    }
+    if (canceling.check != NULL && until_ns > canceling.due_ns)
+        until_ns = canceling.due_ns;
     thread_wait(&io->changed, &io->mutex, (until_ns - now_ns) / 1000000 + 1);
     return true;
+}
+
+/* The calls belong to the I/O thread until they are done, so canceled ones are awaited too. */
+static void wait_for_calls(struct io *io, struct call *calls, uint32_t count)
+{
+    bool may_cancel = canceling.check != NULL && count > 0 && calls[0].type != FRAME_CANCEL;
+
+    for (uint32_t i = 0; i < count; i++) {
+        while (!calls[i].done && may_cancel)
+            may_cancel = io_wait_changed(io, UINT64_MAX);
+    }
+    for (uint32_t i = 0; i < count && canceling.canceled; i++)
+        atomic_store_explicit(&calls[i].canceled, true, memory_order_relaxed);
+    for (uint32_t i = 0; i < count; i++) {
+        while (!calls[i].done)
+            pthread_cond_wait(&io->changed, &io->mutex);
+    }
 }
 
 enum err io_call(struct io *io, struct call *calls, uint32_t count)
@@ -167,6 +225,7 @@ enum err io_call(struct io *io, struct call *calls, uint32_t count)
 
     pthread_mutex_lock(&io->mutex);
     for (uint32_t i = 0; i < count; i++) {
+        atomic_store_explicit(&calls[i].canceled, false, memory_order_relaxed);
         calls[i].next = io->called;
         io->called = &calls[i];
     }
@@ -174,14 +233,12 @@ enum err io_call(struct io *io, struct call *calls, uint32_t count)
     io_wake(io);
 
     pthread_mutex_lock(&io->mutex);
-    for (uint32_t i = 0; i < count; i++) {
-        while (!calls[i].done)
-            pthread_cond_wait(&io->changed, &io->mutex);
-        if (first.code == ERR_OK)
-            first = calls[i].result;
-    }
+    canceling.canceled = false;
+    wait_for_calls(io, calls, count);
+    for (uint32_t i = 0; i < count && first.code == ERR_OK; i++)
+        first = calls[i].result;
     pthread_mutex_unlock(&io->mutex);
-    return err_restore(&first);
+    return canceling.canceled ? err_set(ERR_CANCELED, IO_CANCELED) : err_restore(&first);
 }
 
 enum err io_call_with(struct io *io, struct call *call, struct bytes *request, const char *what)
@@ -213,7 +270,8 @@ enum err io_flush(struct io *io, uint64_t wait_ns)
         io->failed.code = ERR_OK;
     pthread_mutex_unlock(&io->mutex);
     if (left > 0)
-        return err_set(ERR_TIMEOUT, "%" PRIu64 " batches are not acknowledged yet", left);
+        return err_set(io_was_canceled() ? ERR_CANCELED : ERR_TIMEOUT,
+                       "%" PRIu64 " batches are not acknowledged yet", left);
     return failed.code == ERR_OK ? ERR_OK : err_restore(&failed);
 }
 
@@ -229,6 +287,8 @@ enum err io_wait_room(struct io *io, size_t bytes, uint64_t wait_ns)
             err = ERR_TIMEOUT;
     }
     pthread_mutex_unlock(&io->mutex);
+    if (err != ERR_OK && io_was_canceled())
+        return err_set(ERR_CANCELED, IO_CANCELED);
     return err == ERR_OK ? ERR_OK
                          : err_set(err, "batches in flight occupied %zu bytes for %" PRIu64 " ms",
                                    bytes, wait_ns / 1000000);

@@ -70,6 +70,7 @@ struct io_counts {
 };
 
 #define IO_OUTLIVED "the site was recovered from one node since the last write: restart this writer"
+#define IO_CANCELED "the call was canceled"
 
 struct io {
     struct io_options options; /* Set before the thread starts, then only read. */
@@ -131,8 +132,12 @@ struct io {
 /* ---- Any thread (callers') ----------------------------------------------------------------- */
 
 /** Wait until something that `mutex` guards has changed. The caller holds the mutex. False:
- * `until_ns` has passed. */
+ * `until_ns` has passed, or io_was_canceled(). */
 bool io_wait_changed(struct io *io, uint64_t until_ns);
+/** Whether the check of millrace_cancel_when() has ended this thread's last wait. */
+bool io_was_canceled(void);
+/** Run that check if it is due, for work that does not wait. ERR_CANCELED. */
+MUST_CHECK enum err io_check_canceled(void);
 
 /** Number of shards of the site. It is known after the start and never changes. */
 uint32_t io_shards(struct io *io);

@@ -413,7 +413,7 @@ static enum err start_thread_and_wait(struct io *io, uint64_t wait_ns)
     if (wait_for_site(io, wait_ns))
         return ERR_OK;
     end_thread(io);
-    return describe_seeds(io);
+    return io_was_canceled() ? err_set(ERR_CANCELED, IO_CANCELED) : describe_seeds(io);
 }
 
 enum err io_start(const struct io_options *options, uint64_t wait_ns, struct io **ret_io)

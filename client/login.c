@@ -131,8 +131,48 @@ static enum err take_file(struct login *login)
 
 /* ---- All sources --------------------------------------------------------------------------- */
 
-enum err login_init(struct login *login, const struct millrace_login *given)
+static enum err read_token(struct login *login)
 {
+    const char *path = login->url.texts[URL_TOKEN_FILE];
+    enum err err = read_text(path, true, &login->token_text);
+    char *token = login->token_text;
+
+    if (err != ERR_OK)
+        return err_wrap(err, "token-file");
+    token[strcspn(token, "\n")] = '\0';
+    login->values[LOGIN_TOKEN] = token = trim(token);
+    return *token != '\0' ? ERR_OK : err_set(ERR_INVALID, "token-file: %s has no token", path);
+}
+
+/* Apply the caller's nodes. A connection string without addresses leaves them to the environment or
+ * the file, which may have a connection string too. */
+static enum err take_nodes(struct login *login, const char *nodes)
+{
+    static const enum url_part parts[LOGIN_NAMES] = {URL_NODES, URL_TLS_CA, URL_TLS_CERT,
+                                                     URL_TLS_KEY, URL_TOKEN};
+    const char *const sources[] = {nodes, login->values[LOGIN_NODE]};
+    enum err err = ERR_OK;
+
+    login->values[LOGIN_NODE] = NULL;
+    for (size_t i = 0; i < 2 && err == ERR_OK && login->url.texts[URL_NODES] == NULL; i++) {
+        if (sources[i] == NULL)
+            continue;
+        if (!url_is_meant(sources[i])) {
+            login->values[LOGIN_NODE] = sources[i];
+            break;
+        }
+        err = url_add(&login->url, sources[i]);
+    }
+    for (size_t i = 0; i < LOGIN_NAMES; i++) {
+        if (login->url.texts[parts[i]] != NULL)
+            login->values[i] = login->url.texts[parts[i]];
+    }
+    return err;
+}
+
+enum err login_init_at(struct login *login, const struct millrace_login *given, const char *nodes)
+{
+    const char *own[LOGIN_NAMES] = {0};
     enum err err;
 
     *login = (struct login){0};
@@ -140,24 +180,37 @@ enum err login_init(struct login *login, const struct millrace_login *given)
         if (given->size < sizeof *given)
             return err_set(ERR_INVALID, "millrace_login.size is %zu, at least %zu is expected",
                            given->size, sizeof *given);
-        login->values[LOGIN_TLS_CA] = given->tls_ca;
-        login->values[LOGIN_TLS_CERT] = given->tls_cert;
-        login->values[LOGIN_TLS_KEY] = given->tls_key;
-        login->values[LOGIN_TOKEN] = given->token;
+        own[LOGIN_TLS_CA] = given->tls_ca;
+        own[LOGIN_TLS_CERT] = given->tls_cert;
+        own[LOGIN_TLS_KEY] = given->tls_key;
+        own[LOGIN_TOKEN] = given->token;
     }
-    for (size_t i = 0; i < LOGIN_NAMES; i++) {
-        if (login->values[i] == NULL)
-            login->values[i] = getenv(names[i].variable);
-    }
+    for (size_t i = 0; i < LOGIN_NAMES; i++)
+        login->values[i] = getenv(names[i].variable);
     err = take_file(login);
+    if (err == ERR_OK)
+        err = take_nodes(login, nodes);
+    if (err == ERR_OK && login->url.texts[URL_TOKEN_FILE] != NULL && own[LOGIN_TOKEN] == NULL)
+        err = read_token(login);
+    for (size_t i = 0; i < LOGIN_NAMES; i++) {
+        if (own[i] != NULL)
+            login->values[i] = own[i];
+    }
     if (err != ERR_OK)
         login_fini(login);
     return err;
 }
 
+enum err login_init(struct login *login, const struct millrace_login *given)
+{
+    return login_init_at(login, given, NULL);
+}
+
 void login_fini(struct login *login)
 {
     free(login->text);
+    free(login->token_text);
+    url_fini(&login->url);
     *login = (struct login){0};
 }
 

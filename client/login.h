@@ -2,7 +2,7 @@
  * login.h - how a site knows this program, and this program the site: put together from what the
  * caller says, the environment and a file.
  *
- *     caller  >  $MILLRACE_TLS_CA, ...  >  file
+ *     caller  >  connection string  >  $MILLRACE_TLS_CA, ...  >  file
  *
  *     # $MILLRACE_CONFIG, else ~/.config/millrace/client.conf, else /etc/millrace/client.conf
  *     node = 10.0.0.1:7400,10.0.0.2:7400
@@ -17,6 +17,7 @@
 #define CLIENT_LOGIN_H
 
 #include "client/millrace.h"
+#include "client/net/url.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 
@@ -34,12 +35,18 @@ enum login_name {
 };
 
 struct login {
-    const char *values[LOGIN_NAMES]; /* Borrowed from the caller, the environment or `text`. */
+    const char *values[LOGIN_NAMES]; /* Borrowed from the caller, the environment or below. */
     char *text;                      /* Owned: the file; NULL: there is none. */
+    struct url url;                  /* From the node's value, if that is a connection string. */
+    char *token_text;                /* Owned: the file that token-file names, or NULL. */
 };
 
 /** Put everything together. `given` may be NULL. ERR_INVALID and ERR_IO name the file and line. */
 MUST_CHECK enum err login_init(struct login *login, const struct millrace_login *given);
+/** The same, with the caller's addresses or connection string, or NULL. values[LOGIN_NODE] is never
+ * a connection string afterward. */
+MUST_CHECK enum err login_init_at(struct login *login, const struct millrace_login *given,
+                                  const char *nodes);
 void login_fini(struct login *login);
 
 /** The token; NULL: there is none. Borrowed until login_fini(). */

@@ -94,8 +94,8 @@ struct millrace_ack {
 
 /** A zeroed struct has the defaults. Strings are copied. */
 struct millrace_options {
-    /* "HOST:PORT,..."; or the path of one node's admin socket, which begins with '/'. NULL:
-     * $MILLRACE_NODE, else 127.0.0.1:7400. */
+    /* "HOST:PORT,..."; or the path of one node's admin socket, which begins with '/'; or a
+     * connection string (millrace_connect()). NULL: $MILLRACE_NODE, else 127.0.0.1:7400. */
     const char *nodes;
     /* NULL: "default". Rows go to its default retention policy; "DATABASE/POLICY" names another. */
     const char *database;
@@ -144,6 +144,9 @@ struct millrace_login {
 MILLRACE_API enum millrace_code millrace_open_as(const struct millrace_options *options,
                                                  const struct millrace_login *login,
                                                  struct millrace **ret);
+/** The same with a connection string, which errors never quote: "millrace://HOST:PORT,.../DATABASE"
+ * and "?tls-ca=FILE&token-file=FILE&timeout=30s", for example. NULL: $MILLRACE_NODE. */
+MILLRACE_API enum millrace_code millrace_connect(const char *text, struct millrace **ret);
 /** Flushes for up to timeout_ms, then frees. Returns what the flush did. NULL is allowed. */
 MILLRACE_API enum millrace_code millrace_close(struct millrace *m);
 

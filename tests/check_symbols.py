@@ -17,6 +17,10 @@ from support import checks
 
 # File: prefixes that are not its name, because its header speaks of several things.
 ALSO = {
+    "client/arrow/arrow_read.c": ["millrace_"],
+    "client/arrow/arrow_write.c": ["millrace_"],
+    "client/arrow/cursor.c": ["millrace_"],
+    "client/python/native/native.c": ["PyInit_"],
     "replication/witness/testimony.c": ["lineage_"],
     "storage/base/bytes.c": ["array_", "reader_"],
     "storage/disk/file.c": ["disk_"],

@@ -53,6 +53,7 @@ enum {
 
     /* Release 0.6.0. */
     LEVEL_SITE_MAP = 6, /* Nodes can be added and removed, and need not store every shard. */
+    LEVEL_TYPED = 6,    /* INFLUXQL frames that name a language: typed columns, and PromQL. */
     LEVEL_ROLLUPS = 6,  /* Continuous queries. */
     LEVEL_CHANGES = 6,  /* Queries for the changes after a log index, and digests. */
     LEVEL_UPLINKS = 6,  /* Claims, fenced deletes, and clients that are bound to a tag. */

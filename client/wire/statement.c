@@ -20,6 +20,8 @@ static const uint8_t members[UINT8_MAX + 1] = {
     [STATEMENT_COLUMN] = NAME,
     [STATEMENT_WARNING] = TEXT,
     [STATEMENT_RESULT] = BITS | TEXT,
+    [STATEMENT_SHAPE] = BITS,
+    [STATEMENT_TYPE] = BITS | NAME,
 };
 
 static struct slice get_text(struct reader *reader)
@@ -33,6 +35,13 @@ void statement_put(const struct statement *statement, struct bytes *out)
     bytes_put_u8(out, statement->may_change);
     bytes_put_string(out, statement->database.data, statement->database.size);
     bytes_put_string(out, statement->text.data, statement->text.size);
+    if (statement->language == STATEMENT_UNTYPED)
+        return;
+    bytes_put_u8(out, (uint8_t)statement->language);
+    bytes_put_string(out, statement->params.data, statement->params.size);
+    bytes_put_u64(out, (uint64_t)statement->start_ns);
+    bytes_put_u64(out, (uint64_t)statement->end_ns);
+    bytes_put_u64(out, (uint64_t)statement->step_ns);
 }
 
 enum err statement_get(const void *bytes, size_t size, struct statement *ret_statement)
@@ -40,13 +49,22 @@ enum err statement_get(const void *bytes, size_t size, struct statement *ret_sta
     struct reader reader = reader_on(bytes, size);
     uint32_t consistency = reader_u8(&reader), may_change = reader_u8(&reader);
     struct slice database = get_text(&reader), text = get_text(&reader);
+    struct statement got = {database, text, consistency, .may_change = may_change == 1};
 
+    if (reader_left(&reader) > 0) {
+        got.language = reader_u8(&reader);
+        got.params = get_text(&reader);
+        got.start_ns = (int64_t)reader_u64(&reader);
+        got.end_ns = (int64_t)reader_u64(&reader);
+        got.step_ns = (int64_t)reader_u64(&reader);
+        reader.bad |= got.language != STATEMENT_INFLUXQL && got.language != STATEMENT_PROMQL;
+    }
     if (!reader_done(&reader) || consistency > QUERY_ANY || may_change > 1 ||
         database.size > NAME_SIZE_MAX || memchr(database.data, '\0', database.size) ||
         memchr(text.data, '\0', text.size))
         return err_set(ERR_INVALID,
                        "INFLUXQL: expected a consistency, 0 or 1, a database and a text");
-    *ret_statement = (struct statement){database, text, consistency, may_change == 1};
+    *ret_statement = got;
     return ERR_OK;
 }
 

@@ -1,11 +1,16 @@
 /*
- * statement.h - InfluxQL in frames: the question, and the items that its answer is made of.
+ * statement.h - text queries in frames: the request, and the items that its response is made of.
  *
  *     client   INFLUXQL        INFLUXQL_MORE         INFLUXQL_MORE
  *     node            PART                   PART ...              PART (last)
  *
- *     answer = { result }        result = { series }, { WARNING }, RESULT
+ *     answer = { result }        result = { shape }, { series }, { WARNING }, RESULT
+ *     shape  = SHAPE, { TYPE }
  *     series = SERIES, { TAG }, { COLUMN }, { a cell for each column }
+ *
+ * A shape announces the tags and columns of all series of its result, and their types, so a reader
+ * can fix its schema before the first row. The last shape counts. Only a SELECT or a PromQL query
+ * has one, and only if the request names its language.
  *
  * A part is a byte of flags and whole items. docs/internals/protocol.md has the bytes.
  *
@@ -19,10 +24,20 @@
 #include "storage/base/err.h"
 #include "storage/base/types.h"
 
+/* These numbers are sent. */
+enum statement_language {
+    STATEMENT_UNTYPED = 0, /* InfluxQL below LEVEL_TYPED: no members after `may_change`. */
+    STATEMENT_INFLUXQL = 1,
+    STATEMENT_PROMQL = 2,
+};
+
 struct statement {
     struct slice database, text; /* Without NUL. */
     uint32_t consistency;        /* As in struct query. */
     bool may_change;             /* Without it, the question may be repeated at any node. */
+    uint32_t language;
+    struct slice params;               /* InfluxQL: JSON, or empty. */
+    int64_t start_ns, end_ns, step_ns; /* PromQL. A step of 0 is an instant query. */
 };
 
 enum statement_flags {
@@ -39,6 +54,12 @@ enum statement_kind {
     STATEMENT_COLUMN = 18,
     STATEMENT_WARNING = 19,
     STATEMENT_RESULT = 20,
+    STATEMENT_SHAPE = 21, /* `bits` is 1 if its series may belong to several tables. */
+    /* A name. `bits` is STATEMENT_TAG for a tag of the series. For a column it is the kind of its
+     * cells, STATEMENT_TAG_COLUMN, or 0 if unknown. A number may still have another kind: a sum
+     * that exceeds 64 bits is a float. */
+    STATEMENT_TYPE = 22,
+    STATEMENT_TAG_COLUMN = 23, /* Not an item: a selected tag, whose cells are strings. */
 };
 
 struct statement_item {
@@ -56,5 +77,35 @@ MUST_CHECK enum err statement_get(const void *bytes, size_t size, struct stateme
 void statement_put_item(const struct statement_item *item, struct bytes *out);
 /** ERR_END: there is no other; ERR_INVALID. */
 MUST_CHECK enum err statement_get_item(struct reader *reader, struct statement_item *ret_item);
+
+/* ---- Cells, without a check of the room. Each returns the end of what it wrote. ------------- */
+
+enum { STATEMENT_CELL_MAX = 13 }; /* Bytes of a cell, apart from its text. */
+
+static inline uint8_t *statement_write_number(uint8_t *at, unsigned kind, uint64_t bits)
+{
+    *at = (uint8_t)kind;
+    memcpy(at + 1, &bits, sizeof bits);
+    return at + 1 + sizeof bits;
+}
+
+static inline uint8_t *statement_write_time(uint8_t *at, uint64_t bits, int32_t offset_s)
+{
+    at = statement_write_number(at, STATEMENT_TIME, bits);
+    memcpy(at, &offset_s, sizeof offset_s);
+    return at + sizeof offset_s;
+}
+
+static inline uint8_t *statement_write_text(uint8_t *at, struct slice text)
+{
+    size_t size = text.size;
+
+    for (*at++ = FIELD_STRING; size >= 0x80; size >>= 7)
+        *at++ = (uint8_t)(size | 0x80);
+    *at++ = (uint8_t)size;
+    if (text.size > 0)
+        memcpy(at, text.data, text.size);
+    return at + text.size;
+}
 
 #endif

@@ -109,6 +109,19 @@ deb_package(gateway millrace-gateway database
 stores their values in a site. If several machines run it, one polls each TCP
 bus, and another takes over when that one fails.")
 
+if(TARGET millrace_python)
+    list(APPEND CPACK_COMPONENTS_ALL python)
+    deb_package(python python3-millrace python "Python client of the Millrace time-series database"
+"This module writes rows, NumPy columns and data frames to a site. It returns
+the results of InfluxQL and PromQL queries as pandas frames or Arrow streams.")
+    set(CPACK_DEBIAN_PYTHON_PACKAGE_DEPENDS "python3 (>= 3.11~)")
+    set(CPACK_DEBIAN_PYTHON_PACKAGE_SUGGESTS python3-pandas)
+    set(CPACK_DEBIAN_PYTHON_PACKAGE_CONTROL_EXTRA
+        ${CMAKE_CURRENT_SOURCE_DIR}/python/postinst ${CMAKE_CURRENT_SOURCE_DIR}/python/prerm)
+else()
+    message(WARNING "python3-millrace is left out: run tests/support/install_deps.sh package")
+endif()
+
 set(CPACK_DEBIAN_DAEMON_PACKAGE_CONTROL_EXTRA
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/conffiles
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/config

@@ -17,6 +17,27 @@ static void put(struct influxql_answer *answer, struct statement_item item)
     statement_put_item(&item, answer->out);
 }
 
+static void put_type(struct influxql_answer *answer, const char *name, unsigned type)
+{
+    put(answer, (struct statement_item){
+                    .kind = STATEMENT_TYPE, .bits = type, .name = slice_from_text(name)});
+}
+
+static void put_shape(struct influxql_answer *answer, const struct influxql_shape *shape)
+{
+    put(answer, (struct statement_item){.kind = STATEMENT_SHAPE, .bits = shape->several_tables});
+    for (size_t i = 0; shape->tags != NULL && shape->tags[i] != NULL; i++)
+        put_type(answer, shape->tags[i], STATEMENT_TAG);
+    for (size_t i = 0; shape->columns[i] != NULL; i++) {
+        unsigned type = shape->types[i];
+
+        put_type(answer, shape->columns[i],
+                 type == INFLUXQL_CELL_TIME    ? STATEMENT_TIME
+                 : type == INFLUXQL_COLUMN_TAG ? STATEMENT_TAG_COLUMN
+                                               : type);
+    }
+}
+
 static void put_series(struct influxql_answer *answer, const struct influxql_series *series)
 {
     put(answer, (struct statement_item){.kind = STATEMENT_SERIES, .name = series->name});
@@ -34,21 +55,30 @@ static bool is_finite(uint64_t bits)
     return isfinite(float_from_bits(bits)) != 0;
 }
 
+/* This writes what statement_put_item() would, with one check of the room for a whole row. */
 static void put_row(struct influxql_answer *answer, const struct influxql_cell *cells)
 {
-    for (const struct influxql_cell *cell = cells; cell < cells + answer->column_count; cell++) {
+    const struct influxql_cell *end = cells + answer->column_count;
+    size_t most = (size_t)answer->column_count * STATEMENT_CELL_MAX;
+    uint8_t *at;
+
+    for (const struct influxql_cell *cell = cells; cell < end; cell++)
+        most += cell->type == FIELD_STRING ? cell->text.size : 0;
+    at = bytes_add(answer->out, most);
+    if (at == NULL)
+        return;
+    for (const struct influxql_cell *cell = cells; cell < end; cell++) {
         if (cell->type == INFLUXQL_CELL_NULL ||
             (cell->type == FIELD_FLOAT && !is_finite(cell->bits)))
-            put(answer, (struct statement_item){.kind = STATEMENT_NULL});
+            *at++ = STATEMENT_NULL;
         else if (cell->type == INFLUXQL_CELL_TIME)
-            put(answer, (struct statement_item){.kind = STATEMENT_TIME,
-                                                .offset_s = cell->offset_s,
-                                                .bits = cell->bits});
+            at = statement_write_time(at, cell->bits, cell->offset_s);
         else if (cell->type == FIELD_STRING)
-            put(answer, (struct statement_item){.kind = FIELD_STRING, .text = cell->text});
+            at = statement_write_text(at, cell->text);
         else
-            put(answer, (struct statement_item){.kind = cell->type, .bits = cell->bits});
+            at = statement_write_number(at, cell->type, cell->bits);
     }
+    answer->out->size = (size_t)(at - answer->out->data);
 }
 
 static void put_result(struct influxql_answer *answer, enum err code, const char *error)
@@ -66,7 +96,16 @@ static void put_end(struct influxql_answer *answer)
     (void)answer; /* A flag of the part says it. */
 }
 
-static const struct influxql_form form = {
+static const struct influxql_form typed_form = {
+    .shape = put_shape,
+    .series = put_series,
+    .row = put_row,
+    .result = put_result,
+    .end = put_end,
+    .can_retract = true,
+};
+
+static const struct influxql_form untyped_form = {
     .series = put_series,
     .row = put_row,
     .result = put_result,
@@ -123,7 +162,8 @@ static enum err start(struct native_conn *conn, const struct statement *statemen
     struct influxql_request request = {
         .text = statement->text,
         .database = statement->database,
-        .style.form = &form,
+        .params = statement->params,
+        .style.form = statement->language == STATEMENT_UNTYPED ? &untyped_form : &typed_form,
         .read_only = statement->may_change
                          ? NULL
                          : "the statement changes data, but the request is read-only",
@@ -135,7 +175,9 @@ static enum err start(struct native_conn *conn, const struct statement *statemen
         .wake = pump,
         .ctx = conn,
     };
-    enum err err = influxql_new(&request, &with.job);
+    enum err err = statement->language == STATEMENT_PROMQL
+                       ? err_set(ERR_VERSION, "this node does not evaluate PromQL")
+                       : influxql_new(&request, &with.job);
 
     conn->influxql.may_change = statement->may_change;
     return err != ERR_OK ? err : query_task_new(conn->server->worker, &with, &conn->influxql.task);

@@ -600,6 +600,8 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
         break;
     case FRAME_CANCEL:
         native_query_cancel(conn, header->request);
+        if (conn->influxql.number == header->request)
+            native_influxql_end(conn);
         break;
     default:
         serve_node(conn, header, payload);

@@ -12,7 +12,7 @@ import pytest
 from harness import ROOT, output_of
 
 VERSION = re.findall(r"project\(millrace VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
-NAMES = ("millrace", "millrace-gateway", "millrace-loadgen", "libmillrace0", "libmillrace-dev")
+NAMES = ("millrace", "millrace-gateway", "millrace-loadgen", "libmillrace0", "libmillrace-dev", "python3-millrace")
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin", "DEBIAN_FRONTEND": "noninteractive"}
 
 # In the place of the unit.
@@ -94,6 +94,19 @@ def test_node_demands_tls_and_hides_its_key(tree: pathlib.Path) -> None:
 def test_program_builds_with_the_library(tree: pathlib.Path, flags: str) -> None:
     shutil.copy(ROOT / "docs/example.c", tree)
     assert "pressure 4.495" in inside(tree, f"gcc -o example example.c {flags}\n{START}./example")
+
+
+def test_python_package_writes_and_queries_and_leaves_nothing_behind(tree: pathlib.Path) -> None:
+    assert inside(tree, START + """
+        python3 -c 'if True:
+            import millrace
+            with millrace.connect() as db:
+                db.write_lines("pump,id=7 pressure=4.25 1")
+                print(*db.query("SELECT * FROM pump"))'
+        dpkg --purge python3-millrace >&2
+        test ! -e /usr/lib/python3/dist-packages/millrace
+        dpkg --install /packages/python3-millrace_*.deb >&2
+    """) == "(1, '7', 4.25)\n"
 
 
 def test_manual_leads_to_a_secured_site_of_three(tree: pathlib.Path) -> None:

@@ -23,21 +23,23 @@ for purpose in "$@"; do
     case $purpose in
     build) more= ;;
     quick) more="libcriterion-dev mold python3-pytest python3-pytest-xdist openssl tzdata" ;;
-    package) more="dpkg-dev file" ;;
+    package) more="dpkg-dev file libpython3-dev" ;;
     arm64) more="gcc-aarch64-linux-gnu g++-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
     armhf) more="gcc-arm-linux-gnueabihf g++-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-user
         curl openssl tzdata" ;;
     # Only the earlier releases, which the upgrade tests build, use http-parser.
     test) more="clang clang-format libcriterion-dev python3-pytest python3-pytest-xdist
         curl git iproute2 libcoap3-bin libhttp-parser-dev man-db mold openssl tzdata
+        libpython3-dev python3-numpy python3-pandas
         mosquitto mosquitto-clients python3-pymodbus python3-serial python3-serial-asyncio" ;;
     lint) more="ansible ansible-lint clang-tidy flake8 lintian mypy shellcheck systemd" ;;
     debian) more="docker-compose mmdebstrap qemu-user python3-yaml" ;;
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
     devices) more="mosquitto-clients nodejs node-mqtt openssl python3-paho-mqtt" ;;
+    python) more="git libpython3-dev python3-pandas python3-pip python3-setuptools python3-venv python3-wheel" ;;
     prometheus) more="prometheus python3-numpy" ;;
     browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;
-    *) echo "$purpose: unknown; known are build, quick, package, arm64, armhf, test, lint, debian, clients, devices, prometheus, browser" >&2
+    *) echo "$purpose: unknown; known are build, quick, package, arm64, armhf, test, lint, debian, clients, devices, python, prometheus, browser" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

@@ -8,6 +8,7 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_time.h"
 #include "client/cli/read/cell.h"
+#include "client/login.h"
 #include "storage/base/check.h"
 
 enum {
@@ -170,6 +171,47 @@ static int store(const struct cli_option *option, char *value)
     return CLI_OK;
 }
 
+/* Make the credentials of a connection string count like their options. A command may connect to
+ * further addresses. */
+static int export_login(const struct login *login)
+{
+    static const enum url_part parts[] = {URL_TLS_CA, URL_TLS_CERT, URL_TLS_KEY, URL_TOKEN};
+    static const enum login_name values[] = {LOGIN_TLS_CA, LOGIN_TLS_CERT, LOGIN_TLS_KEY,
+                                             LOGIN_TOKEN};
+
+    for (size_t i = 0; i < sizeof logins / sizeof *logins; i++) {
+        char name[32];
+
+        if (login->url.texts[parts[i]] == NULL && (parts[i] != URL_TOKEN || !login->token_text))
+            continue;
+        (void)snprintf(name, sizeof name, "%s ", logins[i].option + strlen("--"));
+        if (cli_option_given(name) != NULL)
+            return cli_usage(parsing, "%s conflicts with the connection string", logins[i].option);
+        if (setenv(logins[i].variable, login->values[values[i]], 1) != 0)
+            return cli_error(parsing, CLI_FAILED, "out of memory");
+    }
+    return CLI_OK;
+}
+
+/* Commands name their database in messages and statements, so they must know the one of a
+ * connection string. An invalid string is reported when the command connects. */
+static int take_connection_string(const struct cli_option *options)
+{
+    static struct login login; /* The database is borrowed from it. */
+    const struct cli_option *node = options;
+
+    while (node->name != NULL && (strcmp(node->name, "node") != 0 || node->text == NULL))
+        node++;
+    login_fini(&login);
+    if (node->name == NULL || login_init_at(&login, NULL, *node->text) != ERR_OK)
+        return CLI_OK;
+    if (node[1].ctx != NULL && strcmp(node[1].name, "db") == 0 && !cli_option_given("db ") &&
+        login.url.texts[URL_DATABASE] != NULL) {
+        *node[1].text = login.url.texts[URL_DATABASE];
+    }
+    return export_login(&login);
+}
+
 int cli_option_parse(const char *command, const char *usage, const struct cli_option *options,
                      int *argc, char ***argv)
 {
@@ -200,5 +242,5 @@ int cli_option_parse(const char *command, const char *usage, const struct cli_op
     }
     *argc -= optind;
     *argv += optind;
-    return CLI_OK;
+    return take_connection_string(options);
 }

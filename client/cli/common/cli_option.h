@@ -51,7 +51,7 @@ struct cli_option {
  * the whole site ignore --db for the given reason. */
 /* clang-format off */
 #define CLI_CONNECT_OPTIONS(connect) \
-    {"node", .text = &(connect)->nodes}, {"db", .text = &(connect)->database}
+    {"node", .text = &(connect)->nodes}, {"db", .text = &(connect)->database, .ctx = (connect)}
 #define CLI_SITE_OPTIONS(connect, reason) \
     {"node", .text = &(connect)->nodes}, {"db", .ignored = (reason)}
 /* clang-format on */
@@ -59,8 +59,9 @@ struct cli_option {
 #define CLI_CONNECT_HELP \
     CLI_NODE_HELP "  --db NAME               database (default: default)\n" CLI_LOGIN_HELP
 #define CLI_SITE_HELP CLI_NODE_HELP CLI_LOGIN_HELP
-#define CLI_NODE_HELP \
-    "  --node HOST:PORT[,...]  nodes to connect to (default: $MILLRACE_NODE, 127.0.0.1:7400)\n"
+#define CLI_NODE_HELP                                                                            \
+    "  --node HOST:PORT[,...]  nodes to connect to (default: $MILLRACE_NODE, 127.0.0.1:7400),\n" \
+    "                          or a connection string: millrace://HOST:PORT,.../DATABASE?...\n"
 #define CLI_LOGIN_HELP                                                                         \
     "  --tls-ca FILE           connect with TLS, and verify the nodes against this CA\n"       \
     "  --tls-cert FILE, --tls-key FILE    authenticate with this client certificate and key\n" \

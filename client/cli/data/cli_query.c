@@ -13,10 +13,12 @@
 #include "client/result.h"
 #include "client/wire/amount.h"
 #include "client/wire/windows.h"
+#include "storage/base/clk.h"
 
 static const char usage[] =
     "millrace query --table NAME [options]  query rows, aggregates or latest values of a table\n"
     "millrace query STATEMENTS [options]    run InfluxQL statements: SELECT, SHOW, DROP, ...\n"
+    "millrace query --promql EXPR [options] evaluate a PromQL expression\n"
     "\n" CLI_CONNECT_HELP "  --table NAME            table to query (required without STATEMENTS)\n"
     "  --field NAME[,...]      only these fields (repeatable; default: all)\n"
     "  --where TAG=VALUE[,...] only series matching all conditions; also TAG!=VALUE, TAG=~PATTERN\n"
@@ -38,6 +40,8 @@ static const char usage[] =
     "  --values TAG            list their values of this tag\n"
     "  --limit ROWS            return at most this many rows, ordered by tags and then by time\n"
     "  --desc                  reverse the order: last series first, newest row first\n"
+    "  --promql EXPR           evaluate EXPR at --to (default: now), or from --from in steps of\n"
+    "                          --every (default: 1/250 of the range, in whole seconds)\n"
     "  --consistency NAME      leader, linearizable, any (default: leader)\n"
     "  --timeout SECONDS       time limit (default: 30; for statements, 32 per response part)\n"
     "  --format NAME           table, csv, json, plot (default: table)\n"
@@ -55,16 +59,17 @@ static const char usage[] =
     "Examples\n"
     "  millrace query 'SHOW MEASUREMENTS'\n"
     "  millrace query 'SELECT max(used) FROM mem WHERE time > now() - 1h GROUP BY time(1m), host'\n"
+    "  millrace query --promql 'rate(net_bytes_recv[5m])' --from -1h --every 1m\n"
     "  millrace query --table cpu --last\n"
     "  millrace query --table cpu --field usage_user --where 'host=a,cpu!=cpu-total' --from -1h\n"
     "  millrace query --table cpu --agg mean --every 1m --group-by host --from -1d --format csv\n"
-    "  millrace query --table cpu --where host=a,cpu=cpu0 --desc --limit 10\n"
     "  millrace query --table meter --agg sum:kwh,max:kw --every 1d --zone Europe/Berlin\n"
     "  millrace query --table cpu --values host --where 'dc=~eu-.*'\n"
     "  millrace query --table mem --field used_percent --from -15m --format plot\n"
     "\n" CLI_EXIT_HELP;
 
 enum { WIDTH_MIN = 40, WIDTH_MAX = 1000, HEIGHT_MIN = 2, HEIGHT_MAX = 100 };
+enum { PROMQL_STEPS = 250 }; /* Of a range without --every. */
 
 struct arguments {
     struct cli_select select;
@@ -72,6 +77,7 @@ struct arguments {
     struct cli_list fields, groups;
     struct cli_answer_options answer;
     const char *statements; /* NULL: the options describe the query. */
+    const char *promql;     /* NULL: none. */
     const char *format;
     bool raw;
     uint64_t width, height; /* Size of a plot in characters and lines; 0: to fit the terminal. */
@@ -143,6 +149,43 @@ static bool offset_fits(const struct windows *window)
            (window->offset_ns == 0 || window->offset_ns < window->every_ns);
 }
 
+static int check_format(const char *format)
+{
+    if (strcmp(format, "table") != 0 && strcmp(format, "csv") != 0 && strcmp(format, "json") != 0 &&
+        strcmp(format, "plot") != 0)
+        return cli_usage("query", "--format %s: expected table, csv, json or plot", format);
+    return CLI_OK;
+}
+
+static int check_promql(struct arguments *arguments)
+{
+    const struct cli_select *select = &arguments->select;
+    struct millrace_query *query = &arguments->query;
+    const char *other = cli_option_given("table where field agg offset group-by last series labels "
+                                         "values limit desc ");
+
+    if (other != NULL)
+        return cli_usage("query", "--promql cannot be combined with --%s", other);
+    if (arguments->statements != NULL)
+        return cli_usage("query", "unexpected argument \"%s\": put the expression in quotes",
+                         arguments->statements);
+    query->to_ns = select->has_to ? select->to_ns : clk_wall_ns();
+    query->from_ns = select->has_from ? select->from_ns : query->to_ns;
+    query->every_ns = arguments->answer.window.every_ns;
+    if (arguments->answer.window.months > 0)
+        return cli_usage("query", "--every: a step of PromQL cannot be months or years");
+    if (query->every_ns > 0 && !select->has_from)
+        return cli_usage("query", "--every requires --from");
+    if (query->from_ns > query->to_ns)
+        return cli_usage("query", "--from must not be after --to");
+    if (select->has_from && query->every_ns == 0) {
+        int64_t step_s = (query->to_ns / NS_PER_S - query->from_ns / NS_PER_S) / PROMQL_STEPS;
+
+        query->every_ns = (step_s > 0 ? step_s : 1) * NS_PER_S;
+    }
+    return check_format(arguments->format);
+}
+
 static int check(struct arguments *arguments)
 {
     struct millrace_query *query = &arguments->query;
@@ -162,10 +205,8 @@ static int check(struct arguments *arguments)
                          arguments->statements, describing);
     if (!query->table && !arguments->statements)
         return cli_usage("query", "--table or a statement such as 'SHOW MEASUREMENTS' is required");
-    if (strcmp(arguments->format, "table") != 0 && strcmp(arguments->format, "csv") != 0 &&
-        strcmp(arguments->format, "json") != 0 && strcmp(arguments->format, "plot") != 0)
-        return cli_usage("query", "--format %s: expected table, csv, json or plot",
-                         arguments->format);
+    if (check_format(arguments->format) != CLI_OK)
+        return CLI_USAGE;
     if (query->every_ns > 0 && !aggregates)
         return cli_usage("query", "--every requires --agg");
     if (!offset_fits(&arguments->answer.window))
@@ -202,7 +243,7 @@ static struct cli_plot_options plot_options(const struct arguments *arguments)
         .height = arguments->height ? (unsigned)arguments->height : 8,
         .colours = cli_colours(stdout),
         .table = arguments->query.table,
-        .of_statement = arguments->statements != NULL,
+        .of_statement = arguments->statements != NULL || arguments->promql != NULL,
     };
 
     if (plot.width < WIDTH_MIN)
@@ -289,7 +330,10 @@ static int run_statements(const struct arguments *arguments)
 
     if (code != CLI_OK)
         return code;
-    code = cli_influxql(m, arguments->statements, &arguments->query, &sheet);
+    if (arguments->promql != NULL)
+        code = cli_influxql_promql(m, arguments->promql, &arguments->query, &sheet);
+    else
+        code = cli_influxql(m, arguments->statements, &arguments->query, &sheet);
     cli_sheet_fini(&sheet);
     millrace_close(m);
     return code;
@@ -315,6 +359,7 @@ int cli_query(int argc, char **argv)
         {"values", .list = &arguments.fields},
         {"limit", .number = &query->limit, .min = 1, .max = UINT64_MAX},
         {"desc", .flag = &arguments.answer.descending},
+        {"promql", .text = &arguments.promql},
         {"consistency", .text = &query->consistency},
         {"timeout", .number = &timeout_s, .min = 1, .max = 3600},
         {"format", .text = &arguments.format},
@@ -340,8 +385,8 @@ int cli_query(int argc, char **argv)
     query->about = cli_option_given("series labels values ");
     if (json && strcmp(cli_option_given("json format "), "json") == 0)
         arguments.format = "json";
-    code = check(&arguments);
+    code = arguments.promql != NULL ? check_promql(&arguments) : check(&arguments);
     if (code != CLI_OK)
         return code;
-    return arguments.statements ? run_statements(&arguments) : run(&arguments);
+    return arguments.statements || arguments.promql ? run_statements(&arguments) : run(&arguments);
 }

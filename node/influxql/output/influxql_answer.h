@@ -35,6 +35,16 @@ struct influxql_series {
     const char *const *columns; /* They end with NULL. */
 };
 
+/** What all series of a SELECT will look like. */
+struct influxql_shape {
+    bool several_tables;        /* FROM has a regular expression, or more than one source. */
+    const char *const *tags;    /* They end with NULL. */
+    const char *const *columns; /* They end with NULL. */
+    const uint8_t *types;       /* Of each column: that of its cells, or INFLUXQL_COLUMN_TAG. */
+};
+
+enum { INFLUXQL_COLUMN_TAG = INFLUXQL_CELL_TIME + 1 };
+
 enum { INFLUXQL_WARNINGS_MAX = 4 };
 
 struct influxql_answer;
@@ -48,6 +58,8 @@ struct influxql_form {
     void (*fini)(struct influxql_answer *answer); /* Frees `own`. NULL: it has none. */
     /* A result may be taken back by cutting `out` and setting `series` to 0. */
     bool can_retract;
+    /* Before the first series of a SELECT, and again if that restarts. NULL: it is not needed. */
+    void (*shape)(struct influxql_answer *answer, const struct influxql_shape *shape);
 };
 
 /** What the asker chooses. */

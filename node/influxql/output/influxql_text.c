@@ -210,8 +210,12 @@ static void csv_end(struct influxql_answer *answer)
     (void)answer;
 }
 
-const struct influxql_form influxql_text_csv = {csv_series, csv_row,   csv_result,
-                                                csv_end,    text_fini, true};
+const struct influxql_form influxql_text_csv = {.series = csv_series,
+                                                .row = csv_row,
+                                                .result = csv_result,
+                                                .end = csv_end,
+                                                .fini = text_fini,
+                                                .can_retract = true};
 
 /* ---- JSON ---------------------------------------------------------------------------------- */
 
@@ -424,8 +428,12 @@ static void json_end(struct influxql_answer *answer)
         syntax(&pen, "]}\n");
 }
 
-const struct influxql_form influxql_text_json = {json_series, json_row,  json_result,
-                                                 json_end,    text_fini, true};
+const struct influxql_form influxql_text_json = {.series = json_series,
+                                                 .row = json_row,
+                                                 .result = json_result,
+                                                 .end = json_end,
+                                                 .fini = text_fini,
+                                                 .can_retract = true};
 
 void influxql_text_refuse(const struct influxql_style *style, const char *error, struct bytes *out)
 {

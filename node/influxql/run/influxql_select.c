@@ -13,6 +13,7 @@
 #include "node/influxql/plan/influxql_columns.h"
 #include "node/influxql/plan/influxql_from.h"
 #include "node/query/held_rows.h"
+#include "storage/base/check.h"
 
 /*
  * SELECT ... FROM (SELECT ...): inner results as tables in memory.
@@ -434,6 +435,35 @@ static enum err begin_plan(struct select *select)
     return err;
 }
 
+static bool has_several_tables(const struct influxql_source *source)
+{
+    while (source->next == NULL && source->subquery != NULL)
+        source = source->subquery->sources;
+    return source->next != NULL || source->table->kind != INFLUXQL_NAME;
+}
+
+static void announce_shape(const struct influxql_plan *plan)
+{
+    struct influxql_answer *answer = plan->with->answer;
+    uint8_t types[INFLUXQL_COLUMNS_MAX + 1] = {INFLUXQL_CELL_TIME};
+
+    if (answer->style.form->shape == NULL || plan->term_count == 0)
+        return;
+    CHECK(plan->term_count <= INFLUXQL_COLUMNS_MAX);
+    for (uint32_t i = 0; i < plan->term_count; i++) {
+        const struct formula_term *term = &plan->formula.terms[plan->terms[i]];
+        bool is_tag = term->kind == FORMULA_INPUT && plan->inputs[term->left].is_tag &&
+                      term->type == FIELD_STRING;
+
+        types[i + 1] = (uint8_t)(is_tag                        ? INFLUXQL_COLUMN_TAG
+                                 : term->type < FIELD_TYPE_END ? term->type
+                                                               : 0);
+    }
+    answer->style.form->shape(answer,
+                              &(struct influxql_shape){has_several_tables(plan->clauses->sources),
+                                                       plan->groups, plan->columns, types});
+}
+
 static enum err end_plan(struct select *select)
 {
     struct influxql_plan *plan = &select->plan;
@@ -444,6 +474,8 @@ static enum err end_plan(struct select *select)
     influxql_keys_fini(&select->keys);
     if (err == ERR_OK)
         err = influxql_plan_merge_tables(plan);
+    if (err == ERR_OK)
+        announce_shape(plan);
     if (err != ERR_OK || plan->term_count == 0 || plan->table_count == 0)
         return err;
     return plan->raw ? influxql_rows_new(plan, &select->work)

@@ -1,0 +1,171 @@
+/*
+ * millrace_arrow.h - InfluxQL and PromQL queries, and columns in and out as Arrow record batches.
+ *
+ *     struct millrace_cursor *cursor;
+ *     struct ArrowArrayStream stream;
+ *
+ *     millrace_influxql(m, "SELECT * FROM cpu WHERE time > now() - 1h", NULL, &cursor);
+ *     millrace_cursor_stream(cursor, &stream);      the result of one statement
+ *     millrace_cursor_close(cursor);                the stream keeps the query open
+ *     ... stream.get_next(&stream, &batch) ..., or pass the stream to any Arrow library
+ *     stream.release(&stream);
+ *
+ * The structures are those of Arrow's C data and C stream interfaces, which need no library.
+ *
+ * COLUMNS   The time, then "table", then the tags of GROUP BY or the labels, then the selected
+ *           columns. "table" is left out if a SELECT names a single table, and for PromQL. A name
+ *           that occurs twice gets a suffix: "_1", "_2". The types are timestamp[ns, UTC], float64,
+ *           int64, uint64, bool and utf8; tags are dictionaries of utf8 with int32 indexes. Missing
+ *           values and tags are null. Text that is not UTF-8 is read as Latin-1.
+ * MEMORY    A batch has up to 65536 rows and about 8 MiB. The node produces rows only as fast as
+ *           they are read. Batches and schemas stay valid until they are released, on any thread.
+ * QUERIES   A client has one query in flight. Starting another one, or closing the client, ends it:
+ *           rows that had not arrived by then are MILLRACE_CANCELED.
+ * FAILOVER  A query is retried at another node only if it changes nothing and no rows have arrived.
+ * ERRORS    After any failed call of this header, millrace_last_error(NULL) on the same thread says
+ *           why.
+ * THREADS   Using or releasing a cursor or a stream counts as using its client, until the
+ *           last result has been read or the query has failed.
+ */
+#ifndef CLIENT_MILLRACE_ARROW_H
+#define CLIENT_MILLRACE_ARROW_H
+
+#include "millrace.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Arrow specifies these layouts and guards, so that any number of headers may define them. */
+#ifndef ARROW_C_DATA_INTERFACE
+#define ARROW_C_DATA_INTERFACE
+
+#define ARROW_FLAG_DICTIONARY_ORDERED 1
+#define ARROW_FLAG_NULLABLE           2
+#define ARROW_FLAG_MAP_KEYS_SORTED    4
+
+struct ArrowSchema {
+    const char *format, *name, *metadata;
+    int64_t flags, n_children;
+    struct ArrowSchema **children, *dictionary;
+    void (*release)(struct ArrowSchema *schema);
+    void *private_data;
+};
+
+struct ArrowArray {
+    int64_t length, null_count, offset, n_buffers, n_children;
+    const void **buffers;
+    struct ArrowArray **children, *dictionary;
+    void (*release)(struct ArrowArray *array);
+    void *private_data;
+};
+#endif
+
+#ifndef ARROW_C_STREAM_INTERFACE
+#define ARROW_C_STREAM_INTERFACE
+
+struct ArrowArrayStream {
+    int (*get_schema)(struct ArrowArrayStream *stream, struct ArrowSchema *ret_schema);
+    int (*get_next)(struct ArrowArrayStream *stream, struct ArrowArray *ret_batch);
+    const char *(*get_last_error)(struct ArrowArrayStream *stream);
+    void (*release)(struct ArrowArrayStream *stream);
+    void *private_data;
+};
+#endif
+
+/* ---- Queries ------------------------------------------------------------------------------- */
+
+struct millrace_cursor;
+
+/** Zeroed except for `size`, it has the defaults. */
+struct millrace_text_options {
+    size_t size; /* sizeof(struct millrace_text_options): later versions have more members. */
+    const char *consistency; /* NULL or "leader", "linearizable", "any" */
+    const char *params;      /* InfluxQL: a JSON object with the values of $NAME; NULL: none. */
+    uint32_t timeout_ms;     /* For each part of the response; 0: the client's, plus 2 s. */
+    uint32_t plain_tags;     /* 1: tags are utf8 columns, not dictionaries. */
+};
+
+/**
+ * Run InfluxQL statements in the client's database, and wait for the start of the response. The
+ * error of a single statement is reported with its result. `options` may be NULL.
+ *
+ * Errors  MILLRACE_INVALID: the text does not parse; MILLRACE_DENIED, MILLRACE_TIMEOUT, ...
+ *         MILLRACE_VERSION: `params` need feature level 6
+ */
+MILLRACE_API enum millrace_code millrace_influxql(struct millrace *m, const char *text,
+                                                  const struct millrace_text_options *options,
+                                                  struct millrace_cursor **ret_cursor);
+
+/** Evaluate a PromQL expression at start_ns, start_ns + step_ns, ... up to end_ns, or, if step_ns
+ * is 0, at end_ns alone. Times count in whole milliseconds. There is one result, with a row for
+ * each sample: time, labels and "value". MILLRACE_VERSION: the site is below feature level 6. */
+MILLRACE_API enum millrace_code millrace_promql(struct millrace *m, const char *text,
+                                                int64_t start_ns, int64_t end_ns, int64_t step_ns,
+                                                const struct millrace_text_options *options,
+                                                struct millrace_cursor **ret_cursor);
+
+/**
+ * The result of the next statement, which the caller must release. What the previous stream has
+ * not delivered is skipped, and that stream fails from then on.
+ *
+ * Returns  MILLRACE_END after the last statement, or the statement's error. An error that occurs
+ *          after the first rows comes from get_next(), as ECANCELED, ETIMEDOUT, ENOMEM or EIO.
+ */
+MILLRACE_API enum millrace_code millrace_cursor_stream(struct millrace_cursor *cursor,
+                                                       struct ArrowArrayStream *ret_stream);
+/** The error that has ended the query, or MILLRACE_OK. */
+MILLRACE_API enum millrace_code millrace_cursor_code(const struct millrace_cursor *cursor);
+/** The warnings of the current result, one a line; complete once its stream has ended. Borrowed
+ * until the cursor or the stream is used again. */
+MILLRACE_API const char *millrace_cursor_warnings(const struct millrace_cursor *cursor);
+/** When its streams are released too, the node stops the query, unless that changes data. NULL is
+ * allowed. */
+MILLRACE_API void millrace_cursor_close(struct millrace_cursor *cursor);
+
+/* ---- Writing ------------------------------------------------------------------------------- */
+
+/** What the columns of a stream are. All columns that are not named here are fields. */
+struct millrace_layout {
+    size_t size;       /* sizeof(struct millrace_layout): later versions have more members. */
+    const char *table; /* The table that receives the rows. */
+    /* A timestamp of any unit, a date, or int64 nanoseconds since 1970; NULL: "time". */
+    const char *time;
+    const char *const *tags; /* Strings, integers or booleans; NULL: the dictionary columns. */
+    size_t tag_count;
+};
+
+/**
+ * Write all rows of a stream, as millrace_write() does: millrace_flush() waits for their
+ * acknowledgment. The stream stays the caller's.
+ *
+ * Fields are floats, booleans, strings, binary or integers, or dictionaries of those. uint64 is
+ * stored as unsigned, all other integers as signed. Null and NaN are missing values, a null or
+ * empty tag is left out, and a row without any value is skipped.
+ *
+ * ret_rows  the number of rows that were taken; always set, and may be NULL
+ * Errors    those of millrace_write(), with the row's number; the rows before it were taken.
+ *           MILLRACE_INVALID: an unsuitable column, or a row without a time; MILLRACE_IO: the
+ *           stream failed
+ */
+MILLRACE_API enum millrace_code millrace_write_arrow(struct millrace *m,
+                                                     const struct millrace_layout *layout,
+                                                     struct ArrowArrayStream *stream,
+                                                     uint64_t *ret_rows);
+
+/* ---- Cancellation -------------------------------------------------------------------------- */
+
+/**
+ * From now on, call `check` about every 50 ms while the calling thread connects, queries, writes a
+ * stream or waits for acknowledgments. If it returns anything but 0, that call ends with
+ * MILLRACE_CANCELED, and the client stays usable. Rows that were taken are still sent.
+ *
+ * `check` runs on the same thread, and must not use the client. NULL removes it.
+ */
+MILLRACE_API void millrace_cancel_when(int (*check)(void *ctx), void *ctx);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

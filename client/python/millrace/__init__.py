@@ -1,0 +1,24 @@
+"""Client for the Millrace time-series database.
+
+    with millrace.connect("millrace://10.0.0.1,10.0.0.2/plant") as db:
+        db.write("pump", {"rpm": 1480.5}, tags={"line": "a"})
+        db.flush()
+        frame = db.query("SELECT * FROM pump WHERE time > now() - 1h").to_pandas()
+
+Results are Arrow record batches, which pyarrow, Polars and DuckDB read without a copy. NumPy and pandas are optional.
+"""
+from . import _native
+from ._client import Client, Counts, connect
+from ._errors import (DeniedError, Error, InvalidError, LimitError, NotFoundError, QueryWarning, TimedOutError,
+                      TooOldError, TypeConflictError, UnavailableError, VersionError)
+from ._results import Result, Stream
+from ._values import Unsigned
+
+__version__: str = _native.version()
+__all__ = [
+    "Client", "Counts", "DeniedError", "Error", "InvalidError", "LimitError", "NotFoundError", "QueryWarning", "Result",
+    "Stream", "TimedOutError", "TooOldError", "TypeConflictError", "UnavailableError", "Unsigned", "VersionError",
+    "connect"]
+
+for _name in __all__:  # Tracebacks and help() show the public names.
+    globals()[_name].__module__ = __name__

@@ -1,0 +1,236 @@
+"""The connection to a site."""
+import json
+import os
+import sys
+import threading
+import time as clock
+import urllib.parse
+import warnings
+import weakref
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, Literal, NamedTuple, TypeVar
+
+from . import _columns, _native, _values
+from ._errors import Error, InvalidError
+from ._results import Result, Stream, warn
+from ._values import Duration, Time
+
+Consistency = Literal["leader", "linearizable", "any"]
+Path = str | os.PathLike[str]
+Params = Mapping[str, str | float | bool]
+_T = TypeVar("_T")
+
+_UNITS_NS = {"s": 10**9, "ms": 10**6, "us": 10**3, "ns": 1}
+_FOREVER_MS = 2**32 - 1
+
+
+class Counts(NamedTuple):
+    """Rows since the client connected. Those that are neither acknowledged nor failed are in flight."""
+
+    written: int
+    acknowledged: int
+    failed: int
+
+
+def connect(address: str | None = None, *, database: str | None = None, token: str | None = None,
+            token_file: Path | None = None, tls_ca: Path | None = None, tls_cert: Path | None = None,
+            tls_key: Path | None = None, timeout: Duration | None = None,
+            connect_timeout: Duration | None = None) -> "Client":
+    """Connect to a site.
+
+    `address` is "HOST:PORT,...", the path of an admin socket, or a connection string such as
+    "millrace://HOST,HOST/DATABASE?tls-ca=FILE&token-file=FILE". The keywords add to it. What is not given comes from
+    $MILLRACE_NODE, $MILLRACE_TOKEN and so on, or from client.conf. Timeouts are seconds or timedeltas.
+    """
+    text = address or ""
+    if text.startswith("/") or not (":/" in text or set(text) & set("?=@")):
+        text = "millrace://" + urllib.parse.quote(text, safe=":,[]")
+    texts = {"token": token, "token-file": token_file, "tls-ca": tls_ca, "tls-cert": tls_cert, "tls-key": tls_key}
+    parameters = [f"{name}={urllib.parse.quote(os.fsencode(value))}" for name, value in texts.items()
+                  if value is not None]
+    parameters += [f"{name}={_values.milliseconds(name, value)}ms"
+                   for name, value in (("timeout", timeout), ("connect-timeout", connect_timeout)) if value is not None]
+    return Client(text + ("&" if "?" in text else "?") + "&".join(parameters), database)
+
+
+def _close_abandoned(handle: object, lock: Any, process: int) -> None:
+    """For a client that is freed, or still open at exit."""
+    if process != os.getpid():
+        return
+    try:
+        with lock:
+            _native.close(handle)
+    except Error as error:
+        warnings.warn(f"a millrace.Client was not closed, and may have lost rows: {error}", RuntimeWarning)
+
+
+def _timeout_ms(timeout: Duration | None, otherwise: int) -> int:
+    return otherwise if timeout is None else min(_values.milliseconds("timeout", timeout), _FOREVER_MS)
+
+
+def _influxql(text: str, params: Params | None, consistency: Consistency, timeout: Duration | None,
+              plain_tags: bool) -> Any:
+    bound = None
+    if params:
+        plain = {name: _values.field(name, value) for name, value in params.items()}
+        bound = json.dumps({name: value[0] if isinstance(value, tuple) else value for name, value in plain.items()})
+    return text, False, 0, 0, 0, bound, consistency, _timeout_ms(timeout, 0), plain_tags
+
+
+class Client:
+    """A connection to a site, from connect(). It follows leader changes, and retries writes without duplicates.
+
+    Threads may share a client, and their calls take turns. Every call releases the GIL while it waits, and Ctrl-C
+    interrupts it. After a fork, the child must connect again.
+    """
+
+    def __init__(self, address: str, database: str | None = None) -> None:
+        self._address, self._database = address, database
+        self._handle = _native.connect(address, database)
+        self._lock = threading.RLock()
+        self._process = os.getpid()
+        self._finalizer = weakref.finalize(self, _close_abandoned, self._handle, self._lock, self._process)
+
+    def __enter__(self) -> "Client":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __reduce__(self) -> Any:
+        raise TypeError("a millrace.Client cannot be pickled or copied: connect in each process")
+
+    def _call(self, function: Callable[..., _T], *arguments: Any) -> _T:
+        if self._process != os.getpid():
+            raise InvalidError("the client belongs to the parent process: connect again after a fork")
+        with self._lock:
+            return function(self._handle, *arguments)
+
+    def close(self) -> None:
+        """Flush and disconnect. It raises what flush() would, and the client is closed even then."""
+        if self._process != os.getpid():
+            return
+        with self._lock:
+            if self._finalizer.alive:
+                _native.counts(self._handle)  # This raises if a signal handler has interrupted a call.
+                self._finalizer.detach()
+                _native.close(self._handle)
+
+    # ---- Writing ------------------------------------------------------------------------------------------------
+
+    def write(self, table: str, fields: Mapping[str, Any], tags: Mapping[str, Any] | None = None,
+              time: Time | None = None) -> None:
+        """Queue one row, which is sent within milliseconds. flush() or close() reports whether it was stored.
+
+        A field that is None or NaN is left out, as is a tag that is None or empty. `time` is a datetime, where one
+        without a zone is UTC, or an int of nanoseconds since 1970. It defaults to now.
+        """
+        values = [(name, plain) for name, value in fields.items() if (plain := _values.field(name, value)) is not None]
+        pairs = [(name, text) for name, value in tags.items() if (text := _values.tag(name, value))] if tags else []
+        self._call(_native.write, table, pairs, values, clock.time_ns() if time is None else _values.time_ns(time))
+
+    def write_lines(self, lines: str | bytes, *, precision: Literal["s", "ms", "us", "ns"] = "ns",
+                    flush: bool = True) -> int:
+        """Write line protocol, and return the number of rows. Valid lines are taken even if others raise an error."""
+        if precision not in _UNITS_NS:
+            raise InvalidError(f"precision must be s, ms, us or ns, not {precision!r}")
+        return self._write(flush, _native.write_lines, lines, _UNITS_NS[precision])
+
+    def write_columns(self, table: str, time: Iterable[Any], fields: Mapping[str, Iterable[Any]],
+                      tags: Mapping[str, Any] | None = None, *, flush: bool = True) -> int:
+        """Write NumPy arrays, pandas series or lists of one length, as write_frame() does.
+
+        A tag is such a column too, or a single value for all rows.
+        """
+        columns = [_columns.column("time", time, "time")]
+        length = columns[0].length
+        columns += [_columns.tag_column(name, values, length) for name, values in (tags or {}).items()]
+        columns += [_columns.column(name, values, "field") for name, values in fields.items()]
+        for column in columns:
+            if column.length != length:
+                raise InvalidError(f'column "{column.name}" has {column.length} rows, but the time has {length}')
+        return self._write(flush, _native.write_columns, table, "time", tuple(tags or ()), columns)
+
+    def write_frame(self, table: str, frame: Any, *, time: str | None = None, tags: Iterable[str] | None = None,
+                    flush: bool = True) -> int:
+        """Write a pandas frame, or any object with __arrow_c_stream__, and return the number of rows.
+
+        `time` names the column of timestamps; the default is "time", or else a DatetimeIndex. `tags` names the tag
+        columns; the default is the categorical ones. All other columns are fields. Missing values are left out, and a
+        row without any value is skipped. With `flush`, the call returns when all rows are acknowledged.
+        """
+        names = None if tags is None else (tags,) if isinstance(tags, str) else tuple(tags)
+        pandas = sys.modules.get("pandas")
+        if pandas and isinstance(frame, pandas.DataFrame):
+            columns, time, names = _columns.of_frame(frame, time, names)
+            return self._write(flush, _native.write_columns, table, time, names, columns)
+        if not hasattr(frame, "__arrow_c_stream__"):
+            raise TypeError(f"expected a pandas DataFrame or an object with __arrow_c_stream__, not "
+                            f"{type(frame).__name__}")
+        return self._write(flush, _native.write_stream, table, time or "time", names, frame.__arrow_c_stream__())
+
+    def _write(self, flush: bool, function: Callable[..., int], *arguments: Any) -> int:
+        def write(handle: object) -> int:
+            rows = function(handle, *arguments)
+            try:
+                if flush:
+                    _native.flush(handle, _FOREVER_MS)
+            except Error as error:
+                error.rows_taken = rows
+                raise
+            return rows
+
+        return self._call(write)
+
+    def flush(self, timeout: Duration | None = None) -> None:
+        """Wait until all rows are acknowledged or have failed, and raise the first failure since the last flush.
+
+        Each batch fails after the client's timeout, so the wait ends even without `timeout`.
+        """
+        self._call(_native.flush, _timeout_ms(timeout, _FOREVER_MS))
+
+    @property
+    def counts(self) -> Counts:
+        """How many rows were written, acknowledged, and have failed."""
+        return Counts(*self._call(_native.counts))
+
+    # ---- Queries ------------------------------------------------------------------------------------------------
+
+    def _query(self, request: Any) -> list[Result]:
+        results = self._call(_native.query, request)
+        for _, text in results:
+            warn(text, 3)
+        return [Result(handle) for handle, _ in results]
+
+    def query(self, text: str, params: Params | None = None, *, consistency: Consistency = "leader",
+              timeout: Duration | None = None, plain_tags: bool = False) -> Result:
+        """Run InfluxQL, and return the whole result of the last statement.
+
+        `params` has the values of $NAME. `timeout` applies to each part of the response. With `plain_tags`, tags are
+        strings instead of categoricals. Rows that are not flushed yet may be missing.
+        """
+        return self._query(_influxql(text, params, consistency, timeout, plain_tags))[-1]
+
+    def query_all(self, text: str, params: Params | None = None, *, consistency: Consistency = "leader",
+                  timeout: Duration | None = None, plain_tags: bool = False) -> list[Result]:
+        """As query(), with a result for each statement."""
+        return self._query(_influxql(text, params, consistency, timeout, plain_tags))
+
+    def stream(self, text: str, params: Params | None = None, *, consistency: Consistency = "leader",
+               timeout: Duration | None = None, plain_tags: bool = False) -> Stream:
+        """As query(), for one statement whose rows need not fit into memory. The client stays free for other calls."""
+        request = _influxql(text, params, consistency, timeout, plain_tags)
+        self._call(_native.counts)  # This raises if the client is closed.
+        return Stream(_native.open_stream(_native.connect(self._address, self._database), request))
+
+    def promql(self, text: str, time: Time | None = None, *, consistency: Consistency = "leader",
+               timeout: Duration | None = None, plain_tags: bool = False) -> Result:
+        """Evaluate PromQL at one time, by default now. Each sample is a row of its time, its labels and "value"."""
+        at = clock.time_ns() if time is None else _values.time_ns(time)
+        return self._query((text, True, at, at, 0, None, consistency, _timeout_ms(timeout, 0), plain_tags))[0]
+
+    def promql_range(self, text: str, start: Time, end: Time, step: Duration, *, consistency: Consistency = "leader",
+                     timeout: Duration | None = None, plain_tags: bool = False) -> Result:
+        """As promql(), at every `step` from `start` up to and including `end`."""
+        times = _values.time_ns(start), _values.time_ns(end), _values.milliseconds("step", step) * 10**6
+        return self._query((text, True, *times, None, consistency, _timeout_ms(timeout, 0), plain_tags))[0]

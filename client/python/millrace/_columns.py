@@ -1,0 +1,172 @@
+"""Lists, NumPy arrays and pandas columns in Arrow's layout, for writing. Numeric arrays are not copied."""
+import array
+import itertools
+import sys
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from . import _values
+from ._errors import InvalidError
+
+_FORMATS = {"i1": "c", "u1": "C", "i2": "s", "u2": "S", "i4": "i", "u4": "I", "i8": "l", "u8": "L", "f4": "f",
+            "f8": "g"}
+_TIME_FORMATS = {"s": "tss:", "ms": "tsm:", "us": "tsu:", "ns": "tsn:"}
+_DIGITS = bytes.maketrans(b"\0\1", b"01")
+
+
+class Column(NamedTuple):
+    """As native_write.c reads it. The buffers are the validity bitmap, the values or offsets, and the text."""
+
+    name: str
+    format: str
+    length: int
+    buffers: tuple[Any, Any, Any]
+    dictionary: Any = None
+
+
+def _bitmap(flags: Sequence[bool]) -> bytes:
+    return int(b"0" + bytes(flags).translate(_DIGITS)[::-1], 2).to_bytes(len(flags) // 8 + 1, "little")
+
+
+def _present(values: Sequence[Any]) -> bytes:
+    return _bitmap([value is not None for value in values])
+
+
+def _strings(name: str, values: Sequence[Any]) -> Column:
+    texts = [value.encode() if isinstance(value, str) else value or b"" for value in values]
+    offsets = array.array("q", itertools.accumulate(map(len, texts), initial=0))
+    return Column(name, "U", len(values), (_present(values), offsets, b"".join(texts)))
+
+
+def _tags(name: str, values: list[Any]) -> Column:
+    """A dictionary lets the library look up each series once."""
+    if set(map(type, values)) != {str}:  # As keys, 1 and True would be equal.
+        values = [_values.tag(name, value) for value in values]
+    index = {value: at for at, value in enumerate(dict.fromkeys(values))}
+    return Column(name, "i", len(values), (None, array.array("i", map(index.__getitem__, values)), None),
+                  _strings(name, list(index)))
+
+
+def _fields(name: str, values: list[Any]) -> Column:
+    if not set(map(type, values)) <= {float, str, type(None)}:
+        values = [_values.field(name, value) for value in values]
+    values = [value if value == value else None for value in values]
+    kinds = {str if isinstance(value, (str, bytes)) else type(value) for value in values if value is not None}
+    if kinds <= {str}:
+        return _strings(name, values)
+    if kinds == {bool}:
+        form, data = "b", _bitmap([value is True for value in values])
+    elif kinds == {tuple}:
+        form, data = "L", array.array("Q", (value[0] if value else 0 for value in values)).tobytes()
+    elif kinds == {int}:
+        form, data = "l", array.array("q", (value or 0 for value in values)).tobytes()
+    elif kinds <= {int, float}:
+        form, data = "g", array.array("d", (0 if value is None else value for value in values)).tobytes()
+    else:
+        names = sorted("Unsigned" if kind is tuple else kind.__name__ for kind in kinds)
+        raise TypeError(f'field "{name}" mixes values of the types {" and ".join(names)}')
+    return Column(name, form, len(values), (_present(values), data, None))
+
+
+def _from_list(name: str, values: list[Any], role: str) -> Column:
+    if role != "time":
+        return _tags(name, values) if role == "tag" else _fields(name, values)
+    return Column(name, "tsn:", len(values), (None, array.array("q", map(_values.time_ns, values)), None))
+
+
+def _from_numpy(name: str, values: Any, role: str, missing: Any = None) -> Column:
+    import numpy
+
+    if values.ndim != 1:
+        raise InvalidError(f'column "{name}" has {values.ndim} dimensions, not one')
+    kind = values.dtype.kind
+    if kind in "OUST":
+        return _from_list(name, values.tolist(), role)
+    if isinstance(values, numpy.ma.MaskedArray):
+        values, missing = values.data, numpy.ma.getmaskarray(values)
+    values = values.astype(values.dtype.newbyteorder("="), copy=False)
+    if kind == "M":
+        unit, count = numpy.datetime_data(values.dtype)
+        if unit not in _TIME_FORMATS or count != 1:
+            unit = unit if unit in _TIME_FORMATS else "ns" if unit in ("ps", "fs", "as") else "s"
+            values = values.astype(f"datetime64[{unit}]")
+        missing = numpy.isnat(values) if missing is None else missing | numpy.isnat(values)
+        form, values = _TIME_FORMATS[unit], values.view("int64")
+    elif kind == "b":
+        form = "b"
+    elif kind in "iuf":
+        if values.dtype.str[1:] not in _FORMATS:
+            values = values.astype("float64")
+        form = _FORMATS[values.dtype.str[1:]]
+    else:
+        raise TypeError(f'column "{name}" has the type {values.dtype}: cast it to float, int, bool or str')
+    valid = numpy.packbits(~missing, bitorder="little") if missing is not None and missing.any() else None
+    data = numpy.packbits(values, bitorder="little") if kind == "b" else numpy.require(values, requirements="CA")
+    return Column(name, form, len(values), (valid, data, None))
+
+
+def _from_pandas(name: str, values: Any, role: str) -> Column:
+    import numpy
+    import pandas
+
+    dtype = values.dtype
+    if isinstance(dtype, pandas.CategoricalDtype):
+        codes = pandas.Categorical(values).codes
+        dictionary = column(name, dtype.categories, role)
+        if dictionary.dictionary is not None:  # Categories are distinct already.
+            dictionary = _strings(name, [_values.tag(name, value) for value in dtype.categories])
+        if len(dtype.categories) == 0:
+            dictionary = _strings(name, [])
+        return _from_numpy(name, codes, "field", codes < 0)._replace(dictionary=dictionary)
+    if dtype.kind == "M":
+        times = pandas.DatetimeIndex(values)
+        return _from_numpy(name, (times.tz_convert(None) if times.tz else times).to_numpy(), role)
+    if isinstance(dtype, numpy.dtype):
+        return _from_numpy(name, values.to_numpy(), role)
+    if dtype.kind in "iufb" and hasattr(dtype, "numpy_dtype"):
+        filler = False if dtype.kind == "b" else 0
+        return _from_numpy(name, values.to_numpy(dtype=dtype.numpy_dtype, na_value=filler), role,
+                           numpy.asarray(values.isna()))
+    return _from_list(name, values.to_numpy(dtype=object).tolist(), role)
+
+
+def column(name: str, values: Any, role: str) -> Column:
+    """Convert one column, whose role is "time", "tag" or "field"."""
+    if not isinstance(name, str):
+        raise TypeError(f"the column {name!r} needs a str as its name")
+    pandas, numpy = sys.modules.get("pandas"), sys.modules.get("numpy")
+    if pandas and isinstance(values, (pandas.Series, pandas.Index, pandas.api.extensions.ExtensionArray)):
+        return _from_pandas(name, values, role)
+    if numpy and isinstance(values, numpy.ndarray):
+        return _from_numpy(name, values, role)
+    if isinstance(values, (str, bytes)) or not hasattr(values, "__iter__"):
+        raise TypeError(f'column "{name}" must be an array or a list, not {type(values).__name__}')
+    return _from_list(name, list(values), role)
+
+
+def tag_column(name: str, values: Any, length: int) -> Column:
+    """A column, or one value for all rows."""
+    if isinstance(values, str) or not hasattr(values, "__iter__"):
+        return Column(name, "c", length, (None, bytes(length), None), _strings(name, [_values.tag(name, values)]))
+    return column(name, values, "tag")
+
+
+def of_frame(frame: Any, time: str | None, tags: tuple[str, ...] | None) -> tuple[list[Column], str, tuple[str, ...]]:
+    """The columns of a pandas frame, and the names of its time and its tags. Named index levels are columns too."""
+    import pandas
+
+    time_name = time or "time"
+    levels = [frame.index.get_level_values(at) for at in range(frame.index.nlevels)]
+    named = [(level.name, level) for level in levels if level.name is not None and level.name not in frame.columns]
+    named += frame.items()
+    if time is None and time_name not in dict(named):
+        stamps = [level for level in levels if level.dtype.kind == "M"]
+        if stamps and stamps[0].name is not None:
+            time_name = stamps[0].name
+        elif stamps:
+            named.append((time_name, stamps[0]))
+    if tags is None:
+        tags = tuple(name for name, values in named
+                     if isinstance(values.dtype, pandas.CategoricalDtype) and name != time_name)
+    return [column(name, values, "time" if name == time_name else "tag" if name in tags else "field")
+            for name, values in named], time_name, tags

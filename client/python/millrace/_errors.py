@@ -1,0 +1,63 @@
+"""The exceptions for the error codes of libmillrace."""
+
+
+class Error(Exception):
+    """The base class of all errors that the library or the site reports."""
+
+    code: str = "invalid"
+    """The name of the error code, such as "not found"."""
+    rows_taken: int = 0
+    """How many rows a bulk write had accepted before it failed. Those are still sent."""
+
+
+class InvalidError(Error, ValueError):
+    """A query, a row, a connection string or a call is wrong."""
+
+
+class UnavailableError(Error, ConnectionError):
+    """No node can be reached, or the site has no quorum or is overloaded. A retry may succeed."""
+
+
+class TimedOutError(Error, TimeoutError):
+    """There was no response in time. A write or a change may or may not have happened."""
+
+
+class DeniedError(Error, PermissionError):
+    """The token or the certificate is unknown, or lacks a permission."""
+
+
+class NotFoundError(Error, LookupError):
+    """The database or the retention policy does not exist."""
+
+
+class TypeConflictError(Error, TypeError):
+    """A value has another type than its field or column."""
+
+
+class LimitError(Error):
+    """A limit is exceeded. The message names it."""
+
+
+class TooOldError(Error):
+    """Rows are older than their database keeps."""
+
+
+class VersionError(Error):
+    """The site's release or feature level lacks this feature."""
+
+
+class QueryWarning(UserWarning):
+    """The site has attached a warning to a result, for example that a replica is lagging."""
+
+
+_CLASSES: dict[str, type[Error]] = {
+    "invalid": InvalidError, "unavailable": UnavailableError, "not leader": UnavailableError, "busy": UnavailableError,
+    "timeout": TimedOutError, "denied": DeniedError, "not found": NotFoundError, "type conflict": TypeConflictError,
+    "limit": LimitError, "too large": LimitError, "too old": TooOldError, "version": VersionError}
+
+
+def make(code: str, text: bytes, rows_taken: int) -> Error:
+    """The exception that the extension module raises. A long text is cut, possibly inside a character."""
+    error = _CLASSES.get(code, Error)(text.decode(errors="replace") or code)
+    error.code, error.rows_taken = code, rows_taken
+    return error

@@ -1,0 +1,61 @@
+/*
+ * native.h - what the files of the extension module millrace._native share.
+ *
+ *    native.c          the module, clients and single rows
+ *    native_write.c    Arrow streams and buffers into the site
+ *    native_result.c   queries, their batches, and streams for other libraries
+ *
+ * The module uses only the stable ABI of Python 3.11 and the public headers of libmillrace. Its
+ * objects are capsules, which the classes of the package wrap; _native.pyi has the signatures.
+ *
+ * Thread   A function is called with the GIL, and releases it between native_begin() and
+ *          native_end(). The package serializes the calls on one client.
+ */
+#ifndef CLIENT_PYTHON_NATIVE_NATIVE_H
+#define CLIENT_PYTHON_NATIVE_NATIVE_H
+
+#define PY_SSIZE_T_CLEAN
+#define Py_LIMITED_API 0x030B0000
+#include <Python.h>
+#include <errno.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "client/millrace_arrow.h"
+
+#define NATIVE_STREAM "arrow_array_stream" /* The name that Arrow's PyCapsule interface requires. */
+
+struct native_client {
+    struct millrace *m; /* Owned; NULL: it is closed. */
+    pid_t process;      /* A forked child lacks the library's thread, and must leave `m` alone. */
+    bool busy;          /* In a call, during which a signal handler may run. */
+};
+
+/** The open and idle client in a capsule. NULL: an exception is set. */
+struct native_client *native_client_of(PyObject *capsule);
+
+/** Release the GIL. Until native_end(), the library runs Python's signal handlers when it waits,
+ * and is canceled if one raises an exception. `client` may be NULL. */
+PyThreadState *native_begin(struct native_client *client);
+/** Take the GIL back. False: an exception is set, for `code` and `text` unless a handler set one.
+ * `rows` becomes its attribute `rows_taken`. */
+bool native_end(struct native_client *client, PyThreadState *state, enum millrace_code code,
+                const char *text, uint64_t rows);
+/** Raise the exception of an error. Returns NULL. */
+PyObject *native_raise(enum millrace_code code, const char *text, uint64_t rows);
+
+PyObject *native_write_stream(PyObject *module, PyObject *args);
+PyObject *native_write_columns(PyObject *module, PyObject *args);
+
+PyObject *native_result_query(PyObject *module, PyObject *args);
+PyObject *native_result_open(PyObject *module, PyObject *args);
+PyObject *native_result_read(PyObject *module, PyObject *args);
+PyObject *native_result_close(PyObject *module, PyObject *capsule);
+PyObject *native_result_warnings(PyObject *module, PyObject *capsule);
+PyObject *native_result_schema(PyObject *module, PyObject *capsule);
+PyObject *native_result_batches(PyObject *module, PyObject *capsule);
+PyObject *native_result_export(PyObject *module, PyObject *capsule);
+
+#endif
