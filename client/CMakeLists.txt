@@ -87,7 +87,10 @@ target_link_libraries(mark_status PUBLIC block base PkgConfig::JANSSON)
 # ---- The targets of uplinks, for the command line program and the gateway -----------------------
 
 add_rooms(remote remote)
-target_link_libraries(remote PUBLIC millrace_core PRIVATE m)
+target_link_libraries(remote PUBLIC millrace_core)
+
+add_rooms(remote_http remote/http)
+target_link_libraries(remote_http PUBLIC remote PRIVATE PkgConfig::CURL PkgConfig::ZLIB)
 
 # Their configuration, positions, verification and sender.
 add_rooms(uplink_core gateway/config uplink uplink/send)

@@ -70,6 +70,7 @@ struct session {
 
     struct message_hello_ok hello; /* While AUTH_OK is awaited. Its agent is not kept. */
     uint64_t opened_ns;
+    uint64_t received;
     uint64_t heard_ns;  /* When the last bytes came. */
     uint64_t pinged_ns; /* When the last ping was sent; 0: its answer has come. */
     uint64_t retry_ns;
@@ -305,24 +306,26 @@ static void written(struct conn_write *write, enum err err)
         session_close(session, err_detail());
 }
 
-static enum err send_frame(struct session *session, enum frame_type type, uint64_t request,
+/* `header` NULL: the payload has its own. */
+static enum err send_parts(struct session *session, const struct frame_header *header,
                            struct buf *payload)
 {
     struct outgoing *out = calloc(1, sizeof *out);
-    size_t size = payload ? payload->size : 0;
     uv_buf_t parts[2];
+    unsigned count = 0;
 
     if (!out)
         return err_set(ERR_NO_MEMORY, "a frame to send");
     out->session = session;
-    out->payload = payload ? buf_ref(payload) : NULL;
-    out->header.type = (uint16_t)type;
-    out->header.request = request;
-    frame_seal(&out->header, payload ? payload->bytes : NULL, size);
-    parts[0] = uv_buf_init((char *)&out->header, sizeof out->header);
-    if (payload)
-        parts[1] = uv_buf_init((char *)payload->bytes, (unsigned)size);
-    if (conn_write(&session->conn, &out->write, parts, payload ? 2 : 1, written) != ERR_OK) {
+    if (header) {
+        out->header = *header;
+        parts[count++] = uv_buf_init((char *)&out->header, sizeof out->header);
+    }
+    if (payload) {
+        out->payload = buf_ref(payload);
+        parts[count++] = uv_buf_init((char *)payload->bytes, payload->size);
+    }
+    if (conn_write(&session->conn, &out->write, parts, count, written) != ERR_OK) {
         /* written() will not be called. The owner of the request learns of the failure from
          * on_closed. */
         buf_unref(out->payload);
@@ -330,6 +333,32 @@ static enum err send_frame(struct session *session, enum frame_type type, uint64
         session_close(session, err_detail());
     }
     return ERR_OK;
+}
+
+static enum err send_frame(struct session *session, enum frame_type type, uint64_t request,
+                           struct buf *payload)
+{
+    struct frame_header header = {.type = (uint16_t)type, .request = request};
+
+    frame_seal(&header, payload ? payload->bytes : NULL, payload ? payload->size : 0);
+    return send_parts(session, &header, payload);
+}
+
+enum err session_send_bytes(struct session *session, struct buf *bytes)
+{
+    CHECK(session->sm.now == SESSION_READY);
+    return send_parts(session, NULL, bytes);
+}
+
+uint64_t session_unconfirmed(const struct session *session)
+{
+    CHECK(session->sm.now == SESSION_READY);
+    return conn_now_unconfirmed(&session->conn);
+}
+
+uint64_t session_received(const struct session *session)
+{
+    return session->received;
 }
 
 enum err session_send(struct session *session, enum frame_type type, uint64_t request,
@@ -463,6 +492,7 @@ static void read_bytes(struct conn *conn, const uint8_t *bytes, size_t size)
 {
     struct session *session = session_of(conn);
 
+    session->received += size;
     session->heard_ns = uv_hrtime();
     session->pinged_ns = 0;
     if (frame_reader_feed(&session->reader, bytes, size, take_frame, session) != ERR_OK)

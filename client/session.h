@@ -99,6 +99,15 @@ uint32_t session_failures(const struct session *session);
 MUST_CHECK enum err session_send(struct session *session, enum frame_type type, uint64_t request,
                                  struct buf *payload);
 
+/** As session_send(), for bytes that the caller has framed. They may end inside a frame, so such a
+ * caller uses neither session_send() nor session_tick(). */
+MUST_CHECK enum err session_send_bytes(struct session *session, struct buf *bytes);
+/** Bytes that were sent on a session that is ready, and that the other side's TCP has not
+ * acknowledged. */
+uint64_t session_unconfirmed(const struct session *session);
+/** Bytes received in all of the session's connections, without the overhead of TLS. */
+uint64_t session_received(const struct session *session);
+
 /** Close the session if it does not connect or answer in time, and ping a node that sends nothing.
  * To be called every few ms. */
 void session_tick(struct session *session, uint64_t now_ns);

@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -363,6 +364,16 @@ size_t conn_now_write(struct conn *conn, uv_buf_t *parts, unsigned count)
         return 0;
     cut_off(parts, (size_t)sent);
     return (size_t)sent;
+}
+
+uint64_t conn_now_unconfirmed(const struct conn *conn)
+{
+    int in_kernel = 0;
+    uv_os_fd_t fd;
+
+    if (uv_fileno(&conn->handle, &fd) != 0 || ioctl(fd, TIOCOUTQ, &in_kernel) != 0)
+        in_kernel = 0;
+    return uv_stream_get_write_queue_size(&conn->stream) + (uint64_t)in_kernel;
 }
 
 enum conn_now_side conn_now_side(const struct conn *conn)

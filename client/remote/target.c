@@ -1,5 +1,8 @@
 #include "client/remote/target.h"
 
+#include <ctype.h>
+#include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -71,6 +74,33 @@ void target_free(struct target *target)
         free((void *)(uintptr_t)*text_at(&options, i));
 }
 
+enum err target_read_token(const struct target_options *options, char ret_token[TARGET_TOKEN_ROOM])
+{
+    const char *path = options->token_file;
+    FILE *file = path == NULL ? NULL : fopen(path, "re");
+    size_t size, first = 0;
+    bool valid;
+
+    ret_token[0] = '\0';
+    if (file == NULL)
+        return path == NULL ? ERR_OK : err_set(ERR_IO, "token_file %s: %s", path, strerror(errno));
+    size = fread(ret_token, 1, TARGET_TOKEN_ROOM, file);
+    valid = size < TARGET_TOKEN_ROOM && !ferror(file);
+    (void)fclose(file);
+    while (size > 0 && isspace((unsigned char)ret_token[size - 1]))
+        size--;
+    while (first < size && isspace((unsigned char)ret_token[first]))
+        first++;
+    for (size_t i = first; i < size; i++)
+        valid &= (unsigned char)ret_token[i] >= ' ';
+    if (!valid || first == size)
+        return err_set(ERR_INVALID, "token_file %s: expected one line of 1 to %d bytes", path,
+                       TARGET_TOKEN_ROOM - 1);
+    memmove(ret_token, ret_token + first, size - first);
+    ret_token[size - first] = '\0';
+    return ERR_OK;
+}
+
 /* ---- Errors -------------------------------------------------------------------------------- */
 
 /* Many sites lose the center at the same moment. The random half keeps them from returning
@@ -138,14 +168,6 @@ void target_release(struct target *target)
 {
     target->state.claimed = false;
     target->ops->release(target);
-}
-
-void target_use(struct target *target, struct slice policy)
-{
-    CHECK(policy.size < sizeof target->policy);
-    if (policy.size > 0)
-        memcpy(target->policy, policy.data, policy.size);
-    target->policy[policy.size] = '\0';
 }
 
 uint64_t target_room(struct target *target)

@@ -55,7 +55,8 @@ enum target_reason {
 /** "too_old", "too_large", "unwritable", "rejected". Static. */
 const char *target_reason_name(enum target_reason reason);
 
-/** Values that were skipped. Borrowed during the callback. */
+/** Values that were skipped; a page that is repeated reports them again. Borrowed during the
+ * callback. */
 struct target_refusal {
     enum target_reason reason;
     struct slice table;
@@ -69,7 +70,7 @@ struct target_options {
     const char *name;          /* Of the uplink. Its senders fence each other by this name. */
     const char *database;      /* At the sending site; also part of the fence. */
     const char *to;            /* "HOST:PORT,...", or a URL. */
-    const char *into;          /* The database at the center; NULL: `database`. Not for HTTP. */
+    const char *into;          /* "DATABASE[/POLICY]" of a site; NULL: `database`. */
     const char *tag;           /* "NAME=VALUE" for each series; NULL: the bound tag, if any. */
     const char *tls_ca;        /* NULL: no TLS; for an https URL, the system's authorities. */
     const char *tls_cert;      /* With tls_key: a client certificate. */
@@ -79,7 +80,7 @@ struct target_options {
     uint64_t bytes_per_second; /* Cap on the bytes sent; 0: none. */
     uint64_t patience_ns;      /* A call fails after so long without progress; 0: 30 s. */
     void (*on_refusal)(void *ctx, const struct target_refusal *refusal);
-    /* A field has another type at the center, and is stored as `as`. Reported again now and then. */
+    /* A field has another type at the center, and is stored as `as`. Called for each such page. */
     void (*on_rename)(void *ctx, struct slice table, struct slice field, struct slice as);
     void *ctx;
 };
@@ -95,7 +96,7 @@ struct target_state {
     uint64_t settled; /* See PAGES above. */
     uint64_t
         retry_ns; /* After an error: when to claim again. Backs off to a minute, with jitter. */
-    /* Totals since the target was created. Bytes include TLS for a site, but not TCP. */
+    /* Totals since the target was created. Bytes leave out TCP and the handshakes of TLS. */
     uint64_t values_stored, values_refused[TARGET_REASONS];
     uint64_t bytes_sent, bytes_received;
 };
@@ -127,11 +128,10 @@ struct target_ops {
 
 struct target {
     const struct target_ops *ops;
-    struct target_options options;  /* Its strings are owned. */
-    struct target_state state;      /* For callers to read. */
-    char policy[NAME_SIZE_MAX + 1]; /* As target_use() has set it. */
-    uint32_t failures;              /* Errors since a page was last settled. */
-    uint64_t claimed_ns;            /* When target_claim() last returned. */
+    struct target_options options; /* Its strings are owned. */
+    struct target_state state;     /* For callers to read. */
+    uint32_t failures;             /* Errors since a page was last settled. */
+    uint64_t claimed_ns;           /* When target_claim() last returned. */
 };
 
 /** Close the connection and free the target. Pages in flight are dropped. NULL is allowed. */
@@ -147,10 +147,6 @@ MUST_CHECK enum err target_claim(struct target *target);
 /** End the claim and close the connection, as a sender does that has lost its lease. */
 void target_release(struct target *target);
 
-/** Choose the center's retention policy for the following pages, deletes and queries. Empty, as at
- * first: its default policy. Changing it often makes blocks small. At most NAME_SIZE_MAX bytes. */
-void target_use(struct target *target, struct slice policy);
-
 /** How many values the next page should have at most. 0: call target_wait() first. */
 uint64_t target_room(struct target *target);
 
@@ -158,8 +154,8 @@ uint64_t target_room(struct target *target);
  * the center to decide the types of new fields, or for an HTTP request. Needs a claim. */
 MUST_CHECK enum err target_write(struct target *target, const struct target_page *page);
 
-/** Move data until another page is settled or `until_ns` has come; both are ERR_OK. Without a
- * claim, it only sleeps. ERR_CANCELED: target_interrupt(). */
+/** Move data until another page is settled or `until_ns` has come; both are ERR_OK. An HTTP
+ * request is finished first. Without a claim, it only sleeps. ERR_CANCELED: target_interrupt(). */
 MUST_CHECK enum err target_wait(struct target *target, uint64_t until_ns);
 
 /** Wait until all pages are settled. Needs a claim. */
@@ -196,6 +192,11 @@ void target_interrupt(struct target *target);
  * ERR_INVALID, ERR_NO_MEMORY. */
 MUST_CHECK enum err target_init(struct target *target, const struct target_ops *ops,
                                 const struct target_options *options);
+
+enum { TARGET_TOKEN_ROOM = 4096 };
+/** Read token_file, without the white space around it; "" if there is none. ERR_IO, ERR_INVALID. */
+MUST_CHECK enum err target_read_token(const struct target_options *options,
+                                      char ret_token[TARGET_TOKEN_ROOM]);
 
 /** Count and report values that are skipped. */
 void target_refuse(struct target *target, const struct target_refusal *refusal);

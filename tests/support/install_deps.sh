@@ -9,7 +9,7 @@ set -eu
 packages="
     cmake ninja-build gcc g++ pkg-config libc6-dev python3
     libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev libyaml-dev
-    libjansson-dev libre2-dev libssl-dev zlib1g-dev libmodbus-dev libcoap3-dev"
+    libjansson-dev libre2-dev libssl-dev zlib1g-dev libmodbus-dev libcoap3-dev libcurl4-openssl-dev"
 
 # Debian 12 and Ubuntu 24.04 have llhttp only as C sources, in a package for Node.js.
 if grep -qsxE 'VERSION_CODENAME=(bookworm|noble)' /etc/os-release; then
