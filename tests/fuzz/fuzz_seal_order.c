@@ -32,6 +32,11 @@ static void check_tombstone(struct slice bytes)
     bytes_fini(&again);
 }
 
+static struct slice rest_of(struct reader reader)
+{
+    return (struct slice){(const char *)reader.at, reader_left(&reader)};
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct seal_database databases[SEAL_DATABASES_MAX];
@@ -62,11 +67,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             clean++;
         again = seal_order_entry(0, upto,
                                  &(struct seal_content){databases, count, tombstone, compactions,
-                                                        merged, cleans, clean});
+                                                        merged, cleans, clean, rest_of(order.cuts),
+                                                        rest_of(order.losses)});
         CHECK(again != NULL);
         CHECK(seal_order_read(again, &twice) == ERR_OK);
         CHECK(twice.upto == upto && twice.left == count && twice.tombstone.size == tombstone.size &&
               twice.compactions_left == merged && twice.cleans_left == clean);
+        CHECK(slice_equal(rest_of(twice.cuts), rest_of(order.cuts)));
+        CHECK(slice_equal(rest_of(twice.losses), rest_of(order.losses)));
         buf_unref(again);
     }
     buf_unref(entry);

@@ -25,7 +25,7 @@ def payloads(frames):
 
 def seeds(golden):
     """(fuzzer, name, bytes) of each seed."""
-    for store in ("store_v1", "store_v2", "store_v3"):
+    for store in ("store_v1", "store_v2", "store_v3", "store_v6"):
         for path in sorted((golden / store).iterdir()):
             fuzzer = {".mrm": "manifest", ".mrs": "segment", ".mrc": "catalog"}[path.suffix]
             yield fuzzer, f"{store}_{path.stem}", path.read_bytes()
@@ -45,6 +45,7 @@ def seeds(golden):
     yield "map_file", "map", (golden / "site_map_v1.bin").read_bytes()
     for name in ("report_v1", "cutoffs_v1"):
         yield "reports", name, (golden / f"{name}.bin").read_bytes()
+    yield "marks", "entry", (golden / "entry_mark_v1.bin").read_bytes()
     yield "retire_order", "entry", (golden / "entry_retire_v1.bin").read_bytes()
     for name in ("rejoin_v1", "rejoin_v2"):
         yield "rejoin", name, (golden / f"{name}.bin").read_bytes()

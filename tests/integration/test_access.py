@@ -12,6 +12,7 @@ import pytest
 from harness import BIN, ROOT, TIMEOUT, millrace, must, past_elections, spawn, wait_success, wait_until
 from harness import mqtt, prometheus_wire as wire
 from harness.frames import AUTH, ERROR, LEASE, STATUS, WRITE, exchange, frame, hello
+from harness.marks import GET, LIST, POSITION, REMOVE, ROLLUP, UPLINK, mark_frame
 from harness.messages import STORED, Device
 from harness.tls import Pki, ask, configure, connect, settings, uri
 
@@ -293,6 +294,25 @@ def test_a_stranger_is_refused_before_its_payload_comes(site):
     assert ask(site.node.http, site.context("nobody"), question).startswith(b"HTTP/1.1 401")
     answer = site.request("nobody", "/absent", headers={"Content-Encoding": "gzip"}, data="this is no gzip")
     assert (answer.status, answer.headers["Connection"]) == (404, "close")
+
+
+def test_marks_need_the_role_of_their_kind_and_their_database(site):
+    site.add("sender", "reader,writer", "--db", "shop")
+
+    def allowed(who, op, database):
+        """Of positions, uplinks and rollups."""
+        with connect(site.node.native, site.context("nobody")) as secure:
+            exchange(secure, hello())
+            exchange(secure, frame(AUTH, 0, site.tokens[who].encode()))
+            responses = [exchange(secure, mark_frame(0, op, kind, database)) for kind in (POSITION, UPLINK, ROLLUP)]
+        return [(kind, payload[0]) != (ERROR, DENIED) for kind, payload in responses]
+
+    assert allowed("writer", GET, "shop") == allowed("writer", REMOVE, "shop") == [False] * 3
+    assert allowed("reader", GET, "shop") == allowed("reader", LIST, "") == [True] * 3
+    assert allowed("reader", REMOVE, "shop") == [True, False, False]
+    assert allowed("sender", REMOVE, "shop") == allowed("sender", REMOVE, "shop/raw") == [True, True, False]
+    assert allowed("sender", GET, "plant") == allowed("sender", LIST, "") == [False] * 3
+    assert allowed("admin", REMOVE, "shop") == [True] * 3
 
 
 @pytest.mark.parametrize("who", ["nobody", "reader.crt", "writer.crt"])

@@ -130,7 +130,7 @@ struct buf *sim_order_entry(struct sim_replica *replica)
     struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
     struct seal_clean cleans[SEAL_CLEANS_MAX];
     uint32_t compaction_count = 0, clean_count = 0;
-    struct bytes tombstone = {0};
+    struct bytes tombstone = {0}, cuts = {0};
     struct buf *entry;
 
     if (sim_chance(sim, 1, 4)) {
@@ -161,15 +161,23 @@ struct buf *sim_order_entry(struct sim_replica *replica)
         CHECK(store_plan_cleans(replica->store.real, cleans, &clean_count) == ERR_OK);
     sim->counters->compactions += compaction_count;
     sim->counters->cleans += clean_count;
-    entry = seal_order_entry(replica->number, replica->store.index,
-                             &(struct seal_content){&database,
-                                                    1,
-                                                    {(const char *)tombstone.data, tombstone.size},
-                                                    compactions,
-                                                    compaction_count,
-                                                    cleans,
-                                                    clean_count});
-    CHECK(entry != NULL && !tombstone.failed);
+    if (replica->store.index > 4 && replica->store.index % 3 == 0)
+        seal_order_put_cuts(
+            &(struct seal_cuts){
+                database.name, 2, {replica->store.index - 4, replica->store.index - 1}},
+            &cuts);
+    entry = seal_order_entry(
+        replica->number, replica->store.index,
+        &(struct seal_content){.databases = &database,
+                               .database_count = 1,
+                               .tombstone = {(const char *)tombstone.data, tombstone.size},
+                               .compactions = compactions,
+                               .compaction_count = compaction_count,
+                               .cleans = cleans,
+                               .clean_count = clean_count,
+                               .cuts = {(const char *)cuts.data, cuts.size}});
+    CHECK(entry != NULL && !tombstone.failed && !cuts.failed);
+    bytes_fini(&cuts);
     bytes_fini(&tombstone);
     return entry;
 }

@@ -12,9 +12,11 @@
 
 #include "storage/base/types.h"
 #include "storage/block/choice.h"
+#include "storage/block/mark_request.h"
 #include "storage/block/row_set.h"
 #include "storage/block/tombstone.h"
 #include "storage/compaction/manifest.h"
+#include "storage/store_marks.h"
 #include "tests/support/store_rig.h"
 
 enum { FILES = 6, DENSE_ROWS = 300 };
@@ -37,6 +39,8 @@ static const struct golden {
     level_4 = {"store_v4", {"manifest.mrm"}, 0, 0, 0},
   /* One of version 7. */
     level_5 = {"store_v5", {"manifest.mrm"}, 0, 0, 0},
+  /* One of version 8. */
+    level_6 = {"store_v6", {"manifest.mrm"}, 0, 0, 0},
   /* Segments of version 2. */
     old = {"store_v1",
            {"manifest.mrm", "00000004.mrc", "00000001.mrs", "00000002.mrs", "00000003.mrs",
@@ -336,6 +340,49 @@ Test(formats, a_partial_tombstone_is_written_as_the_golden_one)
     cr_assert_eq(tombstones_form(&manifest.tombstones), TOMBSTONE_EXTENDED);
     manifest_fini(&manifest);
     bytes_fini(&rows);
+    free(bytes);
+    free(want);
+    store_rig_fini(&replica);
+}
+
+Test(formats, a_mark_is_written_as_the_golden_one_and_leaves_no_trace_when_removed)
+{
+    struct mark_request request = {
+        .op = MARK_SET, .mark = mark_initial((struct mark_key){{"db", 2}, MARK_UPLINK, {"hq", 2}})};
+    enum store_outcome outcome;
+    struct manifest manifest;
+    struct store_rig replica;
+    struct marks marks = {0};
+    size_t size = 0, golden_size;
+    uint8_t *bytes, *want;
+
+    store_rig_init(&replica);
+    cr_assert_eq(store_rig_open(&replica), ERR_OK, "%s", err_detail());
+    write_sample(&replica);
+    request.mark.wants_deletes = true;
+    request.mark.ranges[0].since = 2;
+    cr_assert_eq(store_rig_apply(&replica, mark_request_entry(&request, 1700), &outcome), ERR_OK);
+    cr_assert_eq(store_rig_apply(&replica, drop_series("edge-4"), &outcome), ERR_OK);
+    if (getenv("GOLDEN_WRITE") != NULL)
+        write_golden(&replica, &level_6);
+    want = read_golden(&level_6, 0, &golden_size);
+    bytes = mem_disk_get(replica.disk, "data/manifest.mrm", &size);
+    cr_assert_eq(size, golden_size);
+    cr_assert_arr_eq(bytes, want, size);
+    cr_assert_eq(want[8], MANIFEST_VERSION_LEVEL_6);
+    cr_assert_eq(manifest_decode(want, size, &manifest), ERR_OK, "%s", err_detail());
+    cr_assert_eq(marks_load(&marks, &manifest.marks), ERR_OK);
+    cr_assert(marks.items[0].mark.ranges[0].since == 2 && marks.items[0].mark.delete_count == 1);
+    free(bytes);
+
+    request.op = MARK_REMOVE;
+    request.mark.version = MARK_VERSION_ANY;
+    cr_assert_eq(store_rig_apply(&replica, mark_request_entry(&request, 1700), &outcome), ERR_OK);
+    cr_assert_eq(store_rig_seal(&replica), ERR_OK);
+    bytes = mem_disk_get(replica.disk, "data/manifest.mrm", &size);
+    cr_assert_eq(bytes[8], MANIFEST_VERSION_LEVEL_4);
+    marks_fini(&marks);
+    manifest_fini(&manifest);
     free(bytes);
     free(want);
     store_rig_fini(&replica);

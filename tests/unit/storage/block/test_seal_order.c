@@ -15,7 +15,12 @@ static const struct seal_compaction compactions[] = {{3, {7, 5, 258}}, {1, {9}}}
 
 static const struct seal_clean cleans[] = {{3, 17}, {258, 97}};
 
-static const struct seal_content all = {databases, 2, {NULL, 0}, compactions, 2, cleans, 2};
+static const struct seal_content all = {.databases = databases,
+                                        .database_count = 2,
+                                        .compactions = compactions,
+                                        .compaction_count = 2,
+                                        .cleans = cleans,
+                                        .clean_count = 2};
 
 Test(seal_order, comes_back_as_it_was)
 {
@@ -144,6 +149,42 @@ Test(seal_order, has_flags_only_if_some_are_set)
     cr_assert(seal_order_next(&order, &read) && read.flags == SEAL_REOPENS);
     entry->bytes[entry->size - 1] = 4;
     cr_assert_eq(seal_order_read(entry, &order), ERR_INVALID);
+    buf_unref(entry);
+    buf_unref(plain);
+}
+
+Test(seal_order, has_cuts_and_losses_after_the_flags)
+{
+    static const char end[] = "\0\0\0\0" /* Cleans. */
+                              "\0"       /* Flags. */
+                              "\x13\1a\2\5\0\0\0\0\0\0\0\7\0\0\0\0\0\0\0"
+                              "\x15\1a\2\1m\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0";
+    struct seal_content content = {.databases = databases, .database_count = 1};
+    struct buf *plain = seal_order_entry(0, 1, &content), *entry;
+    struct seal_loss loss = {{{"a", 1}, MARK_UPLINK, {"m", 1}}, 3, 4};
+    struct seal_cuts cuts = {{"a", 1}, 2, {5, 7}};
+    struct bytes lists[2] = {0};
+    struct seal_order order;
+    uint32_t size;
+
+    seal_order_put_cuts(&cuts, &lists[0]);
+    seal_order_put_loss(&loss, &lists[1]);
+    content.cuts = (struct slice){(const char *)lists[0].data, lists[0].size};
+    content.losses = (struct slice){(const char *)lists[1].data, lists[1].size};
+    entry = seal_order_entry(0, 1, &content);
+    size = entry->size;
+    cr_assert_eq(size, plain->size + sizeof end - 1);
+    cr_assert_arr_eq(entry->bytes + plain->size, end, sizeof end - 1);
+    for (entry->size = plain->size + 1; entry->size < size; entry->size++)
+        cr_assert_eq(seal_order_read(entry, &order), ERR_INVALID, "%u bytes", entry->size);
+    cr_assert_eq(seal_order_read(entry, &order), ERR_OK);
+    cr_assert(seal_order_cuts(&order, &cuts) && cuts.count == 2 && cuts.indexes[1] == 7);
+    cr_assert(seal_order_loss(&order, &loss) && loss.first_ns == 3 && loss.last_ns == 4);
+    cr_assert(!seal_order_cuts(&order, &cuts) && !seal_order_loss(&order, &loss));
+    entry->bytes[plain->size + 9] = 7; /* The cuts do not ascend. */
+    cr_assert_eq(seal_order_read(entry, &order), ERR_INVALID);
+    bytes_fini(&lists[0]);
+    bytes_fini(&lists[1]);
     buf_unref(entry);
     buf_unref(plain);
 }
