@@ -160,6 +160,54 @@ tests:
           - {labels: '{alertname="MillraceMqttBrokerDown", site="deaf"}', value: 1}
           - {labels: '{alertname="MillraceMqttRejected", site="garbled"}', value: 1}
 
+  - name: uplinks
+    interval: 1m
+    input_series:
+      - series: 'millrace_uplink_has_sender{job="millrace", site="steady", node="1", uplink="hq", database="d"}'
+        values: '1x115 0x5'
+      - series: 'millrace_uplink_has_sender{job="millrace", site="steady", node="2", uplink="hq", database="d"}'
+        values: '0x120'
+      - series: 'millrace_uplink_has_sender{job="millrace", site="troubled", node="1", uplink="hq", database="d"}'
+        values: '0x120'
+      - series: 'millrace_uplink_lag_seconds{job="millrace", site="steady", node="1", uplink="hq", database="d"}'
+        values: '10x120'
+      - series: 'millrace_uplink_lag_seconds{job="millrace", site="troubled", node="1", uplink="hq", database="d"}'
+        values: '0+60x120'
+      - series: 'millrace_uplink_expires_seconds{job="millrace", site="steady", node="1", uplink="hq", database="d"}'
+        values: '3590x120'
+      - series: 'millrace_uplink_backlog_age_seconds{job="millrace", site="steady", node="1", uplink="hq", database="d"}'
+        values: '10x120'
+      - series: 'millrace_uplink_expires_seconds{job="millrace", site="troubled", node="1", uplink="hq", database="d"}'
+        values: '80000x120'
+      - series: 'millrace_uplink_backlog_age_seconds{job="millrace", site="troubled", node="1", uplink="hq", database="d"}'
+        values: '500000x120'
+      - series: 'millrace_uplink_expires_seconds{job="millrace", site="patient", node="1", uplink="hq", database="d"}'
+        values: '90000x120'
+      - series: 'millrace_uplink_backlog_age_seconds{job="millrace", site="patient", node="1", uplink="hq", database="d"}'
+        values: '500000x120'
+      - series: 'millrace_uplink_losses_total{job="millrace", site="steady", node="1", uplink="hq", database="d"}'
+        values: '0x10 4x110'
+      - series: 'millrace_uplink_losses_total{job="millrace", site="troubled", node="1", uplink="hq", database="d"}'
+        values: '0x100 4x20'
+      - series: 'millrace_uplink_refused_rows_total{job="millrace", site="steady", node="1", uplink="hq", database="d"}'
+        values: '9x120'
+      - series: 'millrace_uplink_refused_rows_total{job="millrace", site="troubled", node="1", uplink="hq", database="d"}'
+        values: '0+1x120'
+      - series: 'millrace_uplink_deletes_skipped{job="millrace", site="steady", node="1", uplink="hq", database="d"}'
+        values: '0x120'
+      - series: 'millrace_uplink_deletes_skipped{job="millrace", site="troubled", node="1", uplink="hq", database="d"}'
+        values: '2x120'
+    promql_expr_test:
+      - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
+        eval_time: 120m
+        exp_samples:
+          - {labels: '{alertname="MillraceUplinkNoSender", site="troubled"}', value: 1}
+          - {labels: '{alertname="MillraceUplinkLags", site="troubled"}', value: 1}
+          - {labels: '{alertname="MillraceUplinkBacklogExpires", site="troubled"}', value: 1}
+          - {labels: '{alertname="MillraceUplinkLostRows", site="troubled"}', value: 1}
+          - {labels: '{alertname="MillraceUplinkRowsRefused", site="troubled"}', value: 1}
+          - {labels: '{alertname="MillraceUplinkDeletesSkipped", site="troubled"}', value: 1}
+
   - name: clocks, seals and copies
     interval: 1m
     input_series:

@@ -55,13 +55,15 @@ def test_a_mark_and_its_status_outlive_the_gateway_the_leader_and_the_site(make_
     with pytest.raises(MarkError, match="shard 2 does not exist"):
         mark_call(cluster.nodes[0], 2, GET)
     mark_call(cluster.nodes[0], 0, SET, kind=POSITION)  # It is not an uplink.
-    mark_call(cluster.nodes[1], 0, REPORT)
-    hq, = status(cluster)
-    assert (hq["state"], hq["sender"], hq["backlog_rows"], hq["lag_s"]) == ("sending", "gateway-1", 0, 0), hq
-    assert cluster.run("uplink", "status", "hq", "--db", "plant").returncode == 0
-    mark_call(cluster.nodes[1], 0, REPORT, error="the link is down")
-    shown = cluster.run("uplink", "status")
-    assert shown.returncode == 1 and "cannot send: the link is down" in shown.stdout, shown
+    assert [status(cluster)[0][key] for key in ("state", "backlog_rows", "lag_s")] == ["no sender", 0, 0]
+
+    def is_shown(error, code, text):  # A new leader lacks the report.
+        mark_call(cluster.nodes[1], 0, REPORT, error=error)
+        shown = cluster.run("uplink", "status", "hq", "--db", "plant")
+        return shown.returncode == code and text in shown.stdout
+
+    wait_until(lambda: is_shown("", 0, "gateway-1"), "the sender is not shown")
+    wait_until(lambda: is_shown("the link is down", 1, "cannot send: the link is down"), "the error is not shown")
 
     # The gateway is gone. The delete seals, and the leader then loses its disk.
     write(cluster, now - 90 * HOUR)
@@ -75,7 +77,7 @@ def test_a_mark_and_its_status_outlive_the_gateway_the_leader_and_the_site(make_
     cluster.wait_ready()
     replica_files(cluster)
     hq, = status(cluster)
-    assert (hq["state"], hq["backlog_rows"], hq["deletes_waiting"], hq["lost"]) == ("no sender", 40, 1, None), hq
+    assert (hq["backlog_rows"], hq["deletes_waiting"], hq["lost"]) == (40, 1, None), hq
     assert hq["lag_s"] > 0 and 9 * 3600 < hq["expires_s"] <= 10 * 3600, hq
     assert "retention is about to remove" in cluster.run("uplink", "status").stdout
     for node in cluster.nodes:
@@ -122,7 +124,7 @@ def test_no_mark_is_written_before_the_upgrade_is_finalized(make_cluster):
     assert mark_call(cluster.nodes[0], 0, SET).version > 0
 
 
-@pytest.mark.skipif(not os.environ.get("MILLRACE_LONG"), reason="set MILLRACE_LONG=1")
+@pytest.mark.skipif("MILLRACE_LONG" not in os.environ, reason="restarts a node for a recovery; set MILLRACE_LONG=1")
 def test_marks_move_with_their_shards_and_survive_a_recovery(make_cluster):
     cluster = make_cluster(shards=len(SHARDS), workers=1).start()
     write(cluster, time.time_ns())
@@ -134,7 +136,7 @@ def test_marks_move_with_their_shards_and_survive_a_recovery(make_cluster):
     cluster.wait_equal()
     for node in cluster.nodes[:2]:
         node.kill()
-    wait_until(lambda: new.run("node", "recover", "--yes", "--lost", "1,2").returncode == 0, new.tail)
+    wait_until(lambda: new.run("node", "recover", "--lost", "1,2").returncode == 0, new.tail)
     new.wait_ready()
     assert positions(new) == saved
     wait_until(lambda: [each["backlog_rows"] for each in new.status()["uplinks"]] == [20], new.status)

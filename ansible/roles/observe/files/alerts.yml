@@ -265,3 +265,57 @@ groups:
         annotations:
           summary: "Site {{ $labels.site }} keeps rejecting MQTT messages"
           action: "'millrace mqtt status' shows the last ones. Correct the device, or add a rule for its topic."
+
+      # Every node reports the uplinks of its whole site, whether or not a gateway runs.
+      - alert: MillraceUplinkNoSender
+        expr: max by (site, uplink, database) (millrace_uplink_has_sender{job="millrace"}) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "No gateway of site {{ $labels.site }} runs uplink {{ $labels.uplink }}"
+          action: "Start millrace-gateway. If the uplink is no longer needed, run 'millrace uplink forget'."
+
+      - alert: MillraceUplinkLags
+        expr: max by (site, uplink, database) (millrace_uplink_lag_seconds{job="millrace"}) > 1800
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Live rows of site {{ $labels.site }} have waited over half an hour for uplink {{ $labels.uplink }}"
+          action: "'millrace uplink status' shows the error. Without one, the link or its cap is too slow."
+
+      # With a short retention even new rows expire within a day, so half of it must have passed too.
+      - alert: MillraceUplinkBacklogExpires
+        expr: >-
+          min by (site, uplink, database) (millrace_uplink_expires_seconds{job="millrace"} < 86400
+          < millrace_uplink_backlog_age_seconds{job="millrace"})
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "Retention at site {{ $labels.site }} will soon remove rows that uplink {{ $labels.uplink }} has not sent"
+          action: "Repair the link, or extend the retention with 'millrace db alter'."
+
+      - alert: MillraceUplinkLostRows
+        expr: >-
+          max by (site, uplink, database) (millrace_uplink_losses_total{job="millrace"})
+          > max by (site, uplink, database) (millrace_uplink_losses_total{job="millrace"} offset 1h)
+        labels: {severity: critical}
+        annotations:
+          summary: "Retention at site {{ $labels.site }} has removed rows that uplink {{ $labels.uplink }} had not sent"
+          action: "'millrace uplink status' names the time range. Extend the retention to prevent further losses."
+
+      - alert: MillraceUplinkRowsRefused
+        expr: >-
+          max by (site, uplink, database) (millrace_uplink_refused_rows_total{job="millrace"})
+          > max by (site, uplink, database) (millrace_uplink_refused_rows_total{job="millrace"} offset 1h)
+        labels: {severity: warning}
+        annotations:
+          summary: "The target of uplink {{ $labels.uplink }} of site {{ $labels.site }} has refused rows"
+          action: "'millrace uplink status' names the range and the reason. Remove that, and run 'millrace uplink resend'."
+
+      - alert: MillraceUplinkDeletesSkipped
+        expr: max by (site, uplink, database) (millrace_uplink_deletes_skipped{job="millrace"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Uplink {{ $labels.uplink }} of site {{ $labels.site }} has skipped deletes, because too many were waiting"
+          action: "The center still has those rows. Run 'millrace uplink verify --repair --exact'."
