@@ -117,7 +117,7 @@ add_rooms(service service)
 target_link_libraries(service PUBLIC wire base)
 
 add_rooms(gateway_core gateway)
-target_link_libraries(gateway_core PUBLIC millrace_core payload uplink_core
+target_link_libraries(gateway_core PUBLIC millrace_core payload uplink_core remote_http
     PRIVATE PkgConfig::MODBUS PkgConfig::COAP)
 
 add_executable(millrace-gateway gateway/gateway_main.c)

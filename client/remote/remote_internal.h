@@ -1,5 +1,5 @@
 /*
- * remote_internal.h - the parts of a target that is a Millrace site. Each calls only those below it.
+ * remote_internal.h - the parts of the target for a Millrace site. Each calls only those below it.
  *
  *     target_site.c     connecting, claims, deletes and queries
  *     remote_rows.c     pages become blocks: series, types and renamed fields

@@ -102,7 +102,7 @@ enum err remote_rows_flush(struct remote *remote)
     return cut(remote, 0);
 }
 
-/* In the middle of a page: send what was collected, and wait until at most `bytes` are in flight. */
+/* In the middle of a page: send what was collected, and wait until only `bytes` are in flight. */
 static enum err send_down_to(struct remote *remote, uint64_t bytes)
 {
     enum err err = cut(remote, remote->target.state.written);

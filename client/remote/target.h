@@ -138,7 +138,7 @@ struct target {
 void target_free(struct target *target);
 
 /** Connect without fencing anybody, which is enough for target_query(). ERR_UNAVAILABLE,
- * ERR_TIMEOUT, ERR_DENIED, ERR_VERSION: the center is too old; ERR_INVALID: it binds another tag. */
+ * ERR_TIMEOUT, ERR_DENIED, ERR_VERSION: the center is too old; ERR_INVALID: the tags differ. */
 MUST_CHECK enum err target_connect(struct target *target);
 
 /** Connect if necessary, and fence all earlier senders. Ends an earlier claim. */

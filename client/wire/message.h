@@ -123,7 +123,7 @@ void message_put_declare(const struct message_declare *message, struct bytes *ou
 MUST_CHECK enum err message_get_declare(const void *bytes, size_t size,
                                         struct message_declare *ret);
 
-/* From level 6 on. A delete with a fence is rejected with ERR_SEQUENCE unless this is the last entry
+/* From level 6 on. A delete with a fence fails with ERR_SEQUENCE unless this is the last entry
  * that the shard has admitted of the producer. So it cannot overtake that producer's later rows. */
 struct message_fence {
     uint64_t producer; /* 0: there is no fence. */

@@ -26,6 +26,7 @@ fi
 apt install --download-only --no-install-recommends \
     libc6-dev libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev \
     libyaml-dev libjansson-dev libssl-dev zlib1g-dev libre2-dev libmodbus-dev libcoap3-dev $llhttp \
+    libcurl4-openssl-dev \
     libpython3-dev 'libraft-dev=0.22.1*' 'libraft0=0.22.1*'
 
 for package in "$work"/archives/*.deb; do

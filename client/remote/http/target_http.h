@@ -10,6 +10,9 @@
  *                is refused
  *     all else   an error, so the rows are sent again later
  *
+ * A wrong URL can cause 400 too. So rows are refused only if the server accepts something else at
+ * that time: another part of the request, an empty one, or the line that it accepted last.
+ *
  * There is no fence, delete or digest: a request that timed out may be applied after a later one.
  * NaN and infinities are refused. Unsigned values are sent as integers where they fit.
  */
