@@ -749,7 +749,7 @@ static void put_samples(struct bytes *frames)
         ERR_NOT_LEADER, 2, 50, -3, SLICE("ask node 2"), 1, (const uint8_t *)"\1\2\3\4",
         REASON_NONE,    0};
     struct message_write_ok write_ok = {5, 12, 345, 4096, true, 1, (const uint8_t *)"\1\2\3\4"};
-    struct message_query_end end = {ERR_TIMEOUT, 5, 250, 3, SLICE("after 30 s"), {9, -1}};
+    struct message_query_end end = {ERR_TIMEOUT, 5, 250, 3, SLICE("after 30 s"), {9, -1}, {0}};
     struct message_database_info info = {SLICE("plant"), 1, 2, 4, 3, {.moved = false}};
     struct query query = make_query();
     struct bytes payload = {0};
@@ -805,4 +805,61 @@ Test(message, bytes_are_those_of_version_1)
     cr_assert_eq(size, frames.size);
     cr_assert_eq(memcmp(golden, frames.data, size), 0);
     bytes_fini(&frames);
+}
+
+static struct query make_changes(void)
+{
+    return (struct query){.database = "d",
+                          .table = "t",
+                          .consistency = QUERY_LINEARIZABLE,
+                          .page = {.on = true, .shard = 3},
+                          .changes = {.on = true, .since = 7, .upto = 9, .page_bytes = 11}};
+}
+
+Test(message, carries_changes_a_bound_tag_and_the_state_of_a_shard)
+{
+    struct query sent = make_changes();
+    struct message_query_end end = {.text = {"", 0}, .state = {5, -6}};
+    struct message_query back;
+    struct bytes bytes = {0};
+
+    query_set_digest(&sent);
+    sent.bound = (struct query_match){.name = "site", .value = "7"};
+    message_put_query(&sent, 0, 0, &bytes);
+    cr_assert_eq(message_get_query(bytes.data, bytes.size, &back), ERR_OK, "%s", err_detail());
+    cr_assert(back.query.changes.on && back.query.changes.page_bytes == 11);
+    cr_assert(back.query.changes.since == 7 && back.query.changes.upto == 9);
+    cr_assert_str_eq(back.query.bound.name, "site");
+    cr_assert_str_eq(back.query.bound.value, "7");
+    message_query_fini(&back);
+    bytes_clear(&bytes);
+    message_put_query_end(&end, &bytes);
+    cr_assert_eq(message_get_query_end(bytes.data, bytes.size, &end), ERR_OK);
+    cr_assert(end.state.applied_index == 5 && end.state.cutoff_ns == -6);
+    cr_assert_eq(message_get_query_end(bytes.data, bytes.size - 16, &end), ERR_OK);
+    cr_assert_eq(end.state.applied_index, 0, "as other queries and older nodes end");
+    bytes_fini(&bytes);
+}
+
+Test(message, refuses_changes_and_digests_that_make_no_sense)
+{
+    struct query query = make_changes();
+
+    query.page.on = false;
+    assert_query_refused(&query, "the changes of all shards");
+    query = make_changes();
+    query.consistency = QUERY_LEADER;
+    assert_query_refused(&query, "changes from a leader that may be deposed");
+    query = make_changes();
+    query.changes.upto = 6;
+    assert_query_refused(&query, "a range that ends before it begins");
+    query = make_changes();
+    query.about = QUERY_SERIES;
+    assert_query_refused(&query, "a list of changed series");
+    query = make_changes();
+    query.bound = (struct query_match){.name = "site", .value = "7"};
+    assert_query_refused(&query, "a bound tag without a digest");
+    query = make_changes();
+    query.agg = QUERY_DIGEST;
+    assert_query_refused(&query, "a digest without its groups");
 }
