@@ -234,6 +234,8 @@ def test_a_client_keeps_to_its_databases(site):
         assert site.run("shop", "write", "-", "--db", database, data=ROW) == allowed
         assert site.message("shop", database) == allowed
         assert site.run("shop", "query", "--db", database, "--table", "pump") == allowed
+        assert site.run("shop", "tail", "--db", database, "--all", "--once") == allowed
+        assert site.run("shop", "tail", "--db", database, "--list") == allowed
         assert site.get("shop", f"/prometheus/{database}/api/v1/write?db=shop", data=b"\0") == allowed
         for path in "read", "prom/read", "prom/write":
             assert site.get("shop", f"/api/v1/{path}?db={database}", data=b"\0") == allowed
@@ -246,6 +248,12 @@ def test_a_client_keeps_to_its_databases(site):
             assert site.get("shop", f"/write?db={database}", port=node.http, data=ROW) == allowed
     assert not site.run("shop", "delete", "--db", "shop", "--table", "pump", "--all")
     assert not site.run("shop", "db", "list")
+
+
+def test_only_a_reader_can_save_and_drop_a_position(site):
+    for arguments in ("--name", "n", "--once"), ("--drop", "n"):
+        assert not site.run("writer", "tail", "--db", "plant", *arguments)
+        assert site.run("reader", "tail", "--db", "plant", *arguments)
 
 
 def test_a_token_comes_in_all_dialects_and_ends_when_it_is_dropped(site):
