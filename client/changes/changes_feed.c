@@ -192,15 +192,17 @@ static enum err load_shard(struct millrace_feed *feed, uint32_t number)
     return err == ERR_OK ? ERR_OK : err_wrap(err, "position \"%s\"", quote(key_of(feed).name).text);
 }
 
-static enum err skip_shard(struct millrace_feed *feed, uint32_t number)
+static enum err find_end(struct millrace_feed *feed, uint32_t number, uint64_t *ret_index)
 {
-    struct feed_shard *shard = &feed->shards[number];
     struct changes_range range = range_of(feed, number);
+    struct changes_tables tables = {0};
     enum err err;
 
     range.since = UINT64_MAX;
-    err = changes_reader_tables(feed->m, &range, &shard->tables);
-    shard->cursor.since = shard->tables.state.applied_index;
+    err = changes_reader_tables(feed->m, &range, &tables);
+    if (err == ERR_OK)
+        *ret_index = tables.state.applied_index;
+    changes_reader_fini(&tables);
     return err;
 }
 
@@ -208,7 +210,8 @@ static enum err skip_shard(struct millrace_feed *feed, uint32_t number)
 static enum err find_position(struct millrace_feed *feed, bool from_now)
 {
     bool is_named = feed->name[0] != '\0';
-    enum err err = ERR_OK;
+    uint64_t index = 0;
+    enum err err = find_end(feed, 0, &index); /* It checks the permission and the feature level. */
 
     for (uint32_t i = 0; i < feed->shard_count && err == ERR_OK; i++) {
         feed->shards[i].cursor.selection = hash_selection(&feed->selection.query);
@@ -217,7 +220,7 @@ static enum err find_position(struct millrace_feed *feed, bool from_now)
         from_now &= feed->shards[i].version == 0;
     }
     for (uint32_t i = 0; i < feed->shard_count && err == ERR_OK && from_now; i++)
-        err = skip_shard(feed, i);
+        err = find_end(feed, i, &feed->shards[i].cursor.since);
     return err == ERR_OK && is_named ? save(feed) : err;
 }
 
@@ -237,7 +240,11 @@ static enum err open_feed(struct millrace_feed *feed, const struct millrace_feed
         struct mark_key key = key_of(feed);
 
         key.name = slice_from_text(options->name);
-        err = mark_key_check(&key);
+        if (mark_key_check(&key) != ERR_OK)
+            return err_set(ERR_INVALID,
+                           "the name of a position must be 1 to %d bytes of UTF-8 "
+                           "without control characters",
+                           (int)MARK_NAME_MAX);
         (void)snprintf(feed->name, sizeof feed->name, "%s", options->name);
     }
     return err == ERR_OK ? find_position(feed, options->from_now != 0) : err;
