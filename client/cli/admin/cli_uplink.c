@@ -9,6 +9,7 @@
 
 #include "client/cli/admin/cli_admin.h"
 #include "client/cli/admin/cli_json.h"
+#include "client/cli/admin/cli_uplink.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_size.h"
 #include "client/cli/common/cli_time.h"
@@ -20,6 +21,7 @@
 
 static const char usage[] =
     "millrace uplink status [NAME]                 show lag, backlog, refusals and errors\n"
+    "millrace uplink verify NAME                   compare the site with its center; has a --help\n"
     "millrace uplink resend NAME --from T --to T   send the rows of a time range again\n"
     "millrace uplink forget NAME                   remove the uplink's position from the site\n"
     "\n"
@@ -218,23 +220,33 @@ static int status(const struct command *command, json_t *uplinks)
 
 /* ---- resend and forget --------------------------------------------------------------------- */
 
-static enum err rewind_shard(const struct command *command, struct mark_key key, uint32_t shard)
+static enum err rewind_shard(struct millrace *m, struct mark_key key, uint32_t shard,
+                             int64_t from_ns, int64_t to_ns)
 {
     struct mark_reply reply = {0};
     struct bytes state = {0};
-    enum err err = mark_call_get(command->m, shard, key, &reply);
+    enum err err = mark_call_get(m, shard, key, &reply);
 
     /* A shard without the mark sends everything anyway. */
     for (uint32_t attempt = 1; err == ERR_OK && reply.mark.version != 0; attempt++) {
-        err = uplink_spans_resend(&reply.mark, command->from_ns, command->to_ns, &state);
+        err = uplink_spans_resend(&reply.mark, from_ns, to_ns, &state);
         if (err == ERR_OK)
-            err = mark_call_set(command->m, shard, &reply.mark, &reply);
+            err = mark_call_set(m, shard, &reply.mark, &reply);
         if (err != ERR_SEQUENCE || attempt == RESEND_ATTEMPTS)
             break;
         err = ERR_OK;
     }
     bytes_fini(&state);
     mark_call_fini(&reply);
+    return err;
+}
+
+enum err cli_uplink_rewind(struct millrace *m, struct mark_key key, int64_t from_ns, int64_t to_ns)
+{
+    enum err err = ERR_OK;
+
+    for (uint32_t shard = 0; shard < io_shards(m->io) && err == ERR_OK; shard++)
+        err = rewind_shard(m, key, shard, from_ns, to_ns);
     return err;
 }
 
@@ -249,9 +261,8 @@ static int change(const struct command *command, const json_t *uplinks, bool for
                          json_array_size(uplinks), command->name);
     if (forgets)
         err = mark_call_remove(command->m, key);
-    for (uint32_t shard = 0; !forgets && shard < io_shards(command->m->io) && err == ERR_OK;
-         shard++)
-        err = rewind_shard(command, key, shard);
+    else
+        err = cli_uplink_rewind(command->m, key, command->from_ns, command->to_ns);
     if (err != ERR_OK)
         return fail(command, err_wrap(err, "not all shards were changed; run the command again"));
     if (command->json) {
@@ -309,6 +320,19 @@ static int read_range(struct command *command, const char *from, const char *to,
     return code;
 }
 
+/* It has options of its own, so this is decided before they are parsed. */
+static bool is_verify(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        if (strcmp(argv[i], "verify") == 0)
+            return true;
+        if (strcmp(argv[i], "status") == 0 || strcmp(argv[i], "resend") == 0 ||
+            strcmp(argv[i], "forget") == 0)
+            break;
+    }
+    return false;
+}
+
 int cli_uplink(int argc, char **argv)
 {
     struct command command = {
@@ -323,8 +347,11 @@ int cli_uplink(int argc, char **argv)
         {"json", .flag = &command.json},
         {0},
     };
-    int code = cli_option_parse("uplink", usage, options, &argc, &argv);
+    int code;
 
+    if (is_verify(argc, argv))
+        return cli_uplink_verify(argc, argv);
+    code = cli_option_parse("uplink", usage, options, &argc, &argv);
     if (code != CLI_OK)
         return code;
     verb = argc > 0 ? argv[0] : "";
@@ -332,7 +359,7 @@ int cli_uplink(int argc, char **argv)
     if (strcmp(verb, "status") == 0
             ? argc > 2
             : argc != 2 || (strcmp(verb, "resend") != 0 && strcmp(verb, "forget") != 0))
-        return cli_usage("uplink", "expected status, resend NAME or forget NAME");
+        return cli_usage("uplink", "expected status, verify NAME, resend NAME or forget NAME");
     if (strcmp(verb, "resend") == 0)
         code = read_range(&command, from, to, all);
     else if (cli_option_given("from to all ") != NULL)
