@@ -79,7 +79,7 @@ static void put_list(const struct shard *shard, const struct mark_key *key, stru
             (key->database.size > 0 && !slice_equal(item->mark.key.database, key->database)))
             continue;
         listed = (struct mark_item){.mark = item->mark, .backlog = backlog_of(shard, item)};
-        listed.mark.deletes.size = 0;
+        listed.mark.deletes.size = listed.mark.state.size = 0; /* So that all fit in one frame. */
         if (item->report.size > 0 && worker_now_ms() - item->reported_ms < MARK_REPORT_VALID_MS)
             listed.report = request_in(&item->report).report;
         mark_request_put_item(&listed, out);

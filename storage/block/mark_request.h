@@ -6,7 +6,7 @@
  *
  *     op            uses                         response
  *     MARK_GET      mark.key                     the mark, or none
- *     MARK_LIST     mark.key.database and kind   the marks of that kind, without their tombstones;
+ *     MARK_LIST     mark.key.database and kind   those of that kind, without tombstones and state;
  *                                                an empty database means all
  *     MARK_SET      all that the owner sets      the mark as it is afterward
  *     MARK_REMOVE   mark.key                     none, also if there was no such mark

@@ -21,6 +21,12 @@ enum { SHARDS = 2, HERE = 1, THERE = 2, ELSEWHERE = 3 };
 
 static _Atomic uint64_t leaders[SHARDS + 1];
 static struct worker worker;
+void shard_mark(struct shard *shard, struct order_request *order)
+{
+    (void)shard;
+    answer_here(&order->route);
+}
+
 static struct replica_progress progress(const void *machine);
 static const struct replica_ops ops = {.progress = progress};
 static struct replica replicas[SHARDS + 1] = {{.worker = &worker, .ops = &ops},

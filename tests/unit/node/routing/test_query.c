@@ -495,7 +495,7 @@ Test(query, refuses_what_makes_no_sense)
         {"the query does not name a table", {.database = "db", .to_ns = 1}},
         {"the query does not name a table", {.database = "db", .table = "", .to_ns = 1}},
         {"the query does not name a database", {.table = "t", .to_ns = 1}},
-        {"unknown aggregate (8) or consistency level (0)",
+        {"unknown aggregate (9) or consistency level (0)",
          {.database = "db", .table = "t", .to_ns = 1, .agg = QUERY_AGG_END}},
         {"unknown aggregate (0) or consistency level (3)",
          {.database = "db", .table = "t", .to_ns = 1, .consistency = 3}},
