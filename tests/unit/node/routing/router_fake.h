@@ -21,12 +21,6 @@ enum { SHARDS = 2, HERE = 1, THERE = 2, ELSEWHERE = 3 };
 
 static _Atomic uint64_t leaders[SHARDS + 1];
 static struct worker worker;
-void shard_mark(struct shard *shard, struct order_request *order)
-{
-    (void)shard;
-    answer_here(&order->route);
-}
-
 static struct replica_progress progress(const void *machine);
 static const struct replica_ops ops = {.progress = progress};
 static struct replica replicas[SHARDS + 1] = {{.worker = &worker, .ops = &ops},
@@ -119,6 +113,12 @@ void meta_order(struct meta *meta, struct order_request *request)
 {
     (void)meta;
     answer_here(&request->route);
+}
+
+void shard_mark(struct shard *shard, struct order_request *order)
+{
+    (void)shard;
+    answer_here(&order->route);
 }
 
 void shard_delete(struct shard *shard, struct order_request *request)
