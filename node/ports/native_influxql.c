@@ -1,6 +1,6 @@
 /*
- * native_influxql.c - InfluxQL in frames (client/wire/statement.h): each request gets one piece of
- * the task's answer. A connection has one such query, and a new one takes its place.
+ * native_influxql.c - InfluxQL and PromQL in frames (client/wire/statement.h): each request gets
+ * one piece of the task's response. A connection has one such query, and a new one takes its place.
  */
 #include <math.h>
 #include <string.h>
@@ -9,6 +9,8 @@
 #include "node/exec/query_task.h"
 #include "node/influxql/influxql.h"
 #include "node/ports/native_internal.h"
+#include "node/promql/promql_query.h"
+#include "storage/base/clk.h"
 
 /* ---- The form of the answer, in the thread of the job -------------------------------------- */
 
@@ -157,30 +159,56 @@ static void pump(void *ctx)
         native_influxql_end(conn);
 }
 
-static enum err start(struct native_conn *conn, const struct statement *statement)
+static enum err new_influxql(const struct statement *statement, struct job_task *with)
 {
     struct influxql_request request = {
         .text = statement->text,
-        .database = statement->database,
         .params = statement->params,
+        .database = statement->database,
         .style.form = statement->language == STATEMENT_UNTYPED ? &untyped_form : &typed_form,
         .read_only = statement->may_change
                          ? NULL
                          : "the statement changes data, but the request is read-only",
     };
+
+    with->bytes = influxql_bytes(&request);
+    return influxql_new(&request, &with->job);
+}
+
+static int64_t floor_ms(int64_t time_ns)
+{
+    return time_ns / NS_PER_MS - (time_ns % NS_PER_MS < 0);
+}
+
+static enum err new_promql(const struct options *options, const struct statement *statement,
+                           struct job_task *with)
+{
+    const char *tables = options->prometheus.plain_tables;
+    struct promql_query query = {.scope.plain_tables = tables != NULL ? tables : "",
+                                 .text = statement->text,
+                                 .start_ms = floor_ms(statement->start_ns),
+                                 .end_ms = floor_ms(statement->end_ns),
+                                 .step_ms = floor_ms(statement->step_ns),
+                                 .lookback_ms = options->prometheus.lookback_ms,
+                                 .as_items = true};
+
+    if (statement->step_ns != 0 && query.step_ms < 1)
+        return err_set(ERR_INVALID, "the step must be at least a millisecond");
+    memcpy(query.scope.database, statement->database.data, statement->database.size);
+    return promql_query_new(&query, &with->bytes, &with->job);
+}
+
+static enum err start(struct native_conn *conn, const struct statement *statement)
+{
+    struct worker *worker = conn->server->worker;
     struct job_task with = {
-        .bytes = influxql_bytes(&request),
-        .key = conn->key,
-        .consistency = statement->consistency,
-        .wake = pump,
-        .ctx = conn,
-    };
+        .key = conn->key, .consistency = statement->consistency, .wake = pump, .ctx = conn};
     enum err err = statement->language == STATEMENT_PROMQL
-                       ? err_set(ERR_VERSION, "this node does not evaluate PromQL")
-                       : influxql_new(&request, &with.job);
+                       ? new_promql(&worker->node->options, statement, &with)
+                       : new_influxql(statement, &with);
 
     conn->influxql.may_change = statement->may_change;
-    return err != ERR_OK ? err : query_task_new(conn->server->worker, &with, &conn->influxql.task);
+    return err != ERR_OK ? err : query_task_new(worker, &with, &conn->influxql.task);
 }
 
 void native_influxql_take(struct native_conn *conn, const struct frame_header *header,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "node/promql/eval/promql_eval.h"
+#include "node/promql/promql_items.h"
 #include "node/promql/promql_json.h"
 #include "storage/base/clk.h"
 #include "storage/text/quoted_text.h"
@@ -19,6 +20,7 @@ struct query_job {
     uint32_t series_count; /* That the response has. */
     uint32_t series, step; /* Where writing goes on. */
     bool has_sample;       /* One of the current series is written. */
+    struct promql_items items;
     char text[];
 };
 
@@ -107,7 +109,7 @@ static enum err begin(struct query_job *own, struct job_env *env)
     enum err err = promql_tree_parse(&own->tree, &env->memory, query->text);
 
     if (err == ERR_INVALID || err == ERR_LIMIT)
-        return err_wrap(ERR_INVALID, "invalid parameter \"query\"");
+        return query->as_items ? ERR_INVALID : err_wrap(ERR_INVALID, "invalid parameter \"query\"");
     request.root = own->tree.root;
     if (err == ERR_OK)
         err = promql_eval_new(env, &request, &own->eval);
@@ -129,7 +131,8 @@ static enum err fail(struct job *job, struct job_env *env, enum err err)
     struct query_job *own = (struct query_job *)job;
 
     if (own->state == WRITING || !job_restarts(env, err))
-        return err == ERR_INVALID && own->state != PARSING ? ERR_LIMIT : err;
+        return err == ERR_INVALID && own->state != PARSING && !own->query.as_items ? ERR_LIMIT
+                                                                                   : err;
     forget(own, env);
     own->state = RESTING;
     return ERR_OK;
@@ -149,10 +152,14 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     }
     if (own->state == EVALUATING) {
         err = promql_eval_step(own->eval, env, &next);
-        if (err == ERR_OK && next == JOB_DONE)
+        if (err == ERR_OK && next == JOB_DONE && own->query.as_items)
+            own->state = WRITING;
+        else if (err == ERR_OK && next == JOB_DONE)
             begin_response(own, &env->out);
     }
-    if (own->state == WRITING)
+    if (own->state == WRITING && own->query.as_items)
+        err = promql_items_step(&own->items, promql_eval_result(own->eval), env, &next);
+    else if (own->state == WRITING)
         next = write_response(own, env);
     *ret_next = err == ERR_OK ? next : JOB_MORE;
     return err == ERR_OK ? ERR_OK : fail(job, env, err);

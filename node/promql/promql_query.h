@@ -21,6 +21,7 @@ struct promql_query {
     int64_t start_ms, end_ms; /* From here on as in struct promql_request. */
     int64_t step_ms, lookback_ms;
     uint64_t limit; /* The most series in the response; 0: all. */
+    bool as_items;  /* For the native port: promql_items.h instead of JSON, without a limit. */
 };
 
 /** Make the job. The query and its text are copied. ERR_NO_MEMORY. */
