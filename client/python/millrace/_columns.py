@@ -51,7 +51,7 @@ def _fields(name: str, values: list[Any]) -> Column:
     if not set(map(type, values)) <= {float, str, type(None)}:
         values = [_values.field(name, value) for value in values]
     values = [value if value == value else None for value in values]
-    kinds = {str if isinstance(value, (str, bytes)) else type(value) for value in values if value is not None}
+    kinds = {str if kind is bytes or issubclass(kind, str) else kind for kind in set(map(type, values))} - {type(None)}
     if kinds <= {str}:
         return _strings(name, values)
     if kinds == {bool}:
@@ -83,7 +83,7 @@ def _from_numpy(name: str, values: Any, role: str, missing: Any = None) -> Colum
     if kind in "OUST":
         return _from_list(name, values.tolist(), role)
     if isinstance(values, numpy.ma.MaskedArray):
-        values, missing = values.data, numpy.ma.getmaskarray(values)
+        values, missing = values.data, numpy.broadcast_to(values.mask, values.shape)
     values = values.astype(values.dtype.newbyteorder("="), copy=False)
     if kind == "M":
         unit, count = numpy.datetime_data(values.dtype)
@@ -101,7 +101,7 @@ def _from_numpy(name: str, values: Any, role: str, missing: Any = None) -> Colum
     else:
         raise TypeError(f'column "{name}" has the type {values.dtype}: cast it to float, int, bool or str')
     valid = numpy.packbits(~missing, bitorder="little") if missing is not None and missing.any() else None
-    data = numpy.packbits(values, bitorder="little") if kind == "b" else numpy.require(values, requirements="CA")
+    data = numpy.packbits(values, bitorder="little") if kind == "b" else numpy.require(values, None, ["C", "A"])
     return Column(name, form, len(values), (valid, data, None))
 
 

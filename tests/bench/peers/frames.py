@@ -1,0 +1,92 @@
+#!/usr/bin/python3
+"""A pandas frame into a database and out again: the package millrace, and python3-influxdb with influxdb.
+
+    tests/bench/peers/frames.py build/release/bin [--rows 1000000] [--only millrace]
+
+The frame has a tag with 100 hosts, and ten fields: eight floats with two decimals and two integer counters. A write
+ends when all rows are acknowledged, and a read when SELECT * has become a frame, which must equal the written one.
+Each server has one node, starts empty, and runs alone. It needs `tests/support/install_deps.sh python clients`.
+"""
+import argparse
+import pathlib
+import sys
+import time
+from typing import Any, Callable
+
+import numpy
+import pandas
+
+import servers
+
+HOSTS = 100
+QUERY = "SELECT * FROM cpu"
+
+
+def make_frame(rows: int) -> Any:
+    random = numpy.random.default_rng(1)
+    steps, hosts = numpy.divmod(numpy.arange(rows), HOSTS)
+    columns: dict[str, Any] = {"host": pandas.Categorical.from_codes(hosts, [f"host{n:03}" for n in range(HOSTS)])}
+    columns |= {f"count{n}": numpy.cumsum(random.integers(0, 1000, rows)) for n in range(2)}
+    columns |= {f"usage{n}": random.uniform(0, 100, rows).round(2) for n in range(8)}
+    return pandas.DataFrame(columns, pandas.to_datetime(1_700_000_000 + 10 * steps, unit="s", utc=True).rename("time"))
+
+
+def check(read: Any, written: Any) -> None:
+    def normal(frame: Any) -> Any:
+        frame = frame.rename_axis("time").astype({"host": str}).sort_values(["time", "host"])
+        return frame.sort_index(axis=1)
+
+    pandas.testing.assert_frame_equal(normal(read), normal(written), check_exact=True, check_freq=False)
+
+
+def timed(work: Callable[[], Any]) -> tuple[float, Any]:
+    started = time.perf_counter()
+    result = work()
+    return time.perf_counter() - started, result
+
+
+def run_millrace(programs: pathlib.Path, frame: Any) -> tuple[float, float]:
+    sys.path.insert(0, str(programs.parent / "python"))
+    import millrace
+
+    with servers.fresh(servers.Node, programs) as node, millrace.connect(f"127.0.0.1:{node.native}") as db:
+        write_s, _ = timed(lambda: db.write_frame("cpu", frame))
+        read_s, read = timed(lambda: db.query(QUERY).to_pandas().set_index("time"))
+    check(read, frame)
+    return write_s, read_s
+
+
+def run_influxdb(programs: pathlib.Path, frame: Any) -> tuple[float, float]:
+    import influxdb
+
+    frame = frame.astype({"host": str})  # Its client is given the form that it is made for.
+    with servers.fresh(servers.InfluxDB, programs) as server:
+        db = influxdb.DataFrameClient("127.0.0.1", server.port, database="default")
+        write_s, _ = timed(lambda: db.write_points(frame, "cpu", tag_columns=["host"], batch_size=10_000))
+        read_s, read = timed(lambda: db.query(QUERY)["cpu"])
+    check(read, frame)
+    return write_s, read_s
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("programs", type=pathlib.Path)
+    parser.add_argument("--rows", type=int, default=1_000_000)
+    parser.add_argument("--only", choices=["millrace", "influxdb"])
+    arguments = parser.parse_args()
+    frame = make_frame(arguments.rows)
+    values = 10 * arguments.rows
+    print(f"{values:,} values, pandas {pandas.__version__}\n")
+    print("| client | write, s | million values/s | read, s | million values/s |\n|---|---|---|---|---|")
+    times = {}
+    for name, run in (("millrace", run_millrace), ("influxdb", run_influxdb)):
+        if arguments.only in (None, name):
+            times[name] = run(arguments.programs.resolve(), frame)
+            print(f"| {name} |", *(f"{s:.2f} | {values / s / 1e6:.2f} |" for s in times[name]), flush=True)
+    if len(times) == 2:
+        write, read = (theirs / ours for ours, theirs in zip(times["millrace"], times["influxdb"]))
+        print(f"\nMillrace writes {write:.0f} times and reads {read:.0f} times as fast. Both frames came back equal.")
+
+
+if __name__ == "__main__":
+    main()

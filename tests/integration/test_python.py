@@ -1,0 +1,22 @@
+"""Runs tests/python/test_package.py in an interpreter of its own, which must load a sanitizer's runtime first."""
+import re
+
+from harness import BIN, ROOT, TIMEOUT, cannot_run, must, run
+
+PYTHON = "/usr/bin/python3"  # It has Debian's NumPy and pandas.
+
+
+def test_python_package(tmp_path):
+    module = BIN.parent / "python/millrace/_native.abi3.so"
+    if not module.exists() or run(PYTHON, "-c", "import importlib.util as u; assert u.find_spec('pandas')").returncode:
+        cannot_run("the Python package needs libpython3-dev and python3-pandas")
+    environment = {"PYTHONPATH": str(BIN.parent / "python"), "MILLRACE_BIN": str(BIN)}
+    if b"__asan_init" in module.read_bytes():
+        runtime = re.search(r"libasan\S* => (\S+)", must(run("ldd", module)))
+        if not runtime:
+            cannot_run("only gcc links the shared runtime of AddressSanitizer, which Python must preload")
+        # The interpreter does not free everything at exit. The unit tests of client/arrow look for leaks.
+        environment |= {"LD_PRELOAD": runtime[1], "ASAN_OPTIONS": "detect_leaks=0:quarantine_size_mb=16:exitcode=99"}
+    must(run(PYTHON, "-B", "-m", "pytest", "-q", "--capture=sys", "-p", "no:cacheprovider",
+             "--basetemp", tmp_path / "run", ROOT / "tests/python/test_package.py", environment=environment,
+             timeout=10 * TIMEOUT))

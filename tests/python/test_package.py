@@ -1,0 +1,384 @@
+"""The package with NumPy and pandas alone."""
+import concurrent.futures
+import contextlib
+import datetime
+import importlib.util
+import io
+import math
+import os
+import pickle
+import re
+import signal
+import sys
+import threading
+import zoneinfo
+
+import numpy as np
+import pandas as pd
+import pytest
+
+import millrace
+from harness import ROOT, Cluster, must, run, wait_until
+from harness import millrace as cli
+from harness.tls import Pki, configure, settings
+
+T = 1_700_000_000_123_456_789
+S = 10**9
+TOKEN = "mrt_" + "5e" * 32
+
+
+def rows(db, query, *params):
+    return list(db.query(query, *params))
+
+
+def write_many(db, count):
+    """Several batches, several parts, and tag values that only later batches have."""
+    n = np.arange(count)
+    return db.write_columns("many", T + n, {"n": n, "x": n / 2}, {"part": n // 30_000})
+
+
+# ---- Values ----------------------------------------------------------------------------------------------------------
+
+
+def test_rows_come_back_exactly(db):
+    db.write("t", {"f": 0.1, "i": -2**63, "u": millrace.Unsigned(2**64 - 1), "b": True, "s": "größe\0\n"},
+             {"host": "a", "id": 7, "none": None}, T)
+    db.write("t", {"i": np.int32(5), "u": np.uint64(1), "b": np.bool_(False), "f": math.nan, "s": b"\xe4"}, time=T + 1)
+    db.write("t", {"s": "", "f": np.float32(0.5), "i": pd.NA}, {"host": ""}, T + 2)
+    db.flush()
+    result = db.query("SELECT * FROM t")
+    assert result.columns == ["time", "b", "f", "host", "i", "id", "s", "u"]
+    assert list(result) == list(result) == [(T, True, 0.1, "a", -2**63, "7", "größe\0\n", 2**64 - 1),
+                                            (T + 1, False, None, None, 5, None, "ä", 1),
+                                            (T + 2, None, 0.5, None, None, None, "", None)]
+    assert db.counts == (3, 3, 0)
+    frame = result.to_pandas()
+    assert {name: str(frame[name].dtype) for name in ("time", "b", "f", "host", "i", "u")} == {
+        "time": "datetime64[ns, UTC]", "b": "boolean", "f": "float64", "host": "category", "i": "Int64", "u": "UInt64"}
+    assert (frame["time"][0].value, frame["i"][0], frame["u"][0]) == (T, -2**63, 2**64 - 1)
+    assert frame.isna().sum().to_dict() == dict(time=0, b=1, f=1, host=2, i=1, id=2, s=0, u=1)
+
+
+def test_timestamps_of_every_kind(db):
+    berlin = zoneinfo.ZoneInfo("Europe/Berlin")
+    stamps = {
+        -1: np.datetime64(-1, "ns"), 0: datetime.datetime(1970, 1, 1), 86400 * S: np.datetime64("1970-01-02"),
+        1_698_539_400 * S: datetime.datetime(2023, 10, 29, 2, 30, tzinfo=berlin),
+        1_698_543_000 * S: datetime.datetime(2023, 10, 29, 2, 30, fold=1, tzinfo=berlin),
+        T: pd.Timestamp(T, tz="Asia/Tokyo"), T + 1: np.int64(T + 1)}
+    for stamp in stamps.values():
+        db.write("one", {"v": 1}, time=stamp)
+    db.write_columns("list", list(stamps.values()), {"v": [1] * len(stamps)})
+    assert rows(db, "SELECT v FROM one") == rows(db, "SELECT v FROM list") == [(time, 1) for time in stamps]
+    for unit in "D", "s", "ms", "us", "ns":
+        db.write_columns(unit, np.array(["2023-11-14"], f"datetime64[{unit}]"), {"v": [1]})
+        assert rows(db, f'SELECT v FROM "{unit}"') == [(1_699_920_000 * S, 1)]
+
+
+def test_columns_of_any_layout(db):
+    grid = np.arange(9.0).reshape(3, 3)
+    assert db.write_columns("t", np.arange(3), {
+        "strided": grid[:, 1], "swapped": np.array([1, 2, 3], ">i2"), "half": np.array([1, np.nan, 3], "f2"),
+        "masked": np.ma.array([7, 8, 9], mask=[0, 1, 0], dtype="u8"), "text": np.array(["a", "bb", ""]),
+        "flags": [True, None, False], "mixed": [1, 2.5, None], "nothing": [None] * 3,
+    }, {"site": "x", "id": np.array([1, 2, 1])}) == 3
+    assert rows(db, "SELECT strided, swapped, half, masked, text, flags, mixed, site, id FROM t") == [
+        (0, 1.0, 1, 1.0, 7, "a", True, 1.0, "x", "1"), (1, 4.0, 2, None, None, "bb", None, 2.5, "x", "2"),
+        (2, 7.0, 3, 3.0, 9, "", False, None, "x", "1")]
+    assert db.write_columns("t", [], {"v": []}) == db.write_columns("t", [1], {"v": [math.nan]}) == 0
+
+
+def test_frame_with_gaps_a_zone_and_categories_comes_back(db):
+    frame = pd.DataFrame({
+        "b": pd.array([True, None, False, None], "boolean"), "f": [1.5, np.nan, -0.0, 4],
+        "host": pd.Categorical(["b", "a", None, "b"]), "i": pd.array([2**62 + 1, 2, None, None], "Int64"),
+        "s": ["x", None, "ü", np.nan],
+    }, pd.to_datetime(T + np.arange(4), utc=True).tz_convert("America/New_York"))
+    assert db.write_frame("t", frame) == 4
+    read = db.query("SELECT * FROM t").to_pandas()
+    expected = frame.tz_convert("UTC").rename_axis("time").reset_index()
+    pd.testing.assert_frame_equal(read.fillna({"s": "-"}), expected.fillna({"s": "-"}), check_exact=True)
+    assert rows(db, "SHOW TAG KEYS") == [("t", "host")]
+
+    db.write_frame("indexed", read.rename(columns={"time": "at"}).set_index(["s", "at"])[::-1], tags=["s"])
+    assert rows(db, "SELECT s::tag, host::field FROM indexed") == [
+        (T, "x", "b"), (T + 1, None, "a"), (T + 3, None, "b")]
+    assert db.write_frame("copy", db.query("SELECT * FROM t")) == 4
+    assert db.write_frame("live", db.stream("SELECT * FROM t")) == 4
+    for table in "copy", "live":
+        assert rows(db, f"SELECT * FROM {table} GROUP BY *") == rows(db, "SELECT * FROM t GROUP BY *")
+
+
+@pytest.mark.parametrize("write, error, text", [
+    (lambda db: db.write("t", {"v": 2**63}), millrace.InvalidError, "use millrace.Unsigned"),
+    (lambda db: db.write("t", {"v": [1]}), TypeError, 'field "v" must be'),
+    (lambda db: db.write("t", {"v": 1}, time=1.5e9), TypeError, "nanoseconds, not float"),
+    (lambda db: db.write("t", {"v": 1}, time=np.datetime64("3000-01-01")), millrace.InvalidError, "outside the years"),
+    (lambda db: db.write("t", {"v": None}), millrace.InvalidError, "a row of 0 values"),
+    (lambda db: db.write_columns("t", [1, 2], {"v": [1]}), millrace.InvalidError, "1 rows, but the time has 2"),
+    (lambda db: db.write_columns("t", [1, 2], {"v": [1, "a"]}), TypeError, "mixes values of the types int and str"),
+    (lambda db: db.write_columns("t", [1], {"v": np.ones((1, 1))}), millrace.InvalidError, "2 dimensions"),
+    (lambda db: db.write_columns("t", [1], {"v": np.ones(1, "m8[s]")}), TypeError, "timedelta64"),
+    (lambda db: db.write_columns("t", np.ones(1), {"v": [1]}), millrace.InvalidError, "must be a timestamp"),
+    (lambda db: db.write_columns("t", np.array(["NaT"], "M8[s]"), {"v": [1]}), millrace.InvalidError, "no timestamp"),
+    (lambda db: db.write_columns("t", np.array(["3000"], "M8[s]"), {"v": [1]}), millrace.InvalidError, "outside"),
+    (lambda db: db.write_columns("t", [1], {"v": np.ones(1, "M8[s]")}), millrace.InvalidError, "second timestamp"),
+    (lambda db: db.write_columns("t", [1], {"v": [1]}, {"a": np.ones(1)}), millrace.InvalidError, "has floats"),
+    (lambda db: db.write_columns("t", [1], {"v": [1]}, {"a": "x\0y"}), millrace.InvalidError, "NUL"),
+    (lambda db: db.write_columns("t", [1], {"v": [1]}, {"v": "x"}), millrace.InvalidError, "occurs twice"),
+    (lambda db: db.write_columns("t", [1], {}), millrace.InvalidError, "no field"),
+    (lambda db: db.write_frame("t", pd.DataFrame({"v": [1]})), millrace.InvalidError, '"time" is missing'),
+    (lambda db: db.write_frame("t", pd.DataFrame({"time": [1]}), tags=["a"]), millrace.InvalidError, "as a tag"),
+    (lambda db: db.write_frame("t", {"v": [1]}), TypeError, "not dict"),
+])
+def test_bad_input_is_rejected_before_a_row_is_taken(db, write, error, text):
+    with pytest.raises(error, match=text):
+        write(db)
+    assert db.counts.written == 0
+
+
+def test_failed_write_says_how_far_it_got(db):
+    db.write_lines("t v=1i 0")
+    with pytest.raises(millrace.TypeConflictError, match='row 2: field "v"') as caught:
+        db.write_columns("t", [1, 2, 3], {"w": [1, 2, 3], "v": [None, None, 0.5]})
+    assert (caught.value.rows_taken, caught.value.code) == (2, "type conflict")
+    assert pickle.loads(pickle.dumps(caught.value)).rows_taken == 2
+    with pytest.raises(millrace.InvalidError, match="line 1") as caught:
+        db.write_lines("t\nt v=4i 4", precision="s")
+    assert caught.value.rows_taken == 1
+    db.flush()
+    assert [row[0] for row in rows(db, "SELECT * FROM t")] == [0, 1, 2, 4 * S]
+
+
+def test_rows_that_the_site_rejects_fail_the_flush_or_the_close(site):
+    with millrace.connect(site.natives(), database="brief") as db:
+        db.query("CREATE DATABASE brief WITH DURATION 1h")
+        with pytest.raises(millrace.TooOldError):
+            wait_until(lambda: db.write_lines("t v=1 1") < 0, "old rows are still accepted")
+        db.write("t", {"v": 1.0}, time=1)
+        with pytest.raises(millrace.TooOldError):
+            db.close()
+
+
+# ---- Queries ---------------------------------------------------------------------------------------------------------
+
+
+def test_shapes_of_results(db):
+    db.write_lines(f"a,host=x v=1i,big={2**63 - 1}i 1\na,host=y v=2i,big={2**63 - 1}i 2\nb v=3i 3")
+    grouped = db.query("SELECT v, host FROM a GROUP BY host")
+    assert (grouped.columns, list(grouped)) == (["time", "host", "v", "host_1"], [(1, "x", 1, "x"), (2, "y", 2, "y")])
+    assert rows(db, "SELECT v FROM /^[ab]$/ GROUP BY *") == [(1, "a", "x", 1), (2, "a", "y", 2), (3, "b", None, 3)]
+    assert rows(db, "SELECT v FROM /^b$/") == [(3, "b", 3)]
+    assert rows(db, "SELECT sum(big), count(v), mean(v) FROM a") == [(0, 2.0**64, 2, 1.5)]
+    assert rows(db, "SELECT max(n) FROM (SELECT count(v) AS n FROM a GROUP BY host)") == [(0, 1)]
+    assert rows(db, "SELECT v FROM a WHERE host = $host AND v > $v", {"host": "y", "v": np.int64(1)}) == [(2, 2)]
+    assert db.query("SELECT host, v FROM a", plain_tags=True).to_pandas()["host"].dtype != "category"
+    empty = db.query("SELECT * FROM a WHERE time > 9").to_pandas()
+    assert list(map(str, empty.dtypes)) == ["datetime64[ns, UTC]", "int64", "category", "int64"] and empty.empty
+    assert db.query("SELECT * FROM nothing").to_pandas().empty
+    assert list(map(len, db.query_all("SELECT v FROM a; DROP MEASUREMENT a; SHOW MEASUREMENTS"))) == [2, 0, 1]
+    for text, error in ("SELEC", "error parsing"), ("", "no statement"), ("SHOW DATABASES; SELECT f(v) FROM b", "f"):
+        with pytest.raises(millrace.InvalidError, match=error):
+            db.query(text)
+    with pytest.raises(millrace.InvalidError, match="query_all"):
+        list(db.stream("SELECT v FROM b; SELECT v FROM b"))
+
+
+def test_large_result_streams_while_the_client_does_other_work(db):
+    count = write_many(db, 140_000)
+    db.write_columns("many", [T + count], {"late": ["only now"]})
+    with db.stream("SELECT * FROM many") as stream:
+        frames = []
+        for batch in stream.batches():
+            frames.append(batch.to_pandas())
+            assert rows(db, "SELECT n FROM many LIMIT 1") == [(T, 0)]
+    assert [len(frame) for frame in frames] == [65536, 65536, count + 1 - 2 * 65536]
+    assert frames[-1]["late"].iloc[-1] == "only now"
+    whole = db.query("SELECT n, part FROM many").to_pandas()
+    assert (whole["n"] == np.arange(count)).all() and (whole["part"].astype(int) == whole["n"] // 30_000).all()
+
+    with db.stream("SELECT * FROM many") as stream:
+        assert next(iter(stream))[0] == T
+        with pytest.raises(millrace.InvalidError, match="only once"):
+            stream.__arrow_c_stream__()
+    with pytest.raises(millrace.InvalidError, match="closed"):
+        list(stream)
+
+
+@pytest.mark.filterwarnings("ignore:PromQL info")
+def test_promql_in_the_package_and_the_cli(db, address):
+    start = 1_700_000_000
+    db.write_columns("net", [(start + 10 * n) * S for n in range(7)], {"sent": np.arange(7) * 20.0}, {"host": "a"})
+    db.write_lines(f"net,dc=x sent=1 {start}", precision="s")
+    end = (start + 60) * S
+    instant = db.promql("net_sent", end)
+    assert instant.columns == ["time", "__name__", "dc", "host", "value"]
+    assert list(instant) == [(end, "net_sent", "x", None, 1.0), (end, "net_sent", None, "a", 120.0)]
+    assert list(db.promql_range("rate(net_sent[30s])", end - 20 * S, end, 20)) == [
+        (end - 20 * S, "a", 2), (end, "a", 2)]
+    assert [row[0] for row in db.promql('net_sent{host="a"}[15s]', end)] == [end - 10 * S, end]
+    assert list(db.promql("1 / 0", end)) == [(end, math.inf)] and list(db.promql('"text"', end)) == [(end, "text")]
+    assert list(db.promql("nothing").to_pandas()) == ["time", "value"]
+    with pytest.warns(millrace.QueryWarning, match="quantile"):
+        db.promql("quantile(2, net_sent)", end)
+    with pytest.raises(millrace.InvalidError, match="parse error"):
+        db.promql("sum(")
+
+    def query(*options):
+        return cli("query", "--node", address, "--format", "csv", "--promql", *options, "--to", f"{start + 60}s")
+
+    assert must(query("sum(net_sent)")) == "time,value\n2023-11-14T22:14:20Z,121\n"
+    assert must(query("rate(net_sent[30s])", "--from", f"{start + 40}s", "--every", "20s")).splitlines() == [
+        "time,host,value", "2023-11-14T22:14:00Z,a,2", "2023-11-14T22:14:20Z,a,2"]
+    assert len(must(query("vector(1)", "--from", f"{start}s")).splitlines()) == 62
+    assert query("1", "--table", "t").returncode == query("1", "--every", "1s").returncode == 2
+    assert "at least a millisecond" in query("1", "--from", f"{start}s", "--every", "1us").stderr
+
+
+# ---- Signals, threads and processes ----------------------------------------------------------------------------------
+
+
+@contextlib.contextmanager
+def ctrl_c_soon():
+    """The thread that sends the signal can run only if the blocked call has released the GIL."""
+    timer = threading.Timer(0.1, os.kill, (os.getpid(), signal.SIGINT))
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            timer.start()
+            yield
+    finally:
+        timer.cancel()
+        signal.signal(signal.SIGINT, before)
+
+
+def test_ctrl_c_interrupts_every_wait_and_the_client_stays_usable(site, address):
+    with millrace.connect(address, timeout=3600) as db:
+        db.write_lines("t v=1 1")
+        site.nodes[0].freeze()
+        try:
+            for wait in (lambda: db.query("SELECT * FROM t"), lambda: db.write_lines("t v=2 2"),
+                         lambda: db.write("t", {"new": 1}), lambda: millrace.connect(address, connect_timeout=3600)):
+                with ctrl_c_soon():
+                    wait()
+            with pytest.raises(millrace.TimedOutError):
+                db.query("SELECT * FROM t", timeout=0.01)
+            threading.Timer(0.05, site.nodes[0].thaw).start()  # It reads the next query with the abandoned ones.
+            assert len(db.query("SELECT v FROM t LIMIT 1")) == 1
+        finally:
+            site.nodes[0].thaw()
+        db.flush()
+        assert rows(db, "SELECT v FROM t") == [(1, 1), (2, 2)]
+
+
+def test_threads_share_a_client(db):
+    def work(number):
+        for time in range(20):
+            db.write("t", {"v": 1}, {"thread": number}, time)
+        db.flush()
+        return rows(db, f"SELECT count(v) FROM t WHERE thread = '{number}'")
+
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        assert list(pool.map(work, range(8))) == [[(0, 20)]] * 8
+
+
+def test_forked_child_is_told_to_connect_and_exit_flushes(db, address):
+    script = """if True:
+        import os, sys, millrace
+        db = millrace.connect(sys.argv[1] + "?linger=1h")
+        db.write("t", {"v": 1}, time=1)
+        stream = db.stream("SHOW DATABASES")
+        if os.fork() == 0:
+            for use in db.flush, lambda: list(stream):
+                try:
+                    use()
+                except millrace.InvalidError as error:
+                    print(error)
+            own = millrace.connect(sys.argv[1])
+            own.write("t", {"v": 2}, time=2)
+        else:
+            sys.exit(os.wait()[1] != 0 or not list(stream))"""
+    assert must(run(sys.executable, "-c", script, address)).count("parent process") == 2
+    assert rows(db, "SELECT v FROM t") == [(1, 1), (2, 2)]
+
+
+def test_result_outlives_its_client(db):
+    db.write_lines("t v=1 1")
+    result = db.query("SELECT v FROM t")
+    with pytest.raises(TypeError, match="connect in each process"):
+        pickle.dumps(db)
+    db.close()
+    assert list(result) == [(1, 1)]
+    for use in db.query, db.stream:
+        with pytest.raises(millrace.InvalidError, match="closed"):
+            use("SHOW DATABASES")
+
+
+# ---- Other sites -----------------------------------------------------------------------------------------------------
+
+
+def test_connection_string_with_tls_and_a_token(tmp_path):
+    pki, ca, file = Pki(tmp_path), tmp_path / "ca.crt", tmp_path / "my token"
+    pki.node(1)
+    with Cluster(tmp_path / "site", nodes=1, shards=1) as site:
+        node = site.nodes[0]
+        configure(node, "access: {required: true}\n" + settings(pki, node, "demand"))
+        node.context = pki.context()
+        site.start()
+        must(node.run("role", "set", "analyst", "reader"))
+        token = must(node.run("token", "add", "analyst")).strip()
+        file.write_text(token + "\r\n")
+        must(node.run("write", "-", "--db", "plant", data="t v=1 1\n"))
+        url = f"millrace://{site.natives()}/plant?tls-ca={ca}"
+        with millrace.connect(url, token_file=file) as db:
+            assert list(db.stream("SELECT v FROM t")) == [(1, 1)] and len(db.promql("t_v", S)) == 1
+            for change in lambda: db.write_lines("t v=2 2"), lambda: db.query("DROP MEASUREMENT t"):
+                with pytest.raises(millrace.DeniedError):
+                    change()
+        with millrace.connect(str(node.dir / "admin.sock"), database="plant") as db:
+            assert len(db.query("SELECT v FROM t")) == 1
+        with pytest.raises(millrace.DeniedError) as caught:
+            millrace.connect(url, token=TOKEN)
+        assert TOKEN not in str(caught.value)
+        assert must(cli("export", "--table", "t", environment={"MILLRACE_NODE": f"{url}&token={token}"})) == must(
+            node.run("export", "--table", "t", "--db", "plant"))
+        for wrong, options in (f"{url}&token={token}", ["--token", token]), (f"{url};token={token}", []):
+            said = cli("query", "SHOW DATABASES", "--node", wrong, *options)
+            assert said.returncode == 2 and "connection string" in said.stderr and token not in said.stderr
+    with pytest.raises(millrace.UnavailableError):
+        millrace.connect(url, connect_timeout=0.05)
+
+
+@pytest.mark.skipif("MILLRACE_PREVIOUS_BIN" not in os.environ, reason="MILLRACE_PREVIOUS_BIN is not set")
+def test_node_of_an_earlier_release(tmp_path):
+    with Cluster(tmp_path, nodes=1, shards=1, programs=os.environ["MILLRACE_PREVIOUS_BIN"]) as site:
+        with millrace.connect(site.start().natives()) as db:
+            db.write_lines('t,host=a v=1i 1\nt,host=a s="x" 2')
+            assert rows(db, "SELECT * FROM t GROUP BY *") == [(1, "t", "a", None, 1), (2, "t", "a", "x", None)]
+            for new in lambda: db.promql("1"), lambda: db.query("SELECT v FROM t WHERE v > $v", {"v": 0}):
+                with pytest.raises(millrace.VersionError, match="feature level 6"):
+                    new()
+            site.nodes[0].freeze()
+            with ctrl_c_soon():
+                db.query("SELECT v FROM t")
+            threading.Timer(0.05, site.nodes[0].thaw).start()
+            assert len(db.query("SELECT v FROM t")) == 1
+
+
+# ---- The manual ------------------------------------------------------------------------------------------------------
+
+
+def test_examples_of_the_manual(address, tmp_path, monkeypatch):
+    """Those that import a library that is not installed are left to tests/clients/python_package.py."""
+    page = (ROOT / "docs/query/python.md").read_text()
+    examples = re.findall(r"^```python run\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", page, re.DOTALL | re.M)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("MILLRACE_NODE", address)
+    names = {}
+    assert len(examples) > 5
+    for code, promised in examples:
+        if all(map(importlib.util.find_spec, re.findall(r"^import (\w+)", code, re.M))):
+            with contextlib.redirect_stdout(io.StringIO()) as printed:
+                exec(code, names)
+            assert printed.getvalue().split() == promised.split(), code
+    names["db"].close()
