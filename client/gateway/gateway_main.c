@@ -10,6 +10,7 @@
 #include "client/gateway/gateway_config.h"
 #include "client/gateway/gateway_modbus.h"
 #include "client/gateway/gateway_try.h"
+#include "client/gateway/gateway_uplinks.h"
 #include "client/gateway/gateway_writer.h"
 #include "client/service/service.h"
 
@@ -18,7 +19,7 @@
 enum { EXIT_USAGE = 2 };
 
 static const char usage[] =
-    "millrace-gateway " MILLRACE_VERSION_TEXT ": store the values of devices in a Millrace site\n"
+    "millrace-gateway " MILLRACE_VERSION_TEXT ": connect a site to its devices and to a center\n"
     "\n"
     "  millrace-gateway              run until SIGTERM\n"
     "  millrace-gateway try DEVICE   poll a Modbus device once, and store nothing: print the\n"
@@ -49,6 +50,7 @@ struct gateway {
     struct gateway_writer *writer;
     struct gateway_modbus *modbus;
     struct gateway_coap *coap;
+    struct gateway_uplinks *uplinks;
 };
 
 static int wrong(const char *what, const char *which)
@@ -106,6 +108,8 @@ static enum err start(struct gateway *gateway, const struct gateway_config *conf
     if (gateway->writer == NULL)
         return err_set(ERR_NO_MEMORY, "no memory to start");
     err = gateway_coap_start(&config->coap, &config->site, gateway->writer, &gateway->coap);
+    if (err == ERR_OK)
+        err = gateway_uplinks_start(&config->uplinks, &config->site, &gateway->uplinks);
     if (err != ERR_OK)
         return err;
     return gateway_modbus_start(&config->buses, &config->site, gateway->writer, &gateway->modbus);
@@ -117,6 +121,7 @@ static void stop(struct gateway *gateway)
     gateway_modbus_stop(gateway->modbus);
     gateway_coap_stop(gateway->coap);
     gateway_writer_free(gateway->writer);
+    gateway_uplinks_stop(gateway->uplinks);
 }
 
 static void log_counters(struct gateway *gateway)
@@ -129,6 +134,7 @@ static void log_counters(struct gateway *gateway)
                    rows.stored, rows.waiting, rows.rejected, rows.dropped);
     gateway_modbus_log(gateway->modbus);
     gateway_coap_log(gateway->coap);
+    gateway_uplinks_log(gateway->uplinks);
 }
 
 /* The threads wait for devices and for the site by design, so there is no progress to watch. */
@@ -202,7 +208,8 @@ int main(int argc, char **argv)
     log_line_set_level(config.log_level);
     if (arguments.device != NULL)
         code = try_device(&config, arguments.device);
-    else if (gateway_site_check(&config.site) != ERR_OK)
+    else if (gateway_site_check(&config.site) != ERR_OK ||
+             gateway_uplinks_check(&config.uplinks) != ERR_OK)
         code = refuse_config();
     else
         code = arguments.check ? report_good(arguments.config) : run(&config);

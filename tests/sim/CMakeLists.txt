@@ -79,3 +79,18 @@ sim_members_finds(guards --members SELF:2 QUORUM:138 SLOT:19 FOUNDER:1 EXPIRE:1 
 sim_members_finds(guards --members-off=SEAL ALONE:3)
 sim_members_finds(members --members ADMIT:1 LOST:2 EARLY:338 SURPLUS:338 TAIL:115 DROP:1 REPORT:853
     LIST:5 CONFIRM:7 FENCE:361 MANAGE:42)
+
+# The sender of an uplink against models of a site and a center. Each safeguard must be missed.
+add_executable(millrace-uplink-sim uplink/model_center.c uplink/model_main.c uplink/model_site.c)
+target_link_libraries(millrace-uplink-sim PRIVATE uplink_core warnings)
+add_dependencies(quick millrace-uplink-sim)
+add_test(NAME sim.uplink COMMAND millrace-uplink-sim 1 $<IF:$<BOOL:${SANITIZE}>,40,300>)
+set_tests_properties(sim.uplink PROPERTIES LABELS sim TIMEOUT 600)
+foreach(rule fence refill)
+    if(SANITIZE)
+        break()
+    endif()
+    add_test(NAME sim.uplink_without_${rule} COMMAND millrace-uplink-sim 1 40 --without-${rule})
+    set_tests_properties(sim.uplink_without_${rule} PROPERTIES
+        LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION "${any}")
+endforeach()

@@ -6,8 +6,8 @@
  *
  * Thread   Any, once it is read.
  */
-#ifndef CLIENT_GATEWAY_GATEWAY_SITE_H
-#define CLIENT_GATEWAY_GATEWAY_SITE_H
+#ifndef CLIENT_GATEWAY_CONFIG_GATEWAY_SITE_H
+#define CLIENT_GATEWAY_CONFIG_GATEWAY_SITE_H
 
 #include "client/gateway/config/gateway_yaml.h"
 #include "client/millrace.h"

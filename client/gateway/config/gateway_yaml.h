@@ -13,8 +13,8 @@
  * Memory   Texts and allocations live until gateway_yaml_free().
  * Thread   One at a time.
  */
-#ifndef CLIENT_GATEWAY_GATEWAY_YAML_H
-#define CLIENT_GATEWAY_GATEWAY_YAML_H
+#ifndef CLIENT_GATEWAY_CONFIG_GATEWAY_YAML_H
+#define CLIENT_GATEWAY_CONFIG_GATEWAY_YAML_H
 
 #include <stdbool.h>
 #include <stdint.h>

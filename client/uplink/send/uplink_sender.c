@@ -10,6 +10,7 @@
 
 /* Between the checkpoints of a long pass. A broken link repeats what was sent in that time. */
 #define CHECKPOINT_NS ((uint64_t)NS_PER_S)
+#define PAGES_MIN_NS  ((uint64_t)NS_PER_S / 2)
 #define RETRY_NS      ((uint64_t)NS_PER_S)
 
 /* A lane, and when it is served. */
@@ -681,7 +682,8 @@ static void begin_round(struct uplink_sender *sender)
 /* If reading the marks takes most of a round, the next one waits, so that pages get their time. */
 static void end_polls(struct uplink_sender *sender)
 {
-    uint64_t now_ns = sender->clock.now_ns, earliest_ns = now_ns + (now_ns - sender->began_ns);
+    uint64_t now_ns = sender->clock.now_ns, took_ns = now_ns - sender->began_ns;
+    uint64_t earliest_ns = now_ns + (took_ns < PAGES_MIN_NS ? took_ns : PAGES_MIN_NS);
 
     if (sender->round_ns < earliest_ns)
         sender->round_ns = earliest_ns;

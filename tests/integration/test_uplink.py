@@ -1,0 +1,209 @@
+"""Uplinks between real sites: the center ends with the site's rows, whatever happens in between."""
+import os
+import signal
+import time
+
+import pytest
+
+from harness import millrace, must, wait_until
+from harness.link import Link
+from harness.uplink import Center, Site
+
+long = pytest.mark.skipif("MILLRACE_LONG" not in os.environ, reason="waits for timeouts; set MILLRACE_LONG=1")
+
+S = 10**9
+NOW = int(time.time()) * S
+DAY = 86400 * S
+
+
+def rows(turn, first=NOW - DAY, count=20, hosts=6, table="pump"):
+    """Values differ with `turn`, so the same times with another turn are overwrites."""
+    return "".join(f'{table},host=h{host} flow={turn}.{i},starts={i}i,state="t{turn}" {first + i * S}\n'
+                   for host in range(hosts) for i in range(count))
+
+
+def live(turn):
+    return rows(turn, first=time.time_ns(), count=1)
+
+
+def applied(end):
+    return [shard["applied"] for shard in end.cluster.wait_equal()]
+
+
+def holder(*gateways):
+    """The gateway that has the lease, as soon as one has."""
+    def holds(gateway):
+        said = gateway.said()
+        return gateway.process.poll() is None and said.rfind("has the lease") > said.rfind("lost the lease")
+
+    return wait_until(lambda: next(filter(holds, gateways), None), "no gateway has the lease")
+
+
+def test_the_center_follows_late_rows_overwrites_and_deletes_over_a_broken_link(make_cluster):
+    center = Center(make_cluster(nodes=1, shards=3), tls=True)
+    site = Site(make_cluster(nodes=1, shards=2), center)
+    site.write(rows(1) + rows(1, table="valve") + f"odd,site=aft on=true,n=7u {NOW}\n")
+    with Link(center.ports()) as link, site.gateway(to=link.address) as gateway:
+        site.wait_equal()
+        assert f"odd,site=ship-7,site_=aft n=7u,on=true {NOW}" in center.export()
+
+        link.cut()
+        site.write(live(2) + rows(2, count=5) + rows(2, first=NOW - 9 * DAY))
+        assert site.wait_status(lambda status: "cannot send" in status["error"] and status["backlog_rows"])["sender"]
+        link.restore()
+        site.wait_equal()
+
+        # The center gets the later rows first, so a delete that was merely replayed would remove them.
+        gateway.process.send_signal(signal.SIGSTOP)
+        site.delete("--table", "pump", "--where", "host=h1")
+        site.delete("--table", "valve", "--if", "starts>17", "--where", "host!=h0")
+        site.delete("--table", "valve", "--field", "state", "--to", f"{NOW - DAY + 3 * S}ns")
+        site.admin("query", "--db", "plant", "DELETE FROM pump, valve WHERE host = 'h2' OR host = 'h3'")
+        site.write(rows(3, count=2))
+        gateway.process.send_signal(signal.SIGCONT)
+        site.wait_equal()
+        status = site.wait_status(lambda s: not (s["error"] or s["backlog_rows"] or s["deletes_waiting"]))
+        assert (status["refused"], status["lost"], status["target"]) == (None, None, link.address)
+
+        # What only the center has lost comes back on request.
+        must(center.run("delete", "--db", "fleet", "--table", "odd", "--all"))
+        site.admin("uplink", "resend", "hq", "--from", f"{NOW}ns")
+        site.wait_equal()
+        site.wait_sent()
+
+    # A clean stop has saved the position: the next gateway sends only what is new.
+    with site.gateway() as gateway:
+        site.write(f"odd on=false {NOW - DAY}\n")
+        site.wait_equal()
+        site.wait_sent()
+        wait_until(lambda: gateway.process.send_signal(signal.SIGUSR1) or "sending=1 rows=1 " in gateway.said(),
+                   gateway.said)
+
+
+def test_uplinks_choose_tables_and_policies_and_count_what_the_center_refuses(make_cluster):
+    center = Center(make_cluster(nodes=1, shards=2))
+    site = Site(make_cluster(nodes=1, shards=2), center)
+    for end in (site, center):
+        for policy in ("means", "other"):
+            end.admin("query", f"CREATE RETENTION POLICY {policy} ON {end.database} DURATION INF REPLICATION 1")
+    center.write(f"pump,site=ship-8 starts=1.5,more=1i,more_float=1i {NOW}\n")
+    site.write(rows(1) + rows(1, table="secret") + f"pump,host=odd more=2 {NOW}\n")
+    site.write(rows(4, table="hourly"), database="plant/means")
+    archive = {"name": "archive", "database": "plant/means", "into": "fleet/means", "deletes": "ignore"}
+    with site.gateway(tables=["pump"], more=[archive]) as gateway:
+        status = site.wait_status(lambda s: s["refused"] and s["notice"] and not s["backlog_rows"])
+        assert status["refused"]["count"] == 1 and "stored as starts_integer" in status["notice"]
+        assert {line.split(",")[0] for line in center.export()} == {"pump"} and len(center.rows_of("ship-7")) == 120
+        assert "`database: plant/other`" in gateway.said() and "`database: plant/means`" not in gateway.said()
+
+        means = site.export(database="plant/means")
+        wait_until(lambda: center.rows_of("ship-7", database="fleet/means") == means, "the policy is not sent")
+        must(site.run("delete", "--db", "plant/means", "--table", "hourly", "--all"))
+        site.write(f"hourly v=1 {NOW}\n", database="plant/means")
+        wait_until(lambda: len(center.rows_of("ship-7", database="fleet/means")) == len(means) + 1, "it deleted")
+
+
+@long
+def test_idle_rounds_write_no_mark_and_send_next_to_nothing(make_cluster):
+    center = Center(make_cluster(nodes=1), tls=True)
+    site = Site(make_cluster(nodes=1), center)
+    site.write(rows(1) + live(1))
+    with Link(center.ports()) as link, site.gateway(to=link.address):
+        site.wait_equal()
+        site.wait_sent()
+        time.sleep(3)  # For the checkpoint after the last join.
+        before, traffic = applied(site), link.up + link.down
+        time.sleep(65)
+        assert applied(site) == before
+        assert link.up + link.down - traffic < 500
+
+
+@long
+def test_nodes_at_both_ends_and_the_sending_gateway_are_killed(make_cluster):
+    center = Center(make_cluster(shards=7), tls=True)
+    site = Site(make_cluster(shards=4, settings="storage: {seal_bytes: 1MiB}\n"), center)
+    with Link(center.ports(), delay=0.02) as link, site.gateway(1, to=link.address) as first, \
+            site.gateway(2, to=link.address) as second:
+        for turn in range(6):
+            victims = [end.cluster.nodes[turn % 3] for end in (site, center)]
+            site.write(rows(turn, first=NOW - DAY + turn * 1000 * S, count=2000, hosts=20) + live(turn))
+            sender = holder(first, second)
+            if turn % 3 == 0:
+                sender.process.kill()
+                sender.process.wait()
+            elif turn % 3 == 1:
+                link.black_hole()
+                sender.process.send_signal(signal.SIGSTOP)
+            else:
+                link.cut()
+            for node in victims:
+                node.kill()
+            site.admin("delete", "--db", "plant", "--table", "pump", "--where", f"host=h{turn}")
+            site.write(rows(turn + 10, first=NOW - DAY + turn * 1000 * S, count=100) + live(turn))
+            link.restore()
+            site.wait_equal()
+            if turn % 3 == 0:
+                sender.start()
+            sender.process.send_signal(signal.SIGCONT)
+            for node in victims:
+                node.start()
+            for node in victims:
+                node.wait_ready()
+        site.write(live(99))
+        site.wait_equal()
+        site.wait_sent()
+        assert site.difference() == ([], [])
+
+
+@long
+def test_shards_move_at_both_ends(make_cluster):
+    center = Center(make_cluster(nodes=1, shards=3))
+    site = Site(make_cluster(nodes=1, shards=4), center)
+    old = [end.cluster.nodes[0] for end in (site, center)]
+    new = [end.cluster.start_new_node() for end in (site, center)]
+    site.write(rows(1, count=2000))
+    with site.gateway(to=center.cluster.natives()) as gateway:
+        site.wait_equal()
+        for turn, end in enumerate((site, center)):
+            end.cluster.add_node(node=new[turn])
+            site.write(live(turn))
+            end.cluster.remove_node(old[turn], fewer_copies=True)
+            site.delete("--table", "pump", "--where", f"host=h{turn}")
+            site.write(live(turn) + rows(turn + 2, count=3))
+            site.wait_equal()
+        assert "verifying" not in gateway.said()
+
+
+def restore(end, copy, name):
+    """Replace the only node of a cluster with a backup."""
+    node = end.cluster.nodes[0]
+    assert node.stop() == 0
+    node.dir.rename(node.dir.with_name(f"before-{name}"))
+    must(millrace("restore", "--id", 1, "--cluster", name, copy, node.dir))
+    node.config.write_text(node.config.read_text().replace("id: test", f"id: {name}"))
+    end.cluster.start()
+
+
+@long
+def test_either_end_is_restored_while_the_gateway_runs(make_cluster, tmp_path):
+    center = Center(make_cluster(nodes=1, shards=3))
+    site = Site(make_cluster(nodes=1, shards=2), center)
+    site.write(rows(1))
+    with site.gateway() as gateway:
+        site.wait_equal()
+        site.wait_sent()
+        for end, copy in ((center, "center"), (site, "site")):
+            must(millrace("backup", "--node", end.cluster.natives(), end.cluster.nodes[0].dir, tmp_path / copy))
+        site.write(rows(2, first=NOW - 3 * DAY) + live(2))
+        site.wait_equal()
+        site.wait_sent()
+
+        restore(center, tmp_path / "center", "center-2")
+        site.wait_equal()
+        gateway.wait_said("hours sent again")
+
+        # The new rows get log indexes that the gateway has counted as sent before.
+        kept = site.export()
+        restore(site, tmp_path / "site", "site-2")
+        site.write(rows(3, first=NOW - 5 * DAY))
+        wait_until(lambda: center.rows_of("ship-7") == sorted({*kept, *site.export()}), site.difference)

@@ -1,0 +1,403 @@
+/*
+ * model_main.c - millrace-uplink-sim: runs the sender of an uplink against the models of model.h.
+ *
+ *     millrace-uplink-sim FIRST COUNT [--without-fence | --without-refill]
+ *
+ * A seed is a storm and a calm. In the storm rows are written, late and again, deleted, merged and
+ * expired; links break, requests fail, gateways crash and compete, and either end may be restored.
+ * In the calm one gateway runs. It must become idle, stay idle without writing anything, and leave
+ * the center with the site's rows. The options remove a safeguard, to show that the checks notice.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "storage/base/check.h"
+#include "storage/block/choice.h"
+#include "storage/block/row_set.h"
+#include "tests/sim/uplink/model.h"
+
+enum { STORM_STEPS = 1200, CALM_STEPS_MAX = 20000, ARCHIVE_VALUE = 1, FIRST_CUTOFF_S = 5 };
+
+struct model model;
+
+/* What only the events and the checks know. */
+static struct {
+    uint32_t values;     /* The last one that was written. */
+    uint32_t active;     /* The gateway that would have the lease. */
+    uint32_t busy;       /* One call in so many meets an event. */
+    struct bytes delete; /* That some shards have not applied yet. */
+    uint32_t delete_shards;
+    bool restores_site, restores_center, retains;
+    bool has_backup;
+    struct model_shard site_backup[MODEL_SHARDS_MAX];
+    struct model_rows center_backup;
+    bool has_surplus;       /* The center may keep rows that the site lacks. */
+    uint32_t trusted_above; /* Lower values are from before a restore of the site. */
+} story;
+
+/* ---- Gateways ------------------------------------------------------------------------------ */
+
+static void restart(struct model_gateway *gateway)
+{
+    uplink_sender_free(gateway->sender);
+    target_release(&gateway->target);
+    gateway->verifying = false;
+    gateway->sender = uplink_sender_new(&model.config, &gateway->source, &gateway->target,
+                                        rand_next(&model.random));
+    CHECK(gateway->sender != NULL);
+}
+
+/* The comparison is of one moment, and its result reaches the sender at a later one. */
+static void verify(struct model_gateway *gateway)
+{
+    static struct model_rows site;
+    struct uplink_verified *verified = &gateway->verified;
+    struct uplink_status status;
+
+    if (gateway->verifying) {
+        gateway->verifying = !uplink_sender_verified(gateway->sender, verified);
+        return;
+    }
+    uplink_sender_status(gateway->sender, &status);
+    if (status.doubt == UPLINK_NO_DOUBT)
+        return;
+    *verified = (struct uplink_verified){status.target, status.doubt, (int64_t)model.now_ns,
+                                         gateway->ranges, 0};
+    model_site_rows(&site);
+    for (uint32_t second = 0; second < MODEL_SECONDS; second++) {
+        bool differs = false;
+
+        for (uint32_t i = 0; i < MODEL_SERIES; i++)
+            differs |= site.at[i][second] != 0 && site.at[i][second] != model.center.at[i][second];
+        if (differs)
+            gateway->ranges[verified->range_count++] =
+                (struct uplink_range){second * NS_PER_S, (second + 1) * NS_PER_S};
+    }
+    gateway->verifying = true;
+}
+
+static void step(struct model_gateway *gateway)
+{
+    uint64_t wake_ns = 0;
+    enum err err;
+
+    if (gateway->running)
+        return;
+    gateway->running = true;
+    err = gateway->target.state.claimed ? uplink_sender_step(gateway->sender, &wake_ns)
+                                        : uplink_sender_claim(gateway->sender);
+    if (err == ERR_OK && wake_ns != 0)
+        err = target_wait(&gateway->target, wake_ns);
+    if (err != ERR_OK || model_chance(400)) {
+        uplink_sender_end(gateway->sender);
+        target_release(&gateway->target);
+    } else if (model_below(8) == 0) {
+        verify(gateway);
+    }
+    model.now_ns += (uint64_t)NS_PER_MS * (wake_ns > model.now_ns ? 150 : 10);
+    gateway->running = false;
+}
+
+/* ---- Events -------------------------------------------------------------------------------- */
+
+static uint32_t some_second(void)
+{
+    uint32_t now_s = (uint32_t)(model.now_ns / NS_PER_S);
+
+    now_s = now_s < MODEL_SECONDS - 2 ? now_s : MODEL_SECONDS - 2;
+    return model_below(3) > 0 ? now_s + 1 - model_below(3) : 1 + model_below(now_s);
+}
+
+static void write_row(void)
+{
+    struct model_shard *shard = &model.shards[model_below(model.shard_count)];
+    uint32_t recent = shard->write_count < 8 || model_chance(3) ? shard->write_count : 8;
+
+    if (recent > 0 && model_chance(2)) {
+        const struct model_write *old =
+            &shard->writes[shard->write_count - 1 - model_below(recent)];
+
+        model_site_write(old->series, old->second, ++story.values);
+    } else {
+        model_site_write(model_below(MODEL_SERIES), some_second(), ++story.values);
+    }
+}
+
+static void put_hosts(struct bytes *choice)
+{
+    size_t all = choice_begin(model_chance(2) ? CHOICE_ALL : CHOICE_ANY, choice);
+
+    for (int i = 0; i < 2; i++) {
+        size_t leaf = choice_begin(model_chance(2) ? CHOICE_IN : CHOICE_NOT_IN, choice);
+        uint32_t first = model_below(MODEL_HOSTS - 1);
+        struct slice hosts[] = {{model_hosts[first], 2}, {model_hosts[first + 1], 2}};
+
+        bytes_put_string(choice, "host", 4);
+        choice_set_put(hosts, 1 + model_below(2), choice);
+        choice_end(leaf, choice);
+    }
+    choice_end(all, choice);
+}
+
+/* Of one table with a condition, wide with a choice, or of a few rows of one series. */
+static void begin_delete(void)
+{
+    uint32_t series = model_below(MODEL_SERIES), a = some_second(), b = some_second();
+    uint32_t form = model_below(3), table = series / MODEL_HOSTS;
+    struct slice names[] = {{model_tables[table], 1}, {model_tables[MODEL_TABLES - 1], 1}};
+    struct tombstone tombstone = {
+        .first_ns = model_chance(3) ? INT64_MIN : (a < b ? a : b) * NS_PER_S,
+        .last_ns = model_chance(3) ? INT64_MAX : (a < b ? b : a) * NS_PER_S};
+    struct bytes tables = {0}, more = {0};
+    char key[16];
+
+    tombstone.table_key =
+        (struct slice){key, key_write_table(slice_from_text("d"), names[0], key, sizeof key)};
+    story.delete_shards = (1U << model.shard_count) - 1;
+    if (form == 0) {
+        tombstone.condition_count = model_below(2);
+        tombstone.conditions[0].tag = slice_from_text("host");
+        tombstone.conditions[0].value = slice_from_text(model_hosts[series % MODEL_HOSTS]);
+        tombstone.conditions[0].negate = model_chance(3);
+    } else {
+        tombstone.table_key.size = 2;
+        choice_set_put(names, choice_set_sort(names, form == 1 ? 2 : 1), &tables);
+        tombstone.tables = (struct slice){(const char *)tables.data, tables.size};
+    }
+    if (form == 1) {
+        put_hosts(&more);
+        tombstone.choice = (struct slice){(const char *)more.data, more.size};
+    } else if (form == 2) {
+        for (uint32_t second = a < b ? a : b; second <= (a < b ? b : a); second += 2)
+            CHECK(row_set_add(&more, series, second * NS_PER_S));
+        tombstone.rows = (struct slice){(const char *)more.data, more.size};
+        row_set_times(tombstone.rows, &tombstone.first_ns, &tombstone.last_ns);
+        tombstone.shard = model_site_shard(series);
+        story.delete_shards = 1U << tombstone.shard;
+    }
+    bytes_clear(&story.delete);
+    tombstone_put(&tombstone, &story.delete);
+    bytes_fini(&tables);
+    bytes_fini(&more);
+}
+
+/* Each shard applies a delete at its own moment. */
+static void continue_delete(void)
+{
+    uint32_t shard = model_below(model.shard_count);
+
+    if (story.delete_shards & (1U << shard))
+        model_site_delete(&model.shards[shard],
+                          (struct slice){(const char *)story.delete.data, story.delete.size});
+    story.delete_shards &= ~(1U << shard);
+}
+
+static void resend(void)
+{
+    int64_t from_ns = model_chance(4) ? INT64_MIN : some_second() * NS_PER_S;
+    int64_t to_ns = model_chance(4) ? INT64_MAX : (some_second() + model_below(20)) * NS_PER_S;
+
+    for (uint32_t i = 0; i < model.shard_count; i++)
+        model_site_resend(&model.shards[i], from_ns, to_ns);
+}
+
+static void rare_event(void)
+{
+    struct model_gateway *gateway = &model.gateways[model_below(MODEL_GATEWAYS)];
+    uint32_t kind = model_below(12);
+
+    if (kind < 3 && story.delete_shards == 0)
+        begin_delete();
+    else if (kind == 3 || kind == 4)
+        model_center_cut(gateway->epoch);
+    else if (kind == 5 && !gateway->running)
+        restart(gateway);
+    else if (kind == 6)
+        story.active = model_below(MODEL_GATEWAYS);
+    else if (kind == 7 && model_chance(2))
+        model.now_ns += (uint64_t)NS_PER_S * (8 + model_below(10));
+    else if (kind == 8 && model_chance(3))
+        resend();
+    else if (kind == 9 && story.retains && model.cutoff_s + 10 < model.now_ns / NS_PER_S)
+        model.cutoff_s += model_below(10);
+    for (uint32_t steps = kind >= 10 ? model_below(40) : 0; steps > 0; steps--)
+        step(gateway);
+}
+
+void model_disturb(void)
+{
+    uint32_t kind;
+
+    if (!model_chance(story.busy))
+        return;
+    kind = model_below(20);
+    if (kind < 7)
+        write_row();
+    else if (kind < 11)
+        model_site_merge(&model.shards[model_below(model.shard_count)]);
+    else if (kind < 15)
+        model_center_deliver();
+    else if (kind < 18)
+        continue_delete();
+    else
+        rare_event();
+}
+
+/* Between steps: the client of a gateway does not outlive a restore of its site. */
+static void back_up_or_restore(void)
+{
+    if (!story.has_backup) {
+        memcpy(story.site_backup, model.shards, sizeof model.shards);
+        story.center_backup = model.center;
+        story.has_backup = true;
+    } else if (story.restores_site && model_chance(2)) {
+        memcpy(model.shards, story.site_backup, sizeof model.shards);
+        for (uint32_t i = 0; i < MODEL_GATEWAYS; i++)
+            restart(&model.gateways[i]);
+        story.trusted_above = story.values;
+        story.has_surplus = true;
+    } else if (story.restores_center) {
+        model_center_drop_all();
+        model.center = story.center_backup;
+        memset(model.fences, 0, sizeof model.fences);
+        model.era++;
+        story.has_surplus = true;
+    }
+}
+
+/* ---- A seed -------------------------------------------------------------------------------- */
+
+static void set_up(uint64_t seed)
+{
+    static const char *some_tables[] = {"a", "c"};
+
+    rand_init(&model.random, seed);
+    model.now_ns = (uint64_t)MODEL_START_S * NS_PER_S;
+    model.shard_count = 1 + model_below(MODEL_SHARDS_MAX);
+    model.center_shards = 1 + model_below(MODEL_SHARDS_MAX);
+    model.config = (struct uplink_config){.target = {.name = "hq"},
+                                          .tables = some_tables,
+                                          .table_count = model_chance(5) ? 2 : 0,
+                                          .every_ns = model_chance(2) ? NS_PER_S : NS_PER_S / 4,
+                                          .forwards_deletes = !model_chance(8)};
+    story.values = ARCHIVE_VALUE;
+    story.busy = 1 + model_below(4);
+    story.restores_site = model_chance(8);
+    story.restores_center = model_chance(5);
+    story.retains = model_chance(3);
+    story.has_surplus = !model.config.forwards_deletes;
+    model.cutoff_s = story.retains ? FIRST_CUTOFF_S : 0;
+    for (uint32_t i = 0; i < MODEL_SERIES && story.retains; i++)
+        model.center.at[i][0] = ARCHIVE_VALUE;
+    for (uint32_t i = 0; i < model.shard_count; i++)
+        model.shards[i].applied = 1;
+    for (struct model_gateway *g = model.gateways; g < model.gateways + MODEL_GATEWAYS; g++) {
+        g->target = (struct target){.ops = &model_center_ops, .state = {.is_site = true}};
+        g->source = (struct uplink_source){&model_site_ops, "d", model.shard_count};
+        restart(g);
+    }
+    for (uint32_t rows = model_below(40); rows > 0; rows--)
+        write_row();
+}
+
+static bool settle(struct model_gateway *gateway)
+{
+    uint64_t idle_ns = model.now_ns;
+    struct uplink_status status;
+
+    /* It is idle only until it next looks, so it has to end a few rounds in a row that way. */
+    for (uint32_t i = 0; i < CALM_STEPS_MAX; i++) {
+        uint64_t work = model.mark_writes + model.rows_sent;
+
+        step(gateway);
+        model_center_deliver();
+        uplink_sender_status(gateway->sender, &status);
+        if (work != model.mark_writes + model.rows_sent || status.site_error.code != ERR_OK ||
+            status.doubt != UPLINK_NO_DOUBT || model.packet_count > 0)
+            idle_ns = model.now_ns;
+        if (status.is_idle && model.now_ns - idle_ns > 3 * (uint64_t)NS_PER_S)
+            return true;
+    }
+    return false;
+}
+
+static const char *compare(void)
+{
+    static struct model_rows site;
+
+    model_site_rows(&site);
+    for (uint32_t i = 0; i < MODEL_SERIES; i++) {
+        bool sent = uplink_config_has_table(&model.config, model_tables[i / MODEL_HOSTS]);
+
+        if (story.retains && model.center.at[i][0] != ARCHIVE_VALUE)
+            return "a delete removed a row from before the site's cutoff";
+        for (uint32_t second = story.retains ? model.cutoff_s : 0; second < MODEL_SECONDS;
+             second++) {
+            uint32_t here = sent ? site.at[i][second] : 0, there = model.center.at[i][second];
+
+            if (here > story.trusted_above && there != here)
+                return there == 0 ? "the center lacks a row" : "the center has an old version";
+            if (here == 0 && there != 0 && (!story.has_surplus || !sent))
+                return "the center has a row that it should not have";
+        }
+    }
+    for (uint32_t i = 0; i < model.shard_count; i++) {
+        if (model.shards[i].mark.range_count != 1 || model.shards[i].deletes_size > 0)
+            return "a mark keeps spans or tombstones";
+    }
+    return NULL;
+}
+
+/* What is wrong at its end, or NULL. */
+static const char *run_seed(uint64_t seed)
+{
+    const char *finding;
+
+    set_up(seed);
+    for (uint32_t steps = STORM_STEPS / 4 + model_below(STORM_STEPS); steps > 0; steps--) {
+        model_disturb();
+        step(&model.gateways[story.active]);
+        if (model_chance(200))
+            back_up_or_restore();
+    }
+    model.calm = true;
+    finding = settle(&model.gateways[story.active]) ? compare() : "the sender never becomes idle";
+    model_center_drop_all();
+    for (uint32_t i = 0; i < MODEL_GATEWAYS; i++)
+        uplink_sender_free(model.gateways[i].sender);
+    bytes_fini(&story.delete);
+    return finding;
+}
+
+int main(int argc, char **argv)
+{
+    const char *option = argc > 3 ? argv[3] : "";
+    bool without_fence = strcmp(option, "--without-fence") == 0;
+    bool without_refill = strcmp(option, "--without-refill") == 0;
+    uint64_t first, count, findings = 0, rows = 0, writes = 0;
+
+    if (argc != 3 + (without_fence || without_refill)) {
+        fputs("usage: millrace-uplink-sim FIRST COUNT [--without-fence | --without-refill]\n",
+              stderr);
+        return 2;
+    }
+    first = strtoull(argv[1], NULL, 10);
+    count = strtoull(argv[2], NULL, 10);
+    for (uint64_t seed = first; seed < first + count; seed++) {
+        const char *finding;
+
+        memset(&model, 0, sizeof model);
+        memset(&story, 0, sizeof story);
+        model.without_fence = without_fence;
+        model.without_refill = without_refill;
+        finding = run_seed(seed);
+        rows += model.rows_sent;
+        writes += story.values;
+        if (finding != NULL && findings++ < 10)
+            printf("seed %" PRIu64 ": %s\n", seed, finding);
+    }
+    printf("%" PRIu64 " seeds, %" PRIu64 " rows written, %" PRIu64 " sent: %" PRIu64 " findings\n",
+           count, writes, rows, findings);
+    return findings > 0;
+}
