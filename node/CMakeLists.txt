@@ -1,8 +1,8 @@
 # node: the process. millraced is main.c on top of node_core.
 include(http/llhttp.cmake)
 add_rooms(node_core
-    settings cluster worker health repair/state replica meta shard routing query influxql/parse influxql/output
-    influxql/plan influxql/run influxql prometheus promql/parse promql/series promql/load promql/eval promql
+    settings cluster rollup worker health repair/state replica meta shard routing query influxql/parse influxql/output
+    influxql/plan influxql/run influxql/rollup influxql prometheus promql/parse promql/series promql/load promql/eval promql
     ingest decode http repair exec mqtt status ports .)
 target_compile_definitions(node_core PUBLIC MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")
 target_link_libraries(node_core

@@ -3,6 +3,7 @@
  */
 #include "node/exec/database_list.h"
 #include "node/exec/query_task.h"
+#include "node/exec/rollup_runner.h"
 #include "node/exec/schema_look.h"
 #include "node/ingest/ingest.h"
 #include "node/mqtt/mqtt_session.h"
@@ -16,8 +17,9 @@
 /* The ports come last. They use the other parts, and flush after the ingest, so that a response
  * leaves in the turn that completes its write. */
 static enum err (*const openers[])(struct worker *worker) = {
-    query_open,  database_list_open,    schema_look_open,     query_task_open,
-    ingest_open, mqtt_session_open_all, mqtt_subscriber_open, PORT_TABLE(PORT_ROW)};
+    query_open,          database_list_open, schema_look_open,      query_task_open,
+    ingest_open,         rollup_runner_open, mqtt_session_open_all, mqtt_subscriber_open,
+    PORT_TABLE(PORT_ROW)};
 
 enum err worker_open_parts(struct worker *worker)
 {

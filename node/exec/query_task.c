@@ -121,7 +121,8 @@ static void count_memory(struct query_task *task)
     /* The port has a copy of the last piece. */
     memory_hold(BUDGET_ANSWERS, &task->counted,
                 sizeof *task + task->with.bytes + 2 * task->env.out.capacity +
-                    task->env.write.rows.bytes.capacity + task->response.capacity);
+                    task->env.write.rows.bytes.capacity + task->response.capacity +
+                    task->look.rollups.capacity);
 }
 
 /* Not while STEPPING. */
@@ -180,8 +181,10 @@ static enum err step_a_while(struct query_task *task)
     uint64_t until_ns = clk_now_ns() + STEP_NS;
     enum err err;
 
-    task->schema = (struct job_schema){.databases = task->look.databases,
-                                       .database_count = task->look.database_count};
+    task->schema = (struct job_schema){
+        .databases = task->look.databases,
+        .database_count = task->look.database_count,
+        .rollups = {(const char *)task->look.rollups.data, task->look.rollups.size}};
     if (task->look.tables != NULL)
         table_list_show(task->look.tables, &task->schema);
     do {
@@ -485,6 +488,7 @@ static void changed(struct route *route)
 static enum err start_order(struct query_task *task)
 {
     const struct job_order *order = &task->env.order;
+    struct message_fence fence = {task->with.fence.producer, task->with.fence.epoch, 0};
     struct task_order *own;
     enum err err = authorize_order(task->worker, &task->with.key, order);
 
@@ -492,7 +496,7 @@ static enum err start_order(struct query_task *task)
         return err;
     move(task, ORDERING);
     if (order->change == NULL && order->frame == 0)
-        return erase_start(task->worker, order->tombstone, ordered, task, &task->erase);
+        return erase_start(task->worker, order->tombstone, fence, ordered, task, &task->erase);
     own = calloc(1, sizeof *own);
     if (own == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a change request");

@@ -176,7 +176,7 @@ static enum err try_look(struct schema_looks *looks, struct schema_look *look)
         err = database_list_get(worker, look->since_ns, &site);
         if (err != ERR_OK)
             return err;
-        if (look->wanted.database == NULL)
+        if (look->wanted.database == NULL && !look->wanted.rollups)
             return keep_databases(look, site.databases, site.count);
         look->listed_ns = clk_now_ns();
     }
@@ -184,7 +184,9 @@ static enum err try_look(struct schema_looks *looks, struct schema_look *look)
         return clk_now_ns() - look->listed_ns < PATIENCE_NS
                    ? ERR_END
                    : err_set(ERR_UNAVAILABLE, "this node has not caught up; query another node");
-    err = copy_databases(look, &state->map);
+    if (look->wanted.rollups)
+        bytes_put(&look->rollups, state->rollups.data, state->rollups.size);
+    err = look->rollups.failed ? ERR_NO_MEMORY : copy_databases(look, &state->map);
     return err != ERR_OK || look->wanted.database == NULL ? err : copy_tables(looks, look, state);
 }
 
@@ -237,6 +239,7 @@ void schema_look_clear(struct schema_look *look)
     memory_hold(BUDGET_ANSWERS, &look->counted, 0);
     table_list_unref(look->tables);
     look->tables = NULL;
+    bytes_fini(&look->rollups);
 }
 
 /* ---- Life cycle ------------------------------------------------------------------------------ */

@@ -30,6 +30,7 @@ struct schema_look {
     struct job_database *databases; /* Owned, with their names. */
     uint32_t database_count;
     struct table_list *tables; /* Counted; NULL: none were wanted. */
+    struct bytes rollups;      /* A copy of their list, if it was wanted. */
     /* Its own: */
     struct worker *origin;
     struct schema_look *next;

@@ -5,6 +5,7 @@
 
 #include "node/influxql/parse/influxql_params.h"
 #include "node/influxql/plan/influxql_needs.h"
+#include "node/influxql/rollup/influxql_continuous.h"
 #include "node/influxql/run/influxql_run.h"
 
 enum {
@@ -12,7 +13,7 @@ enum {
     SHORT_TEXT = 1024, /* Bytes of a query that is parsed and planned in brief steps. */
 };
 
-static const influxql_job_cb jobs[INFLUXQL_DROP_MEASUREMENT + 1] = {
+static const influxql_job_cb jobs[INFLUXQL_KIND_END] = {
     [INFLUXQL_SHOW_MEASUREMENTS] = influxql_schema_new,
     [INFLUXQL_SHOW_SERIES] = influxql_schema_new,
     [INFLUXQL_SHOW_FIELD_KEYS] = influxql_schema_new,
@@ -27,6 +28,8 @@ static const influxql_job_cb jobs[INFLUXQL_DROP_MEASUREMENT + 1] = {
     [INFLUXQL_DELETE] = influxql_delete_new,
     [INFLUXQL_DROP_SERIES] = influxql_delete_new,
     [INFLUXQL_DROP_MEASUREMENT] = influxql_delete_new,
+    [INFLUXQL_CREATE_CONTINUOUS] = influxql_continuous_new,
+    [INFLUXQL_DROP_CONTINUOUS] = influxql_continuous_new,
 };
 
 /*
@@ -58,9 +61,10 @@ struct influxql {
     char room[];
 };
 
-static bool changes(const struct influxql_statement *statement)
+static bool is_about_rollups(const struct influxql_statement *statement)
 {
-    return statement->kind >= INFLUXQL_CREATE_DATABASE;
+    return statement->kind == INFLUXQL_SHOW_CONTINUOUS ||
+           jobs[statement->kind] == influxql_continuous_new;
 }
 
 static bool is_about_tables(const struct influxql_statement *statement)
@@ -106,7 +110,7 @@ static enum err check(struct influxql *query, struct job_env *env)
     }
     while ((err = read_statement(query, &token)) == ERR_OK) {
         query->count++;
-        env->changes = env->changes || changes(&query->statement);
+        env->changes = env->changes || influxql_statement_changes(&query->statement);
         refused = refused || query->statement.kind == INFLUXQL_REFUSED;
         drop_statement(query, env);
     }
@@ -139,6 +143,7 @@ static enum err begin_statement(struct influxql *query, struct job_env *env, enu
     env->look = (struct job_look){
         .fresh = statement->kind != INFLUXQL_SELECT || env->changes,
         .rights = {(const char *)query->rights.data, query->rights.size},
+        .rollups = is_about_rollups(statement),
     };
     if (influxql_admin_needs_tables(statement, env->level)) {
         env->look.database = statement->database;
@@ -182,6 +187,8 @@ static enum err run_statement(struct influxql *query, struct job_env *env, enum 
                        statement->instead);
     if (query->inner != NULL) {
         err = query->inner->step(query->inner, env, next);
+    } else if (statement->kind == INFLUXQL_SELECT && statement->clauses.into != NULL) {
+        err = influxql_into_new(&query->with, &query->inner);
     } else if (jobs[statement->kind] != NULL) {
         err = jobs[statement->kind](&query->with, &query->inner);
     } else if (is_about_tables(statement)) {
@@ -223,7 +230,7 @@ static enum err fail(struct job *job, struct job_env *env, enum err err)
     if (query->phase == SKIPPING || query->answer.results == query->count)
         return ERR_OK; /* Time has run out, and only the end is left to write. */
     env->broken = !retract(query, env);
-    if (err == ERR_BUSY && !env->broken && !changes(&query->statement)) {
+    if (err == ERR_BUSY && !env->broken && !influxql_statement_changes(&query->statement)) {
         drop_statement(query, env);
         env->restarts++;
         query->phase = YIELDING;
@@ -271,7 +278,7 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     query->answer.out = &env->out;
     query->with.env = env;
     query->site = (struct influxql_site){env->schema->databases, env->schema->database_count,
-                                         env->replicas, env->client};
+                                         env->replicas, env->client, env->schema->rollups};
     if (query->phase != CHECKING && query->answer.results == query->count) {
         influxql_answer_end(&query->answer);
         *ret_next = JOB_DONE;

@@ -168,18 +168,36 @@ static void give_up_old(struct block_sender *sender, uint64_t now_ms)
     end_requests(sender, now_ms - BLOCK_SENDER_GIVE_UP_MS, &answer);
 }
 
-void block_sender_fini(struct block_sender *sender)
+static void drop_rows(struct block_sender *sender, const struct answer *answer)
 {
-    struct answer answer = {.code = ERR_CANCELED, .text = "the node is shutting down"};
     struct sender_item *next;
 
     CHECK(sender->sender.sent == 0);
     for (struct sender_item *item = sender->sender.first; item != NULL; item = next) {
         next = item->next;
-        settle_block(block_of(item), &answer);
+        settle_block(block_of(item), answer);
         free_block(block_of(item));
     }
-    settle_shares(sender, sender->shares, sender->share_count, &answer);
+    settle_shares(sender, sender->shares, sender->share_count, answer);
+}
+
+void block_sender_set_fence(struct block_sender *sender, uint64_t producer, uint32_t epoch)
+{
+    drop_rows(sender, &(struct answer){.code = ERR_CANCELED, .text = "a new epoch has begun"});
+    reset_builder(sender);
+    sender_init(&sender->sender, BLOCK_SENDER_WINDOW);
+    sender->sender.epoch = epoch;
+    sender->sender.opened = true;
+    sender->producer = producer;
+    sender->is_fenced = true;
+    sender->bytes = 0;
+    sender->full = false;
+    sender->last_refusal = stored;
+}
+
+void block_sender_fini(struct block_sender *sender)
+{
+    drop_rows(sender, &(struct answer){.code = ERR_CANCELED, .text = "the node is shutting down"});
     block_builder_free(sender->builder);
     free(sender->shares);
     free(sender->series);
@@ -362,8 +380,15 @@ static enum err number_entry(struct sent_block *block, struct buf **ret_entry)
 static void send_block(struct sent_block *block)
 {
     struct block_sender *sender = block->sender;
-    struct block_write *write = calloc(1, sizeof *write);
+    struct block_write *write;
 
+    if (sender->is_fenced && block->item.opens) {
+        settle_block(block, &(struct answer){.code = ERR_SEQUENCE,
+                                             .text = "another node has taken over these writes"});
+        sender_answered(&sender->sender, &block->item, SENDER_REFUSED, retry_at(0));
+        return;
+    }
+    write = calloc(1, sizeof *write);
     if (write == NULL || number_entry(block, &write->request.entry) != ERR_OK) {
         free(write);
         sender_answered(&sender->sender, &block->item, SENDER_LATER, retry_at(0));

@@ -23,6 +23,8 @@
  *                before the next write of the logs (node/worker/pacing.h).
  * FULL DISK      ERR_DISK_FULL is passed on at once, and rows are refused with it until a block has
  *                got through.
+ * FENCE          A fenced sender never opens an epoch. Where it would have to, because the shard
+ *                has seen a later one, its rows end with ERR_SEQUENCE.
  * Thread         The worker's.
  */
 #ifndef NODE_INGEST_BLOCK_SENDER_H
@@ -75,6 +77,7 @@ struct block_sender {
     struct worker *worker;
     uint32_t shard;
     uint64_t producer;
+    bool is_fenced;
     struct sender sender; /* Decides when to send the blocks that were cut. */
     uint64_t bytes;       /* Bytes of all blocks that were cut. */
     uint64_t wave_end_ms; /* Until when other shards wait for the last block; 0: it was large. */
@@ -107,6 +110,10 @@ MUST_CHECK enum err block_sender_init(struct block_sender *sender, struct worker
                                       uint32_t shard, uint64_t producer);
 /** Rows that are left are settled with ERR_CANCELED. No block may be under way. */
 void block_sender_fini(struct block_sender *sender);
+
+/** Go on in an epoch that is already open on the shard, as a fenced sender. Rows that are left are
+ * settled with ERR_CANCELED. No block may be in flight. */
+void block_sender_set_fence(struct block_sender *sender, uint64_t producer, uint32_t epoch);
 
 /** Add a series that is not in the builder yet, and get its handle for the following rows.
  * `cache_tag` is returned with its id. */

@@ -17,6 +17,7 @@ enum {
     BODIES_AHEAD = 2,
     RETRY_S = 1,
     CACHE_BORROWS = 4,               /* The cache may grow to so many times its budget. */
+    FENCED_SHARE = 4,                /* A fenced ingest has this fraction of a worker's cache. */
     CACHE_BYTES = 128 * 1024 * 1024, /* Limit for the caches of all workers together. */
 };
 
@@ -44,13 +45,14 @@ static void row_rejected(struct ingest_request *request, uint32_t number, uint64
 
 /* Collectors send their series in a cycle, so a cache that is slightly too small never hits. It
  * borrows what other budgets do not use. */
-static uint64_t cache_bytes(const struct node *node)
+static uint64_t cache_bytes(const struct ingest *ingest)
 {
+    uint32_t shares = ingest->worker->node->worker_count * (ingest->is_fenced ? FENCED_SHARE : 1);
     uint64_t bytes = memory_budget(BUDGET_SERIES_CACHE);
 
     if (memory_pressure() == MEMORY_AMPLE)
         bytes *= CACHE_BORROWS;
-    return (bytes < CACHE_BYTES ? bytes : CACHE_BYTES) / node->worker_count;
+    return (bytes < CACHE_BYTES ? bytes : CACHE_BYTES) / shares;
 }
 
 static void free_request(struct ingest_request *request)
@@ -525,7 +527,7 @@ static void flush(struct part *part)
     } while (more || ingest->finished != NULL);
     for (struct ingest_request *request = ingest->waiting; request != NULL; request = request->next)
         worker_wake_at(ingest->worker, request->resume_ms);
-    series_cache_limit(&ingest->cache, cache_bytes(ingest->worker->node));
+    series_cache_limit(&ingest->cache, cache_bytes(ingest));
     memory_hold(BUDGET_INGEST, &ingest->counted, bytes_held(ingest));
 }
 
@@ -568,7 +570,7 @@ struct ingest *ingest_of(const struct worker *worker)
     return CONTAINER_OF(part_find(&worker->parts, &ops), struct ingest, part);
 }
 
-enum err ingest_open(struct worker *worker)
+static enum err add_ingest(struct worker *worker, bool is_fenced, struct ingest **ret_ingest)
 {
     struct node *node = worker->node;
     struct ingest *ingest = calloc(1, sizeof *ingest);
@@ -585,8 +587,9 @@ enum err ingest_open(struct worker *worker)
         return err_set(ERR_NO_MEMORY, "ingest for %u shards", node->shards);
     }
     ingest->worker = worker;
+    ingest->is_fenced = is_fenced;
     ingest->finished_end = &ingest->finished;
-    series_cache_init(&ingest->cache, cache_bytes(node));
+    series_cache_init(&ingest->cache, cache_bytes(ingest));
     for (uint32_t i = 0; i < node->shards && err == ERR_OK; i++) {
         /* Each worker has a new producer for each start. 0 would mean that there is none. */
         err = block_sender_init(&ingest->senders[i], worker, i,
@@ -602,5 +605,30 @@ enum err ingest_open(struct worker *worker)
         return err;
     }
     part_add(&worker->parts, &ingest->part, &ops);
+    *ret_ingest = ingest;
     return ERR_OK;
+}
+
+enum err ingest_open(struct worker *worker)
+{
+    struct ingest *ingest;
+
+    return add_ingest(worker, false, &ingest);
+}
+
+enum err ingest_open_fenced(struct worker *worker, struct ingest **ret_ingest)
+{
+    return add_ingest(worker, true, ret_ingest);
+}
+
+bool ingest_set_fence(struct ingest *ingest, uint64_t producer, uint32_t epoch)
+{
+    CHECK(ingest->is_fenced);
+    for (uint32_t i = 0; i < ingest->sender_count; i++) {
+        if (ingest->senders[i].sender.sent > 0)
+            return false;
+    }
+    for (uint32_t i = 0; i < ingest->sender_count; i++)
+        block_sender_set_fence(&ingest->senders[i], producer, epoch);
+    return true;
 }

@@ -95,4 +95,11 @@ MUST_CHECK enum err ingest_open(struct worker *worker);
 /** The ingest of a worker, which stays valid for as long as its ports exist. */
 struct ingest *ingest_of(const struct worker *worker);
 
+/** Create a further ingest, for writes with a fence (node/exec/write_fence.h), after the worker's
+ * own. It is a part too, and may be used after ingest_set_fence(). ERR_NO_MEMORY. */
+MUST_CHECK enum err ingest_open_fenced(struct worker *worker, struct ingest **ret_ingest);
+/** Write as this producer, in an epoch that is open on all shards, and never in another. Earlier
+ * rows that are not stored yet are dropped. False: blocks are in flight, so call it again later. */
+MUST_CHECK bool ingest_set_fence(struct ingest *ingest, uint64_t producer, uint32_t epoch);
+
 #endif

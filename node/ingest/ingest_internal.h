@@ -13,6 +13,7 @@ struct ingest {
     struct worker *worker;
     struct block_sender *senders; /* Owned: one for each shard. */
     uint32_t sender_count;
+    bool is_fenced;          /* It is not the worker's own, and has a smaller cache. */
     uint32_t requests;       /* The number of requests in flight. */
     uint32_t declared_ahead; /* Declarations in flight for rows that are not due yet. */
     struct series_cache cache;

@@ -271,6 +271,8 @@ void meta_order(struct meta *meta, struct order_request *request)
         meta_change_site(meta, request);
     else if (request->frame == FRAME_CLAIM)
         meta_claim(meta, request);
+    else if (request->frame == FRAME_ROLLUP)
+        meta_rollup(meta, request);
     else if (request->frame == FRAME_LEASE)
         meta_lease(meta, request);
     else
@@ -380,6 +382,8 @@ static enum err apply_entry(struct meta *meta, uint64_t index, const struct buf 
     case ENTRY_CLAIM:
         meta_apply_claim(meta, index);
         return ERR_OK;
+    case ENTRY_ROLLUP:
+        return meta_apply_rollup(meta, index, body, size);
     case ENTRY_FORGET:
         return meta_apply_forget(meta, index, body, size);
     default:

@@ -18,6 +18,7 @@
  *    ENTRY_CLAIM      u8 0               none: its index is the epoch of a sender (meta_claim.c)
  *    ENTRY_LEVEL      u32                raises the feature level (meta_level.c)
  *    ENTRY_SITE_MAP   site_map           replaces the site map, if its version is the next one
+ *    ENTRY_ROLLUP     rollup_change      creates or drops a continuous query (rollup_list.h)
  *
  * SAVED    `meta.mrc` in the data directory, in two copies (disk/twin.h), holds the state up to a
  *          log index. The pool replaces it some seconds after a change, or at once if the level or
@@ -50,6 +51,7 @@ struct meta_state {
     struct schema_map map;
     struct access access;
     struct site_map site; /* Its version is 0 until the site has a map. */
+    struct bytes rollups; /* The continuous queries (node/rollup/rollup_list.h). */
 };
 void meta_state_fini(struct meta_state *state);
 

@@ -17,6 +17,7 @@
 #include "client/wire/message.h"
 #include "client/wire/policy.h"
 #include "node/meta/meta_internal.h"
+#include "node/rollup/rollup_list.h"
 
 /* Wait this long after a drop before the name may be used again. A shard that learns of the drop
  * later would erase rows of the new database together with the old ones. While every node has every
@@ -328,6 +329,8 @@ static enum err change(struct meta *meta, uint64_t index, const struct message_d
     if (meta->state.level >= LEVEL_FORGET_TYPES &&
         (message->op == DATABASE_DROP || database.dropped))
         meta_forget_types(meta, message->name, (struct slice){"", 0});
+    if (message->op == DATABASE_DROP && message->first_policy.size == 0)
+        rollup_list_drop_database(&meta->state.rollups, index, message->name);
     database.dropped = message->op == DATABASE_DROP;
     if (database.dropped) {
         database.drop = index;

@@ -8,6 +8,7 @@
 #include "client/wire/level.h"
 #include "client/wire/policy.h"
 #include "node/meta/meta_internal.h"
+#include "node/rollup/rollup_list.h"
 #include "storage/base/crc32c.h"
 #include "storage/base/log_line.h"
 #include "storage/disk/twin.h"
@@ -18,7 +19,7 @@ enum { META_SAVE_AFTER_MS = 5000 };
 
 static uint32_t version_of(uint32_t level)
 {
-    return level >= LEVEL_SITE_MAP   ? META_VERSION
+    return level >= LEVEL_SITE_MAP   ? META_VERSION_6
            : level >= LEVEL_POLICIES ? META_VERSION_5
            : level >= LEVEL_SAVED    ? META_VERSION_2
                                      : META_VERSION_1;
@@ -68,12 +69,14 @@ void meta_encode(const struct meta_state *state, struct bytes *out)
 
     bytes_put_u32(out, META_MAGIC);
     bytes_put_u32(out, 0);
-    bytes_put_u32(out, version_of(state->level));
+    bytes_put_u32(out, state->rollups.size > 0 ? META_VERSION : version_of(state->level));
     bytes_put_u64(out, state->applied);
     if (state->level >= LEVEL_SAVED)
         bytes_put_u32(out, state->level);
     if (state->level >= LEVEL_SITE_MAP)
         put_site(&state->site, out);
+    if (state->rollups.size > 0)
+        bytes_put_string(out, state->rollups.data, state->rollups.size);
     bytes_put_u32(out, map->database_count);
     for (uint32_t i = 0; i < map->database_count; i++)
         put_database(&map->databases[i], state->level, out);
@@ -143,6 +146,7 @@ void meta_state_fini(struct meta_state *state)
 {
     schema_map_fini(&state->map);
     access_fini(&state->access);
+    bytes_fini(&state->rollups);
 }
 
 enum err meta_check(const void *bytes, size_t size)
@@ -168,7 +172,7 @@ static enum err decode_level(struct reader *reader, uint32_t version, uint32_t *
             "the site is at feature level %" PRIu32
             ", but this release supports only %d: install the release that the other nodes run",
             level, (int)LEVEL);
-    if (version != version_of(level))
+    if (version == META_VERSION ? level < LEVEL_ROLLUPS : version != version_of(level))
         return err_set(ERR_CORRUPT,
                        "format version %" PRIu32 " does not support feature level %" PRIu32,
                        version, level);
@@ -182,6 +186,17 @@ static enum err decode_site(struct reader *reader, struct site_map *site)
 
     return reader->bad || encoded.size == 0 ? ERR_OK
                                             : site_map_decode(encoded.data, encoded.size, site);
+}
+
+static enum err decode_rollups(struct reader *reader, struct bytes *rollups)
+{
+    struct slice list = reader_slice(reader, ROLLUP_LIST_SIZE_MAX);
+
+    if (list.size == 0)
+        return err_set(ERR_CORRUPT, "the list of continuous queries is missing");
+    bytes_put(rollups, list.data, list.size);
+    return rollups->failed ? err_set(ERR_NO_MEMORY, "the list of continuous queries")
+                           : rollup_list_check(list);
 }
 
 enum err meta_decode(const void *bytes, size_t size, struct meta_state *ret_state)
@@ -202,6 +217,8 @@ enum err meta_decode(const void *bytes, size_t size, struct meta_state *ret_stat
     err = decode_level(&reader, version, &state.level);
     if (err == ERR_OK && state.level >= LEVEL_SITE_MAP)
         err = decode_site(&reader, &state.site);
+    if (err == ERR_OK && version == META_VERSION)
+        err = decode_rollups(&reader, &state.rollups);
     if (err == ERR_OK)
         err = decode_databases(&reader, version, &state.map);
     if (err == ERR_OK)

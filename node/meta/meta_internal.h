@@ -10,6 +10,7 @@
  *    meta_site.c       the site map
  *    meta_lease.c      the leases of gateways
  *    meta_claim.c      epochs for senders that must fence their predecessors
+ *    meta_rollup.c     continuous queries
  *    meta_order.c      proposals, and orders from the request to the response
  *    meta_file.c       the saved state
  */
@@ -138,6 +139,14 @@ MUST_CHECK enum err meta_apply_site(struct meta *meta, uint64_t index, const voi
 /** Propose an ENTRY_CLAIM for a FRAME_CLAIM. The response is its index. */
 void meta_claim(struct meta *meta, struct order_request *request);
 void meta_apply_claim(struct meta *meta, uint64_t index);
+
+/* ---- Continuous queries (meta_rollup.c) ----------------------------------------------------- */
+
+/** Propose that a continuous query is created or dropped, unless that is impossible. */
+void meta_rollup(struct meta *meta, struct order_request *request);
+/** Apply an ENTRY_ROLLUP. ERR_NO_MEMORY. */
+MUST_CHECK enum err meta_apply_rollup(struct meta *meta, uint64_t index, const void *body,
+                                      size_t size);
 
 /* ---- Leases (meta_lease.c) ------------------------------------------------------------------ */
 

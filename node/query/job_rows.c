@@ -25,6 +25,14 @@ void job_rows_tag(struct job_rows *rows, struct tag tag)
         return;
     bytes_put_string(&rows->head, tag.name.data, tag.name.size);
     bytes_put_string(&rows->head, tag.value.data, tag.value.size);
+    rows->has_head = false;
+}
+
+void job_rows_untag(struct job_rows *rows, size_t head_size)
+{
+    CHECK(head_size <= rows->head.size);
+    rows->has_head &= head_size == rows->head.size;
+    rows->head.size = head_size;
 }
 
 void job_rows_series(struct job_rows *rows, struct slice table, const struct tag *tags,

@@ -35,8 +35,10 @@ void job_rows_clear(struct job_rows *rows);
 /** Begin a series. Tags may be in any order, and those with an empty value are left out. */
 void job_rows_series(struct job_rows *rows, struct slice table, const struct tag *tags,
                      uint32_t tag_count);
-/** Add a tag to a series that has no row yet. */
+/** Between two rows: go on with a series that has one more tag. */
 void job_rows_tag(struct job_rows *rows, struct tag tag);
+/** Between two rows: remove the tags that were added since the head had this size. */
+void job_rows_untag(struct job_rows *rows, size_t head_size);
 /** Begin a row. One that gets no value is not written. */
 void job_rows_row(struct job_rows *rows, int64_t time_ns);
 /** Add a value to the row, at most UINT16_MAX times. */

@@ -33,7 +33,7 @@ struct job_schema {
     uint32_t database_count;
     const struct job_table *tables; /* Of the databases that were looked at; by database first. */
     uint32_t table_count;
-    struct slice rollups; /* The list of continuous queries, if it was looked at. */
+    struct slice rollups; /* If they were looked at: node/rollup/rollup_list.h. */
 };
 
 /** Databases as a list to resolve names in. It borrows them. */

@@ -11,8 +11,8 @@
 struct ingest;
 struct job;
 
-/** Keeps the writes and deletes of a job from overtaking those of its successor on another node.
- * Zeroed, there is no fence. */
+/** Keeps the writes and deletes of a job from overtaking those of its successor on another node
+ * (node/exec/write_fence.h). Zeroed, there is no fence. */
 struct job_fence {
     struct ingest *ingest; /* Borrowed. It sends its blocks in this epoch. */
     uint64_t producer;

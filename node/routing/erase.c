@@ -59,6 +59,7 @@ struct erase {
     enum round round;
     uint32_t begun;          /* Orders of this round. */
     struct err_note outcome; /* The first error. */
+    struct message_fence fence;
     struct leg legs[LEGS];
     struct tombstone tombstone; /* Borrows from `bytes`. */
     size_t size;
@@ -84,7 +85,7 @@ static void take_order(struct leg *leg, uint64_t now_ms)
     if (err == ERR_OK) {
         leg->leader = route->peer != 0 ? route->peer : route->origin->node->server;
         sm_move(&leg->sm, MEASURING);
-    } else if (err == ERR_INVALID || now_ms >= leg->until_ms) {
+    } else if (err == ERR_INVALID || err == ERR_SEQUENCE || now_ms >= leg->until_ms) {
         fail(leg, err_set(err, "%s", route->answer.text));
     } else {
         leg->due_ms = now_ms + RETRY_MS;
@@ -188,9 +189,10 @@ static void send_request(struct leg *leg)
         put_forget(&erase->tombstone, leg->item, &request->message);
     } else {
         request->frame = FRAME_DELETE;
-        message_put_delete(
-            &(struct message_delete){.shard = leg->item, .tombstone = {erase->bytes, erase->size}},
-            &request->message);
+        message_put_delete(&(struct message_delete){.shard = leg->item,
+                                                    .tombstone = {erase->bytes, erase->size},
+                                                    .fence = erase->fence},
+                           &request->message);
     }
     leg->out = true;
     router_order(erase->worker, request);
@@ -254,8 +256,8 @@ static void step(uv_timer_t *timer)
         uv_close((uv_handle_t *)timer, closed);
 }
 
-enum err erase_start(struct worker *worker, struct slice tombstone, erase_done_cb done, void *ctx,
-                     struct erase **ret_erase)
+enum err erase_start(struct worker *worker, struct slice tombstone, struct message_fence fence,
+                     erase_done_cb done, void *ctx, struct erase **ret_erase)
 {
     uint32_t copies = 1 + (worker->node->shards < LEGS ? worker->node->shards : LEGS);
     uint64_t size = sizeof(struct erase) + tombstone.size * copies;
@@ -267,7 +269,8 @@ enum err erase_start(struct worker *worker, struct slice tombstone, erase_done_c
     erase = malloc(sizeof *erase + tombstone.size);
     if (erase == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a delete");
-    *erase = (struct erase){.worker = worker, .done = done, .ctx = ctx, .size = tombstone.size};
+    *erase = (struct erase){
+        .worker = worker, .done = done, .ctx = ctx, .fence = fence, .size = tombstone.size};
     memcpy(erase->bytes, tombstone.data, tombstone.size);
     err = tombstone_get(erase->bytes, erase->size, &erase->tombstone);
     if (err != ERR_OK) {

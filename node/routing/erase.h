@@ -17,6 +17,7 @@
 #ifndef NODE_ROUTING_ERASE_H
 #define NODE_ROUTING_ERASE_H
 
+#include "client/wire/message.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 #include "storage/base/types.h"
@@ -28,9 +29,11 @@ struct worker;
 typedef void (*erase_done_cb)(void *ctx, const struct err_note *outcome);
 
 /** Begin with a wide tombstone, which is copied. done() is called once, and not before this
- * returns. ERR_INVALID, ERR_BUSY, ERR_NO_MEMORY. */
-MUST_CHECK enum err erase_start(struct worker *worker, struct slice tombstone, erase_done_cb done,
-                                void *ctx, struct erase **ret_erase);
+ * returns. It fails with ERR_SEQUENCE if it has a fence that is stale. ERR_INVALID, ERR_BUSY,
+ * ERR_NO_MEMORY. */
+MUST_CHECK enum err erase_start(struct worker *worker, struct slice tombstone,
+                                struct message_fence fence, erase_done_cb done, void *ctx,
+                                struct erase **ret_erase);
 /** Before done(): nobody waits any more, so it is not called. */
 void erase_leave(struct erase *erase);
 

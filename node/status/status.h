@@ -6,6 +6,7 @@
  *     status_metrics.c   the Prometheus text behind GET /metrics
  *     status_mqtt.c      the MQTT port and the brokers, in both
  *     status_old.c       its form for clients of releases without a site map
+ *     status_rollups.c   the continuous queries, in both
  *     status_site.c      the members, replicas and moves of the whole site, in both
  *     status_tls.c       the certificates in all of these
  *     status_uplinks.c   the uplinks of the whole site, in both

@@ -60,4 +60,8 @@ void status_uplinks_tick(struct worker *worker, uint64_t now_ms);
 json_t *status_uplinks_json(const struct node *node);
 void status_uplinks_metrics(const struct node *node, struct bytes *out);
 
+/** The member "continuous_queries" of the status. The caller owns the result. */
+json_t *status_rollups_json(const struct node *node);
+void status_rollups_metrics(const struct node *node, struct bytes *out);
+
 #endif

@@ -3,7 +3,7 @@
  *
  *     u32 magic | u32 CRC-32C of all that follows | u32 version | u64 last log index | the state
  *
- * A site writes the oldest version that can hold its feature level, so that it can be rolled back.
+ * A site writes the oldest version that can hold its state, so that it can be rolled back.
  */
 #ifndef STORAGE_DISK_META_FORMAT_H
 #define STORAGE_DISK_META_FORMAT_H
@@ -18,7 +18,8 @@ enum {
     META_VERSION_1 = 2,                /* At level 1. */
     META_VERSION_2 = 3,                /* At levels 2 to 4. It adds the level. */
     META_VERSION_5 = 4,                /* At level 5. It adds each database's policies. */
-    META_VERSION = 5,                  /* From level 6. It adds the site map. */
+    META_VERSION_6 = 5,                /* From level 6. It adds the site map. */
+    META_VERSION = 6, /* Once a site has had a continuous query. It adds their list. */
 };
 
 #endif

@@ -14,6 +14,7 @@
 #include "node/influxql/influxql.h"
 #include "node/influxql/output/influxql_text.h"
 #include "node/query/job.h"
+#include "node/rollup/rollup_list.h"
 #include "storage/base/check.h"
 #include "storage/block/tombstone.h"
 #include "storage/scan/scan_databases.h"
@@ -40,6 +41,7 @@ static const struct job_table tables[] = {
     {"db", "mem", fields, WORLD_FIELDS}, {"db/r", "cpu", fields, WORLD_FIELDS}};
 static struct job_schema schema = {
     .databases = databases, .tables = tables, .table_count = sizeof tables / sizeof *tables};
+static struct bytes rollups;
 static int until_busy, until_limit;
 
 static void make_site(void)
@@ -122,6 +124,14 @@ static void carry_out(const struct job_order *order)
     struct tombstone tombstone;
     struct bytes sent = {0};
 
+    if (order->frame != 0) {
+        struct rollup_change change;
+
+        CHECK(rollup_list_get_change(order->message, &change) == ERR_OK);
+        CHECK(rollup_list_apply(&rollups, change.version + 1, &change) == ERR_OK);
+        schema.rollups = rollup_list_of(&rollups);
+        return;
+    }
     if (order->change == NULL) {
         CHECK(tombstone_get(order->tombstone.data, order->tombstone.size, &tombstone) == ERR_OK);
         return;
@@ -131,6 +141,23 @@ static void carry_out(const struct job_order *order)
     bytes_fini(&sent);
     if (back.op == DATABASE_DROP)
         schema.database_count = 2; /* The policy is dropped. */
+}
+
+static void store(struct job_write *write)
+{
+    static struct line row;
+    struct reader rows = reader_on(write->rows.bytes.data, write->rows.bytes.size);
+    struct slice head = {0};
+    enum err err;
+
+    write->stored = write->rejected = 0;
+    while ((err = job_rows_next(&rows, &head, &row)) != ERR_END) {
+        CHECK(err != ERR_OK || row.field_count > 0);
+        *(err == ERR_OK ? &write->stored : &write->rejected) += 1;
+        if (err != ERR_OK)
+            err_save(&write->rejection, err);
+    }
+    job_rows_clear(&write->rows);
 }
 
 static enum err run(struct job *job, struct job_env *env)
@@ -147,6 +174,8 @@ static enum err run(struct job *job, struct job_env *env)
             break;
         if (next == JOB_ORDER)
             carry_out(&env->order);
+        if (next == JOB_WRITE)
+            store(&env->write);
         for (uint32_t i = 0; next == JOB_ASK && i < env->ask_count && err == ERR_OK; i++, steps++)
             err = answer(env, &env->asks[i]);
         if (err != ERR_OK)
@@ -203,5 +232,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     CHECK(request.style.form == &influxql_text_csv ||
           encoding_valid((struct slice){(const char *)env.out.data, env.out.size}) == env.out.size);
     bytes_fini(&env.out);
+    bytes_fini(&rollups);
+    schema.rollups = (struct slice){0};
     return 0;
 }

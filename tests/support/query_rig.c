@@ -3,19 +3,23 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/wire/frame.h"
 #include "client/wire/level.h"
 #include "client/wire/line_protocol.h"
 #include "node/exec/table_list.h"
+#include "node/rollup/rollup_list.h"
 #include "storage/aggregate/aggregate.h"
 #include "storage/base/check.h"
 #include "storage/block/block_builder.h"
 #include "storage/block/tombstone.h"
 #include "storage/scan/range/scan_range.h"
 #include "storage/scan/scan.h"
+#include "storage/scan/scan_changes.h"
 #include "storage/scan/scan_databases.h"
 #include "storage/scan/scan_labels.h"
 #include "storage/scan/scan_row_set.h"
 #include "storage/scan/scan_slice.h"
+#include "storage/store_marks.h"
 #include "storage/store_sweep.h"
 #include "tests/support/store_rig.h"
 
@@ -25,7 +29,12 @@ struct query_rig {
     uint32_t shard_count;
     struct store_rig shards[SHARDS_MAX];
     struct schema_map map;
-    /* What the running job saw at its last JOB_LOOK: */
+    struct bytes rollups;
+};
+
+/* What a running job saw at its last JOB_LOOK, and the response to its last JOB_ORDER. */
+struct view {
+    struct bytes rollups, response;
     struct job_schema schema;
     struct job_database databases[DATABASES_MAX];
     struct table_list *tables;
@@ -60,7 +69,7 @@ void query_rig_free(struct query_rig *rig)
 {
     for (uint32_t i = 0; i < rig->shard_count; i++)
         store_rig_fini(&rig->shards[i]);
-    table_list_unref(rig->tables);
+    bytes_fini(&rig->rollups);
     schema_map_fini(&rig->map);
     free(rig);
 }
@@ -111,24 +120,16 @@ static void apply_block(struct query_rig *rig, uint32_t shard, struct block_buil
     CHECK(outcome == STORE_APPLIED);
 }
 
-void query_rig_write(struct query_rig *rig, const char *database, struct slice lines)
-{
-    static struct line line; /* Too large for the stack of a sanitized build. */
-    struct slice name = {database, strlen(database)};
-    struct block_builder *builders[SHARDS_MAX] = {0};
-    struct line_parser parser;
-    enum err err;
+static struct line row; /* Too large for the stack of a sanitized build. */
 
-    must(schema_map_add_database(&rig->map, name));
+static void begin_blocks(const struct query_rig *rig, struct block_builder **builders)
+{
     for (uint32_t i = 0; i < rig->shard_count; i++)
         must(block_builder_new(&builders[i]));
-    line_parser_init(&parser, 1);
-    line_parser_feed(&parser, lines.data, lines.size, 0);
-    while ((err = line_parser_next(&parser, &line)) != ERR_END) {
-        must(err);
-        add_row(rig, builders, name, &line);
-    }
-    line_parser_fini(&parser);
+}
+
+static void end_blocks(struct query_rig *rig, struct block_builder **builders)
+{
     for (uint32_t i = 0; i < rig->shard_count; i++) {
         if (block_builder_rows(builders[i]) > 0)
             apply_block(rig, i, builders[i]);
@@ -136,10 +137,83 @@ void query_rig_write(struct query_rig *rig, const char *database, struct slice l
     }
 }
 
+static void serve_write(struct query_rig *rig, struct job_env *env)
+{
+    struct job_write *write = &env->write;
+    struct reader rows = reader_on(write->rows.bytes.data, write->rows.bytes.size);
+    struct block_builder *builders[SHARDS_MAX] = {0};
+    struct slice head = {0};
+    enum err err;
+
+    begin_blocks(rig, builders);
+    write->stored = write->rejected = 0;
+    while ((err = job_rows_next(&rows, &head, &row)) != ERR_END) {
+        if (err == ERR_OK)
+            add_row(rig, builders, slice_from_text(write->database), &row);
+        else
+            err_save(&write->rejection, err);
+        *(err == ERR_OK ? &write->stored : &write->rejected) += 1;
+    }
+    end_blocks(rig, builders);
+    env->taken += write->rows.bytes.size;
+    job_rows_clear(&write->rows);
+}
+
+void query_rig_write(struct query_rig *rig, const char *database, struct slice lines)
+{
+    struct slice name = {database, strlen(database)};
+    struct block_builder *builders[SHARDS_MAX] = {0};
+    struct line_parser parser;
+    enum err err;
+
+    must(schema_map_add_database(&rig->map, name));
+    begin_blocks(rig, builders);
+    line_parser_init(&parser, 1);
+    line_parser_feed(&parser, lines.data, lines.size, 0);
+    while ((err = line_parser_next(&parser, &row)) != ERR_END) {
+        must(err);
+        add_row(rig, builders, name, &row);
+    }
+    line_parser_fini(&parser);
+    end_blocks(rig, builders);
+}
+
 void query_rig_seal(struct query_rig *rig)
 {
     for (uint32_t i = 0; i < rig->shard_count; i++)
         must(store_rig_seal(&rig->shards[i]));
+}
+
+void query_rig_cut(struct query_rig *rig, uint32_t shard, const char *database, int64_t cutoff_ns,
+                   bool reopens)
+{
+    struct seal_database order = {slice_from_text(database), SEAL_WINDOW_MIN_NS, cutoff_ns, 0,
+                                  reopens ? SEAL_REOPENS : 0};
+    struct buf *entry =
+        seal_order_entry(shard, rig->shards[shard].log_count,
+                         &(struct seal_content){.databases = &order, .database_count = 1});
+    enum store_outcome outcome;
+
+    CHECK(entry != NULL);
+    must(store_rig_apply(&rig->shards[shard], entry, &outcome));
+}
+
+uint64_t query_rig_entries(const struct query_rig *rig)
+{
+    uint64_t count = 0;
+
+    for (uint32_t i = 0; i < rig->shard_count; i++)
+        count += rig->shards[i].log_count;
+    return count;
+}
+
+uint32_t query_rig_marks(const struct query_rig *rig)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < rig->shard_count; i++)
+        count += store_marks(rig->shards[i].store)->count;
+    return count;
 }
 
 /* ---- JOB_ASK ------------------------------------------------------------------------------- */
@@ -181,6 +255,8 @@ static enum err scan_shard(const struct snapshot *shard, const struct query *que
 {
     if (query->about == QUERY_DATABASES)
         return scan_databases(shard, &limits, take_batch, &ask->columns);
+    if (query->about == QUERY_TABLES && query->changes.on)
+        return scan_changes_tables(shard, query, &limits, take_batch, &ask->columns);
     if (query->about != QUERY_ROWS)
         return scan_labels(shard, query, &limits, take_batch, &ask->columns);
     if (query->range.on)
@@ -227,6 +303,7 @@ static enum err serve_ask(struct query_rig *rig, struct job_env *env, struct job
     enum err err;
 
     job_ask_clear(env, ask);
+    ask->query.consistency = QUERY_LINEARIZABLE;
     message_put_query(&ask->query, 0, 0, &sent);
     must(message_get_query(sent.data, sent.size, &received));
     /* A node would refuse these. */
@@ -247,21 +324,25 @@ static enum err serve_ask(struct query_rig *rig, struct job_env *env, struct job
 
 /* ---- JOB_LOOK and JOB_ORDER ---------------------------------------------------------------- */
 
-static void serve_look(struct query_rig *rig, const struct job_look *look)
+static void serve_look(struct query_rig *rig, struct view *view, const struct job_look *look)
 {
     CHECK(rig->map.database_count <= DATABASES_MAX);
     for (uint32_t i = 0; i < rig->map.database_count; i++) {
         const char *name = rig->map.databases[i].name;
 
-        rig->databases[i].info.name = (struct slice){name, strlen(name)};
+        view->databases[i].info.name = (struct slice){name, strlen(name)};
     }
-    rig->schema =
-        (struct job_schema){.databases = rig->databases, .database_count = rig->map.database_count};
-    table_list_unref(rig->tables);
-    rig->tables = NULL;
+    view->schema = (struct job_schema){.databases = view->databases,
+                                       .database_count = rig->map.database_count};
+    bytes_clear(&view->rollups);
+    if (look->rollups)
+        bytes_put(&view->rollups, rig->rollups.data, rig->rollups.size);
+    view->schema.rollups = rollup_list_of(&view->rollups);
+    table_list_unref(view->tables);
+    view->tables = NULL;
     if (look->database != NULL) {
-        must(table_list_new(&rig->map, look, &rig->tables));
-        table_list_show(rig->tables, &rig->schema);
+        must(table_list_new(&rig->map, look, &view->tables));
+        table_list_show(view->tables, &view->schema);
     }
 }
 
@@ -312,25 +393,89 @@ static void serve_delete(struct query_rig *rig, struct job_order *order)
     order->outcome.code = ERR_OK;
 }
 
-enum err query_rig_run(struct query_rig *rig, struct job *job, int64_t now_ns, struct bytes *out)
+static void serve_mark(struct query_rig *rig, struct slice message, struct bytes *out)
 {
+    struct mark_request request;
+    struct store_rig *shard;
+    const struct marks *marks;
+    enum marks_verdict verdict = MARKS_SAME;
+    enum store_outcome outcome;
+
+    must(mark_request_get(message.data, message.size, &request));
+    shard = &rig->shards[request.shard];
+    marks = store_marks(shard->store);
+    if (request.op != MARK_GET && request.op != MARK_LIST)
+        verdict = marks_judge(marks, &request, store_applied_index(shard->store));
+    CHECK(verdict != MARKS_FULL && verdict != MARKS_AHEAD);
+    if (verdict == MARKS_CHANGE)
+        must(store_rig_apply(shard, mark_request_entry(&request, 1), &outcome));
+    mark_request_put_response(
+        &(struct mark_response){
+            .applied_index = store_applied_index(shard->store),
+            .cutoff_ns = store_database_cutoff(shard->store, request.mark.key.database).before_ns,
+            .conflict = verdict == MARKS_CONFLICT},
+        out);
+    for (uint32_t i = 0; i < marks->count; i++) {
+        if (request.op == MARK_LIST ||
+            mark_key_compare(&marks->items[i].mark.key, &request.mark.key) == 0)
+            mark_request_put_item(&(struct mark_item){.mark = marks->items[i].mark}, out);
+    }
+}
+
+static void serve_order(struct query_rig *rig, struct view *view, struct job_order *order)
+{
+    struct rollup_change change;
+
+    bytes_clear(&view->response);
+    order->outcome.code = ERR_OK;
+    if (order->frame == FRAME_MARK) {
+        serve_mark(rig, order->message, &view->response);
+    } else if (order->frame == FRAME_ROLLUP) {
+        must(rollup_list_get_change(order->message, &change));
+        err_save(&order->outcome,
+                 rollup_list_apply(&rig->rollups,
+                                   rollup_list_version(rollup_list_of(&rig->rollups)) + 1,
+                                   &change));
+    } else {
+        serve_delete(rig, order);
+    }
+    order->response = rollup_list_of(&view->response);
+}
+
+static enum err serve(struct query_rig *rig, struct view *view, struct job_env *env,
+                      enum job_next request)
+{
+    enum err err = ERR_OK;
+
+    if (request == JOB_LOOK)
+        serve_look(rig, view, &env->look);
+    if (request == JOB_ORDER)
+        serve_order(rig, view, &env->order);
+    if (request == JOB_WRITE)
+        serve_write(rig, env);
+    for (uint32_t i = 0; request == JOB_ASK && i < env->ask_count && err == ERR_OK; i++)
+        err = serve_ask(rig, env, &env->asks[i]);
+    return err;
+}
+
+enum err query_rig_run_with(struct query_rig *rig, struct job *job, int64_t now_ns,
+                            query_rig_hook hook, void *ctx, struct bytes *out)
+{
+    struct view view = {0};
     struct job_env env = {.now_ns = now_ns,
                           .shards = rig->shard_count,
                           .replicas = 1,
                           .level = LEVEL,
                           .memory.limit = MEMORY_BYTES,
-                          .schema = &rig->schema};
+                          .schema = &view.schema};
     enum job_next next = JOB_MORE;
     enum err err = ERR_OK;
 
-    rig->schema = (struct job_schema){0};
     while (next != JOB_DONE && err == ERR_OK && (err = job->step(job, &env, &next)) == ERR_OK) {
-        if (next == JOB_LOOK)
-            serve_look(rig, &env.look);
-        if (next == JOB_ORDER)
-            serve_delete(rig, &env.order);
-        for (uint32_t i = 0; next == JOB_ASK && i < env.ask_count && err == ERR_OK; i++)
-            err = serve_ask(rig, &env, &env.asks[i]);
+        if (hook != NULL && next != JOB_MORE && next != JOB_DONE)
+            err = hook(ctx, &env, next);
+        if (err == ERR_OK)
+            err = serve(rig, &view, &env, next);
         if (err != ERR_OK && job->fail != NULL)
             err = job->fail(job, &env, err);
         if (next == JOB_DONE || job_is_full(&env)) {
@@ -342,5 +487,14 @@ enum err query_rig_run(struct query_rig *rig, struct job *job, int64_t now_ns, s
     job->free(job, &env);
     CHECK(env.memory.used == 0 && !env.out.failed && !out->failed);
     bytes_fini(&env.out);
+    job_rows_fini(&env.write.rows);
+    table_list_unref(view.tables);
+    bytes_fini(&view.rollups);
+    bytes_fini(&view.response);
     return err;
+}
+
+enum err query_rig_run(struct query_rig *rig, struct job *job, int64_t now_ns, struct bytes *out)
+{
+    return query_rig_run_with(rig, job, now_ns, NULL, NULL, out);
 }

@@ -24,6 +24,21 @@ void query_rig_write(struct query_rig *rig, const char *database, struct slice l
 /** Move all rows from the heads to segments. */
 void query_rig_seal(struct query_rig *rig);
 
+/** Remove the rows of a database before a time from one shard, as retention does. With `reopens`,
+ * move its cutoff back instead. */
+void query_rig_cut(struct query_rig *rig, uint32_t shard, const char *database, int64_t cutoff_ns,
+                   bool reopens);
+/** The entries in the logs of all shards, and the marks that they have. */
+uint64_t query_rig_entries(const struct query_rig *rig);
+uint32_t query_rig_marks(const struct query_rig *rig);
+
+/** Called before each request of a job is served. It may use the rig, also to run other jobs. An
+ * error is given to the job in place of the response. */
+typedef enum err (*query_rig_hook)(void *ctx, struct job_env *env, enum job_next request);
+/** As query_rig_run(), with a hook. */
+MUST_CHECK enum err query_rig_run_with(struct query_rig *rig, struct job *job, int64_t now_ns,
+                                       query_rig_hook hook, void *ctx, struct bytes *out);
+
 /** Run a job to its end at the time `now_ns`, append its response to `out`, and free the job.
  * Returns the job's error. Aborts if the job has not refunded all of its memory. */
 MUST_CHECK enum err query_rig_run(struct query_rig *rig, struct job *job, int64_t now_ns,

@@ -167,6 +167,26 @@ static void note_tls(struct cli_table *table, const json_t *node)
     }
 }
 
+/* Only the meta leader lists any. */
+static void note_rollups(struct cli_table *table, const json_t *node)
+{
+    const json_t *query;
+    size_t at;
+
+    json_array_foreach(json_object_get(node, "continuous_queries"), at, query)
+    {
+        if (string(query, "error")[0] != '\0')
+            cli_table_note(table, "      continuous query %s on %s fails: %s\n",
+                           string(query, "name"), string(query, "database"),
+                           string(query, "error"));
+        if (cli_json_integer(query, "rejected_rows") > 0)
+            cli_table_note(table,
+                           "      continuous query %s on %s: %" PRId64 " rows rejected: %s\n",
+                           string(query, "name"), string(query, "database"),
+                           cli_json_integer(query, "rejected_rows"), string(query, "rejection"));
+    }
+}
+
 /* In one line, since many sites never have NTP. */
 static void note_unsynchronized(struct cli_table *table, const json_t *nodes)
 {
@@ -291,6 +311,7 @@ static bool print_nodes(struct cli_table *table, const json_t *nodes, const json
             cli_table_note(table, "      not ready: %s\n", string(node, "ready_detail"));
         note_member(table, node);
         note_tls(table, node);
+        note_rollups(table, node);
         note_disk(table, json_object_get(node, "disk"));
         note_write_budget(table, json_object_get(node, "write_budget"));
         if (json_is_true(json_object_get(node, "lacks_descriptors")))

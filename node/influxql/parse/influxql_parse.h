@@ -21,7 +21,6 @@ struct influxql_parser {
     const struct influxql_params *params;
     struct influxql_tree *tree;
     bool failed;
-    bool has_into;     /* A SELECT wants to write. */
     bool takes_months; /* The call that is being read accepts 1mo and 1y. */
     uint32_t nodes, sources, depth, subqueries;
     struct influxql_expr spare; /* What is returned after an error. */

@@ -39,22 +39,26 @@ static void read_subquery(struct influxql_parser *parser, struct influxql_source
     source->subquery = inner;
 }
 
-static void read_table(struct influxql_parser *parser, struct influxql_source *source)
+/* The names up to the table's. False: what stands in the table's place is no name, and is next. */
+static bool read_names(struct influxql_parser *parser, bool is_target,
+                       struct influxql_source *source)
 {
-    for (int dots = 0; !influxql_parse_at_pattern(parser); dots++) {
+    for (int dots = 0; is_target ? dots == 0 || !token_is(parser->token, ":")
+                                 : !influxql_parse_at_pattern(parser);
+         dots++) {
         bool left_out = dots == 1 && token_is(parser->token, ".");
 
         if (!left_out)
             source->table = influxql_parse_name(parser);
         if (!token_take(parser->token, "."))
-            return;
+            return true;
         if (dots == 2)
             influxql_parse_fail(
                 parser, "too many segments in a source: put a name with dots in double quotes");
         source->database = source->policy;
         source->policy = left_out ? "" : source->table->text;
     }
-    source->table = influxql_parse_expr(parser);
+    return false;
 }
 
 /* NULL: it has failed. */
@@ -83,8 +87,8 @@ static const struct influxql_source *read_sources(struct influxql_parser *parser
             break;
         if (subqueries && token_take(parser->token, "("))
             read_subquery(parser, source);
-        else
-            read_table(parser, source);
+        else if (!read_names(parser, false, source))
+            source->table = influxql_parse_expr(parser);
         *link = source;
         link = &source->next;
     } while (token_take(parser->token, ","));
@@ -247,14 +251,19 @@ static void read_zone(struct influxql_parser *parser, struct influxql_clauses *c
         clauses->zone = call->first->text;
 }
 
-/* The statement is refused, so nobody needs the target. */
-static void pass_target(struct influxql_parser *parser)
+static const struct influxql_source *read_target(struct influxql_parser *parser)
 {
-    struct token *token = parser->token;
+    struct influxql_source *target;
 
-    parser->has_into = true;
-    while (token->kind != TOKEN_END && !token_is(token, "FROM") && !token_is(token, ";"))
-        token_next(token);
+    if (parser->subqueries > 0)
+        influxql_parse_fail(parser, "a subquery cannot have INTO: move it to the outer SELECT");
+    target = new_source(parser);
+    if (target != NULL && !read_names(parser, true, target)) {
+        influxql_parse_need(parser, ":");
+        influxql_parse_need(parser, "MEASUREMENT");
+        target->table = NULL;
+    }
+    return target;
 }
 
 static void read_select(struct influxql_parser *parser, struct influxql_clauses *clauses)
@@ -263,7 +272,7 @@ static void read_select(struct influxql_parser *parser, struct influxql_clauses 
 
     clauses->fields = read_list(parser, read_field);
     if (token_take(token, "INTO"))
-        pass_target(parser);
+        clauses->into = read_target(parser);
     influxql_parse_need(parser, "FROM");
     clauses->sources = read_sources(parser, true);
     read_where(parser, clauses);
@@ -274,6 +283,44 @@ static void read_select(struct influxql_parser *parser, struct influxql_clauses 
     read_tail(parser, true, clauses);
     if (token_is(token, "tz"))
         read_zone(parser, clauses);
+}
+
+/* ---- CREATE CONTINUOUS QUERY ------------------------------------------------------------- */
+
+static uint64_t read_resample(struct influxql_parser *parser, const char *word)
+{
+    const struct influxql_expr *duration;
+
+    if (!token_take(parser->token, word))
+        return 0;
+    duration = influxql_parse_leaf(parser, INFLUXQL_DURATION, "duration");
+    return duration->integer > 0 ? duration->bits : 0;
+}
+
+static void read_continuous(struct influxql_parser *parser, struct influxql_statement *statement)
+{
+    struct token *token = parser->token;
+
+    parser->params = NULL; /* The text is stored, and runs without them. */
+    (void)snprintf(statement->name, sizeof statement->name, "%s",
+                   influxql_parse_name(parser)->text);
+    influxql_parse_need(parser, "ON");
+    (void)snprintf(statement->database, sizeof statement->database, "%s",
+                   influxql_parse_name(parser)->text);
+    if (token_take(token, "RESAMPLE")) {
+        if (!token_is(token, "EVERY") && !token_is(token, "FOR"))
+            influxql_parse_expected(parser, "EVERY, FOR");
+        statement->duration_ns = read_resample(parser, "EVERY");
+        (void)read_resample(parser, "FOR"); /* Late rows are found however late they are. */
+    }
+    influxql_parse_need(parser, "BEGIN");
+    influxql_parse_need(parser, "SELECT");
+    read_select(parser, &statement->clauses);
+    if (statement->clauses.into == NULL)
+        influxql_parse_fail(parser,
+                            "a continuous query needs INTO, as in SELECT mean(v) INTO t FROM");
+    statement->text.size = (size_t)(token->text.data + token->text.size - statement->text.data);
+    influxql_parse_need(parser, "END");
 }
 
 /* ---- SHOW ---------------------------------------------------------------------------------- */
@@ -387,6 +434,9 @@ static void read_table_clauses(struct influxql_parser *parser, struct influxql_s
     case INFLUXQL_SELECT:
         read_select(parser, &statement->clauses);
         break;
+    case INFLUXQL_CREATE_CONTINUOUS:
+        read_continuous(parser, statement);
+        break;
     case INFLUXQL_DELETE:
     case INFLUXQL_DROP_SERIES:
         read_delete(parser, statement);
@@ -408,7 +458,6 @@ static void read_table_clauses(struct influxql_parser *parser, struct influxql_s
 
 static const char by_role[] = "manage permissions with millrace role and millrace token";
 static const char by_status[] = "use millrace status or /metrics";
-static const char by_timer[] = "run millrace query --every and millrace write from a timer";
 static const char by_sender[] = "configure the sender to write to both destinations";
 
 /* Those with the same first words stand together. */
@@ -438,12 +487,12 @@ static const struct form {
     {"SHOW TAG KEYS", INFLUXQL_SHOW_TAG_KEYS, NULL},
     {"SHOW TAG VALUES", INFLUXQL_SHOW_TAG_VALUES, NULL},
     {"SHOW USERS", INFLUXQL_SHOW_USERS, NULL},
-    {"CREATE CONTINUOUS QUERY", INFLUXQL_REFUSED, by_timer},
+    {"CREATE CONTINUOUS QUERY", INFLUXQL_CREATE_CONTINUOUS, NULL},
     {"CREATE DATABASE", INFLUXQL_CREATE_DATABASE, NULL},
     {"CREATE USER", INFLUXQL_REFUSED, by_role},
     {"CREATE RETENTION POLICY", INFLUXQL_CREATE_POLICY, NULL},
     {"CREATE SUBSCRIPTION", INFLUXQL_REFUSED, by_sender},
-    {"DROP CONTINUOUS QUERY", INFLUXQL_REFUSED, "Millrace has no continuous queries"},
+    {"DROP CONTINUOUS QUERY", INFLUXQL_DROP_CONTINUOUS, NULL},
     {"DROP DATABASE", INFLUXQL_DROP_DATABASE, NULL},
     {"DROP MEASUREMENT", INFLUXQL_DROP_MEASUREMENT, NULL},
     {"DROP RETENTION POLICY", INFLUXQL_DROP_POLICY, NULL},
@@ -564,7 +613,7 @@ static enum err read_policy(struct token *token, struct influxql_statement *stat
     if (!token_take(token, "ON"))
         return token_expected(token, "ON");
     err = token_take_name(token, statement->database);
-    if (err == ERR_OK && statement->kind != INFLUXQL_DROP_POLICY)
+    if (err == ERR_OK && statement->kind < INFLUXQL_DROP_POLICY)
         err = read_options(token, statement);
     if (err == ERR_OK && statement->kind == INFLUXQL_CREATE_POLICY && !statement->has_duration)
         return token_expected(token, "DURATION");
@@ -592,6 +641,7 @@ static enum err read_rest(struct token *token, struct influxql_statement *statem
     case INFLUXQL_CREATE_POLICY:
     case INFLUXQL_ALTER_POLICY:
     case INFLUXQL_DROP_POLICY:
+    case INFLUXQL_DROP_CONTINUOUS:
         return read_policy(token, statement);
     default:
         return ERR_OK;
@@ -615,9 +665,7 @@ static enum err read_clauses(struct token *token, const struct influxql_params *
         influxql_statement_fini(statement);
         return ERR_INVALID;
     }
-    if (parser.has_into)
-        refuse(statement, "SELECT INTO", by_timer);
-    else if (statement->cardinality && statement->clauses.groups != NULL)
+    if (statement->cardinality && statement->clauses.groups != NULL)
         refuse(statement, "CARDINALITY with GROUP BY", "query each group separately with WHERE");
     return ERR_OK;
 }
@@ -639,6 +687,7 @@ enum err influxql_statement_read(struct token *token, const struct influxql_para
                                  struct influxql_statement *statement)
 {
     const struct form *form = forms;
+    const char *start;
     size_t known = 0;
     enum err err;
 
@@ -648,12 +697,13 @@ enum err influxql_statement_read(struct token *token, const struct influxql_para
         return ERR_END;
     if (is_flux(*token))
         return err_set(ERR_INVALID, "Flux is not supported: choose InfluxQL as the query language");
+    start = token->text.data;
     while (form != NULL && form->title[known] != '\0')
         form = take_word(token, form, &known);
     if (form == NULL)
         return ERR_INVALID;
     *statement = (struct influxql_statement){
-        .kind = form->kind, .title = form->title, .instead = form->instead};
+        .kind = form->kind, .title = form->title, .instead = form->instead, .text = {start, 0}};
     if (influxql_statement_reads(statement) || statement->kind >= INFLUXQL_DELETE)
         return read_clauses(token, params, statement);
     err = read_rest(token, statement);

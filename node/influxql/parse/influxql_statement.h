@@ -5,12 +5,15 @@
  *     DROP DATABASE d                          ALTER RETENTION POLICY r ON d options
  *     SHOW DATABASES                           DROP RETENTION POLICY r ON d
  *     SHOW USERS, GRANTS FOR u, ...            SHOW RETENTION POLICIES [ON d]
- *     SELECT fields FROM sources [WHERE c] [GROUP BY groups] [fill(x)] tail [tz('Zone')]
+ *     SELECT fields [INTO target] FROM sources [WHERE c] [GROUP BY g] [fill(x)] tail [tz('Zone')]
+ *     CREATE CONTINUOUS QUERY q ON d [RESAMPLE [EVERY t] [FOR t]] BEGIN SELECT ... END
+ *     DROP CONTINUOUS QUERY q ON d
  *     SHOW ... [ON d] [FROM sources] [WITH MEASUREMENT op m] [WITH KEY op k] [WHERE c] tail
  *     DELETE or DROP SERIES [FROM sources] [WHERE c]              DROP MEASUREMENT m
  *
  *     tail     [ORDER BY time [ASC | DESC]] [LIMIT n] [OFFSET n] [SLIMIT n] [SOFFSET n]
  *     source   [[d.][policy].](table | /pattern/), or in SELECT: (SELECT ...)
+ *     target   [[d.][policy].](table | :MEASUREMENT)
  *
  * Options come in any order, each once. The other statements of InfluxDB 1.8 are known by their
  * first words, so that they can be refused by name; their rest is passed over up to a semicolon.
@@ -42,9 +45,12 @@ enum influxql_kind {
     INFLUXQL_CREATE_POLICY,
     INFLUXQL_ALTER_POLICY,
     INFLUXQL_DROP_POLICY,
-    INFLUXQL_DELETE,
+    INFLUXQL_DROP_CONTINUOUS,
+    INFLUXQL_DELETE, /* From here on they name tables. */
     INFLUXQL_DROP_SERIES,
     INFLUXQL_DROP_MEASUREMENT,
+    INFLUXQL_CREATE_CONTINUOUS,
+    INFLUXQL_KIND_END
 };
 
 struct influxql_statement {
@@ -52,10 +58,11 @@ struct influxql_statement {
     const char *title;   /* Static: its first words. */
     const char *instead; /* Static. For INFLUXQL_REFUSED: what works. */
     bool has_duration, is_default;
-    uint64_t duration_ns;             /* 0: for ever. */
+    uint64_t duration_ns;             /* 0: for ever. Also that of RESAMPLE EVERY. */
     char database[NAME_SIZE_MAX + 1]; /* "": none is named. */
-    char name[NAME_SIZE_MAX + 1];     /* Of the policy or the user; "": none is named. */
+    char name[NAME_SIZE_MAX + 1];     /* Of the policy, query or user; "": none is named. */
     bool cardinality, exact;          /* SHOW has these words. */
+    struct slice text; /* Of CREATE CONTINUOUS QUERY: all of it. Borrowed from the tokens. */
     struct influxql_clauses clauses;
     struct influxql_tree tree; /* Owned: the memory of the clauses. */
 };
@@ -68,6 +75,12 @@ MUST_CHECK enum err influxql_statement_read(struct token *token,
 
 /** Free its clauses. It may be zeroed, or freed already. */
 void influxql_statement_fini(struct influxql_statement *statement);
+
+/** Whether it changes rows or anything else. */
+static inline bool influxql_statement_changes(const struct influxql_statement *statement)
+{
+    return statement->kind >= INFLUXQL_CREATE_DATABASE || statement->clauses.into != NULL;
+}
 
 /** Whether it reads tables. */
 static inline bool influxql_statement_reads(const struct influxql_statement *statement)

@@ -86,7 +86,8 @@ struct influxql_expr {
     const struct influxql_expr *next;  /* The next operand, field or group. NULL: it is the last. */
 };
 
-/** One item after FROM. It has either `table` or `subquery`. */
+/** One item after FROM, which has either `table` or `subquery`, or the target after INTO, which has
+ * no `table` if it is :MEASUREMENT. */
 struct influxql_source {
     const char *database, *policy;     /* "": none is named. */
     const struct influxql_expr *table; /* A name or a pattern. */
@@ -106,6 +107,7 @@ enum influxql_fill {
 /** The clauses of SELECT, SHOW, DELETE and DROP. One that is not there is NULL or 0. */
 struct influxql_clauses {
     const struct influxql_expr *fields;
+    const struct influxql_source *into;
     const struct influxql_source *sources; /* Also of WITH MEASUREMENT and DROP MEASUREMENT. */
     const struct influxql_expr *keys;      /* WITH KEY: names, or one pattern. */
     bool keys_negated;                     /* It has != or !~. */

@@ -444,6 +444,15 @@ static const char *name_of(struct planner *planner, const struct influxql_expr *
     return name != NULL && put_names(field, name) > 0 ? name + 1 : name;
 }
 
+void influxql_columns_name(const struct influxql_expr *field, char name[NAME_SIZE_MAX + 1])
+{
+    char names[NAME_SIZE_MAX + 2] = "_";
+
+    if (field->alias == NULL && put_names(field, NULL) < sizeof names)
+        (void)put_names(field, names);
+    (void)snprintf(name, NAME_SIZE_MAX + 1, "%s", field->alias != NULL ? field->alias : names + 1);
+}
+
 static const char *joined(struct planner *planner, const char *start, const char *end)
 {
     size_t size = strlen(start) + strlen(end) + 2;

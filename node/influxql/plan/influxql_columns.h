@@ -50,4 +50,8 @@ enum { INFLUXQL_TERMS_MAX = 8192 };
  * ERR_INVALID: types do not fit; ERR_LIMIT, ERR_BUSY, ERR_NO_MEMORY. */
 MUST_CHECK enum err influxql_columns_plan(const struct influxql_keys *keys);
 
+/** The name of a field of SELECT, before wildcards are expanded and equal names are numbered. It is
+ * empty for a wildcard alone, and for a name that no field can have. */
+void influxql_columns_name(const struct influxql_expr *field, char name[NAME_SIZE_MAX + 1]);
+
 #endif

@@ -35,6 +35,49 @@ enum err influxql_from_each(const struct influxql_statement *statement, influxql
     return tell_each(statement->clauses.sources, statement->database, tell, ctx);
 }
 
+/* ---- Policies ------------------------------------------------------------------------------ */
+
+enum err influxql_from_policy(const struct influxql_job *with, const struct influxql_source *source,
+                              const struct job_database **ret_database)
+{
+    struct slice d = slice_from_text(or_else(source->database, with->statement->database));
+    const struct job_database *database = NULL;
+    bool unknown = false;
+    enum err err;
+
+    if (d.size == 0)
+        return err_set(ERR_INVALID, "database name required");
+    err = influxql_site_read(with->site, d, slice_from_text(or_else(source->policy, with->policy)),
+                             &database, &unknown);
+    if (err == ERR_OK && unknown && source->policy[0] != '\0')
+        return err_set(ERR_NOT_FOUND, "retention policy not found: %s.%s", d.data, source->policy);
+    if (err == ERR_OK)
+        *ret_database = database;
+    return err;
+}
+
+enum err influxql_from_stored(const struct influxql_site *site, struct slice name,
+                              const struct job_database **ret_database)
+{
+    const struct job_database *database = influxql_site_find(site, name);
+
+    if (database == NULL || database->info.policies.first_dropped)
+        return err_set(
+            ERR_NOT_FOUND,
+            "the retention policy \"%.*s\" was dropped: create it again, or drop the query",
+            (int)name.size, name.data);
+    *ret_database = database;
+    return ERR_OK;
+}
+
+enum err influxql_from_target(const struct influxql_job *with,
+                              const struct job_database **ret_database)
+{
+    return with->pin != NULL
+               ? influxql_from_stored(with->site, with->pin->target, ret_database)
+               : influxql_from_policy(with, with->statement->clauses.into, ret_database);
+}
+
 /* ---- Finding ------------------------------------------------------------------------------- */
 
 struct search {
@@ -95,10 +138,14 @@ static enum err mark_policies(struct search *search, const struct influxql_sourc
     const struct influxql_site *site = with->site;
     struct slice d = slice_from_text(or_else(source->database, with->statement->database));
     const char *policy = or_else(source->policy, with->policy);
-    const struct job_database *database;
+    const struct job_database *database = NULL;
     bool deletes = with->statement->kind == INFLUXQL_DELETE, unknown = false;
     enum err err = ERR_OK;
 
+    if (with->pin != NULL) {
+        err = influxql_from_stored(site, with->pin->source, &database);
+        return err != ERR_OK ? err : mark_tables(search, database);
+    }
     if (d.size == 0)
         return err_set(ERR_INVALID, "database name required");
     if (source->policy[0] != '\0' || with->statement->kind == INFLUXQL_SELECT ||

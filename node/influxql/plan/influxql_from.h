@@ -41,4 +41,16 @@ MUST_CHECK enum err influxql_from_find(const struct influxql_job *with,
                                        struct influxql_from *ret_from);
 void influxql_from_fini(struct influxql_from *from, struct job_env *env);
 
+/** Find the policy of one source that is a table, or of the target. A policy that it names must
+ * exist. The result is borrowed until the next JOB_LOOK. ERR_INVALID, ERR_NOT_FOUND. */
+MUST_CHECK enum err influxql_from_policy(const struct influxql_job *with,
+                                         const struct influxql_source *source,
+                                         const struct job_database **ret_database);
+/** The same for a storage name. */
+MUST_CHECK enum err influxql_from_stored(const struct influxql_site *site, struct slice name,
+                                         const struct job_database **ret_database);
+/** The same for the target of the statement, or that of its pin. */
+MUST_CHECK enum err influxql_from_target(const struct influxql_job *with,
+                                         const struct job_database **ret_database);
+
 #endif

@@ -17,13 +17,21 @@
 #include "node/influxql/plan/influxql_site.h"
 #include "node/query/job.h"
 
+/** What a continuous query fixes in its SELECT INTO, whatever the statement names. Each window is
+ * then computed on its own: fill() adds no rows. The caller counts the rows that are written. */
+struct influxql_pin {
+    struct slice source, target; /* Storage names. */
+    int64_t from_ns, to_ns;      /* As in struct query. */
+};
+
 struct influxql_job {
     struct influxql_statement *statement; /* Its database is that of ON, or else the request's. */
     const char *policy;                   /* The request's; "": none. */
     const struct influxql_site *site;
     struct influxql_answer *answer;
     struct job_env *env;
-    bool is_simple; /* Planning takes only brief steps: influxql_needs_little(). */
+    const struct influxql_pin *pin; /* NULL: there is none. */
+    bool is_simple;                 /* Planning takes only brief steps: influxql_needs_little(). */
 };
 
 /** Make the job of a statement. An error is that of the statement. */

@@ -200,6 +200,8 @@ static struct fill_rule fill_of(const struct influxql_plan *plan,
     bool counts =
         call->aggregate == INFLUXQL_AGG_COUNT || call->aggregate == INFLUXQL_AGG_COUNT_DISTINCT;
 
+    if (plan->with->pin != NULL || (rule.kind == FILL_NULL && plan->clauses->into != NULL))
+        rule.kind = FILL_NONE;
     if (rule.kind == FILL_NULL && counts)
         rule.kind = FILL_VALUE;
     /* Transforms pass over nulls, so those need not be made. */

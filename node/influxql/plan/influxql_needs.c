@@ -45,8 +45,18 @@ static enum err list_right(void *ctx, const char *database, const char *policy, 
 
 enum err influxql_needs_rights(const struct influxql_statement *statement, struct bytes *rights)
 {
-    return influxql_from_each(statement, list_right,
-                              &(struct listing){rights, roles_for(statement)});
+    const struct influxql_source *into = statement->clauses.into;
+    struct listing listing = {rights, roles_for(statement)};
+    enum err err = influxql_from_each(statement, list_right, &listing);
+
+    if (err == ERR_OK && statement->kind == INFLUXQL_CREATE_CONTINUOUS)
+        err = list_right(&listing, statement->database, "", NULL);
+    if (err != ERR_OK || into == NULL)
+        return err;
+    if (statement->kind == INFLUXQL_SELECT)
+        listing.roles = ACCESS_WRITER;
+    return list_right(&listing, into->database[0] != '\0' ? into->database : statement->database,
+                      "", NULL);
 }
 
 /* ---- The schema ---------------------------------------------------------------------------- */
@@ -199,7 +209,7 @@ bool influxql_needs_little(const struct influxql_statement *statement)
 {
     const struct influxql_clauses *select = &statement->clauses;
 
-    if (statement->kind != INFLUXQL_SELECT || select->zone != NULL)
+    if (statement->kind != INFLUXQL_SELECT || select->zone != NULL || select->into != NULL)
         return false;
     for (const struct influxql_source *at = select->sources; at != NULL; at = at->next) {
         if (at->subquery != NULL || at->table->kind != INFLUXQL_NAME)

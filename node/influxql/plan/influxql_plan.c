@@ -6,6 +6,25 @@
 
 enum { SECOND_NS = 1000000000 };
 
+enum err influxql_plan_zone(const char *name, struct arena *arena,
+                            const struct time_zone **ret_zone)
+{
+    struct time_zone *zone;
+    enum err err;
+
+    if (name == NULL || *name == '\0' || strcmp(name, "UTC") == 0)
+        return ERR_OK;
+    zone = arena_take(arena, 1, sizeof *zone);
+    if (zone == NULL)
+        return arena->memory->refused;
+    err = time_zone_load(name, zone);
+    if (err != ERR_OK)
+        return err_wrap(err == ERR_NO_FILES ? ERR_BUSY : ERR_INVALID,
+                        "unable to find time zone %.100s", name);
+    *ret_zone = zone;
+    return ERR_OK;
+}
+
 enum err influxql_plan_query(const struct influxql_plan *plan, uint32_t table_at,
                              struct query *query)
 {

@@ -90,6 +90,11 @@ struct influxql_plan {
     struct arena arena;
 };
 
+/** Load the zone of tz() into an arena. *ret_zone is unchanged if `name` is NULL or stands for UTC.
+ * ERR_INVALID, and those of job_memory.h. */
+MUST_CHECK enum err influxql_plan_zone(const char *name, struct arena *arena,
+                                       const struct time_zone **ret_zone);
+
 /** Check the clauses of a plan that has its zone. Set its windows, and `raw`. ERR_INVALID,
  * ERR_LIMIT. */
 MUST_CHECK enum err influxql_check(struct influxql_plan *plan);

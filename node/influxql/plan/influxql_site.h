@@ -20,6 +20,7 @@ struct influxql_site {
     uint32_t count;
     uint32_t replicas;
     const struct access_client *client; /* Who asks; NULL: one who may do everything. */
+    struct slice rollups;               /* As in struct job_schema. */
 };
 
 /** Find a database by its whole name. NULL: there is none. */

@@ -54,6 +54,9 @@ MUST_CHECK enum err influxql_delete_rows_new(const struct influxql_job *with,
 /** An influxql_job_cb. */
 MUST_CHECK enum err influxql_select_new(const struct influxql_job *with, struct job **ret_job);
 
+/** An influxql_job_cb, for a SELECT with INTO. */
+MUST_CHECK enum err influxql_into_new(const struct influxql_job *with, struct job **ret_job);
+
 /** Make the job of a raw plan, which stays borrowed. The errors of job_memory.h. */
 MUST_CHECK enum err influxql_rows_new(const struct influxql_plan *plan, struct job **ret_job);
 

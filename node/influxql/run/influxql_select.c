@@ -371,22 +371,9 @@ struct select {
 
 static enum err load_zone(struct influxql_plan *plan, const char *name)
 {
-    struct time_zone *zone;
-    enum err err;
-
     if (name == NULL && plan->outer != NULL)
         plan->windows.zone = plan->outer->windows.zone;
-    if (name == NULL || *name == '\0' || strcmp(name, "UTC") == 0)
-        return ERR_OK;
-    zone = arena_take(&plan->arena, 1, sizeof *zone);
-    if (zone == NULL)
-        return plan->arena.memory->refused;
-    err = time_zone_load(name, zone);
-    if (err != ERR_OK)
-        return err_wrap(err == ERR_NO_FILES ? ERR_BUSY : ERR_INVALID,
-                        "unable to find time zone %.100s", name);
-    plan->windows.zone = zone;
-    return ERR_OK;
+    return influxql_plan_zone(name, &plan->arena, &plan->windows.zone);
 }
 
 /* A subquery keeps within what the outer SELECT reads. */
@@ -394,6 +381,10 @@ static void set_times(struct influxql_plan *plan)
 {
     const struct influxql_plan *outer = plan->outer;
 
+    if (outer == NULL && plan->with->pin != NULL) {
+        plan->where.from_ns = plan->with->pin->from_ns;
+        plan->where.to_ns = plan->with->pin->to_ns;
+    }
     plan->from_ns = plan->where.from_ns;
     plan->to_ns = plan->where.to_ns;
     if (outer != NULL) {

@@ -10,6 +10,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "node/rollup/rollup_list.h"
+
 enum { DURATION_ROOM = 48, SECOND_NS = 1000000000 };
 
 static const struct slice no_name = {"", 0};
@@ -47,8 +49,19 @@ static void show_continuous(const struct influxql_site *site, struct influxql_an
     static const char *const columns[] = {"name", "query", NULL};
 
     for (uint32_t i = 0; i < site->count; i++) {
-        if (is_listed(site, &site->databases[i]))
-            begin(answer, site->databases[i].info.name, columns);
+        struct slice database = site->databases[i].info.name;
+        struct reader list = rollup_list_open(site->rollups);
+        struct rollup rollup;
+
+        if (!is_listed(site, &site->databases[i]))
+            continue;
+        begin(answer, database, columns);
+        while (rollup_list_next(&list, &rollup)) {
+            if (slice_equal(rollup.database, database))
+                influxql_answer_row(answer,
+                                    (struct influxql_cell[]){influxql_answer_text(rollup.name),
+                                                             influxql_answer_text(rollup.text)});
+        }
     }
 }
 

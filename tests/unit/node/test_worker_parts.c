@@ -5,6 +5,7 @@
 
 #include "node/exec/database_list.h"
 #include "node/exec/query_task.h"
+#include "node/exec/rollup_runner.h"
 #include "node/exec/schema_look.h"
 #include "node/ingest/ingest.h"
 #include "node/mqtt/mqtt_session.h"
@@ -36,6 +37,7 @@ FAKE(database_list_open)
 FAKE(schema_look_open)
 FAKE(query_task_open)
 FAKE(ingest_open)
+FAKE(rollup_runner_open)
 FAKE(mqtt_session_open_all)
 FAKE(mqtt_subscriber_open)
 PORT_TABLE(FAKE)

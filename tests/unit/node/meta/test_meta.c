@@ -6,6 +6,7 @@
 #include "node/worker/memory.h"
 #include "node/worker/names_budget.h"
 #include "storage/base/crc32c.h"
+#include "storage/disk/meta_format.h"
 #include "storage/disk/twin.h"
 #include "tests/support/seed.h"
 #include "tests/unit/node/meta/meta_fake.h"
@@ -244,13 +245,13 @@ Test(meta, a_file_of_another_version_is_named)
     open_meta();
     meta_close(meta);
     meta_encode(&(struct meta_state){.level = LEVEL}, &bytes);
-    bytes.data[8]++;
+    bytes.data[8] = META_VERSION + 1;
     crc = crc32c(0, bytes.data + 8, bytes.size - 8);
     memcpy(bytes.data + 4, &crc, sizeof crc);
     cr_assert_eq(twin_save(node.disk, directory, "meta.mrc", bytes.data, bytes.size), ERR_OK);
     bytes_fini(&bytes);
     cr_assert_eq(meta_open(&replica, false, &meta), ERR_VERSION);
-    cr_assert_not_null(strstr(err_detail(), "/meta.mrc: unsupported format version 6"), "%s",
+    cr_assert_not_null(strstr(err_detail(), "/meta.mrc: unsupported format version 7"), "%s",
                        err_detail());
     remove_files();
 }

@@ -8,6 +8,7 @@
 
 #include "node/decode/decode_lines.h"
 #include "node/decode/decode_remote_write.h"
+#include "node/decode/decode_rows.h"
 #include "node/http/http_server.h"
 #include "node/ports/ports.h"
 #include "node/status/status.h"
@@ -88,6 +89,12 @@ enum err decode_lines_begin(struct ingest *ingest, const struct ingest_options *
 enum err decode_remote_write_begin(struct ingest *ingest, const struct ingest_options *options,
                                    ingest_done_cb done, void *ctx,
                                    struct ingest_request **ret_request)
+{
+    return decode_lines_begin(ingest, options, done, ctx, ret_request);
+}
+
+enum err decode_rows_begin(struct ingest *ingest, const struct ingest_options *options,
+                           ingest_done_cb done, void *ctx, struct ingest_request **ret_request)
 {
     return decode_lines_begin(ingest, options, done, ctx, ret_request);
 }

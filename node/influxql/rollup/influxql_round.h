@@ -1,0 +1,56 @@
+/*
+ * influxql_round.h - one round of the continuous queries that read one retention policy.
+ *
+ *     read the marks --> deletes and changes become pending windows --> (save) --> clear targets
+ *                                                                                       |
+ *     remove those deletes from the marks <-- save <-- compute pending windows <--------'
+ *
+ * A round keeps nothing for the next: all progress is in the marks (node/rollup/rollup_state.h). So
+ * it may fail or be canceled at any point, and a new leader just runs the next one.
+ *
+ * ORDER    `since` is saved together with the windows that it leaves pending. A window stays
+ *          pending until its rows are acknowledged, and is pending in the marks before it is
+ *          cleared.
+ * CUTOFF   Before each write, the round confirms that retention has not reached the windows that it
+ *          has read. It neither computes nor clears a window that begins before the cutoff.
+ * FENCE    The job must run with a fence that was opened on all shards before it started. After
+ *          `fence_lost`, or a cancellation, the next round needs a new one.
+ * LIMITS   Each query that is due computes for about a second, newest windows first. What is left
+ *          is its backlog. The error of one query does not stop the others.
+ * Thread   The job's.
+ */
+#ifndef NODE_INFLUXQL_ROLLUP_INFLUXQL_ROUND_H
+#define NODE_INFLUXQL_ROLLUP_INFLUXQL_ROUND_H
+
+#include "node/query/job.h"
+
+struct influxql_round_request {
+    struct slice source; /* A storage name. */
+    uint32_t epoch;      /* Of the fence. */
+    /* The ids of queries that are not due. They only note their changes, unless there is a
+     * delete. */
+    const uint64_t *resting;
+    uint32_t resting_count;
+};
+
+/** The job's output is one of these, followed by a report for each query, without padding. */
+struct influxql_round_outcome {
+    struct err_note error; /* Not ERR_OK: the round ended early, and all its queries have failed. */
+    bool fence_lost;       /* A write or a delete has failed, and may still be in flight. */
+    int64_t began_ns;
+};
+
+struct influxql_round_report {
+    uint64_t id;
+    bool ran;         /* It was due. Otherwise only `backlog` and `skipped` are set. */
+    bool is_complete; /* Its target has all changes from before the round. */
+    int64_t next_ns;  /* When it is due again. */
+    uint64_t backlog, windows, skipped, rows, rejected;
+    struct err_note error, rejection;
+};
+
+/** Create the job, with a copy of the request. ERR_NO_MEMORY. */
+MUST_CHECK enum err influxql_round_new(const struct influxql_round_request *request,
+                                       struct job **ret_job);
+
+#endif

@@ -1,0 +1,132 @@
+"""SELECT INTO and continuous queries on running sites. tests/unit/node/influxql/rollup has their decisions."""
+import os
+import random
+import time
+
+import pytest
+
+from harness import wait_until
+from harness.influxql import results
+from harness.rollups import differences, do, statuses, values, wait_complete
+
+S = 10**9
+START = (int(time.time()) // 3600 - 3) * 3600
+MEANS = "SELECT mean(v), max(v), percentile(v, 90) AS p90, count(v) {} FROM cpu GROUP BY time(1m), host"
+SETUP = f"""CREATE DATABASE plant WITH DURATION 1d NAME raw;
+    CREATE RETENTION POLICY long ON plant DURATION 52w REPLICATION 1;
+    CREATE CONTINUOUS QUERY means ON plant RESAMPLE EVERY 300ms BEGIN {MEANS.format("INTO long.:MEASUREMENT")} END"""
+
+
+def lines(rng, seconds, hosts="abcdef"):
+    return [f"cpu,host={host},core={core} v={rng.randrange(1000) / 10} {(START + second) * S}"
+            for second in seconds for host in hosts for core in (0, 1)]
+
+
+def write(node, rows, database="plant"):
+    node.write(f"/write?db={database}", "\n".join(rows))
+
+
+def meta_leader(cluster):
+    return wait_until(lambda: next((node for node in cluster.nodes if node.is_up() and node.status()["continuous_queries"]),
+                                   None), "no node runs the continuous queries")
+
+
+def assert_equal_after_a_round(cluster, node):
+    """One complete round that begins after the last write must be enough."""
+    wait_complete(cluster, time.time_ns(), "means")
+    wanted = values(do(node, "plant", MEANS.format("") + " fill(none)"))
+    assert wanted and not differences(values(do(node, "plant", "SELECT * FROM long.cpu GROUP BY *")), wanted)
+
+
+def test_rollups_equal_the_raw_rows_after_late_rows_deletes_and_the_loss_of_the_leader(cluster):
+    rng, late = random.Random(26), []
+    do(cluster.nodes[0], "", SETUP)
+    do(cluster.nodes[1], "", """CREATE CONTINUOUS QUERY hours ON plant RESAMPLE EVERY 300ms FOR 2h BEGIN
+        SELECT sum(count) INTO long.hours FROM long.cpu GROUP BY time(1h), * END""")
+    victim = meta_leader(cluster)
+    node = next(node for node in cluster.nodes if node is not victim)
+    for minute in range(30):
+        rows = lines(rng, range(60 * minute, 60 * minute + 60, 10))
+        rng.shuffle(rows)
+        late += rows[:len(rows) // 10]
+        rng.shuffle(late)
+        write(node, rows[len(rows) // 10:] + [late.pop() for _ in range(4)])
+        if minute in (10, 20):
+            assert_equal_after_a_round(cluster, node)
+        if minute == 22:
+            victim.kill()
+    write(node, late + lines(rng, [0, 610], "a"))  # The last ones overwrite.
+    assert_equal_after_a_round(cluster, node)
+
+    deleted = cluster.run("delete", "--db", "plant", "--table", "cpu", "--where", "host=b", "--from", f"{START + 90}s",
+                          "--to", f"{START + 300}s", "--yes", node=node)
+    assert deleted.returncode == 0, deleted
+    assert_equal_after_a_round(cluster, node)
+    wait_complete(cluster, time.time_ns(), "hours")
+    assert not differences(values(do(node, "plant", "SELECT sum AS count FROM long.hours GROUP BY *")),
+                           {("hours", *key[1:]): value for key, value in
+                            values(do(node, "plant", "SELECT count(v) FROM cpu GROUP BY time(1h), host fill(none)")).items()})
+    assert 'millrace_rollup_backlog_windows{database="plant",query="means"} 0' in meta_leader(cluster).get("/metrics")[1]
+
+
+def test_the_life_of_a_query_on_one_node(make_cluster):
+    cluster = make_cluster(nodes=1, shards=2).start()
+    node, rng = cluster.nodes[0], random.Random(1)
+    do(node, "", SETUP)
+    write(node, lines(rng, range(0, 7200, 10)))
+    assert_equal_after_a_round(cluster, node)
+
+    # More rows than one batch holds; rejected rows fail the statement, and the others are stored.
+    assert do(node, "plant", "SELECT * INTO long.copy FROM cpu GROUP BY *")["series"] == [
+        {"name": "result", "columns": ["time", "written"], "values": [["1970-01-01T00:00:00Z", 8640]]}]
+    assert [*values(do(node, "plant", "SELECT * FROM long.copy GROUP BY *")).items()] == [
+        (("copy", *key[1:]), value) for key, value in values(do(node, "plant", "SELECT * FROM cpu GROUP BY *")).items()]
+    assert results(node, "plant", "SELECT count(v) AS v INTO long.copy FROM cpu")[0]["error"].endswith("dropped=1")
+
+    # Idle rounds log nothing, and the query survives a restart.
+    wait_complete(cluster, time.time_ns(), "means")
+    applied = [shard["applied"] for shard in cluster.wait_equal()]
+    wait_complete(cluster, time.time_ns(), "means")
+    assert [shard["applied"] for shard in cluster.wait_equal()] == applied
+    node.stop()
+    node.start()
+    node.wait_ready()
+    assert wait_complete(cluster, time.time_ns(), "means")["means"]["windows"] == 0
+
+    # Retention removes the raw rows, and leaves the rollups.
+    before = values(do(node, "plant", "SELECT * FROM long.cpu GROUP BY *"))
+    do(node, "", "ALTER RETENTION POLICY raw ON plant DURATION 1h")
+    wait_until(lambda: len(values(do(node, "plant", "SELECT v FROM cpu"))) < 100, "the raw rows stay")
+    wait_complete(cluster, time.time_ns(), "means")
+    assert values(do(node, "plant", "SELECT * FROM long.cpu GROUP BY *")) == before
+
+    # An error shows in the status, and the query goes with its database.
+    do(node, "", "DROP RETENTION POLICY long ON plant")
+    write(node, [f"cpu v=1 {time.time_ns()}"])
+    wait_until(lambda: '"plant/long" was dropped' in statuses(cluster)["means"]["error"], "the status has no error")
+    assert do(node, "", "SHOW CONTINUOUS QUERIES")["series"][0]["values"][0][0] == "means"
+    do(node, "", "DROP DATABASE plant")
+    wait_until(lambda: not statuses(cluster), "the query outlives its database")
+
+
+@pytest.mark.skipif(not os.environ.get("MILLRACE_LONG"), reason="takes a minute")
+def test_a_leader_that_was_frozen_in_a_round_overwrites_nothing(cluster):
+    rng = random.Random(2)
+    do(cluster.nodes[0], "", SETUP)
+    for _ in range(6):
+        victim = meta_leader(cluster)
+        node = next(node for node in cluster.nodes if node is not victim)
+        rounds = victim.metric("millrace_rollup_rows_total")
+        write(node, lines(rng, range(0, 7200, 30), [f"h{i}" for i in range(100)]))
+        wait_until(lambda: victim.metric("millrace_rollup_rows_total") > rounds or not victim.status()["continuous_queries"],
+                   "no round writes")
+        victim.freeze()
+        cluster.nodes.remove(victim)
+        try:
+            write(node, lines(rng, range(0, 7200, 30), [f"h{i}" for i in range(100)]))
+            assert_equal_after_a_round(cluster, node)
+        finally:
+            cluster.nodes.append(victim)
+            victim.thaw()
+        cluster.wait_equal()
+        assert_equal_after_a_round(cluster, node)
