@@ -1,0 +1,65 @@
+"""`millrace uplink verify` between sites with different numbers of shards. The unit tests cover the comparison."""
+import json
+
+from harness import millrace, must, wait_until
+from harness.uplink import Center, Site
+
+HOUR = 3600 * 10**9
+START = 1_700_002_800 * 10**9  # 2023-11-14T23:00:00Z
+
+
+def test_verify_finds_and_repairs_what_differs_and_leaves_other_sites_alone(make_cluster):
+    center = Center(make_cluster(nodes=1, shards=3), tls=True)
+    site = Site(make_cluster(nodes=1, shards=2), center)
+    other = f"pump,site=ship-8 temp=1.5 {START + HOUR}"  # The site's integer becomes temp_integer.
+    center.write(other)
+    site.write("".join(f'pump,id={n},site=aft,site_=x temp={n}i,note="n{n}" {START + hour * HOUR + n}\n'
+                       for hour in range(30) for n in range(5)))
+    config = site.cluster.dir / "gateway-ship-7-1.yaml"
+
+    def verify(*options):
+        done = site.run("uplink", "verify", "hq", "--config", config, "--json", *options)
+        assert done.stdout, done.stderr
+        ranges = json.loads(done.stdout)["ranges"]
+        assert done.returncode == any(each["state"] == "different" for each in ranges), done.stderr
+        return [(each["table"], (each["from_ns"] - START) // HOUR, (each["to_ns"] - START) // HOUR, each["state"])
+                for each in ranges]
+
+    with site.gateway():
+        site.wait_sent()
+    assert "compared 300 values in 1 table: equal" in must(site.run("uplink", "verify", "hq", "--config", config))
+
+    site.write(f"pump,id=0 temp=7i {START + 9 * HOUR}")
+    center.write(f'pump,id=0,site=ship-7,site_=aft,site__=x note="changed" {START + 3 * HOUR}\n'
+                 f"pump,id=8,site=ship-7 temp_integer=1i {START + HOUR}\n"
+                 f"ghost,site=ship-7 v=1 {START}")
+    surplus = [("ghost", 0, 1, "different"), ("pump", 1, 2, "different")]
+    assert verify() == [*surplus, ("pump", 3, 4, "different"), ("pump", 9, 10, "pending")]
+    assert verify("--from", "2023-11-15T04:00:00Z") == [("pump", 9, 10, "pending")]
+    text = site.run("uplink", "verify", "hq", "--config", config).stdout
+    assert "different  pump  2023-11-15T02:00:00Z to 2023-11-15T03:00:00Z  values: 10 here, 10 at the center" in text
+
+    before = center.export()
+    refused = site.run("uplink", "verify", "hq", "--config", config, "--repair", "--exact", data="y\n")
+    assert refused.returncode == 1 and "requires --yes" in refused.stderr and center.export() == before
+
+    with site.gateway():
+        verify("--repair")
+        site.wait_sent()
+        assert verify() == surplus
+        verify("--repair", "--exact", "--yes")
+        wait_until(lambda: verify() == [], verify)
+    assert center.export("--where", "site=ship-8") == [other]
+
+    site.gateway(deletes="ignore")
+    refused = site.run("uplink", "verify", "hq", "--config", config, "--repair", "--exact", "--yes")
+    assert refused.returncode == 2 and "archive" in refused.stderr
+
+
+def test_wrong_options_are_refused(tmp_path):
+    config = tmp_path / "gateway.yaml"
+    config.write_text("uplinks: [{name: web, database: d, to: 'http://127.0.0.1:1/write?db=d'}]\n")
+    for arguments, code, reason in [(["web"], 1, "cannot be verified"), (["hq"], 1, "no uplink named hq"),
+                                    (["web", "--exact"], 2, "requires --repair"), ([], 2, "expected verify NAME")]:
+        done = millrace("uplink", "verify", "--config", config, *arguments)
+        assert done.returncode == code and reason in done.stderr, done.stderr
