@@ -248,7 +248,8 @@ static enum err order_series(struct merge_plan *plan)
     uint32_t *next = calloc(plan->table_count + 1, sizeof *next);
     uint32_t sum = 0;
 
-    qsort(plan->tables, plan->table_count, sizeof(struct merge_table *), compare_tables);
+    if (plan->table_count > 0) /* Deletes may have left no table, and so no array. */
+        qsort(plan->tables, plan->table_count, sizeof(struct merge_table *), compare_tables);
     for (uint32_t t = 0; t < plan->table_count; t++)
         plan->table_at[plan->tables[t]->number] = t;
     for (uint32_t id = 0; id < plan->series->count; id++)
