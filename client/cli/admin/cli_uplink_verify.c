@@ -145,6 +145,8 @@ static void print_totals(const struct verification *v)
 static bool print_json(const struct verification *v)
 {
     const struct uplink_verify_totals *totals = &v->totals;
+    uint64_t link_bytes =
+        v->verify.target->state.bytes_sent + v->verify.target->state.bytes_received;
     json_t *ranges = json_array(), *root;
     bool ok = ranges != NULL;
 
@@ -159,15 +161,15 @@ static bool print_json(const struct verification *v)
                                    "site_values", (json_int_t)found->site_values, "center_values",
                                    (json_int_t)found->center_values)) == 0;
     }
-    root = json_pack(
-        "{s:s, s:I, s:I, s:o, s:I, s:I, s:I, s:o, s:I, s:I, s:I}", "name", v->config.target.name,
-        "tables", (json_int_t)totals->tables, "values", (json_int_t)totals->values, "cutoff_ns",
-        totals->cutoff_ns == INT64_MIN ? json_null() : json_integer(totals->cutoff_ns),
-        "hours_different", (json_int_t)totals->hours[UPLINK_DIFFERENT], "hours_pending",
-        (json_int_t)totals->hours[UPLINK_PENDING], "hours_archived",
-        (json_int_t)totals->hours[UPLINK_ARCHIVED], "ranges", ranges, "ranges_rewound",
-        (json_int_t)v->rewound, "ranges_deleted", (json_int_t)v->deleted, "link_bytes",
-        (json_int_t)(v->verify.target->state.bytes_sent + v->verify.target->state.bytes_received));
+    root = json_pack("{s:s, s:I, s:I, s:o, s:I, s:I, s:I, s:o, s:I, s:I, s:I}", "name",
+                     v->config.target.name, "tables", (json_int_t)totals->tables, "values",
+                     (json_int_t)totals->values, "cutoff_ns",
+                     totals->cutoff_ns == INT64_MIN ? json_null() : json_integer(totals->cutoff_ns),
+                     "hours_different", (json_int_t)totals->hours[UPLINK_DIFFERENT],
+                     "hours_pending", (json_int_t)totals->hours[UPLINK_PENDING], "hours_archived",
+                     (json_int_t)totals->hours[UPLINK_ARCHIVED], "ranges", ranges, "ranges_rewound",
+                     (json_int_t)v->rewound, "ranges_deleted", (json_int_t)v->deleted, "link_bytes",
+                     (json_int_t)link_bytes);
     ok = ok && root != NULL;
     if (ok)
         cli_json_print(root);
