@@ -112,6 +112,8 @@ static void deliver(struct promql_eval *eval)
     if (parent != NULL) {
         to = parent->arg == carrier_of(parent->op.node) ? &parent->op.set
                                                         : &parent->op.args[parent->arg];
+        if (to == &parent->op.set || parent->op.node->op == PROMQL_OP_OR)
+            parent->op.ordered |= frame->op.ordered;
         parent->arg++;
     }
     *to = frame->op.set;

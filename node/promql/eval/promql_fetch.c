@@ -71,7 +71,7 @@ static int64_t last_end_ms(const struct range_windows *windows)
     return windows->first_ms + (windows->steps - 1) * windows->step_ms;
 }
 
-/* predict_linear counts from the time of the step, but range functions from the end of the window. */
+/* predict_linear counts from the step, but range functions from the end of the window. */
 static enum err set_horizons(struct promql_op *op)
 {
     struct range_windows *windows = &op->windows;

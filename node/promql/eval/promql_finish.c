@@ -146,7 +146,7 @@ static enum err end_copy(struct promql_op *op, uint32_t at)
 
 static enum err sort_result(struct promql_op *op, uint32_t at)
 {
-    if (!op->is_root || (op->context->ordered && op->node->type == PROMQL_VECTOR))
+    if (!op->is_root || (op->ordered && op->node->type == PROMQL_VECTOR))
         return ERR_END;
     return promql_op_sort_by_labels(op, at);
 }

@@ -1,9 +1,9 @@
 /*
  * promql_finish.h - what follows every operator, so that its result is a valid set again.
  *
- * Empty series go, and metric names where the operator drops them. Series that now have equal labels
- * are merged, unless both have a sample at one step. A result that fills little of its operand's
- * memory is copied, a step-invariant one is repeated, and that of the whole query is sorted.
+ * Empty series go, and metric names where the operator drops them. Series that now have equal
+ * labels are merged, unless both have a sample at one step. A result that fills little of its
+ * operand's memory is copied, a step-invariant one is repeated, and that of the query is sorted.
  *
  * Thread   The job's.
  */

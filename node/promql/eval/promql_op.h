@@ -35,7 +35,6 @@ struct promql_context {
     struct bytes labels, spare; /* Room to build labels in, during one item. */
     uint64_t work;              /* Roughly the values visited in this step of the job. */
     bool is_range;              /* It is a range query. */
-    bool ordered;               /* An operator has put the series in an order of its own. */
 };
 
 /** A merge sort of the numbers of the series. */
@@ -66,6 +65,7 @@ struct promql_op {
     bool drops_name;
     const char *collision;     /* Static: the error if equal labels meet. NULL: they cannot. */
     struct promql_grid wanted; /* If it has more steps than `grid`, the one value is repeated. */
+    bool ordered;              /* The series are in an order that the query asked for. */
     bool is_root;
 };
 

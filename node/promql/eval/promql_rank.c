@@ -127,7 +127,7 @@ static enum err sort_by_value(struct promql_op *op, uint32_t at)
                          op->node->line, op->node->column);
     if (op->context->is_range || op->grid.count > 1)
         return ERR_END;
-    op->context->ordered = true;
+    op->ordered = true;
     return promql_op_sort(op, at, compare_series);
 }
 

@@ -1,8 +1,8 @@
 /*
  * promql_rank.h - operators that rank series by their values: topk, bottomk, sort and sort_desc.
  *
- * NaN comes last in both directions. Among equal values, the series whose labels sort first wins, so
- * a result does not depend on the order in which shards respond.
+ * NaN comes last in both directions. Among equal values, the series whose labels sort first wins,
+ * so a result does not depend on the order in which shards respond.
  *
  * Thread   The job's.
  */

@@ -8,7 +8,7 @@
 
 #include "node/promql/eval/promql_op.h"
 
-/** The passes of one of these. Those of absent also follow present_over_time for absent_over_time. */
+/** The passes of one of these. For absent_over_time, they follow present_over_time. */
 const struct promql_pass *promql_relabel_passes(const struct promql_node *node);
 
 #endif
