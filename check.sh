@@ -263,6 +263,7 @@ if wanted clients && build release programs; then
     run clients-page tests/clients/page.py
     run clients-promtool tests/clients/promtool.py
     run clients-prometheus tests/clients/prometheus.py --seconds 60
+    run clients-promql tests/clients/promql.py
 fi
 
 python3 tests/support/summary.py "$logs"

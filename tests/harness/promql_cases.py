@@ -6,8 +6,9 @@
       expect no_warn                        also fail, ordered, warn, info, no_info, string and range vector
       m{a="b"} 8                            the series of the result
 
-Samples go in by remote write and queries through the HTTP API, so the shards evaluate what they can. A case is out of
-scope if it expects or selects native histograms or start timestamps, or if the node refuses it as experimental.
+Samples go in by remote write and queries through the HTTP API, so the shards evaluate what they can. An instant
+query is repeated as a range query. A case is out of scope if it expects or selects native histograms or start
+timestamps, or if the node refuses it as experimental.
 """
 import ast
 import dataclasses
@@ -226,6 +227,20 @@ class Database:
         if any(samples for _, samples in series):
             self.write(series)
 
+    def check_as_range(self, case: Case, response: dict[str, Any]) -> str:
+        """An instant query has to give what a range query gives at that step."""
+        if ("time" not in case.form or response.get("data", {}).get("resultType") not in ("scalar", "vector")
+                or re.search(r"\b(start|end|step|range)\(\)", case.expression, re.IGNORECASE)):
+            return ""
+        time = case.form["time"]
+        steps = query(self.port, self.base, case.expression, start=time - 60, end=time + 60, step=60)
+        if "error" in steps:
+            return f"as a range query: {steps['error']}"
+        middle = [(labels, [point]) for labels, points in result_of(steps["data"]) for point in points
+                  if point[0] == case.start_ms]
+        reason = difference(sorted(result_of(response["data"])), sorted(middle))
+        return reason and f"as a range query: {reason}"
+
     def judge(self, case: Case) -> tuple[str, str]:
         if any("{{" in line for line in case.series):
             return HISTOGRAMS, ""
@@ -240,7 +255,7 @@ class Database:
             for verdict, words in (EXPERIMENTAL, "is experimental"), (HISTOGRAMS, "needs native histograms"):
                 if words in error:
                     return verdict, error
-        reason = case.check(response)
+        reason = case.check(response) or self.check_as_range(case, response)
         return FAILED if reason else PASSED, reason
 
 

@@ -37,7 +37,7 @@ for purpose in "$@"; do
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
     devices) more="mosquitto-clients nodejs node-mqtt openssl python3-paho-mqtt" ;;
     python) more="git libpython3-dev python3-pandas python3-pip python3-setuptools python3-venv python3-wheel" ;;
-    prometheus) more="prometheus python3-numpy" ;;
+    prometheus) more="prometheus prometheus-node-exporter python3-numpy" ;;
     browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;
     *) echo "$purpose: unknown; known are build, quick, package, arm64, armhf, test, lint, debian, clients, devices, python, prometheus, browser" >&2
         exit 2 ;;

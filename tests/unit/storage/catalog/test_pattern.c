@@ -68,6 +68,25 @@ Test(pattern, is_found_anywhere_by_characters)
         cr_expect_eq(finds(cases[i].text, cases[i].value), cases[i].found, "%s", cases[i].text);
 }
 
+Test(pattern, groups_capture_by_number_and_by_name)
+{
+    static const char *const groups[][2] = {{"0", "k=ä"}, {"1", "k"}, {"2", "ä"},
+                                            {"v", "ä"},   {"3", ""},  {"4", ""},
+                                            {"01", ""},   {"1v", ""}, {"99999999999", ""}};
+    struct pattern *pattern;
+    bool fits = false;
+
+    cr_assert_eq(pattern_new_capturing(slice_from_text("(.)=(?P<v>.)(x)?"), "t", &pattern), ERR_OK);
+    cr_assert_eq(pattern_test(pattern, slice_from_text("; k=ä;"), &fits), ERR_OK);
+    cr_assert(fits);
+    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++)
+        cr_expect(slice_equal(pattern_group(pattern, slice_from_text(groups[i][0])),
+                              slice_from_text(groups[i][1])),
+                  "%s", groups[i][0]);
+    pattern_free(pattern);
+    cr_expect_eq(pattern_new_capturing(slice_from_text("(?=a)"), "t", &pattern), ERR_INVALID);
+}
+
 Test(pattern, only_anchored_lists_of_words_are_sets)
 {
     static const char *const sets[] = {"^a$", "^(a|b\\.c)$", "^$"};
