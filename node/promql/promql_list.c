@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/wire/encoding.h"
 #include "client/wire/level.h"
 #include "node/prometheus/metric_batch.h"
 #include "node/prometheus/metric_reader.h"
@@ -12,8 +13,9 @@
 #include "storage/text/quoted_text.h"
 
 enum {
-    TEXT_BYTES = 64,  /* What `texts` needs for each besides its bytes, as it grows. */
-    SPELLINGS_MAX = 8 /* Of one label, as tags. */
+    TEXT_BYTES = 64,   /* What `texts` needs for each besides its bytes, as it grows. */
+    BRIEF_BYTES = 256, /* Of a selector that a brief step parses. */
+    SPELLINGS_MAX = 8  /* Of one label, as tags. */
 };
 
 enum way {
@@ -109,6 +111,10 @@ static enum err add_all(struct list_job *own, struct job_memory *memory,
 
         if (text.size == 0)
             continue;
+        if (!are_tags && encoding_valid(text) == text.size) {
+            err = add(&own->work, memory, text);
+            continue;
+        }
         range_labels_of(any.data, &tag, 1, classic, &own->labels);
         for (uint32_t i = are_tags ? 0 : 1; i < own->labels.count && err == ERR_OK; i++)
             err = add(&own->work, memory,
@@ -414,11 +420,16 @@ static void write_metadata(const struct metric_list *fields, struct slice name, 
 
 static void begin_response(struct list_job *own, struct bytes *out)
 {
+    int (*compare)(const void *, const void *) =
+        own->list.kind == PROMQL_LIST_SERIES ? compare_series : compare_texts;
     struct key_map *texts = &own->work.texts;
+    uint32_t sorted = 1;
 
-    if (texts->count > 1)
-        qsort(texts->keys, texts->count, sizeof *texts->keys,
-              own->list.kind == PROMQL_LIST_SERIES ? compare_series : compare_texts);
+    /* Mostly the first shard has all the values, and returns them in order. */
+    while (sorted < texts->count && compare(&texts->keys[sorted - 1], &texts->keys[sorted]) < 0)
+        sorted++;
+    if (sorted < texts->count)
+        qsort(texts->keys, texts->count, sizeof *texts->keys, compare);
     bytes_put_text(out, own->list.kind == PROMQL_LIST_METADATA ? PROMQL_JSON_START "{"
                                                                : PROMQL_JSON_START "[");
     own->work.state = WRITING;
@@ -508,6 +519,19 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     return err == ERR_OK ? ERR_OK : fail(job, env, err);
 }
 
+/* Before the shards are asked, a list is brief unless it has many selectors, or patterns. */
+static bool is_brief(const struct job *job)
+{
+    const struct list_job *own = (const struct list_job *)job;
+    struct slice selectors = own->list.selectors;
+
+    return own->list.kind != PROMQL_LIST_SERIES && selectors.size <= BRIEF_BYTES &&
+           count_selectors(selectors) <= 1 && memchr(own->selectors, '~', selectors.size) == NULL &&
+           (own->work.state == PARSING ||
+            (own->work.state == COLLECTING && own->work.way != FROM_SERIES &&
+             !own->work.finder.listed));
+}
+
 static void free_job(struct job *job, struct job_env *env)
 {
     forget(&((struct list_job *)job)->work, env);
@@ -527,7 +551,7 @@ enum err promql_list_new(const struct promql_list *list, uint64_t *ret_bytes, st
     own = calloc(1, sizeof *own + list->selectors.size);
     if (own == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a query");
-    own->job = (struct job){.step = step, .free = free_job, .fail = fail};
+    own->job = (struct job){.step = step, .free = free_job, .fail = fail, .is_brief = is_brief};
     own->list = *list;
     own->list.selectors.data = own->selectors;
     if (list->selectors.size > 0)

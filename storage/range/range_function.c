@@ -3,7 +3,8 @@
 #include "storage/base/check.h"
 #include "storage/range/range_sum.h"
 
-enum { WORK_PER_CHECK = 1 << 20 };
+/* Searches test a BLOCK of samples at a time, with operations that every vector unit has. */
+enum { WORK_PER_CHECK = 1 << 20, BLOCK = 16 };
 
 /* The window of one step, and what the next step can reuse. */
 struct window {
@@ -31,12 +32,20 @@ static inline bool has_two_times(const struct window *window)
            window->times_ms[window->lo] < window->times_ms[window->hi - 1];
 }
 
+static inline uint64_t bits_of(double value)
+{
+    uint64_t bits;
+
+    memcpy(&bits, &value, sizeof bits);
+    return bits;
+}
+
 static double seconds(int64_t ms)
 {
     return (double)ms / 1000;
 }
 
-static enum err check_work(struct window *window, const struct scan_limits *limits)
+static inline enum err check_work(struct window *window, const struct scan_limits *limits)
 {
     if (window->work < WORK_PER_CHECK || limits == NULL)
         return ERR_OK;
@@ -110,9 +119,78 @@ static inline double counter_factor(const struct extrapolation *scale, double fi
 /* The first sample after `at` that is below its predecessor; `count` if there is none. */
 static uint32_t next_reset(const double *values, uint32_t count, uint32_t at)
 {
+    for (; count - at > BLOCK; at += BLOCK) {
+        const double *block = values + at;
+        uint64_t signs = 0;
+
+        for (size_t i = 0; i < BLOCK; i++)
+            signs |= bits_of(block[i + 1] - block[i]);
+        if (signs >> 63 != 0)
+            break;
+    }
     while (++at < count && !(values[at] < values[at - 1])) {
     }
     return at;
+}
+
+/* The first sample after `at` + 1 that follows its predecessor by another interval than that one
+ * does; `count` if there is none. */
+static uint32_t next_irregular(const int64_t *times_ms, uint32_t count, uint32_t at)
+{
+    int64_t interval_ms = times_ms[at + 1] - times_ms[at];
+
+    for (; count - at > BLOCK; at += BLOCK) {
+        const int64_t *block = times_ms + at;
+        int64_t differs = 0;
+
+        for (size_t i = 0; i < BLOCK; i++)
+            differs |= (block[i + 1] - block[i]) ^ interval_ms;
+        if (differs != 0)
+            break;
+    }
+    while (++at < count && times_ms[at] - times_ms[at - 1] == interval_ms) {
+    }
+    return at;
+}
+
+/*
+ * With a fixed scrape interval that divides the step, each window is the one before it, shifted by
+ * a number of samples. Compute up to `most` of the next steps that way, and move the window to the
+ * last of them. They have only samples before `end`, and no reset. Returns how many there are.
+ */
+static uint32_t run_shifted(struct window *window, const struct extrapolation *scale,
+                            bool is_counter, int64_t step_ms, uint32_t end, uint32_t most,
+                            double *restrict out)
+{
+    const double *firsts = window->values + window->lo, *lasts = window->values + window->hi - 1;
+    int64_t interval_ms = window->times_ms[window->lo + 1] - window->times_ms[window->lo];
+    int64_t after_ms = window->range_ms - scale->before_ms - scale->sampled_ms;
+    double factor = scale->factor, sampled = scale->sampled, margin = 2 * scale->before;
+    uint64_t signs = 0;
+    size_t shift, steps;
+
+    /* The sample after a window has to be regular too, or it might be inside. */
+    if (scale->before_ms > interval_ms || after_ms >= interval_ms || step_ms == 0 ||
+        step_ms % interval_ms != 0 || step_ms / interval_ms >= end - window->hi)
+        return 0;
+    shift = (size_t)(step_ms / interval_ms);
+    steps = (end - window->hi - 1) / shift;
+    steps = steps < most ? steps : most;
+    for (size_t i = 1; i <= steps; i++) {
+        double first = firsts[i * shift], change = lasts[i * shift] - first;
+
+        out[i] = change * factor;
+        signs |= bits_of(sampled * first - margin * change);
+    }
+    /* Somewhere the counter is close to zero. */
+    for (size_t i = 1; i <= steps && is_counter && signs >> 63 != 0; i++) {
+        double first = firsts[i * shift], change = lasts[i * shift] - first;
+
+        out[i] = change * counter_factor(scale, first, change);
+    }
+    window->lo += (uint32_t)(steps * shift);
+    window->hi += (uint32_t)(steps * shift);
+    return (uint32_t)steps;
 }
 
 static double add_resets(const double *values, uint32_t from, uint32_t end, double change)
@@ -130,11 +208,12 @@ static enum err run_rate(const struct range_windows *windows, struct window wind
     struct extrapolation scale = {
         .divisor = windows->function == RANGE_RATE ? seconds(windows->range_ms) : 1};
     bool is_counter = windows->function != RANGE_DELTA;
-    uint32_t reset = is_counter ? 0 : window.count, found = 0;
+    uint32_t reset = is_counter ? 0 : window.count, irregular = 0, found = 0;
 
     for (uint32_t step = 0; step < windows->steps; step++) {
         int64_t before_ms, sampled_ms;
         double first, change;
+        uint32_t shifted, end;
 
         move_to(&window, windows->first_ms + step * windows->step_ms);
         if (!has_two_times(&window)) {
@@ -164,6 +243,15 @@ static enum err run_rate(const struct range_windows *windows, struct window wind
         }
         out[step] = change * (is_counter ? counter_factor(&scale, first, change) : scale.factor);
         found++;
+        if (irregular <= window.lo + 1)
+            irregular = next_irregular(window.times_ms, window.count, window.lo);
+        end = irregular < reset ? irregular : reset;
+        if (end <= window.hi + 1)
+            continue;
+        shifted = run_shifted(&window, &scale, is_counter, windows->step_ms, end,
+                              windows->steps - step - 1, &out[step]);
+        step += shifted;
+        found += shifted;
     }
     *ret_count = found;
     return ERR_OK;
@@ -396,6 +484,15 @@ uint32_t range_function_drop_stale(struct range_samples samples)
 {
     uint32_t kept = 0;
 
+    for (; samples.count - kept >= BLOCK; kept += BLOCK) {
+        const double *block = samples.values + kept;
+        uint64_t carries = 0;
+
+        for (size_t i = 0; i < BLOCK; i++) /* Only an exponent of all ones carries into the sign. */
+            carries |= (bits_of(block[i]) & INT64_MAX) + (UINT64_C(1) << 52);
+        if (carries >> 63 != 0)
+            break;
+    }
     while (kept < samples.count && !range_is_stale(&samples.values[kept]))
         kept++;
     for (uint32_t at = kept; at < samples.count; at++) {

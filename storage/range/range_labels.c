@@ -24,7 +24,11 @@ size_t range_labels_put_classic(char *name, size_t size, struct slice part, bool
 
 static bool is_utf8(struct slice text)
 {
-    for (size_t at = 0, size; at < text.size; at += size) {
+    uint8_t all = 0;
+
+    for (size_t at = 0; at < text.size; at++)
+        all |= (uint8_t)text.data[at];
+    for (size_t at = 0, size; all >= 0x80 && at < text.size; at += size) {
         size = utf8_size((const uint8_t *)text.data + at, text.size - at);
         if (size == 0)
             return false;

@@ -8,6 +8,7 @@ enum {
     CAPACITY_FIRST = 1024,
     CAPACITY_SOFT = 16 * 1024, /* From here on, the buffer grows only if windows need it. */
     CAPACITY_MAX = 1 << 28,
+    REGULAR_ROWS_MIN = 8,
     NANOSECONDS = 1000000, /* Of a millisecond. */
 };
 
@@ -122,33 +123,63 @@ static enum err make_room(struct range_stream *stream, uint32_t more)
     return grow(stream, stream->samples.count + more);
 }
 
+static inline int64_t ms_of(int64_t time_ns)
+{
+    return time_ns >= 0 ? (int64_t)((uint64_t)time_ns / NANOSECONDS)
+                        : -1 - (-1 - time_ns) / NANOSECONDS;
+}
+
+/* Append rows that all have a value and are a whole number of milliseconds apart, in loops that the
+ * compiler vectorizes. False: they are not such rows. */
+static bool add_regular(struct range_samples *samples, const int64_t *restrict times_ns,
+                        const uint8_t *present, const uint64_t *bits, uint32_t rows)
+{
+    int64_t *restrict times_ms = samples->times_ms + samples->count;
+    uint64_t interval_ns = (uint64_t)times_ns[1] - (uint64_t)times_ns[0], differs = 0;
+    int64_t time_ms = ms_of(times_ns[0]), interval_ms = (int64_t)(interval_ns / NANOSECONDS);
+
+    for (size_t row = 1; row < rows; row++)
+        differs |= ((uint64_t)times_ns[row] - (uint64_t)times_ns[row - 1]) ^ interval_ns;
+    if (differs != 0 || interval_ns % NANOSECONDS != 0 || memchr(present, 0, rows) != NULL)
+        return false;
+    for (size_t row = 0; row < rows; row++, time_ms += interval_ms)
+        times_ms[row] = time_ms;
+    memcpy(samples->values + samples->count, bits, rows * sizeof *bits);
+    samples->count += rows;
+    return true;
+}
+
+static void add_any(struct range_samples *samples, const int64_t *times_ns, const uint8_t *present,
+                    const uint64_t *bits, uint32_t rows)
+{
+    struct range_samples own = *samples;
+
+    for (uint32_t row = 0; row < rows; row++) {
+        own.times_ms[own.count] = ms_of(times_ns[row]);
+        memcpy(&own.values[own.count], &bits[row], sizeof *bits);
+        own.count += present[row] != 0;
+    }
+    samples->count = own.count;
+}
+
 enum err range_stream_add_rows(struct range_stream *stream, const int64_t *times_ns,
                                const uint8_t *present, const uint64_t *bits, enum field_type type,
                                uint32_t rows)
 {
-    enum err err =
-        rows > stream->capacity - stream->samples.count ? make_room(stream, rows) : ERR_OK;
-    int64_t *times_ms = stream->samples.times_ms;
-    double *values = stream->samples.values;
-    uint32_t first = stream->samples.count, count = first;
+    struct range_samples *samples = &stream->samples;
+    enum err err = rows > stream->capacity - samples->count ? make_room(stream, rows) : ERR_OK;
+    uint32_t first = samples->count;
 
     if (err != ERR_OK)
         return err;
-    for (uint32_t row = 0; row < rows; row++) {
-        int64_t time_ns = times_ns[row];
-
-        times_ms[count] = time_ns >= 0 ? (int64_t)((uint64_t)time_ns / NANOSECONDS)
-                                       : -1 - (-1 - time_ns) / NANOSECONDS;
-        memcpy(&values[count], &bits[row], sizeof *values);
-        count += present[row] != 0;
-    }
-    for (uint32_t at = first; at < count && type != FIELD_FLOAT; at++) {
+    if (rows < REGULAR_ROWS_MIN || !add_regular(samples, times_ns, present, bits, rows))
+        add_any(samples, times_ns, present, bits, rows);
+    for (uint32_t at = first; type != FIELD_FLOAT && at < samples->count; at++) {
         uint64_t number;
 
-        memcpy(&number, &values[at], sizeof number);
-        values[at] = type == FIELD_INT ? (double)(int64_t)number : (double)number;
+        memcpy(&number, &samples->values[at], sizeof number);
+        samples->values[at] = type == FIELD_INT ? (double)(int64_t)number : (double)number;
     }
-    stream->samples.count = count;
     return ERR_OK;
 }
 

@@ -169,30 +169,70 @@ static enum err add_values(struct labels *labels, const struct catalog_values *v
     return err;
 }
 
-/* Mark the shapes of some series of a run, and the ranks of their values for one label. */
-static enum err mark(struct labels *labels, const struct catalog_run *run, uint32_t name,
-                     const uint32_t *ids, uint32_t count, uint8_t *shapes, uint8_t *ranks)
+/* The marks of some series of a run. */
+struct marks {
+    const struct catalog_run *run;
+    uint32_t name;   /* The label whose values are wanted, or the number of the run's names. */
+    uint8_t *shapes; /* 0, or the column that has the label: above the shape's tags if none has. */
+    uint8_t *ranks;  /* Of that label's values. */
+};
+
+/* Mark series of a group that all have the shape of the first. False: the bytes are wrong. */
+static bool mark_shape(struct marks marks, const struct catalog_group *restrict group,
+                       const uint32_t *restrict ids, uint32_t count)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        struct catalog_codes codes;
+    const uint32_t first = marks.run->header.first;
+    uint32_t number = catalog_group_value(group, 0, (*ids - first) % CATALOG_GROUP);
+    uint32_t column = 1, values;
+    const struct catalog_run_shape *shape;
 
-        if (i % SERIES_A_CHECK == 0) {
-            enum err err = scan_check(labels->limits);
+    if (number >= marks.run->header.shapes || marks.run->shapes[number].tags > group->columns)
+        return false;
+    shape = &marks.run->shapes[number];
+    while (marks.shapes[number] == 0 && column <= shape->tags &&
+           shape->names[column - 1] != marks.name)
+        column++;
+    if (marks.shapes[number] == 0)
+        marks.shapes[number] = (uint8_t)column;
+    column = marks.shapes[number];
+    if (column > shape->tags)
+        return true;
+    values = marks.run->names[marks.name].values.count;
+    for (uint32_t i = 0; i < (group->width[column] == 0 ? 1 : count); i++) {
+        uint32_t rank = catalog_group_value(group, column, (ids[i] - first) % CATALOG_GROUP);
 
-            if (err != ERR_OK)
-                return err;
-        }
-        if (!catalog_run_codes(run, ids[i] - run->header.first, &codes))
+        if (rank >= values)
+            return false;
+        marks.ranks[rank] = 1;
+    }
+    return true;
+}
+
+static enum err mark(struct labels *labels, struct marks marks, const uint32_t *ids, uint32_t count)
+{
+    const uint32_t first = marks.run->header.first;
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0, end, groups = 1; i < count && err == ERR_OK; i = end, groups++) {
+        uint32_t at = (ids[i] - first) / CATALOG_GROUP, together;
+        struct catalog_group group;
+        bool good =
+            ids[i] - first < marks.run->header.count && catalog_run_group(marks.run, at, &group);
+
+        end = i + scan_match_lower_bound(ids + i,
+                                         count - i < CATALOG_GROUP ? count - i : CATALOG_GROUP,
+                                         first + (at + 1) * CATALOG_GROUP);
+        together = good && group.width[0] == 0 ? end - i : 1;
+        for (uint32_t next = i; next < end && good; next += together)
+            good = mark_shape(marks, &group, ids + next, together);
+        if (!good)
             return err_set(ERR_CORRUPT,
                            "the catalog is corrupt at series %u, although its checksums match",
                            ids[i]);
-        shapes[codes.shape - run->shapes] = 1;
-        for (uint32_t tag = 0; tag < codes.shape->tags; tag++) {
-            if (codes.shape->names[tag] == name)
-                ranks[codes.ranks[tag]] = 1;
-        }
+        if (groups % (SERIES_A_CHECK / CATALOG_GROUP) == 0)
+            err = scan_check(labels->limits);
     }
-    return ERR_OK;
+    return err;
 }
 
 static enum err add_run(struct labels *labels, const struct catalog_run *run, const uint32_t *ids,
@@ -214,7 +254,7 @@ static enum err add_run(struct labels *labels, const struct catalog_run *run, co
     marks = calloc((size_t)run->header.shapes + values + 1, 1);
     if (marks == NULL)
         return err_set(ERR_NO_MEMORY, "scan: no memory for %u values", values);
-    err = mark(labels, run, name, ids, count, marks, marks + run->header.shapes);
+    err = mark(labels, (struct marks){run, name, marks, marks + run->header.shapes}, ids, count);
     if (err == ERR_OK)
         err = labels_asked
                   ? add_shapes(labels, run, marks)
@@ -233,8 +273,7 @@ static enum err gather_texts(struct labels *labels)
         uint32_t end = i + 1 < count ? parts[i + 1].first : labels->view->count;
         uint32_t first = at;
 
-        while (at < labels->match.count && labels->match.ids[at] < end)
-            at++;
+        at = scan_match_lower_bound(labels->match.ids, labels->match.count, end);
         if (parts[i].run != NULL && at > first)
             err = add_run(labels, parts[i].run, labels->match.ids + first, at - first);
         for (; parts[i].run == NULL && first < at && err == ERR_OK; first++)
@@ -386,29 +425,55 @@ static enum err put_tables(struct labels *labels)
     return err;
 }
 
+static bool is_of_database(const struct labels *labels, struct slice table_key)
+{
+    return slice_equal(database_map_name(table_key), slice_from_text(labels->query->database));
+}
+
+/* Add a run that is wholly of the database, or not at all, without looking at its series. ERR_END:
+ * it is mixed. */
+static enum err add_whole_run(struct labels *labels, const struct catalog_run *run)
+{
+    uint32_t own = 0;
+
+    for (uint32_t table = 0; table < run->header.tables; table++)
+        own += is_of_database(labels, run->tables[table].key);
+    if (own > 0 && (own < run->header.tables || labels->retired != NULL))
+        return ERR_END;
+    return own > 0 ? add_run(labels, run, NULL, run->header.count) : ERR_OK;
+}
+
 /* One list for all tables of the database. */
 static enum err put_database(struct labels *labels)
 {
     const struct catalog_view *view = labels->view;
-    struct slice database = slice_from_text(labels->query->database);
-    bool *is_asked_table = calloc((size_t)view->tables + 1, sizeof *is_asked_table);
+    struct scan_match *match = &labels->match;
+    bool *is_own = calloc((size_t)view->tables + 1, sizeof *is_own);
+    uint32_t count = 0, capacity = 0;
+    const struct catalog_part *parts = catalog_view_parts(view, &count);
+    enum err err = is_own != NULL ? ERR_OK : ERR_NO_MEMORY;
 
-    labels->match.ids = calloc((size_t)view->count + 1, sizeof *labels->match.ids);
-    if (is_asked_table == NULL || labels->match.ids == NULL) {
-        free(is_asked_table);
-        return err_set(ERR_NO_MEMORY, "scan: no memory for %u series", view->count);
-    }
-    for (uint32_t table = 0; table < view->tables; table++)
-        is_asked_table[table] =
-            slice_equal(database_map_name(catalog_view_table_key(view, table)), database);
-    for (uint32_t id = 0; id < view->count; id++) {
-        uint32_t table = catalog_view_table(view, id);
+    for (uint32_t table = 0; table < view->tables && err == ERR_OK; table++)
+        is_own[table] = is_of_database(labels, catalog_view_table_key(view, table));
+    for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
+        uint32_t end = i + 1 < count ? parts[i + 1].first : view->count;
 
-        if (table < view->tables && is_asked_table[table] && !retired_has(labels->retired, id))
-            labels->match.ids[labels->match.count++] = id;
+        if (parts[i].run != NULL && (err = add_whole_run(labels, parts[i].run)) != ERR_END)
+            continue;
+        err = ARRAY_RESERVE(match->ids, capacity, match->count + end - parts[i].first)
+                  ? ERR_OK
+                  : ERR_NO_MEMORY;
+        for (uint32_t id = parts[i].first; id < end && err == ERR_OK; id++) {
+            uint32_t table = catalog_view_table(view, id);
+
+            if (table < view->tables && is_own[table] && !retired_has(labels->retired, id))
+                match->ids[match->count++] = id;
+        }
     }
-    free(is_asked_table);
-    return put_match(labels);
+    free(is_own);
+    if (err == ERR_NO_MEMORY)
+        return err_set(err, "scan: no memory to list the tags of %u series", view->count);
+    return err == ERR_OK ? put_match(labels) : err;
 }
 
 /* ---- The answer ---------------------------------------------------------------------------- */

@@ -208,14 +208,19 @@ enum err scan_regions_run_part(struct scan_regions *regions, const struct scan_r
         struct scan_region region = stack[--depth], halves[2];
         enum scan_fit fit = SCAN_FITS;
         bool can_split;
+        double bytes;
 
         if (!clip(regions, &region))
             continue;
         CHECK(region.lo < region.hi);
         CHECK(region.from_ns <= region.last_ns);
         can_split = split(&region, order, halves);
-        if (can_split && estimate(regions, &region) > (double)regions->limits->memory_bytes) {
+        bytes = can_split ? estimate(regions, &region) : 0;
+        if (bytes > (double)regions->limits->memory_bytes) {
             fit = SCAN_TOO_MANY_ROWS;
+        } else if (regions->preferred_bytes > 0 && bytes > (double)regions->preferred_bytes &&
+                   region.hi - region.lo > 1) {
+            fit = SCAN_TOO_MANY_SERIES;
         } else {
             enum err err = work(arg, &region, &fit);
 

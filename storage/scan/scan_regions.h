@@ -24,6 +24,8 @@ struct scan_regions {
     struct scan_collect collect;
     /* Bytes of a collected row: a guess at first, then measured. 0: do not estimate, only try. */
     double row_size;
+    /* Series are also halved while a region is estimated at more than this; 0: they are not. */
+    uint64_t preferred_bytes;
 };
 
 enum scan_order {

@@ -14,6 +14,8 @@
 
 enum {
     BATCH_BYTES = 1 << 20,
+    REGION_BYTES = 512 * 1024, /* For each segment. */
+    REGION_BYTES_PER_HEAD_ROW = 16,
     STEPS_PER_CHECK = 1 << 20, /* Series with few rows still cost something for each step. */
 };
 
@@ -153,11 +155,25 @@ static enum err read_region(void *arg, const struct scan_region *region, enum sc
     return scan_regions_collect(&own->regions, region, take_rows, own, ret_fit);
 }
 
+/* Small regions reuse their memory and stay in the cache. But each region opens a group of every
+ * segment, and goes through the series of every head block. */
+static uint64_t region_bytes(const struct snapshot *snapshot)
+{
+    uint64_t bytes = REGION_BYTES * (1 + (uint64_t)snapshot->segment_count);
+
+    for (uint32_t i = 0; i < snapshot->source_count; i++) {
+        if (snapshot->sources[i].segment == NULL)
+            bytes += (uint64_t)snapshot->sources[i].rows * REGION_BYTES_PER_HEAD_ROW;
+    }
+    return bytes;
+}
+
 static enum err evaluate(struct evaluation *own)
 {
     const struct query_range *range = &own->regions.query->range;
     enum err err = ERR_OK;
 
+    own->regions.preferred_bytes = region_bytes(own->regions.decode.snapshot);
     own->id = CATALOG_NONE;
     own->memory.allow = allow;
     own->stream = (struct range_stream){.windows = range_stream_windows(range),
@@ -185,7 +201,8 @@ static enum err evaluate(struct evaluation *own)
 
 struct sightings {
     struct scan_regions *regions;
-    bool *seen; /* Owned: by position in the match. */
+    bool *seen;    /* Owned: by position in the match, and then one that stays false. */
+    uint32_t next; /* The position after the last that mark_all() has set. */
 };
 
 /* Segments have their series in order, so most of their groups hold no series that is missing. */
@@ -200,19 +217,39 @@ static bool has_unseen(void *arg, const struct scan_decode *decode,
     return unseen != NULL && match->ids[unseen - own->seen] <= source->series_max;
 }
 
+/* The section has a value for each id from its first to its last. */
+static void mark_all(struct sightings *own, const struct scan_decode *decode)
+{
+    const struct section *section = &decode->reader.section;
+    const struct scan_match *match = decode->match;
+
+    if (own->next > 0 && match->ids[own->next - 1] == section->series_min)
+        own->next--; /* The series goes on from the section before. */
+    else if (own->next == match->count || match->ids[own->next] < section->series_min ||
+             (own->next > 0 && match->ids[own->next - 1] > section->series_min))
+        own->next = scan_match_lower_bound(match->ids, match->count, section->series_min);
+    while (own->next < match->count && match->ids[own->next] <= section->series_max)
+        own->seen[own->next++] = true;
+}
+
 static enum err mark_seen(void *arg, struct scan_decode *decode)
 {
+    const struct section *section = &decode->reader.section;
     struct sightings *own = arg;
     const char *strings;
     bool in_all_rows;
-    enum err err = scan_decode_runs(decode);
+    enum err err = scan_decode_fields(decode, 1);
 
-    if (err == ERR_OK && decode->kept > 0)
-        err = scan_decode_fields(decode, 1);
-    if (err != ERR_OK || decode->kept == 0 || decode->asked->values == 0)
+    if (err != ERR_OK || decode->asked->values == 0)
         return err;
     in_all_rows = decode->asked->values == decode->section_rows && !scan_decode_has_hidden(decode);
-    if (!in_all_rows)
+    if (in_all_rows && scan_decode_is_whole(decode) &&
+        section->runs - 1 == section->series_max - section->series_min) {
+        mark_all(own, decode);
+        return ERR_OK;
+    }
+    err = scan_decode_runs(decode);
+    if (err == ERR_OK && decode->kept > 0 && !in_all_rows)
         err = section_read_field(&decode->reader, decode->asked->field, decode->present,
                                  decode->bits, &strings);
     for (uint32_t i = 0; i < decode->run_count && err == ERR_OK; i++) {
@@ -249,16 +286,19 @@ static enum err list_name(struct evaluation *own)
 static enum err list(struct evaluation *own, const struct snapshot *snapshot)
 {
     struct scan_match *match = &own->regions.match;
-    struct sightings sightings = {&own->regions, calloc((size_t)match->count + 1, sizeof(bool))};
+    struct sightings sightings = {&own->regions, calloc((size_t)match->count + 1, sizeof(bool)), 0};
     struct query asked = *own->regions.query;
-    uint32_t kept = 0;
+    const bool *unseen;
+    uint32_t kept;
     enum err err;
 
     if (sightings.seen == NULL)
         return err_set(ERR_NO_MEMORY, "scan: no memory for %" PRIu32 " series", match->count);
     own->regions.row_size = 0;
     err = scan_regions_run(&own->regions, SCAN_WHOLE_SERIES, look_for_series, &sightings);
-    for (uint32_t i = 0; i < match->count; i++) {
+    unseen = memchr(sightings.seen, false, (size_t)match->count + 1);
+    kept = (uint32_t)(unseen - sightings.seen);
+    for (uint32_t i = kept; i < match->count; i++) {
         if (sightings.seen[i])
             match->ids[kept++] = match->ids[i];
     }

@@ -88,7 +88,7 @@ def target(instance: int) -> dict[str, str]:
     return {"instance": f"host-{instance:04}:9100", "job": f"job-{instance % 10}"}
 
 
-def all_requests(series: int) -> Iterator[bytes]:
+def all_requests(series: int, live: bool) -> Iterator[bytes]:
     chance = numpy.random.default_rng(1)
     gauges = Family([wire.labels("temperature", sensor=f"s{i}") for i in range(100)], numpy.arange(100))
     tenths = 2000 + chance.integers(-2, 3, (100, DAY // INTERVAL + BATCH)).cumsum(axis=1)
@@ -105,7 +105,7 @@ def all_requests(series: int) -> Iterator[bytes]:
     counts = numpy.full((histograms * len(BOUNDS), 1), 10**6)
     scrape = 0
     while scrape < SCRAPES:
-        width = BATCH if scrape + BATCH < SCRAPES else 1
+        width = BATCH if scrape + BATCH < SCRAPES and not live else 1
         first_s = END - HOUR - 300 + scrape * INTERVAL
         totals = totals[:, -1:] * (chance.random((series, 1)) > width / 50_000)
         totals = totals + (rates + chance.integers(0, 50, (series, width))).cumsum(axis=1)
@@ -118,7 +118,7 @@ def all_requests(series: int) -> Iterator[bytes]:
         scrape += width
 
 
-def load(servers: Sequence[Database], series: int) -> None:
+def load(servers: Sequence[Database], series: int, live: bool) -> None:
     def write(server: Database, body: bytes) -> None:
         while (response := wire.send(server.port, "/api/v1/write", body)).status == 503:
             time.sleep(0.1)
@@ -127,7 +127,7 @@ def load(servers: Sequence[Database], series: int) -> None:
 
     with concurrent.futures.ThreadPoolExecutor(len(servers)) as pool:
         writes: list[concurrent.futures.Future[None]] = []
-        for body in all_requests(series):
+        for body in all_requests(series, live):
             for done in writes:
                 done.result()
             writes = [pool.submit(write, server, body) for server in servers]
@@ -251,15 +251,17 @@ def main() -> None:
     parser.add_argument("programs", type=pathlib.Path, help="the folder of millraced")
     parser.add_argument("--series", type=int, default=100_000, help="counters; at least 1,000")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--live", action="store_true", help="send all counters scrape by scrape, which is slower")
+    parser.add_argument("--pool-threads", type=int, default=1, help="Millrace's setting; by default it scans on one core")
     parser.add_argument("--three-nodes", action="store_true", help="a replicated site instead of one node")
     parser.add_argument("--without-prometheus", action="store_true", help="it takes most of the time")
     options = parser.parse_args()
     kinds: list[type[Database]] = [Site if options.three_nodes else Node, VictoriaMetrics]
     with contextlib.ExitStack() as stack:
-        servers = [stack.enter_context(fresh(kind, options.programs))
+        servers = [stack.enter_context(fresh(kind, options.programs, f"pool_threads: {options.pool_threads}"))
                    for kind in kinds + ([] if options.without_prometheus else [Prometheus])]
         started = time.monotonic()
-        load(servers, options.series)
+        load(servers, options.series, options.live)
         wait_until_idle(servers)
         print(f"loaded in {time.monotonic() - started:.0f} s", file=sys.stderr)
         print(f"{options.series:,} counters\n")

@@ -5,6 +5,7 @@
 #include "client/wire/level.h"
 #include "node/promql/promql_list.h"
 #include "tests/support/query_rig.h"
+#include "tests/support/seed.h"
 
 static enum err (*real_step)(struct job *, struct job_env *, enum job_next *);
 static uint32_t level;
@@ -13,6 +14,20 @@ static enum err step_at_level(struct job *job, struct job_env *env, enum job_nex
 {
     env->level = level;
     return real_step(job, env, ret_next);
+}
+
+static struct bytes response_to(struct query_rig *rig, const struct promql_list *list)
+{
+    struct bytes out = {0};
+    struct job *job;
+    uint64_t bytes;
+
+    cr_assert_eq(promql_list_new(list, &bytes, &job), ERR_OK);
+    real_step = job->step;
+    job->step = step_at_level;
+    cr_assert_eq(query_rig_run(rig, job, 0, &out), ERR_OK, "%s", err_detail());
+    bytes_put_u8(&out, 0);
+    return out;
 }
 
 /* Selectors are separated by semicolons. The times are 1 s to 2 s. */
@@ -53,9 +68,7 @@ static void check(struct query_rig *rig, const struct example *example)
                                .last_ms = 2000,
                                .limit = example->limit};
     char selectors[64], expected[256];
-    struct bytes out = {0};
-    struct job *job;
-    uint64_t bytes;
+    struct bytes out;
 
     (void)snprintf(list.name, sizeof list.name, "%s", example->name);
     list.selectors = (struct slice){selectors, strlen(example->selectors)};
@@ -64,11 +77,7 @@ static void check(struct query_rig *rig, const struct example *example)
     (void)snprintf(expected, sizeof expected, "{'status':'success','data':%s}", example->data);
     for (char *at = expected; (at = strchr(at, '\'')) != NULL;)
         *at = '"';
-    cr_assert_eq(promql_list_new(&list, &bytes, &job), ERR_OK);
-    real_step = job->step;
-    job->step = step_at_level;
-    cr_assert_eq(query_rig_run(rig, job, 0, &out), ERR_OK, "%s", err_detail());
-    bytes_put_u8(&out, 0);
+    out = response_to(rig, &list);
     cr_assert_str_eq((char *)out.data, expected, "level %u: %s, not %s", level, (char *)out.data,
                      expected);
     bytes_fini(&out);
@@ -93,6 +102,60 @@ Test(promql_list, lists_are_the_same_at_both_levels_before_and_after_a_seal)
                 check(rig, &examples[i]);
         }
         query_rig_seal(rig);
+    }
+    query_rig_free(rig);
+}
+
+/* Hosts come and go, some lack a field or a tag, and another database shares the catalog. */
+static void write_hosts(struct query_rig *rig, const char *database, int64_t from_s, uint64_t *seed)
+{
+    uint64_t first = seed_below(seed, 300), gaps = seed_below(seed, 2);
+    struct bytes lines = {0};
+
+    for (uint64_t host = first; host < first + 200; host++) {
+        for (int64_t s = from_s; s < from_s + 10 && (!gaps || seed_below(seed, 30) > 0); s++) {
+            char line[96];
+
+            (void)snprintf(line, sizeof line, "m,%shost=%s%u,rack=r%u %s=1 %lld000000000\n",
+                           host % 150 < 5 ? "bay=1," : "", database, (unsigned)host,
+                           (unsigned)host / 140, gaps && host % 50 == 7 ? "g" : "f", (long long)s);
+            bytes_put_text(&lines, line);
+        }
+    }
+    query_rig_write(rig, database, (struct slice){(char *)lines.data, lines.size});
+    bytes_fini(&lines);
+}
+
+/* Below level 6, lists come from the newest sample of each series, and from each table's index. */
+Test(promql_list, shortcuts_through_the_indexes_do_not_change_a_list)
+{
+    static const char *const selectors[] = {"", "m_f", "m_g", "m_f{rack!='r1'}", "m_f{bay='1'}"};
+    static const char *const names[] = {"host", "rack", "bay", ""};
+    uint64_t seed = seed_of_run("promql_list");
+    struct query_rig *rig = query_rig_new(2);
+
+    for (int round = 0; round < 120; round++) {
+        const char *selector = selectors[seed_below(&seed, 5)], *name = names[seed_below(&seed, 4)];
+        struct promql_list list = {
+            .scope = {.database = "d", .plain_tables = ""},
+            .kind = name[0] != '\0' ? PROMQL_LIST_VALUES : PROMQL_LIST_LABELS,
+            .selectors = {selector, selector[0] != '\0' ? strlen(selector) + 1 : 0},
+            .first_ms = 1000 * (int64_t)seed_below(&seed, 40)};
+        struct bytes plain, pushed;
+
+        if (round % 20 == 0)
+            write_hosts(rig, round == 80 ? "e" : "d", 1 + round / 2, &seed);
+        if (round % 20 == 5)
+            query_rig_seal(rig);
+        list.last_ms = list.first_ms + 1000 * (int64_t)seed_below(&seed, 40);
+        (void)snprintf(list.name, sizeof list.name, "%s", name);
+        level = LEVEL_RANGES - 1;
+        plain = response_to(rig, &list);
+        level = LEVEL_RANGES;
+        pushed = response_to(rig, &list);
+        cr_assert_str_eq((char *)pushed.data, (char *)plain.data, "round %d", round);
+        bytes_fini(&plain);
+        bytes_fini(&pushed);
     }
     query_rig_free(rig);
 }

@@ -98,20 +98,23 @@ Test(range_function, a_step_does_not_depend_on_the_steps_before_it)
     enum { COUNT = 300, STEPS = 100 };
     uint64_t seed = seed_of_run("range_function");
 
-    for (uint32_t function = RANGE_INSTANT; function < RANGE_FUNCTION_END; function++) {
+    for (uint32_t round = 0; round < 600; round++) {
+        uint32_t function =
+            round < 100 ? 1 + round % (RANGE_FUNCTION_END - 1) : RANGE_RATE + round % 3;
+        uint64_t rarity = 2 + seed_below(&seed, 100); /* Of gaps and resets. */
         int64_t times_ms[COUNT], time_ms = 0;
         double values[COUNT], scratch[COUNT], all[STEPS], arguments[STEPS], value = 0, one;
         struct range_samples samples = {times_ms, values, scratch, COUNT};
         struct range_windows windows = {.function = function,
                                         .steps = STEPS,
-                                        .step_ms = 10 * (1 + (int64_t)seed_below(&seed, 5)),
+                                        .step_ms = 5 * (int64_t)seed_below(&seed, 9),
                                         .range_ms = 1 + (int64_t)seed_below(&seed, 200),
                                         .arguments = arguments};
         uint32_t found;
 
         for (uint32_t at = 0; at < COUNT; at++) {
-            time_ms += seed_below(&seed, 8) > 0 ? 10 : (int64_t)seed_below(&seed, 50);
-            value = seed_below(&seed, 20) > 0 ? value + (double)seed_below(&seed, 9) : 0;
+            time_ms += seed_below(&seed, rarity) > 0 ? 10 : (int64_t)seed_below(&seed, 30);
+            value = seed_below(&seed, rarity) > 0 ? value + (double)seed_below(&seed, 9) : 0;
             times_ms[at] = time_ms;
             values[at] = value;
             arguments[at % STEPS] = (double)seed_below(&seed, 11) / 10;

@@ -4,7 +4,7 @@
 #include "storage/range/range_stream.h"
 #include "tests/support/seed.h"
 
-enum { COUNT = 60000, STEPS = 200, PIECE_MAX = 3000, MEMORY_BYTES = 450 * 1024 };
+enum { COUNT = 60000, STEPS = 200, PIECE_MAX = 3000, MEMORY_BYTES = 540 * 1024 };
 
 static int64_t times_ns[COUNT], times_ms[COUNT];
 static uint64_t bits[COUNT];
@@ -23,9 +23,11 @@ static uint32_t make_series(uint64_t *seed)
     uint32_t count = 0;
 
     for (uint32_t at = 0; at < COUNT; at++) {
-        ms += (int64_t)seed_below(seed, 3);
-        times_ns[at] = ms * 1000000 + at;
-        present[at] = seed_below(seed, 10) > 0;
+        bool is_regular = at / 5000 % 2 == 0;
+
+        ms += is_regular ? 1 : (int64_t)seed_below(seed, 3);
+        times_ns[at] = ms * 1000000 + (is_regular ? at / 5000 * 5000 : at);
+        present[at] = seed_below(seed, is_regular ? 3000 : 10) > 0;
         bits[at] = seed_below(seed, 10) > 0 ? float_to_bits(at % 777) : RANGE_STALE_BITS;
         times_ms[count] = ms;
         memcpy(&values[count], &bits[at], sizeof *values);
