@@ -3,6 +3,8 @@
 #define SECOND_NS 1e9
 #define SAVED_NS  UINT64_C(250000000)
 #define QUEUE_NS  UINT64_C(500000000)
+#define PAUSE_NS  UINT64_C(750000000) /* The queue and a page. */
+#define PROBE_NS  UINT64_C(30000000000)
 
 enum {
     FIRST_RATE = 8000, /* Bytes per second, until a rate is measured. */
@@ -27,6 +29,7 @@ void pace_restart(struct pace *pace)
 {
     pace->rate = FIRST_RATE;
     pace->round_trip_ns = 0;
+    pace->probing = false;
     pace->value_bytes = FIRST_VALUE_BYTES;
 }
 
@@ -54,9 +57,18 @@ void pace_spend(struct pace *pace, uint64_t bytes, uint64_t now_ns)
 
 /* ---- Measuring ----------------------------------------------------------------------------- */
 
-struct pace_mark pace_mark(const struct pace *pace, bool alone, uint64_t now_ns)
+/* It also takes half a round trip, so that one which was measured too long corrects itself. */
+static bool is_paused(const struct pace *pace, uint64_t now_ns)
 {
-    return (struct pace_mark){now_ns, pace->acknowledged, alone};
+    return pace->probing && now_ns - pace->probed_ns < PAUSE_NS + pace->round_trip_ns / 2;
+}
+
+struct pace_mark pace_mark(struct pace *pace, bool alone, uint64_t now_ns)
+{
+    bool probes = pace->probing && (alone || !is_paused(pace, now_ns));
+
+    pace->probing &= !probes;
+    return (struct pace_mark){now_ns, pace->acknowledged, alone, probes};
 }
 
 void pace_acknowledged(struct pace *pace, struct pace_mark mark, uint64_t bytes, uint64_t now_ns)
@@ -64,9 +76,18 @@ void pace_acknowledged(struct pace *pace, struct pace_mark mark, uint64_t bytes,
     uint64_t took_ns = now_ns > mark.sent_ns ? now_ns - mark.sent_ns : 1;
     double rate;
 
+    if (pace->round_trip_ns == 0)
+        pace->probed_ns = now_ns;
+    if (!mark.alone && now_ns - pace->probed_ns > PROBE_NS) {
+        pace->probed_ns = now_ns;
+        pace->probing = true;
+    }
     if (pace->round_trip_ns == 0 || took_ns < pace->round_trip_ns)
         pace->round_trip_ns = took_ns;
-    else if (mark.alone && bytes <= PACE_WINDOW_MIN) /* The path may have become longer. */
+    else if (mark.probes) /* A link that has just become much slower still has a queue. */
+        pace->round_trip_ns +=
+            (uint64_t)clamp((double)(took_ns - pace->round_trip_ns), 0, QUEUE_NS);
+    else if (mark.alone && bytes <= PACE_WINDOW_MIN) /* It has met no queue either. */
         pace->round_trip_ns += (took_ns - pace->round_trip_ns) / 4;
     pace->acknowledged += bytes;
     rate = (double)(pace->acknowledged - mark.acknowledged) * SECOND_NS / (double)took_ns;
@@ -105,9 +126,11 @@ uint64_t pace_page(const struct pace *pace)
     return (uint64_t)clamp(bytes / pace->value_bytes, 1, PAGE_VALUES_MAX);
 }
 
-uint64_t pace_room(const struct pace *pace, uint64_t bytes, uint64_t values)
+uint64_t pace_room(const struct pace *pace, uint64_t bytes, uint64_t values, uint64_t now_ns)
 {
     double taken = (double)bytes + (double)values * pace->value_bytes;
 
+    if (bytes > 0 && is_paused(pace, now_ns))
+        return 0;
     return taken < (double)pace_window(pace) ? pace_page(pace) : 0;
 }

@@ -9,6 +9,8 @@
  * RATE     Each acknowledgment measures the bytes acknowledged while it was awaited. A higher rate
  *          is believed at once, so the window grows until a queue forms. A lower rate is believed
  *          only if there was a queue, since otherwise the sender had too little to send.
+ * PROBE    A path that has become longer looks like a queue. So every 30 s a busy sender pauses
+ *          until its queue must be gone, and measures the round trip.
  *
  * Thread   One at a time.
  */
@@ -25,6 +27,8 @@ struct pace {
     uint64_t paid_ns;       /* When the bucket is full again. */
     double rate;            /* Bytes per second. */
     uint64_t round_trip_ns; /* Without a queue; 0: not measured yet. */
+    uint64_t probed_ns;     /* When the last pause began. */
+    bool probing;           /* Nothing was sent since that pause ended. */
     uint64_t acknowledged;  /* Bytes so far. */
     double value_bytes;     /* What a value has recently taken on the wire. */
 };
@@ -32,7 +36,8 @@ struct pace {
 /** What pace_acknowledged() needs to know of the moment of sending. */
 struct pace_mark {
     uint64_t sent_ns, acknowledged;
-    bool alone; /* Nothing else was in flight. */
+    bool alone;  /* Nothing else was in flight. */
+    bool probes; /* It is the first after a pause. */
 };
 
 void pace_init(struct pace *pace, uint64_t cap);
@@ -46,7 +51,7 @@ uint64_t pace_due_ns(const struct pace *pace);
 /** Charge a piece to the bucket. */
 void pace_spend(struct pace *pace, uint64_t bytes, uint64_t now_ns);
 
-struct pace_mark pace_mark(const struct pace *pace, bool alone, uint64_t now_ns);
+struct pace_mark pace_mark(struct pace *pace, bool alone, uint64_t now_ns);
 void pace_acknowledged(struct pace *pace, struct pace_mark mark, uint64_t bytes, uint64_t now_ns);
 /** So many values have become so many bytes. */
 void pace_encoded(struct pace *pace, uint64_t values, uint64_t bytes);
@@ -56,6 +61,6 @@ uint64_t pace_window(const struct pace *pace);
 /** Values that are worth sending together, at least 1. */
 uint64_t pace_page(const struct pace *pace);
 /** Values for the next page, given the bytes in flight and the values not yet encoded; 0: wait. */
-uint64_t pace_room(const struct pace *pace, uint64_t bytes, uint64_t values);
+uint64_t pace_room(const struct pace *pace, uint64_t bytes, uint64_t values, uint64_t now_ns);
 
 #endif

@@ -26,7 +26,7 @@
 enum {
     REMOTE_NAMES_BYTES = 16 * 1024 * 1024,
     REMOTE_FLIGHT_BYTES = 2 * PACE_WINDOW_MAX,
-    REMOTE_BLOCK_BYTES = 1024 * 1024, /* Before compression, unless the center wants less. */
+    REMOTE_BLOCK_BYTES = 1024 * 1024, /* Before compression; only one value may be larger. */
 };
 
 struct remote_shard {
@@ -52,10 +52,9 @@ struct remote {
     uint64_t flight_bytes;       /* Of the blocks that are not acknowledged. */
     uint32_t flights_sent;       /* Blocks whose response is awaited. */
     uint64_t requests;
-    uint64_t newest_ns;       /* When the latest block that is acknowledged was sent. */
-    uint64_t block_bytes_max; /* Only a single value may make a larger block. */
-    struct err_note failure;  /* A block could not be made. */
-    bool types_changed;       /* The center has reported a type conflict. */
+    uint64_t newest_ns;      /* When the latest block that is acknowledged was sent. */
+    struct err_note failure; /* A block could not be made. */
+    bool types_changed;      /* The center has reported a type conflict. */
 
     /* remote_rows.c */
     struct rows *rows;    /* Owned; NULL without a claim. */

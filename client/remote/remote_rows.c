@@ -308,7 +308,7 @@ static enum err add_row(struct writer *writer, struct series *series, uint32_t r
     int64_t time_ns = (int64_t)writer->reader.times[row];
     enum err err = ERR_OK;
 
-    if (remote->collected_bytes + bytes > remote->block_bytes_max && remote->collected_values > 0)
+    if (remote->collected_bytes + bytes > REMOTE_BLOCK_BYTES && remote->collected_values > 0)
         err = send_down_to(remote, REMOTE_FLIGHT_BYTES);
     if (err != ERR_OK)
         return err;
@@ -358,8 +358,7 @@ static enum err write_row(struct writer *writer, struct series *series, uint32_t
         }
         if (column->type == FIELD_STRING)
             text = target_page_text(column, row);
-        if (count == FIELD_COUNT_MAX ||
-            (count > 0 && bytes + text.size > writer->remote->block_bytes_max)) {
+        if (count == FIELD_COUNT_MAX || (count > 0 && bytes + text.size > REMOTE_BLOCK_BYTES)) {
             enum err err = add_row(writer, series, row, count, bytes, has_text);
 
             if (err != ERR_OK)

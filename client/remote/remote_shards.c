@@ -17,7 +17,7 @@
 
 #define CUTOFF_NS UINT64_C(60000000000) /* How long a cutoff is believed: retentions change. */
 
-enum { WINDOW = 64, BLOCK_BYTES_MIN = 4096 };
+enum { WINDOW = 64 }; /* Blocks in flight for one shard. */
 
 struct flight {
     struct sender_item item; /* First, so that a pointer to it is one to the flight. */
@@ -198,7 +198,7 @@ enum err remote_shards_turn(void *ctx, uint64_t *wake_ns, bool *awaits)
     return err;
 }
 
-/* ---- Values that the center never takes ---------------------------------------------------- */
+/* ---- Rows that are too old for the center -------------------------------------------------- */
 
 /* Report the values of a section with timestamps up to `last_ns`. */
 static enum err refuse_section(struct remote *remote, struct block *block, uint32_t at,
@@ -251,8 +251,7 @@ static enum err empty(struct batch *batch)
 }
 
 /* Report the rows up to `last_ns` with this thread's error, and take them out of the batch. */
-static enum err refuse_rows(struct remote *remote, struct batch *batch, enum target_reason reason,
-                            int64_t last_ns)
+static enum err refuse_rows(struct remote *remote, struct batch *batch, int64_t last_ns)
 {
     struct block_view view = view_of(batch);
     struct batch *old = NULL;
@@ -266,7 +265,7 @@ static enum err refuse_rows(struct remote *remote, struct batch *batch, enum tar
     err = block_load(&view, &block);
     for (uint32_t i = 0; err == ERR_OK && i < block_sections(block); i++)
         err = refuse_section(remote, block, i, last_ns,
-                             (struct target_refusal){.reason = reason, .text = why.detail});
+                             (struct target_refusal){.reason = TARGET_TOO_OLD, .text = why.detail});
     block_free(block);
     if (err != ERR_OK)
         return err;
@@ -275,17 +274,6 @@ static enum err refuse_rows(struct remote *remote, struct batch *batch, enum tar
     err = batch_split(batch, last_ns + 1, &old);
     batch_free(old);
     return err;
-}
-
-/* A block that is too large ends the claim, and its pages are repeated in smaller ones. So a value
- * that is too large by itself is eventually alone. */
-static enum err refuse_size(struct remote *remote, struct batch *batch)
-{
-    if (batch->points == 1)
-        return refuse_rows(remote, batch, TARGET_TOO_LARGE, INT64_MAX);
-    if (remote->block_bytes_max / 2 >= BLOCK_BYTES_MIN)
-        remote->block_bytes_max /= 2;
-    return ERR_TOO_LARGE;
 }
 
 /* ---- Responses ----------------------------------------------------------------------------- */
@@ -326,9 +314,7 @@ static enum err take_error(struct remote *remote, struct flight *flight, const u
     if (err == ERR_TOO_OLD && error.cutoff_ns > INT64_MIN) {
         shard->cutoff_ns = error.cutoff_ns;
         shard->cutoff_ends_ns = clk_now_ns() + CUTOFF_NS;
-        err = refuse_rows(remote, flight->batch, TARGET_TOO_OLD, error.cutoff_ns - 1);
-    } else if (err == ERR_TOO_LARGE) {
-        err = refuse_size(remote, flight->batch);
+        err = refuse_rows(remote, flight->batch, error.cutoff_ns - 1);
     } else {
         answer = sender_answer_of(err, error.retry_ms);
         err = put_off(remote, shard, &error, err, &retry_ns);

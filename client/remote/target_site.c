@@ -137,7 +137,7 @@ static uint64_t site_room(struct target *target)
 {
     const struct remote *remote = remote_of(target);
 
-    return pace_room(&remote->pace, remote->flight_bytes, remote->collected_values);
+    return pace_room(&remote->pace, remote->flight_bytes, remote->collected_values, clk_now_ns());
 }
 
 static enum err site_write(struct target *target, const struct target_page *page)
@@ -352,6 +352,8 @@ static enum err site_query(struct target *target, const struct query *query,
         keep_tables(&result->columns);
     if (err == ERR_OK)
         err = result_order(result, query->fields, query->field_count, 0);
+    if (err == ERR_OK && query->about == QUERY_TABLES)
+        result_fold(result); /* Each shard lists its own. */
     call_fini(&call);
     free(to);
     return err;
@@ -401,7 +403,6 @@ enum err target_site_new(const struct target_options *options, struct target **r
                       (int)NAME_SIZE_MAX);
     remote->target.state.is_site = true;
     remote->configured = remote->target.state.tag;
-    remote->block_bytes_max = REMOTE_BLOCK_BYTES;
     pace_init(&remote->pace, options->bytes_per_second);
     if (err == ERR_OK)
         err = remote_link_new(&remote->target, &remote->pace, &events, &remote->link);

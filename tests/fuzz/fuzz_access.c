@@ -20,7 +20,7 @@ static void try_order(const uint8_t *data, size_t size)
         return;
     access_put_order(&order, &bytes);
     CHECK(access_get_order(bytes.data, bytes.size, &back) == ERR_OK);
-    CHECK(slice_equal(order.name, back.name));
+    CHECK(slice_equal(order.name, back.name) && slice_equal(order.tag, back.tag));
     err = access_apply(&access, &order);
     CHECK((err == ERR_OK) == (order.op == ACCESS_SET || order.op == ACCESS_LIST));
     access_fini(&access);
@@ -33,6 +33,7 @@ static void try_book(const uint8_t *data, size_t size)
     struct bytes bytes = {0}, again = {0};
     struct access access, back;
 
+    (void)access_listed_tag((struct slice){(const char *)data, size}, slice_from_text("ship"));
     if (access_get(&reader, &access) != ERR_OK)
         return;
     access_put(&access, true, &bytes);

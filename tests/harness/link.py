@@ -35,6 +35,7 @@ class Link:
         self.delay = delay
         self.connections = 0  # Passed on so far.
         self.history: list[tuple[float, int]] = []  # time.monotonic() and size of each piece toward the server.
+        self.captured = bytearray()  # Those pieces. Both stay empty without `keep_history`.
         self._keep_history = keep_history
         self._bytes = [0, 0]
         self._free_at = [0.0, 0.0]
@@ -172,6 +173,7 @@ class Link:
                 self._bytes[way] += len(data)
                 if self._keep_history and way == UP:
                     self.history.append((time.monotonic(), len(data)))
+                    self.captured += data
                 await sink.drain()
             except OSError:  # The other direction may still have bytes to deliver.
                 sink.close()

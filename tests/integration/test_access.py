@@ -14,6 +14,7 @@ from harness import mqtt, prometheus_wire as wire
 from harness.frames import AUTH, ERROR, LEASE, STATUS, WRITE, exchange, frame, hello
 from harness.marks import GET, LIST, POSITION, REMOVE, ROLLUP, UPLINK, mark_frame
 from harness.messages import STORED, Device
+from harness.target import Target
 from harness.tls import Pki, ask, configure, connect, settings, uri
 
 PAGE = ROOT / "docs/operate/authentication.md"
@@ -226,6 +227,27 @@ def test_the_table_of_the_manual_is_true(site, who):
     for row in rows:
         got = OPERATIONS[row[0]](site, who)
         assert set(got) == {row[column] == "yes"}, (row[0], got)
+
+
+def test_a_client_with_a_tag_may_only_run_an_uplink(site):
+    site.add("ship", "writer", "--tag", "site=ship")
+    for name, operation in list(OPERATIONS.items())[1:]:
+        assert not any(operation(site, "ship")), name
+    assert not site.get("ship", "/query?db=plant&q=SHOW+DATABASES")
+    with connect(site.node.native, site.context("nobody")) as secure:
+        exchange(secure, hello(b"test level 6"))
+        exchange(secure, frame(AUTH, 0, site.tokens["ship"].encode()))
+        # Whatever is added later is denied too, until it checks the tag.
+        responses = {kind: exchange(secure, frame(kind)) for kind in range(128) if kind not in (1, 17, AUTH)}
+    allowed = {kind for kind, (response, payload) in responses.items() if (response, payload[:1]) != (ERROR, b"\x13")}
+    assert allowed == {4, 8, WRITE, 12, 20, 58, 74, 106, 108}  # USE (58) is judged by its database, as above.
+
+    site.pki.leaf("ship", uri("client/ship"))
+    with Target(site.cluster.natives(), tls_ca=site.pki.path("ca.crt"), tls_cert=site.pki.path("ship.crt"),
+                tls_key=site.pki.path("ship.key"), into="fleet") as target:
+        target.claim()
+        target.store([ROW.strip()])
+    assert site.admin("export", "--db", "fleet") == ROW.replace("id=7", "id=7,site=ship")
 
 
 def test_a_client_keeps_to_its_databases(site):

@@ -5,10 +5,14 @@ add_library(test_support STATIC certs.c contents.c entries.c golden_columns.c me
 target_link_libraries(test_support PUBLIC base PRIVATE warnings)
 target_compile_definitions(test_support PRIVATE TESTS_DIR="${PROJECT_SOURCE_DIR}/tests")
 
-# A program with the library, which integration tests start.
+# Programs that integration tests start.
 add_executable(message_writer message_writer.c)
 target_link_libraries(message_writer PRIVATE millrace_shared sanitizers warnings Threads::Threads)
 add_dependencies(programs message_writer)
+
+add_executable(target_driver target_driver.c)
+target_link_libraries(target_driver PRIVATE remote_http warnings)
+add_dependencies(programs target_driver)
 
 # A site that client tests talk to.
 add_library(fake_site STATIC fake_site.c fake_store.c)

@@ -18,7 +18,7 @@ enum {
     GZIP_WINDOW = 15 + 16,
     GZIP_MEMORY = 8,
     HEADERS_COST = 200, /* Bytes of a request besides its URL, credentials and body. */
-    MESSAGE_MAX = 200,
+    MESSAGE_MAX = 156,  /* With the server and the status, it fills an error. */
     RESPONSE_MAX = 1024 * 1024,
 };
 
@@ -28,7 +28,7 @@ struct http_post {
     CURLM *multi;               /* Owned: it keeps the connection. */
     CURL *easy;                 /* Owned. */
     struct curl_slist *headers; /* Owned. */
-    char server[80];            /* For messages: the rest of the URL may hold a password. */
+    char server[64];            /* For messages: the rest of the URL may hold a password. */
     uint64_t headers_size;
     atomic_bool interrupted;
 
@@ -204,11 +204,12 @@ enum err http_post_send(struct http_post *post, struct slice text,
         return err;
     while (post->message_size > 0 && post->message[post->message_size - 1] == ' ')
         post->message_size--;
+    post->message[post->message_size] = '\0';
     *ret_response = (struct http_post_response){.body_size = post->body.size};
     (void)curl_easy_getinfo(post->easy, CURLINFO_RESPONSE_CODE, &ret_response->status);
-    (void)err_set(ERR_OK, "%s responded with status %ld%s%.*s", post->server, ret_response->status,
-                  post->message_size > 0 ? ": " : "", (int)post->message_size, post->message);
-    (void)snprintf(ret_response->text, sizeof ret_response->text, "%s", err_detail());
+    (void)snprintf(ret_response->text, sizeof ret_response->text, "%s responded with status %d%s%s",
+                   post->server, (int)ret_response->status, post->message_size > 0 ? ": " : "",
+                   post->message);
     return ERR_OK;
 }
 

@@ -249,6 +249,52 @@ Test(store, admits_entries_that_follow_those_in_flight)
     cr_assert_eq(find("cpu", "b"), 1);
 }
 
+static enum err admit_bound(const struct entries_value *value, const char *host)
+{
+    struct buf *entry = entries_block(&(struct entries_from){0}, value, 1);
+    struct entry_header header;
+    bool duplicate;
+    enum err err;
+
+    cr_assert_eq(entry_check(entry->bytes, entry->size, &header), ERR_OK);
+    header.tag = entry_tag_hash(slice_from_text("host"), slice_from_text(host));
+    cr_assert_eq(entry_write_header(&entry, &header), ERR_OK);
+    err = store_admit(replica.store, entry, 1, &duplicate);
+    store_forget_tentative(replica.store);
+    buf_unref(entry);
+    return err;
+}
+
+Test(store, admits_only_series_with_the_tag_of_the_entry)
+{
+    struct entries_value a = cpu("a", 1, 1);
+
+    cr_assert_eq(admit_bound(&a, "b"), ERR_DENIED);
+    cr_assert_eq(admit_bound(&a, "a"), ERR_OK);
+    store_rig_write(&replica, &(struct entries_from){0}, &a, 1);
+    a.id = 1;
+    for (int sealed = 0; sealed < 2; sealed++) {
+        cr_assert_eq(admit_bound(&a, "b"), ERR_DENIED);
+        cr_assert_eq(admit_bound(&a, "a"), ERR_OK);
+        cr_assert_eq(store_rig_seal(&replica), ERR_OK);
+    }
+}
+
+Test(store, a_fence_holds_only_until_the_next_entry_is_admitted)
+{
+    struct entries_value a = cpu("a", 1, 1);
+    bool duplicate;
+
+    cr_assert_eq(store_check_fence(replica.store, 7, 5, 0), ERR_SEQUENCE);
+    store_rig_write(&replica, &(struct entries_from){0, 7, 5, 1}, &a, 1);
+    cr_assert_eq(store_check_fence(replica.store, 7, 5, 1), ERR_OK);
+    cr_assert_eq(admit(&(struct entries_from){0, 7, 5, 2}, &a, &duplicate), ERR_OK);
+    cr_assert_eq(store_check_fence(replica.store, 7, 5, 1), ERR_SEQUENCE);
+    cr_assert_eq(store_check_fence(replica.store, 7, 5, 0), ERR_OK);
+    cr_assert_eq(admit(&(struct entries_from){0, 7, 6, 1}, &a, &duplicate), ERR_OK);
+    cr_assert_eq(store_check_fence(replica.store, 7, 5, 0), ERR_SEQUENCE);
+}
+
 Test(store, takes_back_the_entry_that_was_not_proposed)
 {
     struct entries_value a = cpu("a", 1, 1);

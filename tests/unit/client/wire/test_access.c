@@ -100,29 +100,41 @@ Test(access, there_are_so_many_clients)
 Test(access, an_order_that_makes_no_sense_is_refused)
 {
     static const struct access_order good[] = {
-        {ACCESS_SET, {"a", 1}, ACCESS_WRITER, {NULL, 0}, {NULL, 0}, {1, ACCESS_LIMIT_MAX, 3, 4}},
-        {ACCESS_SET, {"a.B-1_", 6}, ACCESS_READER | ACCESS_WRITER, {"\1x", 2}, {NULL, 0}, {0}},
-        {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, {NULL, 0}, {NULL, 0}, {0}},
-        {ACCESS_DROP, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}},
-        {ACCESS_ADD_TOKEN, {"a", 1}, 0, {NULL, 0}, {"0123456789abcdef0123456789abcdef", 32}, {0}},
-        {ACCESS_LIST, {NULL, 0}, 0, {NULL, 0}, {NULL, 0}, {0}},
+        {ACCESS_SET,
+         {"a", 1},
+         ACCESS_WRITER,
+         {NULL, 0},
+         {NULL, 0},
+         {1, ACCESS_LIMIT_MAX, 3, 4},
+         {0}},
+        {ACCESS_SET, {"a.B-1_", 6}, ACCESS_READER | ACCESS_WRITER, {"\1x", 2}, {NULL, 0}, {0}, {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, {NULL, 0}, {NULL, 0}, {0}, {0}},
+        {ACCESS_DROP, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}, {0}},
+        {ACCESS_ADD_TOKEN,
+         {"a", 1},
+         0,
+         {NULL, 0},
+         {"0123456789abcdef0123456789abcdef", 32},
+         {0},
+         {0}},
+        {ACCESS_LIST, {NULL, 0}, 0, {NULL, 0}, {NULL, 0}, {0}, {0}},
     };
     static const struct access_order bad[] = {
-        {ACCESS_SET, {"a", 1}, ACCESS_WRITER, {NULL, 0}, {NULL, 0}, {0, ACCESS_LIMIT_MAX + 1}},
-        {ACCESS_DROP, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {1}},
-        {0, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}},
-        {ACCESS_LIST + 1, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}},
-        {ACCESS_SET, {"", 0}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}},
-        {ACCESS_SET, {"a b", 3}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}},
-        {ACCESS_SET, {"a\0b", 3}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}},
-        {ACCESS_SET, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}},
-        {ACCESS_SET, {"a", 1}, 8, {NULL, 0}, {NULL, 0}, {0}},
-        {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\0", 1}, {NULL, 0}, {0}},
-        {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\5plan", 5}, {NULL, 0}, {0}},
-        {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, {"\1x", 2}, {NULL, 0}, {0}},
-        {ACCESS_DROP, {"a", 1}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}},
-        {ACCESS_ADD_TOKEN, {"a", 1}, 0, {NULL, 0}, {"short", 5}, {0}},
-        {ACCESS_LIST, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_WRITER, {NULL, 0}, {NULL, 0}, {0, ACCESS_LIMIT_MAX + 1}, {0}},
+        {ACCESS_DROP, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {1}, {0}},
+        {0, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}, {0}},
+        {ACCESS_LIST + 1, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}, {0}},
+        {ACCESS_SET, {"", 0}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}, {0}},
+        {ACCESS_SET, {"a b", 3}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}, {0}},
+        {ACCESS_SET, {"a\0b", 3}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}, {0}},
+        {ACCESS_SET, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}, {0}},
+        {ACCESS_SET, {"a", 1}, 8, {NULL, 0}, {NULL, 0}, {0}, {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\0", 1}, {NULL, 0}, {0}, {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\5plan", 5}, {NULL, 0}, {0}, {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, {"\1x", 2}, {NULL, 0}, {0}, {0}},
+        {ACCESS_DROP, {"a", 1}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}, {0}},
+        {ACCESS_ADD_TOKEN, {"a", 1}, 0, {NULL, 0}, {"short", 5}, {0}, {0}},
+        {ACCESS_LIST, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}, {0}},
     };
     struct access_order back;
     struct bytes bytes = {0};
@@ -213,4 +225,91 @@ Test(access, strangers_have_less_time_in_a_crowd)
     cr_assert(access_stranger_is_late(5001, 0));
     cr_assert_not(access_stranger_is_late(1000, 256));
     cr_assert(access_stranger_is_late(1001, 256));
+}
+
+/* ---- Bound tags ---------------------------------------------------------------------------- */
+
+static enum err bind_ship(uint8_t roles, struct slice tag)
+{
+    struct access_order order = {
+        .op = ACCESS_SET, .name = SLICE("ship"), .roles = roles, .databases = SLICE("\5fleet")};
+    struct bytes bytes = {0};
+    enum err err;
+
+    order.tag = tag;
+    access_put_order(&order, &bytes);
+    err = access_get_order(bytes.data, bytes.size, &order);
+    if (err == ERR_OK)
+        err = access_apply(&book, &order);
+    bytes_fini(&bytes);
+    return err;
+}
+
+Test(access, a_bound_client_has_no_ordinary_role)
+{
+    struct access_key key = {.kind = ACCESS_CERTIFICATE, .name = "ship"};
+    struct tag tag;
+
+    cr_assert_eq(bind_ship(ACCESS_WRITER, SLICE("site=a=b")), ERR_OK);
+    cr_assert(access_bound_tag(&book, &key, &tag));
+    cr_assert(slice_equal(tag.name, SLICE("site")) && slice_equal(tag.value, SLICE("a=b")));
+    cr_assert_eq(access_judge(&book, &key, ACCESS_ROLES, SLICE("fleet")), ERR_DENIED);
+    cr_assert_eq(access_judge(&book, &key, ACCESS_BOUND, SLICE("fleet")), ERR_OK);
+    cr_assert_eq(access_judge(&book, &key, ACCESS_BOUND, SLICE("plant")), ERR_DENIED);
+
+    cr_assert_eq(bind_ship(ACCESS_WRITER, SLICE("")), ERR_OK);
+    cr_assert_not(access_bound_tag(&book, &key, &tag));
+    cr_assert_eq(access_judge(&book, &key, ACCESS_WRITER, SLICE("fleet")), ERR_OK);
+    cr_assert_eq(access_judge(&book, &key, ACCESS_BOUND, SLICE("fleet")), ERR_DENIED);
+    access_fini(&book);
+}
+
+Test(access, only_a_writer_is_bound_and_only_to_a_valid_tag)
+{
+    static const char *const wrong[] = {"site", "=a", "a=", "time=1", "a=b\n", "a\\=b", "a=b\\"};
+    char long_tag[ACCESS_TAG_MAX + 3] = "a=";
+
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+        cr_assert_eq(bind_ship(ACCESS_WRITER, slice_from_text(wrong[i])), ERR_INVALID, "%zu", i);
+    cr_assert_eq(bind_ship(ACCESS_WRITER | ACCESS_READER, SLICE("a=b")), ERR_INVALID);
+    memset(long_tag + 2, 'x', sizeof long_tag - 2);
+    cr_assert_eq(bind_ship(ACCESS_WRITER, (struct slice){long_tag, sizeof long_tag}), ERR_INVALID);
+    cr_assert_eq(bind_ship(ACCESS_WRITER, (struct slice){long_tag, sizeof long_tag - 1}), ERR_OK);
+    access_fini(&book);
+}
+
+Test(access, a_tag_is_saved_with_its_client_and_listed_after_the_last_one)
+{
+    struct bytes saved = {0}, list = {0};
+    FILE *file = fopen(GOLDEN_DIR "/clients_bound_v1.bin", "rb");
+    struct access_info info;
+    struct reader reader;
+    uint8_t golden[512];
+    size_t size;
+
+    cr_assert_eq(bind_ship(ACCESS_WRITER, SLICE("site=ship-7")), ERR_OK);
+    cr_assert_eq(apply(ACCESS_ADD_TOKEN, "ship", 0, SLICE(""), "key"), ERR_OK);
+    cr_assert_eq(apply(ACCESS_SET, "boss", ACCESS_ADMIN, SLICE(""), NULL), ERR_OK);
+    access_put(&book, true, &saved);
+    access_fini(&book);
+    cr_assert_not_null(file);
+    size = fread(golden, 1, sizeof golden, file);
+    cr_assert_eq(fclose(file), 0);
+    cr_assert(size == saved.size && memcmp(golden, saved.data, size) == 0);
+    reader = reader_on(golden, size);
+    cr_assert_eq(access_get(&reader, &book), ERR_OK);
+    cr_assert_str_eq(by_token("key")->tag, "site=ship-7");
+
+    access_put(&book, false, &list);
+    reader = reader_on(list.data, list.size);
+    for (uint32_t count = reader_u32(&reader); count > 0; count--) {
+        struct slice tag;
+
+        cr_assert_eq(access_get_info(&reader, &info), ERR_OK);
+        tag = access_listed_tag((struct slice){(const char *)list.data, list.size}, info.name);
+        cr_assert(slice_equal(tag, count == 2 ? SLICE("site=ship-7") : SLICE("")));
+    }
+    bytes_fini(&saved);
+    bytes_fini(&list);
+    access_fini(&book);
 }

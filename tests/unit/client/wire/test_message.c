@@ -727,6 +727,22 @@ Test(message, delete_comes_back_as_it_was)
     bytes_fini(&bytes);
 }
 
+Test(message, a_fenced_delete_names_no_shard_that_an_older_node_has)
+{
+    struct message_delete sent = {7, {TOMBSTONE, sizeof TOMBSTONE - 1}, {9, 10, 11}}, back;
+    struct bytes bytes = {0};
+
+    message_put_delete(&sent, &bytes);
+    cr_assert_arr_eq(bytes.data, "\7\0\0\x80\11\0\0\0\0\0\0\0\12\0\0\0\13\0\0\0\0\0\0\0", 24);
+    cr_assert_eq(message_get_delete(bytes.data, bytes.size, &back), ERR_OK, "%s", err_detail());
+    cr_assert(back.shard == 7 && slice_equal(back.tombstone, sent.tombstone));
+    cr_assert(back.fence.producer == 9 && back.fence.epoch == 10 && back.fence.sequence == 11);
+    assert_only_whole(decode_delete, &bytes);
+    bytes.data[MESSAGE_FENCE_AT] = 0;
+    cr_assert_eq(message_get_delete(bytes.data, bytes.size, &back), ERR_INVALID);
+    bytes_fini(&bytes);
+}
+
 /* ---- Bytes that never change ----------------------------------------------------------------- */
 
 /* One frame behind the other. */
