@@ -130,7 +130,8 @@ add_subdirectory(node)
 add_subdirectory(loadgen)
 
 add_custom_target(programs DEPENDS
-    millraced millrace_cli millrace-gateway millrace-loadgen millrace_shared millrace_static example)
+    millraced millrace_cli millrace-gateway millrace-loadgen millrace_shared millrace_static example
+    example_arrow)
 if(TARGET millrace_python)
     add_dependencies(programs millrace_python)
 endif()

@@ -259,6 +259,7 @@ if wanted clients && build release programs; then
     export MILLRACE_BIN="$PWD/build/release/bin"
     run clients tests/clients/run.py
     run clients-sessions tests/clients/sessions.py
+    run clients-python tests/clients/python_package.py
     run clients-devices tests/clients/devices.py
     run clients-page tests/clients/page.py
     run clients-promtool tests/clients/promtool.py

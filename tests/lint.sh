@@ -23,7 +23,8 @@ flake8) flake8 ;;
 mypy)
     MYPYPATH=tests:docs:tests/bench:tests/fleet:tests/integration \
         mypy --cache-dir build/mypy --explicit-package-bases --ignore-missing-imports \
-        $(files -name '*.py' ! -name 'test_*' ! -name conftest.py)
+        $(files -name '*.py' ! -name 'test_*' ! -name conftest.py ! -path './client/python/millrace/*')
+    mypy --cache-dir build/mypy --strict --ignore-missing-imports client/python/millrace
     ;;
 ansible-lint) cd ansible && ansible-lint --offline --nocolor --profile production ;;
 clang-tidy)
@@ -34,7 +35,7 @@ clang-tidy)
     esac
     clang-tidy --quiet "$@" -- -std=gnu11 -I. -Iclient -fno-caret-diagnostics -D_GNU_SOURCE \
         -DMILLRACE_VERSION_TEXT='"0"' -DSIMD_TABLE=simd_kernels_scalar \
-        -isystem /usr/include/modbus \
+        -isystem /usr/include/modbus $(pkg-config --cflags python3 | sed 's/-I/-isystem /g') \
         -isystem /usr/share/include/llhttp # Where Debian 12 has that header.
     ;;
 *) echo "$linter: unknown" >&2; exit 2 ;;

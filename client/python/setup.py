@@ -8,8 +8,8 @@ import re
 import shutil
 import subprocess
 
-from setuptools import Extension, setup  # type: ignore[import,unused-ignore]
-from setuptools.command.build_ext import build_ext  # type: ignore[import,unused-ignore]
+from setuptools import Extension, setup
+from setuptools.command.build_ext import build_ext
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 LIBRARIES = ["libuv", "jansson", "libssl", "libcrypto"]

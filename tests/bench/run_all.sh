@@ -32,6 +32,7 @@ git describe --always --dirty >"$results/commit.txt"
 
 run history tests/bench/peers/history.py $bin
 run promql tests/bench/peers/promql.py $bin
+run frames tests/bench/peers/frames.py $bin
 run trickle tests/bench/peers/trickle.py $bin --only site budget victoria-metrics
 run floors tests/bench/peers/floors.py $bin --seconds 2
 run singles tests/bench/bench_singles.py $bin --rows 40000

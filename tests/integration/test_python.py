@@ -1,4 +1,7 @@
-"""Runs tests/python/test_package.py in an interpreter of its own, which must load a sanitizer's runtime first."""
+"""Text queries and Arrow, from Python and from C.
+
+tests/python/test_package.py runs in an interpreter of its own, which must load a sanitizer's runtime first.
+"""
 import re
 
 from harness import BIN, ROOT, TIMEOUT, cannot_run, must, run
@@ -20,3 +23,14 @@ def test_python_package(tmp_path):
     must(run(PYTHON, "-B", "-m", "pytest", "-q", "--capture=sys", "-p", "no:cacheprovider",
              "--basetemp", tmp_path / "run", ROOT / "tests/python/test_package.py", environment=environment,
              timeout=10 * TIMEOUT))
+
+
+def test_c_example_of_text_queries(make_cluster):
+    cluster = make_cluster(nodes=1).start()
+    cluster.nodes[0].write("/write?db=plant", "pump,id=7 a=1,b=2i 1\npump,id=7 a=2 2\n")
+    address = f"millrace://{cluster.natives()}/plant"
+    assert must(run(BIN / "example_arrow", address, "SELECT * FROM pump; SELECT count(a) FROM pump")).splitlines() == [
+        "time (tsn:UTC): 2 values", "a (g): 2 values", "b (l): 1 values", "id (i): 2 values",
+        "time (tsn:UTC): 1 values", "count (l): 1 values"]
+    failed = run(BIN / "example_arrow", address, "SELEC")
+    assert failed.returncode == 1 and "error parsing query" in failed.stderr

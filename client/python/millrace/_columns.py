@@ -51,7 +51,8 @@ def _fields(name: str, values: list[Any]) -> Column:
     if not set(map(type, values)) <= {float, str, type(None)}:
         values = [_values.field(name, value) for value in values]
     values = [value if value == value else None for value in values]
-    kinds = {str if kind is bytes or issubclass(kind, str) else kind for kind in set(map(type, values))} - {type(None)}
+    kinds: set[Any] = {str if issubclass(kind, (str, bytes)) else kind for kind in set(map(type, values))}
+    kinds.discard(type(None))
     if kinds <= {str}:
         return _strings(name, values)
     if kinds == {bool}:

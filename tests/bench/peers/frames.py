@@ -5,38 +5,42 @@
 
 The frame has a tag with 100 hosts, and ten fields: eight floats with two decimals and two integer counters. A write
 ends when all rows are acknowledged, and a read when SELECT * has become a frame, which must equal the written one.
-Each server has one node, starts empty, and runs alone. It needs `tests/support/install_deps.sh python clients`.
+Each server has one node, starts empty, and runs alone.
 """
 import argparse
 import pathlib
+import subprocess
 import sys
 import time
 from typing import Any, Callable
 
-import numpy
-import pandas
-
 import servers
+from harness import ROOT
 
 HOSTS = 100
 QUERY = "SELECT * FROM cpu"
 
 
 def make_frame(rows: int) -> Any:
+    import numpy
+    import pandas
+
     random = numpy.random.default_rng(1)
     steps, hosts = numpy.divmod(numpy.arange(rows), HOSTS)
     columns: dict[str, Any] = {"host": pandas.Categorical.from_codes(hosts, [f"host{n:03}" for n in range(HOSTS)])}
     columns |= {f"count{n}": numpy.cumsum(random.integers(0, 1000, rows)) for n in range(2)}
     columns |= {f"usage{n}": random.uniform(0, 100, rows).round(2) for n in range(8)}
-    return pandas.DataFrame(columns, pandas.to_datetime(1_700_000_000 + 10 * steps, unit="s", utc=True).rename("time"))
+    return pandas.DataFrame(columns, pandas.DatetimeIndex((1_700_000_000 + 10 * steps) * 10**9, tz="UTC", name="time"))
 
 
 def check(read: Any, written: Any) -> None:
+    import pandas
+
     def normal(frame: Any) -> Any:
         frame = frame.rename_axis("time").astype({"host": str}).sort_values(["time", "host"])
-        return frame.sort_index(axis=1)
+        return frame.sort_index(axis=1).set_axis(frame.index.asi8)  # pandas compares zoned times very slowly.
 
-    pandas.testing.assert_frame_equal(normal(read), normal(written), check_exact=True, check_freq=False)
+    pandas.testing.assert_frame_equal(normal(read), normal(written), check_exact=True)
 
 
 def timed(work: Callable[[], Any]) -> tuple[float, Any]:
@@ -74,9 +78,10 @@ def main() -> None:
     parser.add_argument("--rows", type=int, default=1_000_000)
     parser.add_argument("--only", choices=["millrace", "influxdb"])
     arguments = parser.parse_args()
+    subprocess.run([ROOT / "tests/support/install_deps.sh", "python"], check=True, stdout=sys.stderr)
     frame = make_frame(arguments.rows)
     values = 10 * arguments.rows
-    print(f"{values:,} values, pandas {pandas.__version__}\n")
+    print(f"{values:,} values, pandas {sys.modules['pandas'].__version__}\n")
     print("| client | write, s | million values/s | read, s | million values/s |\n|---|---|---|---|---|")
     times = {}
     for name, run in (("millrace", run_millrace), ("influxdb", run_influxdb)):

@@ -104,3 +104,41 @@ Test(login, refuses_half_a_certificate_and_a_size_of_nothing)
     }
     cr_assert_eq(login_init(&login, &none), ERR_INVALID);
 }
+
+Test(login, a_connection_string_ranks_between_the_caller_and_the_environment)
+{
+    const struct millrace_login given = {.size = sizeof given, .tls_key = "caller"};
+    struct login login;
+
+    write_file("node = millrace://file/db?tls-ca=file&tls-cert=file");
+    (void)setenv("MILLRACE_TLS_CERT", "environment", 1);
+    cr_assert_eq(login_init_at(&login, &given, "millrace://?tls-ca=own&tls-key=own"), ERR_OK);
+    cr_assert_str_eq(login.values[LOGIN_NODE], "file");
+    cr_assert_str_eq(login.values[LOGIN_TLS_CA], "own");
+    cr_assert_str_eq(login.values[LOGIN_TLS_CERT], "file");
+    cr_assert_str_eq(login.values[LOGIN_TLS_KEY], "caller");
+    cr_assert_str_eq(login.url.texts[URL_DATABASE], "db");
+    login_fini(&login);
+}
+
+Test(login, the_token_of_one_site_is_not_sent_to_another)
+{
+    struct login login;
+
+    (void)unsetenv("MILLRACE_TOKEN");
+    write_file("node = millrace://usual?token=secret");
+    cr_assert_eq(login_init_at(&login, NULL, "other"), ERR_OK);
+    cr_assert_null(login_token(&login));
+    login_fini(&login);
+    cr_assert_eq(login_init_at(&login, NULL, "millrace://other"), ERR_OK);
+    cr_assert_null(login_token(&login));
+    login_fini(&login);
+}
+
+Test(login, a_token_file_must_exist_and_have_a_token)
+{
+    write_file("node = millrace://a?token-file=/dev/null");
+    refuse("has no token");
+    write_file("node = millrace://a?token-file=/dev/null/none");
+    refuse("token-file: /dev/null/none");
+}

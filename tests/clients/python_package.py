@@ -1,0 +1,59 @@
+#!/usr/bin/python3
+"""The Python package as pip installs it, with Debian's pandas and with the current pyarrow, Polars, DuckDB and pandas.
+
+    MILLRACE_BIN=build/release/bin tests/clients/python_package.py
+
+pip builds the last commit from a git URL into a virtual environment. Then it builds a wheel of the working tree, for
+another Python that has the Arrow libraries. That is $MILLRACE_ARROW_PYTHON, or else one that micromamba installs from
+conda-forge into build/arrow-python. Both run tests/python.
+"""
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+
+from harness import ROOT
+
+PIP = ["-m", "pip", "--quiet", "--disable-pip-version-check", "--no-cache-dir"]
+OFFLINE = ["--no-build-isolation", "--no-index", "--no-deps"]
+PYTEST = ["-B", "-m", "pytest", "-q", "-p", "no:cacheprovider"]
+
+
+def call(*command: object, **environment: str) -> None:
+    subprocess.run(list(map(str, command)), env=os.environ | {"PYTHONPATH": ""} | environment, check=True)
+
+
+def arrow_python() -> str:
+    if "MILLRACE_ARROW_PYTHON" in os.environ:
+        return os.environ["MILLRACE_ARROW_PYTHON"]
+    folder = ROOT / "build/arrow-python"
+    if not (folder / "bin/python").exists():
+        if not shutil.which("micromamba"):
+            sys.exit("install micromamba, or set MILLRACE_ARROW_PYTHON to a Python with pytest, pandas, pyarrow, "
+                     "polars and duckdb")
+        call("micromamba", "create", "--quiet", "--yes", "--prefix", folder, "--channel", "conda-forge", "python=3.12",
+             "pytest", "pandas", "pyarrow", "polars", "python-duckdb")
+    return str(folder / "bin/python")
+
+
+def main() -> None:
+    call(ROOT / "tests/support/install_deps.sh", "python")
+    other = arrow_python()
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        python = folder / "venv/bin/python"
+        call(sys.executable, "-m", "venv", "--system-site-packages", "--without-pip", folder / "venv")
+        call(python, *PIP, "install", *OFFLINE, f"git+file://{ROOT}#subdirectory=client/python")
+        call(python, *PYTEST, ROOT / "tests/python/test_package.py")
+
+        call(python, *PIP, "wheel", *OFFLINE, "--wheel-dir", folder, ROOT / "client/python")
+        wheel, = folder.glob("millrace-*-cp311-abi3-linux_*.whl")
+        call(python, *PIP, "install", *OFFLINE, "--target", folder / "wheel", wheel)
+        assert all((folder / "wheel/millrace" / file).exists() for file in ("py.typed", "_native.pyi"))
+        call(other, *PYTEST, ROOT / "tests/python", PYTHONPATH=str(folder / "wheel"))
+
+
+if __name__ == "__main__":
+    main()
