@@ -2,8 +2,9 @@
 
 #define SECOND_NS 1e9
 #define SAVED_NS  UINT64_C(250000000)
-#define QUEUE_NS  UINT64_C(500000000)
-#define PAUSE_NS  UINT64_C(750000000) /* The queue and a page. */
+#define QUEUE_NS  UINT64_C(400000000)
+#define PAUSE_NS  UINT64_C(700000000) /* The queue, a page and a margin. */
+#define STEADY_NS UINT64_C(100000000)
 #define PROBE_NS  UINT64_C(30000000000)
 
 enum {
@@ -57,10 +58,21 @@ void pace_spend(struct pace *pace, uint64_t bytes, uint64_t now_ns)
 
 /* ---- Measuring ----------------------------------------------------------------------------- */
 
-/* It also takes half a round trip, so that one which was measured too long corrects itself. */
+/* A round trip that was measured too long leaves a queue that outlasts the usual pause. So while
+ * the measurements change, pauses are longer, at the price of a burst afterward. */
+static void begin_pause(struct pace *pace, uint64_t now_ns)
+{
+    bool is_steady = pace->round_trip_ns < pace->probed_trip_ns + STEADY_NS &&
+                     pace->probed_trip_ns < pace->round_trip_ns + STEADY_NS;
+
+    pace->probing = true;
+    pace->probed_ns = now_ns + PAUSE_NS + (is_steady ? 0 : pace->round_trip_ns / 2);
+    pace->probed_trip_ns = pace->round_trip_ns;
+}
+
 static bool is_paused(const struct pace *pace, uint64_t now_ns)
 {
-    return pace->probing && now_ns - pace->probed_ns < PAUSE_NS + pace->round_trip_ns / 2;
+    return pace->probing && now_ns < pace->probed_ns;
 }
 
 struct pace_mark pace_mark(struct pace *pace, bool alone, uint64_t now_ns)
@@ -76,12 +88,12 @@ void pace_acknowledged(struct pace *pace, struct pace_mark mark, uint64_t bytes,
     uint64_t took_ns = now_ns > mark.sent_ns ? now_ns - mark.sent_ns : 1;
     double rate;
 
-    if (pace->round_trip_ns == 0)
+    if (pace->round_trip_ns == 0) {
         pace->probed_ns = now_ns;
-    if (!mark.alone && now_ns - pace->probed_ns > PROBE_NS) {
-        pace->probed_ns = now_ns;
-        pace->probing = true;
+        pace->probed_trip_ns = took_ns;
     }
+    if (!mark.alone && now_ns > pace->probed_ns + PROBE_NS)
+        begin_pause(pace, now_ns);
     if (pace->round_trip_ns == 0 || took_ns < pace->round_trip_ns)
         pace->round_trip_ns = took_ns;
     else if (mark.probes) /* A link that has just become much slower still has a queue. */
@@ -121,7 +133,7 @@ uint64_t pace_window(const struct pace *pace)
 
 uint64_t pace_page(const struct pace *pace)
 {
-    double bytes = clamp(rate_of(pace) / 4, PAGE_BYTES_MIN, PACE_WINDOW_MAX / 4.0);
+    double bytes = clamp(rate_of(pace) / 5, PAGE_BYTES_MIN, PACE_WINDOW_MAX / 4.0);
 
     return (uint64_t)clamp(bytes / pace->value_bytes, 1, PAGE_VALUES_MAX);
 }

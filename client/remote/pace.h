@@ -5,7 +5,7 @@
  * CAP      A token bucket. It saves up a quarter of a second, and is overdrawn by one piece of a
  *          tenth, so no span of 10 s exceeds the cap by more than 3.5 %.
  * WINDOW   Data in flight waits in front of live rows. The window is therefore a round trip plus
- *          half a second at the measured rate, and a page adds a quarter of a second at most.
+ *          0.4 s at the measured rate, and a page adds 0.2 s at most.
  * RATE     Each acknowledgment measures the bytes acknowledged while it was awaited. A higher rate
  *          is believed at once, so the window grows until a queue forms. A lower rate is believed
  *          only if there was a queue, since otherwise the sender had too little to send.
@@ -23,14 +23,15 @@
 enum { PACE_WINDOW_MIN = 2048, PACE_WINDOW_MAX = 4 * 1024 * 1024 }; /* Bytes. */
 
 struct pace {
-    uint64_t cap;           /* Bytes per second; 0: none. */
-    uint64_t paid_ns;       /* When the bucket is full again. */
-    double rate;            /* Bytes per second. */
-    uint64_t round_trip_ns; /* Without a queue; 0: not measured yet. */
-    uint64_t probed_ns;     /* When the last pause began. */
-    bool probing;           /* Nothing was sent since that pause ended. */
-    uint64_t acknowledged;  /* Bytes so far. */
-    double value_bytes;     /* What a value has recently taken on the wire. */
+    uint64_t cap;            /* Bytes per second; 0: none. */
+    uint64_t paid_ns;        /* When the bucket is full again. */
+    double rate;             /* Bytes per second. */
+    uint64_t round_trip_ns;  /* Without a queue; 0: not measured yet. */
+    uint64_t probed_ns;      /* When the last pause ends. */
+    uint64_t probed_trip_ns; /* The round trip before it. */
+    bool probing;            /* Nothing was sent since that pause ended. */
+    uint64_t acknowledged;   /* Bytes so far. */
+    double value_bytes;      /* What a value has recently taken on the wire. */
 };
 
 /** What pace_acknowledged() needs to know of the moment of sending. */
