@@ -10,13 +10,14 @@ import contextlib
 import json
 import pathlib
 import subprocess
+import sys
 import tempfile
 import time
 import urllib.parse
 import urllib.request
 from typing import Any, Iterator
 
-from harness import TIMEOUT, release_ports, reserve_ports, wait_until
+from harness import ROOT, TIMEOUT, release_ports, reserve_ports, wait_until
 from harness.influxql import influxdb
 from harness.target import Target
 
@@ -115,6 +116,7 @@ def check_victoria_metrics(folder: pathlib.Path) -> None:
 
 
 if __name__ == "__main__":
+    subprocess.run([ROOT / "tests/support/install_deps.sh", "targets"], check=True, stdout=sys.stderr)
     with tempfile.TemporaryDirectory() as directory:
         check_influxdb(pathlib.Path(directory))
         check_victoria_metrics(pathlib.Path(directory))

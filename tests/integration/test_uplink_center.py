@@ -42,13 +42,14 @@ class Center:
     def rows(self, table, database="fleet"):
         return sorted(self.admin("export", "--db", database, "--table", table).splitlines())
 
-    def replay(self, name, kind, payload, node=None):
+    def replay(self, name, kind, payload, node=None, why=b""):
         """The error code of a frame on a connection of this client; 0: it succeeded."""
         with socket.create_connection(("127.0.0.1", (node or self.node).native), TIMEOUT) as connection:
             exchange(connection, hello(b"test level 6"))
             exchange(connection, frame(AUTH, 0, (self.cluster.dir / name).read_bytes().strip()))
             exchange(connection, frame(108))  # UPLINK, so that the node forwards.
             response, body = exchange(connection, frame(kind, 0, payload))
+        assert why in body
         return body[0] if response == ERROR else 0
 
 
@@ -158,7 +159,8 @@ def test_a_foreign_tag_is_refused_by_key_and_by_id(center):
         others = [(kind, payload) for kind in (QUERY, DELETE) for payload in sent(link, kind)]
         eight.store(["foreign v=3 1", "foreign v=3 2"])
     for node in center.cluster.nodes:  # One leads the shard, and the others forward.
-        assert [center.replay("ship-7", WRITE, entry, node) for entry in (by_key, by_id)] == [DENIED] * 2
+        assert center.replay("ship-7", WRITE, by_key, node, why=b"only series with the tag site=ship-7") == DENIED
+        assert center.replay("ship-7", WRITE, by_id, node, why=b"lacks the tag") == DENIED
     assert center.replay("ship-7", WRITE, restamped(by_id, tag=1)) == INVALID
     assert {center.replay("ship-7", *request) for request in others} == {DENIED}
     assert center.rows("foreign") == ["foreign,site=ship-8 v=3 1", "foreign,site=ship-8 v=3 2"]

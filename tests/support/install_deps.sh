@@ -36,11 +36,12 @@ for purpose in "$@"; do
     debian) more="docker-compose mmdebstrap qemu-user python3-yaml" ;;
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
     devices) more="mosquitto-clients nodejs node-mqtt openssl python3-paho-mqtt" ;;
+    targets) more="influxdb victoria-metrics" ;;
     prometheus) more="prometheus prometheus-node-exporter python3-numpy" ;;
     python) more="git make libpython3-dev python3-influxdb python3-pandas python3-pip python3-pytest
         python3-setuptools python3-venv python3-wheel" ;;
     browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;
-    *) echo "$purpose: unknown; known are build, quick, package, arm64, armhf, test, lint, debian, clients, devices, python, prometheus, browser" >&2
+    *) echo "$purpose: unknown; known are build, quick, package, arm64, armhf, test, lint, debian, clients, devices, python, prometheus, targets, browser" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

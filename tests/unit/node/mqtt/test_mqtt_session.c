@@ -583,7 +583,7 @@ Test(mqtt_session, silence_closes_a_connection_as_its_keep_alive_says, .init = s
 
 static void set_client(uint8_t roles, struct slice databases)
 {
-    struct access_order order = {ACCESS_SET, S("press"), roles, databases, {0}, {0}};
+    struct access_order order = {ACCESS_SET, S("press"), roles, databases, .token = {0}};
 
     cr_assert_eq(access_apply(&worker.access, &order), ERR_OK);
     worker.access_changes++;
