@@ -394,6 +394,14 @@ struct row_value row_reader_value_as(const struct row_reader *reader, uint32_t f
     return (struct row_value){.type = type, .bits = points_cast(value.type, type, value.bits)};
 }
 
+struct row_place row_reader_place(const struct row_reader *reader)
+{
+    const struct stream *stream = reader->heap[0];
+
+    DCHECK(reader->has_row);
+    return (struct row_place){stream->slice.columns, stream->column_of, stream->at};
+}
+
 struct row_value row_reader_tag(struct row_reader *reader, const char *name)
 {
     struct slice text = order_key_tag(row_reader_tags(reader), (struct slice){name, strlen(name)});

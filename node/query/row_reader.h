@@ -71,6 +71,13 @@ struct row_value row_reader_value(const struct row_reader *reader, uint32_t fiel
 /** In this type: a number is cast, any other value counts as missing. */
 struct row_value row_reader_value_as(const struct row_reader *reader, uint32_t field,
                                      unsigned type);
+/** All columns of the slice that has the current row, for a caller that reads many fields. */
+struct row_place {
+    const struct column *columns;
+    const uint16_t *column_of; /* By field; 0: the slice lacks it. */
+    uint32_t row;
+};
+struct row_place row_reader_place(const struct row_reader *reader);
 struct row_value row_reader_tag(struct row_reader *reader, const char *name);
 const struct order_tags *row_reader_tags(struct row_reader *reader);
 

@@ -5,6 +5,7 @@
 #include "storage/codec/column_string.h"
 
 enum { CELL_SIZE = sizeof(uint64_t) + 1 };
+enum { TILE_ROWS = 128 }; /* They stay in the cache while one field after the other is copied. */
 #define NO_ROW UINT32_MAX
 
 /* A series is here once for each time that its rows were offered, until they are settled. */
@@ -315,7 +316,7 @@ static int compare_series(const void *left, const void *right, void *direction)
     return *(int *)direction * order_key_compare((*a)->key, (*b)->key);
 }
 
-static int compare_rows(const void *left, const void *right)
+static inline int compare_rows(const void *left, const void *right)
 {
     const struct row *a = left, *b = right;
 
@@ -324,6 +325,54 @@ static int compare_rows(const void *left, const void *right)
     if (a->tick != b->tick)
         return a->tick < b->tick ? -1 : 1;
     return (a->series->rank > b->series->rank) - (a->series->rank < b->series->rank);
+}
+
+/* Where the ascending run that begins at `at` ends. */
+static size_t run_end(const struct row *rows, size_t at, size_t count)
+{
+    while (at + 1 < count && compare_rows(&rows[at], &rows[at + 1]) <= 0)
+        at++;
+    return at < count ? at + 1 : count;
+}
+
+/* Merge each two neighboring runs into `to`. Returns the number of merged runs. */
+static size_t merge_runs(const struct row *from, size_t count, struct row *to)
+{
+    size_t runs = 0;
+
+    for (size_t left = 0; left < count; runs++) {
+        size_t middle = run_end(from, left, count), end = run_end(from, middle, count);
+
+        for (size_t right = middle; left < middle || right < end;) {
+            bool takes_left =
+                right == end || (left < middle && compare_rows(&from[left], &from[right]) <= 0);
+
+            *to++ = from[takes_left ? left++ : right++];
+        }
+        left = end;
+    }
+    return runs;
+}
+
+/* The settled rows are in order, and so are those of each series. qsort() cannot use that. */
+static void sort_rows(struct row *rows, size_t count)
+{
+    struct row *spare;
+    size_t runs;
+
+    if (run_end(rows, 0, count) == count)
+        return;
+    spare = malloc(count * sizeof *rows);
+    if (spare == NULL) {
+        qsort(rows, count, sizeof *rows, compare_rows);
+        return;
+    }
+    do {
+        runs = merge_runs(rows, count, spare);
+        if (runs == 1)
+            memcpy(rows, spare, count * sizeof *rows);
+    } while (runs > 1 && merge_runs(spare, count, rows) > 1);
+    free(spare);
 }
 
 static void rank_series(struct scan_kept *kept)
@@ -397,7 +446,7 @@ void scan_kept_settle(struct scan_kept *kept)
     if (count == kept->settled)
         return;
     rank_series(kept);
-    qsort(rows_of(kept), count, sizeof(struct row), compare_rows);
+    sort_rows(rows_of(kept), count);
     drop_rows(kept, count);
     drop_series(kept);
     kept->id = CATALOG_NONE;
@@ -440,41 +489,51 @@ static enum err put_order(const struct scan_kept *kept, struct columns *columns)
     return all[ORDER_KEY].text.failed ? no_memory() : ERR_OK;
 }
 
-static enum err put_field(const struct scan_kept *kept, uint32_t field, struct columns *columns)
+/* Copy a field of the rows [first, end). */
+static void put_field(const struct scan_kept *kept, uint32_t field, uint32_t first, uint32_t end,
+                      struct column *column)
 {
-    const struct scan_column *from = &kept->decode->columns[field];
-    struct column *column;
-    uint32_t at;
-    enum err err = columns_column(columns, from->name, COLUMN_FIELD, from->type, &at);
-
-    if (err != ERR_OK)
-        return err;
-    column = &columns->columns[at];
-    for (uint32_t i = 0; i < kept->settled; i++) {
+    for (uint32_t i = first; i < end; i++) {
         struct cells *cells = rows_of(kept)[i].cells;
         uint64_t bits;
 
         if (field >= cells->count || !presence_of(cells)[field])
             continue;
         bits = cells->bits[field];
-        if (from->type == FIELD_STRING)
+        if (column->type == FIELD_STRING)
             bits = put_text(column, text_of(cells) + column_string_offset(bits),
                             column_string_size(bits));
         column->present[i] = 1;
         column->values[i] = bits;
     }
-    return column->text.failed ? no_memory() : ERR_OK;
 }
 
 enum err scan_kept_columns(const struct scan_kept *kept, struct columns *columns)
 {
+    const struct scan_column *fields = kept->decode->columns;
+    uint32_t count = kept->decode->column_count;
+    uint32_t *column_of = calloc(count + 1, sizeof *column_of); /* By field; 0: it has none. */
     enum err err;
 
+    if (column_of == NULL)
+        return no_memory();
     columns->rows = columns->capacity = kept->settled;
     err = put_order(kept, columns);
-    for (uint32_t i = 0; i < kept->decode->column_count && err == ERR_OK; i++) {
-        if (kept->decode->columns[i].type != 0)
-            err = put_field(kept, i, columns);
+    for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
+        if (fields[i].type != 0)
+            err = columns_column(columns, fields[i].name, COLUMN_FIELD, fields[i].type,
+                                 &column_of[i]);
     }
+    for (uint32_t first = 0; first < kept->settled && err == ERR_OK; first += TILE_ROWS) {
+        uint32_t end = kept->settled - first < TILE_ROWS ? kept->settled : first + TILE_ROWS;
+
+        for (uint32_t i = 0; i < count; i++) {
+            if (column_of[i] != 0)
+                put_field(kept, i, first, end, &columns->columns[column_of[i]]);
+        }
+    }
+    free(column_of);
+    for (uint32_t i = 0; i < columns->count && err == ERR_OK; i++)
+        err = columns->columns[i].text.failed ? no_memory() : ERR_OK;
     return err;
 }

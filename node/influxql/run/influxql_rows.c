@@ -34,7 +34,8 @@ struct rows_job {
     struct job job;
     const struct influxql_plan *plan;
     bool transforms;
-    uint64_t end; /* OFFSET + LIMIT; UINT64_MAX: there is no limit. */
+    bool is_plain; /* The columns are inputs as they are stored, so cells need no computing. */
+    uint64_t end;  /* OFFSET + LIMIT; UINT64_MAX: there is no limit. */
 
     struct arena arena; /* Owns these arrays. */
     struct input *inputs;
@@ -274,6 +275,67 @@ static enum err fill_with_previous(struct rows_job *job, struct job_memory *memo
     return ERR_OK;
 }
 
+static bool is_plain(const struct influxql_plan *plan)
+{
+    for (uint32_t i = 0; i < plan->formula.count; i++) {
+        if (plan->formula.terms[i].kind != FORMULA_INPUT)
+            return false;
+    }
+    return plan->input_count > 0 && plan->inputs[0].transform_count == 0 &&
+           plan->windows.zone == NULL && plan->clauses->fill != INFLUXQL_FILL_NUMBER &&
+           plan->clauses->fill != INFLUXQL_FILL_PREVIOUS;
+}
+
+/* Set the cell of an input. Returns whether it is a field that has a value. */
+static bool read_cell(struct rows_job *job, const struct row_place *place, uint32_t at,
+                      struct influxql_cell *cell)
+{
+    const struct influxql_input *planned = &job->plan->inputs[at];
+    uint32_t field = job->inputs[at].field;
+    struct row_value value = {0};
+
+    if (field != NO_FIELD) {
+        const struct column *column = &place->columns[place->column_of[field]];
+
+        if (place->column_of[field] != 0 && column->type == planned->type &&
+            column->type != FIELD_STRING) {
+            cell->type = column->present[place->row] ? column->type : INFLUXQL_CELL_NULL;
+            cell->bits = column->values[place->row];
+            return cell->type != INFLUXQL_CELL_NULL;
+        }
+        value = row_reader_value_as(job->reader, field, planned->type);
+    } else if (planned->is_tag) {
+        value = row_reader_tag(job->reader, planned->name);
+    }
+    cell->type = value.type;
+    if (value.type == FIELD_STRING)
+        cell->text = value.text;
+    else
+        cell->bits = value.bits;
+    return field != NO_FIELD && value.type != 0;
+}
+
+/* What take_row() does, without the steps that would change nothing. Exports run through here. */
+static void take_plain_row(struct rows_job *job)
+{
+    const struct influxql_plan *plan = job->plan;
+    struct row_place place = row_reader_place(job->reader);
+    bool some = keeps_empty_rows(job);
+
+    job->cells[0] = (struct influxql_cell){.type = INFLUXQL_CELL_TIME,
+                                           .bits = (uint64_t)row_reader_time(job->reader)};
+    for (uint32_t i = 0; i < plan->term_count; i++)
+        some |=
+            read_cell(job, &place, plan->formula.terms[plan->terms[i]].left, &job->cells[i + 1]);
+    if (!some || job->rows++ < plan->clauses->offset)
+        return;
+    if (!job->has_series)
+        write_series(job);
+    influxql_answer_row(plan->with->answer, job->cells);
+    if (job->rows >= job->end)
+        row_reader_skip_group(job->reader);
+}
+
 static enum err take_row(struct rows_job *job, struct job_env *env)
 {
     const struct influxql_plan *plan = job->plan;
@@ -318,7 +380,10 @@ static enum err read_on(struct rows_job *job, struct job_env *env, enum job_next
     } else {
         if (row == ROW_FIRST)
             begin_group(job);
-        err = take_row(job, env);
+        if (job->is_plain)
+            take_plain_row(job);
+        else
+            err = take_row(job, env);
     }
     return err;
 }
@@ -392,6 +457,7 @@ enum err influxql_rows_new(const struct influxql_plan *plan, struct job **ret_jo
         .job = {.step = step, .free = free_job},
         .plan = plan,
         .transforms = plan->input_count > 0 && plan->inputs[0].transform_count > 0,
+        .is_plain = is_plain(plan),
         .end = clauses->limit > 0 ? clauses->offset + clauses->limit : UINT64_MAX,
         .arena = {.memory = &env->memory, .what = "a row"},
     };
