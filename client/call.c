@@ -77,6 +77,20 @@ static void restart(struct io *io, struct call *call, enum err code, uint32_t at
 
 /* ---- Sending ------------------------------------------------------------------------------- */
 
+/* NULL: it is unknown, or not connected yet. */
+static struct session *leader_session(struct io *io, uint32_t shard)
+{
+    uint64_t leader = shard < io->topology.shards ? io->topology.leader[shard] : 0;
+    struct session *session =
+        leader != 0 && !io_is_local(&io->options) ? site_session_of(io, leader) : NULL;
+
+    if (session && !session_is_ready(session)) {
+        session_open(session, io->now_ns);
+        return NULL;
+    }
+    return session;
+}
+
 static struct session *choose_session(struct io *io, const struct call *call)
 {
     uint64_t server = call->server ? call->server : call->hint;
@@ -124,7 +138,9 @@ void call_tick(struct io *io, struct call *call)
     }
     if (call->session || io->now_ns < call->retry_ns)
         return;
-    session = choose_session(io, call);
+    session = call->prefers_leader && call->attempts == 0 ? leader_session(io, call->shard) : NULL;
+    if (!session)
+        session = choose_session(io, call);
     if (session)
         send_call(io, call, session);
 }

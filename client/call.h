@@ -19,6 +19,9 @@ struct call {
     struct buf *payload;  /* Borrowed until the call is done; NULL: an empty payload. */
     uint64_t server;      /* Ask only this server, and only once; 0: ask any, until the deadline. */
     struct session *over; /* With `server`: the session of an earlier call to it; NULL: any. */
+    /* Try the leader of `shard` first if it is connected, since other nodes only pass it on. */
+    bool prefers_leader;
+    uint32_t shard;
     uint64_t timeout_ns;
     /* Takes one whole answer, but never an ERROR frame. Returns ERR_OK if more is to come, ERR_END
      * after the last one. ERR_NOT_LEADER, ERR_UNAVAILABLE and ERR_BUSY ask again; any other error

@@ -167,6 +167,8 @@ static enum err ask(struct millrace *m, const struct query *query, uint32_t time
 {
     struct call call = {
         .type = FRAME_QUERY,
+        .prefers_leader = query->changes.on,
+        .shard = query->page.shard,
         .timeout_ns = timeout_ms * MS_NS,
         .on_answer = taker->take,
         .on_restart = taker->restart,

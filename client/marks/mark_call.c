@@ -45,6 +45,8 @@ enum err mark_call(struct millrace *m, const struct mark_request *request, struc
 {
     struct mark_reply fresh = {0};
     struct call call = {.type = FRAME_MARK,
+                        .prefers_leader = true,
+                        .shard = request->shard,
                         .timeout_ns = m->timeout_ns,
                         .on_answer = on_response,
                         .ctx = &fresh.bytes};
