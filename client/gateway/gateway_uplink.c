@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/client_policy.h"
 #include "client/remote/http/target_http.h"
 #include "client/remote/target_site.h"
 #include "client/uplink/send/uplink_audit.h"
@@ -18,6 +19,7 @@ enum {
     TICK_MS = 250,           /* The lease, a stop and the status are looked at this often. */
     OPEN_RETRY_MS = 1000,    /* After the site could not be opened. */
     SITE_SILENT_MS = 15000,  /* If all requests fail for so long, it may have been restored. */
+    SITE_CALM_MS = 3000,     /* Without an error, before the site counts as working again. */
     OFFER_LEASE_MS = 60000,  /* Another machine may have a route to the target. */
     POLICY_EVERY_MS = 60000, /* Between checks of the default retention policy. */
     DRAIN_MS = 2000,         /* For the pages in flight at a stop. */
@@ -29,7 +31,7 @@ enum {
 /* Something that fails for a while, and is logged when that begins, changes and ends. */
 struct trouble {
     char text[ERR_DETAIL_MAX]; /* Empty: there is none. */
-    uint64_t logged_ns;
+    uint64_t noted_ns, logged_ns;
 };
 
 struct gateway_uplink {
@@ -84,6 +86,7 @@ static void note_trouble(struct gateway_uplink *uplink, struct trouble *trouble,
         trouble->logged_ns = now_ns;
     }
     memcpy(trouble->text, text, sizeof text);
+    trouble->noted_ns = now_ns;
 }
 
 static void end_trouble(struct gateway_uplink *uplink, struct trouble *trouble, const char *what)
@@ -144,18 +147,21 @@ static void on_rename(void *ctx, struct slice table, struct slice field, struct 
     log_every(REPEAT_LOG_MS, LOG_WARN, "uplink=%s %s", uplink->name, uplink->renamed);
 }
 
-/* It may be intended, but nobody should find out years later. */
-static void name_unsent_policies(struct gateway_uplink *uplink)
+/* Either may be intended, but nobody should find out years later. */
+static void name_what_is_not_sent(struct gateway_uplink *uplink)
 {
-    struct slice database = slice_from_text(uplink->config->target.database);
+    const char *database = uplink->config->target.database;
     struct millrace_database *all;
+    bool exists = false;
     size_t count;
 
     if (millrace_databases(uplink->site.m, &all, &count) != MILLRACE_OK)
         return;
     for (size_t i = 0; i < count; i++) {
-        bool unsent = slice_equal(policy_owner(slice_from_text(all[i].name)), database);
+        bool unsent =
+            slice_equal(policy_owner(slice_from_text(all[i].name)), slice_from_text(database));
 
+        exists |= strcmp(client_policy_storage(&all[i]), uplink->site.storage.text) == 0;
         for (uint32_t k = 0; k < uplink->configs->count; k++)
             unsent &= strcmp(uplink->configs->all[k].target.database, all[i].name) != 0;
         if (unsent)
@@ -163,6 +169,9 @@ static void name_unsent_policies(struct gateway_uplink *uplink)
                      "uplink with `database: %s`",
                      uplink->name, all[i].name, all[i].name);
     }
+    if (!exists)
+        log_warn("uplink=%s has nothing to send until the database %s exists; check its name",
+                 uplink->name, database);
     free(all);
 }
 
@@ -268,7 +277,8 @@ static void watch_site(struct gateway_uplink *uplink, const struct uplink_status
         uplink->reopen = now_ns - uplink->site.answered_ns > MS(SITE_SILENT_MS);
         return;
     }
-    end_trouble(uplink, &uplink->site_trouble, "reads the site again");
+    if (now_ns - uplink->site_trouble.noted_ns > MS(SITE_CALM_MS))
+        end_trouble(uplink, &uplink->site_trouble, "reads the site again");
     if (now_ns < uplink->policy_ns)
         return;
     uplink->policy_ns = now_ns + MS(POLICY_EVERY_MS);
@@ -401,23 +411,26 @@ static void close_site(struct gateway_uplink *uplink)
 static void run(void *arg)
 {
     struct gateway_uplink *uplink = arg;
+    bool reopened = false;
 
     while (!atomic_load(&uplink->stopping)) {
         if (!may_send(uplink)) {
+            reopened = false;
             pause_until(uplink, clk_now_ns() + MS(TICK_MS / 5));
         } else if (open_site(uplink) != ERR_OK) {
             note_trouble(uplink, &uplink->site_trouble, "cannot read the site", err_detail());
             pause_until(uplink, clk_now_ns() + MS(OPEN_RETRY_MS));
         } else {
-            if (!uplink->offered) {
+            if (!uplink->offered && !reopened) {
                 log_info("uplink=%s has the lease, and sends %s", uplink->name,
                          uplink->site.storage.text);
-                name_unsent_policies(uplink);
+                name_what_is_not_sent(uplink);
             }
             send_while_leased(uplink);
             if (!atomic_load(&uplink->stopping) && !uplink->reopen && !uplink->offered)
                 log_info("uplink=%s lost the lease, and stands by", uplink->name);
             close_site(uplink);
+            reopened = uplink->reopen;
             uplink->reopen = false;
         }
     }

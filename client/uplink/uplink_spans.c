@@ -145,10 +145,11 @@ static bool same_state(const struct uplink_span *a, const struct uplink_span *b)
                              !strcmp(a->place.table, b->place.table)));
 }
 
-/* Whether `other` has sent all that `span` has, so that the state of `span` is valid for both. */
+/* Whether `other` has sent all that `span` has, so that the state of `span` is valid for both. An
+ * open pass is not carried over: it might send older versions than `other` has sent. */
 static bool is_covered(const struct uplink_span *span, const struct uplink_span *other)
 {
-    return same_state(span, other) || (span->since <= other->since && span->upto <= other->since);
+    return same_state(span, other) || (span->upto == 0 && span->since <= other->since);
 }
 
 void uplink_spans_join(struct uplink_spans *spans, uint32_t at)

@@ -41,6 +41,7 @@ run mqtt tests/bench/bench_mqtt.py $bin
 run modbus tests/bench/bench_modbus.py $bin
 run subscriber tests/bench/bench_subscriber.py $bin
 run verify tests/bench/bench_verify.py $bin
+run drain tests/bench/bench_uplink_drain.py $bin
 run growth tests/bench/bench_growth.py $bin
 run scale tests/bench/bench_scale.py $bin
 run compare tests/bench/peers/compare.py $bin --seconds 1.5 --rounds 1

@@ -83,6 +83,7 @@ static void run(void *arg)
         err = uplink_verify_run(&audit->verify, &totals);
     err_save(&audit->result.error, err);
     (void)millrace_close(audit->verify.m);
+    target_release(audit->verify.target); /* Its connection belongs to this thread. */
     join_ranges(&audit->result.verified, 0);
     audit->result.values = totals.values;
     /* Pairs with the acquire load in uplink_audit_result(). */

@@ -16,7 +16,7 @@ static struct uplink_site *site_of(struct uplink_source *source)
 
 static enum err note(struct uplink_source *source, enum err err)
 {
-    if (err == ERR_OK)
+    if (err != ERR_TIMEOUT && err != ERR_UNAVAILABLE)
         site_of(source)->answered_ns = clk_now_ns();
     return err;
 }

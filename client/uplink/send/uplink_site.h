@@ -19,7 +19,7 @@ struct uplink_site {
     struct millrace *m; /* Owned; NULL: the site is closed. */
     struct policy_storage storage;
     int64_t offset_ns;    /* The site's time less this machine's. The owner keeps it current. */
-    uint64_t answered_ns; /* When a request last succeeded, by clk_now_ns(). */
+    uint64_t answered_ns; /* When a node last responded, by clk_now_ns(). */
 };
 
 /** Connect, and find the storage name of `database`. ERR_UNAVAILABLE, ERR_DENIED, ERR_TIMEOUT;

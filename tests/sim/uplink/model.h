@@ -87,6 +87,7 @@ struct model {
     struct model_packet packets[MODEL_PACKETS_MAX];
     uint32_t packet_count;
     uint64_t rows_sent;
+    uint32_t highest_sent; /* Value. */
 
     struct model_gateway gateways[MODEL_GATEWAYS];
 };

@@ -150,6 +150,8 @@ static enum err write_page(struct target *target, const struct target_page *page
         packet->second = (uint32_t)columns[0].values[row];
         packet->value = (uint32_t)columns[2].values[row];
         model.rows_sent++;
+        if (packet->value > model.highest_sent)
+            model.highest_sent = packet->value;
     }
     return check_link(gateway);
 }

@@ -6,7 +6,7 @@
  * A seed is a storm and a calm. In the storm rows are written, late and again, deleted, merged and
  * expired; links break, requests fail, gateways crash and compete, and either end may be restored.
  * In the calm one gateway runs. It must become idle, stay idle without writing anything, and leave
- * the center with the site's rows. The options remove a safeguard, to show that the checks notice.
+ * the center with the site's rows, also after a pause and after a silent loss at the center. The options remove a safeguard, to show that the checks notice.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,7 +17,13 @@
 #include "storage/block/row_set.h"
 #include "tests/sim/uplink/model.h"
 
-enum { STORM_STEPS = 1200, CALM_STEPS_MAX = 20000, ARCHIVE_VALUE = 1, FIRST_CUTOFF_S = 5 };
+enum {
+    BACKLOG_ROWS = 10 * MODEL_HOSTS,
+    STORM_STEPS = 1200,
+    CALM_STEPS_MAX = 20000,
+    ARCHIVE_VALUE = 1,
+    FIRST_CUTOFF_S = 5
+};
 
 struct model model;
 
@@ -349,6 +355,41 @@ static const char *compare(void)
     return NULL;
 }
 
+static const char *settle_and_compare(struct model_gateway *gateway)
+{
+    return settle(gateway) ? compare() : "the sender never becomes idle";
+}
+
+/* After a pause of the gateway, a new row overtakes the backlog. */
+static const char *check_live_first(struct model_gateway *gateway)
+{
+    uint32_t now_s = (uint32_t)(model.now_ns / NS_PER_S), live_s = now_s + 23;
+    uint64_t sent = model.rows_sent;
+
+    if (live_s >= MODEL_SECONDS || model.cutoff_s + 10 > now_s)
+        return NULL;
+    for (uint32_t i = 0; i < BACKLOG_ROWS; i++)
+        model_site_write(i % MODEL_HOSTS, now_s - i / MODEL_HOSTS, ++story.values);
+    model.now_ns += 20 * (uint64_t)NS_PER_S;
+    model_site_write(MODEL_SERIES - 1, live_s, ++story.values);
+    if (model.shards[model_site_shard(MODEL_SERIES - 1)].write_count == MODEL_WRITES_MAX)
+        return NULL;
+    for (uint32_t i = 0; i < CALM_STEPS_MAX && model.highest_sent < story.values; i++)
+        step(gateway);
+    return model.rows_sent - sent > BACKLOG_ROWS / 2 ? "a live row waited for the backlog"
+                                                     : settle_and_compare(gateway);
+}
+
+/* A center whose machines were all rolled back has the same identity. */
+static const char *check_weekly(struct model_gateway *gateway)
+{
+    uint32_t series = model_below(MODEL_SERIES);
+
+    memset(&model.center.at[series][1], 0, (MODEL_SECONDS - 1) * sizeof **model.center.at);
+    model.now_ns += UPLINK_VERIFY_EVERY_NS + NS_PER_S;
+    return settle_and_compare(gateway);
+}
+
 /* What is wrong at its end, or NULL. */
 static const char *run_seed(uint64_t seed)
 {
@@ -362,7 +403,11 @@ static const char *run_seed(uint64_t seed)
             back_up_or_restore();
     }
     model.calm = true;
-    finding = settle(&model.gateways[story.active]) ? compare() : "the sender never becomes idle";
+    finding = settle_and_compare(&model.gateways[story.active]);
+    if (finding == NULL)
+        finding = check_live_first(&model.gateways[story.active]);
+    if (finding == NULL)
+        finding = check_weekly(&model.gateways[story.active]);
     model_center_drop_all();
     for (uint32_t i = 0; i < MODEL_GATEWAYS; i++)
         uplink_sender_free(model.gateways[i].sender);

@@ -9,6 +9,7 @@
 #define FIELD(keys)  "profiles:\n  p:\n    fields:\n      v: {" keys "}\n"
 #define BUS(keys)    PROFILE "modbus: [{devices: [{name: d, profile: p}], " keys "}]\n"
 #define DEVICE(keys) PROFILE "modbus: [{bus: 'tcp://h', devices: [{profile: p, " keys "}]}]\n"
+#define UPLINK(keys) "uplinks: [{name: hq, database: d, " keys "}]\n"
 #define MISSING(keys) \
     "modbus: [{bus: 'tcp://h', devices: [{name: d, profile: p}]}]\n" FIELD("input: 0, " keys)
 
@@ -45,6 +46,23 @@ Test(gateway_config, coap_is_off_without_its_section)
     (void)accept_text("coap: {allow: [10.0.0.0/8, '::1'], rules: [{topic: a, table: t}]}");
     cr_assert(config.coap.port == 5683 && config.coap.allow.count == 2);
     cr_assert_str_eq(payload_rules_at(config.coap.rules, 0)->topic, "a");
+}
+
+Test(gateway_config, an_uplink_has_defaults_that_depend_on_its_target)
+{
+    const struct uplink_config *uplink;
+
+    (void)accept_text(UPLINK("to: [a, 'b:1'], tables: [z, m], token_file: t"));
+    uplink = config.uplinks.all;
+    cr_assert_str_eq(uplink->target.to, "a,b:1");
+    cr_assert_str_eq(uplink->target.token_file, "etc/t");
+    cr_assert(!uplink->is_http && uplink->forwards_deletes && uplink->every_ns == 10 * NS_PER_S);
+    cr_assert(uplink_config_has_table(uplink, "z") && uplink_config_has_table(uplink, "m"));
+    cr_assert_not(uplink_config_has_table(uplink, "a"));
+    (void)accept_text(UPLINK("to: 'https://h/write?db=a,b', tag: site=x, bytes_per_second: 2KB"));
+    uplink = config.uplinks.all;
+    cr_assert(uplink->is_http && !uplink->forwards_deletes && uplink_config_has_table(uplink, "a"));
+    cr_assert_eq(uplink->target.bytes_per_second, 2000);
 }
 
 Test(gateway_config, paths_start_from_the_file)
@@ -92,6 +110,17 @@ Test(gateway_config, errors_have_file_line_and_cause)
         {"site: {nodes: 'a:b'}", "g:1: nodes: "},
         {"site: {buffer: 1}", "g:1: buffer: expected 65536 to"},
         {"log_level: \"a\\0b\"", "g:1: log_level: contains a control character"},
+        {"uplinks: [{name: hq, to: h}]", "g:1: uplinks: the key \"database\" is missing"},
+        {"uplinks: [{name: 'h q', database: d, to: h}]", "g:1: name: expected up to 64 letters"},
+        {UPLINK("to: h}, {name: hq, database: e, to: h"), "g:1: name: two uplinks are named hq"},
+        {UPLINK("to: []"), "g:1: to: list at least one address"},
+        {UPLINK("to: 'ftp://h'"), "g:1: to: expected HOST:PORT, or a URL"},
+        {UPLINK("to: h, tables: []"), "g:1: tables: list at least one table"},
+        {UPLINK("to: h, every: 100ms"), "g:1: every: expected 200ms to"},
+        {UPLINK("to: h, tag: site"), "g:1: tag: "},
+        {UPLINK("to: h, user: u"), "g:1: user: is only used with a URL"},
+        {UPLINK("to: 'http://h', into: e"), "g:1: into: is not used with a URL"},
+        {UPLINK("to: 'http://h', deletes: forward"), "g:1: deletes: line protocol cannot delete"},
         {"modbus: {bus: x}", "g:1: modbus: expected a list"},
         {"profiles: {p: p.yaml}", "cannot read p.yaml: files are not allowed"},
         {"profiles: {p: {fields: }}", "g:1: fields: expected at least one"},
