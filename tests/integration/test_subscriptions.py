@@ -1,5 +1,6 @@
 """The change feed of libmillrace, through `millrace tail`."""
 import json
+import os
 import signal
 import subprocess
 
@@ -131,3 +132,23 @@ def test_a_restore_takes_the_position_back_with_the_rows(make_cluster, tmp_path)
     again.start()
     write(again, "plant", ["pump a=9i 9"])
     assert tail(again, "plant", "--name", "n") == ["pump a=2i 2", "pump a=9i 9"]
+
+
+@pytest.mark.skipif("MILLRACE_LONG" not in os.environ, reason="restarts a node for a recovery; set MILLRACE_LONG=1")
+def test_an_open_feed_fails_after_a_recovery_instead_of_skipping_rows(make_cluster):
+    site = make_cluster(shards=1).start()
+    write(site, "plant", ["pump a=1i 1"])
+    site.wait_equal()
+    with follow(site, "plant", "--all", stdout=subprocess.PIPE) as reader:
+        try:
+            assert reader.stdout.readline() == "pump a=1i 1\n"
+            survivor, *lost = site.nodes
+            for node in lost:
+                node.kill()
+            wait_until(lambda: millrace("node", "recover", "--socket", survivor.dir / "admin.sock").returncode == 0,
+                       survivor.tail)
+            if not survivor.is_up():
+                survivor.start()
+            assert reader.wait(timeout=TIMEOUT) == 1 and "restored or recovered" in reader.stderr.read()
+        finally:
+            reader.kill()

@@ -1,7 +1,12 @@
 """`millrace uplink verify` between sites with different numbers of shards. The unit tests cover the comparison."""
 import json
+import os
+import pty
+import time
 
-from harness import millrace, must, wait_until
+import pytest
+
+from harness import BIN, TIMEOUT, millrace, must, spawn, wait_until
 from harness.uplink import Center, Site
 
 HOUR = 3600 * 10**9
@@ -54,6 +59,38 @@ def test_verify_finds_and_repairs_what_differs_and_leaves_other_sites_alone(make
     site.gateway(deletes="ignore")
     refused = site.run("uplink", "verify", "hq", "--config", config, "--repair", "--exact", "--yes")
     assert refused.returncode == 2 and "archive" in refused.stderr
+
+
+@pytest.mark.skipif("MILLRACE_LONG" not in os.environ, reason="starts two more sites; set MILLRACE_LONG=1")
+def test_exact_asks_makes_up_for_skipped_deletes_and_spares_what_is_about_to_expire(make_cluster):
+    center = Center(make_cluster(nodes=1, shards=1), tls=True)
+    site = Site(make_cluster(nodes=1, shards=1), center, retention="100h")
+    now, ids = time.time_ns(), [f"id={n:02}{'x' * 16000}" for n in range(70)]
+    site.write(f"pump,{ids[-1]} v=1 {now - 5 * HOUR}\npump,id=2 v=2 {now - 5 * HOUR}\npump,id=3 v=3 {now - 95 * HOUR}")
+    with site.gateway() as gateway:
+        site.wait_sent()
+    for condition in ids:  # The mark has no room for the last ones.
+        site.delete("--table", "pump", "--where", condition)
+
+    def exact(answer):
+        terminal, program = pty.openpty()
+        with spawn(BIN / "millrace", "uplink", "verify", "hq", "--config", gateway.path, "--repair", "--exact",
+                   "--node", site.cluster.natives(), stdin=program, stdout=program, stderr=program) as command:
+            os.write(terminal, answer)
+            command.wait(TIMEOUT)
+        said = os.read(terminal, 1 << 16).decode()
+        os.close(program)
+        os.close(terminal)
+        return said
+
+    with gateway:
+        assert site.wait_sent()["deletes_skipped"]
+        assert "nothing was changed" in exact(b"n\n") and len(center.export()) == 3
+        assert "This deletes up to 2 values" in exact(b"y\n")
+        site.wait_equal()
+        assert not site.wait_sent()["deletes_skipped"]
+        center.write(f"pump,id=4,site=ship-7 v=4 {now - 95 * HOUR}")
+        assert "about to expire" in exact(b"y\n") and len(center.export()) == 3
 
 
 def test_wrong_options_are_refused(tmp_path):
