@@ -20,6 +20,8 @@ ALSO = {
     "client/arrow/arrow_read.c": ["millrace_"],
     "client/arrow/arrow_write.c": ["millrace_"],
     "client/arrow/cursor.c": ["millrace_"],
+    "client/changes/changes_feed.c": ["millrace_"],
+    "client/changes/changes_positions.c": ["millrace_"],
     "client/python/native/native.c": ["PyInit_"],
     "replication/witness/testimony.c": ["lineage_"],
     "storage/base/bytes.c": ["array_", "reader_"],
