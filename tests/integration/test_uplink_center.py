@@ -1,6 +1,7 @@
 """A site as the center of uplinks: names, refusals, bound tags, the fence, and a bad link."""
 import json
 import os
+import pathlib
 import socket
 import struct
 import time
@@ -226,19 +227,28 @@ def test_a_backlog_keeps_to_the_cap_and_survives_the_loss_of_a_node(center):
     other.start()
 
 
-def test_the_tag_is_listed_and_survives_a_restart(center):
-    def tags():
-        clients = json.loads(center.admin("role", "list", "--json"))["clients"]
-        return {client["name"]: client.get("tag") for client in clients}
+def tags(node):
+    clients = json.loads(must(millrace("role", "list", "--json", "--node", node.dir / "admin.sock")))["clients"]
+    return {client["name"]: client.get("tag") for client in clients}
 
-    assert "tag site=ship-7" in center.admin("role", "list")
+
+def test_the_tag_is_listed_and_only_a_valid_one_is_set(center):
+    assert "tag site=ship-7" in center.admin("role", "list") and tags(center.node)["ship-8"] == "site=ship-8"
     for wrong in ("writer", "--tag", "site"), ("reader,writer", "--tag", "a=b"), ("writer", "--tag", "time=1"):
         assert millrace("role", "set", "x", *wrong, "--node", center.node.dir / "admin.sock").returncode == 2
-    before = tags()
-    for node in center.cluster.nodes:
-        node.kill()
-    center.cluster.start()
-    assert tags() == before and before["ship-8"] == "site=ship-8"
+
+
+@pytest.mark.skipif(not LONG, reason="takes five seconds: MILLRACE_LONG=1")
+def test_the_tag_survives_a_restore(center, make_cluster, tmp_path):
+    must(millrace("backup", "--node", center.node.dir / "admin.sock", center.node.dir, tmp_path / "copy"))
+    node = make_cluster(nodes=1, settings=center.cluster.settings).nodes[0]
+    node.config.write_text(node.config.read_text().replace("id: test", "id: again"))
+    must(millrace("restore", "--id", 1, "--cluster", "again", "--nodes", 1, tmp_path / "copy", node.dir))
+    node.cluster.start()
+    assert tags(node) == tags(center.node)
+    with Target(f"127.0.0.1:{node.native}", into="fleet", token_file=center.cluster.dir / "ship-7") as target:
+        target.claim()
+        target.store(["restored v=1 1"])
 
 
 @pytest.mark.skipif(not LONG, reason="takes a minute: MILLRACE_LONG=1")
@@ -263,5 +273,5 @@ def test_names_are_dropped_at_their_bound(center):
         target.claim()
         assert target.must("walk 600000 1").stored == 3_000_000
         assert target.must("digest walk").lines == [f"{field} float 600000" for field in "abcde"]
-        status = open(f"/proc/{target.process.pid}/status").read()
+        status = pathlib.Path(f"/proc/{target.process.pid}/status").read_text()
     print(status[status.index("VmHWM"):].splitlines()[0])
