@@ -266,7 +266,7 @@ def test_a_slow_link_is_used_without_a_long_queue(center, cap):
     assert max(spans) <= 1.05 * (cap or 125_000)
 
 
-@pytest.mark.skipif(not LONG, reason="takes half a minute: MILLRACE_LONG=1")
+@pytest.mark.skipif(not LONG, reason="takes up to a minute: MILLRACE_LONG=1")
 def test_names_are_dropped_at_their_bound(center):
     center.add("ship-6", "writer", "--tag", "site=ship-6")
     with center.target("ship-6", into="many") as target:
