@@ -262,6 +262,7 @@ if wanted clients && build release programs; then
     run clients-python tests/clients/python_package.py
     run clients-devices tests/clients/devices.py
     run clients-uplink-targets tests/clients/uplink_targets.py
+    run clients-rollups tests/clients/rollups.py
     run clients-page tests/clients/page.py
     run clients-promtool tests/clients/promtool.py
     run clients-prometheus tests/clients/prometheus.py --seconds 60
