@@ -273,6 +273,7 @@ static void start_round(struct runner *runner, struct slice source, int64_t now_
         if (schedule->in_round && !schedule->is_due)
             resting[request.resting_count++] = schedule->id;
     }
+    request.producer = fence.producer;
     request.epoch = fence.epoch;
     runner->is_sweeping = false;
     if (err == ERR_OK)

@@ -59,12 +59,12 @@ static enum err open_shard(struct write_fence *fence, uint32_t shard)
 
 /* ---- Claiming ------------------------------------------------------------------------------ */
 
-/* After a recovery or a restore, the meta group's log may be behind the epochs that shards know. */
+/* After a recovery, or a restore, which renames the cluster, the meta group's log may be behind the
+ * epochs that shards know. */
 static uint64_t producer_of(const struct write_fence *fence)
 {
     const struct node *node = fence->worker->node;
-    uint64_t words[] = {key_hash(fence->name, strlen(fence->name)), node->cluster,
-                        fence->worker->map.site, trust_era(node)};
+    uint64_t words[] = {key_hash(fence->name, strlen(fence->name)), node->cluster, trust_era(node)};
 
     return key_hash(words, sizeof words) | 1;
 }

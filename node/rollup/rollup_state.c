@@ -5,7 +5,7 @@
 #include "node/rollup/rollup_list.h"
 #include "storage/base/check.h"
 
-enum { HEAD_SIZE = 5, QUERY_SIZE = 34, RANGE_SIZE = 16 };
+enum { HEAD_SIZE = 13, QUERY_SIZE = 34, RANGE_SIZE = 16 };
 
 static_assert(HEAD_SIZE + ROLLUPS_PER_SOURCE * (QUERY_SIZE + RANGE_SIZE) <= ROLLUP_STATE_SIZE_MAX,
               "each query has room for a range");
@@ -26,9 +26,10 @@ static struct rollup_range get_range(struct reader *reader)
     return range;
 }
 
-void rollup_state_begin(uint32_t epoch, struct bytes *out)
+void rollup_state_begin(uint64_t producer, uint32_t epoch, struct bytes *out)
 {
     bytes_put_u8(out, ROLLUP_STATE_VERSION);
+    bytes_put_u64(out, producer);
     bytes_put_u32(out, epoch);
 }
 
@@ -48,6 +49,14 @@ void rollup_state_put(const struct rollup_progress *progress, uint32_t count, st
         put_range(pending.ranges[i], out);
 }
 
+uint64_t rollup_state_producer(struct slice state)
+{
+    struct reader reader = reader_on(state.data, state.size);
+
+    (void)reader_u8(&reader);
+    return reader_u64(&reader);
+}
+
 enum err rollup_state_merge(struct slice state, struct rollup_progress *progress)
 {
     struct reader reader = reader_on(state.data, state.size);
@@ -60,7 +69,7 @@ enum err rollup_state_merge(struct slice state, struct rollup_progress *progress
             ERR_VERSION,
             "the progress of continuous queries has format %u, but this release reads %d", version,
             (int)ROLLUP_STATE_VERSION);
-    (void)reader_u32(&reader);
+    (void)reader_take(&reader, HEAD_SIZE - 1);
     while (reader_left(&reader) > 0) {
         uint64_t id = reader_u64(&reader);
         int64_t horizon_ns = (int64_t)reader_u64(&reader);

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from harness import wait_until
+from harness import millrace, must, wait_until
 from harness.influxql import results
 from harness.rollups import differences, do, statuses, values, wait_complete
 
@@ -69,7 +69,7 @@ def test_rollups_equal_the_raw_rows_after_late_rows_deletes_and_the_loss_of_the_
     assert 'millrace_rollup_backlog_windows{database="plant",query="means"} 0' in meta_leader(cluster).get("/metrics")[1]
 
 
-def test_the_life_of_a_query_on_one_node(make_cluster):
+def test_the_life_of_a_query_on_one_node(make_cluster, tmp_path):
     cluster = make_cluster(nodes=1, shards=2).start()
     node, rng = cluster.nodes[0], random.Random(1)
     do(node, "", SETUP)
@@ -93,6 +93,15 @@ def test_the_life_of_a_query_on_one_node(make_cluster):
     node.wait_ready()
     assert wait_complete(cluster, time.time_ns(), "means")["means"]["windows"] == 0
 
+    # A restored site has the query too.
+    must(node.run("backup", tmp_path / "copy"))
+    again = make_cluster(nodes=1, shards=2)
+    must(millrace("restore", "--id", 1, "--cluster", "again", tmp_path / "copy", again.nodes[0].dir))
+    again.nodes[0].start("--set", "cluster.name=again")
+    again.wait_ready()
+    write(again.nodes[0], lines(rng, [5]))
+    assert_equal_after_a_round(again, again.nodes[0])
+
     # Retention removes the raw rows, and leaves the rollups.
     before = values(do(node, "plant", "SELECT * FROM long.cpu GROUP BY *"))
     do(node, "", "ALTER RETENTION POLICY raw ON plant DURATION 1h")
@@ -104,6 +113,7 @@ def test_the_life_of_a_query_on_one_node(make_cluster):
     do(node, "", "DROP RETENTION POLICY long ON plant")
     write(node, [f"cpu v=1 {time.time_ns()}"])
     wait_until(lambda: '"plant/long" was dropped' in statuses(cluster)["means"]["error"], "the status has no error")
+    assert "continuous query means on plant fails" in cluster.run("status").stdout
     assert do(node, "", "SHOW CONTINUOUS QUERIES")["series"][0]["values"][0][0] == "means"
     do(node, "", "DROP DATABASE plant")
     wait_until(lambda: not statuses(cluster), "the query outlives its database")

@@ -184,6 +184,12 @@ void query_rig_seal(struct query_rig *rig)
         must(store_rig_seal(&rig->shards[i]));
 }
 
+void query_rig_retain(struct query_rig *rig, const char *database, uint64_t retention_ns)
+{
+    must(schema_map_set_database(&rig->map, slice_from_text(database),
+                                 &(struct schema_database){.retention_ns = retention_ns}));
+}
+
 void query_rig_cut(struct query_rig *rig, uint32_t shard, const char *database, int64_t cutoff_ns,
                    bool reopens)
 {
@@ -329,8 +335,12 @@ static void serve_look(struct query_rig *rig, struct view *view, const struct jo
     CHECK(rig->map.database_count <= DATABASES_MAX);
     for (uint32_t i = 0; i < rig->map.database_count; i++) {
         const char *name = rig->map.databases[i].name;
+        uint64_t retention_ns = rig->map.databases[i].retention_ns;
 
-        view->databases[i].info.name = (struct slice){name, strlen(name)};
+        view->databases[i].info = (struct message_database_info){
+            .name = slice_from_text(name),
+            .retention_ns = retention_ns,
+            .window_ns = (uint64_t)schema_map_window_ns(retention_ns)};
     }
     view->schema = (struct job_schema){.databases = view->databases,
                                        .database_count = rig->map.database_count};

@@ -143,6 +143,12 @@ static enum err check_alone(struct continuous *continuous, struct influxql_rule 
             "the windows are wider than the retention of \"%s\", so none would be complete: "
             "read the results of another continuous query in a longer policy",
             quote(source->info.name).text);
+    if (err == ERR_OK && retention_ns > 0 &&
+        rule->statement.duration_ns > (uint64_t)rule->windows.every_ns &&
+        rule->statement.duration_ns > retention_ns - (uint64_t)rule->windows.every_ns)
+        return err_set(ERR_INVALID,
+                       "rows of \"%s\" would expire between two rounds: shorten RESAMPLE EVERY",
+                       quote(source->info.name).text);
     continuous->has_time = influxql_rule_has_time(rule);
     return err != ERR_OK ? err : influxql_rule_check_tables(rule, env->schema);
 }

@@ -174,7 +174,8 @@ static enum err load_progress(struct round *round, struct job_env *env, struct r
 
         if (err != ERR_OK && err != ERR_END)
             return err;
-        query->is_listed[i] = err == ERR_OK;
+        query->is_listed[i] =
+            err == ERR_OK && rollup_state_producer(round->shards[i].state) == round->producer;
     }
     if (progress->horizon_ns > env->now_ns) /* It is from a time when the clocks were ahead. */
         progress->horizon_ns = env->now_ns;
@@ -417,7 +418,7 @@ static enum err save_marks(struct round *round, struct job_env *env, enum job_ne
         round->shards[round->at++].version = mark.version;
     } else {
         bytes_clear(&round->state);
-        rollup_state_begin(round->epoch, &round->state);
+        rollup_state_begin(round->producer, round->epoch, &round->state);
         for (uint32_t i = 0; i < round->query_count; i++)
             rollup_state_put(&round->queries[i].progress, round->query_count, &round->state);
     }
@@ -538,6 +539,7 @@ enum err influxql_round_new(const struct influxql_round_request *request, struct
         return err_set(ERR_NO_MEMORY, "no memory for a round of continuous queries");
     round->job = (struct job){.step = step, .free = free_job, .fail = fail};
     memcpy(round->source, request->source.data, request->source.size);
+    round->producer = request->producer;
     round->epoch = request->epoch;
     for (; round->resting_count < request->resting_count; round->resting_count++)
         round->resting[round->resting_count] = request->resting[round->resting_count];

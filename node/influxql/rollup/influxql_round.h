@@ -15,6 +15,8 @@
  *          has read. It neither computes nor clears a window that begins before the cutoff.
  * FENCE    The job must run with a fence that was opened on all shards before it started. After
  *          `fence_lost`, or a cancellation, the next round needs a new one.
+ * RESTORE  A backup or a recovery may combine a mark with a target that lacks the rows which it has
+ *          computed. So the marks of another producer count as if they had read nothing.
  * LIMITS   Each query that is due computes for about a second, newest windows first. What is left
  *          is its backlog. The error of one query does not stop the others.
  * Thread   The job's.
@@ -26,6 +28,7 @@
 
 struct influxql_round_request {
     struct slice source; /* A storage name. */
+    uint64_t producer;   /* Of the fence. It changes when the site is restored or recovered. */
     uint32_t epoch;      /* Of the fence. */
     /* The ids of queries that are not due. They only note their changes, unless there is a
      * delete. */

@@ -28,7 +28,7 @@ struct round_shard {
 struct round_query {
     struct influxql_rule rule;
     struct rollup_progress progress;
-    bool *is_listed; /* By shard: its mark knows this query. In the round's arena. */
+    bool *is_listed; /* By shard: the query has read up to its mark. In the round's arena. */
     struct influxql_round_report report;
 };
 
@@ -70,6 +70,7 @@ struct round_compute {
 struct round {
     struct job job;
     char source[NAME_SIZE_MAX + 1];
+    uint64_t producer;
     uint32_t epoch;
     uint64_t resting[ROLLUPS_PER_SOURCE];
     uint32_t resting_count;

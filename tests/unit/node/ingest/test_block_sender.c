@@ -237,6 +237,47 @@ Test(block_sender, batches_what_comes_while_a_block_is_under_way)
     block_sender_fini(&sender);
 }
 
+/* The shard is a table of producers, in which a new leader opens the next epoch. */
+Test(block_sender, the_rows_of_a_deposed_leader_are_refused_and_it_opens_no_epoch)
+{
+    struct producer_state shard = {.epoch = 7, .sequence = 1};
+
+    open_sender();
+    holds_openings = true;
+    block_sender_set_fence(&sender, PRODUCER, 7);
+    add_rows(1);
+    flush_later(0);
+    expect_sent(0, 7, 1);
+    cr_assert_eq(producers_judge(&shard, 7, header_of(sent[0]).sequence), PRODUCERS_NEXT);
+    answer(0, ERR_OK);
+    expect_told(0, ERR_OK);
+
+    shard.epoch = 8;
+    for (unsigned request = 1; request <= 3; request++) {
+        add_rows(1);
+        for (unsigned turns = 0; turns < 10; turns++) {
+            flush_later(100);
+            if (sent_count == 0)
+                continue;
+            cr_assert_eq(
+                producers_judge(&shard, header_of(sent[0]).epoch, header_of(sent[0]).sequence),
+                PRODUCERS_GAP);
+            cr_assert_eq(header_of(sent[0]).epoch, 7);
+            answer(0, ERR_SEQUENCE);
+        }
+        expect_told(request, ERR_SEQUENCE);
+    }
+
+    add_rows(1);
+    block_sender_set_fence(&sender, PRODUCER, 9);
+    expect_told(4, ERR_CANCELED);
+    add_rows(1);
+    flush_later(0);
+    expect_sent(0, 9, 1);
+    answer(0, ERR_OK);
+    block_sender_fini(&sender);
+}
+
 Test(block_sender, paced_rows_leave_at_their_release_even_beside_a_block_in_flight)
 {
     struct pacing *pacing;

@@ -204,6 +204,20 @@ Test(influxql_round, rows_centuries_apart_take_few_steps_and_fill_adds_no_rows)
                      "name,tags,time,sum,max\nt,,-9000000000,1,9\nt,,0,9,1\nt,,9000000000,2,9\n");
 }
 
+Test(influxql_round, a_restored_site_computes_all_windows_again)
+{
+    struct influxql_round_request request = request_for("raw");
+
+    put("t,host=a", 1, 0);
+    create("q", SUMS);
+    (void)settle("raw");
+    (void)ask("DELETE FROM long..t WHERE sum::field > 0"); /* The backup has missed it. */
+    cr_assert_str_eq(sums(), "");
+    request.producer++;
+    (void)run_with(request, NULL, NULL);
+    cr_assert_str_eq(sums(), HEAD "t,host=a,0,1\n");
+}
+
 static enum err refuse_wide_steps(void *ctx, struct job_env *env, enum job_next request)
 {
     const struct query *query = request == JOB_ASK ? &env->asks->query : NULL;
@@ -257,6 +271,21 @@ Test(influxql_round, a_window_that_begins_before_the_cutoff_is_left_alone)
     (void)ask("DELETE FROM t");
     (void)settle("raw");
     cr_assert_str_eq(sums(), HEAD "t,host=a,60,3\n");
+}
+
+/* No shard has a cutoff, but retention may move one at any moment. */
+Test(influxql_round, windows_at_the_end_of_the_retention_are_not_cleared)
+{
+    put("t,host=a", 1, NOW_NS / S_NS - 7200);
+    put("t,host=a", 2, NOW_NS / S_NS - 3540);
+    put("t,host=a", 4, NOW_NS / S_NS - 60);
+    create("q", SUMS);
+    (void)settle("raw");
+    query_rig_retain(rig, "raw", 3600 * S_NS);
+    (void)ask("DELETE FROM t");
+    put("t,host=a", 8, NOW_NS / S_NS - 7200);
+    cr_assert_eq(settle("raw").skipped, 1);
+    cr_assert_str_eq(sums(), HEAD "t,host=a,1799992800,1\nt,host=a,1799996460,2\n");
 }
 
 static enum err cut_before_reading(void *ctx, struct job_env *env, enum job_next request)
@@ -345,6 +374,7 @@ Test(influxql_round, what_cannot_stay_correct_is_refused_with_advice)
         {"SELECT max(sum) INTO u FROM (SELECT sum(v) FROM t GROUP BY time(7s)) GROUP BY time(1m)",
          "divide its own"},
         {"SELECT sum(v) INTO u FROM t, long..t GROUP BY time(1m)", "one retention policy"},
+        {"SELECT sum(v) INTO u FROM t GROUP BY time(2d)", "wider than the retention"},
         {"SELECT sum(v) INTO none.u FROM t GROUP BY time(1m)", "policy not found: raw.none"},
         {"SELECT sum(v) INTO u FROM t GROUP BY time(1m) tz('No/Where')", "time zone"},
         {"SELECT sum(v) INTO u FROM t WHERE a = $a GROUP BY time(1m)", "missing parameter"},
@@ -356,7 +386,11 @@ Test(influxql_round, what_cannot_stay_correct_is_refused_with_advice)
     };
 
     put("t", 1, 0);
+    query_rig_retain(rig, "raw", 86400 * S_NS);
     create("q", SUMS);
+    cr_assert_not_null(
+        strstr(ask("CREATE CONTINUOUS QUERY r ON raw RESAMPLE EVERY 1d BEGIN " SUMS " END"),
+               "between two rounds"));
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const char *response = try_create("r", cases[i][0]);
 
@@ -367,6 +401,47 @@ Test(influxql_round, what_cannot_stay_correct_is_refused_with_advice)
         strstr(try_create("q", "SELECT max(v) INTO u FROM t GROUP BY time(1m)"), "exists"));
     cr_assert_not_null(strstr(ask("SHOW CONTINUOUS QUERIES"),
                               "raw,,q,\"CREATE CONTINUOUS QUERY q ON raw BEGIN " SUMS " END\"\n"));
+}
+
+/* ---- SELECT INTO --------------------------------------------------------------------------- */
+
+static enum err note_batch(void *largest, struct job_env *env, enum job_next request)
+{
+    size_t *size = largest;
+
+    if (request == JOB_WRITE && env->write.rows.bytes.size > *size)
+        *size = env->write.rows.bytes.size;
+    return ERR_OK;
+}
+
+Test(influxql_round, select_into_writes_a_large_result_in_bounded_batches)
+{
+    struct influxql_request request = {
+        .text =
+            slice_from_text("SELECT sum(v) INTO long..t FROM t WHERE time >= 0 AND time < 30000s "
+                            "GROUP BY time(1s), * fill(1)"),
+        .database = {"raw", 3},
+        .style.form = &influxql_text_csv};
+    struct bytes out = {0};
+    size_t largest = 0;
+    struct job *job;
+
+    put("t,host=a", 1, 0);
+    cr_assert_eq(influxql_new(&request, &job), ERR_OK);
+    cr_assert_eq(query_rig_run_with(rig, job, NOW_NS, note_batch, &largest, &out), ERR_OK);
+    cr_assert(largest >= JOB_ROWS_BYTES && largest < JOB_ROWS_BYTES + 100);
+    bytes_put_u8(&out, 0);
+    cr_assert_str_eq((char *)out.data, "name,tags,time,written\nresult,,0,30000\n");
+    cr_assert_str_eq(ask("SELECT sum(sum) FROM long..t GROUP BY *"), HEAD "t,host=a,0,30000\n");
+    bytes_fini(&out);
+}
+
+Test(influxql_round, select_into_names_a_row_that_cannot_be_stored)
+{
+    put("t", 1, 0);
+    cr_assert_not_null(strstr(ask("SELECT v INTO \"\" FROM t"), "partial write: the table name"));
+    cr_assert_not_null(strstr(ask("SELECT v INTO none..t FROM t"), "database not found: none"));
+    cr_assert_not_null(strstr(ask("SELECT v FROM (SELECT v INTO u FROM t)"), "cannot have INTO"));
 }
 
 /* ---- Any history --------------------------------------------------------------------------- */
