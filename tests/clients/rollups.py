@@ -28,7 +28,8 @@ STATEMENTS = [
     ("SELECT * INTO long.copy FROM cpu WHERE RANGE GROUP BY *", "long.copy"),
     ("SELECT * INTO long.flat FROM cpu WHERE RANGE AND host = 'a' AND core = '0'", "long.flat"),
     ("SELECT * INTO other.autogen.:MEASUREMENT FROM /.*/ WHERE RANGE GROUP BY *", "other../^(cpu|mem)$/"),
-    ("SELECT v * 2 AS twice, state INTO other..picked FROM cpu WHERE RANGE AND v > 50 GROUP BY host, core", "other..picked"),
+    ("SELECT v * 2 AS twice, state INTO other..picked FROM cpu WHERE RANGE AND v > 50 GROUP BY host, core",
+     "other..picked"),
     ('SELECT mean(*) INTO "d"."long"."all means" FROM cpu WHERE RANGE GROUP BY time(5s), *', 'long."all means"'),
     ("SELECT count(used), max(used) INTO long.gaps FROM mem WHERE RANGE GROUP BY time(1s), host", "long.gaps"),
     *[(f"SELECT mean(used) INTO long.fill_{name} FROM mem WHERE RANGE GROUP BY time(1s), host fill({name})",
@@ -47,7 +48,8 @@ QUERIES = [
     ("", "mean(*)", "long.:MEASUREMENT", "FROM /^(cpu|mem)$/ GROUP BY time(2s), *", "long./^(cpu|mem)$/"),
     ("", "min(v), max(v) AS high, count(v)", "long.extremes", "FROM cpu GROUP BY time(2s), host", "long.extremes"),
     ("", "percentile(v, 90), median(v), stddev(v)", "other..spread", "FROM cpu GROUP BY time(4s)", "other..spread"),
-    ("", "sum(n) / count(n) AS ratio", "long.ratio", "FROM cpu WHERE host =~ /a|b/ GROUP BY time(2s), core", "long.ratio"),
+    ("", "sum(n) / count(n) AS ratio", "long.ratio", "FROM cpu WHERE host =~ /a|b/ GROUP BY time(2s), core",
+     "long.ratio"),
     ("", "last(state), first(ok)", "long.states", "FROM cpu GROUP BY time(4s, 1s), *", "long.states"),
     ("RESAMPLE EVERY 1s FOR 8s", "spread(n), count(distinct(state))", "long.often", "FROM cpu GROUP BY time(4s), host",
      "long.often"),
@@ -106,7 +108,8 @@ def from_raw_rows(port, start):
         head, groups = rest.split(" GROUP BY ")
         groups, _, zone = groups.partition(" tz(")
         q = (f"SELECT {columns} {head} {'AND' if 'WHERE' in head else 'WHERE'} "
-             f"{RANGE.format(start=start - 8, end=start + SECONDS + 8)} GROUP BY {groups} fill(none) {zone and 'tz(' + zone}")
+             f"{RANGE.format(start=start - 8, end=start + SECONDS + 8)} "
+             f"GROUP BY {groups} fill(none) {zone and 'tz(' + zone}")
         for (table, *key), value in values(ask(port, q)).items():
             found[(at, table if ":" in target else target.split(".")[-1], *key)] = value
     return found

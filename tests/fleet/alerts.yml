@@ -261,3 +261,17 @@ tests:
           - {labels: '{alertname="MillraceMoveStuck", site="stalled"}', value: 1}
           - {labels: '{alertname="MillraceMoveStuck", site="no-room"}', value: 1}
           - {labels: '{alertname="MillraceSingleCopy", site="pair"}', value: 1}
+
+  - name: continuous queries
+    interval: 1m
+    input_series:
+      - {series: 'millrace_rollup_overdue_seconds{job="millrace", site="steady", query="q"}', values: '0x80 0+60x10'}
+      - {series: 'millrace_rollup_rejected_rows_total{job="millrace", site="steady"}', values: '0x10 5x80'}
+      - {series: 'millrace_rollup_overdue_seconds{job="millrace", site="failing", query="q"}', values: '0+60x90'}
+      - {series: 'millrace_rollup_rejected_rows_total{job="millrace", site="conflict"}', values: '0x80 5x10'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="MillraceRollupOverdue", site="failing"}', value: 1}
+          - {labels: '{alertname="MillraceRollupRowsRejected", site="conflict"}', value: 1}

@@ -14,7 +14,9 @@ def do(node, database, q):
 
 def values(result):
     """All values of a result, by table, tags, time and column."""
-    return {(series["name"], tuple(sorted((k, v) for k, v in series.get("tags", {}).items() if v)), row[0], column): value
+    def tags(series):
+        return tuple(sorted((name, value) for name, value in series.get("tags", {}).items() if value))
+    return {(series["name"], tags(series), row[0], column): value
             for series in result.get("series", []) for row in series["values"]
             for column, value in zip(series["columns"][1:], row[1:]) if value is not None}
 
@@ -22,7 +24,8 @@ def values(result):
 def differences(found, wanted):
     """The keys whose values differ. Sums of floats depend on their order."""
     def is_equal(a, b):
-        return a == b or isinstance(a, (int, float)) and isinstance(b, (int, float)) and math.isclose(a, b, abs_tol=1e-9)
+        are_numbers = isinstance(a, (int, float)) and isinstance(b, (int, float))
+        return math.isclose(a, b, abs_tol=1e-9) if are_numbers else a == b
     return [(key, found.get(key), wanted.get(key)) for key in sorted(found.keys() | wanted.keys())
             if not is_equal(found.get(key), wanted.get(key))]
 

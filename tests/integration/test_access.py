@@ -6,6 +6,7 @@ import json
 import re
 import shutil
 import ssl
+import urllib.parse
 
 import pytest
 
@@ -182,18 +183,16 @@ def test_the_admin_socket_of_a_follower_reaches_the_whole_site(site):
         "limits": {"rows_per_second": 0, "bytes_per_second": 0, "series_per_minute": 0, "connections": 4}}
 
 
-def test_select_into_needs_a_writer_and_a_continuous_query_an_admin_of_every_database(site):
+def test_select_into_needs_a_writer_and_a_continuous_query_an_admin(site):
     site.add("copier", "reader,writer", "--db", "plant")
-    site.add("local", "admin", "--db", "plant")
     site.admin("db", "create", "archive")
     select = "SELECT sum(v) INTO {}..sums FROM plant..pump GROUP BY time(1m)"
     create = f"CREATE CONTINUOUS QUERY q ON plant BEGIN {select} END; DROP CONTINUOUS QUERY q ON plant"
-    for q, allowed in [(select.format("plant"), ["copier", "local", "admin"]), (select.format("archive"), ["admin"]),
-                       (create.format("plant"), ["local", "admin"]), (create.format("archive"), ["admin"]),
-                       ("DROP CONTINUOUS QUERY q ON plant", ["local", "admin"])]:
-        assert [who for who in ("reader", "writer", "copier", "local", "admin")
+    for q, allowed in [(select.format("plant"), ["copier", "admin"]), (select.format("archive"), ["admin"]),
+                       (create.format("plant"), ["admin"]), ("DROP CONTINUOUS QUERY q ON plant", ["admin"])]:
+        assert [who for who in ("reader", "writer", "copier", "admin")
                 if site.get(who, "/query?q=" + urllib.parse.quote(q), data=b"db=plant")] == allowed, q
-    site.admin("query", "--db", "plant", "--yes", "DROP MEASUREMENT sums")
+    site.admin("delete", "--db", "plant", "--table", "sums", "--all", "--yes")
 
 
 # ---- Roles ---------------------------------------------------------------------------------------

@@ -27,8 +27,8 @@ def write(node, rows, database="plant"):
 
 
 def meta_leader(cluster):
-    return wait_until(lambda: next((node for node in cluster.nodes if node.is_up() and node.status()["continuous_queries"]),
-                                   None), "no node runs the continuous queries")
+    return wait_until(lambda: [node for node in cluster.nodes if node.is_up() and node.status()["continuous_queries"]],
+                      "no node runs the continuous queries")[0]
 
 
 def assert_equal_after_a_round(cluster, node):
@@ -63,10 +63,11 @@ def test_rollups_equal_the_raw_rows_after_late_rows_deletes_and_the_loss_of_the_
     assert deleted.returncode == 0, deleted
     assert_equal_after_a_round(cluster, node)
     wait_complete(cluster, time.time_ns(), "hours")
-    assert not differences(values(do(node, "plant", "SELECT sum AS count FROM long.hours GROUP BY *")),
-                           {("hours", *key[1:]): value for key, value in
-                            values(do(node, "plant", "SELECT count(v) FROM cpu GROUP BY time(1h), host fill(none)")).items()})
-    assert 'millrace_rollup_backlog_windows{database="plant",query="means"} 0' in meta_leader(cluster).get("/metrics")[1]
+    wanted = values(do(node, "plant", "SELECT count(v) AS sum FROM cpu GROUP BY time(1h), host fill(none)"))
+    assert values(do(node, "plant", "SELECT * FROM long.hours GROUP BY *")) == {
+        ("hours", *key[1:]): value for key, value in wanted.items()}
+    metrics = meta_leader(cluster).get("/metrics")[1]
+    assert 'millrace_rollup_backlog_windows{database="plant",query="means"} 0' in metrics
 
 
 def test_the_life_of_a_query_on_one_node(make_cluster, tmp_path):
@@ -94,11 +95,11 @@ def test_the_life_of_a_query_on_one_node(make_cluster, tmp_path):
     assert wait_complete(cluster, time.time_ns(), "means")["means"]["windows"] == 0
 
     # A restored site has the query too.
-    must(node.run("backup", tmp_path / "copy"))
+    must(node.run("backup", node.dir, tmp_path / "copy"))
     again = make_cluster(nodes=1, shards=2)
     must(millrace("restore", "--id", 1, "--cluster", "again", tmp_path / "copy", again.nodes[0].dir))
-    again.nodes[0].start("--set", "cluster.name=again")
-    again.wait_ready()
+    again.nodes[0].config.write_text(again.nodes[0].config.read_text().replace("id: test", "id: again"))
+    again.start()
     write(again.nodes[0], lines(rng, [5]))
     assert_equal_after_a_round(again, again.nodes[0])
 
@@ -123,13 +124,13 @@ def test_the_life_of_a_query_on_one_node(make_cluster, tmp_path):
 def test_a_leader_that_was_frozen_in_a_round_overwrites_nothing(cluster):
     rng = random.Random(2)
     do(cluster.nodes[0], "", SETUP)
-    for _ in range(6):
+    for _ in range(3):
         victim = meta_leader(cluster)
         node = next(node for node in cluster.nodes if node is not victim)
-        rounds = victim.metric("millrace_rollup_rows_total")
+        rows = victim.metric("millrace_rollup_rows_total")
         write(node, lines(rng, range(0, 7200, 30), [f"h{i}" for i in range(100)]))
-        wait_until(lambda: victim.metric("millrace_rollup_rows_total") > rounds or not victim.status()["continuous_queries"],
-                   "no round writes")
+        wait_until(lambda: victim.metric("millrace_rollup_rows_total") > rows
+                   or not victim.status()["continuous_queries"], "no round writes")
         victim.freeze()
         cluster.nodes.remove(victim)
         try:

@@ -49,12 +49,9 @@ enum err influxql_needs_rights(const struct influxql_statement *statement, struc
     struct listing listing = {rights, roles_for(statement)};
     enum err err = influxql_from_each(statement, list_right, &listing);
 
-    if (err == ERR_OK && statement->kind == INFLUXQL_CREATE_CONTINUOUS)
-        err = list_right(&listing, statement->database, "", NULL);
-    if (err != ERR_OK || into == NULL)
+    if (err != ERR_OK || into == NULL || statement->kind != INFLUXQL_SELECT)
         return err;
-    if (statement->kind == INFLUXQL_SELECT)
-        listing.roles = ACCESS_WRITER;
+    listing.roles = ACCESS_WRITER;
     return list_right(&listing, into->database[0] != '\0' ? into->database : statement->database,
                       "", NULL);
 }

@@ -319,3 +319,18 @@ groups:
         annotations:
           summary: "Uplink {{ $labels.uplink }} of site {{ $labels.site }} has skipped deletes, because too many were waiting"
           action: "The center still has those rows. Run 'millrace uplink verify --repair --exact'."
+
+      # Only the meta leader reports its continuous queries.
+      - alert: MillraceRollupOverdue
+        expr: max by (site, database, query) (millrace_rollup_overdue_seconds{job="millrace"}) > 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "Continuous query {{ $labels.query }} of site {{ $labels.site }} has not caught up for an hour"
+          action: "'millrace status' shows its error. Without one, it has a backlog. Act before its raw rows expire."
+
+      - alert: MillraceRollupRowsRejected
+        expr: sum by (site) (increase(millrace_rollup_rejected_rows_total{job="millrace"}[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The target of a continuous query of site {{ $labels.site }} has rejected rows"
+          action: "'millrace status' names the query and the reason. Remove that, and create the query anew."

@@ -14,7 +14,7 @@ Test(rollup_state, the_golden_state_is_read_and_written_again)
     uint8_t *golden;
 
     cr_assert_eq(
-        disk_read_all(&disk_posix, GOLDEN_DIR "/rollup_state_v1.bin", 4096, &golden, &state.size),
+        disk_read_all(disk_system(), GOLDEN_DIR "/rollup_state_v1.bin", 4096, &golden, &state.size),
         ERR_OK);
     state.data = (const char *)golden;
     cr_assert_eq(rollup_state_producer(state), 77);
