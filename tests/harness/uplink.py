@@ -45,9 +45,16 @@ class End:
         self.admin("write", "-", "--db", database or self.database, data=lines)
 
     def export(self, *options, database=None):
-        """Sorted lines of line protocol."""
-        return sorted(self.admin("export", "--db", database or self.database, "--consistency", "linearizable",
-                                 *options).splitlines())
+        """Sorted lines of line protocol; none for a table that does not exist yet."""
+        results = []
+
+        def responds():
+            results.append(self.run("export", "--db", database or self.database, "--consistency", "linearizable",
+                                    *options))
+            return results[-1].returncode == 0 or "has no table" in results[-1].stderr
+
+        wait_until(responds, lambda: results[-1], pause_max=COMMAND_PAUSE)
+        return sorted(results[-1].stdout.splitlines())
 
 
 class Center(End):
@@ -103,10 +110,9 @@ class Site(End):
 
     def status(self, name=NAME):
         """The uplink's member of `millrace uplink status --json`; {} while the site does not know or tell it."""
-        output = self.run("uplink", "status", "--json").stdout
-        found = json.loads(output) if output else []
-        uplinks = found["uplinks"] if isinstance(found, dict) else found
-        return next((uplink for uplink in uplinks if uplink["name"] == name), {})
+        output = self.run("uplink", "status", name, "--json").stdout
+        return next((uplink for uplink in (json.loads(output)["uplinks"] if output else [])
+                     if uplink["database"].split("/")[0] == self.database), {})
 
     def wait_status(self, condition, name=NAME):
         """Until a function of the status is true; returns that status."""

@@ -39,9 +39,14 @@ def holder(*gateways):
     return wait_until(lambda: next(filter(holds, gateways), None), "no gateway has the lease")
 
 
-def test_the_center_follows_late_rows_overwrites_and_deletes_over_a_broken_link(make_cluster):
-    center = Center(make_cluster(nodes=1, shards=3), tls=True)
-    site = Site(make_cluster(nodes=1, shards=2), center)
+@pytest.fixture(scope="module")
+def ends(make_shared_cluster):
+    """The cluster of a site, and a center. A new site grants no lease for some seconds, so it starts first."""
+    return make_shared_cluster(nodes=1, shards=2).start(), Center(make_shared_cluster(nodes=1, shards=3), tls=True)
+
+
+def test_the_center_follows_late_rows_overwrites_and_deletes_over_a_broken_link(ends):
+    site, center = Site(*ends), ends[1]
     site.write(rows(1) + rows(1, table="valve") + f"odd,site=aft on=true,n=7u {NOW}\n")
     with Link(center.ports()) as link, site.gateway(to=link.address) as gateway:
         site.wait_equal()
@@ -67,7 +72,7 @@ def test_the_center_follows_late_rows_overwrites_and_deletes_over_a_broken_link(
 
         # What only the center has lost comes back on request.
         must(center.run("delete", "--db", "fleet", "--table", "odd", "--all"))
-        site.admin("uplink", "resend", "hq", "--from", f"{NOW}ns")
+        site.admin("uplink", "resend", "hq", "--db", "plant", "--from", f"{NOW}ns")
         site.wait_equal()
         site.wait_sent()
 
@@ -80,27 +85,27 @@ def test_the_center_follows_late_rows_overwrites_and_deletes_over_a_broken_link(
                    gateway.said)
 
 
-def test_uplinks_choose_tables_and_policies_and_count_what_the_center_refuses(make_cluster):
-    center = Center(make_cluster(nodes=1, shards=2))
-    site = Site(make_cluster(nodes=1, shards=2), center)
+def test_uplinks_choose_tables_and_policies_and_count_what_the_center_refuses(ends):
+    site, center = Site(*ends, name="ship-9", database="mill"), ends[1]
     for end in (site, center):
         for policy in ("means", "other"):
             end.admin("query", f"CREATE RETENTION POLICY {policy} ON {end.database} DURATION INF REPLICATION 1")
-    center.write(f"pump,site=ship-8 starts=1.5,more=1i,more_float=1i {NOW}\n")
-    site.write(rows(1) + rows(1, table="secret") + f"pump,host=odd more=2 {NOW}\n")
-    site.write(rows(4, table="hourly"), database="plant/means")
-    archive = {"name": "archive", "database": "plant/means", "into": "fleet/means", "deletes": "ignore"}
-    with site.gateway(tables=["pump"], more=[archive]) as gateway:
+    center.write(f"fan,site=ship-8 starts=1.5,more=1i,more_float=1i {NOW}\n")
+    site.write(rows(1, table="fan") + rows(1, table="secret") + f"fan,host=odd more=2 {NOW}\n")
+    site.write(rows(4, table="hourly"), database="mill/means")
+    archive = {"name": "archive", "database": "mill/means", "into": "fleet/means", "deletes": "ignore"}
+    with site.gateway(tables=["fan"], more=[archive]) as gateway:
         status = site.wait_status(lambda s: s["refused"] and s["notice"] and not s["backlog_rows"])
         assert status["refused"]["count"] == 1 and "stored as starts_integer" in status["notice"]
-        assert {line.split(",")[0] for line in center.export()} == {"pump"} and len(center.rows_of("ship-7")) == 120
-        assert "`database: plant/other`" in gateway.said() and "`database: plant/means`" not in gateway.said()
+        assert [line.split(",")[0] for line in center.rows_of("ship-9")] == ["fan"] * 120
+        assert "`database: mill/other`" in gateway.said() and "`database: mill/means`" not in gateway.said()
+        assert "check its name" not in gateway.said()
 
-        means = site.export(database="plant/means")
-        wait_until(lambda: center.rows_of("ship-7", database="fleet/means") == means, "the policy is not sent")
-        must(site.run("delete", "--db", "plant/means", "--table", "hourly", "--all"))
-        site.write(f"hourly v=1 {NOW}\n", database="plant/means")
-        wait_until(lambda: len(center.rows_of("ship-7", database="fleet/means")) == len(means) + 1, "it deleted")
+        means = site.export(database="mill/means")
+        wait_until(lambda: center.rows_of("ship-9", database="fleet/means") == means, "the policy is not sent")
+        must(site.run("delete", "--db", "mill/means", "--table", "hourly", "--all"))
+        site.write(f"hourly v=1 {NOW}\n", database="mill/means")
+        wait_until(lambda: len(center.rows_of("ship-9", database="fleet/means")) == len(means) + 1, "it deleted")
 
 
 @long
@@ -172,6 +177,22 @@ def test_shards_move_at_both_ends(make_cluster):
             site.write(live(turn) + rows(turn + 2, count=3))
             site.wait_equal()
         assert "verifying" not in gateway.said()
+
+
+@long
+@pytest.mark.parametrize("protocol", ["native", "http"])
+def test_a_table_that_is_added_later_is_sent_with_its_old_rows(make_cluster, protocol):
+    center = Center(make_cluster(nodes=1))
+    site = Site(make_cluster(nodes=1), center)
+    url = f"http://127.0.0.1:{center.cluster.nodes[0].http}/write?db=fleet"
+    keys = {"to": url, "tag": "site=ship-7", "into": None, "token_file": None} if protocol == "http" else {}
+    site.write(rows(1) + rows(1, table="valve") + live(1))
+    with site.gateway(tables=["pump"], **keys):
+        site.wait_equal("--table", "pump")
+        status = site.wait_status(lambda status: status["sender"] and not status["backlog_rows"])
+        assert "?" not in status["target"] and center.export("--table", "valve") == []
+    with site.gateway(**keys):
+        site.wait_equal()
 
 
 def restore(end, copy, name):

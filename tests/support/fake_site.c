@@ -43,7 +43,7 @@ struct fake_site {
     char nodes_text[128];
 
     pthread_mutex_t mutex; /* Covers what follows. */
-    bool stop;
+    bool stop, recovered;
     uint32_t node_count, shard_count;
     struct fake_node nodes[FAKE_NODES_MAX];
     struct fake_conn conns[CONNS_MAX];
@@ -134,7 +134,8 @@ static void reply_hello(struct fake_site *site, struct fake_conn *conn, uint64_t
                                      .server = conn->node->server,
                                      .shards = site->shard_count,
                                      .frame_max = FRAME_PAYLOAD_MAX,
-                                     .agent = {"fake", 4}};
+                                     .agent =
+                                         slice_from_text(site->recovered ? "fake era=1" : "fake")};
     struct bytes payload = {0};
 
     message_put_hello_ok(&hello, &payload);
@@ -558,6 +559,13 @@ void fake_site_set_leader(struct fake_site *site, uint32_t shard, uint64_t serve
 {
     pthread_mutex_lock(&site->mutex);
     site->leaders[shard] = server;
+    pthread_mutex_unlock(&site->mutex);
+}
+
+void fake_site_recover(struct fake_site *site)
+{
+    pthread_mutex_lock(&site->mutex);
+    site->recovered = true;
     pthread_mutex_unlock(&site->mutex);
 }
 

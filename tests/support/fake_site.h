@@ -71,6 +71,8 @@ void fake_site_list(struct fake_site *site, uint64_t server, bool listed);
 /** Close all connections of a node and refuse new ones; and take them again. */
 void fake_site_kill(struct fake_site *site, uint64_t server);
 void fake_site_revive(struct fake_site *site, uint64_t server);
+/** From now on, greetings report the next recovery generation. */
+void fake_site_recover(struct fake_site *site);
 /** DECLARE of a field of this name is answered with this type, whatever was asked for. */
 void fake_site_decide(struct fake_site *site, const char *field, enum field_type type);
 

@@ -71,7 +71,8 @@ struct model_gateway {
 
 struct model {
     struct rand random;
-    bool calm; /* Nothing fails or changes any more. */
+    bool calm;            /* Nothing fails or changes any more. */
+    bool refuses_deletes; /* The center finds them too large. */
     bool without_fence, without_refill;
     uint64_t now_ns;
     struct uplink_config config;

@@ -186,6 +186,8 @@ static enum err erase(struct target *target, const struct tombstone *tombstone)
     enum err err = check_link(gateway);
 
     CHECK(tombstone->rows.size == 0);
+    if (model.refuses_deletes)
+        return err_set(ERR_TOO_LARGE, "the delete is too large");
     for (uint32_t i = 0; i < model.center_shards && err == ERR_OK; i++)
         tombstone_put(tombstone, &add_packet(gateway, i)->tombstone);
     while (err == ERR_OK && first_packet(gateway) < model.packet_count) {

@@ -6,7 +6,8 @@
  * A seed is a storm and a calm. In the storm rows are written, late and again, deleted, merged and
  * expired; links break, requests fail, gateways crash and compete, and either end may be restored.
  * In the calm one gateway runs. It must become idle, stay idle without writing anything, and leave
- * the center with the site's rows, also after a pause and after a silent loss at the center. The options remove a safeguard, to show that the checks notice.
+ * the center with the site's rows, also after a pause and after a silent loss at the center. The
+ * options remove a safeguard, to show that the checks notice.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -390,6 +391,20 @@ static const char *check_weekly(struct model_gateway *gateway)
     return settle_and_compare(gateway);
 }
 
+static const char *check_refused_delete(struct model_gateway *gateway)
+{
+    struct tombstone all = {slice_from_text("\1d\1a"), INT64_MIN, INT64_MAX, .index = 0};
+    const char *finding;
+
+    model.refuses_deletes = story.has_surplus = true;
+    bytes_clear(&story.delete);
+    tombstone_put(&all, &story.delete);
+    model_site_delete(model.shards,
+                      (struct slice){(const char *)story.delete.data, story.delete.size});
+    finding = settle_and_compare(gateway);
+    return model.shards[0].mark.refused.count != 1 ? "a refused delete was not counted" : finding;
+}
+
 /* What is wrong at its end, or NULL. */
 static const char *run_seed(uint64_t seed)
 {
@@ -408,6 +423,8 @@ static const char *run_seed(uint64_t seed)
         finding = check_live_first(&model.gateways[story.active]);
     if (finding == NULL)
         finding = check_weekly(&model.gateways[story.active]);
+    if (finding == NULL && model.config.forwards_deletes)
+        finding = check_refused_delete(&model.gateways[story.active]);
     model_center_drop_all();
     for (uint32_t i = 0; i < MODEL_GATEWAYS; i++)
         uplink_sender_free(model.gateways[i].sender);
