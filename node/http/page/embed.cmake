@@ -4,7 +4,7 @@
 
 # The scripts become one module, in this order, so they share their top-level names.
 set(scripts dom request range chart result schema suggest completion history explore health devices
-    main)
+    tasks main)
 
 # Appends a file of ours without its indentation and comment lines. No string in it may span lines.
 function(append_short name result)

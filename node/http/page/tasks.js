@@ -1,0 +1,27 @@
+// tasks.js - the health of what a site does on its own: uplinks, continuous queries and rules.
+
+const DAY_S = 86400;
+
+function problemsOfUplink({name, state, error, expires_s, backlog_rows, deletes_skipped}) {
+  return [
+    state == 'no sender' && 'has no sender. Start millrace-gateway.',
+    state == 'failing' && `cannot send: ${error}`,
+    state != 'sending' && backlog_rows && expires_s != null && expires_s < DAY_S &&
+      `has unsent rows that retention removes in ${age(expires_s)}.`,
+    deletes_skipped && 'has skipped deletes. Run millrace uplink verify --repair --exact.',
+  ].filter(Boolean).map(text => `Uplink ${name} ${text}`);
+}
+
+function showUplinks(status) {
+  const uplinks = status.uplinks ?? [];
+  const remarks = one => [one.error, one.notice,
+    one.refused && `${plural(one.refused.count, 'row')} refused: ${one.refusal}`,
+    one.lost && `Unsent rows from ${utc(one.lost.first_ns / 1e6)} to ${utc(one.lost.last_ns / 1e6)} expired`];
+  const rows = uplinks.map(one => [one.name, one.database, one.target,
+    one.state == 'sending' ? one.state : alarm(one.state), one.sender, age(one.lag_s), short(one.backlog_rows),
+    one.expires_s == null ? '–' : age(one.expires_s), detail(remarks(one).filter(Boolean).join('; '))]);
+  putScrolled('uplinks', !rows.length ? note('This site has no uplink.') : scrollable(table(
+    ['uplink', 'database', 'target', 'state', 'sender', 'lag', 'unsent rows', 'expire in', 'remarks'], rows,
+    at => at > 4 && at < 8)));
+  return uplinks.flatMap(problemsOfUplink);
+}
