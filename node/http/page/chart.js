@@ -2,6 +2,8 @@
 
 const LINES_MAX = 20, CHART_HEIGHT = 320;
 const SECOND = 1000, DAY = 864e5;
+// A mode of uPlot.join(): a gap of one line also covers the times that only other lines have.
+const EXPAND_GAPS = 2;
 
 // The names of lines that were switched off in a legend. They stay off when the query runs again.
 const hiddenLines = new Set();
@@ -108,7 +110,7 @@ function chartOf({series, step}, span, zoom) {
   const all = linesOf(series), lines = all.slice(0, LINES_MAX);
   if (!all.some(line => line.values.length > 1)) return [];
   const box = make('div', {class: 'chart', role: 'figure', 'aria-label': 'Chart of the table below'});
-  const data = uPlot.join(lines.map(({values, at}) => pointsOf(values, at, step)));
+  const data = uPlot.join(lines.map(({values, at}) => pointsOf(values, at, step)), lines.map(() => [0, EXPAND_GAPS]));
   const plot = new uPlot(optionsOf(lines, span, zoom), data, box);
   const observer = new ResizeObserver(() => requestAnimationFrame(() => {
     if (box.clientWidth && box.clientWidth != plot.width) plot.setSize({width: box.clientWidth, height: CHART_HEIGHT});
