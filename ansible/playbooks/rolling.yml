@@ -83,4 +83,6 @@
   tasks:
     - name: Gateway
       ansible.builtin.include_role: {name: gateway, tasks_from: release}
-      when: millrace_gateway | default({}) | length > 0 and rolling_mates is defined and rolling_failures | length == 0
+      when:
+        - millrace_gateway | default({}) | length > 0 or millrace_uplinks | default([]) | length > 0
+        - rolling_mates is defined and rolling_failures | length == 0

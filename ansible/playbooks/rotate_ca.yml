@@ -1,5 +1,6 @@
 ---
-# Replaces the authority in three steps, without a restart. Clients follow between the steps. Each may be run again.
+# Replaces the authority in three steps, without restarting a node. Clients follow between the steps. Each may be run
+# again.
 #
 #     -e millrace_pki_step=trust     a new authority is trusted too; then give all clients .pki/trusted.crt
 #     -e millrace_pki_step=sign      it signs the certificates of all nodes; then renew those of clients
@@ -18,6 +19,10 @@
 
     - name: Nodes
       ansible.builtin.import_role: {name: pki}
+
+    - name: Gateways, which read the CA certificates when they start
+      ansible.builtin.include_role: {name: gateway, tasks_from: release}
+      when: millrace_gateway | default({}) | length > 0 or millrace_uplinks | default([]) | length > 0
 
 - name: Prometheus
   ansible.builtin.import_playbook: observe.yml

@@ -9,3 +9,6 @@ millrace:
         harbour-1: {ansible_host: 192.0.2.11, millrace_node_id: 1}
         harbour-2: {ansible_host: 192.0.2.12, millrace_node_id: 2}
         harbour-3: {ansible_host: 192.0.2.13, millrace_node_id: 3}
+      vars:
+        millrace_uplinks:
+          - {name: hq, database: plant, center: site_office, into: fleet}

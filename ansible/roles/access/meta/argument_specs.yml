@@ -13,7 +13,8 @@ argument_specs:
         default: []
         description: >-
           The clients of the site. A reader C(prometheus) is added where the inventory has that group. Unless they are
-          listed, the writers C(mqtt) and C(gateway) are added for C(millrace_mqtt_brokers) and C(millrace_gateway).
+          listed, the writers C(mqtt) and C(gateway) are added for C(millrace_mqtt_brokers) and for the gateway, and
+          C(uplink-NAME) for each site whose C(millrace_uplinks) name this one as their center.
         options:
           name:
             type: str
@@ -29,6 +30,9 @@ argument_specs:
             type: list
             elements: str
             description: The databases that it may touch. Without any, all.
+          tag:
+            type: str
+            description: C(NAME=VALUE). The client is then an uplink, which can touch only series with this tag.
           token:
             type: bool
             default: true

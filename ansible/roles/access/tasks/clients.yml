@@ -29,7 +29,8 @@
   check_mode: false
   when: >-
     item.roles | sort != millrace_access_now.roles | sort
-    or item.roles | length > 0 and (databases | sort != millrace_access_now.databases | sort or limits != millrace_access_now.limits)
+    or item.roles | length > 0 and (databases | sort != millrace_access_now.databases | sort or limits != millrace_access_now.limits
+                                    or item.tag | default('') != millrace_access_now.tag | default(''))
   vars:
     databases: "{{ item.databases | default([]) }}"
     limits: "{{ millrace_access_no_limits | combine(item.limits | default({})) }}"
@@ -37,6 +38,7 @@
     set_it: >-
       millrace role set {{ item.name | quote }} {{ item.roles | join(',') }} --node {{ millrace_socket }}
       {% for name in databases %} --db {{ name | quote }}{% endfor %}
+      {% if item.tag is defined %} --tag {{ item.tag | quote }}{% endif %}
       {% for name, value in limits.items() %} --{{ name | replace('_', '-') }} {{ value }}{% endfor %}
 
 - name: Tokens

@@ -2,3 +2,7 @@
 - name: Clients
   ansible.builtin.include_tasks: clients.yml
   when: millrace_is_first and millrace_has_tls and (millrace_running | length > 0 or not ansible_check_mode)
+
+- name: Databases that uplinks send to
+  ansible.builtin.include_tasks: databases.yml
+  when: millrace_is_first and millrace_access_sites | length > 0 and not ansible_check_mode

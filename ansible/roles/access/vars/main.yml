@@ -1,13 +1,32 @@
 ---
 millrace_access_wanted: >-
   {{ millrace_clients + ([{'name': 'prometheus', 'roles': ['reader']}] if groups.prometheus | default([]) else [])
-     + millrace_access_devices | rejectattr('name', 'in', millrace_clients | map(attribute='name') | list) | list }}
-# The clients that the subscriptions and the gateways write as.
+     + (millrace_access_devices + millrace_access_sites)
+       | rejectattr('name', 'in', millrace_clients | map(attribute='name') | list) | list }}
+# The clients that the MQTT subscriptions and the gateways connect as.
 millrace_access_devices: >-
+  {%- set hosts = millrace_mates | map('extract', hostvars) | list -%}
+  {%- set gateways = hosts | map(attribute='millrace_gateway', default=false) | select | list -%}
+  {%- set has_uplinks = hosts | map(attribute='millrace_uplinks', default=false) | select | list
+                        or gateways | selectattr('uplinks', 'defined') | list -%}
   {{ ([{'name': 'mqtt', 'roles': ['writer'], 'token': false}] if millrace_mqtt_brokers | default([]) else [])
-     + ([{'name': 'gateway', 'roles': ['writer']}]
-        if millrace_mates | map('extract', hostvars) | map(attribute='millrace_gateway', default=false) | select | list
-        else []) }}
+     + ([{'name': 'gateway', 'roles': ['reader', 'writer'] if has_uplinks else ['writer']}]
+        if has_uplinks or gateways else []) }}
+# A client for each site whose uplinks name this site as their center, with the databases and policies that they fill.
+millrace_access_sites: >-
+  {%- set clients = [] -%}
+  {%- for group in groups | select('match', '^site_') -%}
+  {%- set targets = [] -%}
+  {%- for uplink in groups[group] | map('extract', hostvars) | map(attribute='millrace_uplinks', default=[]) | flatten
+      if uplink.center | default('') == millrace_site_group and uplink.database is defined -%}
+  {%- set _ = targets.append(uplink.into | default(uplink.database) | string) -%}
+  {%- endfor -%}
+  {%- set label = group[5:] | replace('_', '-') -%}
+  {%- set databases = targets | map('regex_replace', '/.*', '') | unique | list -%}
+  {%- set _ = targets and clients.append({'name': 'uplink-' ~ label, 'roles': ['writer'], 'tag': 'site=' ~ label,
+                                         'databases': databases, 'targets': databases + targets}) -%}
+  {%- endfor -%}
+  {{ clients }}
 millrace_access_no_limits: {rows_per_second: 0, bytes_per_second: 0, series_per_minute: 0, connections: 0}
 # The client `item` as the site has it.
 millrace_access_now: >-

@@ -1,2 +1,3 @@
 ---
 millrace_gateway: {}
+millrace_uplinks: []

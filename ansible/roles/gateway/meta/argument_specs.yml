@@ -1,7 +1,7 @@
 ---
 argument_specs:
   main:
-    short_description: Runs the gateway for Modbus and CoAP devices
+    short_description: Runs the gateway for Modbus and CoAP devices and for uplinks
     description: >-
       Installs the package C(millrace-gateway) in the release of the host's node, writes its configuration and the token
       of the client C(gateway), and restarts it if any of these has changed. It needs release 0.6.0 or later.
@@ -11,7 +11,16 @@ argument_specs:
         default: {}
         description: >-
           The content of C(gateway.yaml), such as its sections C(modbus), C(profiles) and C(coap). The role fills in the
-          section C(site). If this is empty, a gateway that the role has set up is stopped and disabled.
+          section C(site). If this and C(millrace_uplinks) are empty, a gateway that the role has set up is stopped and
+          disabled.
+      millrace_uplinks:
+        type: list
+        elements: dict
+        default: []
+        description: >-
+          The uplinks of the site, with the keys that they have in C(gateway.yaml), and two more. C(center) is the group
+          of a site in this inventory; the addresses, the tag and the credentials then follow from it. C(token) is the
+          token or password for any other target, and belongs into a vault.
   release:
     short_description: Brings a gateway that is enabled to the release of the host's node
     options: *options

@@ -4,8 +4,8 @@
   block:
     - name: Run the gateway
       ansible.builtin.include_tasks: run.yml
-      when: millrace_gateway | length > 0 and millrace_gateway_supported
+      when: millrace_gateway_is_wanted and millrace_gateway_supported
 
     - name: Do without it
       ansible.builtin.import_tasks: stop.yml
-      when: millrace_gateway | length == 0 or not millrace_gateway_supported
+      when: not millrace_gateway_is_wanted or not millrace_gateway_supported

@@ -20,6 +20,10 @@
       diff: false
       when: millrace_has_tls and (millrace_gateway_token is file or not ansible_check_mode)
 
+    - name: Credentials of the uplinks
+      ansible.builtin.include_tasks: uplinks.yml
+      when: millrace_uplinks | length > 0
+
     - name: Configuration of the gateway
       ansible.builtin.template:
         src: gateway.yaml.j2

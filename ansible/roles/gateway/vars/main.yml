@@ -1,11 +1,39 @@
 ---
 millrace_gateway_supported: "{{ (millrace_installed or millrace_version) is version('0.6', '>=') }}"
+millrace_gateway_is_wanted: "{{ millrace_gateway | length > 0 or millrace_uplinks | length > 0 }}"
 millrace_gateway_token: "{{ millrace_site_dir }}/gateway.token"
 millrace_gateway_all: >-
   {{ {'site': {'nodes': millrace_gateway_nodes}}
      | combine({'site': {'tls_ca': '/etc/millrace/tls/ca.crt', 'token_file': '/etc/millrace/gateway.token'}}
-               if millrace_has_tls else {}, millrace_gateway, recursive=true) }}
+               if millrace_has_tls else {}, millrace_gateway, recursive=true)
+     | combine({'uplinks': millrace_gateway.uplinks | default([]) + millrace_gateway_uplinks | map(attribute='config') | list}
+               if millrace_uplinks else {}) }}
 # The gateway takes 16 addresses, and learns the others from the site.
 millrace_gateway_nodes: >-
   {{ (millrace_nodes | rejectattr('absent') | map(attribute='host') | map('regex_replace', '^(.*:.*)$', '[\1]')
       | map('regex_replace', '$', ':7400') | list)[:16] }}
+# For each uplink: its keys in gateway.yaml, and its secret, which is either given or in a file of the controller.
+# All sites of an inventory have one CA, so the site's own ca.crt also verifies the center.
+millrace_gateway_uplinks: >-
+  {%- set all = [] -%}
+  {%- for uplink in millrace_uplinks -%}
+  {%- set token_file = '/etc/millrace/uplink-' ~ uplink.name ~ '.token' -%}
+  {%- set one = {'name': uplink.name, 'config': {'token_file': token_file} if uplink.token is defined else {},
+                 'token': uplink.token | default(''), 'source': ''} -%}
+  {%- if uplink.center is defined -%}
+  {%- set hosts = groups[uplink.center] | map('extract', hostvars) | list -%}
+  {%- set addresses = [] -%}
+  {%- for host in hosts if host.millrace_state | default('') != 'absent' and not host.millrace_arbiter | default(false) | bool -%}
+  {%- set address = host.millrace_address | default(host.ansible_host | default(host.inventory_hostname)) -%}
+  {%- set _ = addresses.append(('[%s]:7400' if ':' in address else '%s:7400') % address) -%}
+  {%- endfor -%}
+  {%- set _ = one.config.update(to=addresses[:16], tag='site=' ~ millrace_site_label) -%}
+  {%- if hosts[0].millrace_tls_mode | default('demand') != 'none' -%}
+  {%- set _ = one.config.update(tls_ca='/etc/millrace/tls/ca.crt', token_file=token_file) -%}
+  {%- set _ = one.update(source=millrace_pki_dir ~ '/' ~ uplink.center ~ '/uplink-' ~ millrace_site_label ~ '.token') -%}
+  {%- endif -%}
+  {%- endif -%}
+  {%- set _ = one.config.update(uplink | dict2items | rejectattr('key', 'in', ['center', 'token']) | items2dict) -%}
+  {%- set _ = all.append(one) -%}
+  {%- endfor -%}
+  {{ all }}

@@ -5,3 +5,4 @@ millrace_pki_days: 820
 millrace_pki_renew_days: "{{ millrace_pki_days | int * 9 // 10 }}"
 millrace_pki_renew: false
 millrace_pki_deny: []
+millrace_pki_aliases: []

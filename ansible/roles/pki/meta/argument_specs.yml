@@ -27,6 +27,11 @@ argument_specs:
         type: bool
         default: false
         description: Replaces the certificate in any case.
+      millrace_pki_aliases:
+        type: list
+        elements: str
+        default: []
+        description: More host names and addresses for the certificate, such as that of a load balancer or a NAT router.
       millrace_pki_deny:
         type: list
         elements: str

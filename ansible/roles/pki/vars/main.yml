@@ -11,7 +11,10 @@ millrace_pki_issuer: "{{ millrace_stored.issuer | default('') if millrace_has_tl
 millrace_pki_is_held: "{{ millrace_pki_issuer not in millrace_pki_signer_text and millrace_pki_signed_note is not file }}"
 millrace_pki_advice: >-
   Give all clients {{ millrace_pki_dir }}/trusted.crt, then run the playbook rotate_ca with -e millrace_pki_step=sign.
-millrace_pki_names:
+millrace_pki_names: >-
+  {{ (millrace_pki_own_names + millrace_pki_aliases | map('lower') | map('regex_replace', '^([0-9.]+|.*:.*)$', 'IP:\1')
+      | map('regex_replace', '^(?!IP:)', 'DNS:') | list) | unique | list }}
+millrace_pki_own_names:
   - URI:spiffe://{{ millrace_domain }}/site/{{ millrace_site }}/node/{{ millrace_node_id }}
   - DNS:{{ inventory_hostname }}
   - IP:{{ (millrace_nodes | selectattr('name', 'eq', inventory_hostname) | first).host | lower }}

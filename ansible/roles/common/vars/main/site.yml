@@ -18,6 +18,8 @@ millrace_is_joining: "{{ inventory_hostname in millrace_plan.joining }}"
 millrace_is_first: "{{ inventory_hostname == millrace_plan.first }}"
 # On the controller. The group names it, since a restored site has another name.
 millrace_site_dir: "{{ millrace_pki_dir }}/{{ millrace_site_group }}"
+# The value of the site's tag at a center. It too follows from the group.
+millrace_site_label: "{{ millrace_site_group[5:] | replace('_', '-') }}"
 millrace_socket: /run/millrace/admin.sock
 millrace_can_grow: "{{ millrace_version is version('0.6', '>=') }}"
 millrace_has_tls: "{{ millrace_tls_mode != 'none' and millrace_version is version('0.2', '>=') }}"

@@ -1,0 +1,28 @@
+---
+- name: Each uplink names its center or its address
+  ansible.builtin.assert:
+    that:
+      - uplink.name | default('') | string is match('[A-Za-z0-9._-]{1,64}$') and uplink.database is defined
+      - uplink.to is defined or uplink.center is defined
+      - uplink.center is not defined or uplink.center in centers and uplink.tag is not defined and uplink.token is not defined
+    fail_msg: >-
+      Entry {{ item + 1 }} of millrace_uplinks is invalid. It needs a name of letters, digits, '.', '_' and '-', a
+      database, and either "to" or "center". A center is the group of another site ({{ centers | join(', ') }}), and
+      decides the tag and the token itself.
+    quiet: true
+  # The entries are not the items, because a failure would print their tokens.
+  loop: "{{ range(millrace_uplinks | length) | list }}"
+  vars:
+    uplink: "{{ millrace_uplinks[item] }}"
+    centers: "{{ groups | select('match', '^site_') | reject('eq', millrace_site_group) | list }}"
+
+- name: The site can run its uplinks
+  ansible.builtin.assert:
+    that:
+      - millrace_version is version('0.6', '>=')
+      - millrace_has_tls or not millrace_gateway_uplinks | selectattr('source') | list
+    fail_msg: >-
+      Site {{ millrace_site }} cannot run uplinks. They need release 0.6.0 or later, and TLS at the site if the center
+      has TLS. Change millrace_version or millrace_tls_mode, or remove millrace_uplinks.
+    quiet: true
+  when: millrace_uplinks | length > 0
