@@ -52,6 +52,7 @@ struct marks_item *marks_find(const struct marks *marks, const struct mark_key *
 
     if (at == marks->count || mark_key_compare(&marks->items[at].mark.key, key) != 0)
         return NULL;
+    CHECK(marks->items != NULL);
     return &marks->items[at];
 }
 

@@ -253,12 +253,13 @@ enum err cli_uplink_rewind(struct millrace *m, struct mark_key key, int64_t from
 static int change(const struct command *command, const json_t *uplinks, bool forgets)
 {
     const char *database = cli_json_string(json_array_get(uplinks, 0), "database");
-    struct mark_key key = {slice_from_text(database), MARK_UPLINK, slice_from_text(command->name)};
+    const char *name = cli_json_string(json_array_get(uplinks, 0), "name");
+    struct mark_key key = {slice_from_text(database), MARK_UPLINK, slice_from_text(name)};
     enum err err = ERR_OK;
 
     if (json_array_size(uplinks) > 1)
         return cli_usage("uplink", "%zu databases have an uplink \"%s\": choose one with --db",
-                         json_array_size(uplinks), command->name);
+                         json_array_size(uplinks), name);
     if (forgets)
         err = mark_call_remove(command->m, key);
     else
@@ -266,13 +267,13 @@ static int change(const struct command *command, const json_t *uplinks, bool for
     if (err != ERR_OK)
         return fail(command, err_wrap(err, "not all shards were changed; run the command again"));
     if (command->json) {
-        json_t *root = json_pack("{s:s, s:s, s:s}", "name", command->name, "database", database,
-                                 "result", forgets ? "forgotten" : "rewound");
+        json_t *root = json_pack("{s:s, s:s, s:s}", "name", name, "database", database, "result",
+                                 forgets ? "forgotten" : "rewound");
 
         cli_json_print(root);
         json_decref(root);
     } else {
-        printf("uplink %s of database %s %s\n", command->name, database,
+        printf("uplink %s of database %s %s\n", name, database,
                forgets ? "is forgotten" : "will send those rows again");
     }
     return CLI_OK;
