@@ -304,6 +304,18 @@ Test(store_marks, a_seal_is_cut_in_one_database_and_the_last_value_still_wins)
     }
 }
 
+Test(store_marks, all_segments_of_a_cut_seal_are_clean_up_to_the_seal)
+{
+    struct snapshot *snapshot;
+
+    move_to(write("cpu", 1, 1), 0);
+    seal();
+    snapshot = store_snapshot(rig.store, NULL);
+    cr_assert_eq(segment_info(snapshot->segments[0])->last_index, 1);
+    cr_assert_eq(segment_clean_index(snapshot->segments[0]), rig.log_count);
+    snapshot_free(snapshot);
+}
+
 Test(store_marks, a_cut_that_an_earlier_seal_has_passed_is_skipped)
 {
     struct buf *late;
