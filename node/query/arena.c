@@ -2,6 +2,8 @@
 
 /* Blocks grow with the arena, so that a small query takes little. */
 enum { BLOCK_SIZE_MIN = 4096, BLOCK_SIZE_MAX = 64 * 1024 };
+/* The pointer to the previous block takes 8 bytes on every machine, to keep the pieces aligned. */
+enum { LINK_SIZE = 8 };
 
 void arena_fini(struct arena *arena)
 {
@@ -16,14 +18,14 @@ void arena_fini(struct arena *arena)
 
 static uint8_t *add_block(struct arena *arena, size_t size)
 {
-    void **block = job_memory_take(arena->memory, 1, sizeof *block + size, arena->what);
+    void **block = job_memory_take(arena->memory, 1, LINK_SIZE + size, arena->what);
 
     if (block == NULL)
         return NULL;
     *block = arena->blocks;
     arena->blocks = block;
     arena->size += size;
-    return (uint8_t *)(block + 1);
+    return (uint8_t *)block + LINK_SIZE;
 }
 
 void *arena_take(struct arena *arena, uint32_t count, size_t size)

@@ -84,11 +84,12 @@ def trial(stack: contextlib.ExitStack) -> bool:
     equal = empty = values = 0
     for number, expression in enumerate(expressions):
         port = site.nodes[number % len(site.nodes)].http
-        counts, reasons = zip(compare(reference, port, expression, start=end - RANGE_S, end=end, step=2),
-                              compare(reference, port, expression, time=end - 3))
-        equal, empty, values = equal + (not any(reasons)), empty + (sum(counts) == 0), values + sum(counts)
-        if any(reasons) or sum(counts) == 0:
-            print(f"{expression}\n    {max(reasons) or 'has no result on this machine'}")
+        steps = compare(reference, port, expression, start=end - RANGE_S, end=end, step=2)
+        instant = compare(reference, port, expression, time=end - 3)
+        count, reason = steps[0] + instant[0], steps[1] or instant[1]
+        equal, empty, values = equal + (not reason), empty + (count == 0), values + count
+        if reason or count == 0:
+            print(f"{expression}\n    {reason or 'has no result on this machine'}")
     print(f"{equal} of {len(expressions)} expressions are equal, with {values} values; {empty} have no result")
     return equal == len(expressions)
 
