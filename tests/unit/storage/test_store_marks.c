@@ -133,7 +133,7 @@ static void expect_segments(const char *wanted)
     cr_assert_str_eq(found, wanted);
 }
 
-/* A replica that applies the same log, knows no readers and merges late ends with the same files. */
+/* A replica that knows no readers and merges late makes the same files from the same log. */
 static void expect_a_follower_to_agree(void)
 {
     struct bytes manifests[2] = {0};
