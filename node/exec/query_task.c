@@ -218,7 +218,7 @@ static void run_step(struct pool_job *step)
         err = job->fail(job, &task->env, err);
     if (err == ERR_OK)
         err = step_a_while(task);
-    if (err == ERR_TIMEOUT) /* Perhaps from within the step. */
+    if (err == ERR_TIMEOUT && clk_now_ns() >= task->env.deadline_ns) /* From within the step. */
         err = too_long(task);
     err_save(&task->error, err);
     if (err != ERR_OK || task->said == JOB_DONE)

@@ -98,8 +98,10 @@ static enum err ask_for_fields(struct metric_batch *batch, struct job_env *env, 
 {
     static const struct columns none;
     struct job_ask *asks = job_memory_take(&env->memory, batch->count, sizeof *asks, what);
-    enum err err = asks != NULL ? ERR_OK : env->memory.refused;
+    enum err err = ERR_OK;
 
+    if (asks == NULL)
+        return env->memory.refused;
     for (uint32_t i = 0, listed = 0; i < batch->count && err == ERR_OK; i++) {
         const struct job_ask *tags =
             needs_tags(batch, entry_at(batch, i)) ? &batch->asks[listed++] : NULL;

@@ -269,7 +269,7 @@ static enum err gather_texts(struct labels *labels)
     const struct catalog_part *parts = catalog_view_parts(labels->view, &count);
     enum err err = ERR_OK;
 
-    for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
+    for (uint32_t i = 0; i < count && labels->match.ids != NULL && err == ERR_OK; i++) {
         uint32_t end = i + 1 < count ? parts[i + 1].first : labels->view->count;
         uint32_t first = at;
 

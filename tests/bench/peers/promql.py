@@ -252,7 +252,7 @@ def main() -> None:
     parser.add_argument("--series", type=int, default=100_000, help="counters; at least 1,000")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--live", action="store_true", help="send all counters scrape by scrape, which is slower")
-    parser.add_argument("--pool-threads", type=int, default=1, help="Millrace's setting; by default it scans on one core")
+    parser.add_argument("--pool-threads", type=int, default=1, help="Millrace's setting: the cores that it scans on")
     parser.add_argument("--three-nodes", action="store_true", help="a replicated site instead of one node")
     parser.add_argument("--without-prometheus", action="store_true", help="it takes most of the time")
     options = parser.parse_args()

@@ -140,14 +140,14 @@ Test(promql_list, shortcuts_through_the_indexes_do_not_change_a_list)
             .scope = {.database = "d", .plain_tables = ""},
             .kind = name[0] != '\0' ? PROMQL_LIST_VALUES : PROMQL_LIST_LABELS,
             .selectors = {selector, selector[0] != '\0' ? strlen(selector) + 1 : 0},
-            .first_ms = 1000 * (int64_t)seed_below(&seed, 40)};
+            .first_ms = 1000 * (int64_t)seed_below(&seed, 12 + (uint64_t)round / 2)};
         struct bytes plain, pushed;
 
         if (round % 20 == 0)
             write_hosts(rig, round == 80 ? "e" : "d", 1 + round / 2, &seed);
         if (round % 20 == 5)
             query_rig_seal(rig);
-        list.last_ms = list.first_ms + 1000 * (int64_t)seed_below(&seed, 40);
+        list.last_ms = list.first_ms + 1000 * (int64_t)seed_below(&seed, round % 2 ? 40 : 3);
         (void)snprintf(list.name, sizeof list.name, "%s", name);
         level = LEVEL_RANGES - 1;
         plain = response_to(rig, &list);

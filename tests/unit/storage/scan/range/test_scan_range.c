@@ -96,7 +96,7 @@ Test(scan_range, results_and_groups_stay_within_limits_that_are_named)
 
 Test(scan_range, a_query_that_makes_no_sense_is_invalid)
 {
-    enum { BAD = 13 };
+    enum { BAD = 14 };
     static struct query bad[BAD];
     uint32_t rows = 0;
 
@@ -115,6 +115,10 @@ Test(scan_range, a_query_that_makes_no_sense_is_invalid)
     bad[10].range.list = QUERY_VALUES;
     bad[11].range.list = QUERY_TABLES;
     bad[12].about = bad[12].range.list = QUERY_LABELS;
+    /* A merged list would ignore the condition that confines a bound client. */
+    bad[13].about = bad[13].range.list = QUERY_VALUES;
+    bad[13].table = "";
+    bad[13].where[bad[13].where_count++] = (struct query_match){"host", "h1", QUERY_EQUAL};
     for (int i = 0; i < BAD; i++)
         cr_assert_eq(
             run(&rig, &bad[i], (struct scan_limits){1 << 24, .result_bytes = 1 << 24}, &rows),
