@@ -7,15 +7,12 @@ if(CMAKE_SIZEOF_VOID_P EQUAL 4) # Tests keep small 64-bit numbers in a size_t wi
     add_compile_options(-w)
 endif()
 
-# Hundreds of programs are linked here, and mold needs a third of the time. It is optional.
-# When the code ends within a few bytes of a page boundary, mold 1.10 starts the RELRO segment in a
-# page that is not mapped, and the program cannot be loaded. Test programs do not need that segment.
+# Hundreds of programs are linked here, and lld needs a third of the time. It is optional. Debian 12's
+# mold is no faster, can hang, and at some program sizes writes a RELRO segment that cannot be loaded.
 include(CheckLinkerFlag)
 if(NOT CMAKE_CROSSCOMPILING AND NOT CMAKE_INTERPROCEDURAL_OPTIMIZATION)
-    check_linker_flag(C -fuse-ld=mold HAVE_MOLD)
-    if(HAVE_MOLD)
-        add_link_options(-fuse-ld=mold LINKER:-z,norelro)
-    endif()
+    check_linker_flag(C -fuse-ld=lld HAVE_LLD)
+    add_link_options($<$<BOOL:${HAVE_LLD}>:-fuse-ld=lld>)
 endif()
 
 add_subdirectory(support)

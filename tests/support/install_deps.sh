@@ -22,14 +22,14 @@ fi
 for purpose in "$@"; do
     case $purpose in
     build) more= ;;
-    quick) more="libcriterion-dev mold python3-pytest python3-pytest-xdist openssl tzdata" ;;
+    quick) more="libcriterion-dev lld python3-pytest python3-pytest-xdist openssl tzdata" ;;
     package) more="dpkg-dev file libpython3-dev" ;;
     arm64) more="gcc-aarch64-linux-gnu g++-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
     armhf) more="gcc-arm-linux-gnueabihf g++-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-user
         curl openssl tzdata" ;;
     # Only the earlier releases, which the upgrade tests build, use http-parser.
     test) more="clang clang-format libcriterion-dev python3-pytest python3-pytest-xdist
-        curl git iproute2 libcoap3-bin libhttp-parser-dev man-db mold openssl tzdata
+        curl git iproute2 libcoap3-bin libhttp-parser-dev man-db lld openssl tzdata
         libpython3-dev python3-numpy python3-pandas
         mosquitto mosquitto-clients python3-pymodbus python3-serial python3-serial-asyncio" ;;
     lint) more="libpython3-dev ansible ansible-lint clang-tidy flake8 lintian mypy shellcheck systemd" ;;
