@@ -25,3 +25,16 @@ function showUplinks(status) {
     at => at > 4 && at < 8)));
   return uplinks.flatMap(problemsOfUplink);
 }
+
+// Only the meta leader runs continuous queries, and so only its status has them.
+function showRollups(status) {
+  const queries = status.continuous_queries ?? [];
+  const rows = queries.map(one => [one.name, one.database,
+    one.complete_ns ? utc(one.complete_ns / 1e6).slice(0, 19) : '…', one.backlog_windows, one.rows,
+    detail([one.error, one.rejected_rows && `${plural(one.rejected_rows, 'row')} rejected: ${one.rejection}`]
+      .filter(Boolean).join('; '))]);
+  $('rollups').parentNode.hidden = !rows.length;
+  putScrolled('rollups', scrollable(table(
+    ['query', 'database', 'complete until (UTC)', 'waiting windows', 'rows written', 'remarks'], rows)));
+  return queries.filter(one => one.error).map(one => `Continuous query ${one.name} fails: ${one.error}`);
+}
