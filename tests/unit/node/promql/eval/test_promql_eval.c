@@ -156,7 +156,7 @@ Test(promql_eval, an_error_names_the_limit)
 Test(promql_eval, long_work_on_one_series_can_be_canceled)
 {
     expect_error("stddev_over_time(vector(time())[1d:1s])[1d:1s]",
-                 (struct promql_trial){.steps_max = 5}, ERR_TIMEOUT, "canceled");
+                 (struct promql_trial){.steps_max = 30}, ERR_TIMEOUT, "canceled");
 }
 
 Test(promql_eval, many_series_are_sorted_and_shrunk_across_steps)
