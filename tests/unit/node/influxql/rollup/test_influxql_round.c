@@ -42,7 +42,8 @@ PRINTF_LIKE(1, 2) static const char *ask(const char *format, ...)
 {
     static char responses[2][1 << 16];
     static unsigned turn;
-    char text[1024], *response = responses[turn++ % 2];
+    static char text[1 << 17];
+    char *response = responses[turn++ % 2];
     struct influxql_request request = {.database = {"raw", 3},
                                        .style = {.form = &influxql_text_csv, .epoch_ns = S_NS}};
     struct bytes out = {0};
@@ -327,12 +328,77 @@ Test(influxql_round, a_query_restores_what_the_clearing_of_another_has_removed)
 {
     put("t,host=a", 1, 60);
     put("u,host=b", 2, 60);
+    query_rig_seal(rig); /* Otherwise the delete seals them, and they count as changed. */
     create("q", SUMS);
     create("r", "SELECT sum(v) INTO long..t FROM u GROUP BY time(1m), host");
     (void)settle("raw");
     (void)ask("DROP MEASUREMENT t");
     (void)settle("raw");
     cr_assert_str_eq(sums(), HEAD "t,host=b,60,2\n");
+}
+
+/* Ten large deletes fill a mark, so that only the times of the later ones are known. */
+Test(influxql_round, more_deletes_than_a_round_or_a_mark_takes_are_all_handled)
+{
+    static char others[110 * 1024];
+
+    for (int64_t minute = 0; minute < 32; minute++)
+        put("t,host=a", 1, minute * 60);
+    put("t,host=b", 2, 31 * 60);
+    query_rig_seal(rig);
+    create("q", SUMS);
+    (void)settle("raw");
+    for (int minute = 0; minute < 32; minute++) {
+        for (size_t at = 0; minute == 20 && at + 1024 < sizeof others;)
+            at += (size_t)snprintf(others + at, 1024, " OR host = '%01000zu'", at);
+        (void)ask("DELETE FROM t WHERE (host = 'a'%s) AND time = %dm", others, minute);
+    }
+    cr_assert_not(run_with(request_for("raw"), NULL, NULL).is_complete);
+    (void)settle("raw");
+    cr_assert_str_eq(sums(), HEAD "t,host=b,1860,2\n");
+}
+
+Test(influxql_round, a_round_for_a_source_without_queries_does_nothing)
+{
+    cr_assert_eq(run_with(request_for("raw"), NULL, NULL).outcome.error.code, ERR_OK);
+    cr_assert_eq(query_rig_entries(rig), 0);
+}
+
+static enum err fail_to_compute(void *ctx, struct job_env *env, enum job_next request)
+{
+    (void)ctx;
+    return request == JOB_ASK && env->asks->query.agg == QUERY_SUM
+               ? err_set(ERR_UNAVAILABLE, "the node is gone")
+               : ERR_OK;
+}
+
+static enum err take_over_after_a_write(void *last, struct job_env *env, enum job_next request)
+{
+    (void)env;
+    if (*(enum job_next *)last == JOB_WRITE) {
+        epoch++;
+        cr_assert_not(run_with(request_for("raw"), fail_to_compute, NULL).is_complete);
+    }
+    *(enum job_next *)last = request;
+    return ERR_OK;
+}
+
+/* The new leader clears the window a second time, and fails before it has computed it. */
+Test(influxql_round, a_deposed_leader_cannot_report_a_delete_as_handled)
+{
+    enum job_next last = JOB_MORE;
+
+    put("t,host=a,core=0", 1, 60);
+    put("t,host=a,core=1", 2, 60);
+    query_rig_seal(rig);
+    create("q", SUMS);
+    (void)settle("raw");
+    (void)ask("DELETE FROM t WHERE core = '0'");
+    cr_assert_eq(run_with(request_for("raw"), take_over_after_a_write, &last).outcome.error.code,
+                 ERR_SEQUENCE);
+    cr_assert_str_eq(sums(), "");
+    (void)settle("raw");
+    cr_assert_str_eq(sums(), HEAD "t,host=a,60,2\n");
 }
 
 Test(influxql_round, the_marks_go_with_the_last_query_of_their_source)
