@@ -109,7 +109,7 @@ enum err arrow_input_bind(struct arrow_input *input, const struct ArrowArray *ba
 
     input->array = array;
     input->values = values;
-    input->offset = array->offset + batch->offset;
+    input->offset = fits ? array->offset + batch->offset : 0;
     for (int64_t row = 0; fits && input->index_format != 0 && row < batch->length; row++)
         fits = !arrow_input_is_valid(array, input->offset + row) ||
                (uint64_t)arrow_input_index(input, row) < (uint64_t)values->length;

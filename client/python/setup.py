@@ -7,6 +7,7 @@ import pathlib
 import re
 import shutil
 import subprocess
+import tempfile
 
 from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
@@ -18,24 +19,25 @@ NEEDS = ("Building millrace needs CMake 3.25, pkg-config and a few libraries. On
          "libxxhash-dev")
 
 
-class BuildWithLibrary(build_ext):
-    def build_library(self):
-        folder = pathlib.Path(self.build_temp, "library").resolve()
-        subprocess.run(["cmake", "-S", ROOT, "-B", folder, "-DLIBRARY_ONLY=ON", "-DCMAKE_BUILD_TYPE=RelWithDebInfo"],
-                       check=True)
-        jobs = os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL", str(os.cpu_count() or 1))
-        subprocess.run(["cmake", "--build", folder, "--target", "millrace_static", "--parallel", jobs], check=True)
-        return str(folder / "lib/libmillrace.a")
+def build_library(folder):
+    jobs = os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL", str(os.cpu_count() or 1))
+    subprocess.run(["cmake", "-S", ROOT, "-B", folder, "-DLIBRARY_ONLY=ON", "-DCMAKE_BUILD_TYPE=RelWithDebInfo"],
+                   check=True)
+    subprocess.run(["cmake", "--build", folder, "--target", "millrace_static", "--parallel", jobs], check=True)
+    return f"{folder}/lib/libmillrace.a"
 
+
+class BuildWithLibrary(build_ext):
     def build_extension(self, ext):
         if not (shutil.which("cmake") and shutil.which("pkg-config")) or subprocess.run(
                 ["pkg-config", "--exists", "libxxhash", *LIBRARIES], check=False).returncode != 0:
             raise SystemExit(NEEDS)
-        ext.extra_objects = [os.environ.get("MILLRACE_LIBRARY") or self.build_library()]
         ext.extra_link_args = [*subprocess.check_output(["pkg-config", "--libs", *LIBRARIES], text=True).split(),
                                "-lm", "-pthread", "-Wl,--exclude-libs,ALL", "-Wl,--strip-debug"]
         self.force = True  # setuptools does not know that the library may have changed.
-        super().build_extension(ext)
+        with tempfile.TemporaryDirectory() as folder:
+            ext.extra_objects = [os.environ.get("MILLRACE_LIBRARY") or build_library(folder)]
+            super().build_extension(ext)
 
 
 setup(

@@ -393,9 +393,9 @@ static PyObject *view(const void *buffer, int64_t size)
 /* (validity, values, offsets, text), of which the last two are the dictionary's if it has one. */
 static PyObject *views_of(const struct ArrowArray *array, char format)
 {
-    const struct ArrowArray *strings = format == 'u' ? array : array->dictionary;
-    const int32_t *offsets = strings != NULL ? strings->buffers[1] : NULL;
-    int64_t bitmap = (array->length + 7) / 8, count = strings != NULL ? strings->length : 0;
+    const struct ArrowArray *strings = format == 'i' ? array->dictionary : array;
+    const int32_t *offsets = format == 'i' || format == 'u' ? strings->buffers[1] : NULL;
+    int64_t bitmap = (array->length + 7) / 8, count = strings->length;
     int64_t size = format == 'b' ? bitmap : array->length * (format == 'i' ? 4 : 8);
 
     return Py_BuildValue(
