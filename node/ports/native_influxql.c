@@ -183,8 +183,7 @@ static int64_t floor_ms(int64_t time_ns)
 static enum err new_promql(const struct options *options, const struct statement *statement,
                            struct job_task *with)
 {
-    const char *tables = options->prometheus.plain_tables;
-    struct promql_query query = {.scope.plain_tables = tables != NULL ? tables : "",
+    struct promql_query query = {.scope.plain_tables = options->prometheus.plain_tables,
                                  .text = statement->text,
                                  .start_ms = floor_ms(statement->start_ns),
                                  .end_ms = floor_ms(statement->end_ns),
