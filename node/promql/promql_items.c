@@ -1,5 +1,7 @@
 #include "node/promql/promql_items.h"
 
+#include <math.h>
+
 #include "client/wire/statement.h"
 #include "storage/base/clk.h"
 
@@ -94,10 +96,11 @@ static enum err put_series(struct promql_items *items, const struct promql_set *
     do {
         double value = series->values[items->step];
 
-        if (!promql_is_absent(value))
+        if (!promql_is_absent(value)) /* The sign of a NaN depends on the CPU. */
             err =
                 put_row(env, promql_set_time(set, series, items->step),
-                        (struct statement_item){.kind = FIELD_FLOAT, .bits = float_to_bits(value)});
+                        (struct statement_item){.kind = FIELD_FLOAT,
+                                                .bits = float_to_bits(isnan(value) ? NAN : value)});
     } while (++items->step < series->count && err == ERR_OK && !job_is_full(env));
     if (items->step == series->count) {
         items->series++;

@@ -230,6 +230,7 @@ def test_promql_in_the_package_and_the_cli(db, address):
     assert must(query("sum(net_sent)")) == "time,value\n2023-11-14T22:14:20Z,121\n"
     assert must(query("rate(net_sent[30s])", "--from", f"{start + 40}s", "--every", "20s")).splitlines() == [
         "time,host,value", "2023-11-14T22:14:00Z,a,2", "2023-11-14T22:14:20Z,a,2"]
+    assert must(query("0 / 0")).endswith("Z,nan\n")
     assert len(must(query("vector(1)", "--from", f"{start}s")).splitlines()) == 62
     assert query("1", "--table", "t").returncode == query("1", "--every", "1s").returncode == 2
     assert "at least a millisecond" in query("1", "--from", f"{start}s", "--every", "1us").stderr
