@@ -241,25 +241,37 @@ def test_promql_in_the_package_and_the_cli(db, address):
 
 @contextlib.contextmanager
 def ctrl_c_soon():
-    """The thread that sends the signal can run only if the blocked call has released the GIL."""
-    timer = threading.Timer(0.1, os.kill, (os.getpid(), signal.SIGINT))
-    before = signal.signal(signal.SIGINT, signal.default_int_handler)
+    """Interrupt the block once it stands still. The thread that does so can run only if the GIL is released."""
+    entered, ended = [], threading.Event()
+
+    def interrupt():
+        before = None
+        while not ended.wait(0.02):
+            frame = sys._current_frames()[threading.main_thread().ident]
+            is_inside = entered and frame.f_code.co_name not in ("ctrl_c_soon", "__enter__")
+            if is_inside and before == (frame, frame.f_lasti):
+                return os.kill(os.getpid(), signal.SIGINT)
+            before = frame, frame.f_lasti
+
+    handler = signal.signal(signal.SIGINT, signal.default_int_handler)
+    threading.Thread(target=interrupt).start()
     try:
         with pytest.raises(KeyboardInterrupt):
-            timer.start()
+            entered.append(True)
             yield
     finally:
-        timer.cancel()
-        signal.signal(signal.SIGINT, before)
+        ended.set()
+        signal.signal(signal.SIGINT, handler)
 
 
 def test_ctrl_c_interrupts_every_wait_and_the_client_stays_usable(site, address):
-    with millrace.connect(address, timeout=3600) as db:
+    with millrace.connect(address + "?linger=1h", timeout=3600) as db:
         db.write_lines("t v=1 1")
+        db.write_lines("t v=2 2", flush=False)
         site.nodes[0].freeze()
         try:
-            for wait in (lambda: db.query("SELECT * FROM t"), lambda: db.write_lines("t v=2 2"),
-                         lambda: db.write("t", {"new": 1}), lambda: millrace.connect(address, connect_timeout=3600)):
+            for wait in (lambda: db.query("SELECT * FROM t"), db.flush, lambda: db.write("t", {"new": 1}),
+                         lambda: millrace.connect(address, connect_timeout=3600)):
                 with ctrl_c_soon():
                     wait()
             with pytest.raises(millrace.TimedOutError):
@@ -347,7 +359,7 @@ def test_connection_string_with_tls_and_a_token(tmp_path):
             said = cli("query", "SHOW DATABASES", "--node", wrong, *options)
             assert said.returncode == 2 and "connection string" in said.stderr and token not in said.stderr
     with pytest.raises(millrace.UnavailableError):
-        millrace.connect(url, connect_timeout=0.05)
+        millrace.connect(str(tmp_path / "no.sock"), connect_timeout=0.05)
 
 
 @pytest.mark.skipif("MILLRACE_PREVIOUS_BIN" not in os.environ, reason="MILLRACE_PREVIOUS_BIN is not set")
