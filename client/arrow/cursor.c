@@ -159,7 +159,7 @@ static enum millrace_code open_cursor(struct millrace *m, struct statement state
     if (cursor == NULL)
         return client_fail(m, err_set(ERR_NO_MEMORY, "no memory for a query"));
     if (m->cursor != NULL)
-        detach((struct millrace_cursor *)m->cursor);
+        detach((void *)m->cursor); /* It points to the first member. */
     *cursor = (struct millrace_cursor){.m = m, .references = 1};
     m->cursor = &cursor->m;
     err = start(cursor, options != NULL ? options : &defaults, &statement);
