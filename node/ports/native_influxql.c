@@ -180,9 +180,10 @@ static int64_t floor_ms(int64_t time_ns)
     return time_ns / NS_PER_MS - (time_ns % NS_PER_MS < 0);
 }
 
-static enum err new_promql(const struct options *options, const struct statement *statement,
+static enum err new_promql(const struct native_conn *conn, const struct statement *statement,
                            struct job_task *with)
 {
+    const struct options *options = &conn->server->worker->node->options;
     struct promql_query query = {.scope.plain_tables = options->prometheus.plain_tables,
                                  .text = statement->text,
                                  .start_ms = floor_ms(statement->start_ns),
@@ -190,7 +191,11 @@ static enum err new_promql(const struct options *options, const struct statement
                                  .step_ms = floor_ms(statement->step_ns),
                                  .lookback_ms = options->prometheus.lookback_ms,
                                  .as_items = true};
+    /* The task checks only reads from shards, but the job learns names from the schema first. */
+    enum err err = native_access_judge(conn, ACCESS_READER, statement->database);
 
+    if (err != ERR_OK)
+        return err;
     if (statement->step_ns != 0 && query.step_ms < 1)
         return err_set(ERR_INVALID, "the step must be at least a millisecond");
     memcpy(query.scope.database, statement->database.data, statement->database.size);
@@ -202,9 +207,8 @@ static enum err start(struct native_conn *conn, const struct statement *statemen
     struct worker *worker = conn->server->worker;
     struct job_task with = {
         .key = conn->key, .consistency = statement->consistency, .wake = pump, .ctx = conn};
-    enum err err = statement->language == STATEMENT_PROMQL
-                       ? new_promql(&worker->node->options, statement, &with)
-                       : new_influxql(statement, &with);
+    enum err err = statement->language == STATEMENT_PROMQL ? new_promql(conn, statement, &with)
+                                                           : new_influxql(statement, &with);
 
     conn->influxql.may_change = statement->may_change;
     return err != ERR_OK ? err : query_task_new(worker, &with, &conn->influxql.task);

@@ -269,6 +269,8 @@ def test_a_client_keeps_to_its_databases(site):
         assert site.run("shop", "write", "-", "--db", database, data=ROW) == allowed
         assert site.message("shop", database) == allowed
         assert site.run("shop", "query", "--db", database, "--table", "pump") == allowed
+        for metric in "pump_v", "missing":  # The response must not tell which metrics exist.
+            assert site.run("shop", "query", "--db", database, "--promql", metric) == allowed
         assert site.run("shop", "tail", "--db", database, "--all", "--once") == allowed
         assert site.run("shop", "tail", "--db", database, "--list") == allowed
         assert site.get("shop", f"/prometheus/{database}/api/v1/write?db=shop", data=b"\0") == allowed
