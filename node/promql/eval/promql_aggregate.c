@@ -6,7 +6,7 @@
 
 #define SCALE 0x1p-64
 
-enum { COUNT_VALUE_WORK = 64 };
+enum { COUNT_VALUE_WORK = 64, COUNT_PIECE_WORK = 1 << 16 };
 
 /* One step of the current group. */
 struct cell {
@@ -150,14 +150,19 @@ static enum err keep_quantile(struct promql_op *op, uint32_t at)
 
 /* ---- count_values -------------------------------------------------------------------------- */
 
-static enum err check_label(struct promql_op *op, uint32_t at)
+struct counting {
+    uint32_t series, step; /* The next to count. */
+};
+
+static enum err start_counting(struct promql_op *op, uint32_t at)
 {
     struct slice name = op->node->args[0]->text;
 
     (void)at;
     if (!promql_tree_is_label_name(name))
         return err_set(ERR_INVALID, "invalid label name \"%s\" in count_values", quote(name).text);
-    return ERR_OK;
+    op->state = promql_op_take(op, 1, sizeof(struct counting));
+    return op->state == NULL ? promql_op_refused(op) : ERR_OK;
 }
 
 /* The series of `next` have the numbers of their groups. */
@@ -184,34 +189,40 @@ static enum err find_counter(struct promql_op *op, struct slice labels, uint64_t
     return promql_set_add(&op->next, labels) == NULL ? promql_op_refused(op) : ERR_OK;
 }
 
-static enum err count_values(struct promql_op *op, uint32_t at)
+/* Some steps of a series: each change of its value costs as much as its labels are long. */
+static enum err count_piece(struct promql_op *op, uint32_t at)
 {
     const struct promql_node *node = op->node;
-    const struct promql_series *series = &op->set.series[at];
-    uint64_t bits, last_bits = PROMQL_ABSENT_BITS;
+    struct counting *next = op->state;
+    uint64_t bits, last_bits = PROMQL_ABSENT_BITS, most = op->context->work + COUNT_PIECE_WORK;
+    const struct promql_series *series;
     uint32_t counter = 0;
     struct slice labels;
     enum err err;
 
+    if (next->series == op->set.count) {
+        promql_op_swap(op);
+        return ERR_END;
+    }
+    series = &op->set.series[next->series];
     promql_labels_put_some(&op->context->spare, series->labels, node->grouping.each,
                            node->grouping.count, node->except);
     err = promql_op_built(&op->context->spare, &labels);
-    for (uint32_t step = 0; step < op->grid.count && err == ERR_OK; step++) {
+    for (at = next->step; at < op->grid.count && op->context->work < most && err == ERR_OK; at++) {
         double *cell;
 
-        memcpy(&bits, &series->values[step], sizeof bits);
+        memcpy(&bits, &series->values[at], sizeof bits);
         if (bits == PROMQL_ABSENT_BITS)
             continue;
         if (bits != last_bits && (err = find_counter(op, labels, bits, &counter)) != ERR_OK)
             break;
         last_bits = bits;
-        cell = &op->next.series[counter].values[step];
+        cell = &op->next.series[counter].values[at];
         *cell = promql_is_absent(*cell) ? 1 : *cell + 1;
     }
-    if (err == ERR_OK && at + 1 == op->set.count) {
-        promql_op_swap(op);
-        return ERR_END;
-    }
+    op->context->work += at - next->step;
+    next->step = at % op->grid.count;
+    next->series += next->step == 0;
     return err;
 }
 
@@ -226,7 +237,7 @@ const struct promql_pass *promql_aggregate_passes(const struct promql_node *node
         {PROMQL_ONCE, promql_op_arrange},    {PROMQL_UNTIL_END, find_quantile},
         {PROMQL_EACH_MEMBER, keep_quantile}, {0}};
     static const struct promql_pass counted[] = {
-        {PROMQL_ONCE, check_label}, {PROMQL_EACH_SERIES, count_values}, {0}};
+        {PROMQL_ONCE, start_counting}, {PROMQL_UNTIL_END, count_piece}, {0}};
 
     return node->aggregation == PROMQL_AGG_QUANTILE       ? quantile
            : node->aggregation == PROMQL_AGG_COUNT_VALUES ? counted

@@ -159,6 +159,24 @@ Test(promql_eval, long_work_on_one_series_can_be_canceled)
                  (struct promql_trial){.steps_max = 30}, ERR_TIMEOUT, "canceled");
 }
 
+/* The value changes at each step, and each change builds and hashes all labels. */
+Test(promql_eval, counting_the_values_of_one_series_can_be_canceled)
+{
+    struct promql_trial trial =
+        run("sum_over_time(count_values('v', vector(time() % 2))[9999s:1s])",
+            (struct promql_trial){.request.start_ms = 9999000}, ERR_OK);
+    char text[33000];
+
+    cr_expect_str_eq((char *)trial.samples.data,
+                     "9999000 {v=\"0\"} 4999\n9999000 {v=\"1\"} 5000\n");
+    bytes_fini(&trial.samples);
+    (void)snprintf(text, sizeof text,
+                   "count_values without () ('v', "
+                   "label_replace(vector(time() %% 2), 'a', '%032000d', '', ''))[1000s:1s]",
+                   0);
+    expect_error(text, (struct promql_trial){.steps_max = 30}, ERR_TIMEOUT, "canceled");
+}
+
 Test(promql_eval, many_series_are_sorted_and_shrunk_across_steps)
 {
     /* 1009 is prime, so there are that many series, in no order. Their rows take 8 MB. */
