@@ -268,6 +268,9 @@ static struct promql_names parse_names(struct parser *parser)
 
     expect(parser, '(');
     while (!is_at(parser, ")")) {
+        if (count == PROMQL_NAMES_MAX && parser->err == ERR_OK)
+            (void)fail(parser,
+                       err_set(ERR_LIMIT, "a list has more than %d label names", PROMQL_NAMES_MAX));
         names = grow(parser, names, count, sizeof *names);
         if (names == NULL)
             return (struct promql_names){0};

@@ -21,6 +21,8 @@
 #include "node/query/arena.h"
 
 enum { PROMQL_NODES_MAX = 4096, PROMQL_DEPTH_MAX = 256, PROMQL_PATTERNS_MAX = 512 };
+/* In one list. Operators go through a list for each series, and cannot pause within it. */
+enum { PROMQL_NAMES_MAX = 128 };
 
 /* About 300,000 years. Durations have at most 292 years, so no path of a tree overflows it much. */
 #define PROMQL_TIME_MAX_MS INT64_C(9007199254740992)
