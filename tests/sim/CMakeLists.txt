@@ -94,7 +94,7 @@ foreach(rule fence refill)
     if(SANITIZE)
         break()
     endif()
-    add_test(NAME sim.uplink_without_${rule} COMMAND millrace-uplink-sim 1 40 --without-${rule})
+    add_test(NAME sim.uplink_without_${rule} COMMAND millrace-uplink-sim 1 80 --without-${rule})
     set_tests_properties(sim.uplink_without_${rule} PROPERTIES
         LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION "${any}")
 endforeach()

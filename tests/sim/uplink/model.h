@@ -81,13 +81,14 @@ struct model {
     struct model_shard shards[MODEL_SHARDS_MAX];
     uint32_t cutoff_s; /* 0: there is none. */
     uint64_t mark_writes;
+    void (*before_set)(const struct mark *mark); /* May be NULL. */
 
     struct model_rows center;
     uint32_t center_shards, era;
     uint64_t epochs, fences[MODEL_SHARDS_MAX];
     struct model_packet packets[MODEL_PACKETS_MAX];
     uint32_t packet_count;
-    uint64_t rows_sent;
+    uint64_t rows_sent, deletes_done;
     uint32_t highest_sent; /* Value. */
 
     struct model_gateway gateways[MODEL_GATEWAYS];

@@ -194,6 +194,7 @@ static enum err erase(struct target *target, const struct tombstone *tombstone)
         deliver_like(first_packet(gateway));
         err = check_link(gateway);
     }
+    model.deletes_done += err == ERR_OK;
     return err;
 }
 

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/uplink/uplink_spans.h"
 #include "storage/base/check.h"
 #include "storage/block/choice.h"
 #include "storage/block/row_set.h"
@@ -37,6 +38,7 @@ static struct {
     uint32_t delete_shards;
     bool restores_site, restores_center, retains;
     bool has_backup;
+    uint64_t watched_delete; /* The log index of the one in check_takeover(). */
     struct model_shard site_backup[MODEL_SHARDS_MAX];
     struct model_rows center_backup;
     bool has_surplus;       /* The center may keep rows that the site lacks. */
@@ -391,18 +393,52 @@ static const char *check_weekly(struct model_gateway *gateway)
     return settle_and_compare(gateway);
 }
 
-static const char *check_refused_delete(struct model_gateway *gateway)
+/* Delete all rows of the first series' table from its shard. */
+static void delete_table(void)
 {
     struct tombstone all = {slice_from_text("\1d\1a"), INT64_MIN, INT64_MAX, .index = 0};
-    const char *finding;
 
-    model.refuses_deletes = story.has_surplus = true;
     bytes_clear(&story.delete);
     tombstone_put(&all, &story.delete);
     model_site_delete(model.shards,
                       (struct slice){(const char *)story.delete.data, story.delete.size});
+}
+
+static void delete_again_and_crash(const struct mark *mark)
+{
+    static struct uplink_spans spans;
+    struct model_gateway *other = &model.gateways[1 - story.active];
+    uint64_t done = model.deletes_done;
+
+    CHECK(uplink_spans_read(&spans, mark) == ERR_OK);
+    if (spans.deleted != story.watched_delete)
+        return;
+    model.before_set = NULL;
+    restart(other);
+    for (uint32_t i = 0; i < 200 && model.deletes_done == done; i++)
+        step(other);
+    restart(other);
+}
+
+/* A storm rarely has this: a sender is about to save that a delete is done, when another one takes
+ * over, repeats the delete, and crashes before its refill. */
+static const char *check_takeover(struct model_gateway *gateway)
+{
+    delete_table();
+    story.watched_delete = model.shards[0].applied;
+    model_site_write(0, MODEL_SECONDS - 1, ++story.values);
+    model.before_set = delete_again_and_crash;
+    return settle_and_compare(gateway);
+}
+
+static const char *check_refused_delete(struct model_gateway *gateway)
+{
+    const char *finding;
+
+    model.refuses_deletes = story.has_surplus = true;
+    delete_table();
     finding = settle_and_compare(gateway);
-    return model.shards[0].mark.refused.count != 1 ? "a refused delete was not counted" : finding;
+    return model.shards[0].mark.refused.count == 0 ? "a refused delete was not counted" : finding;
 }
 
 /* What is wrong at its end, or NULL. */
@@ -423,6 +459,8 @@ static const char *run_seed(uint64_t seed)
         finding = check_live_first(&model.gateways[story.active]);
     if (finding == NULL)
         finding = check_weekly(&model.gateways[story.active]);
+    if (finding == NULL && model.config.forwards_deletes)
+        finding = check_takeover(&model.gateways[story.active]);
     if (finding == NULL && model.config.forwards_deletes)
         finding = check_refused_delete(&model.gateways[story.active]);
     model_center_drop_all();

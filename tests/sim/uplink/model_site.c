@@ -173,6 +173,8 @@ static enum err call_mark(struct uplink_source *source, const struct mark_reques
     (void)source;
     if (maybe_fail() != ERR_OK)
         return ERR_TIMEOUT;
+    if (request->op == MARK_SET && model.before_set != NULL)
+        model.before_set(&request->mark);
     if (request->op == MARK_SET)
         response.conflict = !set_mark(shard, &request->mark);
     else if (request->op == MARK_CLEAR)
