@@ -102,7 +102,7 @@ static enum err begin(struct federate *federate, struct job_env *env)
                                .from_ns = env->now_ns - LOOKBACK_NS + 1,
                                .to_ns = env->now_ns + 1,
                                .newest = true};
-    char *text = federate->texts;
+    enum err err;
 
     if (federate->parsed)
         return metric_reader_new(env, &wish, &federate->reader);
@@ -110,14 +110,10 @@ static enum err begin(struct federate *federate, struct job_env *env)
         job_memory_take(&env->memory, wish.selector_count, sizeof *wish.selectors, "the matchers");
     if (wish.selectors == NULL)
         return env->memory.refused;
-    for (uint32_t i = 0; i < wish.selector_count; i++) {
-        char *next = text + strlen(text) + 1;
-        enum err err = selector_parse(&federate->selectors[i], &env->memory, text);
-
-        if (err != ERR_OK)
-            return err_wrap(err, "match[] number %u", i + 1);
-        text = next;
-    }
+    err = selector_parse_all(federate->selectors, wish.selector_count, &env->memory,
+                             federate->texts, env->deadline_ns);
+    if (err != ERR_OK)
+        return err;
     federate->parsed = true;
     return metric_reader_new(env, &wish, &federate->reader);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "client/wire/quote.h"
+#include "storage/base/clk.h"
 #include "storage/catalog/pattern.h"
 
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_"
@@ -232,4 +233,22 @@ enum err selector_parse(struct selector *selector, struct job_memory *memory, ch
     if (selector->count == 0)
         return expected("a name or a matcher", text);
     return *text == '\0' ? ERR_OK : expected("the end", text);
+}
+
+enum err selector_parse_all(struct selector *selectors, uint32_t count, struct job_memory *memory,
+                            char *texts, uint64_t deadline_ns)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        char *next = texts + strlen(texts) + 1;
+        enum err err = selector_parse(&selectors[i], memory, texts);
+
+        if (err == ERR_OK && deadline_ns != 0 && clk_now_ns() > deadline_ns)
+            err = err_set(
+                ERR_TIMEOUT,
+                "parsing exceeded the time limit of the query: send fewer regular expressions");
+        if (err != ERR_OK)
+            return err_wrap(err, "match[] number %u", i + 1);
+        texts = next;
+    }
+    return ERR_OK;
 }

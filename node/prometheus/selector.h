@@ -34,6 +34,11 @@ MUST_CHECK enum err selector_add(struct selector *selector, struct job_memory *m
 /** Add the matchers of a text, which is overwritten. */
 MUST_CHECK enum err selector_parse(struct selector *selector, struct job_memory *memory,
                                    char *text);
+/** Parse `count` texts, which end with a NUL each, into as many selectors. Compiling their patterns
+ * can take minutes, so it ends with ERR_TIMEOUT after a deadline as in struct scan_limits. */
+MUST_CHECK enum err selector_parse_all(struct selector *selectors, uint32_t count,
+                                       struct job_memory *memory, char *texts,
+                                       uint64_t deadline_ns);
 /** Decode the quoted string at *at in place, and move *at behind it. */
 MUST_CHECK enum err selector_take_text(char **at, struct slice *ret_text);
 

@@ -294,22 +294,19 @@ static enum err collect(struct list_job *own, struct job_env *env, enum job_next
 
 /* ---- Planning ------------------------------------------------------------------------------ */
 
-static enum err parse_selectors(struct list_job *own, struct job_memory *memory)
+static enum err parse_selectors(struct list_job *own, struct job_env *env)
 {
+    struct job_memory *memory = &env->memory;
     struct work *work = &own->work;
     size_t size = own->list.selectors.size;
-    char *texts = job_memory_take(memory, size, 1, "the matchers"), *text = texts;
-    enum err err = ERR_OK;
+    char *texts = job_memory_take(memory, size, 1, "the matchers");
+    enum err err;
 
     if (texts == NULL)
         return memory->refused;
     memcpy(texts, own->selectors, size); /* The parser overwrites its text. */
-    for (uint32_t i = 0; text < texts + size && err == ERR_OK; i++) {
-        char *next = text + strlen(text) + 1;
-
-        err = selector_parse(&work->selectors[i], memory, text);
-        text = next;
-    }
+    err = selector_parse_all(work->selectors, size > 0 ? work->selector_count : 0, memory, texts,
+                             env->deadline_ns);
     job_memory_free(memory, texts);
     if (err == ERR_INVALID || err == ERR_LIMIT)
         return err_wrap(ERR_INVALID, "invalid parameter \"match[]\"");
@@ -357,7 +354,7 @@ static enum err begin(struct list_job *own, struct job_env *env)
     if (work->selectors == NULL)
         return env->memory.refused;
     work->selector_count = count;
-    err = parse_selectors(own, &env->memory);
+    err = parse_selectors(own, env);
     if (err != ERR_OK)
         return err;
     work->state = COLLECTING;

@@ -46,3 +46,18 @@ Test(selector, a_text_gives_its_matchers_or_says_what_is_missing)
         cr_assert_eq(memory.used, 0);
     }
 }
+
+Test(selector, parsing_many_ends_at_the_deadline)
+{
+    for (uint64_t deadline_ns = 0; deadline_ns <= 1; deadline_ns++) {
+        struct job_memory memory = {.limit = 4096};
+        struct selector selectors[2] = {0};
+        char texts[] = "a{b=~'c.*'}\0d";
+
+        cr_expect_eq(selector_parse_all(selectors, 2, &memory, texts, deadline_ns),
+                     deadline_ns == 0 ? ERR_OK : ERR_TIMEOUT);
+        cr_expect_str_eq(selector_name(&selectors[1]), deadline_ns == 0 ? "d" : "");
+        selector_fini(&selectors[0], &memory);
+        selector_fini(&selectors[1], &memory);
+    }
+}
