@@ -5,10 +5,7 @@
 #include "client/wire/statement.h"
 #include "storage/base/clk.h"
 
-enum {
-    SURVEY_SERIES = 16384, /* In one step. */
-    STALE_MS = 1000,       /* A replica that is older is worth a warning. */
-};
+enum { SURVEY_SERIES = 16384 }; /* In one step. */
 
 static const struct slice time_name = {"time", 4}, value_name = {"value", 5};
 
@@ -109,19 +106,21 @@ static enum err put_series(struct promql_items *items, const struct promql_set *
     return err;
 }
 
-static void put_warning(struct job_env *env, const char *text)
+static void put_notes(struct job_env *env, const struct promql_notes *notes)
 {
-    put(env, (struct statement_item){.kind = STATEMENT_WARNING, .text = slice_from_text(text)});
+    for (uint32_t i = 0; i < notes->count; i++)
+        put(env, (struct statement_item){.kind = STATEMENT_WARNING,
+                                         .text = slice_from_text(notes->texts[i])});
 }
 
 static void put_end(const struct promql_result *result, struct job_env *env)
 {
-    for (uint32_t i = 0; i < result->warnings.count; i++)
-        put_warning(env, result->warnings.texts[i]);
-    for (uint32_t i = 0; i < result->infos.count; i++)
-        put_warning(env, result->infos.texts[i]);
-    if (env->stale_ms >= STALE_MS)
-        put_warning(env, "this node is lagging: recent samples may be missing");
+    struct promql_notes lag = {.count = 0};
+
+    promql_notes_add_lag(&lag, env->stale_ms);
+    put_notes(env, &result->warnings);
+    put_notes(env, &result->infos);
+    put_notes(env, &lag);
     put(env, (struct statement_item){.kind = STATEMENT_RESULT, .text = {"", 0}});
 }
 

@@ -1,12 +1,8 @@
 #include "node/promql/promql_json.h"
 
-#include <inttypes.h>
-
 #include "node/promql/series/promql_labels.h"
 #include "storage/text/number_text.h"
 #include "storage/text/quoted_text.h"
-
-enum { STALE_MS = 1000 }; /* A replica that is older is worth a warning. */
 
 void promql_json_labels(struct bytes *out, struct slice labels)
 {
@@ -88,13 +84,7 @@ void promql_json_end(struct bytes *out, const struct promql_json_end *end)
 
     if (end->truncated)
         promql_notes_add(&warnings, "results truncated due to limit");
-    if (end->stale_ms == UINT64_MAX)
-        promql_notes_add(&warnings, "this node has not caught up since it started: samples of any "
-                                    "age may be missing");
-    else if (end->stale_ms >= STALE_MS)
-        promql_notes_add(&warnings,
-                         "this node is lagging: samples from the last %" PRIu64 " s may be missing",
-                         end->stale_ms / 1000 + 1);
+    promql_notes_add_lag(&warnings, end->stale_ms);
     for (uint32_t i = 0; end->warnings != NULL && i < end->warnings->count; i++)
         promql_notes_add(&warnings, "%s", end->warnings->texts[i]);
     put_notes(out, ",\"warnings\":[", &warnings);
