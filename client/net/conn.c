@@ -143,8 +143,7 @@ const struct identity *conn_identity(const struct conn *conn)
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
-/* Whether the bytes that come are for TLS. */
-static bool is_encrypted(const struct conn *conn)
+bool conn_is_encrypted(const struct conn *conn)
 {
     return conn->tls != NULL && !conn_tls_is_plain(conn->tls);
 }
@@ -156,7 +155,7 @@ static void alloc_cb(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_room)
     size_t size = 0;
 
     (void)suggested;
-    if (is_encrypted(conn)) {
+    if (conn_is_encrypted(conn)) {
         *ret_room = conn_tls_room();
         return;
     }
@@ -169,7 +168,7 @@ static void read_cb(uv_stream_t *handle, ssize_t size, const uv_buf_t *room)
 {
     struct conn *conn = conn_of(handle);
 
-    if (is_encrypted(conn)) {
+    if (conn_is_encrypted(conn)) {
         conn_tls_take(conn->tls, room->base, size);
         return;
     }
@@ -247,7 +246,7 @@ enum err conn_write(struct conn *conn, struct conn_write *write, const uv_buf_t 
     write->sealed = NULL;
     for (unsigned i = 0; i < count; i++)
         write->size += parts[i].len;
-    if (!conn->closing && is_encrypted(conn)) {
+    if (!conn->closing && conn_is_encrypted(conn)) {
         enum err err = conn_tls_seal(conn->tls, parts, count, &sealed);
 
         if (err != ERR_OK)

@@ -56,6 +56,8 @@ struct conn_events {
     /* Milliseconds after which the kernel gives up on a side that confirms neither data nor probes;
      * 0: the kernel's default, about 15 minutes. */
     unsigned silence_ms_max;
+    /* The user closes a connection whose TLS handshake takes too long, so no other limit applies. */
+    bool times_handshake;
 };
 
 struct conn {
@@ -110,6 +112,9 @@ MUST_CHECK enum err conn_connect_path(struct conn *conn, const char *path,
  * know each other, or with ERR_VERSION: the other one seems to know nothing of TLS. `tls` is
  * borrowed; NULL: nothing happens. ERR_NO_MEMORY. */
 MUST_CHECK enum err conn_encrypt(struct conn *conn, struct tls *tls);
+
+/** Whether the bytes that come are for TLS. Valid once the first of them has arrived. */
+bool conn_is_encrypted(const struct conn *conn);
 
 /** Who the other side is, borrowed; NULL: it does without TLS, or has no certificate. */
 const struct identity *conn_identity(const struct conn *conn);

@@ -323,7 +323,8 @@ static void tick_cb(uv_timer_t *timer)
 static enum err begin(struct conn_tls *of)
 {
     sm_move(&of->sm, GREETING);
-    (void)uv_timer_start(&of->timer, tick_cb, CONN_TLS_GREETING_MS, 0);
+    if (!of->conn->events->times_handshake)
+        (void)uv_timer_start(&of->timer, tick_cb, CONN_TLS_GREETING_MS, 0);
     tls_look(of->tls);
     return tls_stream_open(&of->stream, tls_take(of->tls), of->side);
 }

@@ -10,7 +10,7 @@
  * MEMORY    A session takes about 20 KiB, and 100 KiB more while bytes are on their way through it.
  *           What is written is held twice until the socket has taken it: by the user, and
  *           encrypted.
- * TIME      A greeting may take CONN_TLS_GREETING_MS.
+ * TIME      A greeting may take CONN_TLS_GREETING_MS, unless conn_events.times_handshake is set.
  * KEYS      Every TLS_LOOK_MS the other side is checked again, against the time and our files. If
  *           it would not be let in today, the user's end() is called.
  * Thread    The loop's.

@@ -65,6 +65,10 @@ enum err native_access_greet(struct native_conn *conn)
     bool named = identity != NULL && identity->node == 0;
     enum err err;
 
+    /* The TLS handshake has taken one round trip, and the token takes another. On a satellite link,
+     * both do not fit into one limit. */
+    if (!conn->greeted && conn_is_encrypted(&conn->frames.conn))
+        conn->since_ms = worker_now_ms();
     (void)snprintf(conn->name, sizeof conn->name, "%.*s", (int)ACCESS_NAME_MAX,
                    named ? identity->uri + identity->name_at : "");
     conn->key = (struct access_key){0};

@@ -121,13 +121,17 @@ class Link:
                 raise ConnectionResetError
             if self._holds_new:
                 self._held.add(task)
+            queues: list[asyncio.Queue[tuple[float, bytes]]] = [asyncio.Queue(CHUNKS_MAX) for _ in (UP, DOWN)]
+            # TCP's handshake: the client's bytes leave after a round trip, and the server accepts as they arrive.
+            await asyncio.sleep(2 * self.delay)
+            pumps.append(asyncio.create_task(self._take(UP, reader, queues[UP])))
+            await asyncio.sleep(self.delay)
             far_reader, far_writer = await self._connect()
             writers.append(far_writer)
             self.connections += 1
-            for way, source, sink in ((UP, reader, far_writer), (DOWN, far_reader, writer)):
-                chunks: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue(CHUNKS_MAX)
-                pumps.append(asyncio.create_task(self._take(way, source, chunks)))
-                pumps.append(asyncio.create_task(self._deliver(way, chunks, sink, task)))
+            pumps.append(asyncio.create_task(self._take(DOWN, far_reader, queues[DOWN])))
+            for way, sink in ((UP, far_writer), (DOWN, writer)):
+                pumps.append(asyncio.create_task(self._deliver(way, queues[way], sink, task)))
             await asyncio.gather(*pumps)
         except (OSError, asyncio.CancelledError):
             for each in writers:

@@ -124,6 +124,15 @@ def test_idle_rounds_write_no_mark_and_send_next_to_nothing(make_cluster):
 
 
 @long
+def test_a_round_trip_of_four_seconds_leaves_time_for_tls_and_the_token(ends):
+    site = Site(*ends, name="ship-4", database="far")
+    site.write(rows(1, table="far") + live(1))
+    with Link(ends[1].ports(), delay=2) as link, site.gateway(to=link.address):
+        site.wait_equal()
+        assert link.connections == 1
+
+
+@long
 def test_nodes_at_both_ends_and_the_sending_gateway_are_killed(make_cluster):
     center = Center(make_cluster(shards=7), tls=True)
     site = Site(make_cluster(shards=4, settings="storage: {seal_bytes: 1MiB}\n"), center)
