@@ -16,7 +16,7 @@ failed=0
 run() {
     name=$1
     shift
-    case $wanted in "  " | *" $name "*) ;; *) return ;; esac
+    case $wanted in "  " | *" $name "*) ;; *) return 0 ;; esac
     started=$(date +%s)
     result=ok
     "$@" >"$results/$name.txt" 2>"$results/$name.log" || { result=FAILED failed=1; }
@@ -42,6 +42,17 @@ run modbus tests/bench/bench_modbus.py $bin
 run subscriber tests/bench/bench_subscriber.py $bin
 run verify tests/bench/bench_verify.py $bin
 run drain tests/bench/bench_uplink_drain.py $bin
+run backlog tests/bench/bench_uplink_backlog.py $bin
+run down tests/bench/bench_uplink_down.py $bin
+run sites tests/bench/bench_uplink_sites.py $bin
+# These three count bytes and values, and mostly wait, so they run at once.
+(run bytes tests/bench/bench_uplink_bytes.py $bin && exit $failed) &
+bytes=$!
+(run pace tests/bench/bench_uplink_pace.py $bin && exit $failed) &
+pace=$!
+run outages tests/bench/bench_uplink_outages.py $bin
+wait $bytes || failed=1
+wait $pace || failed=1
 run growth tests/bench/bench_growth.py $bin
 run scale tests/bench/bench_scale.py $bin
 run compare tests/bench/peers/compare.py $bin --seconds 1.5 --rounds 1

@@ -66,12 +66,16 @@ class Center(End):
         if self.pki:
             self.pki.leaf("admin", uri("client/admin"))
             for node in cluster.nodes:
-                self.pki.node(node.number)
-                configure(node, "access: {required: true}\n" + settings(self.pki, node, "demand"))
-                node.context = self.pki.context("admin")
+                self.secure(node)
         self.start(*(["--retention", retention] if retention else []))
         if self.pki:
             self.admin("role", "set", "admin", "admin")  # For Node.status().
+
+    def secure(self, node):
+        """Give a node its certificate and settings, before it starts."""
+        self.pki.node(node.number)
+        configure(node, "access: {required: true}\n" + settings(self.pki, node, "demand"))
+        node.context = self.pki.context("admin")
 
     def ports(self):
         return [node.native for node in self.cluster.nodes]
