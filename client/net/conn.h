@@ -56,7 +56,7 @@ struct conn_events {
     /* Milliseconds after which the kernel gives up on a side that confirms neither data nor probes;
      * 0: the kernel's default, about 15 minutes. */
     unsigned silence_ms_max;
-    /* The user closes a connection whose TLS handshake takes too long, so no other limit applies. */
+    /* The user limits the time for the TLS handshake, so the usual limit does not apply. */
     bool times_handshake;
 };
 

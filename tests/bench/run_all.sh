@@ -44,13 +44,15 @@ run verify tests/bench/bench_verify.py $bin
 run drain tests/bench/bench_uplink_drain.py $bin
 run backlog tests/bench/bench_uplink_backlog.py $bin
 run down tests/bench/bench_uplink_down.py $bin
-run sites tests/bench/bench_uplink_sites.py $bin
-# These three count bytes and values, and mostly wait, so they run at once.
+# These four count bytes, values and CPU time, and mostly wait, so they run at once.
+(run sites tests/bench/bench_uplink_sites.py $bin && exit $failed) &
+sites=$!
 (run bytes tests/bench/bench_uplink_bytes.py $bin && exit $failed) &
 bytes=$!
 (run pace tests/bench/bench_uplink_pace.py $bin && exit $failed) &
 pace=$!
 run outages tests/bench/bench_uplink_outages.py $bin
+wait $sites || failed=1
 wait $bytes || failed=1
 wait $pace || failed=1
 run growth tests/bench/bench_growth.py $bin
