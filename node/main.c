@@ -17,6 +17,7 @@
 #include "node/lifecycle.h"
 #include "node/mqtt/mqtt_login.h"
 #include "node/ports/keys.h"
+#include "node/ruler/ruler.h"
 #include "node/settings/change.h"
 #include "node/settings/options.h"
 #include "node/worker/memory.h"
@@ -45,14 +46,14 @@ static const char usage[] =
     "\n"
     "  --set SECTION.KEY=VALUE   override a setting (repeatable)\n"
     "  --rejoin                  fetch all data from the other nodes after a disk or log loss\n"
-    "  --check                   validate the configuration and exit\n"
+    "  --check                   validate the configuration and its rule files, and exit\n"
     "  --print-config            print the effective settings, with units, ranges and defaults\n"
     "  --version, --help\n"
     "\n"
     "Precedence: command line > environment (MILLRACE_SECTION_KEY) > file > default.\n"
     "SIGTERM shuts the node down gracefully, after transferring leadership to other nodes.\n"
-    "SIGHUP reloads the configuration: log_level and mqtt.rules take effect, and other changes\n"
-    "are only logged.\n"
+    "SIGHUP reloads the configuration: log_level, mqtt.rules, rules.* and the rule files take\n"
+    "effect, and other changes are only logged.\n"
     "\n"
     "Examples\n"
     "  millraced --dev /tmp/millrace\n"
@@ -233,7 +234,6 @@ static int run(struct service *service, const struct options *options,
     turnstile_open(options->pool_threads);
     (void)setenv("UV_THREADPOOL_SIZE", threads, 1);
     memory_open(budget_divided(options));
-    pattern_set_memory(options->memory.limit);
     segment_cache_limit(SEGMENT_CACHE_DIRECTORIES,
                         budget_part(memory_limit(), BUDGET_SEGMENTS, 1, DIRECTORIES_MAX));
     log_info("memory.limit is %llu MiB", (unsigned long long)(options->memory.limit >> 20));
@@ -285,8 +285,10 @@ int main(int argc, char **argv)
         return explain(&arguments, &options);
     if (arguments.print)
         return options_print(&options, stdout) == ERR_OK ? EXIT_SUCCESS : EXIT_FAILURE;
+    pattern_set_memory(options.memory.limit);
     if (arguments.check &&
-        (keys_check(&options) != ERR_OK || mqtt_login_check(&options) != ERR_OK)) {
+        (keys_check(&options) != ERR_OK || mqtt_login_check(&options) != ERR_OK ||
+         ruler_check(&options, stderr) != ERR_OK)) {
         fprintf(stderr, "millraced: %s\n", err_detail());
         return EXIT_USAGE;
     }
@@ -295,6 +297,10 @@ int main(int argc, char **argv)
         return EXIT_SUCCESS;
     }
     log_line_set_level(options.log_level);
+    if (ruler_load(&options.rules) != ERR_OK) {
+        fprintf(stderr, "millraced: %s\n", err_detail());
+        return EXIT_USAGE;
+    }
     service = service_open();
     code = run(service, &options, &arguments);
     service_close(service);

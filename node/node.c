@@ -20,6 +20,7 @@
 #include "node/repair/state/map_file.h"
 #include "node/repair/state/rejoin.h"
 #include "node/replica/replica.h"
+#include "node/ruler/ruler.h"
 #include "node/settings/change.h"
 #include "node/shard/shard.h"
 #include "node/worker/compactor.h"
@@ -438,6 +439,10 @@ void node_reload(struct node *node, const struct options *options)
         memcpy(node->options.mqtt.rules, options->mqtt.rules, sizeof options->mqtt.rules);
     else
         log_error("the previous mqtt.rules stay in force: %s", err_detail());
+    if (ruler_load(&options->rules) == ERR_OK)
+        node->options.rules = options->rules;
+    else
+        log_error("rules: the previous ones stay in force: %s", err_detail());
     node->options.log_level = options->log_level;
     log_line_set_level(options->log_level);
     keys_reload(node);

@@ -10,6 +10,7 @@
 #include "node/mqtt/mqtt_subscriber.h"
 #include "node/ports/ports.h"
 #include "node/routing/query.h"
+#include "node/ruler/ruler.h"
 #include "node/worker_turn.h"
 
 #define PORT_ROW(open) open,
@@ -17,9 +18,9 @@
 /* The ports come last. They use the other parts, and flush after the ingest, so that a response
  * leaves in the turn that completes its write. */
 static enum err (*const openers[])(struct worker *worker) = {
-    query_open,          database_list_open, schema_look_open,      query_task_open,
-    ingest_open,         rollup_runner_open, mqtt_session_open_all, mqtt_subscriber_open,
-    PORT_TABLE(PORT_ROW)};
+    query_open,           database_list_open,  schema_look_open, query_task_open,
+    ingest_open,          rollup_runner_open,  ruler_open,       mqtt_session_open_all,
+    mqtt_subscriber_open, PORT_TABLE(PORT_ROW)};
 
 enum err worker_open_parts(struct worker *worker)
 {

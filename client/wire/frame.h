@@ -115,6 +115,9 @@ enum frame_type {
     FRAME_ROLLUP = 112,    /* Peers: to create or drop a continuous query (rollup_list.h) */
     FRAME_ROLLUP_OK = 113, /* empty */
 
+    FRAME_RULES = 118,    /* Peers: for the state of rules and alerts (rule_json.h) */
+    FRAME_RULES_OK = 119, /* that state as JSON */
+
     FRAME_MARK = 100,    /* to read or change the marks of one shard (mark_request.h) */
     FRAME_MARK_OK = 101, /* those marks */
 };

@@ -58,6 +58,7 @@ enum {
     LEVEL_CHANGES = 6,  /* Queries for the changes after a log index, and digests. */
     LEVEL_UPLINKS = 6,  /* Claims, fenced deletes, and clients that are bound to a tag. */
     LEVEL_RANGES = 6,   /* Shards evaluate the range functions and aggregations of PromQL. */
+    LEVEL_RULES = 6,    /* Recording and alerting rules. */
     LEVEL_MARKS = 6,    /* Shards keep the positions of readers, and seal orders list cuts. */
 
     LEVEL = 6, /* The highest level that this program supports. */

@@ -13,9 +13,9 @@ void background_job_cancel(struct background_job *run)
 
 static enum err keep(struct background_job *run, struct slice piece)
 {
-    if (run->output.size + piece.size > BACKGROUND_JOB_OUTPUT_MAX)
-        return err_set(ERR_LIMIT, "the output of a background job exceeds %d bytes",
-                       (int)BACKGROUND_JOB_OUTPUT_MAX);
+    if (run->output.size + piece.size > BACKGROUND_JOB_OUTPUT_MAX + run->output_extra)
+        return err_set(ERR_LIMIT, "the output of a background job exceeds %zu bytes",
+                       BACKGROUND_JOB_OUTPUT_MAX + run->output_extra);
     bytes_put(&run->output, piece.data, piece.size);
     return run->output.failed ? err_set(ERR_NO_MEMORY, "no memory for the output of a job")
                               : ERR_OK;

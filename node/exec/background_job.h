@@ -23,6 +23,7 @@ struct background_job {
     /* Called once for each start, unless it is canceled. The job is idle again. err_detail()
      * describes an error, after which `output` may be incomplete. It is borrowed for the call. */
     void (*done)(struct background_job *run, enum err err, struct slice output);
+    size_t output_extra;     /* Bytes of output that are allowed beyond the usual limit. */
     struct query_task *task; /* Owned; NULL: it is idle. */
     struct bytes output;
 };

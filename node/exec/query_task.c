@@ -368,6 +368,8 @@ static enum err authorize_order(const struct worker *worker, const struct access
                       worker->node->options.databases.auto_create && worker->access_current &&
                       (known == NULL || !known->dropped);
 
+    if (order->frame == FRAME_RULES)
+        return gate_judge(worker, key, ACCESS_READER, order->database);
     return gate_judge(worker, key, as_a_write ? ACCESS_WRITER : ACCESS_ADMIN, order->database);
 }
 

@@ -273,11 +273,9 @@ static void read_end(struct http_conn *conn)
     start(conn, err, job, reply);
 }
 
-/* Append each match[] of a form, and a NUL. Its name may be encoded too. */
-static enum err find_selectors(struct slice form, struct bytes *texts)
+/* Append each value of a parameter of a form, and a NUL. Its name may be encoded too. */
+static enum err find_values(struct slice form, const char *name, struct bytes *texts)
 {
-    static const char name[] = "match[]=";
-
     for (size_t at = 0, size; at < form.size; at += size + 1) {
         const char *end = memchr(form.data + at, '&', form.size - at);
         size_t kept = 0;
@@ -299,11 +297,11 @@ static enum err find_selectors(struct slice form, struct bytes *texts)
     return ERR_OK;
 }
 
-enum err http_prometheus_selectors(const struct http_conn *conn, struct bytes *texts)
+enum err http_prometheus_values(const struct http_conn *conn, const char *name, struct bytes *texts)
 {
-    enum err err = find_selectors(http_url_form(&conn->request), texts);
+    enum err err = find_values(http_url_form(&conn->request), name, texts);
 
-    return err == ERR_OK ? find_selectors(slice_of(&conn->request.query.form), texts) : err;
+    return err == ERR_OK ? find_values(slice_of(&conn->request.query.form), name, texts) : err;
 }
 
 static void federate_end(struct http_conn *conn)
@@ -312,7 +310,7 @@ static void federate_end(struct http_conn *conn)
     struct http_job_reply reply = {.type = "text/plain; version=0.0.4; charset=utf-8"};
     struct bytes texts = {0};
     struct job *job = NULL;
-    enum err err = http_prometheus_selectors(conn, &texts);
+    enum err err = http_prometheus_values(conn, "match[]=", &texts);
 
     if (err == ERR_OK)
         err = federate_new(&scope, slice_of(&texts), &reply.bytes, &job);

@@ -14,6 +14,7 @@
 #include "node/promql/promql_list.h"
 #include "node/promql/promql_parameter.h"
 #include "node/promql/promql_query.h"
+#include "node/rules/rule_api.h"
 #include "storage/base/metric.h"
 
 #define API       "/api/v1/"
@@ -241,7 +242,7 @@ static void start_list(struct http_conn *conn, struct promql_list *list, enum er
     if (err == ERR_OK)
         err = read_span(conn, false, &list->first_ms, &list->last_ms);
     if (err == ERR_OK && list->kind != PROMQL_LIST_METADATA)
-        err = http_prometheus_selectors(conn, &selectors);
+        err = http_prometheus_values(conn, "match[]=", &selectors);
     list->selectors = (struct slice){(const char *)selectors.data, selectors.size};
     if (err == ERR_OK)
         err = promql_list_new(list, &bytes, &job);
@@ -298,6 +299,54 @@ static void metadata(struct http_conn *conn)
     start_list(conn, &list, err);
 }
 
+/* ---- Rules --------------------------------------------------------------------------------- */
+
+static void start_rules(struct http_conn *conn, uint8_t flags, enum err err)
+{
+    static const char *const names[RULE_JSON_FILTERS] = {
+        "rule_name[]=", "rule_group[]=", "file[]="};
+    struct metric_scope scope = scope_of(conn);
+    struct rule_json_request request = {.flags = flags,
+                                        .database = slice_from_text(scope.database)};
+    struct bytes filters[RULE_JSON_FILTERS] = {{0}};
+    struct job *job = NULL;
+    uint64_t bytes = 0;
+
+    for (int i = 0; i < RULE_JSON_FILTERS && err == ERR_OK; i++) {
+        err = http_prometheus_values(conn, names[i], &filters[i]);
+        request.filters[i] = rule_slice(&filters[i]);
+        if (err == ERR_OK && filters[i].size > RULE_JSON_FILTER_MAX)
+            err = err_set(ERR_INVALID, "a filter exceeds %d bytes", RULE_JSON_FILTER_MAX);
+    }
+    if (err == ERR_OK)
+        err = rule_api_new(&request, &bytes, &job);
+    for (int i = 0; i < RULE_JSON_FILTERS; i++)
+        bytes_fini(&filters[i]);
+    http_promql_start(conn, err, job, bytes);
+}
+
+static void rules(struct http_conn *conn)
+{
+    char type[PARAMETER_ROOM] = "", exclude[PARAMETER_ROOM] = "";
+    enum err err = read_text(conn, "type", type, sizeof type);
+    unsigned flags = strcmp(type, "alert") == 0    ? RULE_JSON_NO_RECORDING
+                     : strcmp(type, "record") == 0 ? RULE_JSON_NO_ALERTING
+                                                   : 0;
+
+    if (err == ERR_OK && type[0] != '\0' && flags == 0)
+        err = about("type", err_set(ERR_INVALID, "use alert or record"));
+    if (err == ERR_OK)
+        err = read_text(conn, "exclude_alerts", exclude, sizeof exclude);
+    if (strcmp(exclude, "true") == 0 || strcmp(exclude, "1") == 0)
+        flags |= RULE_JSON_EXCLUDE_ALERTS;
+    start_rules(conn, (uint8_t)flags, err);
+}
+
+static void alerts(struct http_conn *conn)
+{
+    start_rules(conn, RULE_JSON_ALERTS, ERR_OK);
+}
+
 /* ---- Constant responses -------------------------------------------------------------------- */
 
 static void build_info(struct http_conn *conn)
@@ -314,16 +363,6 @@ static void build_info(struct http_conn *conn)
 static void no_exemplars(struct http_conn *conn)
 {
     answer_data(conn, "[]");
-}
-
-static void no_rules(struct http_conn *conn)
-{
-    answer_data(conn, "{\"groups\":[]}");
-}
-
-static void no_alerts(struct http_conn *conn)
-{
-    answer_data(conn, "{\"alerts\":[]}");
 }
 
 static void not_found(struct http_conn *conn)
@@ -349,8 +388,8 @@ static const struct http_route routes[] = {
     ROUTE(API "metadata", metadata),
     ROUTE(API "status/buildinfo", build_info),
     ROUTE(API "query_exemplars", no_exemplars),
-    ROUTE(API "rules", no_rules),
-    ROUTE(API "alerts", no_alerts),
+    ROUTE(API "rules", rules),
+    ROUTE(API "alerts", alerts),
 };
 
 bool http_promql_is_route(const struct http_route *route)

@@ -22,7 +22,8 @@ void http_promql_start(struct http_conn *conn, enum err err, struct job *job, ui
 void http_prometheus_read_begin(struct http_conn *conn);
 /** The scope of a request that has passed these checks. */
 struct metric_scope http_prometheus_scope(const struct http_conn *conn);
-/** Append each match[] of the request, and a NUL. ERR_INVALID, ERR_NO_MEMORY. */
-MUST_CHECK enum err http_prometheus_selectors(const struct http_conn *conn, struct bytes *texts);
+/** Append each value of a parameter and a NUL. `name` ends in '='. ERR_INVALID, ERR_NO_MEMORY. */
+MUST_CHECK enum err http_prometheus_values(const struct http_conn *conn, const char *name,
+                                           struct bytes *texts);
 
 #endif

@@ -273,6 +273,8 @@ void meta_order(struct meta *meta, struct order_request *request)
         meta_claim(meta, request);
     else if (request->frame == FRAME_ROLLUP)
         meta_rollup(meta, request);
+    else if (request->frame == FRAME_RULES)
+        meta_rules(meta, request);
     else if (request->frame == FRAME_LEASE)
         meta_lease(meta, request);
     else

@@ -9,6 +9,7 @@
  *    meta_level.c      the feature level of the site
  *    meta_site.c       the site map
  *    meta_lease.c      the leases of gateways
+ *    meta_rules.c      requests for the state of recording and alerting rules
  *    meta_claim.c      epochs for senders that must fence their predecessors
  *    meta_rollup.c     continuous queries
  *    meta_order.c      proposals, and orders from the request to the response
@@ -147,6 +148,12 @@ void meta_rollup(struct meta *meta, struct order_request *request);
 /** Apply an ENTRY_ROLLUP. ERR_NO_MEMORY. */
 MUST_CHECK enum err meta_apply_rollup(struct meta *meta, uint64_t index, const void *body,
                                       size_t size);
+
+/* ---- Rules (meta_rules.c) ------------------------------------------------------------------- */
+
+/** Respond to a FRAME_RULES once a quorum has confirmed that this node leads. An empty request
+ * asks only for that confirmation. */
+void meta_rules(struct meta *meta, struct order_request *request);
 
 /* ---- Leases (meta_lease.c) ------------------------------------------------------------------ */
 

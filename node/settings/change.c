@@ -13,6 +13,11 @@ static const struct {
 } special[] = {
     {"log_level", CHANGE_RELOAD},
     {"cluster.join", CHANGE_RELOAD}, /* It matters only at a start without data. */
+    {"rules.files", CHANGE_RELOAD},
+    {"rules.database", CHANGE_RELOAD},
+    {"rules.interval", CHANGE_RELOAD},
+    {"rules.external_labels", CHANGE_RELOAD},
+    {"rules.external_url", CHANGE_RELOAD},
     {"node.id", CHANGE_NEVER},
     {"cluster.id", CHANGE_NEVER},
     {"cluster.shards", CHANGE_NEVER},

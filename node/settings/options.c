@@ -28,7 +28,7 @@ static bool is_given(const struct options_source *source, const void *field)
 
     for (size_t i = 0; i < setting_count; i++) {
         if (settings[i].offset == offset)
-            return (source->given >> i & 1) != 0;
+            return source->given[i];
     }
     return false;
 }
@@ -62,7 +62,7 @@ static enum err set_one(struct options_source *source, const char *path, size_t 
         err = setting_parse(setting, source->options, text, strlen(text));
         if (err != ERR_OK)
             return err_wrap(err, "%s", source->name);
-        source->given |= UINT64_C(1) << (setting - settings);
+        source->given[setting - settings] = true;
         return ERR_OK;
     }
     for (enum options_list list = 0; list < OPTIONS_LISTS; list++) {
@@ -174,7 +174,7 @@ static enum err require(const struct options_source *source)
 {
     for (size_t i = 0; i < setting_count; i++) {
         if (settings[i].initial[0] == '\0' && settings[i].derived == NULL &&
-            (source->given >> i & 1) == 0)
+            !source->given[i])
             return err_set(ERR_INVALID, "%s is not set. %s", settings[i].path, settings[i].help);
     }
     if (!source->nodes_given || source->options->cluster.node_count == 0)

@@ -100,6 +100,23 @@ struct options_mqtt {
     char rules[PAYLOAD_RULES_TEXT_MAX]; /* As payload_rules_text() gives them. */
 };
 
+/** Prometheus rule files. Lists have commas between their entries. */
+struct options_rules {
+    char files[OPTIONS_PATH_MAX]; /* Paths and globs. */
+    char database[OPTIONS_PATH_MAX];
+    uint32_t interval_ms;
+    char external_labels[OPTIONS_PATH_MAX]; /* NAME=VALUE */
+    char external_url[OPTIONS_PATH_MAX];
+};
+
+/** Where alerts are sent. Texts that were not given are "". */
+struct options_alertmanager {
+    char urls[OPTIONS_PATH_MAX];
+    char user[OPTIONS_PATH_MAX], password_file[OPTIONS_PATH_MAX], token_file[OPTIONS_PATH_MAX];
+    char tls_ca[OPTIONS_PATH_MAX], tls_cert[OPTIONS_PATH_MAX], tls_key[OPTIONS_PATH_MAX];
+    uint32_t timeout_ms, resend_ms;
+};
+
 struct options {
     struct {
         uint64_t id;
@@ -147,6 +164,8 @@ struct options {
         char plain_tables[OPTIONS_PATH_MAX];
         uint32_t lookback_ms;
     } prometheus;
+    struct options_rules rules;
+    struct options_alertmanager alertmanager;
     struct {
         uint32_t election_ms;
         uint32_t heartbeat_ms;

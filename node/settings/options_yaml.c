@@ -394,7 +394,7 @@ static enum err read_mapping(struct walk *walk, const char *section)
             err = once(walk, &walk->lines[setting - settings], path);
             if (err == ERR_OK)
                 err = read_value(walk, setting, walk->source->options);
-            walk->source->given |= UINT64_C(1) << (setting - settings);
+            walk->source->given[setting - settings] = true;
         } else if (list < OPTIONS_LISTS) {
             err = list_readers[list](walk);
         } else if (first != NULL) {

@@ -9,6 +9,7 @@
 #define NODE_SETTINGS_OPTIONS_YAML_H
 
 #include "node/settings/options.h"
+#include "node/settings/setting.h"
 
 /** The settings that are lists of mappings, and so have no row in settings[]. */
 enum options_list { OPTIONS_LIST_NODES, OPTIONS_LIST_BROKERS, OPTIONS_LIST_RULES, OPTIONS_LISTS };
@@ -18,7 +19,7 @@ extern const char *const options_yaml_lists[OPTIONS_LISTS]; /* Their paths. */
 struct options_source {
     struct options *options;
     const char *name; /* Name of the source for messages, such as "node.yaml". */
-    uint64_t given;   /* One bit for each row of settings[] that was given. */
+    bool given[SETTINGS_MAX]; /* By row of settings[]. */
     bool nodes_given; /* Whether cluster.nodes was given. */
 };
 

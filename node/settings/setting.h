@@ -59,8 +59,8 @@ struct setting {
 };
 
 enum {
-    /* Limit for the rows of a table, since readers keep one bit for each. */
-    SETTINGS_MAX = 64,
+    /* Limit for the rows of a table, since readers keep a flag for each. */
+    SETTINGS_MAX = 128,
     SETTING_PATH_MAX = 64,   /* Limit for a path, in bytes with its NUL. */
     SETTING_TEXT_MAX = 1088, /* Limit for a value as text, in bytes. */
 };

@@ -9,6 +9,7 @@
  *     status_rollups.c   the continuous queries, in both
  *     status_site.c      the members, replicas and moves of the whole site, in both
  *     status_tls.c       the certificates in all of these
+ *     status_rules.c     the recording and alerting rules, in both
  *     status_uplinks.c   the uplinks of the whole site, in both
  *
  * A report never waits for another worker. Figures about Raft groups come from the node's board,

@@ -63,5 +63,11 @@ void status_uplinks_metrics(const struct node *node, struct bytes *out);
 /** The member "continuous_queries" of the status. The caller owns the result. */
 json_t *status_rollups_json(const struct node *node);
 void status_rollups_metrics(const struct node *node, struct bytes *out);
+/** A JSON string for a text that need not be UTF-8. */
+json_t *status_text_json(const char *text);
+
+/* status_rules.c */
+json_t *status_rules_json(bool is_admin);
+void status_rules_metrics(struct bytes *out);
 
 #endif

@@ -426,6 +426,7 @@ void status_json_for(struct worker *worker, const struct message_topology *old_t
 
     (void)json_object_set_new(root, "mqtt", status_mqtt_json(node, is_admin));
     (void)json_object_set_new(root, "continuous_queries", status_rollups_json(node));
+    (void)json_object_set_new(root, "rules", status_rules_json(is_admin));
     (void)json_object_set_new(root, "uplinks", status_uplinks_json(node));
     if (view != NULL && old_topology != NULL)
         status_old_adapt(root, node->server, view, old_topology);

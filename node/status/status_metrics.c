@@ -300,6 +300,7 @@ void status_metrics(struct worker *worker, struct bytes *out)
     line_source_metrics(out);
     status_mqtt_metrics(node, out);
     status_rollups_metrics(node, out);
+    status_rules_metrics(out);
     status_uplinks_metrics(node, out);
     put_disk_space(node, out);
     put_disk_health(node, out);

@@ -13,7 +13,7 @@ struct listing {
 };
 
 /* A name need not be UTF-8, and an error may be cut within a character. */
-static json_t *text_json(const char *text)
+json_t *status_text_json(const char *text)
 {
     struct bytes quoted = {0};
     json_t *json;
@@ -32,13 +32,13 @@ static void add_status(void *ctx, const struct rollup_status *status)
     (void)json_array_append_new(
         listing->list,
         json_pack("{s:o, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "database",
-                  text_json(status->database), "name", text_json(status->name), "complete_ns",
-                  (json_int_t)status->complete_ns, "overdue_s",
+                  status_text_json(status->database), "name", status_text_json(status->name),
+                  "complete_ns", (json_int_t)status->complete_ns, "overdue_s",
                   (json_int_t)(overdue_ns / 1000000000), "backlog_windows",
                   (json_int_t)status->backlog, "windows", (json_int_t)status->windows,
                   "skipped_windows", (json_int_t)status->skipped, "rows", (json_int_t)status->rows,
                   "rejected_rows", (json_int_t)status->rejected, "rejection",
-                  text_json(status->rejection), "error", text_json(status->error)));
+                  status_text_json(status->rejection), "error", status_text_json(status->error)));
 }
 
 json_t *status_rollups_json(const struct node *node)

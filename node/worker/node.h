@@ -165,6 +165,11 @@ struct node {
         const char *unreachable; /* The MQTT broker that another leader should try; NULL: none. */
         uint64_t left_ms;        /* When the meta group was last handed over for that; 0: never. */
     } subscriber;                /* Worker 0's. */
+    struct {
+        /* Append the response to a FRAME_RULES. Set by node/ruler, before the workers start. */
+        enum err (*describe)(void *ctx, struct slice request, struct bytes *out);
+        void *ctx;
+    } rules; /* Worker 0's. */
     uv_mutex_t board_lock;
     struct board_group *board; /* Owned, by group. Under board_lock. */
 };

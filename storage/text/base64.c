@@ -26,3 +26,18 @@ size_t base64_decode(struct slice text, char *out)
     }
     return size;
 }
+
+void base64_encode(struct slice text, struct bytes *out)
+{
+    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+    for (size_t at = 0; at < text.size; at += 3) {
+        uint32_t bits = 0;
+
+        for (size_t i = 0; i < 3; i++)
+            bits = bits << 8 | (at + i < text.size ? (uint8_t)text.data[at + i] : 0U);
+        for (size_t i = 0; i < 4; i++)
+            bytes_put_u8(out,
+                         at + i <= text.size ? (uint8_t)digits[bits >> (18 - 6 * i) & 63] : '=');
+    }
+}

@@ -262,6 +262,27 @@ tests:
           - {labels: '{alertname="MillraceMoveStuck", site="no-room"}', value: 1}
           - {labels: '{alertname="MillraceSingleCopy", site="pair"}', value: 1}
 
+  - name: rules and notifications
+    interval: 1m
+    input_series:
+      - {series: 'millrace_rules_failing{job="millrace", site="steady"}', values: '0x85 1x5'}
+      - {series: 'millrace_rules_digest{job="millrace", site="steady", node="a"}', values: '1x60 2x30'}
+      - {series: 'millrace_rules_digest{job="millrace", site="steady", node="b"}', values: '1x70 2x20'}
+      - {series: 'millrace_alertmanager_failing{job="millrace", site="steady"}', values: '0x85 1x5'}
+      - {series: 'millrace_rules_failing{job="millrace", site="failing"}', values: '1x90'}
+      - {series: 'millrace_rules_reload_failed{job="millrace", site="typo"}', values: '1x90'}
+      - {series: 'millrace_rules_digest{job="millrace", site="mixed", node="a"}', values: '1x90'}
+      - {series: 'millrace_rules_digest{job="millrace", site="mixed", node="b"}', values: '2x90'}
+      - {series: 'millrace_alertmanager_failing{job="millrace", site="mute"}', values: '1x90'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="MillraceRulesFailing", site="failing"}', value: 1}
+          - {labels: '{alertname="MillraceRulesFailing", site="typo"}', value: 1}
+          - {labels: '{alertname="MillraceRuleFilesDiffer", site="mixed"}', value: 1}
+          - {labels: '{alertname="MillraceAlertsNotSent", site="mute"}', value: 1}
+
   - name: continuous queries
     interval: 1m
     input_series:

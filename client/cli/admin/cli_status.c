@@ -187,6 +187,25 @@ static void note_rollups(struct cli_table *table, const json_t *node)
     }
 }
 
+static void note_rules(struct cli_table *table, const json_t *node)
+{
+    const json_t *rules = json_object_get(node, "rules"), *receiver;
+    size_t at;
+
+    if (cli_json_integer(rules, "failing") > 0)
+        cli_table_note(table, "      %" PRId64 " rules fail: %s\n",
+                       cli_json_integer(rules, "failing"), string(rules, "error"));
+    if (json_string_length(json_object_get(rules, "reload_error")) > 0)
+        cli_table_note(table, "      the rule files were not reloaded: %s\n",
+                       string(rules, "reload_error"));
+    json_array_foreach(json_object_get(rules, "alertmanagers"), at, receiver)
+    {
+        if (string(receiver, "error")[0] != '\0')
+            cli_table_note(table, "      alerts do not reach %s: %s\n", string(receiver, "url"),
+                           string(receiver, "error"));
+    }
+}
+
 /* In one line, since many sites never have NTP. */
 static void note_unsynchronized(struct cli_table *table, const json_t *nodes)
 {
@@ -312,6 +331,7 @@ static bool print_nodes(struct cli_table *table, const json_t *nodes, const json
         note_member(table, node);
         note_tls(table, node);
         note_rollups(table, node);
+        note_rules(table, node);
         note_disk(table, json_object_get(node, "disk"));
         note_write_budget(table, json_object_get(node, "write_budget"));
         if (json_is_true(json_object_get(node, "lacks_descriptors")))

@@ -334,3 +334,31 @@ groups:
         annotations:
           summary: "The target of a continuous query of site {{ $labels.site }} has rejected rows"
           action: "'millrace status' names the query and the reason. Remove that, and create the query anew."
+
+      # Only the meta leader evaluates the site's own rules.
+      - alert: MillraceRulesFailing
+        expr: >-
+          max by (site) (millrace_rules_failing{job="millrace"}) > 0
+          or max by (site) (millrace_rules_reload_failed{job="millrace"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Rules of site {{ $labels.site }} fail, or their files could not be reloaded"
+          action: "'millrace status' names the rule or the file, and the error."
+
+      - alert: MillraceRuleFilesDiffer
+        expr: >-
+          max by (site) (millrace_rules_digest{job="millrace"}) != min by (site) (millrace_rules_digest{job="millrace"})
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The nodes of site {{ $labels.site }} have different rule files"
+          action: "A failover would change the rules. Give every node the same files, and reload it."
+
+      - alert: MillraceAlertsNotSent
+        expr: max by (site, alertmanager) (millrace_alertmanager_failing{job="millrace"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The alerts of site {{ $labels.site }} do not reach {{ $labels.alertmanager }}"
+          action: "'millrace status' shows the error. The site keeps retrying."

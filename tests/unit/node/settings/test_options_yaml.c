@@ -44,12 +44,21 @@ static void expect_bad(const char *text, const char *says)
                  text, err_detail(), says);
 }
 
-static uint64_t bit_of(const char *path)
+static bool is_given(const char *path)
 {
     const struct setting *setting = setting_find(settings, setting_count, path, strlen(path));
 
     cr_assert_not_null(setting, "%s", path);
-    return UINT64_C(1) << (setting - settings);
+    return source.given[setting - settings];
+}
+
+static size_t count_given(void)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < setting_count; i++)
+        count += source.given[i];
+    return count;
 }
 
 /* ---- What is given ------------------------------------------------------------------------- */
@@ -57,12 +66,12 @@ static uint64_t bit_of(const char *path)
 Test(options_yaml, knows_which_settings_were_given)
 {
     expect_good("workers: 3\nnode:\n  id: 7\n");
-    cr_assert_eq(source.given, bit_of("workers") | bit_of("node.id"));
+    cr_assert(is_given("workers") && is_given("node.id") && count_given() == 2);
     cr_assert_eq(options.workers, 3);
     cr_assert_eq(options.node.id, 7);
     cr_assert_not(source.nodes_given);
     expect_good("cluster: {nodes: []}");
-    cr_assert_eq(source.given, 0);
+    cr_assert_eq(count_given(), 0);
     cr_assert(source.nodes_given);
 }
 
@@ -73,7 +82,7 @@ Test(options_yaml, nothing_is_a_file_without_settings)
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         expect_good(texts[i]);
-        cr_assert_eq(source.given, 0, "%s", texts[i]);
+        cr_assert_eq(count_given(), 0, "%s", texts[i]);
     }
 }
 

@@ -1,0 +1,37 @@
+/*
+ * notifier_http.h - the HTTP of Alertmanager's API v2: its URL, a request's head, and a response.
+ *
+ * Thread   Any.
+ */
+#ifndef NODE_RULER_NOTIFIER_HTTP_H
+#define NODE_RULER_NOTIFIER_HTTP_H
+
+#include "node/ruler/ruler_board.h"
+
+enum { NOTIFIER_SECRET_MAX = 4096 };
+
+struct notifier_url {
+    bool tls;
+    char host[RULER_URL_MAX]; /* An IPv6 address has no brackets. */
+    uint16_t port;
+    struct slice authority, path; /* Borrowed from the URL. The path has no final slash. */
+};
+
+/** Read http[s]://HOST[:PORT][/PATH]. ERR_INVALID, whose detail does not quote the URL. */
+MUST_CHECK enum err notifier_http_url(struct slice text, struct notifier_url *ret_url);
+
+/** Append the head of a request, with the credentials that the files have now. ERR_INVALID,
+ * ERR_IO, ERR_NO_MEMORY. */
+MUST_CHECK enum err notifier_http_head(const struct options_alertmanager *options,
+                                       const struct notifier_url *url, size_t body_size,
+                                       struct bytes *out);
+
+/**
+ * Judge the start of a response.
+ *
+ * Errors   ERR_END: the status line is incomplete; ERR_INVALID: Alertmanager rejected the alerts,
+ *          and would do so again; ERR_IO: any other failure.
+ */
+MUST_CHECK enum err notifier_http_judge(struct slice response);
+
+#endif

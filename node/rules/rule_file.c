@@ -1,0 +1,552 @@
+#include "node/rules/rule_file.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <yaml.h>
+
+#include "client/wire/quote.h"
+#include "node/promql/parse/promql_tree.h"
+#include "node/promql/series/promql_labels.h"
+#include "node/rules/template/template.h"
+#include "node/rules/template/template_value.h"
+#include "storage/disk/file.h"
+
+enum {
+    DEPTH_MAX = 16, /* Of collections, and of merges. libyaml is slow on deeper ones. */
+    ANCHORS_MAX = 4096,
+    PAIRS_MAX = 128,      /* Of one mapping, with what is merged into it. */
+    VISITS_MAX = 1000000, /* Of keys and merges: aliases can multiply a small file. */
+    WARNINGS_BYTES_MAX = 16 * 1024,
+    TREE_BYTES_MAX = 16 << 20,
+    INTERVAL_MS_MIN = 100,
+};
+
+struct file {
+    struct rule_set *set;
+    struct slice path; /* In the set, with a NUL after it. */
+    yaml_document_t document;
+    uint32_t first_group, visits;
+};
+
+struct mapping {
+    const yaml_node_t *keys[PAIRS_MAX], *values[PAIRS_MAX];
+    uint32_t count;
+};
+
+/* ---- YAML ---------------------------------------------------------------------------------- */
+
+static enum err at(const struct file *file, const yaml_node_t *node, enum err err)
+{
+    return err == ERR_OK ? ERR_OK
+                         : err_wrap(err, "%s:%zu", file->path.data, node->start_mark.line + 1);
+}
+
+static struct slice text_of(const yaml_node_t *node)
+{
+    return (struct slice){(const char *)node->data.scalar.value, node->data.scalar.length};
+}
+
+static bool is(const yaml_node_t *node, const char *text)
+{
+    return node->type == YAML_SCALAR_NODE && slice_equal(text_of(node), slice_from_text(text));
+}
+
+static bool is_null(const yaml_node_t *node)
+{
+    return node == NULL || ((is(node, "") || is(node, "~") || is(node, "null")) &&
+                            node->data.scalar.style == YAML_PLAIN_SCALAR_STYLE);
+}
+
+static enum err syntax_error(const char *path, const yaml_parser_t *parser, struct slice text)
+{
+    size_t line = parser->error == YAML_READER_ERROR ? 0 : parser->problem_mark.line;
+
+    for (size_t i = 0;
+         parser->error == YAML_READER_ERROR && i < parser->problem_offset && i < text.size; i++)
+        line += text.data[i] == '\n';
+    return err_set(parser->error == YAML_MEMORY_ERROR ? ERR_NO_MEMORY : ERR_INVALID,
+                   "%s:%zu: invalid YAML: %s", path, line + 1,
+                   parser->problem != NULL ? parser->problem : "no memory");
+}
+
+static bool has_anchor(const yaml_event_t *event)
+{
+    return (event->type == YAML_SCALAR_EVENT && event->data.scalar.anchor != NULL) ||
+           (event->type == YAML_SEQUENCE_START_EVENT &&
+            event->data.sequence_start.anchor != NULL) ||
+           (event->type == YAML_MAPPING_START_EVENT && event->data.mapping_start.anchor != NULL);
+}
+
+/* Check the limits that keep loading the document fast. */
+static enum err survey(const char *path, yaml_parser_t *parser, struct slice text)
+{
+    int depth = 0, anchors = 0, documents = 0;
+
+    for (;;) {
+        yaml_event_t event;
+        yaml_event_type_t type;
+        size_t line;
+        bool has_content;
+
+        if (!yaml_parser_parse(parser, &event))
+            return syntax_error(path, parser, text);
+        type = event.type;
+        line = event.start_mark.line + 1;
+        anchors += has_anchor(&event);
+        has_content = type == YAML_SCALAR_EVENT && event.data.scalar.length > 0;
+        yaml_event_delete(&event);
+        documents += type == YAML_DOCUMENT_START_EVENT;
+        depth += (type == YAML_SEQUENCE_START_EVENT || type == YAML_MAPPING_START_EVENT) -
+                 (type == YAML_SEQUENCE_END_EVENT || type == YAML_MAPPING_END_EVENT);
+        if (documents > 1 && has_content)
+            return err_set(ERR_INVALID, "%s:%zu: a second YAML document; give it its own file",
+                           path, line);
+        if (depth > DEPTH_MAX || anchors > ANCHORS_MAX)
+            return err_set(ERR_LIMIT, "%s:%zu: more than %d levels or %d anchors", path, line,
+                           DEPTH_MAX, ANCHORS_MAX);
+        if (type == YAML_STREAM_END_EVENT)
+            return ERR_OK;
+    }
+}
+
+static enum err load_document(struct file *file, struct slice text)
+{
+    enum err err = ERR_OK;
+
+    for (int pass = 0; pass < 2 && err == ERR_OK; pass++) {
+        yaml_parser_t parser;
+
+        if (!yaml_parser_initialize(&parser))
+            return err_set(ERR_NO_MEMORY, "no memory to read %s", file->path.data);
+        yaml_parser_set_input_string(&parser, (const unsigned char *)text.data, text.size);
+        if (pass == 0)
+            err = survey(file->path.data, &parser, text);
+        else if (!yaml_parser_load(&parser, &file->document))
+            err = syntax_error(file->path.data, &parser, text);
+        yaml_parser_delete(&parser);
+    }
+    return err;
+}
+
+static const yaml_node_t *node_of(struct file *file, int index)
+{
+    return yaml_document_get_node(&file->document, index);
+}
+
+/* Keys from `own` on are of the same YAML mapping. Earlier ones override this one. */
+static enum err add_pair(struct mapping *mapping, uint32_t own, const yaml_node_t *key,
+                         const yaml_node_t *value)
+{
+    if (key->type != YAML_SCALAR_NODE)
+        return err_set(ERR_INVALID, "expected a key");
+    for (uint32_t i = 0; i < mapping->count; i++) {
+        if (slice_equal(text_of(mapping->keys[i]), text_of(key)))
+            return i < own ? ERR_OK
+                           : err_set(ERR_INVALID, "%s is set twice", quote(text_of(key)).text);
+    }
+    if (mapping->count == PAIRS_MAX)
+        return err_set(ERR_LIMIT, "more than %d keys", PAIRS_MAX);
+    mapping->keys[mapping->count] = key;
+    mapping->values[mapping->count++] = value;
+    return ERR_OK;
+}
+
+static enum err gather(struct file *file, const yaml_node_t *node, int depth,
+                       struct mapping *mapping)
+{
+    const yaml_node_t *merged = NULL;
+    uint32_t own = mapping->count;
+    enum err err = ERR_OK;
+
+    if (depth > DEPTH_MAX || ++file->visits > VISITS_MAX)
+        return at(file, node, err_set(ERR_LIMIT, "too many aliases and merges"));
+    if (depth > 0 && node->type == YAML_SEQUENCE_NODE) {
+        for (const yaml_node_item_t *item = node->data.sequence.items.start;
+             item < node->data.sequence.items.top && err == ERR_OK; item++)
+            err = gather(file, node_of(file, *item), depth + 1, mapping);
+        return err;
+    }
+    if (node->type != YAML_MAPPING_NODE)
+        return at(file, node, err_set(ERR_INVALID, "expected keys with values"));
+    for (const yaml_node_pair_t *pair = node->data.mapping.pairs.start;
+         pair < node->data.mapping.pairs.top && err == ERR_OK; pair++) {
+        const yaml_node_t *key = node_of(file, pair->key);
+
+        file->visits++;
+        if (is(key, "<<") && merged == NULL)
+            merged = node_of(file, pair->value);
+        else
+            err = at(file, key, add_pair(mapping, own, key, node_of(file, pair->value)));
+    }
+    return err == ERR_OK && merged != NULL ? gather(file, merged, depth + 1, mapping) : err;
+}
+
+/* `names` are the allowed keys between commas. Their values go into `values`; NULL: not given. */
+static enum err read_keys(struct file *file, const yaml_node_t *node, const char *names,
+                          const yaml_node_t **values)
+{
+    struct mapping mapping = {.count = 0};
+    enum err err = gather(file, node, 0, &mapping);
+
+    for (uint32_t i = 0; i < mapping.count && err == ERR_OK; i++) {
+        struct slice key = text_of(mapping.keys[i]), name;
+        const char *rest = names;
+        uint32_t place = 0;
+
+        while (rule_set_next_entry(&rest, &name) && !slice_equal(name, key))
+            place++;
+        if (name.size == 0)
+            return at(file, mapping.keys[i],
+                      err_set(ERR_INVALID, "unknown key \"%s\"; expected one of: %s",
+                              quote(key).text, names));
+        values[place] = is_null(mapping.values[i]) ? NULL : mapping.values[i];
+    }
+    return err;
+}
+
+static enum err read_each(struct file *file, const yaml_node_t *node,
+                          enum err (*read)(struct file *file, const yaml_node_t *item))
+{
+    enum err err = ERR_OK;
+
+    if (node == NULL)
+        return ERR_OK;
+    if (node->type != YAML_SEQUENCE_NODE)
+        return at(file, node, err_set(ERR_INVALID, "expected a list"));
+    for (const yaml_node_item_t *item = node->data.sequence.items.start;
+         item < node->data.sequence.items.top && err == ERR_OK; item++)
+        err = read(file, node_of(file, *item));
+    return err;
+}
+
+/* ---- Values -------------------------------------------------------------------------------- */
+
+static enum err check_scalar(const struct file *file, const yaml_node_t *node)
+{
+    if (node->type == YAML_SCALAR_NODE)
+        return ERR_OK;
+    return at(file, node,
+              err_set(ERR_INVALID, "expected a single value; quote one that begins with { or ["));
+}
+
+static enum err read_text(struct file *file, const yaml_node_t *node, struct slice *text)
+{
+    if (check_scalar(file, node) != ERR_OK)
+        return ERR_INVALID;
+    *text = text_of(node);
+    return at(file, node, rule_set_keep(file->set, text));
+}
+
+static enum err read_duration(const struct file *file, const yaml_node_t *node, int64_t *ms)
+{
+    if (node == NULL || is(node, "0"))
+        return ERR_OK;
+    if (check_scalar(file, node) != ERR_OK)
+        return ERR_INVALID;
+    return at(file, node, promql_tree_duration(text_of(node), ms));
+}
+
+static enum err read_limit(const struct file *file, const yaml_node_t *node, uint32_t *limit)
+{
+    double number = -1;
+
+    if (node == NULL)
+        return ERR_OK;
+    if (node->type != YAML_SCALAR_NODE ||
+        template_value_number((struct template_value){.text = text_of(node)}, &number) != ERR_OK ||
+        !(number >= 0 && number <= UINT32_MAX) || number != (uint32_t)number)
+        return at(file, node, err_set(ERR_INVALID, "limit: expected a number of series, or 0"));
+    *limit = (uint32_t)number;
+    return ERR_OK;
+}
+
+static enum err check_template(struct file *file, const yaml_node_t *key, const yaml_node_t *value)
+{
+    enum err err = template_check(text_of(value));
+
+    if (err == ERR_OK)
+        return ERR_OK;
+    err = at(file, value, err_wrap(err, "the template of %s", quote(text_of(key)).text));
+    if (err == ERR_LIMIT && file->set->warnings.size < WARNINGS_BYTES_MAX)
+        template_value_put(&file->set->warnings, "%s\n", err_detail());
+    return err == ERR_LIMIT ? ERR_OK : err;
+}
+
+enum purpose { FOR_RECORD, FOR_ALERT, FOR_ANNOTATIONS };
+
+static enum err read_labels(struct file *file, const yaml_node_t *node, enum purpose purpose,
+                            struct slice *ret_labels)
+{
+    struct mapping mapping = {.count = 0};
+    struct bytes labels = {0};
+    enum err err = node == NULL ? ERR_OK : gather(file, node, 0, &mapping);
+
+    for (uint32_t i = 0; i < mapping.count && err == ERR_OK; i++) {
+        const yaml_node_t *key = mapping.keys[i], *value = mapping.values[i];
+
+        if (!promql_tree_is_label_name(text_of(key)) ||
+            (purpose != FOR_ANNOTATIONS && is(key, "__name__")))
+            err = at(file, key,
+                     err_set(ERR_INVALID, "invalid name \"%s\"", quote(text_of(key)).text));
+        if (err == ERR_OK)
+            err = check_scalar(file, value);
+        if (err == ERR_OK && purpose != FOR_RECORD)
+            err = check_template(file, key, value);
+        if (err == ERR_OK)
+            rule_set_label(&labels, text_of(key),
+                           is_null(value) || is(value, "") ? RULE_EMPTY_VALUE : text_of(value));
+    }
+    *ret_labels = rule_slice(&labels);
+    if (err == ERR_OK && node != NULL)
+        err = at(file, node,
+                 labels.failed ? err_set(ERR_NO_MEMORY, "no memory for labels")
+                               : rule_set_keep(file->set, ret_labels));
+    bytes_fini(&labels);
+    return err;
+}
+
+static enum err read_expression(struct file *file, const yaml_node_t *node, struct slice *text)
+{
+    struct job_memory memory = {.limit = TREE_BYTES_MAX};
+    struct promql_tree tree = {0};
+    enum err err = read_text(file, node, text);
+
+    if (err != ERR_OK)
+        return err;
+    err = promql_tree_parse(&tree, &memory, *text);
+    if (err == ERR_OK && tree.root->type != PROMQL_VECTOR && tree.root->type != PROMQL_SCALAR)
+        err = err_set(ERR_INVALID, "the result must be an instant vector or a scalar");
+    promql_tree_fini(&tree);
+    while (text->size > 0 && text->data[text->size - 1] == '\n')
+        text->size--;
+    return err == ERR_OK ? ERR_OK : at(file, node, err_wrap(err, "expr"));
+}
+
+/* ---- Rules and groups ---------------------------------------------------------------------- */
+
+static uint64_t mix(uint64_t id, struct slice text)
+{
+    uint8_t words[16];
+    uint64_t hash = key_hash(text.size > 0 ? text.data : "", text.size);
+
+    for (unsigned i = 0; i < 8; i++) {
+        words[i] = (uint8_t)(id >> 8 * i);
+        words[8 + i] = (uint8_t)(hash >> 8 * i);
+    }
+    return key_hash(words, sizeof words);
+}
+
+static enum err inherit_labels(struct rule_set *set, struct slice inherited, struct slice *own)
+{
+    struct bytes labels = {0};
+    struct tag label;
+    enum err err;
+
+    if (inherited.size == 0)
+        return ERR_OK;
+    bytes_put(&labels, inherited.data, inherited.size);
+    while (promql_labels_next(own, &label))
+        rule_set_label(&labels, label.name, label.value);
+    *own = rule_slice(&labels);
+    err = labels.failed ? err_set(ERR_NO_MEMORY, "no memory for labels") : rule_set_keep(set, own);
+    bytes_fini(&labels);
+    return err;
+}
+
+/* Add a rule to the last group. */
+static enum err add_rule(struct rule_set *set, struct rule rule)
+{
+    struct rule_group *group = &set->groups[set->group_count - 1];
+    enum err err = inherit_labels(set, group->labels, &rule.labels);
+
+    if (err != ERR_OK)
+        return err;
+    if (set->rule_count == RULE_SET_RULES_MAX)
+        return err_set(ERR_LIMIT, "more than %d rules", RULE_SET_RULES_MAX);
+    if (!ARRAY_GROW(set->rules, set->rule_capacity, set->rule_count, 16))
+        return err_set(ERR_NO_MEMORY, "no memory for rules");
+    rule.group = set->group_count - 1;
+    rule.id = mix(mix(group->id + rule.is_alert, rule.name), rule.labels);
+    for (uint32_t i = group->first; i < set->rule_count; i++) {
+        if (!slice_equal(set->rules[i].name, rule.name))
+            continue;
+        rule.shares_name = set->rules[i].shares_name = true;
+        rule.id += set->rules[i].id == rule.id;
+    }
+    set->rules[set->rule_count++] = rule;
+    group->count++;
+    return ERR_OK;
+}
+
+enum { RECORD, ALERT, EXPR, FOR, KEEP, LABELS, ANNOTATIONS, RULE_KEYS };
+
+static enum err check_keys(const yaml_node_t *const keys[RULE_KEYS])
+{
+    if ((keys[RECORD] == NULL) == (keys[ALERT] == NULL))
+        return err_set(ERR_INVALID, "a rule needs either record or alert");
+    if (keys[EXPR] == NULL)
+        return err_set(ERR_INVALID, "the rule has no expr");
+    if (keys[RECORD] != NULL &&
+        (keys[FOR] != NULL || keys[KEEP] != NULL || keys[ANNOTATIONS] != NULL))
+        return err_set(ERR_INVALID, "only an alert can have for, keep_firing_for or annotations");
+    return ERR_OK;
+}
+
+static enum err read_rule(struct file *file, const yaml_node_t *node)
+{
+    const yaml_node_t *keys[RULE_KEYS] = {0}, *name;
+    struct rule rule = {0};
+    enum err err = read_keys(
+        file, node, "record, alert, expr, for, keep_firing_for, labels, annotations", keys);
+
+    if (err != ERR_OK || (err = at(file, node, check_keys(keys))) != ERR_OK)
+        return err;
+    rule.is_alert = keys[ALERT] != NULL;
+    name = keys[rule.is_alert ? ALERT : RECORD];
+    err = read_text(file, name, &rule.name);
+    if (err == ERR_OK && (!promql_tree_is_label_name(rule.name) || rule.name.size > NAME_SIZE_MAX ||
+                          (!rule.is_alert && strpbrk(rule.name.data, "{}") != NULL)))
+        err = at(file, name, err_set(ERR_INVALID, "invalid name \"%s\"", quote(rule.name).text));
+    if (err == ERR_OK)
+        err = read_expression(file, keys[EXPR], &rule.expression);
+    if (err == ERR_OK)
+        err = read_duration(file, keys[FOR], &rule.for_ms);
+    if (err == ERR_OK)
+        err = read_duration(file, keys[KEEP], &rule.keep_firing_ms);
+    if (err == ERR_OK)
+        err = read_labels(file, keys[LABELS], rule.is_alert ? FOR_ALERT : FOR_RECORD, &rule.labels);
+    if (err == ERR_OK)
+        err = read_labels(file, keys[ANNOTATIONS], FOR_ANNOTATIONS, &rule.annotations);
+    return err == ERR_OK ? at(file, node, add_rule(file->set, rule)) : err;
+}
+
+static enum err add_group(struct file *file, struct rule_group group)
+{
+    struct rule_set *set = file->set;
+    const char *slash = strrchr(file->path.data, '/');
+
+    if (group.name.size == 0)
+        return err_set(ERR_INVALID, "the group has no name");
+    if (group.interval_ms == 0)
+        group.interval_ms = set->options.interval_ms;
+    if (group.interval_ms < INTERVAL_MS_MIN)
+        return err_set(ERR_INVALID, "the interval must be at least %dms", INTERVAL_MS_MIN);
+    group.id =
+        mix(mix(0, slice_from_text(slash != NULL ? slash + 1 : file->path.data)), group.name);
+    for (uint32_t i = 0; i < set->group_count; i++) {
+        if (i >= file->first_group && slice_equal(set->groups[i].name, group.name))
+            return err_set(ERR_INVALID, "the file has two groups named \"%s\"",
+                           quote(group.name).text);
+        group.id += set->groups[i].id == group.id;
+    }
+    if (set->group_count == RULE_SET_RULES_MAX)
+        return err_set(ERR_LIMIT, "more than %d groups", RULE_SET_RULES_MAX);
+    if (!ARRAY_GROW(set->groups, set->group_capacity, set->group_count, 4))
+        return err_set(ERR_NO_MEMORY, "no memory for rules");
+    set->groups[set->group_count++] = group;
+    return ERR_OK;
+}
+
+static enum err read_group(struct file *file, const yaml_node_t *node)
+{
+    enum { NAME, INTERVAL, OFFSET, LIMIT, GROUP_LABELS, RULES, GROUP_KEYS };
+    const yaml_node_t *keys[GROUP_KEYS] = {0};
+    struct rule_group group = {.file = file->path, .first = file->set->rule_count};
+    enum err err =
+        read_keys(file, node, "name, interval, query_offset, limit, labels, rules", keys);
+
+    if (err == ERR_OK && keys[NAME] != NULL)
+        err = read_text(file, keys[NAME], &group.name);
+    if (err == ERR_OK)
+        err = read_duration(file, keys[INTERVAL], &group.interval_ms);
+    if (err == ERR_OK)
+        err = read_duration(file, keys[OFFSET], &group.offset_ms);
+    if (err == ERR_OK)
+        err = read_limit(file, keys[LIMIT], &group.limit);
+    if (err == ERR_OK)
+        err = read_labels(file, keys[GROUP_LABELS], FOR_RECORD, &group.labels);
+    if (err == ERR_OK)
+        err = at(file, node, add_group(file, group));
+    return err == ERR_OK ? read_each(file, keys[RULES], read_rule) : err;
+}
+
+enum err rule_file_read(struct rule_set *set, const char *path, struct slice text)
+{
+    struct file file = {.set = set, .path = slice_from_text(path), .first_group = set->group_count};
+    const yaml_node_t *root, *groups = NULL;
+    enum err err = rule_set_keep(set, &file.path);
+
+    if (err != ERR_OK || text.size == 0 || (err = load_document(&file, text)) != ERR_OK)
+        return err;
+    set->digest = (uint32_t)mix(set->digest, text);
+    root = yaml_document_get_root_node(&file.document);
+    if (!is_null(root))
+        err = read_keys(&file, root, "groups", &groups);
+    if (err == ERR_OK)
+        err = read_each(&file, groups, read_group);
+    yaml_document_delete(&file.document);
+    return err;
+}
+
+/* ---- Files --------------------------------------------------------------------------------- */
+
+static enum err load_file(struct rule_set *set, const char *path)
+{
+    uint8_t *bytes;
+    size_t size;
+    enum err err;
+
+    for (uint32_t i = 0; i < set->group_count; i++) {
+        if (strcmp(set->groups[i].file.data, path) == 0) /* Two globs match it. */
+            return ERR_OK;
+    }
+    err = disk_read_all(disk_system(), path, RULE_FILE_BYTES_MAX, &bytes, &size);
+    if (err != ERR_OK)
+        return err_wrap(err, "rules.files");
+    err = rule_file_read(set, path, (struct slice){(const char *)bytes, size});
+    free(bytes);
+    return err;
+}
+
+static int is_fatal(const char *path, int error)
+{
+    (void)path;
+    return error != ENOENT && error != ENOTDIR;
+}
+
+static enum err load_glob(struct rule_set *set, struct slice entry)
+{
+    char pattern[OPTIONS_PATH_MAX];
+    glob_t found = {0};
+    enum err err = ERR_OK;
+    int result;
+
+    (void)snprintf(pattern, sizeof pattern, "%.*s", (int)entry.size, entry.data);
+    if (strpbrk(pattern, "*?[") == NULL)
+        return load_file(set, pattern);
+    result = glob(pattern, 0, is_fatal, &found);
+    if (result != 0 && result != GLOB_NOMATCH)
+        err = err_set(ERR_IO, "rules.files: cannot list %s; check the permissions", pattern);
+    for (size_t i = 0; i < found.gl_pathc && err == ERR_OK; i++)
+        err = load_file(set, found.gl_pathv[i]);
+    globfree(&found);
+    return err;
+}
+
+enum err rule_file_load(const struct options_rules *options, struct rule_set **ret_set)
+{
+    const char *list = options->files;
+    struct rule_set *set = NULL;
+    struct slice entry;
+    enum err err = rule_set_new(options, &set);
+
+    while (err == ERR_OK && rule_set_next_entry(&list, &entry))
+        err = load_glob(set, entry);
+    if (err == ERR_OK)
+        *ret_set = set;
+    else
+        rule_set_unref(set);
+    return err;
+}

@@ -1,0 +1,49 @@
+/*
+ * rule_job.h - the job that evaluates one rule once, and stores its rows.
+ *
+ *     [restore] --> evaluate --> label --> decide (rule_state.h) --> write --> report
+ *
+ * Its output is a struct rule_outcome and, if `is_decided`, the rule's new state. Errors are part
+ * of the outcome.
+ *
+ * Memory   The job's account for the query. The states are limited by `room`.
+ * Thread   The job's.
+ */
+#ifndef NODE_RULES_RULE_JOB_H
+#define NODE_RULES_RULE_JOB_H
+
+#include "node/query/job.h"
+#include "node/rules/rule_set.h"
+
+struct rule_request {
+    struct rule_set *set; /* The job takes a reference. */
+    uint32_t rule;
+    int64_t now_ms;      /* The evaluation time. A later one that is known already replaces it. */
+    struct slice state;  /* Copied. */
+    int64_t known_ms;    /* The time of that state; 0: there is none. */
+    bool restores;       /* Another node may have evaluated the rule since. */
+    struct err_note dry; /* A lasting error: decide without writing, and report this. */
+    size_t room;         /* Bytes that the new state may have. */
+    const char *plain_tables; /* The setting. Borrowed while the node runs. */
+    int64_t lookback_ms;
+};
+
+struct rule_outcome {
+    struct err_note error;
+    /* The state follows. With an error, its rows could not be stored, and retrying will not help.
+     * Alerts are sent nevertheless: a full disk is what they are for. */
+    bool is_decided;
+    bool has_news;     /* As rule_state_advance() says. */
+    bool write_failed; /* The fence must be renewed. */
+    int64_t now_ms;
+};
+
+/** ERR_NO_MEMORY. */
+MUST_CHECK enum err rule_job_new(const struct rule_request *request, struct job **ret_job);
+
+/** Whether an evaluation that failed with this error may succeed a moment later. */
+bool rule_job_is_transient(enum err err);
+/** Whether a write with this error, such as a full disk, would fail on any other evaluator too. */
+bool rule_job_is_lasting(enum err err);
+
+#endif

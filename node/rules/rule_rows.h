@@ -1,0 +1,46 @@
+/*
+ * rule_rows.h - from the result of a rule's expression to alerts, and from alerts to rows and back.
+ *
+ *     NAME,LABELS value=                          a recording rule
+ *     ALERTS,LABELS,alertstate=firing value=1     as in Prometheus
+ *     ALERTS_FOR_STATE,LABELS value=              likewise: active since, in seconds
+ *     ALERTS_CHECKPOINT,rule=ID,alert=TEXT evaluated=,active=,fired=,resolved=,missing=,sample=
+ *
+ * A checkpoint is one row, so it is stored whole or not at all. Its times (enum rule_time) are
+ * floats in milliseconds. ID has 16 hex digits. TEXT has each name and value of the alert's labels
+ * as SIZE:BYTES and a comma. A series that ends gets a staleness marker.
+ *
+ * Thread   Any.
+ */
+#ifndef NODE_RULES_RULE_ROWS_H
+#define NODE_RULES_RULE_ROWS_H
+
+#include "node/promql/series/promql_set.h"
+#include "node/query/job_rows.h"
+#include "node/rules/rule_set.h"
+#include "node/rules/rule_state.h"
+
+/* Checkpoints that are older than this and an interval are ignored. The second is how far the clock
+ * of a previous evaluator may have been ahead. */
+enum { RULE_OUTAGE_MS = 60 * 60 * 1000, RULE_AHEAD_MS = 60 * 1000 };
+
+/** Append the alert for one series of a result to a list (rule_state.h). */
+void rule_rows_label(const struct rule_set *set, const struct rule *rule, struct slice labels,
+                     double value, struct bytes *list);
+
+/** Add the rows of an alert for an evaluation time. */
+void rule_rows_put(const struct rule_set *set, const struct rule *rule,
+                   const struct rule_alert *alert, int64_t now_ms, struct job_rows *rows);
+
+/** Append the PromQL that finds what earlier evaluations have stored, and return when to evaluate
+ * it. Nothing is appended for a recording rule whose series cannot be told from another's. */
+int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, int64_t now_ms,
+                        struct bytes *text);
+
+/** Turn its result into a state. Series that no rule has written are skipped. `latest_ms` is
+ * raised to the last evaluation time. ERR_NO_MEMORY. */
+MUST_CHECK enum err rule_rows_restore(const struct rule_set *set, const struct rule *rule,
+                                      const struct promql_set *found, int64_t *latest_ms,
+                                      struct bytes *state);
+
+#endif

@@ -1,0 +1,195 @@
+#include "node/rules/rule_table.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "node/rules/rule_rows.h"
+
+/* ---- Sets ---------------------------------------------------------------------------------- */
+
+static void forget_group(struct rule_table *table, uint32_t at)
+{
+    const struct rule_group *group = &table->set->groups[at];
+
+    for (uint32_t i = group->first; i < group->first + group->count; i++) {
+        table->bytes -= table->rules[i].state.size;
+        bytes_fini(&table->rules[i].state);
+        table->rules[i] = (struct rule_run){.known_ms = 0};
+    }
+    table->groups[at] = (struct rule_group_run){.slot_ms = 0};
+}
+
+void rule_table_reset(struct rule_table *table)
+{
+    for (uint32_t i = 0; table->set != NULL && i < table->set->group_count; i++)
+        forget_group(table, i);
+}
+
+void rule_table_fini(struct rule_table *table)
+{
+    rule_table_reset(table);
+    free(table->groups);
+    free(table->rules);
+    rule_set_unref(table->set);
+}
+
+/* Move the states of one group from `old` to the same rules in `table`. */
+static void carry_over(struct rule_table *old, uint32_t from, struct rule_table *table, uint32_t to)
+{
+    const struct rule_group *was = &old->set->groups[from], *is = &table->set->groups[to];
+
+    if (old->groups[from].left == 0 && was->interval_ms == is->interval_ms) {
+        table->groups[to].slot_ms = old->groups[from].slot_ms;
+        table->groups[to].duration_ns = old->groups[from].duration_ns;
+    }
+    for (uint32_t i = is->first; i < is->first + is->count; i++) {
+        uint32_t j = was->first;
+
+        while (j < was->first + was->count && old->set->rules[j].id != table->set->rules[i].id)
+            j++;
+        if (j == was->first + was->count)
+            continue;
+        table->rules[i] = old->rules[j];
+        table->bytes += old->rules[j].state.size;
+        old->bytes -= old->rules[j].state.size;
+        old->rules[j] = (struct rule_run){.known_ms = 0};
+    }
+}
+
+bool rule_table_use(struct rule_table *table, struct rule_set *set)
+{
+    struct rule_table old = *table;
+    struct rule_group_run *groups = calloc(set->group_count + 1, sizeof *groups);
+    struct rule_run *rules = calloc(set->rule_count + 1, sizeof *rules);
+    bool carries = old.set != NULL && strcmp(old.set->options.database, set->options.database) == 0;
+
+    if (groups == NULL || rules == NULL) {
+        free(groups);
+        free(rules);
+        return false;
+    }
+    table->set = rule_set_ref(set);
+    table->groups = groups;
+    table->rules = rules;
+    table->bytes = 0;
+    for (uint32_t to = 0; carries && to < set->group_count; to++) {
+        for (uint32_t from = 0; from < old.set->group_count; from++) {
+            if (old.set->groups[from].id == set->groups[to].id)
+                carry_over(&old, from, table, to);
+        }
+    }
+    rule_table_fini(&old);
+    return true;
+}
+
+/* ---- Turns --------------------------------------------------------------------------------- */
+
+/* Begin the group's next evaluation, if it is due. */
+static void wake_group(struct rule_table *table, uint32_t at, int64_t now_ms)
+{
+    const struct rule_group *group = &table->set->groups[at];
+    struct rule_group_run *run = &table->groups[at];
+    int64_t slot_ms = rule_set_slot(group, now_ms);
+
+    if (now_ms < run->slot_ms - RULE_AHEAD_MS) /* The clock was set back. */
+        forget_group(table, at);
+    if (run->left > 0 || slot_ms <= run->slot_ms)
+        return;
+    if (run->slot_ms != 0 && slot_ms - run->slot_ms > group->interval_ms)
+        table->missed += (uint64_t)((slot_ms - run->slot_ms) / group->interval_ms - 1);
+    run->slot_ms = slot_ms;
+    run->left = group->count;
+    run->retries = 0;
+    run->running_ns = 0;
+}
+
+bool rule_table_choose(struct rule_table *table, int64_t now_ms, struct rule_request *request)
+{
+    const struct rule_group *group = NULL;
+    struct rule_group_run *best = NULL;
+    const struct rule_run *run;
+
+    for (uint32_t i = 0; i < table->set->group_count; i++) {
+        struct rule_group_run *each = &table->groups[i];
+        bool rests = now_ms < each->retry_ms && now_ms >= each->retry_ms - RULE_RETRY_MS;
+
+        wake_group(table, i, now_ms);
+        if (each->left > 0 && !rests && (best == NULL || each->turn < best->turn)) {
+            best = each;
+            group = &table->set->groups[i];
+        }
+    }
+    if (best == NULL)
+        return false;
+    best->turn = ++table->turns;
+    request->set = table->set;
+    request->rule = group->first + group->count - best->left;
+    run = &table->rules[request->rule];
+    request->now_ms = best->slot_ms;
+    request->state = rule_slice(&run->state);
+    request->known_ms = run->known_ms;
+    request->restores = run->known_ms == 0 || run->generation != table->generation;
+    request->room = table->bytes_max - (table->bytes - run->state.size);
+    return true;
+}
+
+/* False: there is no memory. */
+static bool adopt(struct rule_table *table, uint32_t at, const struct rule_outcome *outcome,
+                  struct slice state)
+{
+    struct rule_run *run = &table->rules[at];
+    bool has_notice = false, was_restored = run->generation != table->generation;
+    struct bytes copy = {.data = state.size > 0 ? malloc(state.size) : NULL};
+    struct rule_alert alert;
+
+    if (state.size > 0 && copy.data == NULL)
+        return false;
+    copy.capacity = state.size;
+    bytes_put(&copy, state.data, state.size);
+    table->bytes += copy.size - run->state.size;
+    bytes_fini(&run->state);
+    run->state = copy;
+    run->known_ms = outcome->now_ms;
+    run->generation = table->generation;
+    run->pending = run->firing = 0;
+    while (table->set->rules[at].is_alert && rule_state_next(&state, &alert)) {
+        run->pending += rule_state_phase(&alert) == RULE_PENDING;
+        run->firing += rule_state_phase(&alert) == RULE_FIRING;
+        has_notice |= alert.ms[RULE_FIRED] != 0;
+    }
+    if (has_notice && (outcome->has_news || was_restored ||
+                       outcome->now_ms - run->notified_ms >= table->resend_ms)) {
+        run->unsent = UINT8_MAX;
+        run->notified_ms = outcome->now_ms;
+    }
+    return true;
+}
+
+bool rule_table_finish(struct rule_table *table, uint32_t rule, const struct rule_outcome *outcome,
+                       struct slice state, int64_t now_ms, uint64_t duration_ns)
+{
+    struct rule_group_run *group = &table->groups[table->set->rules[rule].group];
+    struct rule_run *run = &table->rules[rule];
+    struct err_note error = outcome->error;
+    bool was_healthy = run->error[0] == '\0';
+
+    group->running_ns += duration_ns;
+    if (outcome->is_decided && !adopt(table, rule, outcome, state)) {
+        err_save(&error, err_set(ERR_NO_MEMORY, "no memory for the result of a rule"));
+        run->generation = table->generation - 1; /* The stored state is newer. */
+    }
+    if (!outcome->is_decided && rule_job_is_transient(error.code) &&
+        group->retries < RULE_RETRIES_MAX) {
+        group->retries++;
+        group->retry_ms = now_ms + RULE_RETRY_MS;
+        return false;
+    }
+    (void)snprintf(run->error, sizeof run->error, "%s", error.code == ERR_OK ? "" : error.detail);
+    run->attempted_ms = group->slot_ms;
+    run->duration_ns = duration_ns;
+    table->evaluations++;
+    table->failures += error.code != ERR_OK;
+    if (--group->left == 0)
+        group->duration_ns = group->running_ns;
+    return was_healthy && error.code != ERR_OK;
+}

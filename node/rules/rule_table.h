@@ -1,0 +1,72 @@
+/*
+ * rule_table.h - what the evaluating node knows of each group and rule. It does no I/O.
+ *
+ *     rule_table_choose() --> a job (rule_job.h) --> rule_table_finish() --> `unsent`
+ *
+ * TURNS    The rules of a group run in order, at the same evaluation time. Groups that are due take
+ *          turns rule by rule, so a long group does not delay a short one. A group that overruns
+ *          its interval skips to the latest evaluation time.
+ * SENDING  There is no queue of notifications. Each rule has a flag for each Alertmanager, and a
+ *          request has the rule's alerts as they are then.
+ * Thread   One at a time.
+ */
+#ifndef NODE_RULES_RULE_TABLE_H
+#define NODE_RULES_RULE_TABLE_H
+
+#include "node/rules/rule_job.h"
+
+enum {
+    RULE_RECEIVERS_MAX = 8,
+    RULE_RETRIES_MAX = 12, /* After transient errors, for one evaluation of a group. */
+    RULE_RETRY_MS = 250,
+};
+
+struct rule_run {
+    struct bytes state;   /* See rule_state.h. */
+    int64_t known_ms;     /* Its evaluation time; 0: there is none. */
+    int64_t attempted_ms; /* The evaluation time of the last attempt; 0: there was none. */
+    int64_t notified_ms;  /* That of the last evaluation that set `unsent`. */
+    uint64_t duration_ns;
+    uint64_t generation; /* That of the table when the state was last known to be current. */
+    uint32_t pending, firing;
+    uint8_t unsent, sending;    /* A bit for each Alertmanager. */
+    char error[ERR_DETAIL_MAX]; /* Of the last attempt; "": it succeeded. */
+};
+
+struct rule_group_run {
+    int64_t slot_ms;  /* The time of the current or last evaluation; 0: there was none. */
+    uint32_t left;    /* Rules that this evaluation has yet to run. */
+    uint32_t retries; /* Of this evaluation. */
+    int64_t retry_ms; /* It waits until then. */
+    uint64_t turn;    /* When it was last chosen. */
+    uint64_t running_ns, duration_ns; /* Of this evaluation so far, and of the last whole one. */
+};
+
+/** With `resend_ms` and `bytes_max`, and the rest zeroed, it has no rules. */
+struct rule_table {
+    int64_t resend_ms;
+    size_t bytes_max, bytes;       /* Of all states. */
+    struct rule_set *set;          /* Counted. */
+    struct rule_group_run *groups; /* Owned, as in the set. */
+    struct rule_run *rules;        /* Likewise. */
+    /* The owner raises it whenever another node may have evaluated rules. */
+    uint64_t generation;
+    uint64_t turns;
+    uint64_t evaluations, failures, missed; /* Rules, rules, and evaluations of groups. */
+};
+
+/** Switch to another set, between two jobs. Rules and groups with the same ID keep their state.
+ * False: there is no memory, and nothing has changed. */
+MUST_CHECK bool rule_table_use(struct rule_table *table, struct rule_set *set);
+/** Forget all evaluations. */
+void rule_table_reset(struct rule_table *table);
+void rule_table_fini(struct rule_table *table);
+
+/** Fill in the rule to evaluate next, its time and its state. False: none is due. */
+bool rule_table_choose(struct rule_table *table, int64_t now_ms, struct rule_request *request);
+/** Take the outcome for a chosen rule. After a transient error, it is chosen again. Returns whether
+ * the rule has just begun to fail. */
+bool rule_table_finish(struct rule_table *table, uint32_t rule, const struct rule_outcome *outcome,
+                       struct slice state, int64_t now_ms, uint64_t duration_ns);
+
+#endif

@@ -1,0 +1,32 @@
+/*
+ * template_function.h - the functions of templates: Go's built-in ones, and those of Prometheus.
+ *
+ * Thread   Any.
+ */
+#ifndef NODE_RULES_TEMPLATE_TEMPLATE_FUNCTION_H
+#define NODE_RULES_TEMPLATE_TEMPLATE_FUNCTION_H
+
+#include "node/rules/template/template_value.h"
+
+enum { TEMPLATE_ARGS_MAX = 16 };
+
+struct template_function;
+
+struct template_call {
+    struct template_value args[TEMPLATE_ARGS_MAX];
+    uint32_t count;
+    /* The result is `text`, unless the function sets `result`. The caller clears both before. */
+    struct bytes *text;
+    struct template_value result;
+};
+
+/** ERR_LIMIT: Prometheus has it, but it is not supported; ERR_INVALID: there is none. */
+MUST_CHECK enum err template_function_find(struct slice name,
+                                           const struct template_function **ret_function);
+/** ERR_INVALID: the arguments do not suit it; those of regular expressions. */
+MUST_CHECK enum err template_function_call(const struct template_function *function,
+                                           struct template_call *call);
+/** Append a text, escaped for the query of a URL. */
+void template_function_escape(struct bytes *out, struct slice text);
+
+#endif
