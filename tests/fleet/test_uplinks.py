@@ -82,7 +82,7 @@ def test_the_exports_are_equal_after_link_cuts_and_power_cuts(fleet):
         wait_until(lambda: len(rows_at_center(fleet, "s5")) > 200, "no live rows arrive", **SLOWLY)
         with cut("s5"), cut("s6"):
             for site in SITES:
-                fleet.command(site, "delete", "--db", "load", "--table", "pump", "--where", "id=7", "--yes")
+                lab.ssh(f"{site}n1", "sudo millrace delete --db load --table pump --where id=7 --yes")
                 fleet.command(site, "write", "-", "--db", "load", data="pump,id=8 bar=2 8\npump,id=7 bar=3 1\n")
             wait_until(lambda: "cannot send" in status(fleet, "s5"), lambda: status(fleet, "s5"), **SLOWLY)
             assert "pump,id=7 bar=1 7" in rows_at_center(fleet, "s5")
