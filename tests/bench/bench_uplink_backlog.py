@@ -3,6 +3,7 @@
 
 The backlog has 200 series of five random walks at 1 Hz: 259.2 million values. The same series go on live, a tenth of
 them every 100 ms. A row's delay runs from just before its write at the site until a query at the center shows it.
+The first 15 s are left out.
 
 After --seconds the link loses its limit and delay, so that the rest arrives quickly; with --all it stays as it is until
 the backlog is sent, which takes over 20 minutes. `millrace uplink verify` then has to find both ends equal.
@@ -33,7 +34,7 @@ class Live:
         self.waiting: dict[int, float] = {}  # time.monotonic() of each write, by its timestamp in ms.
         self.delays: list[tuple[float, float]] = []  # That time, and the seconds until the rows appeared.
         self.stop = threading.Event()
-        self.rows = 0
+        self.rows, self.started = 0, time.monotonic()
 
     def write(self) -> None:
         tick = int(time.time() * GROUPS)
@@ -57,6 +58,9 @@ class Live:
                 for series in json.load(server.getresponse()).get("results", [{}])[0].get("series", []):
                     for at_ms, count in series["values"]:
                         if count == SERIES // GROUPS and at_ms in waiting:
+                            if not self.delays:  # Rows from before the connection are part of the backlog.
+                                for earlier in filter(at_ms.__gt__, waiting):
+                                    del self.waiting[earlier]
                             self.delays.append((waiting[at_ms], time.monotonic() - self.waiting.pop(at_ms)))
 
 
@@ -97,7 +101,7 @@ def report(live: Live, began: float, values: int, values_per_second: float, byte
     print(f"{'live delay, median':32}{delays[len(delays) // 2]:12.2f} s")
     print(f"{'live delay, P99':32}{delays[len(delays) * 99 // 100]:12.2f} s (target: under 3)")
     print(f"{'live delay, longest':32}{delays[-1]:12.2f} s")
-    print(f"{f'longest in the first {START_S} s':32}{max(delay for at, delay in live.delays if at < began):12.2f} s")
+    print(f"{'first live rows after the start':32}{sum(live.delays[0]) - live.started:12.2f} s")
     print(f"{'link used':32}{100 * bytes_per_second / RATE:12.1f} % (target: 80)")
     print(f"{'backlog sent':32}{values_per_second:12,.0f} values/s")
     print(f"{'all of it, at that rate':32}{values / max(values_per_second, 1) / 60:12.1f} min", flush=True)

@@ -14,28 +14,30 @@ from harness.uplink import NAME, Center, End, Site
 FIELDS = "abcde"
 SERIES = 200
 S = 10**9
+LOOP = 100_000  # Rows.
 
 
 class Walks:
     """Series of five random walks with one decimal, in steps of up to 0.5, with a row a second.
 
-    Python is too slow to make days of them. So after `period` seconds the walks run backward, then forward again.
+    Python is too slow to make days of them, so all series follow one long loop from different places. It is longer than
+    any block, so that compression finds no repetition.
     """
 
-    def __init__(self, series: int = SERIES, period: int = 600) -> None:
-        chance = random.Random(1)
-        tenths = [[chance.randrange(200, 800) for _ in FIELDS] for _ in range(series)]
-        self.seconds = []
-        for _ in range(period + 1):
-            tenths = [[value + chance.randint(-5, 5) for value in row] for row in tenths]
-            self.seconds.append("".join(
-                f"walk,id=s{number:03} {','.join(f'{name}={value / 10}' for name, value in zip(FIELDS, row))} @\n"
-                for number, row in enumerate(tenths)))
-        self.seconds += self.seconds[-2:0:-1]
+    def __init__(self, series: int = SERIES) -> None:
+        chance, tenths, rows = random.Random(1), [500] * len(FIELDS), []
+        for _ in range(LOOP // 2):
+            tenths = [abs(value + step) for value, step in zip(tenths, chance.choices(range(-5, 6), k=len(FIELDS)))]
+            rows.append(",".join(f"{name}={value / 10}" for name, value in zip(FIELDS, tenths)))
+        self.loop, self.series, self.stride = (rows + rows[::-1]) * 2, series, LOOP // series
+        self.parts = [part for number in range(series) for part in (f"walk,id=s{number:03} ", "", "")]
 
     def lines(self, second: int, time_ns: Optional[int] = None) -> str:
         """The rows of a second since 1970, optionally with another timestamp."""
-        return self.seconds[second % len(self.seconds)].replace("@", str(time_ns or second * S))
+        parts, first = self.parts.copy(), second % LOOP
+        parts[1::3] = self.loop[first:first + self.series * self.stride:self.stride]
+        parts[2::3] = [f" {time_ns or second * S}\n"] * self.series
+        return "".join(parts)
 
     def load(self, site: Site, first: int, seconds: int) -> None:
         with spawn(site.cluster.bin / "millrace", "write", "-", "--node", site.cluster.natives(), "--db", site.database,
