@@ -111,6 +111,8 @@ void shard_seal_tick(struct shard *shard, const struct board_group *board, uint6
 /** The entry that orders a seal now, with what it drops and, if `tombstone` is not empty, with a
  * delete. *ret_drops: it is worth ordering for what it drops or merges alone. NULL: no memory. */
 struct buf *shard_seal_order(struct shard *shard, struct slice tombstone, bool *ret_drops);
+/** The cutoff that a database has once its old rows are dropped, even if this shard had none. */
+int64_t shard_retained_from(const struct shard *shard, struct slice database);
 /** Whether it is time to look for rows that have to be dropped. */
 bool shard_looks_for_drops(struct shard *shard, uint64_t now_ms);
 /** Whether the leader may accept rows of this table. ERR_NOT_FOUND: its database was dropped;

@@ -96,6 +96,10 @@ static void respond(struct shard *shard, struct order_request *order,
         .cutoff_ns = store_database_cutoff(shard->store, key->database).before_ns,
         .conflict = verdict == MARKS_CONFLICT};
 
+    /* An uplink limits its deletes by this. After a site or its database was created anew, nothing
+     * has expired yet, but the center has years of its rows. */
+    if (key->kind == MARK_UPLINK)
+        response.cutoff_ns = shard_retained_from(shard, key->database);
     if (verdict == MARKS_FULL || verdict == MARKS_AHEAD) {
         fail(shard, order,
              err_wrap(verdict == MARKS_FULL ? ERR_LIMIT : ERR_INVALID, "shard %u", shard->id));
@@ -139,6 +143,9 @@ static enum err check_change(const struct shard *shard, const struct mark_reques
                        shard->id);
     if (request->op != MARK_SET)
         return ERR_OK;
+    /* All marks share the room for deletes, and any reader may save a position. */
+    if (request->mark.key.kind == MARK_POSITION && request->mark.wants_deletes)
+        return err_set(ERR_INVALID, "the position of a subscription cannot keep deletes");
     bytes_put_string(&table_key, database.data, database.size);
     err = table_key.failed
               ? err_set(ERR_NO_MEMORY, "a mark")

@@ -37,6 +37,17 @@ static int64_t cutoff_by_age(const struct shard *shard, const struct schema_data
     return oldest_ns - (into_ns < 0 ? into_ns + window_ns : into_ns);
 }
 
+int64_t shard_retained_from(const struct shard *shard, struct slice name)
+{
+    const struct schema_database *database = schema_map_database(&shard->worker->schema, name);
+    int64_t cutoff_ns = store_database_cutoff(shard->store, name).before_ns, by_age_ns;
+
+    if (database == NULL || database->dropped || database->retention_ns == 0)
+        return cutoff_ns;
+    by_age_ns = cutoff_by_age(shard, database, schema_map_window_ns(database->retention_ns));
+    return by_age_ns > cutoff_ns ? by_age_ns : cutoff_ns;
+}
+
 static int64_t cutoff_by_bytes(const struct shard *shard, const struct schema_database *database,
                                uint32_t number, const struct store_database *stored)
 {

@@ -22,9 +22,11 @@ def text(value):
     return bytes([len(value)]) + value.encode()
 
 
-def mark_frame(shard, op, kind=UPLINK, database="plant", name="hq", version=0, since=0, deletes=0, error=""):
+def mark_frame(shard, op, kind=UPLINK, database="plant", name="hq", version=0, since=0, deletes=0, error="",
+               wants_deletes=None):
+    wants_deletes = kind != POSITION if wants_deletes is None else wants_deletes
     key = text(database) + bytes([kind]) + (b"" if op == LIST else text(name))
-    rest = {SET: struct.pack("<QBBqQQ", version, 1, 1, -2**63, since, 0) + bytes(39),
+    rest = {SET: struct.pack("<QBBqQQ", version, wants_deletes, 1, -2**63, since, 0) + bytes(39),
             REMOVE: struct.pack("<Q", version),
             CLEAR: struct.pack("<QQ", deletes, 0),
             REPORT: text("gateway-1") + text("center") + text(error) + text("") + bytes(32)}

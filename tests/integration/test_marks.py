@@ -52,6 +52,8 @@ def test_a_mark_and_its_status_outlive_the_gateway_the_leader_and_the_site(make_
         assert mark_call(node, 0, SET, version=1, since=1)[1:] == (True, *saved[0])
     with pytest.raises(MarkError, match="beyond the end of the log"):
         mark_call(cluster.nodes[0], 0, SET, kind=POSITION, since=10**9)
+    with pytest.raises(MarkError, match="cannot keep deletes"):
+        mark_call(cluster.nodes[0], 0, SET, kind=POSITION, wants_deletes=True)
     with pytest.raises(MarkError, match="shard 2 does not exist"):
         mark_call(cluster.nodes[0], 2, GET)
     mark_call(cluster.nodes[0], 0, SET, kind=POSITION)  # It is not an uplink.
