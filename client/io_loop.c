@@ -90,7 +90,8 @@ static enum err ready_cb(void *ctx, struct session *session, const struct messag
     if (atomic_load_explicit(&io->keeps_era, memory_order_relaxed) &&
         session_era(session) != atomic_load_explicit(&io->site_era, memory_order_relaxed))
         return err_set(ERR_INVALID, "the site was recovered since this client connected");
-    io->cluster = hello->cluster;
+    if (io->cluster == 0)
+        io->cluster = hello->cluster;
     atomic_store_explicit(&io->site_era, session_era(session), memory_order_relaxed);
     if (session_level(session) >= LEVEL_POLICIES)
         atomic_store_explicit(&io->can_resolve, true, memory_order_relaxed);

@@ -108,6 +108,36 @@ def test_uplinks_choose_tables_and_policies_and_count_what_the_center_refuses(en
         wait_until(lambda: len(center.rows_of("ship-9", database="fleet/means")) == len(means) + 1, "it deleted")
 
 
+def test_deletes_spare_the_rows_that_the_site_does_not_retain(ends):
+    site, center = Site(*ends, name="ship-5", database="yard", retention="10d"), ends[1]
+
+    def delete_all(host, kept):
+        site.delete("--table", "crane", "--where", f"host={host}")
+        wait_until(lambda: kept == [int(row.split()[-1]) for row in center.rows_of("ship-5") if host in row],
+                   lambda: center.rows_of("ship-5"))
+
+    # The site replaces one that has sent older rows. Nothing has expired in it yet.
+    center.write(f"crane,host=h0,site=ship-5 v=1 {NOW - 300 * DAY}\n")
+    site.write("".join(f"crane,host=h{host} v=1 {NOW - days * DAY}\n" for host in (0, 1) for days in (5, 0)))
+    with site.gateway() as gateway:
+        site.wait_sent()
+        delete_all("h0", [NOW - 300 * DAY])
+
+        # A longer retention takes the cutoff back, but not the rows that have expired.
+        site.admin("db", "alter", "yard", "--retention", "2d")
+        wait_until(lambda: len(site.export()) == 1, site.export)
+        site.write(f"crane,host=h2 v=1 {NOW}\n")
+        site.wait_sent()
+        site.admin("db", "alter", "yard", "--retention", "100w")
+        verify = ("uplink", "verify", "hq", "--config", gateway.path)
+        wait_until(lambda: "different  crane" in site.run(*verify).stdout, "the cutoff is not taken back")
+        delete_all("h1", [NOW - 5 * DAY])
+        site.wait_sent()
+        before = center.rows_of("ship-5")
+        exact = site.run(*verify, "--repair", "--exact", "--yes")
+        assert "have expired here" in exact.stderr and center.rows_of("ship-5") == before, exact
+
+
 @long
 def test_idle_rounds_write_no_mark_and_send_next_to_nothing(make_cluster):
     center = Center(make_cluster(nodes=1), tls=True)

@@ -20,6 +20,7 @@
 #include "client/client_policy.h"
 #include "client/marks/mark_call.h"
 #include "client/remote/target_site.h"
+#include "client/uplink/uplink_spans.h"
 #include "client/uplink/uplink_verify.h"
 #include "storage/block/tombstone.h"
 
@@ -69,8 +70,9 @@ struct verification {
     struct uplink_difference *found; /* Owned, and so are their tables. */
     uint32_t found_count, found_capacity;
     uint64_t *overflows;       /* Owned: by shard, the skipped deletes that --exact makes up for. */
+    int64_t horizon_ns;        /* The latest cutoff that the site has had. */
     int64_t spared_ns;         /* --exact deletes nothing before this time. */
-    bool has_spared;           /* That has left a difference in place. */
+    bool has_spared;           /* That has left a difference after the horizon in place. */
     uint32_t rewound, deleted; /* Ranges of time. */
 };
 
@@ -251,6 +253,8 @@ static enum err find_spared(struct verification *v)
             v->spared_ns = cli_time_now_ns() - (int64_t)kept_ns;
     }
     free(databases);
+    if (v->spared_ns < v->horizon_ns)
+        v->spared_ns = v->horizon_ns;
     return ERR_OK;
 }
 
@@ -269,11 +273,14 @@ static int confirm(struct verification *v)
     const struct target_tag *tag = &v->verify.target->state.tag;
     char spared[CLI_TIME_SIZE];
     uint64_t center = 0, site = 0;
+    bool has_expired = false;
 
     for (uint32_t i = 0; i < v->found_count; i++) {
         const struct uplink_difference *found = &v->found[i];
 
-        v->has_spared |= has_rows_to_replace(found) && found->from_ns < v->spared_ns;
+        has_expired |= has_rows_to_replace(found) && found->from_ns < v->horizon_ns;
+        v->has_spared |= has_rows_to_replace(found) && found->from_ns < v->spared_ns &&
+                         found->to_ns > v->horizon_ns && v->spared_ns > v->horizon_ns;
         if (!is_to_delete(v, found))
             continue;
         center += found->center_values;
@@ -286,6 +293,9 @@ static int confirm(struct verification *v)
     if (v->has_spared)
         fprintf(stderr, "Rows before %s are about to expire here, so the center keeps them.\n",
                 spared);
+    cli_time_format(v->horizon_ns, spared);
+    if (has_expired)
+        fprintf(stderr, "Rows before %s have expired here, so the center keeps them.\n", spared);
     if (center == 0)
         return CLI_OK;
     fprintf(stderr,
@@ -346,14 +356,16 @@ static enum err delete_and_rewind(struct verification *v)
     return err;
 }
 
-/* ---- Deletes that the marks had no room for ------------------------------------------------ */
+/* ---- The marks: their horizon, and deletes that they had no room for ----------------------- */
 
-static enum err find_overflows(struct verification *v)
+static enum err read_marks(struct verification *v)
 {
     uint32_t shards = io_shards(v->verify.m->io);
     struct mark_reply reply = {0};
+    struct uplink_spans spans;
     enum err err = ERR_OK;
 
+    v->horizon_ns = INT64_MIN;
     v->overflows = calloc(shards, sizeof *v->overflows);
     if (v->overflows == NULL)
         return err_set(ERR_NO_MEMORY, "a list of %u shards", shards);
@@ -361,6 +373,10 @@ static enum err find_overflows(struct verification *v)
         const struct mark_gap *gap = &reply.mark.overflow;
 
         err = mark_call_get(v->verify.m, shard, key_of(v), &reply);
+        if (err == ERR_OK)
+            err = uplink_spans_read(&spans, &reply.mark);
+        if (err == ERR_OK && spans.horizon_ns > v->horizon_ns)
+            v->horizon_ns = spans.horizon_ns;
         if (err == ERR_OK && gap->count > 0 &&
             (gap->first_ns >= v->verify.from_ns || reply.response.cutoff_ns >= v->verify.from_ns) &&
             (gap->last_ns < v->verify.to_ns || v->verify.to_ns == INT64_MAX))
@@ -427,7 +443,7 @@ static int compare(struct verification *v)
     int code = CLI_OK;
 
     if (err == ERR_OK && v->exact)
-        err = find_overflows(v);
+        err = read_marks(v);
     if (err == ERR_OK)
         err = uplink_verify_run(&v->verify, &v->totals);
     if (err != ERR_OK)

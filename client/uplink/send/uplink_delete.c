@@ -251,7 +251,7 @@ static enum err list_fields(struct uplink_delete *plan)
 
 enum err uplink_delete_plan(struct uplink_delete *plan, struct slice encoded,
                             const struct uplink_config *config, struct uplink_source *source,
-                            int64_t cutoff_ns)
+                            int64_t cutoff_ns, int64_t lasting_ns)
 {
     struct tombstone *tombstone = &plan->tombstone;
     bool complete = true;
@@ -273,8 +273,14 @@ enum err uplink_delete_plan(struct uplink_delete *plan, struct slice encoded,
     err = plan->is_empty ? ERR_OK : keep_sent_tables(plan, config);
     if (err != ERR_OK || plan->is_empty)
         return err;
-    if (tombstone->rows.size > 0)
+    plan->first_ns = tombstone->first_ns;
+    plan->is_widened = tombstone->rows.size > 0;
+    if (plan->is_widened)
         err = widen_rows(plan, source, &complete);
+    if (plan->is_widened && tombstone->first_ns < lasting_ns) {
+        tombstone->first_ns = lasting_ns;
+        plan->only_refills |= lasting_ns > tombstone->last_ns;
+    }
     if (err == ERR_OK && complete)
         make_filter(tombstone, &plan->filter);
     return err == ERR_OK && tombstone->fields.size > 0 ? list_fields(plan) : err;

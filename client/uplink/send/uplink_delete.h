@@ -10,7 +10,8 @@
  * TABLES   Those that the uplink does not send are left out.
  * ROWS     A set of rows, from a delete with conditions on fields, names series by the ids of one
  *          shard. It is widened to its range of time, and to the series whose tags each have a
- *          value that one of those series has.
+ *          value that one of those series has. The refill has to restore the rows in between, so
+ *          the center spares those that are about to expire at the site.
  *
  * Thread   The sender's.
  */
@@ -24,8 +25,10 @@
 /** Zeroed is empty and valid. */
 struct uplink_delete {
     bool is_empty;              /* The center has nothing to delete; only `original` is valid. */
-    bool only_refills;          /* A later delete, or retention, has removed all its series. */
-    struct tombstone tombstone; /* For target_delete(). Its tables and times are the refill's. */
+    bool only_refills;          /* All its series no longer exist, or all its times are spared. */
+    bool is_widened;            /* It also deletes rows that the site has kept. */
+    struct tombstone tombstone; /* For target_delete(). Its tables and end are the refill's. */
+    int64_t first_ns;           /* Of the refill. From here to the tombstone, rows are spared. */
     /* The refill reads the rows that pass `filter`, and these fields; none: all. Both may select
      * more than the center has deleted, but never less. */
     struct bytes filter;
@@ -35,10 +38,12 @@ struct uplink_delete {
     struct bytes tables, choice, names; /* What the other members borrow from. */
 };
 
-/** Replace `plan` with that for a valid tombstone. The errors of the source; ERR_NO_MEMORY. */
+/** Replace `plan` with that for a valid tombstone. Rows before `lasting_ns` may expire before a
+ * refill has sent them. The errors of the source; ERR_NO_MEMORY. */
 MUST_CHECK enum err uplink_delete_plan(struct uplink_delete *plan, struct slice tombstone,
                                        const struct uplink_config *config,
-                                       struct uplink_source *source, int64_t cutoff_ns);
+                                       struct uplink_source *source, int64_t cutoff_ns,
+                                       int64_t lasting_ns);
 void uplink_delete_fini(struct uplink_delete *plan);
 
 bool uplink_delete_has_table(const struct uplink_delete *plan, const char *table);

@@ -1,5 +1,7 @@
 #include "client/uplink/send/uplink_lane.h"
 
+#include <stdio.h>
+
 #include "storage/base/check.h"
 
 void uplink_lane_fini(struct uplink_lane *lane)
@@ -58,6 +60,27 @@ static void adopt_target(struct uplink_lane *lane)
     spans->target = lanes->target;
 }
 
+/* The site was restored or recovered. The deletes that wait may have been forwarded since, and
+ * another time they would remove later rows, of which the target has the only copy. */
+static void skip_deletes(struct uplink_lane *lane)
+{
+    struct uplink_spans *spans = &lane->spans;
+    struct tombstone skipped;
+
+    while (uplink_lane_tombstone(lane, &skipped, NULL)) {
+        if (spans->refill.tombstone == skipped.index)
+            uplink_spans_rewind(spans, skipped.first_ns,
+                                skipped.last_ns < INT64_MAX ? skipped.last_ns + 1 : INT64_MAX);
+        mark_gap_add(&lane->lanes->refused, 1, skipped.first_ns, skipped.last_ns);
+        (void)snprintf(lane->lanes->refusal, sizeof lane->lanes->refusal,
+                       "a delete was not forwarded, because the site was restored or recovered "
+                       "while it waited: repeat it at the center if its rows are still there");
+        spans->deleted = skipped.index;
+    }
+    spans->refill.tombstone = 0;
+    lane->changed = true;
+}
+
 static enum err load(struct uplink_lane *lane)
 {
     struct uplink_spans *spans = &lane->spans;
@@ -78,6 +101,9 @@ static enum err load(struct uplink_lane *lane)
     spans->owner = rand_next(&lane->lanes->random);
     if (spans->target != lane->lanes->target)
         adopt_target(lane);
+    if (spans->history != 0 && spans->history != lane->lanes->source->history)
+        skip_deletes(lane);
+    spans->history = lane->lanes->source->history;
     lane->changed |= lane->reply.mark.version == 0;
     return ERR_OK;
 }

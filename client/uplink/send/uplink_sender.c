@@ -13,6 +13,8 @@
 #define PAGES_MIN_NS  ((uint64_t)NS_PER_S / 2)
 #define RETRY_NS      ((uint64_t)NS_PER_S)
 
+enum { EXPIRING_PARTS = 10 }; /* The oldest tenth of what the site retains is about to expire. */
+
 /* A lane, and when it is served. */
 struct shard {
     struct uplink_lane lane;
@@ -332,6 +334,17 @@ static void end_pass(struct uplink_sender *sender, struct uplink_lane *lane, uin
     lane->urgent = lane->changed;
 }
 
+static void note_cutoff(struct uplink_lane *lane, int64_t cutoff_ns, int64_t site_ns)
+{
+    int64_t *horizon_ns = &lane->spans.horizon_ns, before_ns = *horizon_ns;
+
+    if (*horizon_ns > site_ns) /* It is from a time when the clocks were ahead. */
+        *horizon_ns = site_ns;
+    if (*horizon_ns < cutoff_ns)
+        *horizon_ns = cutoff_ns;
+    lane->changed |= *horizon_ns != before_ns;
+}
+
 /* A pass without rows ends at once, and is no reason to save the mark. */
 static enum err begin_pass(struct uplink_sender *sender, struct uplink_lane *lane, uint32_t at)
 {
@@ -349,6 +362,7 @@ static enum err begin_pass(struct uplink_sender *sender, struct uplink_lane *lan
         lane->loaded = false;
         return err_set(ERR_UNAVAILABLE, "its log ends before the uplink's position");
     }
+    note_cutoff(lane, tables->state.cutoff_ns, sender->clock.site_ns);
     if (reading.live)
         lane->highest = reading.list->range.upto = tables->state.applied_index;
     span->upto = lane->highest;
@@ -457,11 +471,63 @@ static bool try_backlog(struct uplink_sender *sender)
 
 /* ---- Deletes ------------------------------------------------------------------------------- */
 
+static int64_t site_cutoff(const struct uplink_sender *sender)
+{
+    int64_t cutoff_ns = INT64_MIN;
+
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        if (sender->shards[i].lane.reply.response.cutoff_ns > cutoff_ns)
+            cutoff_ns = sender->shards[i].lane.reply.response.cutoff_ns;
+    }
+    return cutoff_ns;
+}
+
+static enum err plan_delete(struct uplink_sender *sender, struct slice tombstone)
+{
+    int64_t cutoff_ns = site_cutoff(sender), site_ns = sender->clock.site_ns;
+    int64_t lasting_ns = cutoff_ns;
+
+    if (cutoff_ns != INT64_MIN && cutoff_ns < site_ns)
+        lasting_ns += (int64_t)(((uint64_t)site_ns - (uint64_t)cutoff_ns) / EXPIRING_PARTS);
+    for (uint32_t i = 0; i < sender->source->shards; i++) {
+        if (sender->shards[i].lane.spans.horizon_ns > cutoff_ns)
+            cutoff_ns = sender->shards[i].lane.spans.horizon_ns;
+    }
+    return uplink_delete_plan(&sender->deletion.plan, tombstone, sender->config, sender->source,
+                              cutoff_ns, lasting_ns);
+}
+
+/* Report the part of the delete's times that is in [from_ns, to_ns), if there is any. */
+static void report_delete(struct uplink_sender *sender, int64_t from_ns, int64_t to_ns,
+                          const char *text)
+{
+    int64_t last_ns = sender->deletion.plan.tombstone.last_ns;
+
+    if (from_ns < to_ns && from_ns <= last_ns)
+        uplink_sender_refused(
+            sender, &(struct target_refusal){.first_ns = from_ns,
+                                             .last_ns = to_ns <= last_ns ? to_ns - 1 : last_ns,
+                                             .values = 1,
+                                             .text = text});
+}
+
 static void finish_delete(struct uplink_lane *lane, uint64_t index)
 {
     lane->spans.deleted = index;
     lane->spans.refill.tombstone = 0;
     lane->changed = lane->urgent = true;
+}
+
+static void finish_refill(struct uplink_sender *sender)
+{
+    struct uplink_lane *lane = &sender->deletion.shard->lane;
+    const struct uplink_refill *refill = &lane->spans.refill;
+
+    if (refill->tombstone == sender->deletion.index && refill->restores)
+        report_delete(sender, refill->from_ns, site_cutoff(sender),
+                      "rows expired here while they were being sent again after a delete with a "
+                      "condition on fields: the center may lack them");
+    finish_delete(lane, sender->deletion.index);
 }
 
 /* A user's delete leaves the same tombstone in each shard. Those that were read before the center
@@ -503,9 +569,15 @@ static enum err delete_at_center(struct uplink_sender *sender)
         err_save(&sender->target_error, err);
         return err;
     }
+    report_delete(sender, deletion->plan.first_ns, tombstone->first_ns,
+                  "a delete with a condition on fields spared the rows that are about to expire "
+                  "here: repeat it at the center");
     finish_twins(sender);
     sender->deletes++;
-    lane->spans.refill = (struct uplink_refill){.tombstone = deletion->index};
+    lane->spans.refill = (struct uplink_refill){
+        .tombstone = deletion->index,
+        .restores = deletion->plan.is_widened && !deletion->plan.only_refills && err == ERR_OK,
+        .from_ns = tombstone->first_ns};
     lane->changed = true;
     deletion->list.range.storage = NULL;
     return ERR_OK;
@@ -519,20 +591,22 @@ static enum err refill(struct uplink_sender *sender)
     struct uplink_refill *at = &lane->spans.refill;
     struct reading reading = {
         .sender = sender,
-        .range = {sender->source->storage, at->shard, 0, 0, tombstone->first_ns,
+        .range = {sender->source->storage, at->shard, 0, 0, deletion->plan.first_ns,
                   tombstone->last_ns < INT64_MAX ? tombstone->last_ns + 1 : INT64_MAX, 0},
         .list = &deletion->list,
         .refill = &deletion->plan};
     enum err err;
 
     if (at->shard >= sender->source->shards) {
-        finish_delete(lane, deletion->index);
+        finish_refill(sender);
         return ERR_OK;
     }
     err = send_page(&reading, &at->place);
     lane->changed |= err == ERR_OK || err == ERR_END;
-    if (err == ERR_END)
-        *at = (struct uplink_refill){.tombstone = at->tombstone, .shard = at->shard + 1};
+    if (err == ERR_END) {
+        at->shard++;
+        at->place = (struct uplink_place){0};
+    }
     return err == ERR_END ? ERR_OK : err;
 }
 
@@ -541,7 +615,6 @@ static enum err forward(struct uplink_sender *sender, struct shard *shard, uint6
 {
     struct deletion *deletion = &sender->deletion;
     struct uplink_lane *lane = &shard->lane;
-    int64_t cutoff_ns = INT64_MIN;
     enum err err;
 
     /* A lane that is not owned was loaded since the plan was made, and its list may be older than
@@ -551,19 +624,14 @@ static enum err forward(struct uplink_sender *sender, struct shard *shard, uint6
         return uplink_lane_own(lane);
     }
     if (deletion->shard != shard || deletion->index != index) {
-        for (uint32_t i = 0; i < sender->source->shards; i++) {
-            if (sender->shards[i].lane.reply.response.cutoff_ns > cutoff_ns)
-                cutoff_ns = sender->shards[i].lane.reply.response.cutoff_ns;
-        }
-        err = uplink_delete_plan(&deletion->plan, tombstone, sender->config, sender->source,
-                                 cutoff_ns);
+        err = plan_delete(sender, tombstone);
         deletion->shard = err == ERR_OK ? shard : NULL;
         deletion->index = index;
         deletion->list.range.storage = NULL;
         return err;
     }
     if (deletion->plan.is_empty) {
-        finish_delete(lane, index);
+        finish_refill(sender);
         return ERR_OK;
     }
     return lane->spans.refill.tombstone == index ? refill(sender) : delete_at_center(sender);

@@ -81,6 +81,7 @@ enum err uplink_site_open(struct uplink_site *site, const struct gateway_site *n
     static const struct uplink_source_ops ops = {read_clock, call_mark, read_tables, read_page,
                                                  read_series};
     struct millrace_options options = {.nodes = nodes->nodes, .timeout_ms = MARK_TIMEOUT_MS};
+    uint64_t history[2];
     enum err err;
 
     *site = (struct uplink_site){.answered_ns = clk_now_ns()};
@@ -96,7 +97,10 @@ enum err uplink_site_open(struct uplink_site *site, const struct gateway_site *n
         uplink_site_close(site);
         return err_restore(&why);
     }
-    site->source = (struct uplink_source){&ops, site->storage.text, io_shards(site->m->io)};
+    history[0] = site->m->io->cluster; /* It is constant once the client is open. */
+    history[1] = atomic_load_explicit(&site->m->io->site_era, memory_order_relaxed);
+    site->source = (struct uplink_source){&ops, site->storage.text, io_shards(site->m->io),
+                                          key_hash(history, sizeof history) | 1};
     return ERR_OK;
 }
 

@@ -21,6 +21,7 @@ struct uplink_source {
     const struct uplink_source_ops *ops;
     const char *storage; /* The storage name of the database. */
     uint32_t shards;
+    uint64_t history; /* Never 0. It changes when the site is restored or recovered. */
 };
 
 struct uplink_source_ops {

@@ -253,6 +253,17 @@ void model_disturb(void)
         rare_event();
 }
 
+static void restore_site(void)
+{
+    memcpy(model.shards, story.site_backup, sizeof model.shards);
+    for (uint32_t i = 0; i < MODEL_GATEWAYS; i++) {
+        model.gateways[i].source.history++;
+        restart(&model.gateways[i]);
+    }
+    story.trusted_above = story.values;
+    story.has_surplus = true;
+}
+
 /* Between steps: the client of a gateway does not outlive a restore of its site. */
 static void back_up_or_restore(void)
 {
@@ -261,11 +272,7 @@ static void back_up_or_restore(void)
         story.center_backup = model.center;
         story.has_backup = true;
     } else if (story.restores_site && model_chance(2)) {
-        memcpy(model.shards, story.site_backup, sizeof model.shards);
-        for (uint32_t i = 0; i < MODEL_GATEWAYS; i++)
-            restart(&model.gateways[i]);
-        story.trusted_above = story.values;
-        story.has_surplus = true;
+        restore_site();
     } else if (story.restores_center) {
         model_center_drop_all();
         model.center = story.center_backup;
@@ -303,7 +310,7 @@ static void set_up(uint64_t seed)
         model.shards[i].applied = 1;
     for (struct model_gateway *g = model.gateways; g < model.gateways + MODEL_GATEWAYS; g++) {
         g->target = (struct target){.ops = &model_center_ops, .state = {.is_site = true}};
-        g->source = (struct uplink_source){&model_site_ops, "d", model.shard_count};
+        g->source = (struct uplink_source){&model_site_ops, "d", model.shard_count, 1};
         restart(g);
     }
     for (uint32_t rows = model_below(40); rows > 0; rows--)
@@ -331,6 +338,27 @@ static bool settle(struct model_gateway *gateway)
     return false;
 }
 
+static bool is_reported(uint32_t second)
+{
+    for (uint32_t i = 0; i < model.shard_count; i++) {
+        const struct mark_gap *gap = &model.shards[i].mark.refused;
+
+        if (gap->count > 0 && gap->first_ns <= second * NS_PER_S &&
+            gap->last_ns >= second * NS_PER_S)
+            return true;
+    }
+    return false;
+}
+
+static uint64_t count_reports(void)
+{
+    uint64_t count = 0;
+
+    for (uint32_t i = 0; i < model.shard_count; i++)
+        count += model.shards[i].mark.refused.count;
+    return count;
+}
+
 static const char *compare(void)
 {
     static struct model_rows site;
@@ -347,7 +375,7 @@ static const char *compare(void)
 
             if (here > story.trusted_above && there != here)
                 return there == 0 ? "the center lacks a row" : "the center has an old version";
-            if (here == 0 && there != 0 && (!story.has_surplus || !sent))
+            if (here == 0 && there != 0 && (!(story.has_surplus || is_reported(second)) || !sent))
                 return "the center has a row that it should not have";
         }
     }
@@ -383,6 +411,86 @@ static const char *check_live_first(struct model_gateway *gateway)
                                                      : settle_and_compare(gateway);
 }
 
+/* A delete of two rows is forwarded as the range between them, which expires during the refill. */
+static const char *check_expiring_refill(struct model_gateway *gateway)
+{
+    uint32_t now_s = (uint32_t)(model.now_ns / NS_PER_S), old_s = model.cutoff_s;
+    uint32_t young_s = now_s - 5, *center = model.center.at[0];
+    struct tombstone two = {slice_from_text("\1d"), INT64_MIN, INT64_MAX,
+                            .shard = model_site_shard(0)};
+    struct model_shard *shard = &model.shards[two.shard];
+    struct bytes tables = {0}, rows = {0};
+    uint64_t reports = count_reports();
+
+    if (now_s >= MODEL_SECONDS || old_s + 20 > now_s || shard->write_count + 2 > MODEL_WRITES_MAX)
+        return NULL;
+    model_site_write(0, old_s + 1, ++story.values);
+    model_site_write(0, young_s, ++story.values);
+    (void)settle(gateway);
+    CHECK(row_set_add(&rows, 0, old_s * NS_PER_S));
+    CHECK(row_set_add(&rows, 0, (young_s + 1) * NS_PER_S));
+    choice_set_put(&(struct slice){model_tables[0], 1}, 1, &tables);
+    two.tables = (struct slice){(const char *)tables.data, tables.size};
+    two.rows = (struct slice){(const char *)rows.data, rows.size};
+    bytes_clear(&story.delete);
+    tombstone_put(&two, &story.delete);
+    model_site_delete(shard, (struct slice){(const char *)story.delete.data, story.delete.size});
+    bytes_fini(&tables);
+    bytes_fini(&rows);
+    for (uint32_t i = 0; i < CALM_STEPS_MAX && center[young_s] != 0; i++)
+        step(gateway);
+    model.cutoff_s = young_s + 1;
+    model.now_ns += 2 * (uint64_t)NS_PER_S;
+    (void)settle(gateway);
+    if (center[old_s + 1] == 0)
+        return "a widened delete removed a row that was about to expire";
+    return center[young_s] == 0 && (count_reports() != reports + 2 || !is_reported(young_s))
+               ? "a row that expired during a refill was not reported"
+               : compare();
+}
+
+/* Delete all rows of the first series' table from so many shards. That series is in the first. */
+static void delete_table(uint32_t shards)
+{
+    struct tombstone all = {slice_from_text("\1d\1a"), INT64_MIN, INT64_MAX, .index = 0};
+
+    bytes_clear(&story.delete);
+    tombstone_put(&all, &story.delete);
+    for (uint32_t i = 0; i < shards; i++)
+        model_site_delete(&model.shards[i],
+                          (struct slice){(const char *)story.delete.data, story.delete.size});
+}
+
+/* The site takes its cutoff back, and another sender forwards a delete of all times. */
+static const char *check_longer_retention(struct model_gateway *gateway)
+{
+    model.hides_cutoff = true;
+    restart(gateway);
+    delete_table(model.shard_count);
+    return settle_and_compare(gateway);
+}
+
+/* A backup has a delete that waits. The row that follows it is then only at the center. */
+static const char *check_restored_delete(struct model_gateway *gateway)
+{
+    uint64_t reports = count_reports();
+    uint32_t *center = &model.center.at[0][MODEL_SECONDS - 1], value;
+
+    for (uint32_t i = 0; i < model.shard_count; i++) /* So that each mark is saved. */
+        model_site_resend(&model.shards[i], 0, 1);
+    (void)settle(gateway);
+    delete_table(model.shard_count);
+    memcpy(story.site_backup, model.shards, sizeof model.shards);
+    model_site_write(0, MODEL_SECONDS - 1, ++story.values);
+    (void)settle(gateway);
+    value = *center;
+    restore_site();
+    (void)settle(gateway);
+    if (*center != value)
+        return "a restored delete removed a row that only the center had";
+    return count_reports() == reports ? "a restored delete was not reported" : compare();
+}
+
 /* A center whose machines were all rolled back has the same identity. */
 static const char *check_weekly(struct model_gateway *gateway)
 {
@@ -391,17 +499,6 @@ static const char *check_weekly(struct model_gateway *gateway)
     memset(&model.center.at[series][1], 0, (MODEL_SECONDS - 1) * sizeof **model.center.at);
     model.now_ns += UPLINK_VERIFY_EVERY_NS + NS_PER_S;
     return settle_and_compare(gateway);
-}
-
-/* Delete all rows of the first series' table from its shard. */
-static void delete_table(void)
-{
-    struct tombstone all = {slice_from_text("\1d\1a"), INT64_MIN, INT64_MAX, .index = 0};
-
-    bytes_clear(&story.delete);
-    tombstone_put(&all, &story.delete);
-    model_site_delete(model.shards,
-                      (struct slice){(const char *)story.delete.data, story.delete.size});
 }
 
 static void delete_again_and_crash(const struct mark *mark)
@@ -424,7 +521,7 @@ static void delete_again_and_crash(const struct mark *mark)
  * over, repeats the delete, and crashes before its refill. */
 static const char *check_takeover(struct model_gateway *gateway)
 {
-    delete_table();
+    delete_table(1);
     story.watched_delete = model.shards[0].applied;
     model_site_write(0, MODEL_SECONDS - 1, ++story.values);
     model.before_set = delete_again_and_crash;
@@ -433,12 +530,13 @@ static const char *check_takeover(struct model_gateway *gateway)
 
 static const char *check_refused_delete(struct model_gateway *gateway)
 {
+    uint64_t reports = count_reports();
     const char *finding;
 
     model.refuses_deletes = story.has_surplus = true;
-    delete_table();
+    delete_table(1);
     finding = settle_and_compare(gateway);
-    return model.shards[0].mark.refused.count == 0 ? "a refused delete was not counted" : finding;
+    return count_reports() == reports ? "a refused delete was not counted" : finding;
 }
 
 /* What is wrong at its end, or NULL. */
@@ -457,12 +555,20 @@ static const char *run_seed(uint64_t seed)
     finding = settle_and_compare(&model.gateways[story.active]);
     if (finding == NULL)
         finding = check_live_first(&model.gateways[story.active]);
+    if (finding == NULL && model.config.forwards_deletes && story.retains)
+        finding = check_expiring_refill(&model.gateways[story.active]);
     if (finding == NULL)
         finding = check_weekly(&model.gateways[story.active]);
+    if (finding == NULL && story.retains)
+        finding = check_longer_retention(&model.gateways[story.active]);
     if (finding == NULL && model.config.forwards_deletes)
         finding = check_takeover(&model.gateways[story.active]);
     if (finding == NULL && model.config.forwards_deletes)
         finding = check_refused_delete(&model.gateways[story.active]);
+    model.refuses_deletes = false;
+    model.before_set = NULL;
+    if (finding == NULL && model.config.forwards_deletes)
+        finding = check_restored_delete(&model.gateways[story.active]);
     model_center_drop_all();
     for (uint32_t i = 0; i < MODEL_GATEWAYS; i++)
         uplink_sender_free(model.gateways[i].sender);

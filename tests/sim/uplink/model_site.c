@@ -81,6 +81,11 @@ void model_site_merge(struct model_shard *shard)
     shard->applied++;
 }
 
+static int64_t cutoff(void)
+{
+    return model.cutoff_s > 0 && !model.hides_cutoff ? model.cutoff_s * NS_PER_S : INT64_MIN;
+}
+
 static bool is_visible(const struct model_write *write)
 {
     return !write->deleted && write->second >= model.cutoff_s;
@@ -180,7 +185,7 @@ static enum err call_mark(struct uplink_source *source, const struct mark_reques
     else if (request->op == MARK_CLEAR)
         clear_deletes(shard, request->deletes_upto);
     response.applied_index = shard->applied;
-    response.cutoff_ns = model.cutoff_s > 0 ? model.cutoff_s * NS_PER_S : INT64_MIN;
+    response.cutoff_ns = cutoff();
     mark_request_put_response(&response, &bytes);
     if (shard->mark.version != 0)
         mark_request_put_item(&(struct mark_item){.mark = mark_of(shard, key)}, &bytes);
@@ -238,7 +243,7 @@ static enum err read_tables(struct uplink_source *source, const struct changes_r
         if (has[i])
             tables->tables[tables->count++].name = model_tables[i];
     }
-    tables->state.applied_index = model.shards[range->shard].applied;
+    tables->state = (struct query_state){model.shards[range->shard].applied, cutoff()};
     return maybe_fail();
 }
 

@@ -40,6 +40,25 @@ Test(uplink_spans, version_1_is_read_and_written_as_it_was)
     bytes_fini(&state);
 }
 
+Test(uplink_spans, the_horizon_and_what_a_refill_restores_outlive_a_resend)
+{
+    char room[256];
+    struct mark mark = golden_mark(room, sizeof room);
+    struct bytes first = {0}, second = {0};
+
+    cr_assert_eq(uplink_spans_read(&spans, &mark), ERR_OK);
+    cr_assert(spans.horizon_ns == INT64_MIN && !spans.refill.restores);
+    spans.horizon_ns = -7;
+    spans.refill.restores = true;
+    spans.refill.from_ns = 12;
+    cr_assert_eq(uplink_spans_write(&spans, &mark, &first), ERR_OK);
+    cr_assert_eq(uplink_spans_resend(&mark, 10, 20, &second), ERR_OK);
+    cr_assert_eq(uplink_spans_read(&spans, &mark), ERR_OK);
+    cr_assert(spans.horizon_ns == -7 && spans.refill.restores && spans.refill.from_ns == 12);
+    bytes_fini(&first);
+    bytes_fini(&second);
+}
+
 Test(uplink_spans, a_state_that_is_cut_short_or_newer_is_refused)
 {
     char room[256];

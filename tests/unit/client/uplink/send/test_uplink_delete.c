@@ -11,6 +11,7 @@
 
 static struct uplink_delete plan;
 static struct bytes tables, more, encoded;
+static int64_t lasting_ns = INT64_MIN;
 static uint32_t series_max; /* Higher ids no longer exist. */
 
 static void finish(void)
@@ -53,7 +54,7 @@ static void make_plan(struct tombstone tombstone, int64_t cutoff_ns)
     tombstone.tables = SLICE(tables);
     tombstone_put(&tombstone, &encoded);
     cr_assert_eq(uplink_delete_plan(&plan, SLICE(encoded), &(struct uplink_config){0},
-                                    &(struct uplink_source){.ops = &ops}, cutoff_ns),
+                                    &(struct uplink_source){.ops = &ops}, cutoff_ns, lasting_ns),
                  ERR_OK);
 }
 
@@ -90,6 +91,23 @@ Test(uplink_delete, a_set_of_rows_deletes_only_series_that_exist_and_may_refill_
     series_max = 0;
     make_plan(rows, INT64_MIN);
     cr_assert(plan.only_refills && plan.filter.size == 0);
+}
+
+Test(uplink_delete, only_a_widened_delete_spares_rows_that_are_about_to_expire)
+{
+    struct tombstone all = {.first_ns = INT64_MIN, .last_ns = INT64_MAX}, rows = all;
+
+    cr_assert(row_set_add(&more, 1, 20) && row_set_add(&more, 1, 70));
+    rows.rows = SLICE(more);
+    series_max = 9;
+    lasting_ns = 70;
+    make_plan(all, 30);
+    cr_assert(plan.first_ns == 30 && plan.tombstone.first_ns == 30 && !plan.is_widened);
+    make_plan(rows, 30);
+    cr_assert(plan.first_ns == 30 && plan.tombstone.first_ns == 70 && !plan.only_refills);
+    lasting_ns = 71; /* An earlier attempt may have deleted them. */
+    make_plan(rows, 30);
+    cr_assert(plan.first_ns == 30 && plan.only_refills && !plan.is_empty);
 }
 
 Test(uplink_delete, a_choice_that_is_too_long_for_a_filter_is_refilled_without_one)
