@@ -184,10 +184,12 @@ void query_rig_seal(struct query_rig *rig)
         must(store_rig_seal(&rig->shards[i]));
 }
 
-void query_rig_retain(struct query_rig *rig, const char *database, uint64_t retention_ns)
+void query_rig_retain(struct query_rig *rig, const char *database, uint64_t retention_ns,
+                      uint64_t retention_bytes)
 {
     must(schema_map_set_database(&rig->map, slice_from_text(database),
-                                 &(struct schema_database){.retention_ns = retention_ns}));
+                                 &(struct schema_database){.retention_ns = retention_ns,
+                                                           .retention_bytes = retention_bytes}));
 }
 
 void query_rig_cut(struct query_rig *rig, uint32_t shard, const char *database, int64_t cutoff_ns,
@@ -340,6 +342,7 @@ static void serve_look(struct query_rig *rig, struct view *view, const struct jo
         view->databases[i].info = (struct message_database_info){
             .name = slice_from_text(name),
             .retention_ns = retention_ns,
+            .retention_bytes = rig->map.databases[i].retention_bytes,
             .window_ns = (uint64_t)schema_map_window_ns(retention_ns)};
     }
     view->schema = (struct job_schema){.databases = view->databases,

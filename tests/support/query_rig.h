@@ -25,7 +25,8 @@ void query_rig_write(struct query_rig *rig, const char *database, struct slice l
 void query_rig_seal(struct query_rig *rig);
 
 /** Set the retention that jobs see of a database. The rig removes no rows because of it. */
-void query_rig_retain(struct query_rig *rig, const char *database, uint64_t retention_ns);
+void query_rig_retain(struct query_rig *rig, const char *database, uint64_t retention_ns,
+                      uint64_t retention_bytes);
 /** Remove the rows of a database before a time from one shard, as retention does. With `reopens`,
  * move its cutoff back instead. */
 void query_rig_cut(struct query_rig *rig, uint32_t shard, const char *database, int64_t cutoff_ns,

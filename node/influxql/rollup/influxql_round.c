@@ -212,6 +212,19 @@ static void set_ages(struct round *round, const struct message_database_info *so
     round->safe_ns = oldest_ns + segments.every_ns;
 }
 
+/* Retention by size cannot be foreseen, but it takes the segments at the cutoff next. */
+static void spare_next_segments(struct round *round, const struct message_database_info *source,
+                                uint32_t shards)
+{
+    for (uint32_t i = 0; i < shards && source->retention_bytes > 0; i++) {
+        int64_t cutoff_ns = round->shards[i].cutoff_ns;
+
+        if (cutoff_ns != INT64_MIN)
+            round->safe_ns =
+                later(round->safe_ns, windows_shift(cutoff_ns, 1, (int64_t)source->window_ns));
+    }
+}
+
 /* The list is read after the marks, so it has every query that they know of. */
 static enum err load_queries(struct round *round, struct job_env *env, enum job_next *next)
 {
@@ -232,6 +245,7 @@ static enum err load_queries(struct round *round, struct job_env *env, enum job_
     if (err != ERR_OK)
         return err;
     set_ages(round, &source->info, env->now_ns);
+    spare_next_segments(round, &source->info, env->shards);
     round->queries = arena_take(&round->arena, rollup_list_readers(schema->rollups, name),
                                 sizeof *round->queries);
     if (round->queries == NULL)

@@ -87,7 +87,7 @@ struct round {
     struct bytes message, state;
 
     int64_t expired_ns; /* By age: retention may remove rows before this time at any moment. */
-    int64_t safe_ns;    /* By age: it will not remove later ones before the round ends. */
+    int64_t safe_ns;    /* It is not expected to remove later ones before they are computed. */
     bool saves_first;   /* The marks have to be saved before anything is written. */
 
     struct bytes deletes; /* The distinct tombstones of this round, as in tombstones_next(). */

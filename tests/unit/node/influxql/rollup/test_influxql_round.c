@@ -282,11 +282,24 @@ Test(influxql_round, windows_at_the_end_of_the_retention_are_not_cleared)
     put("t,host=a", 4, NOW_NS / S_NS - 60);
     create("q", SUMS);
     (void)settle("raw");
-    query_rig_retain(rig, "raw", 3600 * S_NS);
+    query_rig_retain(rig, "raw", 3600 * S_NS, 0);
     (void)ask("DELETE FROM t");
     put("t,host=a", 8, NOW_NS / S_NS - 7200);
     cr_assert_eq(settle("raw").skipped, 1);
     cr_assert_str_eq(sums(), HEAD "t,host=a,1799992800,1\nt,host=a,1799996460,2\n");
+}
+
+Test(influxql_round, windows_that_a_size_limit_takes_next_are_not_cleared)
+{
+    put("t,host=a", 1, 120);
+    put("t,host=a", 2, 3 * 86400);
+    create("q", SUMS);
+    (void)settle("raw");
+    query_rig_retain(rig, "raw", 0, 1 << 30);
+    cut(60, false);
+    (void)ask("DELETE FROM t");
+    (void)settle("raw");
+    cr_assert_str_eq(sums(), HEAD "t,host=a,120,1\n");
 }
 
 static enum err cut_before_reading(void *ctx, struct job_env *env, enum job_next request)
@@ -452,7 +465,7 @@ Test(influxql_round, what_cannot_stay_correct_is_refused_with_advice)
     };
 
     put("t", 1, 0);
-    query_rig_retain(rig, "raw", 86400 * S_NS);
+    query_rig_retain(rig, "raw", 86400 * S_NS, 0);
     create("q", SUMS);
     cr_assert_not_null(
         strstr(ask("CREATE CONTINUOUS QUERY r ON raw RESAMPLE EVERY 1d BEGIN " SUMS " END"),
