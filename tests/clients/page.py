@@ -16,8 +16,10 @@ import urllib.parse
 from collections.abc import Callable
 
 from browser import Browser
-from harness import BIN, ROOT, Cluster, Node, output_of, wait_until
+from harness import BIN, ROOT, Cluster, Node, mqtt, output_of, wait_until
+from harness.link import Link
 from harness.tls import Pki, configure, settings
+from harness.uplink import Center, Site
 from run import HOST
 
 MARKUP = "<img/src/onerror=\"document.title='hit'\"></script><b>&amp;"
@@ -243,6 +245,34 @@ def devices(browser: Browser, site: Cluster) -> None:
     site.nodes[0].post("/query?db=plant", b"q=DROP+MEASUREMENT+modbus_status")
 
 
+def tasks(browser: Browser, folder: str) -> None:
+    """A site of one node, with MQTT, a broker that is down, an uplink, a continuous query and an alert."""
+    with contextlib.closing(Cluster(f"{folder}/center", nodes=1)) as far, \
+            contextlib.closing(Cluster(f"{folder}/ship", nodes=1)) as near:
+        node = near.nodes[0]
+        (near.dir / "rules.yml").write_text("groups: [{name: ship, interval: 1s, rules: [{alert: TankFull, expr: tank > 7,"
+                                            " annotations: {summary: '<b>{{ $value }}</b> m'}}]}]")
+        configure(node, f"mqtt: {{port: {node.native + 4}, database: plant, brokers: [{{name: hall, topics: ['#'], "
+                        f"url: 'mqtt://{HOST}:{node.native + 5}'}}]}}\n"
+                        f"rules: {{files: [{near.dir}/rules.yml], database: plant}}\n")
+        site = Site(near, Center(far))
+        write(node, waves() + "tank value=7.5")
+        site.admin("query", "--db", "plant", "CREATE CONTINUOUS QUERY means ON plant RESAMPLE EVERY 1s BEGIN "
+                   "SELECT mean(usage_user) INTO cpu_5m FROM cpu GROUP BY time(5m), * END")
+        with mqtt.Client(node.native + 4) as device, Link(far.nodes[0].native) as wire, site.gateway(to=wire.address):
+            device.publish_all([("sensors/kitchen", '{"temp": 21.5}')])
+            browser.open(node, "/#health")
+            for selector, text in [("#mqtt", "1 connection, 1 message stored"), ("#problems", "Broker hall is not"),
+                                   ("#uplinks", "sending"), ("#rollups td", "means"), ("#alerts td", "<b>7.5</b> m"),
+                                   ("#problems", "Alert TankFull is firing")]:
+                browser.see(selector, text)
+            wire.cut()
+            write(node, "tank value=8")
+            browser.see("#problems", "Uplink hq cannot send")
+            browser.shoot("tasks")
+            browser.shoot("tasks-telephone", "dark", 360)
+
+
 def foreign_page(browser: Browser, site: Cluster) -> None:
     def fetch(path: str) -> str:
         return browser.value("fetch(arguments[0]).then(answer => answer.status, () => 'hidden').then(String)",
@@ -330,6 +360,8 @@ def main() -> None:
             for part in filter(is_wanted, (tree, time_range, links_and_history, completion, promql, odd_results,
                                            downloads, devices, foreign_page, failures, moves)):
                 part(browser, site)
+        if is_wanted(tasks):
+            tasks(browser, folder)
         if is_wanted(tokens):
             with contextlib.closing(Cluster(f"{folder}/closed", nodes=1, shards=1)) as site:
                 tokens(browser, site)
