@@ -22,7 +22,10 @@ from collections.abc import Iterator
 from check_tidy import COMMENT_OR_STRING, SKIPPED, code_only
 from support import checks
 
-LIBRARIES = {"now", "tz"}  # Of InfluxQL.
+LIBRARIES = {  # Of InfluxQL and PromQL.
+    "bottom", "cumulative_sum", "derivative", "distinct", "elapsed", "idelta", "integral", "irate", "max", "max_of",
+    "mean", "min", "min_of", "moving_average", "now", "pi", "quantile", "quantile_over_time", "range", "timestamp",
+    "top", "tz"}
 
 URL = re.compile(r"\w+://\S+")
 FILE = re.compile(r"(?<![\w*./])(?<!\w-)((?:[\w*][\w*-]*/)*[\w*][\w*-]*\.(?:c|h|py|sh|md))\b(?![(]|[.-]\w)")

@@ -34,7 +34,7 @@ MUST_CHECK enum err template_value_number(struct template_value value, double *r
 void template_value_print(struct bytes *out, struct template_value value);
 /** Append the fewest digits that read back the same, always with an exponent: 1.5e+00. */
 void template_value_print_exponent(struct bytes *out, double number);
-/** Append what Go's Sprintf() returns. It stops soon after TEMPLATE_OUTPUT_MAX bytes. */
+/** Append what Go's Sprintf returns. It stops soon after TEMPLATE_OUTPUT_MAX bytes. */
 void template_value_printf(struct bytes *out, struct slice format,
                            const struct template_value *args, uint32_t count);
 /** Append at most 1023 bytes, formatted by C's rules. */
