@@ -130,6 +130,14 @@ enum err tombstone_get(const void *bytes, size_t size, struct tombstone *ret)
     return decode(bytes, size, FROM_ORDER, ret);
 }
 
+struct slice tombstone_only_table(const struct tombstone *tombstone)
+{
+    struct reader key = reader_on(tombstone->table_key.data, tombstone->table_key.size);
+
+    (void)reader_slice(&key, NAME_SIZE_MAX);
+    return reader_slice(&key, NAME_SIZE_MAX);
+}
+
 /* Names follow their sizes, so a table's key begins with no key but its own and its database's. */
 bool tombstone_has_table(const struct tombstone *tombstone, struct slice table_key)
 {

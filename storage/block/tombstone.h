@@ -56,6 +56,8 @@ void tombstone_put(const struct tombstone *tombstone, struct bytes *out);
 /** Decode untrusted bytes, which the result borrows. `index` is 0. ERR_INVALID. */
 MUST_CHECK enum err tombstone_get(const void *bytes, size_t size, struct tombstone *ret);
 
+/** The table of a tombstone that is not wide. Empty: it is about all tables of its database. */
+struct slice tombstone_only_table(const struct tombstone *tombstone);
 /** Whether the tombstone is about rows of that table. */
 bool tombstone_has_table(const struct tombstone *tombstone, struct slice table_key);
 

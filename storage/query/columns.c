@@ -182,6 +182,17 @@ void columns_set(struct columns *columns, uint32_t at, uint64_t bits)
     column->values[columns->rows - 1] = bits;
 }
 
+enum err columns_set_field(struct columns *columns, const char *name, enum field_type type,
+                           uint64_t bits)
+{
+    uint32_t at = 0;
+    enum err err = columns_column(columns, slice_from_text(name), COLUMN_FIELD, type, &at);
+
+    if (err == ERR_OK)
+        columns_set(columns, at, bits);
+    return err;
+}
+
 enum err columns_set_string(struct columns *columns, uint32_t at, const void *data, size_t size)
 {
     struct bytes *text;

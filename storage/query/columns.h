@@ -58,6 +58,9 @@ MUST_CHECK enum err columns_rows(struct columns *columns, uint32_t count);
 void columns_set(struct columns *columns, uint32_t at, uint64_t bits);
 MUST_CHECK enum err columns_set_string(struct columns *columns, uint32_t at, const void *data,
                                        size_t size);
+/** Set a number in the last row, and add its field if necessary. Errors as in columns_column(). */
+MUST_CHECK enum err columns_set_field(struct columns *columns, const char *name,
+                                      enum field_type type, uint64_t bits);
 /** Memory in use, in bytes. */
 size_t columns_bytes(const struct columns *columns);
 

@@ -95,17 +95,6 @@ static enum err add_block(struct tables *tables, const struct head_block *block)
     return err;
 }
 
-static enum err put_number(struct columns *columns, const char *name, enum field_type type,
-                           uint64_t bits)
-{
-    uint32_t at = 0;
-    enum err err = columns_column(columns, slice_from_text(name), COLUMN_FIELD, type, &at);
-
-    if (err == ERR_OK)
-        columns_set(columns, at, bits);
-    return err;
-}
-
 static enum err put_table(struct columns *columns, struct slice stored, const struct extent *extent)
 {
     char room[NAME_SIZE_MAX];
@@ -118,11 +107,11 @@ static enum err put_table(struct columns *columns, struct slice stored, const st
     if (err == ERR_OK)
         err = columns_set_string(columns, at, name.data, name.size);
     if (err == ERR_OK)
-        err = put_number(columns, "values", FIELD_UINT, extent->values);
+        err = columns_set_field(columns, "values", FIELD_UINT, extent->values);
     if (err == ERR_OK)
-        err = put_number(columns, "time_min", FIELD_INT, (uint64_t)extent->time_min_ns);
+        err = columns_set_field(columns, "time_min", FIELD_INT, (uint64_t)extent->time_min_ns);
     if (err == ERR_OK)
-        err = put_number(columns, "time_max", FIELD_INT, (uint64_t)extent->time_max_ns);
+        err = columns_set_field(columns, "time_max", FIELD_INT, (uint64_t)extent->time_max_ns);
     return err;
 }
 

@@ -131,17 +131,6 @@ static enum err count_sources(struct databases *databases)
 
 /* ---- The answer ---------------------------------------------------------------------------- */
 
-static enum err put_number(struct columns *columns, const char *name, enum field_type type,
-                           uint64_t bits)
-{
-    uint32_t at = 0;
-    enum err err = columns_column(columns, slice_from_text(name), COLUMN_FIELD, type, &at);
-
-    if (err == ERR_OK)
-        columns_set(columns, at, bits);
-    return err;
-}
-
 static enum err put_database(struct columns *columns, struct slice name,
                              const struct figures *figures)
 {
@@ -154,19 +143,19 @@ static enum err put_database(struct columns *columns, struct slice name,
     if (err == ERR_OK)
         err = columns_set_string(columns, at, name.data, name.size);
     if (err == ERR_OK)
-        err = put_number(columns, "series", FIELD_UINT, figures->series);
+        err = columns_set_field(columns, "series", FIELD_UINT, figures->series);
     if (err == ERR_OK)
-        err = put_number(columns, "rows", FIELD_UINT, figures->rows);
+        err = columns_set_field(columns, "rows", FIELD_UINT, figures->rows);
     if (err == ERR_OK)
-        err = put_number(columns, "head_rows", FIELD_UINT, figures->head_rows);
+        err = columns_set_field(columns, "head_rows", FIELD_UINT, figures->head_rows);
     if (err == ERR_OK)
-        err = put_number(columns, "segments", FIELD_UINT, figures->segments);
+        err = columns_set_field(columns, "segments", FIELD_UINT, figures->segments);
     if (err == ERR_OK)
-        err = put_number(columns, "bytes", FIELD_UINT, figures->bytes);
+        err = columns_set_field(columns, "bytes", FIELD_UINT, figures->bytes);
     if (err == ERR_OK && figures->rows > 0)
-        err = put_number(columns, "time_min", FIELD_INT, (uint64_t)figures->time_min_ns);
+        err = columns_set_field(columns, "time_min", FIELD_INT, (uint64_t)figures->time_min_ns);
     if (err == ERR_OK && figures->rows > 0)
-        err = put_number(columns, "time_max", FIELD_INT, (uint64_t)figures->time_max_ns);
+        err = columns_set_field(columns, "time_max", FIELD_INT, (uint64_t)figures->time_max_ns);
     return err;
 }
 

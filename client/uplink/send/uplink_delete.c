@@ -31,20 +31,11 @@ void uplink_delete_fini(struct uplink_delete *plan)
 
 /* ---- Tables -------------------------------------------------------------------------------- */
 
-/* The table of a tombstone that is not wide; empty if it has none. */
-static struct slice only_table(const struct tombstone *tombstone)
-{
-    struct reader key = reader_on(tombstone->table_key.data, tombstone->table_key.size);
-
-    (void)reader_slice(&key, NAME_SIZE_MAX);
-    return reader_slice(&key, NAME_SIZE_MAX);
-}
-
 bool uplink_delete_has_table(const struct uplink_delete *plan, const char *table)
 {
     return tombstone_is_wide(&plan->tombstone)
                ? choice_set_has(plan->tombstone.tables, slice_from_text(table))
-               : slice_equal(only_table(&plan->tombstone), slice_from_text(table));
+               : slice_equal(tombstone_only_table(&plan->tombstone), slice_from_text(table));
 }
 
 static enum err keep_sent_tables(struct uplink_delete *plan, const struct uplink_config *config)

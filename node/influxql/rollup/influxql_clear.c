@@ -14,26 +14,19 @@ static struct slice slice_in(const struct bytes *bytes)
 
 /* ---- Tables -------------------------------------------------------------------------------- */
 
-/* The one table of a tombstone that is not wide. Empty: it is about all tables. */
-static struct slice only_table(const struct tombstone *deleted)
-{
-    struct reader key = reader_on(deleted->table_key.data, deleted->table_key.size);
-
-    (void)reader_slice(&key, NAME_SIZE_MAX);
-    return reader_slice(&key, NAME_SIZE_MAX);
-}
-
 static bool deletes_from(const struct tombstone *deleted, struct slice table)
 {
     if (tombstone_is_wide(deleted))
         return choice_set_has(deleted->tables, table);
-    return only_table(deleted).size == 0 || slice_equal(only_table(deleted), table);
+    return tombstone_only_table(deleted).size == 0 ||
+           slice_equal(tombstone_only_table(deleted), table);
 }
 
 bool influxql_clear_applies(const struct influxql_rule *rule, const struct tombstone *deleted)
 {
     if (!tombstone_is_wide(deleted))
-        return only_table(deleted).size == 0 || influxql_rule_reads(rule, only_table(deleted));
+        return tombstone_only_table(deleted).size == 0 ||
+               influxql_rule_reads(rule, tombstone_only_table(deleted));
     for (uint32_t i = 0; i < choice_set_count(deleted->tables); i++) {
         if (influxql_rule_reads(rule, choice_set_text(deleted->tables, i)))
             return true;
