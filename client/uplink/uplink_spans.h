@@ -15,7 +15,7 @@
  *            version 1. It may also be empty, which means that all of that is 0.
  *
  *     u8 version, u8 flags (1: suspect, 2: refill, 4: horizon, 8: restores, 16: history)
- *     u64 owner, u64 target, i64 verified, varint deleted; with their flags: i64 horizon, u64 history
+ *     u64 owner, u64 target, i64 verified, varint deleted; if flagged: i64 horizon, u64 history
  *     with a refill: varint tombstone, varint shard, PLACE; if it restores: i64 from
  *     for each range: i64 sent; unless its upto is 0: i64 began, PLACE
  *     PLACE           string table, varint series, i64 time
