@@ -173,6 +173,15 @@ def promql(browser: Browser, site: Cluster) -> None:
     wait_until(lambda: browser.texts(LEGEND)[1:] == [f"host=press-{n}" for n in (0, 2, 3)], "not three lines")
     browser.run("cpu_usage_user > 45")
     browser.shoot("promql", "dark")
+    now = int(time.time())
+    write(site.nodes[0], "".join(f"gaps,line={line} value=1 {now - age}\n" for line, ages in
+                                 (("a", (3000, 2700, 900, 600)), ("b", range(0, 3600, 10))) for age in ages))
+    browser.run("last_over_time(gaps[10s])")
+    browser.click(LEGEND, "line=b")
+    assert browser.value(  # Nothing but gray is drawn in the middle, where only the hidden line has values.
+        "new Promise(done => requestAnimationFrame(() => done(document.querySelector('canvas')))).then(canvas => "
+        "canvas.getContext('2d').getImageData(canvas.width / 2, 0, 1, canvas.height).data)"
+        ".then(data => data.every((red, at) => at % 4 || data[at + 2] - red < 60))")
     browser.select("language", "instant")
     for q, cell in (("count(cpu_usage_user)", "4"), ("1 / 0", "+Inf"), ('"text"', "text")):
         browser.run(q)
@@ -268,7 +277,7 @@ def tasks(browser: Browser, folder: str) -> None:
                 browser.see(selector, text)
             wire.cut()
             write(node, "tank value=8")
-            browser.see("#problems", "Uplink hq cannot send")
+            browser.see("#problems", "Uplink hq is failing: cannot send")
             browser.shoot("tasks")
             browser.shoot("tasks-telephone", "dark", 360)
 

@@ -65,7 +65,7 @@ def test_a_mark_and_its_status_outlive_the_gateway_the_leader_and_the_site(make_
         return shown.returncode == code and text in shown.stdout
 
     wait_until(lambda: is_shown("", 0, "gateway-1"), "the sender is not shown")
-    wait_until(lambda: is_shown("the link is down", 1, "cannot send: the link is down"), "the error is not shown")
+    wait_until(lambda: is_shown("the link is down", 1, "error: the link is down"), "the error is not shown")
 
     # The gateway is gone. The delete seals, and the leader then loses its disk.
     write(cluster, now - 90 * HOUR)

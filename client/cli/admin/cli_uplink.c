@@ -141,7 +141,7 @@ static void put_notes(struct cli_table *table, const json_t *uplink)
         cli_table_note(table, "  no gateway is sending: start millrace-gateway, or forget the "
                               "uplink if it is no longer needed\n");
     if (cli_json_string(uplink, "error")[0] != '\0')
-        cli_table_note(table, "  cannot send: %s\n", cli_json_string(uplink, "error"));
+        cli_table_note(table, "  error: %s\n", cli_json_string(uplink, "error"));
     /* With a short retention, even the newest rows expire within a day. */
     if (!json_is_null(expires) && expires_s < 86400 &&
         expires_s < cli_json_integer(uplink, "backlog_age_s"))

@@ -6,8 +6,8 @@
 const COMPLETIONS_MAX = 50;
 const words = text => text.split(' ');
 
-const INFLUXQL_KEYWORDS = words('SELECT FROM WHERE AND OR GROUP ORDER BY ASC DESC LIMIT OFFSET SLIMIT SOFFSET AS SHOW ' +
-  'DATABASES MEASUREMENTS SERIES FIELD TAG KEY KEYS VALUES CARDINALITY RETENTION POLICIES CONTINUOUS QUERIES ' +
+const INFLUXQL_KEYWORDS = words('SELECT FROM WHERE AND OR GROUP ORDER BY ASC DESC LIMIT OFFSET SLIMIT SOFFSET AS ' +
+  'SHOW DATABASES MEASUREMENTS SERIES FIELD TAG KEY KEYS VALUES CARDINALITY RETENTION POLICIES CONTINUOUS QUERIES ' +
   'WITH ON');
 const INFLUXQL_FUNCTIONS = words('count mean sum spread min max first last distinct mode median percentile stddev ' +
   'integral top bottom sample derivative non_negative_derivative difference non_negative_difference moving_average ' +

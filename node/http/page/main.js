@@ -3,7 +3,7 @@
 const POLL_MS = 2000, POLL_TIMEOUT_MS = 5000, POLLS_PER_QUERY = 5;
 // The parts of the health view that come from the status, and those that need a query of their own.
 const STATUS_PARTS = [showNodes, showShards, showMoves, showTotals, showMqtt, showUplinks, showRollups];
-const QUERIED_PARTS = [showModbus];
+const QUERIED_PARTS = [showModbus, showAlerts];
 
 let statusBefore, pollCount = 0;
 const problems = new Map();
@@ -39,7 +39,8 @@ function showStatus(status) {
   showState(status.state, status.ready_detail);
   for (const part of STATUS_PARTS) showProblems(part, part(status, statusBefore));
   for (const part of pollCount++ % POLLS_PER_QUERY ? [] : QUERIED_PARTS) {
-    part(AbortSignal.timeout(POLL_TIMEOUT_MS)).catch(error => [`A part of this view is out of date: ${error.message}`])
+    part(AbortSignal.timeout(POLL_TIMEOUT_MS), status)
+      .catch(error => [`A part of this view is out of date: ${error.message}`])
       .then(found => showProblems(part, found));
   }
   $('main').hidden = $('views').hidden = false;

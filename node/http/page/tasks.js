@@ -5,7 +5,7 @@ const DAY_S = 86400;
 function problemsOfUplink({name, state, error, expires_s, backlog_rows, deletes_skipped}) {
   return [
     state == 'no sender' && 'has no sender. Start millrace-gateway.',
-    state == 'failing' && `cannot send: ${error}`,
+    state == 'failing' && `is failing: ${error}`,
     state != 'sending' && backlog_rows && expires_s != null && expires_s < DAY_S &&
       `has unsent rows that retention removes in ${age(expires_s)}.`,
     deletes_skipped && 'has skipped deletes. Run millrace uplink verify --repair --exact.',
@@ -37,4 +37,29 @@ function showRollups(status) {
   putScrolled('rollups', scrollable(table(
     ['query', 'database', 'complete until (UTC)', 'waiting windows', 'rows written', 'remarks'], rows)));
   return queries.filter(one => one.error).map(one => `Continuous query ${one.name} fails: ${one.error}`);
+}
+
+const ALERTS_SHOWN = 200;
+
+// Any node has the alerts, but only the meta leader knows about failing rules and Alertmanagers.
+async function showAlerts(signal, {rules}) {
+  $('alerts').parentNode.hidden = !rules?.loaded;
+  if (!rules?.loaded) return [];
+  const {alerts} = await prometheusList({db: rules.database, signal}, 'alerts', {}).catch(error => {
+    if (error.cause != 403) throw error;
+    return {};
+  });
+  const firing = alerts?.filter(alert => alert.state == 'firing') ?? [];
+  const rows = [...firing, ...alerts?.filter(alert => alert.state != 'firing') ?? []].slice(0, ALERTS_SHOWN)
+    .map(({labels: {alertname, ...labels}, annotations, state, activeAt}) => [alertname,
+      state == 'firing' ? alarm(state) : state, utc(Date.parse(activeAt)).slice(0, 19),
+      detail(Object.entries(labels).map(label => label.join('=')).join(' ')),
+      detail(annotations.summary ?? annotations.description ?? '')]);
+  putScrolled('alerts', rows.length ? scrollable(table(['alert', 'state', 'since (UTC)', 'labels', 'summary'], rows))
+    : note(alerts ? 'No alert is pending or firing.' : `This token cannot read the database ${rules.database}.`),
+  ...alerts?.length > ALERTS_SHOWN ? [note(`These are the first ${ALERTS_SHOWN} of ${alerts.length} alerts.`)] : []);
+  return [...[...new Set(firing.map(alert => alert.labels.alertname))].map(name => `Alert ${name} is firing.`),
+    rules.failing && `Evaluation fails for ${plural(rules.failing, 'rule')}: ${rules.error}`,
+    rules.reload_error && `The rule files were not reloaded: ${rules.reload_error}`,
+    ...rules.alertmanagers.map(({url, error}) => error && `Alerts are not sent to ${url}: ${error}`)].filter(Boolean);
 }
