@@ -78,14 +78,16 @@ def test_one_run_provisions_the_center_and_the_uplinks(fleet):
 
 def test_the_exports_are_equal_after_link_cuts_and_power_cuts(fleet):
     lab = fleet.lab
+    with cut("s5"), cut("s6"):
+        for site in SITES:
+            lab.ssh(f"{site}n1", "sudo millrace delete --db load --table pump --where id=7 --yes")
+            fleet.command(site, "write", "-", "--db", "load", data="pump,id=8 bar=2 8\npump,id=7 bar=3 1\n")
+        wait_until(lambda: "cannot send" in status(fleet, "s5"), lambda: status(fleet, "s5"), **SLOWLY)
+        assert "pump,id=7 bar=1 7" in rows_at_center(fleet, "s5")
     with fleet.load(*SITES):
-        wait_until(lambda: len(rows_at_center(fleet, "s5")) > 200, "no live rows arrive", **SLOWLY)
-        with cut("s5"), cut("s6"):
-            for site in SITES:
-                lab.ssh(f"{site}n1", "sudo millrace delete --db load --table pump --where id=7 --yes")
-                fleet.command(site, "write", "-", "--db", "load", data="pump,id=8 bar=2 8\npump,id=7 bar=3 1\n")
-            wait_until(lambda: "cannot send" in status(fleet, "s5"), lambda: status(fleet, "s5"), **SLOWLY)
-            assert "pump,id=7 bar=1 7" in rows_at_center(fleet, "s5")
+        wait_until(lambda: len(rows_at_center(fleet, "s6")) > 200, "no live rows arrive", **SLOWLY)
+        with cut("s6"):
+            wait_until(lambda: "cannot send" in status(fleet, "s6"), lambda: status(fleet, "s6"), **SLOWLY)
         for number in (1, 2, 3):  # So the sending gateway is among them, and the node that it sends to.
             hosts = f"s5n{number}", f"{CENTER}n{number}"
             for host in hosts:
