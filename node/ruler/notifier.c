@@ -11,7 +11,7 @@
 #include "node/worker/worker.h"
 #include "storage/base/log_line.h"
 
-enum { BATCH_BYTES = 256 * 1024, PAUSE_MS = 250, PAUSE_MS_MAX = 10000 };
+enum { PAUSE_MS = 250, PAUSE_MS_MAX = 10000 };
 
 struct notifier {
     const struct options_alertmanager *options;
@@ -22,7 +22,8 @@ struct notifier {
     struct tls *tls; /* Owned; NULL: the URL is http://. */
     struct ruler_receiver status;
     uint64_t next_ms, pause_ms;
-    uint32_t next_rule; /* Where the next batch begins, so that all rules get their turn. */
+    uint64_t resume_id;  /* The rule that was sent last. The next batch begins after it, */
+    struct bytes resume; /* or within it, if this is not empty (rule_json.h). */
 
     /* The request. The next one waits until the last three are false. */
     bool is_open; /* Its outcome is not known yet. */
@@ -40,6 +41,7 @@ struct notifier {
 struct confirmation {
     struct order_request request; /* First, so that both are freed together. */
     struct notifier *notifier;
+    uint64_t began_ns; /* clk_boot_ns() */
 };
 
 static uint32_t rule_count(const struct notifier *notifier)
@@ -84,8 +86,10 @@ static void end_request(struct notifier *notifier, enum err err, bool is_rejecte
     for (uint32_t i = 0; i < rule_count(notifier); i++) {
         struct rule_run *run = &notifier->table->rules[i];
 
-        if (err != ERR_OK && !is_rejected)
-            run->unsent |= run->sending & notifier->bit;
+        if (err != ERR_OK && !is_rejected && (run->sending & notifier->bit)) {
+            run->unsent |= notifier->bit;
+            bytes_fini(&notifier->resume);
+        }
         run->sending &= (uint8_t)~notifier->bit;
     }
     if (notifier->is_resolving)
@@ -152,21 +156,31 @@ static void written(struct conn_write *write, enum err err)
 
 /* ---- The steps of a request ---------------------------------------------------------------- */
 
+static void add_rule(struct notifier *notifier, uint32_t at)
+{
+    notifier->table->rules[at].sending |= notifier->bit;
+    notifier->alerts += rule_json_notify(notifier->table, at, &notifier->resume, &notifier->body);
+    notifier->resume_id = notifier->table->set->rules[at].id;
+}
+
 static void build_body(struct notifier *notifier)
 {
-    uint32_t count = rule_count(notifier);
+    uint32_t count = rule_count(notifier), at = 0;
 
     bytes_put_u8(&notifier->body, '[');
-    for (uint32_t i = 0; i < count && notifier->body.size < BATCH_BYTES; i++) {
-        uint32_t at = notifier->next_rule % count;
-        struct rule_run *run = &notifier->table->rules[at];
+    while (at < count && notifier->table->set->rules[at].id != notifier->resume_id)
+        at++;
+    if (at < count && notifier->resume.size > 0)
+        add_rule(notifier, at);
+    else
+        bytes_fini(&notifier->resume);
+    for (uint32_t i = 1; i <= count && notifier->body.size < RULE_JSON_BATCH_BYTES; i++) {
+        struct rule_run *run = &notifier->table->rules[(at + i) % count];
 
-        notifier->next_rule = at + 1;
-        if (!(run->unsent & notifier->bit))
-            continue;
-        run->unsent &= (uint8_t)~notifier->bit;
-        run->sending |= notifier->bit;
-        notifier->alerts += rule_json_notify(notifier->table, at, &notifier->body);
+        if (run->unsent & notifier->bit) {
+            run->unsent &= (uint8_t)~notifier->bit;
+            add_rule(notifier, (at + i) % count);
+        }
     }
     bytes_put_u8(&notifier->body, ']');
 }
@@ -195,7 +209,10 @@ static void confirmed(struct route *route)
 {
     struct confirmation *confirmation = (struct confirmation *)route;
     struct notifier *notifier = confirmation->notifier;
-    bool leads = route->answer.code == ERR_OK;
+    /* After a pause, the quorum's responses may be older than the election of a successor. */
+    bool leads = route->answer.code == ERR_OK &&
+                 (clk_boot_ns() - confirmation->began_ns) / (uint64_t)NS_PER_MS <
+                     notifier->worker->node->options.raft.election_ms;
 
     router_free_order(&confirmation->request);
     notifier->is_confirming = false;
@@ -217,6 +234,7 @@ static void connected(struct conn *conn, enum err err)
         return;
     }
     confirmation->notifier = notifier;
+    confirmation->began_ns = clk_boot_ns();
     confirmation->request.route =
         (struct route){.kind = ROUTE_ORDER, .origin = notifier->worker, .done = confirmed};
     confirmation->request.frame = FRAME_RULES;
@@ -249,7 +267,7 @@ static bool has_unsent(const struct notifier *notifier)
         if (notifier->table->rules[i].unsent & notifier->bit)
             return true;
     }
-    return false;
+    return notifier->resume.size > 0;
 }
 
 void notifier_tick(struct notifier *notifier, bool is_active, uint64_t now_ms)
@@ -348,6 +366,7 @@ enum err notifier_open(const struct options_alertmanager *options, struct worker
 
 void notifier_free(struct notifier *notifier)
 {
+    bytes_fini(&notifier->resume);
     tls_free(notifier->tls);
     free(notifier);
 }

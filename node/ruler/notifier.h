@@ -8,7 +8,7 @@
  * was deposed while it was paused or cut off sends nothing. After a failure the rules are `unsent`
  * again, and the next request follows after a pause that doubles up to 10 s.
  *
- * Memory   A request ends with the rule that takes it beyond 256 KiB.
+ * Memory   A request ends with the alert that takes it beyond 256 KiB.
  * Thread   That of worker 0.
  */
 #ifndef NODE_RULER_NOTIFIER_H

@@ -102,6 +102,8 @@ static int64_t now_ms_of(const struct ruler *ruler)
 static void pause_claims(struct ruler *ruler, const struct err_note *why)
 {
     ruler->fence_error = *why;
+    if (why->code == ERR_TIMEOUT) /* Unlike that of a query, it is worth a retry. */
+        ruler->fence_error.code = ERR_UNAVAILABLE;
     ruler->pause_ms = ruler->pause_ms == 0                       ? CLAIM_PAUSE_MS
                       : ruler->pause_ms < CLAIM_PAUSE_MS_MAX / 2 ? 2 * ruler->pause_ms
                                                                  : CLAIM_PAUSE_MS_MAX;
@@ -134,9 +136,10 @@ static enum err get_fence(struct ruler *ruler, struct job_fence *fence)
         ruler->epoch = fence->epoch;
         ruler->table.generation++;
     }
-    if (error.code != ERR_OK && error.code != ERR_END)
-        pause_claims(ruler, &error);
-    return err_restore(&error);
+    if (error.code == ERR_OK || error.code == ERR_END)
+        return error.code;
+    pause_claims(ruler, &error);
+    return err_restore(&ruler->fence_error);
 }
 
 /* Start a job for the next rule that is due. Rules that cannot start fail at once. */

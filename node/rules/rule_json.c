@@ -251,7 +251,8 @@ static void put_with_external(struct bytes *out, struct slice labels, struct sli
     bytes_fini(&all);
 }
 
-uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct bytes *out)
+uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct bytes *resume,
+                          struct bytes *out)
 {
     const struct rule_set *set = table->set;
     const struct rule_run *run = &table->rules[rule];
@@ -259,14 +260,20 @@ uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct 
     int64_t valid_ms =
         VALID_FOR_RESENDS * (interval_ms > table->resend_ms ? interval_ms : table->resend_ms);
     struct slice state = rule_slice(&run->state);
-    struct bytes link = {0};
+    struct bytes link = {0}, first = *resume;
     struct rule_alert alert;
     uint32_t count = 0;
 
+    *resume = (struct bytes){0};
     put_link(&link, set, &set->rules[rule]);
     while (rule_state_next(&state, &alert)) {
-        if (alert.ms[RULE_FIRED] == 0)
+        if (alert.ms[RULE_FIRED] == 0 || slice_compare(alert.labels, rule_slice(&first)) < 0)
             continue;
+        if (out->size >= RULE_JSON_BATCH_BYTES) {
+            bytes_put(resume, alert.labels.data, alert.labels.size);
+            out->failed |= resume->failed;
+            break;
+        }
         open_object(out);
         put_with_external(out, alert.labels, set->external_labels);
         put_labels(out, "annotations", alert.annotations);
@@ -278,6 +285,7 @@ uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct 
         bytes_put_u8(out, '}');
         count++;
     }
+    bytes_fini(&first);
     bytes_fini(&link);
     return count;
 }

@@ -12,7 +12,11 @@
 
 #include "node/rules/rule_table.h"
 
-enum { RULE_JSON_BYTES_MAX = 8 << 20, RULE_JSON_FILTER_MAX = 16 * 1024 };
+enum {
+    RULE_JSON_BYTES_MAX = 8 << 20,
+    RULE_JSON_FILTER_MAX = 16 * 1024,
+    RULE_JSON_BATCH_BYTES = 256 * 1024,
+};
 
 enum rule_json_flag {
     RULE_JSON_ALERTS = 1, /* /api/v1/alerts instead of /api/v1/rules. */
@@ -36,8 +40,13 @@ void rule_json_put_request(const struct rule_json_request *request, struct bytes
 MUST_CHECK enum err rule_json_describe(const struct rule_table *table, struct slice request,
                                        struct bytes *out);
 
-/** Append the firing and resolved alerts of a rule to the open array in `out`, for Alertmanager's
- * API v2. Returns their number. */
-uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct bytes *out);
+/**
+ * Append the firing and resolved alerts of a rule to the open array in `out`, for Alertmanager's
+ * API v2, until that has RULE_JSON_BATCH_BYTES. Returns their number.
+ *
+ * resume   The labels of the alert to begin with; empty: the first. Likewise for the next call.
+ */
+uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct bytes *resume,
+                          struct bytes *out);
 
 #endif
