@@ -56,6 +56,11 @@ CASES = {
     "mqtt_rule_without_topic": ({**look(installed=TODAY), "millrace_mqtt_rules": [{"table": "t"}]}, "topic"),
     "mqtt_broker": ({**look(installed=TODAY), "millrace_mqtt_brokers": [
         {"name": "hall", "url": "mqtt://192.0.2.9", "topics": ["#"], "user": "u", "password": "p"}]}, None),
+    "rules": ({**look(installed=TODAY), "millrace_rule_files": ["a.yml"],
+               "millrace_rules": {"interval": "30s", "external_labels": {"site": "north", "hall": 7}},
+               "millrace_alertmanager": {"urls": ["http://192.0.2.8:9093"], "token": "t"}}, None),
+    "rules_interval": ({**look(installed=TODAY), "millrace_rule_files": ["a.yml"],
+                        "millrace_rules": {"interval": "soon"}}, "rules.interval"),
     "other_nodes": (look(stored={"node_ids": [1, 2, 3]}), "the node ids 1, 2, 3, but the inventory lists 1"),
     "other_nodes_in_a_restore": ({**look(stored={"node_ids": [1, 2, 3]}), **RESTORES}, None),
     "zone_with_a_blank": ({"millrace_zone": "rack 1"}, "A millrace_zone has up to 31 letters"),

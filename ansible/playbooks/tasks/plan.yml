@@ -59,6 +59,15 @@
     quiet: true
   when: rolling_for == 'rollback'
 
+- name: The release supports rules
+  ansible.builtin.assert:
+    that: rolling_to is version('0.6', '>=') or not millrace_machine.names_rules
+    fail_msg: >-
+      {{ inventory_hostname }} has settings for rules, which {{ rolling_to }} does not support. First run the playbook site
+      with millrace_version={{ rolling_from }}, and without millrace_rule_files and millrace_alertmanager.
+    quiet: true
+  when: rolling_for == 'rollback'
+
 # A running node may have outlived its files, such as a configuration that was edited by hand.
 - name: The node can start again
   ansible.builtin.command: millraced --config /etc/millrace/millraced.yaml --check

@@ -6,3 +6,6 @@ millrace_mqtt_port: 0
 millrace_mqtt_database: ""
 millrace_mqtt_rules: []
 millrace_mqtt_brokers: []
+millrace_rule_files: []
+millrace_rules: {}
+millrace_alertmanager: {}

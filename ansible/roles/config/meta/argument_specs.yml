@@ -54,6 +54,38 @@ argument_specs:
           tls_ca: {type: str, description: "The CA certificates that the broker is checked against, as PEM text."}
           tls_cert: {type: str, description: "A client certificate, as PEM text."}
           tls_key: {type: str, no_log: true, description: "Its private key, as PEM text."}
+      millrace_rule_files:
+        type: list
+        elements: str
+        default: []
+        description: >-
+          Prometheus rule files on the control machine. The role validates them, copies them to C(/etc/millrace/rules),
+          and removes all other files there.
+      millrace_rules:
+        type: dict
+        default: {}
+        description: How the rule files are evaluated.
+        options:
+          database: {type: str, description: The database that rules query and write to.}
+          interval: {type: str, description: "The default evaluation interval, such as C(30s)."}
+          external_labels: {type: dict, description: Labels that are added to every notification.}
+          external_url: {type: str, description: "The URL of the web UI, for links in notifications."}
+      millrace_alertmanager:
+        type: dict
+        default: {}
+        description: >-
+          Where alerts are sent. The role writes the credentials to C(/etc/millrace/alertmanager). Keep passwords, tokens
+          and keys in a vault.
+        options:
+          urls: {type: list, elements: str, description: "The Alertmanagers, as C(http[s]://HOST[:PORT][/PATH])."}
+          user: {type: str, description: The user name for basic authentication.}
+          password: {type: str, no_log: true, description: The password of that user.}
+          token: {type: str, no_log: true, description: "A bearer token, instead of a user."}
+          tls_ca: {type: str, description: "The CA certificates that the Alertmanagers are checked against, as PEM text."}
+          tls_cert: {type: str, description: "A client certificate, as PEM text."}
+          tls_key: {type: str, no_log: true, description: "Its private key, as PEM text."}
+          timeout: {type: str, description: The time limit of a request.}
+          resend: {type: str, description: How often unchanged alerts are sent again.}
   compare:
     short_description: Sees whether the file is what the inventory says, and changes nothing
     options: *options

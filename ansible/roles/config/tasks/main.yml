@@ -3,6 +3,12 @@
   ansible.builtin.include_tasks: mqtt.yml
   when: millrace_mqtt_brokers | length > 0 and not millrace_blank
 
+- name: Rule files, and credentials for Alertmanagers
+  ansible.builtin.include_tasks: rules.yml
+  when:
+    - millrace_rule_files | length > 0 or millrace_alertmanager | length > 0
+    - millrace_version is version('0.6', '>=') and not millrace_blank
+
 # No node restarts while a host is down. A setting that no node has started with must not wait for the next power cut.
 - name: See whether the configuration needs a restart
   ansible.builtin.shell:

@@ -3,6 +3,7 @@ millrace_config_all: >-
   {{ millrace_config_base | combine(millrace_config_secure if millrace_has_tls else {},
                                     millrace_config_budget if millrace_config_supports_budget else {},
                                     millrace_config_mqtt if millrace_version is version('0.6', '>=') else {},
+                                    millrace_config_rules if millrace_version is version('0.6', '>=') else {},
                                     {'cluster': {'join': true}} if millrace_config_joins else {},
                                     millrace_settings, recursive=true) }}
 millrace_config_base:
@@ -55,6 +56,19 @@ millrace_config_mqtt: >-
   {%- set section = dict({'port': millrace_mqtt_port | int, 'database': millrace_mqtt_database, 'rules': millrace_mqtt_rules,
                           'brokers': brokers}.items() | selectattr('1')) -%}
   {{ {'mqtt': section} if section else {} }}
+
+# Likewise for the Alertmanagers.
+millrace_config_secrets: "{{ dict(millrace_config_credentials, token='token_file') }}"
+millrace_config_rules: >-
+  {%- set rules = dict(millrace_rules, files=['/etc/millrace/rules/*']) if millrace_rule_files else {} -%}
+  {%- if 'external_labels' in rules -%}
+  {%- set _ = rules.update(external_labels=rules.external_labels | dictsort | map('join', '=') | list) -%}
+  {%- endif -%}
+  {%- set alertmanager = dict(millrace_alertmanager.items() | rejectattr('0', 'in', millrace_config_secrets)) -%}
+  {%- for key, setting in millrace_config_secrets.items() if key in millrace_alertmanager -%}
+  {%- set _ = alertmanager.update({setting: '/etc/millrace/alertmanager/' ~ key}) -%}
+  {%- endfor -%}
+  {{ dict({'rules': rules, 'alertmanager': alertmanager}.items() | selectattr('1')) }}
 
 # Runs before the new file, $0, takes its place: so an interrupted run cannot forget a restart. A release that cannot
 # explain a change is restarted.
