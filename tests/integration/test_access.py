@@ -208,6 +208,7 @@ OPERATIONS = {
     "Queries, exports, `millrace db list`": lambda site, who: [
         site.get(who, "/api/v1/read", data=b"\0"), site.get(who, "/federate?db=plant&match[]=pump_v"),
         site.get(who, "/api/v1/query?db=plant&query=pump_v"), site.get(who, "/api/v1/status/buildinfo"),
+        site.get(who, "/api/v1/rules?db=plant"),
         site.run(who, "query", "--db", "plant", "--table", "pump"), site.run(who, "db", "list"),
         site.run(who, "query", "--db", "plant", "SELECT v FROM pump"),
         site.run(who, "export", "--db", "plant", "--table", "pump")],
@@ -279,7 +280,7 @@ def test_a_client_keeps_to_its_databases(site):
             with_password = f"/api/v1/{path}?db={database}&u=any&p={site.tokens['shop']}"
             assert (site.request("nobody", with_password, data=b"\0").status in (200, 204)) == allowed
         assert site.get("shop", f"/prometheus/{database}/federate?match[]=pump_v") == allowed
-        for path in "query?query=pump_v", "metadata", "label/__name__/values":
+        for path in "query?query=pump_v", "metadata", "label/__name__/values", "rules", "alerts":
             assert site.get("shop", f"/prometheus/{database}/api/v1/{path}") == allowed
         for node in site.cluster.nodes:  # Two of them pass the row on.
             assert site.get("shop", f"/write?db={database}", port=node.http, data=ROW) == allowed

@@ -6,6 +6,7 @@ import ssl
 import time
 
 from harness import BIN, ROOT, run, wait_until
+from harness.disks import Disks
 from harness.rules import Receiver, active, api, evaluator, seconds
 from harness.tls import Pki
 
@@ -29,8 +30,8 @@ groups:
 """
 
 
-def write(node, *rows):
-    node.write("/write", "\n".join(f"{row} {time.time_ns()}" for row in rows))
+def write(node, *rows, database="default"):
+    node.write(f"/write?db={database}", "\n".join(f"{row} {time.time_ns()}" for row in rows))
 
 
 def query(node, text):
@@ -77,11 +78,13 @@ alertmanager: {{urls: ["{receiver.url}/am/"], resend: 400ms}}
         write(node, "oven,hall=a,id=1 temp=20", "oven,hall=b,id=3 temp=0")
         wait_until(lambda: not active(node, "Hot") and not query(node, "ALERTS{alertname='Hot'}"), node.tail)
         wait_until(lambda: [each["value"][1] for each in query(node, "hall:temp:max")] == ["90"], node.tail)
-        ended = wait_until(lambda: (found := receiver.alerts("Hot"))[-1] == found[-2] and found[-1], node.tail)
+        resolved_ms = int(query(node, "ALERTS_CHECKPOINT_resolved{alert=~'.*Hot.*'}")[0]["value"][1])
+        ended = wait_until(lambda: [alert for alert in receiver.alerts("Hot")[-1:]
+                                    if round(1000 * seconds(alert["endsAt"])) == resolved_ms], node.tail)[0]
         count = len(receiver.alerts("Hot"))
         second.thaw()
         wait_until(lambda: len(receiver.alerts("Hot")) >= count + 2, node.tail)
-        assert seconds(ended["endsAt"]) <= time.time() and ended["annotations"] == sent["annotations"]
+        assert ended["annotations"] == sent["annotations"]
         assert {alert["endsAt"] for alert in receiver.alerts("Hot")[count:]} == {ended["endsAt"]}
         assert {alert["startsAt"] for alert in receiver.alerts("Hot")} == {sent["startsAt"]}
 
@@ -125,6 +128,34 @@ alertmanager: {{urls: ["{broken.url}", "{secure.url}"], user: me, password_file:
         always = wait_until(lambda: [alert for alert in rules_of(node, db="plant")["Always"]["alerts"]
                                      if alert["value"] == "2e+00"], node.tail)
         assert always[0]["activeAt"] == started and not node.metric("millrace_rules_reload_failed")
+
+        # The alerts of one rule take several requests.
+        write(node, *(f"tank,id={number} level=1" for number in range(300)), database="plant")
+        path.write_text("groups: [{name: a, rules: [{alert: Many, expr: tank_level, annotations: {a: %s}}]}]"
+                        % ("x" * 2000))
+        node.process.send_signal(signal.SIGHUP)
+        wait_until(lambda: len({alert["labels"]["id"] for alert in secure.alerts("Many")}) == 300, node.tail)
+        assert max(len(body) for *_, body in secure.requests) < 150
+
+
+def test_rules_send_alerts_while_the_disk_is_full(make_cluster, tmp_path):
+    path = tmp_path / "rules.yml"
+    path.write_text("groups: [{name: a, rules: [{alert: Before, expr: '1'}]}]")
+    with Receiver() as receiver:
+        cluster = make_cluster(nodes=1, settings=f"rules: {{files: {path}, interval: 100ms}}\n"
+                                                 f"alertmanager: {{urls: '{receiver.url}'}}\n")
+        disks, node = Disks(cluster), cluster.nodes[0]
+        disks.start(node)
+        wait_until(lambda: receiver.alerts("Before"), node.tail)
+        disks.set(node, full=True)
+        wait_until(lambda: node.status()["disk"]["full"], node.tail)
+        path.write_text("groups: [{name: a, rules: [{alert: During, expr: '1', for: 300ms}]}]")
+        node.process.send_signal(signal.SIGHUP)
+        started = wait_until(lambda: receiver.alerts("During"), node.tail)[0]["startsAt"]
+        assert "full" in rules_of(node)["During"]["lastError"]
+        disks.set(node)
+        wait_until(lambda: query(node, "ALERTS{alertname='During', alertstate='firing'}"), node.tail)
+        assert {alert["startsAt"] for alert in receiver.alerts("During")} == {started}
 
 
 def test_rules_of_the_project_run_and_write_nothing_while_idle(make_cluster):

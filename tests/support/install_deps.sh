@@ -37,7 +37,7 @@ for purpose in "$@"; do
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
     devices) more="mosquitto-clients nodejs node-mqtt openssl python3-paho-mqtt" ;;
     targets) more="influxdb victoria-metrics" ;;
-    prometheus) more="prometheus prometheus-node-exporter python3-numpy" ;;
+    prometheus) more="prometheus prometheus-alertmanager prometheus-node-exporter python3-numpy" ;;
     python) more="git make libpython3-dev python3-influxdb python3-pandas python3-pip python3-pytest
         python3-setuptools python3-venv python3-wheel" ;;
     browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;

@@ -1,0 +1,82 @@
+/*
+ * The same bytes as a template, a rule file, a request for rules, the labels of a checkpoint, and
+ * an Alertmanager's URL and response.
+ */
+#include "node/ruler/notifier_http.h"
+#include "node/rules/rule_file.h"
+#include "node/rules/rule_json.h"
+#include "node/rules/rule_rows.h"
+#include "node/rules/template/template.h"
+#include "storage/base/check.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+enum { RULES_MAX = 8 };
+
+static const struct slice labels = {"\4host\7a.b:910\4size\0042048", 23};
+
+static void expand(struct slice text)
+{
+    struct bytes out = {0};
+    enum err err = template_check(text);
+
+    CHECK(err == ERR_OK || err == ERR_INVALID || err == ERR_LIMIT);
+    template_expand(text, &(struct template_data){.labels = labels, .value = 1234.5}, &out);
+    CHECK(out.size <= TEMPLATE_OUTPUT_MAX);
+    CHECK(err == ERR_OK || (out.size > 0 && out.data[0] == '<'));
+    bytes_fini(&out);
+}
+
+static void restore(const struct rule_set *set, struct slice text)
+{
+    struct bytes own = {0}, state = {0};
+    struct promql_series series = {.values = (double[]){5}, .count = 1};
+    struct promql_set found = {.grid.start_ms = 9, .series = &series, .count = 1};
+    int64_t latest_ms = 0;
+
+    promql_labels_put(&own, PROMQL_NAME_LABEL, slice_from_text("ALERTS_CHECKPOINT_evaluated"));
+    promql_labels_put(&own, slice_from_text("alert"), text);
+    series.labels = rule_slice(&own);
+    CHECK(rule_rows_restore(set, &(struct rule){.is_alert = true}, &found, &latest_ms, &state) ==
+          ERR_OK);
+    bytes_fini(&own);
+    bytes_fini(&state);
+}
+
+static void describe(struct rule_set *set, struct slice text)
+{
+    struct rule_table table = {.resend_ms = 1};
+    struct bytes out = {0};
+    enum err err;
+
+    CHECK(rule_table_use(&table, set));
+    for (uint32_t i = 0; i < set->rule_count && i < RULES_MAX; i++)
+        rule_rows_label(set, &set->rules[i], labels, 1, &out);
+    bytes_clear(&out);
+    err = rule_json_describe(&table, (struct slice){"\0\1d\0\0\0", 6}, &out);
+    CHECK(err == ERR_OK || err == ERR_LIMIT);
+    err = rule_json_describe(&table, text, &out);
+    CHECK(err == ERR_OK || err == ERR_LIMIT || err == ERR_INVALID);
+    bytes_fini(&out);
+    rule_table_fini(&table);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static const struct options_rules options = {.database = "d", .interval_ms = 1000};
+    struct slice text = {size > 0 ? (const char *)data : "", size};
+    struct notifier_url url;
+    struct rule_set *set;
+
+    expand(text);
+    CHECK(notifier_http_url(text, &url) != ERR_OK || (url.port > 0 && url.host[0] != '\0'));
+    CHECK(notifier_http_judge(text) != ERR_END || size < 12);
+    CHECK(rule_set_new(&options, &set) == ERR_OK);
+    restore(set, text);
+    if (rule_file_read(set, "r.yml", text) == ERR_OK)
+        describe(set, text);
+    else
+        CHECK(strncmp(err_detail(), "r.yml:", 6) == 0);
+    rule_set_unref(set);
+    return 0;
+}

@@ -1,0 +1,96 @@
+#include <criterion/criterion.h>
+
+#include "node/rules/rule_file.h"
+#include "node/rules/rule_state.h"
+#include "node/rules/rule_table.h"
+
+#define LONG "{name: a, rules: [{alert: A, expr: up}, {alert: B, expr: up}, {alert: C, expr: up}]}"
+
+static struct rule_table table = {.resend_ms = 3000, .bytes_max = 1000};
+static struct rule_request request;
+static int64_t now_ms = 1000000000;
+
+static void release(void)
+{
+    rule_table_fini(&table);
+}
+
+TestSuite(rule_table, .fini = release);
+
+static void use(const char *text)
+{
+    static const struct options_rules options = {.database = "default", .interval_ms = 1000};
+    struct rule_set *set;
+
+    cr_assert_eq(rule_set_new(&options, &set), ERR_OK);
+    cr_assert_eq(rule_file_read(set, "r.yml", slice_from_text(text)), ERR_OK);
+    cr_assert(rule_table_use(&table, set));
+    rule_set_unref(set);
+}
+
+/* Evaluate what is due, with one firing alert each or with an error. Returns the rules' names. */
+static const char *run(enum err err)
+{
+    static char order[32];
+    struct bytes state = {0};
+    size_t count = 0;
+
+    rule_state_put(&state, &(struct rule_alert){.ms = {[RULE_ACTIVE] = 1, [RULE_FIRED] = 1}});
+    while (rule_table_choose(&table, now_ms, &request)) {
+        struct rule_outcome outcome = {
+            .error = {err, "why"}, .is_decided = err == ERR_OK, .now_ms = request.now_ms};
+
+        order[count++] = table.set->rules[request.rule].name.data[0];
+        (void)rule_table_finish(&table, request.rule, &outcome, rule_slice(&state), now_ms, 1);
+    }
+    order[count] = '\0';
+    bytes_fini(&state);
+    return order;
+}
+
+Test(rule_table, groups_take_turns_at_aligned_times)
+{
+    int64_t first_ms;
+
+    use("groups: [" LONG ", {name: b, rules: [{alert: X, expr: up}]}]");
+    cr_assert_str_eq(run(ERR_OK), "AXBC");
+    cr_assert(request.restores && request.now_ms <= now_ms && request.now_ms > now_ms - 1000);
+    cr_assert_eq(request.room, 1000 - 3 * table.rules[0].state.size);
+    first_ms = request.now_ms;
+    cr_assert_str_eq(run(ERR_OK), "");
+    now_ms += 3000;
+    cr_assert_str_eq(run(ERR_OK), "XABC");
+    cr_assert(!request.restores && request.now_ms == first_ms + 3000 && table.missed == 4);
+    table.generation++;
+    now_ms += 1000;
+    (void)run(ERR_OK);
+    cr_assert(request.restores);
+    now_ms -= 3600000;
+    cr_assert_eq(strlen(run(ERR_OK)), 4, "a clock that is set back must not stop the rules");
+}
+
+Test(rule_table, retries_are_bounded_and_a_failure_keeps_the_alerts)
+{
+    use("groups: [" LONG "]");
+    (void)run(ERR_OK);
+    now_ms += 1000;
+    for (int i = 0; i < RULE_RETRIES_MAX; i++, now_ms += RULE_RETRY_MS)
+        cr_assert_str_eq(run(ERR_UNAVAILABLE), "A");
+    cr_assert_eq(table.failures, 0);
+    cr_assert_str_eq(run(ERR_UNAVAILABLE), "ABCA");
+    cr_assert(table.failures == 3 && table.rules[1].firing == 1);
+    cr_assert_str_eq(table.rules[1].error, "why");
+}
+
+Test(rule_table, unchanged_alerts_are_resent_and_survive_a_reload)
+{
+    use("groups: [" LONG "]");
+    for (int i = 0; i < 7; i++, now_ms += 1000) {
+        (void)run(ERR_OK);
+        cr_assert_eq(table.rules[2].unsent != 0, i % 3 == 0);
+        table.rules[2].unsent = 0;
+    }
+    use("groups: [{name: a, rules: [{alert: C, expr: down}, {alert: D, expr: up}]}]");
+    cr_assert(table.rules[0].firing == 1 && table.rules[1].firing == 0);
+    cr_assert_eq(table.bytes, table.rules[0].state.size);
+}
