@@ -15,10 +15,11 @@ from peers.usage import usage_of
 from uplink_runs import ends, parser_of, verify
 
 FIELDS = 10
+SETTINGS = "storage: {seal_bytes: 4MiB}\n"  # So that a short run has seals.
 
 
 def measure(programs: str, seconds: float, has_uplink: bool, drains: bool) -> dict[str, float]:
-    with ends(programs) as (near, center), Link(center.ports()) as link, contextlib.ExitStack() as stack:
+    with ends(programs, SETTINGS) as (near, center), Link(center.ports()) as link, contextlib.ExitStack() as stack:
         site, pid = Site(near, center), near.nodes[0].process.pid
         site.write("first v=1")
         if has_uplink:
@@ -35,7 +36,7 @@ def measure(programs: str, seconds: float, has_uplink: bool, drains: bool) -> di
             verify(site, gateway)
     return {"million values/s": values / used.seconds / 1e6, "CPU ns for each value": used.cpu_seconds / values * 1e9,
             "bytes written for each value": used.written_bytes / values,
-            "bytes stored for each value": stored / max(1, sealed_rows * FIELDS)}
+            "bytes stored for each value": stored / (sealed_rows * FIELDS)}
 
 
 def main() -> None:
@@ -48,7 +49,7 @@ def main() -> None:
     print(f"{'':30}{'no uplink':>12}{'link down':>12}{'difference':>12}  (target: within 5 %)")
     for name in turns[0][0]:
         without, down = (statistics.median(turn[i][name] for turn in turns) for i in (0, 1))
-        print(f"{name:30}{without:12.3f}{down:12.3f}{100 * (down - without) / (without or 1):+10.1f} %")
+        print(f"{name:30}{without:12.3f}{down:12.3f}{100 * (down - without) / without:+10.1f} %")
 
 
 if __name__ == "__main__":

@@ -55,15 +55,15 @@ def counts(center: Center) -> list[int]:
 
 def main() -> None:
     parser = parser_of(__doc__)
-    parser.add_argument("--sites", type=int, default=50, help="at most 1000")
+    parser.add_argument("--sites", type=int, default=50, help="they share one source node, which limits their number")
     parser.add_argument("--series", type=int, default=SERIES)
     parser.add_argument("--every", type=int, default=10, help="seconds")
     parser.add_argument("--seconds", type=float, default=60)
     options = parser.parse_args()
     walks, stop = Walks(options.series), threading.Event()
     with ends(options.bin, "limits: {connections: 4096}\n", center_nodes=3) as (near, center), \
-            concurrent.futures.ThreadPoolExecutor() as pool, contextlib.ExitStack() as stack:
-        sites = [Site(near, center, f"ship-{number}", f"plant{number}") for number in range(options.sites)]
+            concurrent.futures.ThreadPoolExecutor(8) as pool, contextlib.ExitStack() as stack:
+        sites = list(pool.map(lambda n: Site(near, center, f"ship-{n}", f"plant{n}"), range(options.sites)))
         for site in sites:
             site.keys["every"] = f"{options.every}s"
         idle = observe(center, 5)
