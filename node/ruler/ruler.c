@@ -146,7 +146,8 @@ static enum err get_fence(struct ruler *ruler, struct job_fence *fence)
 static void evaluate(struct ruler *ruler)
 {
     const struct options *options = &ruler->worker->node->options;
-    struct rule_request request = {.plain_tables = options->prometheus.plain_tables,
+    struct rule_request request = {.site = ruler->worker->node->cluster,
+                                   .plain_tables = options->prometheus.plain_tables,
                                    .lookback_ms = options->prometheus.lookback_ms};
     int64_t now_ms = now_ms_of(ruler);
     struct job_fence fence = {0};

@@ -104,7 +104,8 @@ static enum err begin(struct rule_job *own, struct job_env *env)
     enum err err;
 
     if (own->request.restores)
-        time_ms = rule_rows_query(own->request.set, own->rule, own->outcome.now_ms, &text);
+        time_ms = rule_rows_query(own->request.set, own->rule, own->request.site,
+                                  own->outcome.now_ms, &text);
     own->phase = RESTORING;
     err = text.failed      ? check_room(own, &text)
           : text.size == 0 ? begin_expression(own, env)
@@ -194,8 +195,8 @@ static enum job_next write_rows(struct rule_job *own, struct job_env *env)
                           env->write.rejected));
     while (!job_has_enough_rows(env) && rule_state_next(&own->unwritten, &alert)) {
         if (rule_state_has_rows(&alert))
-            rule_rows_put(own->request.set, own->rule, &alert, own->outcome.now_ms,
-                          &env->write.rows);
+            rule_rows_put(own->request.set, own->rule, own->request.site, &alert,
+                          own->outcome.now_ms, &env->write.rows);
     }
     if (env->write.rows.bytes.size > 0)
         return JOB_WRITE;

@@ -18,6 +18,7 @@
 struct rule_request {
     struct rule_set *set; /* The job takes a reference. */
     uint32_t rule;
+    uint64_t site;       /* The hash of cluster.id. */
     int64_t now_ms;      /* The evaluation time. A later one that is known already replaces it. */
     struct slice state;  /* Copied. */
     int64_t known_ms;    /* The time of that state; 0: there is none. */

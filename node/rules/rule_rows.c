@@ -100,8 +100,8 @@ static void put_sample(struct job_rows *rows, struct slice metric, struct slice 
     put_float(rows, "value", bits);
 }
 
-static void put_checkpoint(struct job_rows *rows, const struct rule *rule,
-                           const struct rule_alert *alert, int64_t now_ms)
+static void put_checkpoint(struct job_rows *rows, uint64_t rule_id, const struct rule_alert *alert,
+                           int64_t now_ms)
 {
     struct bytes text = {0};
     char id[17];
@@ -113,7 +113,7 @@ static void put_checkpoint(struct job_rows *rows, const struct rule *rule,
         bytes_put(&text, part.data, part.size);
         bytes_put_u8(&text, ',');
     }
-    (void)snprintf(id, sizeof id, "%016" PRIx64, rule->id);
+    (void)snprintf(id, sizeof id, "%016" PRIx64, rule_id);
     job_rows_series(rows, slice_from_text(CHECKPOINT),
                     (struct tag[]){{slice_from_text("alert"), rule_slice(&text)},
                                    {slice_from_text("rule"), slice_from_text(id)}},
@@ -126,7 +126,7 @@ static void put_checkpoint(struct job_rows *rows, const struct rule *rule,
     bytes_fini(&text);
 }
 
-void rule_rows_put(const struct rule_set *set, const struct rule *rule,
+void rule_rows_put(const struct rule_set *set, const struct rule *rule, uint64_t site,
                    const struct rule_alert *alert, int64_t now_ms, struct job_rows *rows)
 {
     int64_t time_ms = now_ms - set->groups[rule->group].offset_ms;
@@ -139,7 +139,7 @@ void rule_rows_put(const struct rule_set *set, const struct rule *rule,
                    phase != RULE_INACTIVE ? float_to_bits(alert->value) : PROMQL_ABSENT_BITS);
         return;
     }
-    put_checkpoint(rows, rule, alert, now_ms);
+    put_checkpoint(rows, rule->id ^ site, alert, now_ms);
     if (alert->left != RULE_INACTIVE)
         put_sample(rows, alerts, alert->labels, alert->left, time_ms, PROMQL_ABSENT_BITS);
     if (phase != RULE_INACTIVE)
@@ -150,8 +150,8 @@ void rule_rows_put(const struct rule_set *set, const struct rule *rule,
 
 /* ---- Restoring ----------------------------------------------------------------------------- */
 
-int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, int64_t now_ms,
-                        struct bytes *text)
+int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, uint64_t site,
+                        int64_t now_ms, struct bytes *text)
 {
     const struct rule_group *group = &set->groups[rule->group];
 
@@ -159,7 +159,7 @@ int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, int
         template_value_put(text,
                            "last_over_time({__table__=\"" CHECKPOINT "\", rule=\"%016" PRIx64
                            "\"}[%" PRId64 "ms])",
-                           rule->id, RULE_OUTAGE_MS + RULE_AHEAD_MS + group->interval_ms);
+                           rule->id ^ site, RULE_OUTAGE_MS + RULE_AHEAD_MS + group->interval_ms);
         return now_ms + RULE_AHEAD_MS;
     }
     if (!rule->shares_name) {

@@ -7,8 +7,9 @@
  *     ALERTS_CHECKPOINT,rule=ID,alert=TEXT evaluated=,active=,fired=,resolved=,missing=,sample=
  *
  * A checkpoint is one row, so it is stored whole or not at all. Its times (enum rule_time) are
- * floats in milliseconds. ID has 16 hex digits. TEXT has each name and value of the alert's labels
- * as SIZE:BYTES and a comma. A series that ends gets a staleness marker.
+ * floats in milliseconds. ID has 16 hex digits: the rule's ID xor `site`, the hash of cluster.id,
+ * so that a center ignores the checkpoints that its uplinks bring. TEXT has each name and value of
+ * the alert's labels as SIZE:BYTES and a comma. A series that ends gets a staleness marker.
  *
  * Thread   Any.
  */
@@ -29,13 +30,13 @@ void rule_rows_label(const struct rule_set *set, const struct rule *rule, struct
                      double value, struct bytes *list);
 
 /** Add the rows of an alert for an evaluation time. */
-void rule_rows_put(const struct rule_set *set, const struct rule *rule,
+void rule_rows_put(const struct rule_set *set, const struct rule *rule, uint64_t site,
                    const struct rule_alert *alert, int64_t now_ms, struct job_rows *rows);
 
 /** Append the PromQL that finds what earlier evaluations have stored, and return when to evaluate
  * it. Nothing is appended for a recording rule whose series cannot be told from another's. */
-int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, int64_t now_ms,
-                        struct bytes *text);
+int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, uint64_t site,
+                        int64_t now_ms, struct bytes *text);
 
 /** Turn its result into a state. Series that no rule has written are skipped. `latest_ms` is
  * raised to the last evaluation time. ERR_NO_MEMORY. */
