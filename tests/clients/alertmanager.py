@@ -45,10 +45,12 @@ def kill_evaluator(site: Cluster, when: str) -> None:
 
 def check(site: Cluster, hook: Receiver) -> None:
     site.nodes[0].write("/write", f"oven,id=7 temp=261.5 {time.time_ns()}")
-    since = seconds(wait_until(lambda: active(site.nodes[0], "OvenHot"), "the alert is not pending")[0]["activeAt"])
+    wait_until(lambda: active(site.nodes[0], "OvenHot"), "the alert is not pending")
+    since = seconds(active(site.nodes[0], "OvenHot")[0]["activeAt"])
     time.sleep(max(0.0, since + FOR_S / 2 - time.time()))
     kill_evaluator(site, "halfway through `for`")
-    arrived, _, _, firing = wait_until(lambda: hook.requests, "the webhook is not called")[0]
+    wait_until(lambda: hook.requests, "the webhook is not called")
+    arrived, _, _, firing = hook.requests[0]
     starts = firing["alerts"][0]["startsAt"]
     print(f"for: {FOR_S} s; startsAt is {seconds(starts) - since:.3f} s after activeAt, and the webhook was called "
           f"{arrived - since:.2f} s after it")
