@@ -135,6 +135,9 @@ void rule_rows_put(const struct rule_set *set, const struct rule *rule, uint64_t
     struct slice alerts = slice_from_text("ALERTS");
 
     if (!rule->is_alert) {
+        /* An earlier evaluation for this time has stored a sample that this one does not have. */
+        if (phase != RULE_INACTIVE && promql_is_absent(alert->value))
+            return;
         put_sample(rows, rule->name, alert->labels, RULE_INACTIVE, time_ms,
                    phase != RULE_INACTIVE ? float_to_bits(alert->value) : PROMQL_ABSENT_BITS);
         return;
@@ -170,7 +173,8 @@ int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, uin
     return now_ms - group->offset_ms;
 }
 
-/* The series of a recording rule are those whose last sample is at one of its group's times. */
+/* The series of a recording rule are those whose last sample is at one of its group's times.
+ * Their values are not known. */
 static void restore_series(const struct rule_group *group, const struct promql_set *found,
                            struct bytes *state)
 {
@@ -182,6 +186,7 @@ static void restore_series(const struct rule_group *group, const struct promql_s
         if (ms > 0 && rule_set_slot(group, ms) == ms)
             rule_state_put(state,
                            &(struct rule_alert){.labels = found->series[i].labels,
+                                                .value = promql_absent(),
                                                 .ms = {[RULE_EVALUATED] = ms, [RULE_ACTIVE] = ms}});
     }
 }

@@ -70,3 +70,39 @@ Test(rule_rows, restoring_skips_malformed_labels)
         bytes_fini(&labels[i]);
     bytes_fini(&state);
 }
+
+/* Restore a recorded series whose last sample is at 8.5 s. */
+static struct bytes restore_series(void)
+{
+    struct promql_series series = {.labels = slice_from_text(LABELS), .values = &(double){8.5}};
+    struct promql_set found = {.series = &series, .count = 1};
+    struct bytes state = {0};
+    int64_t latest_ms = 0;
+
+    cr_assert_eq(rule_rows_restore(&set, &(struct rule){.id = 1}, &found, &latest_ms, &state),
+                 ERR_OK);
+    return state;
+}
+
+Test(rule_rows, a_repeated_evaluation_keeps_a_sample_that_it_does_not_produce)
+{
+    struct bytes state = restore_series();
+
+    for (int64_t now_ms = 9000; now_ms <= 10000; now_ms += 1000) {
+        struct rule_timing timing = {.now_ms = now_ms, .for_ms = INT64_MAX};
+        struct job_rows rows = {0};
+        struct bytes next = {0};
+        struct rule_alert alert;
+        struct slice rest;
+
+        (void)rule_state_advance(rule_slice(&state), (struct slice){0}, &timing, &next);
+        bytes_fini(&state);
+        state = next;
+        rest = rule_slice(&state);
+        cr_assert(rule_state_next(&rest, &alert));
+        rule_rows_put(&set, &(struct rule){.name = {"r", 1}}, 0, &alert, now_ms, &rows);
+        cr_assert_eq(rows.bytes.size > 0, now_ms > 9000, "only the next one writes, to end it");
+        job_rows_fini(&rows);
+    }
+    bytes_fini(&state);
+}
