@@ -146,8 +146,7 @@ static enum err get_fence(struct ruler *ruler, struct job_fence *fence)
 static void evaluate(struct ruler *ruler)
 {
     const struct options *options = &ruler->worker->node->options;
-    struct rule_request request = {.site = ruler->worker->node->cluster,
-                                   .plain_tables = options->prometheus.plain_tables,
+    struct rule_request request = {.plain_tables = options->prometheus.plain_tables,
                                    .lookback_ms = options->prometheus.lookback_ms};
     int64_t now_ms = now_ms_of(ruler);
     struct job_fence fence = {0};
@@ -304,6 +303,7 @@ enum err ruler_open(struct worker *worker)
     if (ruler == NULL)
         return err_set(ERR_NO_MEMORY, "no memory to evaluate rules");
     ruler->worker = worker;
+    ruler->table.site = worker->node->cluster;
     ruler->table.resend_ms = options->resend_ms;
     ruler->table.bytes_max = share < STATE_BYTES_MAX ? (size_t)share : STATE_BYTES_MAX;
     ruler->job.done = job_done;

@@ -119,8 +119,8 @@ static enum err restore(struct rule_job *own, struct job_env *env)
     struct bytes merged = {0};
     struct rule_timing timing;
     enum err err =
-        rule_rows_restore(own->request.set, own->rule, &promql_eval_result(own->eval)->set,
-                          &own->outcome.now_ms, &own->result);
+        rule_rows_restore(own->request.set, own->rule, own->request.site,
+                          &promql_eval_result(own->eval)->set, &own->outcome.now_ms, &own->result);
 
     if (err != ERR_OK)
         return err;

@@ -175,15 +175,15 @@ int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, uin
 
 /* The series of a recording rule are those whose last sample is at one of its group's times.
  * Their values are not known. */
-static void restore_series(const struct rule_group *group, const struct promql_set *found,
-                           struct bytes *state)
+static void restore_series(const struct rule_group *group, uint64_t site,
+                           const struct promql_set *found, struct bytes *state)
 {
     for (uint32_t i = 0; i < found->count; i++) {
         double seconds = found->series[i].values[0];
         int64_t ms = fabs(seconds) < TIME_MAX_MS / 1000 ? llround(seconds * 1000) : 0;
 
         ms += group->offset_ms;
-        if (ms > 0 && rule_set_slot(group, ms) == ms)
+        if (ms > 0 && rule_set_slot(group, site, ms) == ms)
             rule_state_put(state,
                            &(struct rule_alert){.labels = found->series[i].labels,
                                                 .value = promql_absent(),
@@ -292,12 +292,12 @@ static void restore_alerts(const struct rule_set *set, const struct rule *rule,
     free(series);
 }
 
-enum err rule_rows_restore(const struct rule_set *set, const struct rule *rule,
+enum err rule_rows_restore(const struct rule_set *set, const struct rule *rule, uint64_t site,
                            const struct promql_set *found, int64_t *latest_ms, struct bytes *state)
 {
     if (rule->is_alert)
         restore_alerts(set, rule, found, latest_ms, state);
     else
-        restore_series(&set->groups[rule->group], found, state);
+        restore_series(&set->groups[rule->group], site, found, state);
     return rule_state_sort(state);
 }

@@ -41,7 +41,7 @@ int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, uin
 /** Turn its result into a state. Series that no rule has written are skipped. `latest_ms` is
  * raised to the last evaluation time. ERR_NO_MEMORY. */
 MUST_CHECK enum err rule_rows_restore(const struct rule_set *set, const struct rule *rule,
-                                      const struct promql_set *found, int64_t *latest_ms,
-                                      struct bytes *state);
+                                      uint64_t site, const struct promql_set *found,
+                                      int64_t *latest_ms, struct bytes *state);
 
 #endif

@@ -104,9 +104,9 @@ void rule_set_unref(struct rule_set *set)
     free(set);
 }
 
-int64_t rule_set_slot(const struct rule_group *group, int64_t now_ms)
+int64_t rule_set_slot(const struct rule_group *group, uint64_t site, int64_t now_ms)
 {
-    int64_t phase_ms = (int64_t)(group->id % (uint64_t)group->interval_ms);
+    int64_t phase_ms = (int64_t)((group->id ^ site) % (uint64_t)group->interval_ms);
     int64_t late_ms = (now_ms - phase_ms) % group->interval_ms;
 
     return now_ms - (late_ms < 0 ? late_ms + group->interval_ms : late_ms);

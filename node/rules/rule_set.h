@@ -64,8 +64,9 @@ void rule_set_unref(struct rule_set *set); /* NULL is allowed. */
 MUST_CHECK enum err rule_set_keep(struct rule_set *set, struct slice *text);
 
 /** The last evaluation time of a group that is not after `now_ms`. Groups are spread over their
- * interval by their IDs. */
-int64_t rule_set_slot(const struct rule_group *group, int64_t now_ms);
+ * interval by their IDs and the site's, so a center can tell its recorded series from those that
+ * uplinks bring from sites with the same files. */
+int64_t rule_set_slot(const struct rule_group *group, uint64_t site, int64_t now_ms);
 
 /** Take the next entry off a setting that is a list. False: there is none. */
 bool rule_set_next_entry(const char **list, struct slice *ret_entry);

@@ -89,7 +89,7 @@ static void wake_group(struct rule_table *table, uint32_t at, int64_t now_ms)
 {
     const struct rule_group *group = &table->set->groups[at];
     struct rule_group_run *run = &table->groups[at];
-    int64_t slot_ms = rule_set_slot(group, now_ms);
+    int64_t slot_ms = rule_set_slot(group, table->site, now_ms);
 
     if (now_ms < run->slot_ms - RULE_AHEAD_MS) /* The clock was set back. */
         forget_group(table, at);
@@ -123,6 +123,7 @@ bool rule_table_choose(struct rule_table *table, int64_t now_ms, struct rule_req
         return false;
     best->turn = ++table->turns;
     request->set = table->set;
+    request->site = table->site;
     request->rule = group->first + group->count - best->left;
     run = &table->rules[request->rule];
     request->now_ms = best->slot_ms;

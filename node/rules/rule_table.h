@@ -42,8 +42,9 @@ struct rule_group_run {
     uint64_t running_ns, duration_ns; /* Of this evaluation so far, and of the last whole one. */
 };
 
-/** With `resend_ms` and `bytes_max`, and the rest zeroed, it has no rules. */
+/** With `site`, `resend_ms` and `bytes_max`, and the rest zeroed, it has no rules. */
 struct rule_table {
+    uint64_t site; /* The hash of cluster.id. */
     int64_t resend_ms;
     size_t bytes_max, bytes;       /* Of all states. */
     struct rule_set *set;          /* Counted. */

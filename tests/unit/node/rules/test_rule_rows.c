@@ -61,7 +61,7 @@ Test(rule_rows, restoring_skips_malformed_labels)
         series[i] =
             (struct promql_series){.labels = rule_slice(&labels[i]), .values = &values[i / 3]};
     }
-    cr_assert_eq(rule_rows_restore(&set, &rule, &found, &latest_ms, &state), ERR_OK);
+    cr_assert_eq(rule_rows_restore(&set, &rule, 0, &found, &latest_ms, &state), ERR_OK);
     rest = rule_slice(&state);
     cr_assert(rule_state_next(&rest, &alert) && rest.size == 0 && latest_ms == 9000);
     cr_assert(is(alert.labels, LABELS) && alert.value == 2.5);
@@ -72,21 +72,21 @@ Test(rule_rows, restoring_skips_malformed_labels)
 }
 
 /* Restore a recorded series whose last sample is at 8.5 s. */
-static struct bytes restore_series(void)
+static struct bytes restore_series(uint64_t site)
 {
     struct promql_series series = {.labels = slice_from_text(LABELS), .values = &(double){8.5}};
     struct promql_set found = {.series = &series, .count = 1};
     struct bytes state = {0};
     int64_t latest_ms = 0;
 
-    cr_assert_eq(rule_rows_restore(&set, &(struct rule){.id = 1}, &found, &latest_ms, &state),
+    cr_assert_eq(rule_rows_restore(&set, &(struct rule){.id = 1}, site, &found, &latest_ms, &state),
                  ERR_OK);
     return state;
 }
 
 Test(rule_rows, a_repeated_evaluation_keeps_a_sample_that_it_does_not_produce)
 {
-    struct bytes state = restore_series();
+    struct bytes state = restore_series(0);
 
     for (int64_t now_ms = 9000; now_ms <= 10000; now_ms += 1000) {
         struct rule_timing timing = {.now_ms = now_ms, .for_ms = INT64_MAX};
@@ -104,5 +104,13 @@ Test(rule_rows, a_repeated_evaluation_keeps_a_sample_that_it_does_not_produce)
         cr_assert_eq(rows.bytes.size > 0, now_ms > 9000, "only the next one writes, to end it");
         job_rows_fini(&rows);
     }
+    bytes_fini(&state);
+}
+
+Test(rule_rows, a_center_leaves_the_recorded_series_of_other_sites_alone)
+{
+    struct bytes state = restore_series(0x0f);
+
+    cr_assert_eq(state.size, 0);
     bytes_fini(&state);
 }
