@@ -19,6 +19,7 @@
 #include "node/promql/parse/promql_check.h"
 #include "node/promql/parse/promql_duration.h"
 #include "node/promql/parse/promql_token.h"
+#include "storage/base/clk.h"
 #include "storage/base/utf8.h"
 #include "storage/catalog/pattern.h"
 
@@ -27,6 +28,7 @@ struct parser {
     struct promql_token token;
     enum err err;
     uint32_t depth, pattern_count;
+    int64_t patterns_began_ms; /* clk_thread_ms() at the first regular expression. */
     bool in_duration;
 };
 
@@ -290,6 +292,22 @@ static struct promql_names parse_names(struct parser *parser)
 
 /* ---- Selectors ----------------------------------------------------------------------------- */
 
+/* The parser cannot pause, and the text of a pattern says little about its time to compile. */
+static enum err admit_pattern(struct parser *parser)
+{
+    if (parser->pattern_count++ == 0)
+        parser->patterns_began_ms = clk_thread_ms();
+    else if (parser->pattern_count > PROMQL_PATTERNS_MAX)
+        return err_set(ERR_LIMIT, "the expression has more than %d regular expressions",
+                       PROMQL_PATTERNS_MAX);
+    else if (clk_thread_ms() - parser->patterns_began_ms > PROMQL_PATTERNS_MS_MAX)
+        return err_set(
+            ERR_LIMIT,
+            "the regular expressions take over %d ms to compile: use fewer or simpler ones",
+            PROMQL_PATTERNS_MS_MAX);
+    return ERR_OK;
+}
+
 static void add_matcher(struct parser *parser, struct promql_node *node, struct slice name,
                         uint32_t op, struct slice value)
 {
@@ -297,10 +315,8 @@ static void add_matcher(struct parser *parser, struct promql_node *node, struct 
 
     if (parser->err != ERR_OK)
         return;
-    if (query_op_has_pattern(op) && ++parser->pattern_count > PROMQL_PATTERNS_MAX)
-        err = err_set(ERR_LIMIT, "the expression has more than %d regular expressions",
-                      PROMQL_PATTERNS_MAX);
-    else
+    err = query_op_has_pattern(op) ? admit_pattern(parser) : ERR_OK;
+    if (err == ERR_OK)
         err = selector_add(node->selector, parser->tree->arena.memory, name, op, value);
     if (err != ERR_OK)
         (void)fail_at(parser, node->line, node->column, err);

@@ -10,6 +10,7 @@
  *
  * Limits   The text has at most pattern_text_max() bytes, the tree PROMQL_NODES_MAX nodes and a
  *          depth of PROMQL_DEPTH_MAX, and PROMQL_PATTERNS_MAX regular expressions in matchers.
+ *          None of those is begun after PROMQL_PATTERNS_MS_MAX of CPU time.
  * Memory   The job's account. The tree does not borrow from the text.
  * Thread   The job's. A finished tree does not change.
  */
@@ -21,6 +22,7 @@
 #include "node/query/arena.h"
 
 enum { PROMQL_NODES_MAX = 4096, PROMQL_DEPTH_MAX = 256, PROMQL_PATTERNS_MAX = 512 };
+enum { PROMQL_PATTERNS_MS_MAX = 500 };
 /* In one list. Operators go through a list for each series, and cannot pause within it. */
 enum { PROMQL_NAMES_MAX = 128 };
 

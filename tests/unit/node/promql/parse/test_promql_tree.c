@@ -155,6 +155,7 @@ Test(promql_tree, size_and_depth_are_limited)
     expect_limit("a", "+a", PROMQL_DEPTH_MAX, "256 levels");
     expect_limit("label_join(a", ",''", PROMQL_NODES_MAX, "4096 terms");
     expect_limit("a", "+a{b=~'c',b=~'c',b=~'c'}", 171, "512 regular expressions");
+    expect_limit("a", "+a{b=~`\\pL{99}`,b=~`\\pL{99}`,b=~`\\pL{99}`}", 170, "ms to compile");
     expect_limit("a * on () group_left (b", ",b", PROMQL_NAMES_MAX, "128 label names");
     expect_limit("a", " ", pattern_text_max(), "over the limit");
 }
