@@ -48,7 +48,8 @@ def seeds(golden):
     for name in ("report_v1", "cutoffs_v1"):
         yield "reports", name, (golden / f"{name}.bin").read_bytes()
     yield "marks", "entry", (golden / "entry_mark_v1.bin").read_bytes()
-    yield "uplink_spans", "state", b"\1\1\0" + (golden / "uplink_state_v1.bin").read_bytes()
+    for name in ("uplink_state_v1", "uplink_state_v1_full"):
+        yield "uplink_spans", name, b"\1\1\0" + (golden / f"{name}.bin").read_bytes()
     yield "retire_order", "entry", (golden / "entry_retire_v1.bin").read_bytes()
     for name in ("rejoin_v1", "rejoin_v2"):
         yield "rejoin", name, (golden / f"{name}.bin").read_bytes()

@@ -7,15 +7,20 @@
 
 static struct uplink_spans spans;
 
-static struct mark golden_mark(char *room, size_t size)
+static struct mark read_mark(const char *path, char *room, size_t size)
 {
-    FILE *file = fopen(GOLDEN_DIR "/uplink_state_v1.bin", "rb");
+    FILE *file = fopen(path, "rb");
     struct mark mark = {.range_count = 2, .ranges = {{INT64_MIN, 90, 500}, {14, 800, 0}}};
 
     cr_assert_not_null(file);
     mark.state = (struct slice){room, fread(room, 1, size, file)};
     fclose(file);
     return mark;
+}
+
+static struct mark golden_mark(char *room, size_t size)
+{
+    return read_mark(GOLDEN_DIR "/uplink_state_v1.bin", room, size);
 }
 
 Test(uplink_spans, version_1_is_read_and_written_as_it_was)
@@ -37,6 +42,22 @@ Test(uplink_spans, version_1_is_read_and_written_as_it_was)
     cr_assert_eq(uplink_spans_write(&spans, &written, &state), ERR_OK);
     cr_assert(slice_equal(written.state, mark.state) && written.range_count == 2);
     cr_assert_arr_eq(written.ranges, mark.ranges, 2 * sizeof *mark.ranges);
+    bytes_fini(&state);
+}
+
+Test(uplink_spans, so_are_its_optional_members)
+{
+    char room[256];
+    struct mark mark = read_mark(GOLDEN_DIR "/uplink_state_v1_full.bin", room, sizeof room);
+    struct mark written = {0};
+    struct bytes state = {0};
+
+    cr_assert_eq(uplink_spans_read(&spans, &mark), ERR_OK);
+    cr_assert(spans.horizon_ns == -7 && spans.history == 0xabcdef);
+    cr_assert(spans.refill.restores && spans.refill.from_ns == 12);
+    cr_assert(spans.refill.tombstone == 400 && spans.span[1].sent_ns == 3000);
+    cr_assert_eq(uplink_spans_write(&spans, &written, &state), ERR_OK);
+    cr_assert(slice_equal(written.state, mark.state));
     bytes_fini(&state);
 }
 
