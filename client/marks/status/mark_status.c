@@ -227,7 +227,7 @@ static const struct {
     {"millrace_uplink_losses_total", "counter", "lost", AS_GAP,
      "Times that retention removed unsent rows from a shard"},
     {"millrace_uplink_refused_rows_total", "counter", "refused", AS_GAP,
-     "Rows that were skipped because the target can never accept them"},
+     "Rows that the target can never accept, and deletes that were not fully forwarded"},
     {"millrace_uplink_deletes_waiting", "gauge", "deletes_waiting", AS_NUMBER,
      "Deletes that the uplink has yet to forward"},
     {"millrace_uplink_deletes_skipped", "gauge", "deletes_skipped", AS_GAP,

@@ -309,8 +309,8 @@ groups:
           > max by (site, uplink, database) (millrace_uplink_refused_rows_total{job="millrace"} offset 1h)
         labels: {severity: warning}
         annotations:
-          summary: "The target of uplink {{ $labels.uplink }} of site {{ $labels.site }} has refused rows"
-          action: "'millrace uplink status' names the range and the reason. Remove that, and run 'millrace uplink resend'."
+          summary: "Uplink {{ $labels.uplink }} of site {{ $labels.site }} has skipped rows or a delete"
+          action: "'millrace uplink status' names the range and the reason. Resend the rows, or repeat the delete."
 
       - alert: MillraceUplinkDeletesSkipped
         expr: max by (site, uplink, database) (millrace_uplink_deletes_skipped{job="millrace"}) > 0
