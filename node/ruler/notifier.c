@@ -193,8 +193,10 @@ static enum err send_request(struct notifier *notifier)
     build_body(notifier);
     if (body->failed)
         return err_set(ERR_NO_MEMORY, "no memory for a request");
-    if (notifier->alerts == 0)
-        return ERR_CANCELED;
+    if (notifier->alerts == 0) {
+        end_request(notifier, ERR_CANCELED, true); /* A retry would find nothing either. */
+        return ERR_OK;
+    }
     err = notifier_http_head(notifier->options, &notifier->url, body->size, head);
     if (err != ERR_OK)
         return err;

@@ -158,6 +158,8 @@ static bool adopt(struct rule_table *table, uint32_t at, const struct rule_outco
         run->firing += rule_state_phase(&alert) == RULE_FIRING;
         has_notice |= alert.ms[RULE_FIRED] != 0;
     }
+    if (!has_notice)
+        run->unsent = run->sending = 0;
     if (has_notice && (outcome->has_news || was_restored ||
                        outcome->now_ms - run->notified_ms >= table->resend_ms)) {
         run->unsent = UINT8_MAX;

@@ -94,3 +94,15 @@ Test(rule_table, unchanged_alerts_are_resent_and_survive_a_reload)
     cr_assert(table.rules[0].firing == 1 && table.rules[1].firing == 0);
     cr_assert_eq(table.bytes, table.rules[0].state.size);
 }
+
+Test(rule_table, an_alert_that_is_forgotten_before_it_is_sent_needs_no_request)
+{
+    use("groups: [" LONG "]");
+    (void)run(ERR_OK);
+    table.rules[0].sending = 1;
+    now_ms += RULE_RESOLVED_KEPT_MS;
+    cr_assert(rule_table_choose(&table, now_ms, &request) && table.rules[0].unsent != 0);
+    (void)rule_table_finish(&table, 0, &(struct rule_outcome){.is_decided = true, .now_ms = now_ms},
+                            (struct slice){0}, now_ms, 1);
+    cr_assert(table.rules[0].unsent == 0 && table.rules[0].sending == 0);
+}
