@@ -283,7 +283,9 @@ static enum err read_labels(struct file *file, const yaml_node_t *node, enum pur
     struct bytes labels = {0};
     enum err err = node == NULL ? ERR_OK : gather(file, node, 0, &mapping);
 
-    for (uint32_t i = 0; i < mapping.count && err == ERR_OK; i++) {
+    /* Aliases can repeat a long value. rule_set_keep() reports the limit. */
+    for (uint32_t i = 0; i < mapping.count && err == ERR_OK && labels.size <= RULE_SET_BYTES_MAX;
+         i++) {
         const yaml_node_t *key = mapping.keys[i], *value = mapping.values[i];
 
         if (!promql_tree_is_label_name(text_of(key)) ||

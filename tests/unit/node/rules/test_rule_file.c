@@ -111,3 +111,17 @@ Test(rule_file, a_glob_may_match_nothing_but_a_path_must_exist)
     with = (struct options_rules){.external_labels = "a=b, site"};
     cr_assert_eq(rule_file_load(&with, &set), ERR_INVALID);
 }
+
+Test(rule_file, aliases_cannot_multiply_labels_beyond_the_limit)
+{
+    struct bytes text = {0};
+
+    bytes_put_text(&text, "groups: [{name: a, labels: {a: &x ");
+    while (text.size < RULE_SET_BYTES_MAX / 6)
+        bytes_put_text(&text, "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx");
+    /* Reading stops before the invalid name. */
+    bytes_put_text(&text, ", b: *x, c: *x, d: *x, e: *x, f: *x, g: *x, __name__: a}}]");
+    bytes_put_u8(&text, 0);
+    cr_assert_eq(read_text((const char *)text.data), ERR_LIMIT, "%s", err_detail());
+    bytes_fini(&text);
+}
