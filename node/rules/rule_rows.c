@@ -162,8 +162,10 @@ int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, uin
         template_value_put(text,
                            "last_over_time({__table__=\"" CHECKPOINT "\", rule=\"%016" PRIx64
                            "\"}[%" PRId64 "ms])",
-                           rule->id ^ site, RULE_OUTAGE_MS + RULE_AHEAD_MS + group->interval_ms);
-        return now_ms + RULE_AHEAD_MS;
+                           rule->id ^ site,
+                           RULE_OUTAGE_MS + RULE_AHEAD_MS + 2 * group->interval_ms);
+        /* The present is up to an interval later, and the previous one may have been shorter. */
+        return now_ms + group->interval_ms + RULE_AHEAD_MS;
     }
     if (!rule->shares_name) {
         bytes_put_text(text, "timestamp({__name__=");

@@ -114,3 +114,15 @@ Test(rule_rows, a_center_leaves_the_recorded_series_of_other_sites_alone)
     cr_assert_eq(state.size, 0);
     bytes_fini(&state);
 }
+
+/* The evaluation time may be a whole interval ago, and the predecessor's interval was shorter. */
+Test(rule_rows, restoring_finds_checkpoints_that_are_newer_than_the_evaluation_time)
+{
+    struct bytes query = {0};
+
+    group.interval_ms = 300000;
+    cr_assert_eq(rule_rows_query(&set, &rule, 0, 9000, &query), 9000 + 300000 + RULE_AHEAD_MS);
+    bytes_put_u8(&query, 0);
+    cr_assert_not_null(strstr((const char *)query.data, "[4260000ms]"));
+    bytes_fini(&query);
+}
