@@ -20,7 +20,13 @@
     - name: Nodes
       ansible.builtin.import_role: {name: pki}
 
-    - name: Gateways, which read the CA certificates when they start
+# A play of its own, so that the nodes have reloaded their certificates.
+- name: Gateways, which read the CA certificates when they start
+  hosts: millrace
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Gateway
       ansible.builtin.include_role: {name: gateway, tasks_from: release}
       when: millrace_gateway | default({}) | length > 0 or millrace_uplinks | default([]) | length > 0
 
