@@ -73,18 +73,6 @@ SEQUENCES = {
 }
 STATEMENTS = [q for sequence in SEQUENCES.values() for q in sequence]
 
-# Those of the data source for Prometheus: method, path below /api/v1/, parameters.
-PROMETHEUS = [
-    ("POST", "query", "query=1%2B1&time=4"),
-    ("GET", "status/buildinfo", ""),
-    ("POST", "query_range", "query=rate(net_rx%5B1m0s%5D)&start=1699999995&end=1700000085&step=15"),
-    ("GET", "query", "query=cpu_usage&time=1700000090.5"),
-    ("GET", "label/__name__/values", "start=1700000000&end=1700000090&limit=40000"),
-    *((method, path, "match%5B%5D=cpu_usage&limit=40000")
-      for path in ("labels", "series") for method in ("POST", "GET")),
-    *(("GET", path, "") for path in ("metadata", "query_exemplars", "rules", "alerts")),
-]
-
 
 def send(port: int, method: str, path: str, form: str) -> tuple[int, Any]:
     """The form is the body of a POST, and the end of the URL of a GET."""

@@ -343,9 +343,9 @@ def test_a_stranger_is_refused_before_its_payload_comes(site):
 
 
 def test_marks_need_the_role_of_their_kind_and_their_database(site):
-    site.add("sender", "reader,writer", "--db", "mill")
-    site.admin("db", "create", "mill")
-    site.admin("query", "CREATE RETENTION POLICY raw ON mill DURATION 1d REPLICATION 1")
+    site.add("sender", "reader,writer", "--db", "yard")
+    site.admin("db", "create", "yard")
+    site.admin("query", "CREATE RETENTION POLICY raw ON yard DURATION 1d REPLICATION 1")
     site.wait_known()
 
     def allowed(who, op, database):
@@ -356,12 +356,12 @@ def test_marks_need_the_role_of_their_kind_and_their_database(site):
             responses = [exchange(secure, mark_frame(0, op, kind, database)) for kind in (POSITION, UPLINK, ROLLUP)]
         return [(kind, payload[0]) != (ERROR, DENIED) for kind, payload in responses]
 
-    assert allowed("writer", GET, "mill") == allowed("writer", REMOVE, "mill") == [False] * 3
-    assert allowed("reader", GET, "mill") == allowed("reader", LIST, "") == [True] * 3
-    assert allowed("reader", REMOVE, "mill") == [True, False, False]
-    assert allowed("sender", REMOVE, "mill") == allowed("sender", REMOVE, "mill/raw") == [True, True, False]
+    assert allowed("writer", GET, "yard") == allowed("writer", REMOVE, "yard") == [False] * 3
+    assert allowed("reader", GET, "yard") == allowed("reader", LIST, "") == [True] * 3
+    assert allowed("reader", REMOVE, "yard") == [True, False, False]
+    assert allowed("sender", REMOVE, "yard") == allowed("sender", REMOVE, "yard/raw") == [True, True, False]
     assert allowed("sender", GET, "plant") == allowed("sender", LIST, "") == [False] * 3
-    assert allowed("admin", REMOVE, "mill") == [True] * 3
+    assert allowed("admin", REMOVE, "yard") == [True] * 3
 
 
 @pytest.mark.parametrize("who", ["nobody", "reader.crt", "writer.crt"])

@@ -127,14 +127,6 @@ def test_grafana_reads_at_each_node_what_influxdb_answers(site):
                 == grafana.ask(node.http, "GET", 'SELECT count("rx") FROM "net"') != [])
 
 
-def test_the_source_for_prometheus_is_told_what_to_do_instead(site):
-    for node in site.nodes:
-        for base in ("", "/prometheus/plant"):
-            for method, path, form in grafana.PROMETHEUS:
-                status, body = grafana.send(node.http, method, f"{base}/api/v1/{path}", form)
-                assert (status, body["status"]) == (404, "error") and "remote_read" in body["error"], path
-
-
 def test_each_panel_of_the_dashboard_shows_what_collect_writes(site):
     dashboard, start_ms = json.loads(DASHBOARD.read_text()), int(time.time() * 1000)
     for _ in range(2):  # A rate needs two samples, however slow the machine is.

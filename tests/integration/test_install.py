@@ -5,6 +5,7 @@ import shutil
 import pytest
 
 from harness import BIN, ROOT, cannot_run, output_of, run
+from harness.tls import Pki
 
 BUILD = BIN.resolve().parent
 
@@ -33,6 +34,8 @@ def test_the_example_of_the_gateway_is_valid(prefix):
     output_of(prefix / "bin/millrace-gateway", "--config", config, "--check")
     example = config.read_text().partition("# modbus:")
     config.write_text((example[1] + example[2]).replace("\n# ", "\n").removeprefix("# "))
+    shutil.copy(Pki(prefix / "pki").path("ca.crt"), config.with_name("hq-ca.crt"))
+    config.with_name("hq.token").write_text("secret\n")
     output_of(prefix / "bin/millrace-gateway", "--config", config, "--check")
 
 

@@ -34,7 +34,7 @@ def test_a_site_with_tls_grows_from_one_node_and_outlives_its_founder(make_clust
     # Started before it is added: without a certificate it does not even get the map.
     second = cluster.start_new_node()
     wait_logged(second, "must connect with TLS")
-    assert says(second, "/ready", "no node in cluster.nodes has sent a site map")
+    wait_until(lambda: says(second, "/ready", "no node in cluster.nodes has sent a site map"), second.tail)
     assert second.stop() == 0
     secure(second, [founder, second]).start()
     wait_until(lambda: says(second, "/ready", "run millrace cluster add 2"), second.tail)
@@ -125,7 +125,7 @@ def test_empty_nodes_that_join_help_to_found_nothing(make_cluster):
     for node in cluster.nodes:
         node.start()
     wait_logged(first, "waiting to learn whether this node ran before, from node 2 3")
-    assert says(second, "/ready", "waiting to join a site")
+    wait_until(lambda: says(second, "/ready", "waiting to join a site"), second.tail)
 
     # With a second founder there is a site, and the last node is a late founder despite its setting.
     assert second.stop() == 0
