@@ -12,6 +12,7 @@
 #include "node/mqtt/mqtt_subscriber.h"
 #include "node/ports/ports.h"
 #include "node/routing/query.h"
+#include "node/ruler/ruler.h"
 #include "node/worker_turn.h"
 
 static struct worker worker;
