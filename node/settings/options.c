@@ -173,8 +173,7 @@ static struct options_node *own_node(struct options *options)
 static enum err require(const struct options_source *source)
 {
     for (size_t i = 0; i < setting_count; i++) {
-        if (settings[i].initial[0] == '\0' && settings[i].derived == NULL &&
-            !source->given[i])
+        if (settings[i].initial[0] == '\0' && settings[i].derived == NULL && !source->given[i])
             return err_set(ERR_INVALID, "%s is not set. %s", settings[i].path, settings[i].help);
     }
     if (!source->nodes_given || source->options->cluster.node_count == 0)

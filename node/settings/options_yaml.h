@@ -18,9 +18,9 @@ extern const char *const options_yaml_lists[OPTIONS_LISTS]; /* Their paths. */
 /** Where settings are read to, and which of them this source has given. */
 struct options_source {
     struct options *options;
-    const char *name; /* Name of the source for messages, such as "node.yaml". */
+    const char *name;         /* Name of the source for messages, such as "node.yaml". */
     bool given[SETTINGS_MAX]; /* By row of settings[]. */
-    bool nodes_given; /* Whether cluster.nodes was given. */
+    bool nodes_given;         /* Whether cluster.nodes was given. */
 };
 
 /** Read a whole file. ERR_INVALID: the text begins with NAME:LINE. */
