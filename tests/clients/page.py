@@ -8,6 +8,7 @@ import csv
 import math
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -148,6 +149,13 @@ def complete(browser: Browser, *steps: tuple[str, str]) -> str:
     return browser.value("q.value")
 
 
+def completed_functions(browser: Browser, constant: str) -> list[str]:
+    """The names in a list of completion.js."""
+    definition = browser.value("document.scripts[0].text").partition(f"{constant} = words(")[2].partition(";")[0]
+    assert definition
+    return re.findall(r"\w+", definition)
+
+
 def completion(browser: Browser, site: Cluster) -> None:
     open_waves(browser, site.nodes[0])
     assert complete(browser, ("sel", "SELECT"), ("me", "mean"), ("usage_user) FROM c", "cpu"), (" WHERE ho", "host"),
@@ -158,7 +166,7 @@ def completion(browser: Browser, site: Cluster) -> None:
     browser.shoot("completion")
     browser.press(browser.keys.DOWN, browser.keys.ENTER)
     assert browser.value("q.value").endswith(' AND "usage_user"')
-    for name in browser.value("document.scripts[0].text.match(/INFLUXQL_FUNCTIONS = [^;]*/)[0].match(/\\b[a-z]\\w+/g)")[1:]:
+    for name in completed_functions(browser, "INFLUXQL_FUNCTIONS"):
         response = site.nodes[0].post("/query?db=plant", f"q=SELECT+{name}()+FROM+cpu".encode())[1]
         assert "number of arguments" in str(response), (name, response)
 
@@ -188,7 +196,7 @@ def promql(browser: Browser, site: Cluster) -> None:
         assert browser.texts("#result td")[1:] == [cell]
     browser.run("rate(cpu_usage_user")
     browser.see("#error", "parse error")
-    for name in browser.value("document.scripts[0].text.match(/PROMQL_FUNCTIONS = [^;]*/)[0].match(/\\b[a-z]\\w+/g)")[1:]:
+    for name in completed_functions(browser, "PROMQL_FUNCTIONS"):
         response = str(site.nodes[0].get(f"/api/v1/query?query={name}(1,1,1,1,1,1)", site.nodes[0].http)[1])
         assert "unknown function" not in response and "experimental" not in response, (name, response)
     assert "unknown function" in str(site.nodes[0].get("/api/v1/query?query=nope(1)", site.nodes[0].http)[1])
@@ -231,8 +239,8 @@ def downloads(browser: Browser, site: Cluster) -> None:
     write(site.nodes[0], "".join(f"wide a=1,b=1,c=1,d=1,e=1,f=1,g=1,h=1,i=1 {n}\n" for n in range(25000)))
     open_waves(browser, site.nodes[0])
     browser.run("SELECT * FROM notes")
-    assert browser.download(site.dir / "notes").read_text() == site.run(
-        "query", "SELECT * FROM notes", "--db", "plant", "--format", "csv").stdout.replace("table,", "").replace("notes,", "")
+    printed = site.run("query", "SELECT * FROM notes", "--db", "plant", "--format", "csv").stdout
+    assert browser.download(site.dir / "notes").read_text() == printed.replace("table,", "").replace("notes,", "")
     browser.run("SELECT * FROM wide")  # More than the page shows.
     with browser.download(site.dir / "wide").open() as file:
         assert len(list(csv.DictReader(file))) == 25000
@@ -242,8 +250,9 @@ def devices(browser: Browser, site: Cluster) -> None:
     write(site.nodes[0], "".join(
         f'modbus_status,bus=tcp://10.0.0.7:502,device={device} state="{state}",error="{error}",machine="gw-1",'
         f"failed={len(error)}i {int(time.time()) - seconds}\n"
-        for device, state, error, seconds in [("press-1", "timeout", "no response in 500 ms", 70), ("press-1", "ok", "", 9),
-                                              ("meter", "timeout", "no response in 500 ms", 20), ("oven", "ok", "", 7200)]))
+        for device, state, error, seconds in [
+            ("press-1", "timeout", "no response in 500 ms", 70), ("press-1", "ok", "", 9),
+            ("meter", "timeout", "no response in 500 ms", 20), ("oven", "ok", "", 7200)]))
     browser.open(site.nodes[0], "/#health")
     browser.see("#problems", "2 Modbus devices")
     assert (states := browser.texts("#modbus td:nth-child(3)")) == ["timeout", "not reported", "ok"], states
@@ -259,8 +268,9 @@ def tasks(browser: Browser, folder: str) -> None:
     with contextlib.closing(Cluster(f"{folder}/center", nodes=1)) as far, \
             contextlib.closing(Cluster(f"{folder}/ship", nodes=1)) as near:
         node = near.nodes[0]
-        (near.dir / "rules.yml").write_text("groups: [{name: ship, interval: 1s, rules: [{alert: TankFull, expr: tank > 7,"
-                                            " annotations: {summary: '<b>{{ $value }}</b> m'}}]}]")
+        (near.dir / "rules.yml").write_text(
+            "groups: [{name: ship, interval: 1s, rules: [{alert: TankFull, expr: tank > 7,"
+            " annotations: {summary: '<b>{{ $value }}</b> m'}}]}]")
         configure(node, f"mqtt: {{port: {node.native + 4}, database: plant, brokers: [{{name: hall, topics: ['#'], "
                         f"url: 'mqtt://{HOST}:{node.native + 5}'}}]}}\n"
                         f"rules: {{files: [{near.dir}/rules.yml], database: plant}}\n")

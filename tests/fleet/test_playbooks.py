@@ -121,7 +121,8 @@ def test_dashboard_and_alerts_ask_for_what_nodes_tell(fleet):
     # These have samples only with an uplink, only during a problem, and only with a broker.
     asked = [name for name in asked if not name.startswith("millrace_uplink_")]
     asked.remove("millrace_rollup_overdue_seconds")  # Only with a continuous query.
-    assert queries and set(asked) - set(told) == {"millrace_tls_problem", "millrace_mqtt_broker_up"}
+    assert queries and set(asked) - set(told) == {
+        "millrace_tls_problem", "millrace_mqtt_broker_up", "millrace_alertmanager_failing"}
     query = " or ".join(f"({query})" for query in queries).replace("$__rate_interval", "1m").replace("$site", "s1")
     assert "=>" in fleet.lab.ssh("s1n1", f"promtool query instant http://localhost:9090 '{query}'")
 
