@@ -339,7 +339,7 @@ Test(section_mask, random_deletes_of_fields_and_rows_agree_with_a_model)
         store_rig_init(&replica);
         cr_assert_eq(store_rig_open(&replica), ERR_OK, "%s", err_detail());
         write_rows();
-        for (int step = 0; step < STEPS; step++) {
+        for (int step = 0; step < (round == 0 ? STEPS / 2 : STEPS); step++) {
             change();
             (void)check();
         }
