@@ -60,7 +60,12 @@ def first_visit(browser: Browser, site: Cluster) -> None:
     browser.click("#show-health")
     browser.see("#nodes", "this node")
     assert (len(browser.texts("#nodes tr")), len(browser.texts("#shards tr"))) == (4, 5)
-    wait_until(lambda: write(site.nodes[0], waves()) or browser.texts("dd")[1] not in ("0", "…"), "no rate of rows")
+
+    def shows_rate() -> bool:
+        write(site.nodes[0], waves())
+        return browser.texts("dd")[1] not in ("0", "…")
+
+    wait_until(shows_rate, "no rate of rows")
     assert not browser.texts("#problems p")
 
 
