@@ -5,7 +5,8 @@
   ansible.builtin.shell: |
     set -e
     saved=/var/cache/millrace/gateway.started
-    now="{{ millrace_site }} $(dpkg-query --show millrace-gateway) $(cd /etc/millrace; sha256sum gateway.yaml gateway.token tls/ca.crt 2>&1 || true)"
+    sums=$(cd /etc/millrace; sha256sum gateway.yaml gateway.token tls/ca.crt 2>&1 || true)
+    now="{{ millrace_site }} $(dpkg-query --show millrace-gateway) $sums"
     if systemctl is-enabled --quiet millrace-gateway && systemctl is-active --quiet millrace-gateway &&
         [ "$now" = "$(cat $saved 2>/dev/null)" ]; then
       exit 0
