@@ -39,5 +39,5 @@ bool metric_name_is_label(struct slice tag, const char *label)
     char name[RANGE_NAME_ROOM];
 
     return slice_equal((struct slice){name, range_labels_put_classic(name, 0, tag, false)},
-                       slice_of(label));
+                       slice_from_text(label));
 }
