@@ -187,8 +187,8 @@ linters() {
 }
 
 simulations() {
-    tests release millrace-sim sim
-    tests asan millrace-sim sim
+    tests release simulators sim
+    tests asan simulators sim
 }
 
 if wanted quick; then quick_suite; fi

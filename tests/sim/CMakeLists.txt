@@ -98,3 +98,5 @@ foreach(rule fence refill)
     set_tests_properties(sim.uplink_without_${rule} PROPERTIES
         LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION "${any}")
 endforeach()
+
+add_custom_target(simulators DEPENDS millrace-sim millrace-uplink-sim)
