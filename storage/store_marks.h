@@ -24,7 +24,7 @@
 #include "storage/store.h"
 
 enum {
-    STORE_READERS_MAX = 16,
+    STORE_READERS_MAX = 64,      /* Of all databases; one gateway runs as many uplinks. */
     STORE_READER_MS = 60 * 1000, /* How long a reader counts after its last query. */
     STORE_CUTS_MAX = 64,
 };

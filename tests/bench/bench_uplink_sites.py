@@ -81,8 +81,10 @@ def main() -> None:
         wait_until(lambda: counts(center) == [seconds * options.series] * len(sites), lambda: counts(center),
                    pause_max=1)
         verify(sites[0], sites[0].gateway(2))
+        twice = 100 * applied_rows(center) / (seconds * options.series * len(sites)) - 100
         print(f"{len(sites)} sites of {options.series * len(FIELDS)} values/s, every {options.every} s; "
-              f"{100 * applied_rows(center) / (seconds * options.series * len(sites)) - 100:.2f} % sent twice")
+              f"{twice:.2f} % sent twice")
+        assert twice < 5 or len(sites) > 64, "the source's seals ignore the positions of some uplinks"
     print(f"{'one node of three':24}{'no sites':>12}{'all sites':>12}{'each site':>12}")
     for name, value in busy.items():
         print(f"{name:24}{idle[name]:12.2f}{value:12.2f}{(value - idle[name]) / len(sites):12.3f}")
