@@ -87,7 +87,7 @@ struct query_task {
     bool changes;      /* As far as the worker knows. */
     bool gone;         /* The port has freed it. */
     struct query_turn turn;
-    struct erase *erase;          /* Under way. */
+    struct erase *erase;          /* In flight. */
     struct ingest_request *write; /* In flight. */
     struct bytes response;        /* To the last order. */
 
