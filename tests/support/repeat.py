@@ -30,9 +30,9 @@ def run_round(number: int, arguments: list[str]) -> dict[str, bool]:
         sys.exit(f"pytest exited with {code}; see {log}")
     failed: dict[str, bool] = collections.defaultdict(bool)
     for case in tree.parse(report).iter("testcase"):  # A test whose teardown fails is listed twice.
-        if case.find("skipped") is None:
-            name = f"{case.attrib['classname'].split('.')[-1]}::{case.attrib['name']}"
-            failed[name] |= case.find("failure") is not None or case.find("error") is not None
+        bad = case.find("failure") is not None or case.find("error") is not None
+        if bad or case.find("skipped") is None:  # The teardown of a module can fail after a skipped test.
+            failed[f"{case.attrib['classname'].split('.')[-1]}::{case.attrib['name']}"] |= bad
     return failed
 
 

@@ -5,8 +5,9 @@ A unit test program counts as the Criterion tests in it, a pytest file as its te
 everything else as one. A step that failed without a failed test counts as one failure; a linter or
 an inspection that passed, as one test. Skipped tests and steps are named and counted.
 
-    summary.py LOGS             prints each failure with its last lines, then "N passed, N failed"
-                                and, if there are any, ", N skipped"; exits 1 if any failed
+    summary.py LOGS             prints what was skipped, the last lines of each failure, the names of
+                                the failures, and then "N passed, N failed" and, if there are any,
+                                ", N skipped"; exits 1 if any failed
     summary.py --self-test      shows that failures of every kind are counted
 """
 import pathlib
@@ -22,6 +23,7 @@ TELLING = re.compile(
     r"SEED=|^\[----\] +\S|^\[FAIL\]|^\[CRASH|ERROR: |WARNING: Thread|runtime error:")
 TELLING_LINES = 20
 LAST_LINES = 12
+CAUSE_COLUMNS = 200
 
 
 def text_of(case):
@@ -29,18 +31,24 @@ def text_of(case):
     return re.sub(r"\x1b\[[0-9;]*m", "", "".join(case.itertext()))
 
 
-def quote(case):
+def quote(text):
     """What matters of a failure, wherever it stands (seeds, assertions: a list of leaks may follow),
     and the last lines: the log of a node."""
-    lines = [line for line in text_of(case).splitlines() if line.strip()]
+    lines = [line for line in text.splitlines() if line.strip()]
     told = [line for line in lines[:-LAST_LINES] if TELLING.search(line)]
     return ["    " + line for line in told[:TELLING_LINES] + lines[-LAST_LINES:]]
+
+
+def cause(case):
+    """The first line of a failure's message, after a colon. CTest gives no message."""
+    lines = "".join(child.get("message", "") for child in case if child.tag in ("failure", "error")).splitlines()
+    return f": {lines[0][:CAUSE_COLUMNS]}" if lines else ""
 
 
 def outcome(case):
     """(passed, failed) of one <testcase>."""
     bad = case.find("failure") is not None or case.find("error") is not None
-    if case.find("skipped") is not None:
+    if case.find("skipped") is not None and not bad:  # A module's teardown can fail after a skipped test.
         # CTest also calls a program "skipped" that is missing or could not be started.
         on_purpose = case.get("status") is None or \
             case.find("skipped").get("message", "").startswith("SKIP_")
@@ -54,8 +62,8 @@ def outcome(case):
 
 
 def add_up(logs):
-    """(passed, failed, lines to print)"""
-    passed, failed, lines = 0, 0, []
+    """(passed, failed, lines to print). Failures come last, because a CI system may show only the end."""
+    passed, failed, skips, quotes, failures = 0, 0, [], [], []
     steps = logs / "failed-steps"
     failed_steps = steps.read_text().split() if steps.exists() else []
     if (logs / "passed-steps").exists():
@@ -67,21 +75,23 @@ def add_up(logs):
             passed += good
             bad_here += bad
             if bad:
-                lines.append(f"FAILED {case.get('name')} ({path.stem}), "
-                             f"see {path.with_suffix('.log')}")
-                lines += quote(case)
+                quotes += [f"{case.get('name')} ({path.stem}):", *quote(text_of(case))]
+                failures.append(f"FAILED {case.get('name')} ({path.stem}), see {path.with_suffix('.log')}{cause(case)}")
             elif not good:
-                lines.append(f"skipped {case.get('name')} ({path.stem}): {case.find('skipped').get('message')}")
+                skips.append(f"skipped {case.get('name')} ({path.stem}): {case.find('skipped').get('message')}")
         failed += bad_here
         if bad_here and path.stem in failed_steps:
             failed_steps.remove(path.stem)
     for step in failed_steps:
         failed += 1
-        lines.append(f"FAILED {step}, see {logs / step}.log")
+        log = logs / f"{step}.log"
+        if log.exists():
+            quotes += [f"{step}:", *quote(log.read_text(errors="replace"))]
+        failures.append(f"FAILED {step}, see {log}")
     if (logs / "skipped-steps").exists():
-        lines += [f"skipped {step}: {(logs / f'{step}.log').read_text().strip()}"
+        skips += [f"skipped {step}: {(logs / f'{step}.log').read_text().strip()}"
                   for step in (logs / "skipped-steps").read_text().split()]
-    return passed, failed, lines
+    return passed, failed, skips + quotes + failures
 
 
 def totals(passed: int, failed: int, lines: list[str]) -> str:
@@ -98,6 +108,8 @@ def self_test():
         ('<testcase name="a" status="notrun"><skipped message="Unable to find executable"/>'
          "</testcase>", "", (0, 1)),
         ('<testcase name="a"><skipped type="pytest.skip"/></testcase>', "", (0, 0)),
+        ('<testcase name="a"><skipped type="pytest.skip"/><error message="teardown">SEED=7</error></testcase>',
+         "x", (0, 1)),
         ('<testcase name="a"><error message="setup"/></testcase>', "", (0, 1)),
         ('<testcase name="a" status="run"><system-out>Synthesis: Tested: 7 | Passing: 7 | '
          "Failing: 0 | Crashing: 0</system-out></testcase>", "", (7, 0)),
@@ -130,7 +142,12 @@ def self_test():
         if totals(*add_up(pathlib.Path(scratch))) != "2 passed, 0 failed, 1 skipped":
             failures += 1
             print("a skipped step is counted")
-    print(f"self-test: {len(cases) + 2} cases, {failures} failures")
+        pathlib.Path(scratch, "failed-steps").write_text("build\n")
+        pathlib.Path(scratch, "build.log").write_text("no compiler\n")
+        if add_up(pathlib.Path(scratch))[2][-2:] != ["    no compiler", f"FAILED build, see {scratch}/build.log"]:
+            failures += 1
+            print("the output ends with the log and the name of a failed step")
+    print(f"self-test: {len(cases) + 3} cases, {failures} failures")
     return 1 if failures else 0
 
 
