@@ -13,7 +13,7 @@ import urllib.error
 import urllib.request
 
 from .ports import release_ports, reserve_ports
-from .programs import BIN, Load, run, spawn, wait_success
+from .programs import BIN, Load, request_stop, run, spawn, wait_success
 from .waiting import COMMAND_PAUSE, TIMEOUT, past_elections, wait_until
 
 
@@ -67,7 +67,7 @@ class Node:
 
     def stop(self):
         """SIGTERM; the exit code."""
-        self.process.send_signal(signal.SIGTERM)
+        request_stop(self.process)
         return self.wait_exit()
 
     def wait_exit(self):
@@ -324,7 +324,7 @@ class Cluster:
             node.kill()
         for node in self.nodes:
             if node.is_up():
-                node.process.send_signal(signal.SIGTERM)
+                request_stop(node.process)
         for node in self.nodes:
             if node.process is not None:
                 try:

@@ -6,7 +6,7 @@ import struct
 import tempfile
 
 from .frames import AUTH, ERROR, HELLO_OK, ROW, ROW_OK, USE, frame, hello
-from .programs import BIN, must, spawn
+from .programs import BIN, must, request_stop, spawn
 from .waiting import TIMEOUT, wait_until
 
 Answer = collections.namedtuple("Answer", "code retry_ms text")
@@ -118,5 +118,5 @@ class Library:
         return [code for _, code in answers]
 
     def finish(self, others=0):
-        self.process.send_signal(signal.SIGINT)
+        request_stop(self.process, signal.SIGINT)
         assert set(self.verify(others)) == {0}

@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 from typing import Any, Callable, Optional
@@ -39,6 +40,22 @@ def extended(environment: Optional[dict[str, str]]) -> dict[str, str]:
 def spawn(*command: Any, environment: Optional[dict[str, str]] = None, **options: Any) -> "subprocess.Popen[Any]":
     """Start a program with `environment` added to that of the tests. The options are those of subprocess.Popen."""
     return subprocess.Popen(words_of(command), env=extended(environment), **options)
+
+
+def request_stop(process: "subprocess.Popen[Any]", number: int = signal.SIGTERM) -> None:
+    """Send a signal as soon as the program catches or blocks it. Sent earlier, it would kill a program that is
+    still being loaded."""
+    def is_handled() -> bool:
+        if process.poll() is not None:
+            return True
+        try:  # A thread in sigwait() does not show the signal as blocked, but the other threads do.
+            status = "".join(path.read_text() for path in pathlib.Path(f"/proc/{process.pid}/task").glob("*/status"))
+        except OSError:  # A thread has ended.
+            return False
+        return any(int(mask, 16) >> (number - 1) & 1 for mask in re.findall(r"Sig(?:Blk|Cgt):\s(\w+)", status))
+
+    wait_until(is_handled, f"{process.args!r} does not handle signal {number}")
+    process.send_signal(number)
 
 
 def run(*command: Any, data: Any = None, environment: Optional[dict[str, str]] = None,
@@ -88,7 +105,7 @@ class Load(subprocess.Popen):
 
     def stop(self) -> "Load":
         """End the writes early. The generator still awaits its responses, verifies and reports."""
-        self.send_signal(signal.SIGINT)
+        request_stop(self, signal.SIGINT)
         return self
 
     def output(self, code: int = 0) -> str:

@@ -27,3 +27,9 @@ def test_only_an_election_is_retried(final):
 def test_a_cluster_fails_if_a_node_died_by_itself(tmp_path):
     with pytest.raises(AssertionError, match="node 1"), Cluster(tmp_path, nodes=1, shards=1) as cluster:
         cluster.start().nodes[0].process.kill()
+
+
+def test_a_node_that_has_only_just_been_started_stops_cleanly(tmp_path):
+    with Cluster(tmp_path, nodes=1, shards=1) as cluster:
+        cluster.nodes[0].start()
+    assert cluster.nodes[0].process.returncode == 0

@@ -225,6 +225,7 @@ def test_a_backlog_keeps_to_the_cap_and_survives_the_loss_of_a_node(center):
         assert reply.bytes_sent - before.bytes_sent <= cap * (time.monotonic() - start + 0.36)
         assert target.must("digest walk").lines == [f"{field} float 60000" for field in "abcde"]
     other.start()
+    center.cluster.wait_ready()
 
 
 def tags(node):
