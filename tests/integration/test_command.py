@@ -217,6 +217,14 @@ def test_no_two_columns_have_one_name(site):
 
 # ---- The screen ----------------------------------------------------------------------------------
 
+def test_text_from_devices_does_not_control_a_terminal(site):
+    write(site, "bell", ['door note="a\x1b[2J\x9bb" 1700000000'])
+    tail = "tail --db bell --all --once"
+    assert on_terminal(site, tail) == (0, 'door note="a?[2J?b" 1700000000000000000\n')
+    assert "a\x1b[2J\x9bb" in must(site, tail).stdout
+    assert 'note="a?[2J"' in on_terminal(site, r'mqtt try door {"note":"a\u001b[2J"}')[1]
+
+
 def test_tables_fit_a_terminal_and_stay_wide_for_scripts(site):
     for name in ("a-name-of-some-length-too", "n" * 100):
         write(site, name, PUMPS)

@@ -9,6 +9,7 @@
 
 #include "client/cli/admin/cli_mqtt.h"
 #include "client/cli/common/cli.h"
+#include "client/cli/output/cli_print.h"
 #include "client/payload/payload.h"
 #include "client/payload/sparkplug.h"
 #include "client/wire/line_write.h"
@@ -171,10 +172,12 @@ static void print_row(struct trial *trial, const struct payload_result *result, 
         line_write_time(row->time_ns, out);
     else
         bytes_put_u8(out, '\n');
-    if (fits && !out->failed)
-        (void)fwrite(out->data, 1, out->size, stdout);
-    else
+    if (!fits || out->failed)
         (void)fprintf(stderr, "  row %u would be stored, but cannot be shown\n", at + 1);
+    else if (isatty(STDOUT_FILENO))
+        cli_print_clean_lines(stdout, (const char *)out->data, out->size);
+    else
+        (void)fwrite(out->data, 1, out->size, stdout);
 }
 
 /* ---- Messages ------------------------------------------------------------------------------ */

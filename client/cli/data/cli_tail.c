@@ -44,8 +44,6 @@ static const char usage[] =
     "  millrace tail --db plant --name archive --all --once --format jsonl >> plant.jsonl\n"
     "\n" CLI_EXIT_HELP;
 
-#define MS_NS INT64_C(1000000)
-
 enum { COMMIT_EVERY_MS = 1000, RETRY_MS = 1000, SLEEP_MS_MAX = 100 };
 
 struct tail {
@@ -119,7 +117,7 @@ static bool is_temporary(enum millrace_code code)
 
 static void pause_for(int64_t wait_ns)
 {
-    for (int64_t left_ms = wait_ns / MS_NS; left_ms > 0 && !stopping; left_ms -= SLEEP_MS_MAX)
+    for (int64_t left_ms = wait_ns / NS_PER_MS; left_ms > 0 && !stopping; left_ms -= SLEEP_MS_MAX)
         cli_sleep_ms((uint32_t)(left_ms < SLEEP_MS_MAX ? left_ms : SLEEP_MS_MAX));
 }
 
@@ -134,7 +132,7 @@ static int step(struct tail *tail, bool *ret_last)
     last |= caught_up && tail->once;
     got = caught_up ? MILLRACE_OK : got;
     commits = got == MILLRACE_OK && tail->name != NULL &&
-              (last || clk_now_ns() - tail->committed_ns >= COMMIT_EVERY_MS * MS_NS);
+              (last || clk_now_ns() - tail->committed_ns >= COMMIT_EVERY_MS * NS_PER_MS);
     code = flush_output(tail, commits);
     if (code != CLI_OK)
         return code;
@@ -148,7 +146,7 @@ static int step(struct tail *tail, bool *ret_last)
         cli_error("tail", 0, "%s; retrying", millrace_last_error(tail->m));
     tail->retrying = got != MILLRACE_OK;
     if (!last && (caught_up || tail->retrying))
-        pause_for(tail->retrying ? RETRY_MS * MS_NS : tail->every_ns);
+        pause_for(tail->retrying ? RETRY_MS * NS_PER_MS : tail->every_ns);
     *ret_last = last;
     return CLI_OK;
 }
@@ -173,6 +171,7 @@ static int follow(struct tail *tail)
     sigaction(SIGINT, &action, NULL);
     sigaction(SIGTERM, &action, NULL);
     tail->printer.out = stdout;
+    tail->printer.cleans = isatty(STDOUT_FILENO);
     tail->committed_ns = clk_now_ns();
     while (code == CLI_OK && !last)
         code = step(tail, &last);
@@ -250,7 +249,7 @@ static int check(struct tail *tail)
 
 int cli_tail(int argc, char **argv)
 {
-    static struct tail tail = {.every_ns = 100 * MS_NS};
+    static struct tail tail = {.every_ns = 100 * NS_PER_MS};
     const struct cli_option options[] = {
         CLI_CONNECT_OPTIONS(&tail.select.connect),
         {"table", .text = &tail.select.table},
@@ -260,7 +259,7 @@ int cli_tail(int argc, char **argv)
         {"once", .flag = &tail.once},
         {"format", .parse = cli_rows_parse_format, .ctx = &tail.printer.format},
         {"raw", .flag = &tail.printer.verbatim},
-        {"every", .duration_ns = &tail.every_ns, .min = 10 * MS_NS,
+        {"every", .duration_ns = &tail.every_ns, .min = 10 * NS_PER_MS,
          .complaint = "expected a duration of at least 10ms, such as 1s"},
         {"list", .flag = &tail.list},
         {"json", .flag = &tail.json},

@@ -169,10 +169,26 @@ void cli_print_clean(FILE *out, const char *text, size_t size)
 
     for (size_t i = 0; i < shown.size; i++) {
         unsigned char byte = (unsigned char)shown.data[i];
+        /* U+0080 to U+009F are controls too: U+009B begins an escape sequence. */
+        bool is_c1 = byte == 0xc2 && i + 1 < shown.size && (unsigned char)shown.data[i + 1] < 0xa0;
 
-        fputc(byte < 0x20 || byte == 0x7f ? '?' : byte, out);
+        fputc(byte < 0x20 || byte == 0x7f || is_c1 ? '?' : byte, out);
+        i += is_c1;
     }
     bytes_fini(&room);
+}
+
+void cli_print_clean_lines(FILE *out, const char *text, size_t size)
+{
+    const char *end;
+
+    while ((end = memchr(text, '\n', size)) != NULL) {
+        cli_print_clean(out, text, (size_t)(end - text));
+        fputc('\n', out);
+        size -= (size_t)(end + 1 - text);
+        text = end + 1;
+    }
+    cli_print_clean(out, text, size);
 }
 
 static void put_padded(FILE *out, const char *text, size_t size, size_t width, bool right,

@@ -24,8 +24,10 @@ void cli_print_time(int64_t time_ns, char out[CLI_PRINT_CELL_MAX]);
 /** The same by a clock that is so far ahead of UTC. */
 void cli_print_time_ahead(int64_t time_ns, int64_t offset_ns, char out[CLI_PRINT_CELL_MAX]);
 
-/** Print text for a screen: '?' for control bytes, which could move the cursor, or do worse. */
+/** Print text for a screen: '?' for control characters, which a terminal would act on. */
 void cli_print_clean(FILE *out, const char *text, size_t size);
+/** The same, except that newlines stay. */
+void cli_print_clean_lines(FILE *out, const char *text, size_t size);
 /** How many characters cli_print_clean() prints. */
 size_t cli_print_width(const char *text, size_t size);
 

@@ -490,7 +490,10 @@ bool cli_row_print(struct cli_row_printer *printer, const struct cli_row *row)
         printer->raw = true;
         (void)fputs(printer->format == CLI_ROW_LINE ? CLI_ROW_BYTES : "", printer->out);
     }
-    (void)fwrite(line->data, 1, line->size, printer->out);
+    if (printer->cleans)
+        cli_print_clean_lines(printer->out, (const char *)line->data, line->size);
+    else
+        (void)fwrite(line->data, 1, line->size, printer->out);
     printer->bytes += line->size;
     return true;
 }

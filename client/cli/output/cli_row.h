@@ -73,6 +73,7 @@ struct cli_row_printer {
     bool tabs;     /* CSV: a tab is the separator. */
     bool verbatim; /* CSV: formulas are not escaped. */
     bool array;    /* JSON: commas part the rows. The brackets are the caller's. */
+    bool cleans;   /* For a terminal: control characters are printed as '?'. */
     bool raw;      /* Bytes that are not UTF-8 were printed. */
     const struct cli_row_field *fields; /* Borrowed. The fields of the rows that follow. */
     uint32_t field_count;

@@ -135,7 +135,7 @@ static void print_wrapped(const char *text, size_t size, size_t indent)
 void cli_table_print_lines(const char *text)
 {
     if (!isatty(STDOUT_FILENO)) {
-        fputs(text, stdout);
+        cli_print_clean_lines(stdout, text, strlen(text));
         return;
     }
     while (*text != '\0') {
@@ -150,6 +150,7 @@ static void print_fixed(const struct cli_table *table)
 {
     for (size_t at = 0; at < row_count(table); at++) {
         const struct row *row = row_at(table, at);
+        const char *notes = text_at(table, row->notes);
 
         for (size_t i = 0; i < row->count; i++) {
             int width = table->columns[i].width;
@@ -157,7 +158,8 @@ static void print_fixed(const struct cli_table *table)
             printf("%*s%*s", table->columns[i].flags & CLI_TABLE_APART ? 2 : i > 0, "",
                    width < 0 && i + 1 == row->count ? 0 : width, text_at(table, row->cells[i]));
         }
-        printf("\n%s", text_at(table, row->notes));
+        putchar('\n');
+        cli_print_clean_lines(stdout, notes, strlen(notes)); /* They may quote another server. */
     }
 }
 

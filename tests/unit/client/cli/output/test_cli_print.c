@@ -79,6 +79,20 @@ Test(cli_print, table_lines_up_and_shows_no_control_bytes)
     millrace_result_free(result);
 }
 
+Test(cli_print, clean_lines_keep_newlines_and_letters_but_no_other_controls)
+{
+    static const char lines[] =
+        "a\x1b[0m\r\n\n\xc2\x9bz \xc2\xa0\xc2\xb5\xc3\x9b\nLatin-1 \xe4\x90";
+    char *text;
+    size_t size;
+    FILE *file = open_memstream(&text, &size);
+
+    cli_print_clean_lines(file, lines, sizeof lines - 1);
+    cr_assert_str_eq(printed(file, &text),
+                     "a?[0m?\n\n?z \xc2\xa0\xc2\xb5\xc3\x9b\nLatin-1 \xc3\xa4?");
+    free(text);
+}
+
 Test(cli_print, csv_quotes_what_needs_it)
 {
     struct millrace_result *result = make_result();
