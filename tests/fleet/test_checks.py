@@ -20,6 +20,7 @@ MACHINE = {"installed": "", "system": "debian 12", "arch": "amd64", "memory_mib"
            "has_data": False, "lead_s": 0, "addresses": ["192.0.2.1"], "admits_clients": False, "flash": ""}
 DEVICE = {"name": "device", "roles": ["writer"]}
 RUNNING = {"server": 1, "state": "serving", "nodes": [{"server": 1, "host": "192.0.2.1"}]}
+UPLINK = {"name": "hq", "database": "plant"}
 RESTORES = {"millrace_preflight_restores": True}
 
 
@@ -61,6 +62,11 @@ CASES = {
                "millrace_alertmanager": {"urls": ["http://192.0.2.8:9093"], "token": "t"}}, None),
     "rules_interval": ({**look(installed=TODAY), "millrace_rule_files": ["a.yml"],
                         "millrace_rules": {"interval": "soon"}}, "rules.interval"),
+    "uplink": ({"millrace_uplinks": [{**UPLINK, "to": "https://192.0.2.8/write?db=a@b&rp=p"}]}, None),
+    "uplink_user_in_url": ({"millrace_uplinks": [{**UPLINK, "to": "https://u:secret@192.0.2.8/write"}]},
+                           "has credentials in its URL"),
+    "uplink_password_in_url": ({"millrace_uplinks": [{**UPLINK, "to": "https://192.0.2.8/write?u=u&p=secret"}]},
+                               "has credentials in its URL"),
     "other_nodes": (look(stored={"node_ids": [1, 2, 3]}), "the node ids 1, 2, 3, but the inventory lists 1"),
     "other_nodes_in_a_restore": ({**look(stored={"node_ids": [1, 2, 3]}), **RESTORES}, None),
     "zone_with_a_blank": ({"millrace_zone": "rack 1"}, "A millrace_zone has up to 31 letters"),

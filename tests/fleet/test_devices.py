@@ -1,4 +1,8 @@
-"""Site s4, of one host, takes MQTT and CoAP messages and polls a Modbus device. Each test goes on from the last."""
+"""Site s4, of one host, takes MQTT and CoAP messages, polls a Modbus device and sends alerts. Each test goes on from
+the last."""
+import base64
+import http.server
+import json
 import socket
 import socketserver
 import ssl
@@ -15,6 +19,11 @@ from releases import NEXT
 pytestmark = pytest.mark.long
 HOST, CONTROLLER = "s4n1", f"{NETWORK}.4.1"
 PASSWORD = "three-eels-under-the-wheel"
+RULES = """groups:
+  - name: presses
+    rules:
+      - {alert: %s, expr: vector(7), annotations: {summary: "at {{ $value }} bar"}}
+"""
 
 
 class Meter(socketserver.StreamRequestHandler):
@@ -23,6 +32,29 @@ class Meter(socketserver.StreamRequestHandler):
     def handle(self):
         while len(request := self.rfile.read(12)) == 12:
             self.wfile.write(request[:4] + struct.pack(">H2sBH", 5, request[6:8], 2, 42))
+
+
+class Alertmanager(http.server.BaseHTTPRequestHandler):
+    """Keeps the credentials and the content of each alert in its server, by the alert's name."""
+
+    def do_POST(self):
+        for alert in json.loads(self.rfile.read(int(self.headers["Content-Length"]))):
+            self.server.alerts[alert["labels"]["alertname"]] = (self.headers["Authorization"], alert)
+        self.send_response(200)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+@pytest.fixture
+def alerts(lab):
+    with http.server.ThreadingHTTPServer((CONTROLLER, 9093), Alertmanager) as server:
+        server.alerts = {}
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield server.alerts
+        server.shutdown()
 
 
 @pytest.fixture(scope="module")
@@ -70,6 +102,43 @@ def test_devices_publish_and_are_polled(fleet):
         sensor.sendto(b"\x50\x02\x00\x01\xb4tank\xff7.5", (address, 5683))  # POST /tank, not confirmable.
     wait_until(lambda: "value=7.5" in fleet.command("s4", "export"), "the CoAP message is not stored")
     assert changes(fleet.play("site")) == 0
+
+
+def test_rule_files_follow_the_inventory_and_alerts_are_sent(fleet, alerts, tmp_path):
+    def installed():
+        return sorted(path.name for path in fleet.file(HOST, "/etc/millrace/rules").iterdir())
+
+    kept, dropped = tmp_path / "hall[1].yml", tmp_path / "old.yml"  # A name is not a pattern.
+    kept.write_text(RULES % "High")
+    dropped.write_text(RULES % "Old")
+    fleet.sites["s4"].update(
+        millrace_rule_files=[str(kept), str(dropped)],
+        millrace_rules={"database": "plant", "interval": "1s", "external_labels": {"site": "s4"}},
+        millrace_alertmanager={"urls": [f"http://{CONTROLLER}:9093"], "user": "millrace", "password": PASSWORD})
+    output = fleet.play("site", "--diff")
+    assert not warnings(output) and PASSWORD not in output
+    assert fleet.file(HOST, "/etc/millrace/alertmanager/password").stat().st_mode & 0o777 == 0o640
+    wait_until(lambda: {"High", "Old"} <= set(alerts), "no alert arrives")
+    login, alert = alerts["High"]
+    assert login == "Basic " + base64.b64encode(f"millrace:{PASSWORD}".encode()).decode()
+    assert (alert["labels"]["site"], alert["annotations"]["summary"]) == ("s4", "at 7 bar")
+    assert changes(fleet.play("site", "--tags=node")) == 0
+
+    starts = fleet.starts()
+    kept.write_text(RULES % "Higher")
+    fleet.sites["s4"]["millrace_rule_files"] = [str(kept)]
+    fleet.play("site", "--tags=node")
+    wait_until(lambda: "Higher" in alerts, "the rule files are not reloaded")
+    assert installed() == [kept.name] and fleet.starts() == starts
+
+    kept.write_text("groupps: []\n")
+    assert "groupps" in fleet.play("site", "--tags=node", fails=True)
+    assert "Higher" in fleet.file(HOST, f"/etc/millrace/rules/{kept.name}").read_text()
+
+    # The operator may keep the files by other means, and leave only the Alertmanager to the role.
+    fleet.sites["s4"].update(millrace_rule_files=[], millrace_settings={"rules": {"files": ["/etc/millrace/rules/*"]}})
+    fleet.play("site", "--tags=node")
+    assert installed() == [kept.name]
 
 
 def test_the_gateway_is_upgraded_with_its_site(fleet):

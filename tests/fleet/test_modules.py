@@ -105,7 +105,9 @@ def expect_refused(job, settings, reason):
 
 def test_a_restore_replaces_the_data_and_keeps_local_backups(job, backup, tmp_path):
     unpack(job, backup)
-    job.prepare({**settings_of(job.data), "tls": {"cert": "/none", "key": "/none", "ca": "/none", "mode": "demand"}})
+    # A new machine gets these files only after the trial.
+    job.prepare({**settings_of(job.data), "tls": {"cert": "/none", "key": "/none", "ca": "/none", "mode": "demand"},
+                 "alertmanager": {"urls": ["http://127.0.0.1:9093"], "token_file": "/none"}})
     assert (job.data / "shard-0/old").exists()
     job.erase()
     job.install(getpass.getuser())

@@ -111,8 +111,10 @@ def start_isolated(settings: dict[str, Any], data: pathlib.Path) -> None:
     """Starts and stops a node that can reach no other. If memory runs out, the kernel ends it and not the old node."""
     with tempfile.TemporaryDirectory() as folder:
         config, log, socket = (pathlib.Path(folder, name) for name in ("config", "log", "socket"))
-        # The credentials for brokers may not be on the machine yet.
-        trial = {**settings, "mqtt": {**settings["mqtt"], "brokers": []}} if settings.get("mqtt") else settings
+        # The credentials for brokers and Alertmanagers may not be on the machine yet, and rules would write rows.
+        trial = {name: section for name, section in settings.items() if name not in ("rules", "alertmanager")}
+        if trial.get("mqtt"):
+            trial["mqtt"] = {**trial["mqtt"], "brokers": []}
         config.write_text(json.dumps(trial))
         # The certificate for the new site name does not exist yet, and the namespace has no address.
         overrides = [f"node.data_dir={data}", f"listen.admin_socket={socket}", "listen.host=0.0.0.0",

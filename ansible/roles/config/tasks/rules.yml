@@ -25,18 +25,23 @@
   loop: "{{ millrace_rule_files }}"
   notify: Reload the node
 
-- name: Find the rule files that are no longer listed
-  ansible.builtin.find:
-    paths: /etc/millrace/rules
-    excludes: "{{ millrace_rule_files | map('basename') | list }}"
-  register: millrace_config_unlisted
+# Without millrace_rule_files, the folder may have the operator's own files, named in millrace_settings.
+- name: Keep only the listed rule files
+  when: millrace_rule_files | length > 0
+  block:
+    - name: Find the rule files
+      ansible.builtin.find:
+        paths: /etc/millrace/rules
+      register: millrace_config_found
 
-- name: Remove the rule files that are no longer listed
-  ansible.builtin.file:
-    path: "{{ item }}"
-    state: absent
-  loop: "{{ millrace_config_unlisted.files | map(attribute='path') | list }}"
-  notify: Reload the node
+    - name: Remove the rule files that are no longer listed
+      ansible.builtin.file:
+        path: /etc/millrace/rules/{{ item }}
+        state: absent
+      loop: >-
+        {{ millrace_config_found.files | map(attribute='path') | map('basename')
+           | difference(millrace_rule_files | map('basename') | list) }}
+      notify: Reload the node
 
 - name: Credentials for the Alertmanagers
   ansible.builtin.copy:

@@ -16,6 +16,15 @@
     uplink: "{{ millrace_uplinks[item] }}"
     centers: "{{ groups | select('match', '^site_') | reject('eq', millrace_site_group) | list }}"
 
+- name: No address of an uplink has a password
+  ansible.builtin.assert:
+    that: millrace_uplinks[item].to | default('') | string is not search('://[^/]*@|[?&]p=')
+    fail_msg: >-
+      Entry {{ item + 1 }} of millrace_uplinks has credentials in its URL, which all users of the host could read in
+      gateway.yaml. Move them to the keys "user" and "token".
+    quiet: true
+  loop: "{{ range(millrace_uplinks | length) | list }}"
+
 - name: The site can run its uplinks
   ansible.builtin.assert:
     that:
