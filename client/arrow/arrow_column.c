@@ -198,7 +198,7 @@ enum err arrow_column_batch(uint32_t rows, uint32_t count, struct ArrowArray *re
 /* A short result must not keep the memory of a whole batch. */
 static void *trimmed(void *memory, size_t size)
 {
-    void *smaller = realloc(memory, size + 1);
+    void *smaller = realloc(memory, size > 0 ? size : 1); /* A size of 0 would free it. */
 
     return smaller != NULL ? smaller : memory;
 }
@@ -226,12 +226,12 @@ enum err arrow_column_export(struct arrow_column *column, uint32_t rows, struct 
     for (uint32_t i = 0; i <= rows / 8; i++)
         array->null_count -= column->valid[i] == 0xff ? 8 : __builtin_popcount(column->valid[i]);
     if (array->null_count > 0) {
-        data->buffers[0] = trimmed(column->valid, rows / 8);
+        data->buffers[0] = trimmed(column->valid, rows / 8 + 1);
         column->valid = NULL;
     }
     if (column->kind == FIELD_STRING)
         return move_strings(column, rows, data);
-    data->buffers[1] = trimmed(column->values, values_size(column->kind, rows) - 1);
+    data->buffers[1] = trimmed(column->values, values_size(column->kind, rows));
     column->values = NULL;
     if (column->kind != STATEMENT_TAG)
         return ERR_OK;
