@@ -1,16 +1,13 @@
 #include "node/mqtt/mqtt_login.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
+#include "node/settings/secret_file.h"
 #include "storage/base/log_line.h"
 
 struct password {
-    size_t size;
-    char text[MQTT_LOGIN_PASSWORD_MAX + 3]; /* With CR, LF and a byte that shows an excess. */
+    char text[MQTT_LOGIN_PASSWORD_MAX + SECRET_FILE_SPARE];
 };
 
 void mqtt_login_client_id(const struct options *options, const struct options_broker *broker,
@@ -25,22 +22,9 @@ void mqtt_login_client_id(const struct options *options, const struct options_br
 
 static enum err read_password(const char *path, struct password *password)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* A FIFO must not stop the worker. */
-    ssize_t size = fd < 0 ? -1 : read(fd, password->text, sizeof password->text);
-    int error = errno;
+    enum err err = secret_file_read(path, password->text, MQTT_LOGIN_PASSWORD_MAX);
 
-    if (fd >= 0)
-        (void)close(fd);
-    if (size < 0)
-        return err_set(ERR_IO, "password_file %s: %s", path, strerror(error));
-    size -= size > 0 && password->text[size - 1] == '\n';
-    size -= size > 0 && password->text[size - 1] == '\r';
-    password->size = (size_t)size;
-    if (size == 0 || size > MQTT_LOGIN_PASSWORD_MAX ||
-        memchr(password->text, '\n', password->size) != NULL)
-        return err_set(ERR_INVALID, "password_file %s: expected one line of 1 to %d bytes", path,
-                       MQTT_LOGIN_PASSWORD_MAX);
-    return ERR_OK;
+    return err == ERR_OK ? ERR_OK : err_wrap(err, "password_file");
 }
 
 static void report(enum err err, const struct tls_keys *keys)
@@ -104,7 +88,8 @@ enum err mqtt_login_put_connect(const struct options *options, const struct opti
         connect.user = slice_from_text(broker->user);
     if (broker->password_file[0] != '\0') {
         err = read_password(broker->password_file, &password);
-        connect.password = (struct slice){password.text, password.size};
+        if (err == ERR_OK)
+            connect.password = slice_from_text(password.text);
     }
     mqtt_packet_set(&connect.properties, MQTT_SESSION_EXPIRY, UINT32_MAX); /* Never. */
     mqtt_packet_set(&connect.properties, MQTT_RECEIVE_MAXIMUM, MQTT_LOGIN_RECEIVE_MAXIMUM);

@@ -1,13 +1,11 @@
 #include "node/ruler/notifier_http.h"
 
 #include <ctype.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "client/wire/quote.h"
 #include "node/rules/template/template_value.h"
+#include "node/settings/secret_file.h"
 #include "storage/text/base64.h"
 
 enum err notifier_http_url(struct slice text, struct notifier_url *ret_url)
@@ -44,27 +42,6 @@ enum err notifier_http_url(struct slice text, struct notifier_url *ret_url)
     return ERR_OK;
 }
 
-/* Append the one line of a file to a string with room for it and three more bytes. */
-static enum err read_secret(const char *path, char *text)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* A FIFO must not stop the worker. */
-    char *secret = text + strlen(text);
-    ssize_t size = fd < 0 ? -1 : read(fd, secret, NOTIFIER_SECRET_MAX + 3);
-    int error = errno;
-
-    if (fd >= 0)
-        (void)close(fd);
-    if (size < 0)
-        return err_set(ERR_IO, "%s: %s", path, strerror(error));
-    size -= size > 0 && secret[size - 1] == '\n';
-    size -= size > 0 && secret[size - 1] == '\r';
-    secret[size] = '\0';
-    if (size == 0 || size > NOTIFIER_SECRET_MAX || strcspn(secret, "\r\n") != (size_t)size)
-        return err_set(ERR_INVALID, "%s: expected one line of 1 to %d bytes", path,
-                       NOTIFIER_SECRET_MAX);
-    return ERR_OK;
-}
-
 static enum err put_credentials(const struct options_alertmanager *options, struct bytes *out)
 {
     char text[OPTIONS_PATH_MAX + NOTIFIER_SECRET_MAX + 8] = "";
@@ -78,7 +55,8 @@ static enum err put_credentials(const struct options_alertmanager *options, stru
         return ERR_OK;
     if (is_basic)
         (void)snprintf(text, sizeof text, "%s:", options->user);
-    err = read_secret(is_basic ? options->password_file : options->token_file, text);
+    err = secret_file_read(is_basic ? options->password_file : options->token_file,
+                           text + strlen(text), NOTIFIER_SECRET_MAX);
     if (err == ERR_OK) {
         bytes_put_text(out, is_basic ? "Authorization: Basic " : "Authorization: Bearer ");
         if (is_basic)
