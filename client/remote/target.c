@@ -15,14 +15,6 @@
 
 enum { TEXTS = 10 };
 
-const char *target_reason_name(enum target_reason reason)
-{
-    static const char *const names[TARGET_REASONS] = {"too_old", "too_large", "unwritable",
-                                                      "rejected"};
-
-    return names[reason];
-}
-
 /* ---- Life ---------------------------------------------------------------------------------- */
 
 static const char **text_at(struct target_options *options, size_t at)

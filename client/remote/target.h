@@ -52,9 +52,6 @@ enum target_reason {
     TARGET_REASONS
 };
 
-/** "too_old", "too_large", "unwritable", "rejected". Static. */
-const char *target_reason_name(enum target_reason reason);
-
 /** Values that were skipped; a page that is repeated reports them again. Borrowed during the
  * callback. */
 struct target_refusal {

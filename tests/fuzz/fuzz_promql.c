@@ -7,7 +7,7 @@
  * A printed tree parses to one that prints the same, a result is a valid set, and all memory is
  * refunded.
  */
-#include "node/promql/parse/promql_print.h"
+#include "tests/support/promql_print.h"
 #include "tests/support/promql_rig.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,7 +1,7 @@
 # What tests of several layers share. Linked by every unit test; what a test does not use is not
 # pulled in, so entries and contents, which call the layers above base, cost others nothing.
 add_library(test_support STATIC certs.c contents.c entries.c golden_columns.c mem_disk.c mem_file.c mem_names.c
-    port.c query_rig.c scan_digest.c seed.c store_rig.c world.c world_answer.c)
+    port.c promql_print.c query_rig.c scan_digest.c seed.c store_rig.c world.c world_answer.c)
 target_link_libraries(test_support PUBLIC base PRIVATE warnings)
 target_compile_definitions(test_support PRIVATE TESTS_DIR="${PROJECT_SOURCE_DIR}/tests")
 

@@ -37,8 +37,11 @@ enum { WORDS_MAX = 5, WALK_FIELDS = 5 };
 
 static void on_refusal(void *ctx, const struct target_refusal *refusal)
 {
+    static const char *const reasons[TARGET_REASONS] = {"too_old", "too_large", "unwritable",
+                                                        "rejected"};
+
     (void)ctx;
-    printf("%s %.*s %" PRId64 " %" PRId64 " %" PRIu64 "\t%s\n", target_reason_name(refusal->reason),
+    printf("%s %.*s %" PRId64 " %" PRId64 " %" PRIu64 "\t%s\n", reasons[refusal->reason],
            TEXT(refusal->table), refusal->first_ns, refusal->last_ns, refusal->values,
            refusal->text);
 }
@@ -277,7 +280,8 @@ int main(int argc, char **argv)
 
     (void)argc;
     (void)signal(SIGPIPE, SIG_IGN);
-    err = (target_http_is_url(options.to) ? target_http_new : target_site_new)(&options, &target);
+    err =
+        (strstr(options.to, "://") != NULL ? target_http_new : target_site_new)(&options, &target);
     report(target, err);
     while (target != NULL && fgets(command, sizeof command, stdin) != NULL) {
         char *words[WORDS_MAX], *rest = NULL;

@@ -21,12 +21,6 @@
 
 #include "client/remote/target.h"
 
-/** Whether an address begins with http:// or https://. */
-static inline bool target_http_is_url(const char *to)
-{
-    return strncmp(to, "http://", 7) == 0 || strncmp(to, "https://", 8) == 0;
-}
-
 /** Check the options and create the target, without connecting. ERR_INVALID, ERR_NO_MEMORY. */
 MUST_CHECK enum err target_http_new(const struct target_options *options,
                                     struct target **ret_target);

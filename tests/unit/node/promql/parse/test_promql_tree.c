@@ -1,8 +1,8 @@
 /* The parser and its checks, seen through the printer. */
 #include <criterion/criterion.h>
 
-#include "node/promql/parse/promql_print.h"
 #include "storage/catalog/pattern.h"
+#include "tests/support/promql_print.h"
 
 /* The printed tree, or the error. Borrowed until the next call. */
 static const char *parse(const char *text, enum err expected)

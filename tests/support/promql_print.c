@@ -1,4 +1,4 @@
-#include "node/promql/parse/promql_print.h"
+#include "tests/support/promql_print.h"
 
 #include <math.h>
 #include <stdio.h>

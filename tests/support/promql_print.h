@@ -5,8 +5,8 @@
  *
  * Thread   Any.
  */
-#ifndef NODE_PROMQL_PARSE_PROMQL_PRINT_H
-#define NODE_PROMQL_PARSE_PROMQL_PRINT_H
+#ifndef TESTS_SUPPORT_PROMQL_PRINT_H
+#define TESTS_SUPPORT_PROMQL_PRINT_H
 
 #include "node/promql/parse/promql_tree.h"
 #include "storage/base/bytes.h"
