@@ -68,6 +68,18 @@ def test_local_up_saves_nothing_that_cannot_start(site, tmp_path):
     assert list(tmp_path.iterdir()) == []
 
 
+def test_local_up_ignores_the_tls_settings_for_other_sites(tmp_path):
+    base, config = reserve_ports(4), tmp_path / "client.conf"
+    config.write_text("tls-ca = /nonexistent/ca.crt\n")
+    try:
+        up = millrace("local", "up", "--dir", tmp_path / "site", "--nodes", 1, "--shards", 1, "--base-port", base,
+                      environment={"MILLRACE_CONFIG": str(config), "MILLRACE_TLS_CERT": "/nonexistent/client.crt"})
+    finally:
+        millrace("local", "down", "--dir", tmp_path / "site")
+        release_ports(base)
+    assert up.returncode == 0, up.stderr
+
+
 def test_a_backup_rejects_the_nodes_of_another_site(site, tmp_path):
     base = reserve_ports(4)
     try:

@@ -638,10 +638,10 @@ int cli_local(int argc, char **argv)
         return code;
     if (cli_site_init(&site, arguments.dir) != ERR_OK)
         return fail();
-    /* A local site has no TLS, whatever the environment says for other sites. */
-    unsetenv("MILLRACE_TLS_CA");
-    unsetenv("MILLRACE_TLS_CERT");
-    unsetenv("MILLRACE_TLS_KEY");
+    /* A local site has no TLS. Empty variables also override client.conf, unlike missing ones. */
+    if (setenv("MILLRACE_TLS_CA", "", 1) != 0 || setenv("MILLRACE_TLS_CERT", "", 1) != 0 ||
+        setenv("MILLRACE_TLS_KEY", "", 1) != 0)
+        return cli_error("local", CLI_FAILED, "out of memory");
     if (strcmp(arguments.action, "add") != 0) {
         sigaction(SIGINT, &action, NULL);
         sigaction(SIGTERM, &action, NULL);
