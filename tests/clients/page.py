@@ -142,6 +142,9 @@ def links_and_history(browser: Browser, site: Cluster) -> None:
     browser.shoot("history")
     browser.click("#clear-history")
     assert not browser.texts("#history-card") and browser.value("localStorage.history") == "[]"
+    browser.value("(q.value = 'SHOW DATABASES', editor.requestSubmit(), q.value = 'typed while it runs')")
+    wait_until(lambda: browser.value("localStorage.history") != "[]", "the query is not remembered")
+    assert browser.value("JSON.parse(localStorage.history)[0].q") == "SHOW DATABASES"
 
 
 def complete(browser: Browser, *steps: tuple[str, str]) -> str:

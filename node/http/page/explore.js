@@ -89,8 +89,9 @@ async function run(signal) {
 
 // Only what the user has written goes into the history.
 async function submit(signal) {
+  const state = readState();
   await run(signal);
-  remember(readState());
+  if (state.q.trim()) remember(state);
   showHistory(recall);
 }
 
