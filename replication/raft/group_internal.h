@@ -69,7 +69,7 @@ struct group_peer {
     bool probing;          /* The peer has refused entries, and accepted none since. */
     uint32_t forgot;       /* How often the peer has refused what it once acknowledged. */
     uint64_t forgot_ms;    /* When the first of the refusals in `forgot` came. */
-    struct group_message *waiting, **waiting_tail; /* They wait for their entries, in order. */
+    struct group_message *waiting, **waiting_tail; /* For payloads or guard_learner(), in order. */
 };
 
 struct group_load {

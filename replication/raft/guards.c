@@ -366,6 +366,23 @@ bool guard_dead(const struct group *group, const struct raft_server *server)
     return false;
 }
 
+/* LEARNER, S1. The core lets no learner campaign. If one has the newest log, and a candidate's
+ * configuration has it as a voter, it denies a vote that may be needed, and nobody leads. Such a
+ * configuration is an earlier leader's uncommitted promotion, or the one before an uncommitted
+ * demotion. Seen in 1 of 20,000 simulated sites.
+ * Rule: a learner gets no uncommitted entry until the leader has committed one of its own term, and
+ * its configuration. A quorum of voters then has logs that supersede those configurations. */
+bool guard_learner(const struct group *group, uint64_t server, uint64_t last)
+{
+    const struct raft_server *member;
+
+    if (!on(group, GUARD_LEARNER) || last <= group->raft.commit_index ||
+        (guard_ownterm(group) && group->raft.configuration_uncommitted_index == 0))
+        return false;
+    member = group_server(group, server);
+    return member != NULL && member->role != RAFT_VOTER;
+}
+
 /* ---- Start, disk, time --------------------------------------------------------------------- */
 
 /* MUTE, S0: ours. A server that lost its log forgot what it acknowledged. With its vote, a

@@ -58,7 +58,8 @@
     X(FOUNDER, 30)     \
     X(EXPIRE, 31)      \
     X(RETAIN, 32)      \
-    X(DEAD, 33)
+    X(DEAD, 33)        \
+    X(LEARNER, 34)
 
 /* There are more bits than an enum holds. */
 #define GUARD_BIT(name, bit) static const uint64_t GUARD_##name = UINT64_C(1) << (bit);
@@ -133,6 +134,8 @@ uint64_t guard_retain(const struct group *group, const struct raft_server *serve
 uint64_t guard_retain_told(const struct group *group, uint64_t all_have);
 /** DEAD: the leader neither keeps entries for this server nor waits for its responses. */
 bool guard_dead(const struct group *group, const struct raft_server *server);
+/** LEARNER: the entries up to `last` may not go to this server yet. */
+bool guard_learner(const struct group *group, uint64_t server, uint64_t last);
 
 /* ---- Start, disk, time --------------------------------------------------------------------- */
 

@@ -270,6 +270,8 @@ static void send_whole(struct group *group, struct group_peer *peer)
     while (peer->waiting != NULL && peer->waiting->missing == 0) {
         struct group_message *message = peer->waiting;
 
+        if (guard_learner(group, peer->server, message->append.prev_index + message->append.count))
+            return; /* outbox_flush() tries again. */
         peer->waiting = message->next;
         if (peer->waiting == NULL)
             peer->waiting_tail = &peer->waiting;
@@ -446,6 +448,8 @@ void outbox_flush(struct group *group)
 {
     if (group->held_until_ms != 0)
         return;
+    for (uint32_t i = 0; i < group->peer_count && group_is_leader(group) && !group->dead; i++)
+        send_whole(group, &group->peers[i]);
     while (!group->dead && group->outbox != NULL && guard_gate(group, group->outbox->gate)) {
         struct group_message *message = group->outbox;
 

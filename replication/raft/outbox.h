@@ -7,7 +7,8 @@
  *
  * ORDER   To each peer entries leave in the order of the log. A heartbeat may overtake them. So
  *         while entries are queued, it is built on what the peer is known to have, and not on the
- *         entries that are still on their way: the peer would refuse it.
+ *         entries that are still on their way: the peer would refuse it. Entries that
+ *         guard_learner() holds back wait in the same queue as evicted ones.
  */
 #ifndef REPLICATION_RAFT_OUTBOX_H
 #define REPLICATION_RAFT_OUTBOX_H

@@ -432,6 +432,56 @@ Test(group_change, retain_keeps_the_entries_after_the_snapshot_that_a_learner_co
     }
 }
 
+static bool elects_a_leader(struct rig *rig)
+{
+    for (int i = 0; i < 20 && rig_leader_of(rig) == 0; i++) {
+        rig_run(rig, ELECTION_MS);
+        rig_forget_lost(rig);
+    }
+    return rig_leader_of(rig) != 0;
+}
+
+Test(group_change, learner_gets_no_entry_of_a_new_term_that_only_the_leader_has)
+{
+    for (int off = 1; off >= 0; off--) {
+        struct rig *rig = found(3, off ? GUARD_LEARNER : 0, 0);
+        uint64_t next = 0;
+
+        add_learner(rig, 1, 4);
+        rig->cut[1][2] = rig->cut[1][3] = rig->cut[1][4] = true;
+        cr_assert_eq(group_change(rig->nodes[1].group, GROUP_PROMOTE, 4), ERR_OK);
+        rig_run(rig, HEARTBEAT_MS);
+        rig_kill(rig, 1);
+        for (int i = 0; next == 0; i++) {
+            cr_assert_lt(i, 20 * ELECTION_MS);
+            rig_run(rig, 1);
+            next = rig_state(rig, 2).leading ? 2 : rig_state(rig, 3).leading ? 3 : 0;
+        }
+        rig->cut[next][2] = rig->cut[next][3] = true;
+        rig_run(rig, 2 * HEARTBEAT_MS);
+        rig_kill(rig, next);
+
+        memset(rig->cut, 0, sizeof rig->cut);
+        rig_start(rig, 1);
+        cr_assert_eq(elects_a_leader(rig), !off, "server 1 needs the vote of the learner");
+        rig_free(rig);
+    }
+}
+
+Test(group_change, learner_hears_of_its_demotion_only_after_that_is_committed)
+{
+    for (int off = 1; off >= 0; off--) {
+        struct rig *rig = found(4, off ? GUARD_LEARNER : 0, 0);
+
+        rig->cut[1][2] = rig->cut[1][3] = true;
+        cr_assert_eq(group_change(rig->nodes[1].group, GROUP_DEMOTE, 4), ERR_OK);
+        rig_run(rig, HEARTBEAT_MS);
+        rig_kill(rig, 1);
+        cr_assert_eq(elects_a_leader(rig), !off, "servers 2 and 3 need the vote of server 4");
+        rig_free(rig);
+    }
+}
+
 Test(group_change, a_learner_that_never_responds_holds_back_lag_max_entries_at_most)
 {
     struct rig *rig = found(3, 0, 0);
