@@ -14,6 +14,7 @@
  * hashing makes the shards alike.
  *
  * INVARIANTS  A node receives one shard at a time, and none that would leave its disk too full.
+ *             A shard whose quorum is dead or lost does not count as being received.
  *             A replica on a dead node stays in the target until another node can take it.
  *             A group without a live quorum keeps its target.
  *             A target always has a data node, and its preferred leader is one.

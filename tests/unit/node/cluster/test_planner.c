@@ -136,6 +136,20 @@ Test(planner, keeps_the_target_of_a_group_without_a_quorum)
     cr_assert_eq(waits_for(), PLANNER_QUORUM);
 }
 
+Test(planner, a_shard_without_a_quorum_keeps_no_node_from_receiving_others)
+{
+    for (int is_lost = 0; is_lost < 2; is_lost++) {
+        found(3, 2);
+        cr_assert_eq(add(4, "", 0), ERR_OK);
+        map.nodes[0].dead = true;
+        /* Shard 0 waits for a restore on node 4, or for the dead node that was to send it there. */
+        map.groups[1] = (struct site_group){
+            .target = site_bit(3), .voters = is_lost ? 0 : site_bit(0), .leader = 3};
+        cr_assert_eq(settle(), 1);
+        cr_assert_eq(map.groups[2].voters, site_bit(1) | site_bit(2) | site_bit(3));
+    }
+}
+
 Test(planner, does_not_balance_while_a_node_is_down_or_when_told_not_to)
 {
     found(3, 4);
@@ -233,8 +247,12 @@ static void step_and_check(void)
     struct planner_move move;
     const struct site_group *group;
 
-    for (uint32_t g = 1; g < map.group_count; g++)
-        receiving |= map.groups[g].target & ~map.groups[g].voters;
+    for (uint32_t g = 1; g < map.group_count; g++) {
+        uint32_t voters = map.groups[g].voters;
+
+        if (site_count(voters & ~sets.dead) > site_count(voters) / 2)
+            receiving |= map.groups[g].target & ~voters;
+    }
     if (!planner_step(&map, &facts, &move))
         return;
     group = &map.groups[move.group];
