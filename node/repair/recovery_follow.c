@@ -83,6 +83,19 @@ static bool can_keep(const struct follow *follow, uint32_t g)
     return false;
 }
 
+/* Whether the log or the folder has anything. A folder whose log was lost may be the last copy. */
+static bool has_data(const struct follow *follow, uint32_t g)
+{
+    char name[32];
+
+    if (!group_is_empty(follow->groups[g]))
+        return true;
+    if (g == META_GROUP || follow->node->rejoin->list.entries[g].state != REJOIN_LOST)
+        return false;
+    (void)snprintf(name, sizeof name, "shard-%" PRIu32, shard_of_group(g));
+    return !rejoin_is_empty_shard(follow->node, name);
+}
+
 static enum fate decide(const struct follow *follow, uint32_t g)
 {
     const struct site_recovery *order = follow->order;
@@ -92,7 +105,7 @@ static enum fate decide(const struct follow *follow, uint32_t g)
     /* Every node needs the meta group, so a restored node that lacks it has to fetch it. */
     if (group_is_empty(follow->groups[g]) &&
         follow->node->rejoin->list.entries[g].state != REJOIN_READY)
-        return g == META_GROUP ? GIVEN_UP : STAYS;
+        return g == META_GROUP || (order->groups[g].anew && has_data(follow, g)) ? GIVEN_UP : STAYS;
     if (follow->stale)
         return GIVEN_UP;
     return !order->groups[g].anew || may_stay(follow, g) ? STAYS : GIVEN_UP;
@@ -156,7 +169,7 @@ static enum err set_aside(const struct follow *follow)
     enum err err;
 
     for (uint32_t g = 0; g < node->groups; g++)
-        has_rows |= follow->fates[g] == GIVEN_UP && !group_is_empty(follow->groups[g]);
+        has_rows |= follow->fates[g] == GIVEN_UP && has_data(follow, g);
     if (!has_rows)
         return ERR_OK;
     (void)snprintf(aside.dir, sizeof aside.dir, "%s/" REJOIN_ASIDE_PARTIAL, aside.data);

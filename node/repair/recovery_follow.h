@@ -6,7 +6,7 @@
  *    the group begins anew elsewhere             the replica stays, and the keeper adds it again,
  *       and it is ahead of the keeper's,
  *       or its voters could elect a leader,      it moves to set-aside-N with a copy of the log,
- *       or it is incomplete                      and the group counts as lost here
+ *       or it is incomplete, or has only files   and the group counts as lost here
  *    this node is stale or retired               the same, for each group that it does not keep
  *
  * A replica that stays is an ordinary follower: the keeper has all that it has seen committed, and

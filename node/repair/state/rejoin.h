@@ -125,6 +125,8 @@ enum rejoin_keep {
 /** Move these into set-aside-EPOCH, for good. After a crash it goes on where it was. ERR_IO,
  * ERR_DISK_FULL, ERR_NO_MEMORY. */
 MUST_CHECK enum err rejoin_keep_aside(const struct node *node, enum rejoin_keep keep);
+/** Whether this name in the data directory is that of a shard's folder, and has no segment. */
+bool rejoin_is_empty_shard(const struct node *node, const char *name);
 /** Remove the damaged logs. */
 void rejoin_remove_logs(const struct node *node);
 /** Remove a directory of files. It may be missing. ERR_IO, ERR_NO_MEMORY. */

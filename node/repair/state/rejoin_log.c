@@ -167,7 +167,7 @@ static enum err move_into(const struct node *node, const char *name, const char 
 }
 
 /* A new machine has folders of shards without a segment, which are not worth keeping. */
-static bool is_empty_shard(const struct node *node, const char *name)
+bool rejoin_is_empty_shard(const struct node *node, const char *name)
 {
     char path[PATH_SIZE];
     struct names names;
@@ -191,7 +191,7 @@ enum err rejoin_keep_aside(const struct node *node, enum rejoin_keep keep)
     (void)snprintf(whole, sizeof whole, "%s/" ASIDE_DIR "%" PRIu32, data, node->epoch);
     for (uint32_t i = 0; err == ERR_OK && i < names.count; i++) {
         if (is_kept(names.found[i], keep) &&
-            (keep == REJOIN_KEEP_ALL || !is_empty_shard(node, names.found[i])))
+            (keep == REJOIN_KEEP_ALL || !rejoin_is_empty_shard(node, names.found[i])))
             err = move_into(node, names.found[i], partial);
     }
     free(names.found);

@@ -121,6 +121,24 @@ Test(recovery_follow, one_whose_voters_could_elect_a_leader_is_set_aside)
     cr_assert(is_given_up(SHARD));
 }
 
+Test(recovery_follow, files_without_a_log_are_set_aside_if_their_group_begins_anew)
+{
+    struct log_record drop = {.group = SHARD, .kind = LOG_DROP};
+    struct log *log;
+
+    cr_assert_eq(log_open(&log_options, note, NULL, &log), ERR_OK);
+    cr_assert_eq(log_write(log, (struct log_record *const[]){&drop}, 1), ERR_OK);
+    cr_assert_eq(log_sync(log), ERR_OK);
+    log_close(log);
+    cr_assert_eq(rejoin_lose_group(node->rejoin, SHARD), ERR_OK);
+    order.groups[SHARD].anew = false;
+    follow(false);
+    cr_assert(exists("data/shard-0/00000001.mrs"), "the group has all their rows");
+    order.groups[SHARD].anew = true;
+    follow(false);
+    cr_assert(is_given_up(SHARD));
+}
+
 Test(recovery_follow, a_stale_node_keeps_only_what_it_is_the_keeper_of_in_a_far_higher_term)
 {
     site_recovery_keep(&order, SHARD, 1);
