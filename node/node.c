@@ -196,7 +196,7 @@ static enum err hold_to_charter(struct node *node)
 
     if (!has_map && err != ERR_NOT_FOUND)
         return err;
-    charter.site = has_map ? map.site : 0;
+    charter.site = has_map ? map.site : recovery_restored_site(node);
     err = charter_file_hold(node->options.node.data_dir, &log, &charter);
     node->site_id = charter.site;
     if (err == ERR_OK && has_map)

@@ -59,9 +59,10 @@ void site_recovery_keep(struct site_recovery *order, uint32_t group, uint64_t ke
 }
 
 void site_recovery_found(const struct site_map *map, const uint64_t *ids, uint32_t count,
-                         struct site_recovery *ret_order)
+                         uint64_t arbiter, struct site_recovery *ret_order)
 {
     struct site_map *next = &ret_order->map;
+    uint32_t data[SITE_NODES_MAX], data_count = 0;
 
     CHECK(count >= 1);
     CHECK(count <= SITE_NODES_MAX);
@@ -69,10 +70,18 @@ void site_recovery_found(const struct site_map *map, const uint64_t *ids, uint32
     ret_order->restored = true;
     next->retired_count = 0;
     next->node_count = count;
-    for (uint32_t at = 0; at < count; at++)
-        next->nodes[at] = (struct site_node){.id = ids[at]};
+    for (uint32_t at = 0; at < count; at++) {
+        const struct site_node *old = site_map_node(map, ids[at]);
+
+        next->nodes[at] = (struct site_node){.id = ids[at], .arbiter = ids[at] == arbiter};
+        if (old != NULL)
+            memcpy(next->nodes[at].zone, old->zone, sizeof old->zone);
+        if (ids[at] != arbiter)
+            data[data_count++] = at;
+    }
+    CHECK(data_count >= 1);
     for (uint32_t g = 0; g < next->group_count; g++) {
-        uint32_t at = g == META ? 0 : (g - 1) % count;
+        uint32_t at = data[g == META ? 0 : (g - 1) % data_count];
 
         begin_anew(ret_order, g, site_bit(at));
         set_target(&next->groups[g], site_bit(at), at);

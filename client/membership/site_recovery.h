@@ -83,9 +83,10 @@ void site_recovery_init(struct site_recovery *order, const struct site_map *map)
 void site_recovery_keep(struct site_recovery *order, uint32_t group, uint64_t keeper);
 
 /** The order that restores the site of `map` onto 1 to SITE_NODES_MAX nodes, with ascending ids.
- * The first one gets the meta group, and the shards are dealt out in turn. */
+ * `arbiter` is one of several, or 0. The first data node gets the meta group, and the shards are
+ * dealt out in turn. A node keeps the zone that its id had. */
 void site_recovery_found(const struct site_map *map, const uint64_t *ids, uint32_t count,
-                         struct site_recovery *ret_order);
+                         uint64_t arbiter, struct site_recovery *ret_order);
 
 /* ---- The bytes ----------------------------------------------------------------------------- */
 

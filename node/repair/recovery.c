@@ -86,17 +86,23 @@ static enum err give_up_data(struct node *node, enum testimony_plan plan)
     return err == ERR_OK ? end_plan(node) : err;
 }
 
-/* A restore knows only the ids of the new nodes. */
+/* A restore does not know the addresses of the new nodes. */
 static enum err fill_addresses(const struct node *node, struct site_map *map)
 {
     for (uint32_t at = 0; at < map->node_count; at++) {
-        struct site_node *member = &map->nodes[at];
+        struct site_node *member = &map->nodes[at], known;
 
-        if (member->host[0] == '\0' && !members_node(&node->members, member->id, member))
+        if (member->host[0] != '\0')
+            continue;
+        if (!members_node(&node->members, member->id, &known))
             return err_set(ERR_INVALID,
                            "the site was restored with node %" PRIu64
                            " in --nodes, so cluster.nodes must list it",
                            member->id);
+        memcpy(member->host, known.host, sizeof member->host);
+        member->native_port = known.native_port;
+        member->http_port = known.http_port;
+        member->peer_port = known.peer_port;
     }
     return ERR_OK;
 }
@@ -157,6 +163,29 @@ static enum err open_order(struct node *node, const struct log_options *log)
     bytes_fini(&bytes);
     free(order);
     return err;
+}
+
+uint64_t recovery_restored_site(const struct node *node)
+{
+    struct {
+        struct testimony history;
+        struct site_recovery order;
+    } *saved = malloc(sizeof *saved);
+    struct bytes buffer = {0};
+    uint64_t site = 0;
+
+    /* recovery_open() reads the same file, and reports what is wrong with it. */
+    if (saved != NULL &&
+        testimony_load(node->disk, node->options.node.data_dir, &buffer, &saved->history) ==
+            ERR_OK &&
+        saved->history.plan == TESTIMONY_FOLLOW &&
+        site_recovery_decode(saved->history.order.data, saved->history.order.size, &saved->order) ==
+            ERR_OK &&
+        saved->order.restored)
+        site = saved->order.map.site;
+    bytes_fini(&buffer);
+    free(saved);
+    return site;
 }
 
 enum err recovery_open(struct node *node, const struct log_options *log)

@@ -18,6 +18,9 @@
 
 #include "node/worker/node.h"
 
+/** The site's id, if this is the first start after a restore that has left an order; otherwise 0.
+ * The backup's immutable settings may be from before the site had an id. */
+uint64_t recovery_restored_site(const struct node *node);
 /** Make node->witness and node->recovered_map, after rejoin_open(). `log` says how the log is
  * opened. Errors of witness_open(); ERR_INVALID: the settings do not fit a restored directory. */
 MUST_CHECK enum err recovery_open(struct node *node, const struct log_options *log);

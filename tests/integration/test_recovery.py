@@ -185,6 +185,56 @@ def test_parts_are_restored_onto_other_numbers_of_nodes(make_cluster, tmp_path):
     assert "different sites" in restore(1, "1", parts[0], again.nodes[0].dir, tmp_path / "new").stderr
 
 
+def restore_all(site, *arguments):
+    """Restore each node as a member of the site `again`, and start them."""
+    for node in site.nodes:
+        node.config.write_text(node.config.read_text().replace("id: test", "id: again"))
+        must(millrace("restore", "--id", node.number, "--cluster", "again", *arguments, node.dir))
+    return site.start()
+
+
+def test_a_backup_whose_first_map_is_only_in_the_log_is_restored_beside_an_arbiter(make_cluster, tmp_path):
+    site = make_cluster(nodes=1, shards=2)
+    node = site.nodes[0]
+    for name in "meta.mrc", "sitemap":  # Neither file can be saved.
+        (node.dir / f"{name}.tmp" / "blocker").mkdir(parents=True)
+    node.start()
+    wait_until(lambda: "failed to save the site map" in node.log.read_text(), node.tail)
+    write_rows(node, 0)
+    assert node.stop() == 0 and not (node.dir / "meta.mrc").exists()
+    must(millrace("backup", node.dir, tmp_path / "copy"))
+
+    wrong = ["--id", 1, "--cluster", "again", "--nodes", "1,2", "--arbiter", 2, tmp_path / "copy", tmp_path / "new"]
+    assert "exactly three" in millrace("restore", *wrong).stderr
+    again = restore_all(make_cluster(shards=2), "--nodes", "1,2,3", "--arbiter", 1, tmp_path / "copy")
+    assert [member["arbiter"] for member in again.wait_settled()["nodes"]] == [True, False, False]
+    assert voters(again) == [{1, 2, 3}] * 2 and count_rows(again) == 500
+    assert not list(again.nodes[0].dir.glob("shard-*"))
+
+
+@long
+@pytest.mark.parametrize("options", [[], ["--nodes", "1,2,3", "--arbiter", 3]], ids=["same", "dealt"])
+def test_a_restore_keeps_zones_and_the_arbiter(make_cluster, tmp_path, options):
+    site = grow(make_cluster, 2, shards=2)
+    site.add_node(zone="b", node=site.node(2))
+    site.add_node(zone="c", arbiter=True)
+    back_up(site, site.node(1), tmp_path / "copy")
+    for node in site.nodes:
+        assert node.stop() == 0
+    done = millrace("restore", "--id", 1, "--cluster", "x", "--nodes", "1,2,3", tmp_path / "copy", tmp_path / "new")
+    assert "node 3 was an arbiter" in done.stderr
+
+    again = restore_all(make_cluster(shards=2, settings=SMALL), *options, tmp_path / "copy")
+    members = again.wait_settled()["nodes"]
+    assert [(member["zone"], member["arbiter"]) for member in members] == [("", False), ("b", False), ("c", True)]
+    wait_until(lambda: not any(node.status()["rejoining"] for node in again.nodes), again.node(3).tail)
+    assert not list(again.node(3).dir.glob("shard-*"))
+    again.wait_equal()
+    again.node(1).kill()
+    write_rows(again.node(2), 2)
+    wait_until(lambda: count_rows(again, node=again.node(2)) == ROWS + 500, again.node(2).tail)
+
+
 @long
 def test_a_second_survivor_keeps_its_replicas(make_cluster):
     """With five copies, two replicas of each group survive, and both stay."""
@@ -216,6 +266,22 @@ def test_a_lost_shard_without_a_backup_continues_empty(make_cluster):
     left = count_rows(site)
     write_rows(node, 2)
     assert 0 < left < ROWS and count_rows(site) == left + 500
+
+
+@long
+def test_the_files_of_a_last_replica_that_has_lost_its_log_are_set_aside(make_cluster):
+    site = grow(make_cluster, 3, shards=3, replicas=1)
+    node, shard = site.node(3), voters(site).index({3})
+    wait_until(lambda: list(node.dir.glob(f"shard-{shard}/*.mrs")), node.tail)
+    node.kill()
+    segments = sorted(path.name for path in node.dir.glob(f"shard-{shard}/*.mrs"))
+    shutil.rmtree(node.dir / "log")
+    node.start("--rejoin")
+    wait_until(lambda: history(node) and [group["group"] for group in node.status()["rejoining"]] == [shard + 1],
+               node.tail)
+    assert f"shard {shard} is down" in wait_recovered(site.node(1)).stderr
+    wait_until(lambda: [history(n).get("era") for n in site.nodes] == [1, 1, 1], node.tail)
+    assert sorted(path.name for path in node.dir.glob(f"set-aside-*/shard-{shard}/*.mrs")) == segments
 
 
 @long

@@ -10,7 +10,10 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/offline/cli_damage.h"
 #include "client/cli/offline/cli_fsck.h"
+#include "replication/log/log.h"
+#include "replication/log/log_format.h"
 #include "storage/base/crc32c.h"
+#include "storage/block/entry.h"
 #include "storage/disk/dry_disk.h"
 #include "storage/disk/meta_format.h"
 #include "storage/disk/twin.h"
@@ -61,6 +64,54 @@ static enum err load_map(const struct disk *disk, struct cli_part *part)
         return err == ERR_NOT_FOUND ? ERR_OK : err; /* The log has everything. */
     err = cli_part_get_map(bytes, size, &part->map);
     free(bytes);
+    return err;
+}
+
+struct map_search {
+    struct site_map *map;
+    uint64_t index; /* Of the entry that has it; 0: none was found. */
+};
+
+static enum err find_first_map(void *arg, const struct log_record *record)
+{
+    struct map_search *search = arg;
+    struct entry_header header;
+
+    if (record->group != 0 || record->kind != LOG_ENTRY)
+        return ERR_OK;
+    if (record->index <= search->index) /* Another leader has replaced that entry. */
+        search->index = 0;
+    if (search->index == 0 && record->payload != NULL &&
+        entry_check(record->payload->bytes, record->payload->size, &header) == ERR_OK &&
+        header.kind == ENTRY_SITE_MAP &&
+        site_map_decode(record->payload->bytes + sizeof header,
+                        record->payload->size - sizeof header, search->map) == ERR_OK)
+        search->index = record->index;
+    return ERR_OK;
+}
+
+enum err cli_part_find_map(struct cli_part *part)
+{
+    char dir[PATH_MAX];
+    struct dry_disk dry;
+    struct map_search search = {.map = &part->map};
+    struct log_options log = {.disk = dry_disk_init(&dry, disk_system()),
+                              .dir = dir,
+                              .node = part->node,
+                              .cluster = part->cluster,
+                              .groups = SITE_GROUPS_MAX,
+                              .file_bytes = LOG_FILE_BYTES_MIN};
+    uint64_t end;
+    enum err err;
+
+    if (part->map.version != 0)
+        return ERR_OK;
+    (void)snprintf(dir, sizeof dir, "%s/log", part->dir);
+    err = log_check(&log, find_first_map, &search, &end);
+    if (err == ERR_OK && search.index != 0)
+        part->group_count = part->map.group_count;
+    else
+        memset(&part->map, 0, sizeof part->map);
     return err;
 }
 

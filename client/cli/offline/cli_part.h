@@ -25,6 +25,9 @@ struct cli_part {
 /** Read the owner and the map. The node may be running. ERR_NOT_FOUND: `dir` has no log, or no map
  * and no shard; ERR_CORRUPT, ERR_VERSION, ERR_IO, ERR_NO_MEMORY. */
 MUST_CHECK enum err cli_part_open(const char *dir, struct cli_part *ret_part);
+/** If meta.mrc has no map, take the site's first one from the log, where it is before it is saved.
+ * No node may run in the directory. Errors as log_check(). */
+MUST_CHECK enum err cli_part_find_map(struct cli_part *part);
 /** Read the log of a directory in which no node runs. ERR_CORRUPT, ERR_NO_MEMORY. */
 MUST_CHECK enum err cli_part_scan(struct cli_part *part);
 

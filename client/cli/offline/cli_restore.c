@@ -50,6 +50,7 @@ static const char usage[] =
     "  --nodes ID,...  all nodes of the new site. The lowest ID gets the metadata and shard 0, "
     "the\n"
     "                  next one shard 1, and so on in turn\n"
+    "  --arbiter ID    with three --nodes: this one becomes the arbiter, and gets no data\n"
     "  --own-shards    with --nodes: the backups need to have only the shards of this node\n"
     "  --shards N,...  the lost shards\n"
     "  --empty         with --shards, in place of BACKUP: continue without their rows\n"
@@ -66,6 +67,7 @@ enum { NODE_ID_MAX = 65535 };
 
 struct restore {
     uint64_t node;
+    uint64_t arbiter; /* 0: none. */
     const char *cluster;
     struct cli_numbers nodes, shards;
     bool own_shards, empty, json;
@@ -92,6 +94,8 @@ static enum err open_parts(struct restore *restore, char **dirs)
         struct cli_part *part = &restore->parts[i], *first = &restore->parts[0];
 
         err = cli_part_open(dirs[i], part);
+        if (err == ERR_OK)
+            err = cli_part_find_map(part);
         if (err == ERR_OK &&
             (part->cluster != first->cluster || part->map.site != first->map.site ||
              part->group_count != first->group_count))
@@ -154,8 +158,9 @@ static enum err leave_order(struct restore *restore, const char *dir)
 static enum err choose_all(struct restore *restore)
 {
     const struct cli_part *part = &restore->parts[0];
+    const struct site_node *own = site_map_node(&part->map, restore->node);
 
-    if (part->map.version != 0 && site_map_node(&part->map, restore->node) == NULL)
+    if (part->map.version != 0 && own == NULL)
         return err_set(ERR_INVALID,
                        "the old site has no node %" PRIu64 ": name the new nodes with --nodes",
                        restore->node);
@@ -165,9 +170,22 @@ static enum err choose_all(struct restore *restore)
                            "%s lacks shard %" PRIu32
                            ": pass backups that have every shard between them, with --nodes",
                            part->dir, g - 1);
-        restore->copy.from[g] = part->dir;
+        /* An arbiter would never update or delete the files. It rejoins the shards instead. */
+        if (g == 0 || own == NULL || !own->arbiter)
+            restore->copy.from[g] = part->dir;
     }
     return ERR_OK;
+}
+
+static void warn_of_old_arbiter(const struct restore *restore, const struct site_map *map)
+{
+    SITE_EACH (at, restore->arbiter == 0 ? site_map_sets(map).arbiters : 0) {
+        if (cli_numbers_has(&restore->nodes, map->nodes[at].id))
+            cli_error("restore", 0,
+                      "warning: node %" PRIu64 " was an arbiter, and will store shards. To keep it "
+                      "one, restore all nodes with --arbiter %" PRIu64,
+                      map->nodes[at].id, map->nodes[at].id);
+    }
 }
 
 static enum err choose_share(struct restore *restore)
@@ -180,7 +198,8 @@ static enum err choose_share(struct restore *restore)
         return err_set(ERR_INVALID,
                        "--nodes needs backups of a site at feature level 6: restore this one with "
                        "its old node IDs, finalize the upgrade, then add or remove nodes");
-    site_recovery_found(&newest->map, nodes->list, nodes->count, &restore->order);
+    warn_of_old_arbiter(restore, &newest->map);
+    site_recovery_found(&newest->map, nodes->list, nodes->count, restore->arbiter, &restore->order);
     for (uint32_t g = 0; g < newest->group_count && err == ERR_OK; g++) {
         const char *elsewhere;
 
@@ -189,12 +208,13 @@ static enum err choose_share(struct restore *restore)
         else if (!restore->own_shards)
             err = find_group(restore, g, &elsewhere);
     }
-    /* Nodes that were restored with different lists do not trust each other. */
-    restore->history.next_era = (struct testimony_era){
-        .number = 1,
-        .founder = nodes->list[0],
-        .id = key_hash(nodes->list, nodes->count * sizeof *nodes->list) ^ restore->copy.cluster,
-        .partial = true};
+    /* Nodes that were restored with different lists or arbiters do not trust each other. */
+    restore->history.next_era =
+        (struct testimony_era){.number = 1,
+                               .founder = site_recovery_keeper(&restore->order, 0),
+                               .id = key_hash(nodes->list, nodes->count * sizeof *nodes->list) ^
+                                     restore->copy.cluster ^ restore->arbiter,
+                               .partial = true};
     return err;
 }
 
@@ -357,6 +377,8 @@ static int check_usage(const struct restore *restore, int argc)
 {
     const struct cli_numbers *nodes = &restore->nodes;
 
+    if (restore->arbiter != 0 && (nodes->count != 3 || !cli_numbers_has(nodes, restore->arbiter)))
+        return cli_usage("restore", "--arbiter must be one of exactly three --nodes");
     if (restore->shards.count > 0) {
         if (restore->node != 0 || restore->cluster[0] != '\0' || nodes->count > 0 ||
             restore->own_shards)
@@ -400,7 +422,8 @@ static int run(struct restore *restore, char **dirs)
 static int parse_id(const struct cli_option *option, char *value)
 {
     if (!cli_number(value, 1, NODE_ID_MAX, option->ctx))
-        return cli_usage("restore", "--id: \"%s\" is not a number from 1 to 65535", value);
+        return cli_usage("restore", "--%s: \"%s\" is not a number from 1 to 65535", option->name,
+                         value);
     return CLI_OK;
 }
 
@@ -411,6 +434,7 @@ int cli_restore(int argc, char **argv)
         {"id", .parse = parse_id, .ctx = &restore.node},
         {"cluster", .text = &restore.cluster},
         {"nodes", .parse = cli_numbers_parse_ids, .ctx = &restore.nodes},
+        {"arbiter", .parse = parse_id, .ctx = &restore.arbiter},
         {"own-shards", .flag = &restore.own_shards},
         {"shards", .parse = cli_numbers_parse_shards, .ctx = &restore.shards},
         {"empty", .flag = &restore.empty},

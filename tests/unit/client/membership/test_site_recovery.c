@@ -159,10 +159,22 @@ Test(site_recovery, a_restore_deals_the_shards_out_and_frees_retired_ids)
 {
     map.retired[map.retired_count++] = 8;
     map.group_count = 4;
-    site_recovery_found(&map, (const uint64_t[]){2, 8}, 2, &order);
+    site_recovery_found(&map, (const uint64_t[]){2, 8}, 2, 0, &order);
     for (uint32_t g = 0; g < 4; g++) {
         cr_assert_eq(site_recovery_keeper(&order, g), g == 2 ? 8 : 2);
         cr_assert(order.map.groups[g].target == order.map.groups[g].voters);
     }
     cr_assert(order.restored && order.map.node_count == 2 && order.map.retired_count == 0);
+}
+
+Test(site_recovery, a_restore_keeps_zones_and_deals_nothing_to_the_arbiter)
+{
+    map.group_count = 4;
+    map.nodes[1].zone[0] = 'b';
+    site_recovery_found(&map, (const uint64_t[]){1, 2, 8}, 3, 1, &order);
+    for (uint32_t g = 0; g < 4; g++)
+        cr_assert_eq(site_recovery_keeper(&order, g), g == 2 ? 8 : 2);
+    cr_assert_eq(site_map_sets(&order.map).arbiters, site_bit(0));
+    cr_assert_str_eq(order.map.nodes[1].zone, "b");
+    cr_assert_str_eq(order.map.nodes[2].zone, "");
 }
