@@ -5,7 +5,7 @@ import ssl
 import time
 import types
 
-from harness import wait_until
+from harness import must, wait_until
 from harness.clocks import DAY, Clocks
 from harness.tls import Pki, configure, settings
 
@@ -47,8 +47,10 @@ class DatedSite:
 
     def wait_agreed(self):
         self.cluster.wait_ready()
-        wait_until(lambda: all(node.status()["clock"]["site_time"] == "agreed" for node in self.nodes),
-                   "the nodes do not agree on the time")
+        wait_until(self.is_agreed, "the nodes do not agree on the time")
+
+    def is_agreed(self):
+        return all(node.status()["clock"]["site_time"] == "agreed" for node in self.nodes)
 
     def wait_stopped(self):
         wait_until(lambda: all(node.get("/ready")[0] == 503 for node in self.nodes), "the site keeps running")
@@ -73,7 +75,8 @@ def test_a_site_recovers_from_clocks_that_were_ahead(make_cluster, tmp_path):
     # The third clock stays ahead, as does the time that its node has saved.
     site.set_clocks(0, [first, second])
     wait_until(lambda: first.get("/ready")[0] == 200, "setting the clocks does not reconnect the nodes")
-    admin(first, "cluster", "confirm-clock")
+    # A confirmation reaches only the nodes that are connected, and one of the two links may still be down.
+    wait_until(lambda: must(first.run("cluster", "confirm-clock")) and site.is_agreed(), "the clocks are not confirmed")
     site.wait_agreed()
     assert abs(third.status()["tls"]["time_unix_s"] - time.time()) < 600
     wait_until(lambda: not any(problems(node) for node in site.nodes), "the status still has a problem")
