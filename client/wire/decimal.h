@@ -13,6 +13,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
 
 /* Limit for the text of a number, in bytes. The longest exact float64 has 767 digits. */
 enum { DECIMAL_SIZE_MAX = 800 };
@@ -47,10 +50,10 @@ bool decimal_to_uint(const struct decimal *decimal, uint64_t *ret_value);
 /* An exclusive or with this turns each digit of a word into its value. */
 #define DECIMAL_ZEROS UINT64_C(0x3030303030303030)
 
-/* Set bit 7 of each byte that is above 9. The addition carries nothing into a neighbor. */
+/* Set bit 7 of each byte that is above 9. After the first of them, a carry may set it in others. */
 static inline uint64_t decimal_non_digits(uint64_t values)
 {
-    return (((values & 0x7f7f7f7f7f7f7f7fu) + 0x7676767676767676u) | values) & 0x8080808080808080u;
+    return ((values + 0x7676767676767676u) | values) & 0x8080808080808080u;
 }
 
 /* Convert eight digits, or their values, to a number. Each step joins neighbors: digits to
@@ -60,6 +63,22 @@ static inline uint32_t decimal_eight_value(uint64_t word)
     word = (word & 0x0f0f0f0f0f0f0f0fu) * 2561 >> 8;
     word = (word & 0x00ff00ff00ff00ffu) * 6553601 >> 16;
     return (uint32_t)((word & 0x0000ffff0000ffffu) * 42949672960001u >> 32);
+}
+
+/* The same as a float64, from the values of the digits. Vector registers need no masks between the
+ * steps. */
+static inline double decimal_eight_float(uint64_t values)
+{
+#ifdef __SSE2__
+    __m128i parts = _mm_set_epi64x(0, (long long)values);
+
+    parts = _mm_srli_epi16(_mm_mullo_epi16(parts, _mm_set1_epi16(10 << 8 | 1)), 8);
+    parts = _mm_madd_epi16(parts, _mm_set1_epi32(1 << 16 | 100));
+    parts = _mm_madd_epi16(_mm_packs_epi32(parts, parts), _mm_set1_epi32(1 << 16 | 10000));
+    return _mm_cvtsd_f64(_mm_cvtepi32_pd(parts));
+#else
+    return decimal_eight_value(values);
+#endif
 }
 
 /* Load the 1 to 8 bytes before `end` as the values of eight digits, with leading zeros. */
@@ -104,24 +123,27 @@ static inline bool decimal_short_float(const char *at, const char *end, double *
 {
     static const double divisors[8] = {1e7, 1e6, 1e5, 1e4, 1e3, 1e2, 1e1, 1e0};
     size_t size = (size_t)(end - at);
-    uint64_t digits, point, before;
+    uint64_t digits, points, moved;
+    size_t point;
 
     if (size < 1 || size > 8)
         return false;
     digits = decimal_last_digits(end, size);
-    point = decimal_non_digits(digits) >> 7; /* 1 in the byte of the point. */
-    if (point == 0) {
-        *ret_value = decimal_eight_value(digits);
+    points = digits & 0x1010101010101010u; /* A point has this bit, and no digit has. */
+    if (points == 0) {
+        if (decimal_non_digits(digits) != 0)
+            return false;
+        *ret_value = decimal_eight_float(digits);
         return true;
     }
-    before = point - 1;
-    digits ^= point * ('.' ^ '0');
-    if ((point & before) != 0 || (digits & point * 0xff) != 0 || size == 1)
+    /* The bytes before the first point move into its place. */
+    point = (unsigned)__builtin_ctzll(points) / 8;
+    moved = (points ^ (points - 1)) << 3 | 7;
+    digits ^= (digits ^ digits << 8) & moved;
+    if ((end - 8)[point] != '.' || decimal_non_digits(digits) != 0 || size == 1)
         return false;
-    /* The digits before the point move into its place. Both operands of the division are exact, so
-     * the result is rounded only once. */
-    digits = (digits & before) << 8 | (digits & ~before);
-    *ret_value = decimal_eight_value(digits) / divisors[__builtin_ctzll(point) / 8];
+    /* Both operands of the division are exact, so the result is rounded only once. */
+    *ret_value = decimal_eight_float(digits) / divisors[point];
     return true;
 }
 

@@ -632,13 +632,13 @@ static inline const char *take_stop(struct stops *stops, const char *end)
 {
     const char *stop;
 
-    while (stops->left == 0) {
+    while (__builtin_expect(stops->left == 0, 0)) {
         if (end - stops->block <= BLOCK)
             return end;
         stops->block += BLOCK;
         stops->left = find_stops_before(stops->block, end);
     }
-    stop = stops->block + __builtin_ctzll(stops->left);
+    stop = stops->block + (unsigned)__builtin_ctzll(stops->left);
     stops->left &= stops->left - 1;
     return stop;
 }
@@ -681,16 +681,16 @@ static inline bool short_value(const char *at, const char *stop, const char *end
 static inline const char *short_fields(struct stops *stops, const char *at, const char *end,
                                        struct line *line)
 {
-    for (uint32_t count = 0; count < LINE_FIELDS_MAX; count++) {
+    for (struct line_field *field = line->fields; field < line->fields + LINE_FIELDS_MAX; field++) {
         const char *equals = take_stop(stops, end), *stop = take_stop(stops, end);
-        struct line_field *field = &line->fields[count];
+        size_t name_size = (size_t)(equals - at);
 
-        if (equals == at || equals - at > NAME_SIZE_MAX || stop - equals < 2 || *equals != '=' ||
+        field->name = (struct slice){at, name_size};
+        if (name_size - 1 >= NAME_SIZE_MAX || stop - equals < 2 || *equals != '=' ||
             !short_value(equals + 1, stop, end, field))
             return NULL;
-        field->name = (struct slice){at, (size_t)(equals - at)};
         if (stop == end || *stop != ',') {
-            line->field_count = count + 1;
+            line->field_count = (uint32_t)(field + 1 - line->fields);
             return stop;
         }
         at = stop + 1;

@@ -217,3 +217,26 @@ Test(decimal, short_numbers_are_taken_exactly_when_they_have_the_form)
             cr_assert_fail("\"%s\": %" PRIu64 ", %a", text, integer, value);
     }
 }
+
+Test(decimal, short_floats_take_no_other_byte_at_any_place)
+{
+    static const char *const numbers[] = {"12345678", ".1234567", "123.4567", "1234567.", "1.5"};
+
+    for (size_t n = 0; n < sizeof numbers / sizeof *numbers; n++) {
+        size_t size = strlen(numbers[n]);
+
+        for (size_t change = 0; change < size * 256; change++) {
+            char room[16] = "9.9.9.9", *text = room + 7;
+            double value = 0;
+            bool is_float;
+
+            memcpy(text, numbers[n], size);
+            text[change / 256] = (char)(change % 256);
+            is_float =
+                strspn(text, "0123456789.") == size && strchr(text, '.') == strrchr(text, '.');
+            if (decimal_short_float(text, text + size, &value) != is_float ||
+                (is_float && value != strtod(text, NULL)))
+                cr_assert_fail("\"%s\": %a", text, value);
+        }
+    }
+}
