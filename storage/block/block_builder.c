@@ -67,18 +67,32 @@ static void reset_bytes(struct bytes *bytes)
     bytes_clear(bytes);
 }
 
+/* The capacity for the next block. Sizes vary with the requests that share a block, and an array
+ * that turns out too small is copied, so the estimate falls slowly unless it is far off. The last
+ * element does not count: if it made the arrays grow, that may be why the block was cut. */
+static uint32_t next_estimate(uint32_t estimate, uint32_t count)
+{
+    uint32_t lowered = estimate - estimate / 16;
+
+    if (count < lowered && count >= estimate / 4)
+        return lowered;
+    return count > 0 ? count - 1 : 0;
+}
+
 void block_builder_reset(struct block_builder *builder)
 {
     struct block_builder empty = {
-        .series_before = builder->series_count,
+        .series_before = next_estimate(builder->series_before, builder->series_count),
         .arena = builder->arena,
         .lz4 = builder->lz4,
         .body = builder->body,
         .piece = builder->piece,
     };
 
+    if (builder->arena.used == 0)
+        return; /* It is empty, and must keep its estimates. */
     if (builder->table_keys.count == 1) {
-        empty.rows_before = builder->rows;
+        empty.rows_before = next_estimate(builder->rows_before, builder->rows);
         empty.fields_before = builder->tables[0]->names.count;
     }
     block_arena_reset(&empty.arena);

@@ -67,7 +67,7 @@ struct block_builder {
     struct builder_key *keys;      /* By number, with the capacity of `series`. */
     uint32_t series_count;
     uint32_t series_capacity; /* Series that `series` can take. */
-    uint32_t series_before;   /* Series of the previous block: the first capacity of this one. */
+    uint32_t series_before;   /* Estimate from earlier blocks: the first capacity of this one. */
     /* Hash table of the series, with 2 * series_capacity slots. A slot has the upper half of the
      * hash, then number + 1; 0: empty. NULL with block_builder_add_series(). */
     uint64_t *slots;
@@ -75,7 +75,7 @@ struct block_builder {
     struct builder_table **tables; /* By number. */
     uint32_t table_capacity;       /* Tables that `tables` can take. */
 
-    /* Rows and fields of the previous block if it had a single table; otherwise 0. */
+    /* Estimated rows, and the fields of the previous block; 0 unless that had a single table. */
     uint32_t rows_before, fields_before;
 
     uint32_t rows;      /* Rows of all tables. */

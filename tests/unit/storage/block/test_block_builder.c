@@ -425,6 +425,41 @@ Test(block_builder, similar_rows_end_with_the_block)
     block_builder_free(builder);
 }
 
+/* The memory that a block of so many rows takes. It ends as in a node, with a second reset. */
+static size_t bytes_of_block(struct block_builder *builder, uint32_t rows)
+{
+    struct block_number number = {{"a", 1}, FIELD_INT, 0};
+    struct buf *block;
+    size_t bytes;
+
+    for (uint32_t row = 0; row < rows; row++)
+        (void)add_numbers(builder, true, 0, row == 0, 5, &number, 1);
+    bytes = block_builder_bytes(builder);
+    cr_assert_eq(block_builder_finish(builder, 0, &block, NULL), ERR_OK);
+    buf_unref(block);
+    block_builder_reset(builder);
+    return bytes;
+}
+
+/* Columns that grow by doubling take twice the memory of those that start at their size. */
+Test(block_builder, columns_start_at_the_size_of_recent_blocks)
+{
+    struct block_builder *builder;
+    size_t doubled, sized;
+
+    cr_assert_eq(block_builder_new(&builder), ERR_OK);
+    doubled = bytes_of_block(builder, 2400);
+    sized = bytes_of_block(builder, 2400);
+    cr_assert_lt(sized, doubled * 2 / 3);
+    (void)bytes_of_block(builder, 2000);
+    cr_assert_eq(bytes_of_block(builder, 2400), sized, "after a slightly smaller block");
+    (void)bytes_of_block(builder, 100);
+    cr_assert_lt(bytes_of_block(builder, 100), sized / 8, "after a much smaller block");
+    (void)bytes_of_block(builder, 2049);
+    cr_assert_lt(bytes_of_block(builder, 2048), sized * 2 / 3, "after a cut at the first new row");
+    block_builder_free(builder);
+}
+
 /* ---- Directory ------------------------------------------------------------------------------- */
 
 static void expect_ids(const struct block_view *view, uint32_t first, uint32_t end)
