@@ -17,7 +17,10 @@ struct piece {
 enum {
     /* Fields that are decoded at a time, before they are written into the rows. */
     COLUMNS_MAX = 64,
-    AHEAD = 16, /* How many pieces ahead the first row is prefetched. */
+    AHEAD_SHORT = 16,          /* Prefetch distance in pieces, if they have a row or two. */
+    AHEAD_LONG = 2,            /* The same for longer pieces. */
+    FETCH_WORDS_MAX = 512,     /* The processor prefetches the rest of a piece by itself. */
+    FETCH_BUCKET_BYTES = 2048, /* How far ahead the rows of a bucket are prefetched. */
     /* Values that are decoded at a time: they fit into a core's cache. */
     COLUMN_VALUES = 1 << 17,
 
@@ -427,18 +430,23 @@ static uint32_t find_bits(const struct loaded *loaded, struct bits *ret_bits)
     return count;
 }
 
-/* Prefetch the first row of a later piece: most pieces are a single row, far from the one
- * before. Inlined by force: gcc drops calls of a function that does nothing but prefetch. */
+/* Prefetch the rows of a piece after piece `at`: each is far from the one before. Inlined by force:
+ * gcc drops calls of a function that does nothing but prefetch. */
 static inline __attribute__((always_inline)) void
-fetch_row(const struct merge_stage *stage, const struct loaded *loaded, uint32_t at)
+fetch_after(const struct merge_stage *stage, const struct loaded *loaded, uint32_t at)
 {
     const uint64_t *row;
+    size_t words;
 
+    at += loaded->pieces[0].count > 2 ? AHEAD_LONG : AHEAD_SHORT;
     if (at >= loaded->piece_count)
         return;
     row = row_at(stage, loaded->pieces[at].to);
-    __builtin_prefetch(row, 1);
-    __builtin_prefetch(row + stage->words - 1, 1);
+    words = (size_t)loaded->pieces[at].count * stage->words;
+    words = words < FETCH_WORDS_MAX ? words : FETCH_WORDS_MAX;
+    for (size_t word = 0; word < words; word += CACHE_LINE / sizeof *row)
+        __builtin_prefetch(row + word, 1);
+    __builtin_prefetch(row + words - 1, 1);
 }
 
 /* Write a row's time, and that it has no field yet. */
@@ -461,7 +469,7 @@ static void put_new_rows(const struct merge_stage *stage, const struct loaded *l
         struct piece piece = loaded->pieces[i];
         uint64_t *row = row_at(stage, piece.to);
 
-        fetch_row(stage, loaded, i + AHEAD);
+        fetch_after(stage, loaded, i);
         for (uint32_t from = piece.from; from < piece.from + piece.count; from++, row += words) {
             row[0] = (uint64_t)times_ns[from];
             row[1] = bits;
@@ -489,7 +497,7 @@ static void put_values(const struct merge_stage *stage, const struct loaded *loa
         const struct piece *piece = &loaded->pieces[i];
         uint64_t *row = row_at(stage, piece->to);
 
-        fetch_row(stage, loaded, i + AHEAD);
+        fetch_after(stage, loaded, i);
         for (uint32_t from = piece->from; from < piece->from + piece->count; from++) {
             if (first)
                 begin_row(row, loaded->source.times_ns[from], row_bits);
@@ -642,8 +650,10 @@ static inline __attribute__((always_inline)) void move_rows(const uint64_t *from
                                                             uint32_t words, uint32_t *next,
                                                             uint64_t *sorted)
 {
-    for (uint32_t row = 0; row < rows; row++, from += words)
+    for (uint32_t row = 0; row < rows; row++, from += words) {
+        __builtin_prefetch((const void *)((uintptr_t)from + FETCH_BUCKET_BYTES));
         memcpy(sorted + (size_t)next[tags[row]]++ * words, from, words * sizeof *from);
+    }
 }
 
 /* Sort the rows of a bucket by series, which keeps the log order of each. The first series is at
