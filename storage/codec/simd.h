@@ -106,6 +106,13 @@ struct simd_float_totals {
     int64_t max; /* simd_float_order() of the maximum. */
 };
 
+/* Change i is lasts[i * shift] - firsts[i * shift]. */
+struct simd_changes {
+    const double *firsts, *lasts; /* Borrowed. */
+    uint32_t shift, count;
+    double factor, first_weight, change_weight;
+};
+
 /** Turns the bits of a float into an integer that sorts as the float does, and back. -0.0 is below
  * 0.0. NaNs are below all numbers if their sign bit is set, else above. */
 static inline int64_t simd_float_order(uint64_t bits)
@@ -193,6 +200,26 @@ struct simd_kernels {
 
     /** Whether no time is below the one before it. */
     bool (*times_ascend)(const int64_t *times, uint32_t count);
+
+    /** Write `count` times that are `step` apart. */
+    void (*fill_times)(int64_t first, int64_t step, uint32_t count, int64_t *ret_times);
+
+    /** How many times at the start, of at least two, are as far apart as the first two. */
+    uint32_t (*count_regular)(const int64_t *times, uint32_t count);
+
+    /** How many values, of at least one, precede the first that is below its predecessor. */
+    uint32_t (*count_rising)(const double *values, uint32_t count);
+
+    /** How many values precede the first NaN or infinity. */
+    uint32_t (*count_finite)(const double *values, uint32_t count);
+
+    /** Write each change times `factor`. True: for some change, first_weight * first -
+     * change_weight * change is negative. It may also be true if that is NaN or -0. */
+    bool (*scale_changes)(const struct simd_changes *changes, double *ret_changes);
+
+    /** Add each value to its sum, and what that rounds away to its error (Knuth's two-sum). The
+     * arrays do not overlap. */
+    void (*add_compensated)(const double *values, uint32_t count, double *sums, double *errors);
 };
 
 /** The kernels for cpu_level(). */

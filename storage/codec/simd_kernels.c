@@ -12,6 +12,7 @@
 #include "storage/codec/simd_dense_loops.h"
 #include "storage/codec/simd_extremes.h"
 #include "storage/codec/simd_registers.h"
+#include "storage/codec/simd_samples.h"
 
 extern const struct simd_kernels SIMD_TABLE;
 
@@ -631,4 +632,10 @@ const struct simd_kernels SIMD_TABLE = {
     .divide_times = divide_times,
     .multiply_times = multiply_times,
     .times_ascend = times_ascend,
+    .fill_times = fill_times,
+    .count_regular = count_regular,
+    .count_rising = count_rising,
+    .count_finite = count_finite,
+    .scale_changes = scale_changes,
+    .add_compensated = add_compensated,
 };

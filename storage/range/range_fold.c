@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "storage/base/check.h"
+#include "storage/codec/simd.h"
 #include "storage/range/range_function.h"
 #include "storage/range/range_labels.h"
 #include "storage/range/range_sum.h"
@@ -105,25 +106,30 @@ static enum err add_group(struct range_fold *fold, struct slice key, uint64_t ha
     return ERR_OK;
 }
 
-/* `labels` may be those of a series, or of its group. */
-static enum err find_group(struct range_fold *fold, struct slice labels, uint32_t *ret_group)
+static enum err find_key(struct range_fold *fold, struct slice key, uint32_t *ret_group)
 {
-    const struct query *query = fold->query;
-    struct slice key = {"", 0};
     uint64_t hash;
 
-    bytes_clear(&fold->key);
-    range_labels_select(labels, query->group_by, query->group_count, query->but, &fold->key);
-    if (fold->key.failed)
-        return err_set(ERR_NO_MEMORY, "no memory for %s", what);
-    if (fold->key.size > 0)
-        key = (struct slice){(const char *)fold->key.data, fold->key.size};
+    if (key.size == 0)
+        key.data = "";
     hash = key_hash(key.data, key.size);
     *ret_group = key_map_find(&fold->labels, hash, key.data, key.size);
     if (*ret_group != KEY_MAP_NONE)
         return ERR_OK;
     *ret_group = fold->labels.count;
     return add_group(fold, key, hash);
+}
+
+/* `labels` may be those of a series, or of its group. */
+static enum err find_group(struct range_fold *fold, struct slice labels, uint32_t *ret_group)
+{
+    const struct query *query = fold->query;
+
+    bytes_clear(&fold->key);
+    range_labels_select(labels, query->group_by, query->group_count, query->but, &fold->key);
+    if (fold->key.failed)
+        return err_set(ERR_NO_MEMORY, "no memory for %s", what);
+    return find_key(fold, (struct slice){(const char *)fold->key.data, fold->key.size}, ret_group);
 }
 
 /* ---- Adding -------------------------------------------------------------------------------- */
@@ -137,14 +143,13 @@ static inline void add_to_sum(double *sum, double *error, double value)
     *error = both.error;
 }
 
-/* The usual case, in loops that the compiler vectorizes: both sides have a value at every step. */
+/* The usual case, in vectorized loops: both sides have a value at every step. */
 static void add_all_steps(const struct range_fold *fold, double *restrict planes,
                           const double *restrict values)
 {
     size_t steps = fold->steps;
 
-    for (size_t step = 0; step < steps; step++)
-        add_to_sum(&planes[step], &planes[ERROR * steps + step], values[step]);
+    simd_kernels()->add_compensated(values, fold->steps, planes, planes + ERROR * steps);
     if (fold->aggregation != RANGE_FOLD_AVG)
         return;
     for (size_t step = 0; step < steps; step++) {
@@ -181,7 +186,7 @@ enum err range_fold_add(struct range_fold *fold, struct slice labels, const doub
 {
     bool counts = fold->aggregation == RANGE_FOLD_COUNT || fold->aggregation == RANGE_FOLD_GROUP;
     uint32_t at = 0;
-    enum err err = find_group(fold, labels, &at);
+    enum err err = chooses(fold) ? find_group(fold, labels, &at) : find_key(fold, labels, &at);
     struct group *group;
 
     if (err != ERR_OK)

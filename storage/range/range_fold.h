@@ -52,7 +52,8 @@ MUST_CHECK enum err range_fold_new(const struct query *query, struct range_memor
                                    struct range_fold **ret_fold);
 void range_fold_free(struct range_fold *fold); /* NULL is allowed. */
 
-/** Add a series, by all its encoded labels, of which `count` steps have a value. */
+/** Add a series, of which `count` steps have a value. topk and bottomk take all its encoded labels;
+ * the others only those of its group (range_labels_keep()). */
 MUST_CHECK enum err range_fold_add(struct range_fold *fold, struct slice labels,
                                    const double *values, uint32_t count);
 /** Add a part of another fold for the same query. */

@@ -1,10 +1,10 @@
 #include "storage/range/range_function.h"
 
 #include "storage/base/check.h"
+#include "storage/codec/simd.h"
 #include "storage/range/range_sum.h"
 
-/* Searches test a BLOCK of samples at a time, with operations that every vector unit has. */
-enum { WORK_PER_CHECK = 1 << 20, BLOCK = 16 };
+enum { WORK_PER_CHECK = 1 << 20 };
 
 /* The window of one step, and what the next step can reuse. */
 struct window {
@@ -30,14 +30,6 @@ static inline bool has_two_times(const struct window *window)
 {
     return window->lo < window->hi &&
            window->times_ms[window->lo] < window->times_ms[window->hi - 1];
-}
-
-static inline uint64_t bits_of(double value)
-{
-    uint64_t bits;
-
-    memcpy(&bits, &value, sizeof bits);
-    return bits;
 }
 
 static double seconds(int64_t ms)
@@ -116,43 +108,6 @@ static inline double counter_factor(const struct extrapolation *scale, double fi
     return to_zero < scale->before ? factor_of(scale, to_zero) : scale->factor;
 }
 
-/* The first sample after `at` that is below its predecessor; `count` if there is none. */
-static uint32_t next_reset(const double *values, uint32_t count, uint32_t at)
-{
-    for (; count - at > BLOCK; at += BLOCK) {
-        const double *block = values + at;
-        uint64_t signs = 0;
-
-        for (size_t i = 0; i < BLOCK; i++)
-            signs |= bits_of(block[i + 1] - block[i]);
-        if (signs >> 63 != 0)
-            break;
-    }
-    while (++at < count && !(values[at] < values[at - 1])) {
-    }
-    return at;
-}
-
-/* The first sample after `at` + 1 that follows its predecessor by another interval than that one
- * does; `count` if there is none. */
-static uint32_t next_irregular(const int64_t *times_ms, uint32_t count, uint32_t at)
-{
-    int64_t interval_ms = times_ms[at + 1] - times_ms[at];
-
-    for (; count - at > BLOCK; at += BLOCK) {
-        const int64_t *block = times_ms + at;
-        int64_t differs = 0;
-
-        for (size_t i = 0; i < BLOCK; i++)
-            differs |= (block[i + 1] - block[i]) ^ interval_ms;
-        if (differs != 0)
-            break;
-    }
-    while (++at < count && times_ms[at] - times_ms[at - 1] == interval_ms) {
-    }
-    return at;
-}
-
 /*
  * With a fixed scrape interval that divides the step, each window is the one before it, shifted by
  * a number of samples. Compute up to `most` of the next steps that way, and move the window to the
@@ -165,8 +120,7 @@ static uint32_t run_shifted(struct window *window, const struct extrapolation *s
     const double *firsts = window->values + window->lo, *lasts = window->values + window->hi - 1;
     int64_t interval_ms = window->times_ms[window->lo + 1] - window->times_ms[window->lo];
     int64_t after_ms = window->range_ms - scale->before_ms - scale->sampled_ms;
-    double factor = scale->factor, sampled = scale->sampled, margin = 2 * scale->before;
-    uint64_t signs = 0;
+    bool nears_zero;
     size_t shift, steps;
 
     /* The sample after a window has to be regular too, or it might be inside. */
@@ -176,14 +130,16 @@ static uint32_t run_shifted(struct window *window, const struct extrapolation *s
     shift = (size_t)(step_ms / interval_ms);
     steps = (end - window->hi - 1) / shift;
     steps = steps < most ? steps : most;
-    for (size_t i = 1; i <= steps; i++) {
-        double first = firsts[i * shift], change = lasts[i * shift] - first;
-
-        out[i] = change * factor;
-        signs |= bits_of(sampled * first - margin * change);
-    }
-    /* Somewhere the counter is close to zero. */
-    for (size_t i = 1; i <= steps && is_counter && signs >> 63 != 0; i++) {
+    nears_zero = simd_kernels()->scale_changes(
+        &(struct simd_changes){.firsts = firsts + shift,
+                               .lasts = lasts + shift,
+                               .shift = (uint32_t)shift,
+                               .count = (uint32_t)steps,
+                               .factor = scale->factor,
+                               .first_weight = scale->sampled, /* As in counter_factor(). */
+                               .change_weight = 2 * scale->before},
+        out + 1);
+    for (size_t i = 1; i <= steps && is_counter && nears_zero; i++) {
         double first = firsts[i * shift], change = lasts[i * shift] - first;
 
         out[i] = change * counter_factor(scale, first, change);
@@ -208,6 +164,8 @@ static enum err run_rate(const struct range_windows *windows, struct window wind
     struct extrapolation scale = {
         .divisor = windows->function == RANGE_RATE ? seconds(windows->range_ms) : 1};
     bool is_counter = windows->function != RANGE_DELTA;
+    const struct simd_kernels *kernels = simd_kernels();
+    /* The next sample that is below its predecessor, and the next after another interval. */
     uint32_t reset = is_counter ? 0 : window.count, irregular = 0, found = 0;
 
     for (uint32_t step = 0; step < windows->steps; step++) {
@@ -232,7 +190,8 @@ static enum err run_rate(const struct range_windows *windows, struct window wind
         first = window.values[window.lo];
         change = window.values[window.hi - 1] - first;
         if (reset <= window.lo)
-            reset = next_reset(window.values, window.count, window.lo);
+            reset = window.lo +
+                    kernels->count_rising(window.values + window.lo, window.count - window.lo);
         if (reset < window.hi) {
             enum err err = check_work(&window, limits);
 
@@ -244,7 +203,8 @@ static enum err run_rate(const struct range_windows *windows, struct window wind
         out[step] = change * (is_counter ? counter_factor(&scale, first, change) : scale.factor);
         found++;
         if (irregular <= window.lo + 1)
-            irregular = next_irregular(window.times_ms, window.count, window.lo);
+            irregular = window.lo + kernels->count_regular(window.times_ms + window.lo,
+                                                           window.count - window.lo);
         end = irregular < reset ? irregular : reset;
         if (end <= window.hi + 1)
             continue;
@@ -482,17 +442,8 @@ static double of_window(struct window *window, uint32_t function, double argumen
 
 uint32_t range_function_drop_stale(struct range_samples samples)
 {
-    uint32_t kept = 0;
+    uint32_t kept = simd_kernels()->count_finite(samples.values, samples.count);
 
-    for (; samples.count - kept >= BLOCK; kept += BLOCK) {
-        const double *block = samples.values + kept;
-        uint64_t carries = 0;
-
-        for (size_t i = 0; i < BLOCK; i++) /* Only an exponent of all ones carries into the sign. */
-            carries |= (bits_of(block[i]) & INT64_MAX) + (UINT64_C(1) << 52);
-        if (carries >> 63 != 0)
-            break;
-    }
     while (kept < samples.count && !range_is_stale(&samples.values[kept]))
         kept++;
     for (uint32_t at = kept; at < samples.count; at++) {

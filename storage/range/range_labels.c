@@ -109,6 +109,29 @@ void range_labels_of(const char *name, const struct tag *tags, uint32_t count, b
     }
 }
 
+static bool is_selected(struct slice name, const char *const *names, uint32_t count, bool without)
+{
+    bool is_listed = without && slice_equal(name, name_label);
+
+    for (uint32_t i = 0; i < count && !is_listed; i++) {
+        is_listed = (name.size == 0 || names[i][0] == name.data[0]) && /* Saves most strlen()s. */
+                    slice_equal(name, slice_from_text(names[i]));
+    }
+    return is_listed != without;
+}
+
+void range_labels_keep(struct range_labels *labels, const char *const *names, uint32_t count,
+                       bool without)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < labels->count; i++) {
+        if (is_selected(labels->labels[i].name, names, count, without))
+            labels->labels[kept++] = labels->labels[i];
+    }
+    labels->count = kept;
+}
+
 /* ---- Encoded labels ------------------------------------------------------------------------ */
 
 void range_labels_encode(const struct range_labels *labels, struct bytes *out)
@@ -127,12 +150,9 @@ void range_labels_select(struct slice labels, const char *const *names, uint32_t
     while (reader_left(&reader) > 0) {
         const uint8_t *start = reader.at;
         struct slice name = reader_slice(&reader, SIZE_MAX);
-        bool is_listed = without && slice_equal(name, name_label);
 
         (void)reader_slice(&reader, SIZE_MAX);
-        for (uint32_t i = 0; i < count && !is_listed; i++)
-            is_listed = slice_equal(name, slice_from_text(names[i]));
-        if (is_listed != without)
+        if (is_selected(name, names, count, without))
             bytes_put(out, start, (size_t)(reader.at - start));
     }
 }

@@ -34,6 +34,9 @@ size_t range_labels_put_classic(char *name, size_t size, struct slice part, bool
  * that repeats the name is left out. */
 void range_labels_of(const char *name, const struct tag *tags, uint32_t count, bool classic,
                      struct range_labels *ret_labels);
+/** Remove the labels that range_labels_select() would leave out. */
+void range_labels_keep(struct range_labels *labels, const char *const *names, uint32_t count,
+                       bool without);
 
 /** Append all labels, encoded. */
 void range_labels_encode(const struct range_labels *labels, struct bytes *out);

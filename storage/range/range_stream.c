@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "storage/base/bytes.h"
+#include "storage/codec/simd.h"
 
 enum {
     CAPACITY_FIRST = 1024,
@@ -129,21 +130,19 @@ static inline int64_t ms_of(int64_t time_ns)
                         : -1 - (-1 - time_ns) / NANOSECONDS;
 }
 
-/* Append rows that all have a value and are a whole number of milliseconds apart, in loops that the
- * compiler vectorizes. False: they are not such rows. */
-static bool add_regular(struct range_samples *samples, const int64_t *restrict times_ns,
+/* Append rows that all have a value and are the same whole number of milliseconds apart. False: they
+ * are not such rows. */
+static bool add_regular(struct range_samples *samples, const int64_t *times_ns,
                         const uint8_t *present, const uint64_t *bits, uint32_t rows)
 {
-    int64_t *restrict times_ms = samples->times_ms + samples->count;
-    uint64_t interval_ns = (uint64_t)times_ns[1] - (uint64_t)times_ns[0], differs = 0;
-    int64_t time_ms = ms_of(times_ns[0]), interval_ms = (int64_t)(interval_ns / NANOSECONDS);
+    const struct simd_kernels *kernels = simd_kernels();
+    uint64_t interval_ns = (uint64_t)times_ns[1] - (uint64_t)times_ns[0];
 
-    for (size_t row = 1; row < rows; row++)
-        differs |= ((uint64_t)times_ns[row] - (uint64_t)times_ns[row - 1]) ^ interval_ns;
-    if (differs != 0 || interval_ns % NANOSECONDS != 0 || memchr(present, 0, rows) != NULL)
+    if (interval_ns % NANOSECONDS != 0 || kernels->count_regular(times_ns, rows) < rows ||
+        memchr(present, 0, rows) != NULL)
         return false;
-    for (size_t row = 0; row < rows; row++, time_ms += interval_ms)
-        times_ms[row] = time_ms;
+    kernels->fill_times(ms_of(times_ns[0]), (int64_t)(interval_ns / NANOSECONDS), rows,
+                        samples->times_ms + samples->count);
     memcpy(samples->values + samples->count, bits, rows * sizeof *bits);
     samples->count += rows;
     return true;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "storage/base/bytes.h"
+#include "storage/codec/simd.h"
 
 /* Bytes that a piece takes: itself, its place in `order`, and its cursor in scan_merge's heap. */
 enum { PIECE_COST = sizeof(struct scan_piece) + sizeof(uint32_t) + 24 };
@@ -98,9 +99,21 @@ static enum err add_chunk(struct scan_collect *collect, struct scan_chunk *chunk
     return ERR_OK;
 }
 
-/* Add a piece for each run of the section. The rows of all runs follow each other in the newest
- * chunk. */
-static enum err add_pieces(struct scan_collect *collect)
+/* Whether the chunk gets room for the whole section, so that values are decoded in place and not
+ * copied. Rows outside of the runs are then undefined. Otherwise the runs follow each other. */
+static bool is_in_place(const struct scan_decode *decode)
+{
+    uint32_t others = decode->section_rows - decode->kept;
+
+    for (uint32_t i = 0; i < decode->asked_count && others > 0; i++) {
+        if (decode->asked[i].type == FIELD_STRING) /* copy_text() reads every row. */
+            return false;
+    }
+    return others <= decode->section_rows / 8;
+}
+
+/* Add a piece for each run of the section, in the newest chunk. */
+static enum err add_pieces(struct scan_collect *collect, bool in_place)
 {
     const struct scan_decode *decode = collect->decode;
     uint32_t need = collect->piece_count + decode->run_count, start = 0;
@@ -120,8 +133,8 @@ static enum err add_pieces(struct scan_collect *collect)
     for (uint32_t i = 0; i < decode->run_count; i++) {
         const struct scan_run *run = &decode->runs[i];
 
-        collect->pieces[collect->piece_count++] =
-            (struct scan_piece){run->slot, collect->chunk_count - 1, start, run->rows};
+        collect->pieces[collect->piece_count++] = (struct scan_piece){
+            run->slot, collect->chunk_count - 1, in_place ? run->start : start, run->rows};
         start += run->rows;
     }
     return ERR_OK;
@@ -179,18 +192,19 @@ static enum err copy_text(struct scan_collect *collect, struct scan_values *valu
     return ERR_OK;
 }
 
-static enum err read_field(struct scan_collect *collect, uint32_t field, struct scan_values *values)
+static enum err read_field(struct scan_collect *collect, uint32_t field, bool in_place,
+                           struct scan_values *values)
 {
     struct scan_decode *decode = collect->decode;
-    bool all = decode->kept == decode->section_rows;
     const char *strings = NULL;
-    enum err err = section_read_some_values(
-        &decode->reader, field, decode->first_row, decode->end_row,
-        all ? values->present : decode->present, all ? values->bits : decode->bits, &strings);
+    enum err err =
+        section_read_some_values(&decode->reader, field, decode->first_row, decode->end_row,
+                                 in_place ? values->present : decode->present,
+                                 in_place ? values->bits : decode->bits, &strings);
 
     if (err != ERR_OK)
         return err;
-    if (!all) {
+    if (!in_place) {
         copy_kept(decode, values->present, decode->present, sizeof *decode->present);
         copy_kept(decode, values->bits, decode->bits, sizeof *decode->bits);
     }
@@ -199,21 +213,41 @@ static enum err read_field(struct scan_collect *collect, uint32_t field, struct 
     return ERR_OK;
 }
 
-static enum err read_section(struct scan_collect *collect, struct scan_chunk *chunk)
+static enum err read_times(struct scan_decode *decode, bool in_place, int64_t *times_ns)
+{
+    const struct simd_kernels *kernels = simd_kernels();
+    enum err err;
+
+    for (uint32_t i = 0, start = 0; i < decode->stride_count; i++) {
+        const struct column_time_stride *stride = &decode->strides[i];
+
+        kernels->fill_times(stride->first_ns, stride->step_ns, stride->rows,
+                            times_ns + (in_place ? stride->start : start));
+        start += stride->rows;
+    }
+    if (decode->stride_count > 0)
+        return ERR_OK;
+    err = scan_decode_times(decode);
+    if (err == ERR_OK && in_place)
+        memcpy(times_ns, decode->times_ns, decode->section_rows * sizeof *times_ns);
+    else if (err == ERR_OK)
+        copy_kept(decode, times_ns, decode->times_ns, sizeof *times_ns);
+    return err;
+}
+
+static enum err read_section(struct scan_collect *collect, bool in_place, struct scan_chunk *chunk)
 {
     struct scan_decode *decode = collect->decode;
     uint32_t at = 0;
-    enum err err = scan_decode_times(decode);
+    enum err err = read_times(decode, in_place, chunk->times_ns);
 
-    if (err == ERR_OK)
-        copy_kept(decode, chunk->times_ns, decode->times_ns, sizeof *decode->times_ns);
     for (uint32_t i = 0; at < chunk->field_count && err == ERR_OK && !collect->full; i++) {
         const struct scan_field *asked = &decode->asked[i];
 
         if (asked->values == 0)
             continue;
         chunk->fields[at].column = asked->column;
-        err = read_field(collect, asked->field, &chunk->fields[at++]);
+        err = read_field(collect, asked->field, in_place, &chunk->fields[at++]);
     }
     return err;
 }
@@ -222,8 +256,9 @@ static enum err read_section(struct scan_collect *collect, struct scan_chunk *ch
 static enum err collect_section(void *arg, struct scan_decode *decode)
 {
     struct scan_collect *collect = arg;
-    uint32_t field_count = 0;
+    uint32_t field_count = 0, rows;
     struct scan_chunk *chunk;
+    bool in_place;
     size_t size;
     enum err err = scan_decode_runs(decode);
 
@@ -233,21 +268,23 @@ static enum err collect_section(void *arg, struct scan_decode *decode)
         return err;
     for (uint32_t i = 0; i < decode->asked_count && !collect->times_only; i++)
         field_count += decode->asked[i].values > 0;
-    size = sizeof *chunk + field_count * sizeof *chunk->fields +
-           decode->kept * (8 + 9 * (size_t)field_count);
+    in_place = is_in_place(decode);
+    rows = in_place ? decode->section_rows : decode->kept;
+    size =
+        sizeof *chunk + field_count * sizeof *chunk->fields + rows * (8 + 9 * (size_t)field_count);
     collect->rows += decode->kept;
     if (!charge(collect, size + (uint64_t)decode->run_count * PIECE_COST))
         return ERR_END;
-    chunk = scan_collect_new_chunk(decode->kept, field_count, &size);
+    chunk = scan_collect_new_chunk(rows, field_count, &size);
     err = chunk == NULL ? no_memory(collect) : add_chunk(collect, chunk);
     if (err != ERR_OK) {
         scan_collect_free_chunk(chunk);
         return err;
     }
-    err = read_section(collect, chunk);
+    err = read_section(collect, in_place, chunk);
     if (err == ERR_OK && collect->full)
         return ERR_END;
-    return err == ERR_OK ? add_pieces(collect) : err;
+    return err == ERR_OK ? add_pieces(collect, in_place) : err;
 }
 
 /* ---- A region ------------------------------------------------------------------------------ */

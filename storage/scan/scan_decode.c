@@ -7,6 +7,7 @@
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
 #include "storage/base/shown_name.h"
+#include "storage/codec/simd.h"
 #include "storage/scan/scan_filter.h"
 #include "storage/snapshot/section_mask.h"
 
@@ -602,11 +603,13 @@ static void take_strides(struct scan_decode *decode)
 
 static void expand_strides(struct scan_decode *decode)
 {
-    for (uint32_t i = 0; i < decode->stride_count; i++) {
-        const struct column_time_stride stride = decode->strides[i];
+    const struct simd_kernels *kernels = simd_kernels();
 
-        for (uint32_t at = 0; at < stride.rows; at++)
-            decode->times_ns[stride.start + at] = column_time_at(&stride, at);
+    for (uint32_t i = 0; i < decode->stride_count; i++) {
+        const struct column_time_stride *stride = &decode->strides[i];
+
+        kernels->fill_times(stride->first_ns, stride->step_ns, stride->rows,
+                            decode->times_ns + stride->start);
     }
 }
 
@@ -727,11 +730,10 @@ static bool is_wanted(const struct scan_decode *decode, struct slice table_key)
     const struct section *section = &decode->reader.section;
     const struct scan_region *region = &decode->region;
 
-    if (decode->query != NULL && !slice_equal(section->table_key, table_key))
-        return false;
     return section->series_min <= decode->match->ids[region->hi - 1] &&
            section->series_max >= decode->match->ids[region->lo] &&
-           section->time_min_ns <= region->last_ns && section->time_max_ns >= region->from_ns;
+           section->time_min_ns <= region->last_ns && section->time_max_ns >= region->from_ns &&
+           (decode->query == NULL || slice_equal(section->table_key, table_key));
 }
 
 static bool is_gone(const struct scan_decode *decode)

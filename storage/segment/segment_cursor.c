@@ -35,6 +35,15 @@ void segment_cursor_fini(struct segment_cursor *cursor)
     cursor->segment = NULL;
 }
 
+void segment_cursor_swap(struct segment_cursor *one, struct segment_cursor *other)
+{
+    uint8_t kept[offsetof(struct segment_cursor, numbers)];
+
+    memcpy(kept, one, sizeof kept);
+    memcpy(one, other, sizeof kept);
+    memcpy(other, kept, sizeof kept);
+}
+
 static enum err no_memory(const struct segment_cursor *cursor, size_t size)
 {
     return err_set(ERR_NO_MEMORY, "%s: %zu bytes of the group at offset %" PRIu64,

@@ -45,11 +45,14 @@ struct segment_cursor {
     uint32_t column_capacity;                          /* Columns that `columns` can take. */
     struct bytes whole;                                /* Owned: the open group; empty if large. */
     struct bytes piece;                       /* Owned: a piece of a large group's index. */
-    uint64_t numbers[2 * SEGMENT_CHUNK_ROWS]; /* A chunk's runs: their ids, then their rows. */
+    uint64_t numbers[2 * SEGMENT_CHUNK_ROWS]; /* Last: scratch for a chunk's ids and rows. */
 };
 
 /** A zeroed struct is valid. */
 void segment_cursor_fini(struct segment_cursor *cursor);
+
+/** Exchange what two cursors have open. */
+void segment_cursor_swap(struct segment_cursor *one, struct segment_cursor *other);
 
 /** Go to another group and read the part of its index about chunks. ERR_CORRUPT, ERR_IO,
  * ERR_NO_MEMORY, ERR_NO_FILES, like all functions below. */

@@ -1,5 +1,6 @@
 #include "storage/snapshot/section.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "storage/base/check.h"
@@ -12,11 +13,23 @@ void section_fini(struct section_reader *reader)
 {
     block_free(reader->block);
     segment_cursor_fini(&reader->cursor);
+    while (reader->parked_count > 0)
+        segment_cursor_fini(&reader->parked[--reader->parked_count]);
+    free(reader->parked);
+    reader->parked = NULL;
     section_mask_free(reader->mask);
     reader->mask = NULL;
     reader->masked = 0;
     reader->block = NULL;
     reader->source = NULL;
+}
+
+bool section_keep_open(struct section_reader *reader, uint32_t segments)
+{
+    CHECK(reader->parked == NULL && segments > 0);
+    reader->parked = calloc(segments, sizeof *reader->parked);
+    reader->parked_count = reader->parked != NULL ? segments : 0;
+    return reader->parked != NULL;
 }
 
 bool section_may_have(const struct snapshot_source *source, const uint32_t *ids, uint32_t count)
@@ -47,10 +60,29 @@ static enum err open_block(struct section_reader *reader, uint32_t table)
     return err;
 }
 
+/* Switch to the cursor of the source's segment, or else to an unused one, or else to the last.
+ * Returns whether it has the source's group open. */
+static bool resume_group(struct section_reader *reader)
+{
+    const struct snapshot_source *source = reader->source;
+    struct segment_cursor *cursor = &reader->cursor, *parked = reader->parked;
+
+    if (cursor->segment != source->segment && cursor->segment != NULL) {
+        while (parked < reader->parked + reader->parked_count - 1 && parked->segment != NULL &&
+               parked->segment != source->segment)
+            parked++;
+        segment_cursor_swap(cursor, parked);
+    }
+    return cursor->segment == source->segment &&
+           cursor->group == segment_group(source->segment, source->group);
+}
+
 static enum err open_group(struct section_reader *reader)
 {
     const struct snapshot_source *source = reader->source;
-    enum err err = segment_cursor_open(&reader->cursor, source->segment, source->group);
+    enum err err = reader->parked != NULL && resume_group(reader)
+                       ? ERR_OK
+                       : segment_cursor_open(&reader->cursor, source->segment, source->group);
 
     if (err != ERR_OK)
         return err;

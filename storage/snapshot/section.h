@@ -43,7 +43,9 @@ struct section_reader {
     struct block *block; /* Owned. */
     struct block_view view;
 
-    struct segment_cursor cursor; /* If the source is a group. */
+    struct segment_cursor cursor;  /* If the source is a group. */
+    struct segment_cursor *parked; /* Owned: those of other segments. See section_keep_open(). */
+    uint32_t parked_count;
 
     struct section_mask *mask; /* Owned: section_mask.h. NULL until one is applied. */
     uint32_t masked;           /* The section that `mask` is for, plus 1; 0: none. */
@@ -51,6 +53,11 @@ struct section_reader {
 
 /** A zeroed struct is valid. */
 void section_fini(struct section_reader *reader);
+
+/** Keep the last group of up to `segments` segments open, at least one, so that opening it again
+ * reads nothing. Call it before the first open, and open nothing after an error. False: there is no
+ * memory, and groups are read again. */
+bool section_keep_open(struct section_reader *reader, uint32_t segments);
 
 /** False: none of these series, whose ids ascend, is in the source. Nothing is unpacked for it. */
 bool section_may_have(const struct snapshot_source *source, const uint32_t *ids, uint32_t count);

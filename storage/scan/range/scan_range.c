@@ -14,9 +14,13 @@
 
 enum {
     BATCH_BYTES = 1 << 20,
-    REGION_BYTES = 512 * 1024, /* For each segment. */
+    REGION_BYTES = 256 * 1024,
+    REGION_BYTES_PER_SEGMENT = 512 * 1024,
+    REGION_BYTES_PER_GROUP = 2048,
     REGION_BYTES_PER_HEAD_ROW = 16,
-    STEPS_PER_CHECK = 1 << 20, /* Series with few rows still cost something for each step. */
+    OPEN_GROUPS_MAX = 8,
+    OPEN_GROUP_BYTES = 2 << 20, /* The most for its times and one column of numbers. */
+    STEPS_PER_CHECK = 1 << 20,  /* Series with few rows still cost something for each step. */
 };
 
 #define ADVICE "select fewer series, or use a shorter time range or a longer step"
@@ -89,19 +93,21 @@ static enum err put_row(void *arg, struct slice labels, const double *planes)
 static enum err find_labels(struct evaluation *own, struct slice *ret_labels)
 {
     const struct query *query = own->regions.query;
+    bool only_group = own->fold != NULL && query->range.aggregation < RANGE_FOLD_TOPK;
     char room[CATALOG_KEY_ROOM];
     struct key_parts parts;
     struct slice key;
 
     *ret_labels = (struct slice){"", 0};
-    if (own->fold != NULL && query->range.aggregation < RANGE_FOLD_TOPK &&
-        query->group_count == 0 && !query->but)
+    if (only_group && query->group_count == 0 && !query->but)
         return ERR_OK; /* There is one group. */
     key = catalog_view_key(own->regions.decode.snapshot->series, own->id, room);
     if (key_parse(key.data, key.size, &parts) != 0)
         return err_set(ERR_CORRUPT, "series %" PRIu32 " has no canonical key", own->id);
     range_labels_of(query->range.name, parts.tags, (uint32_t)parts.tag_count, query->range.classic,
                     &own->labels);
+    if (only_group)
+        range_labels_keep(&own->labels, query->group_by, query->group_count, query->but);
     bytes_clear(&own->encoded);
     range_labels_encode(&own->labels, &own->encoded);
     *ret_labels = (struct slice){(const char *)own->encoded.data, own->encoded.size};
@@ -155,15 +161,34 @@ static enum err read_region(void *arg, const struct scan_region *region, enum sc
     return scan_regions_collect(&own->regions, region, take_rows, own, ret_fit);
 }
 
-/* Small regions reuse their memory and stay in the cache. But each region opens a group of every
- * segment, and goes through the series of every head block. */
-static uint64_t region_bytes(const struct snapshot *snapshot)
+/* The segments that have rows of the query's table. Their sources follow each other. */
+static uint32_t count_segments(const struct snapshot *snapshot)
 {
-    uint64_t bytes = REGION_BYTES * (1 + (uint64_t)snapshot->segment_count);
+    uint32_t count = 0;
 
+    for (uint32_t i = 0; i < snapshot->source_count && snapshot->sources[i].segment != NULL; i++)
+        count += i == 0 || snapshot->sources[i].segment != snapshot->sources[i - 1].segment;
+    return count;
+}
+
+/* Returns the size of a region. Small ones reuse their memory and stay in the cache. But each looks
+ * at every source, goes through the series of every head block, and reads a group of every segment
+ * unless that is kept open. */
+static uint64_t plan_regions(struct scan_regions *regions)
+{
+    const struct snapshot *snapshot = regions->decode.snapshot;
+    uint32_t segments = count_segments(snapshot);
+    uint64_t bytes = REGION_BYTES;
+
+    if (segments == 0 || segments > OPEN_GROUPS_MAX ||
+        (uint64_t)segments * OPEN_GROUP_BYTES > regions->limits->memory_bytes ||
+        !section_keep_open(&regions->decode.reader, segments))
+        bytes += (uint64_t)segments * REGION_BYTES_PER_SEGMENT;
     for (uint32_t i = 0; i < snapshot->source_count; i++) {
-        if (snapshot->sources[i].segment == NULL)
-            bytes += (uint64_t)snapshot->sources[i].rows * REGION_BYTES_PER_HEAD_ROW;
+        const struct snapshot_source *source = &snapshot->sources[i];
+
+        bytes += source->segment != NULL ? REGION_BYTES_PER_GROUP
+                                         : (uint64_t)source->rows * REGION_BYTES_PER_HEAD_ROW;
     }
     return bytes;
 }
@@ -173,7 +198,7 @@ static enum err evaluate(struct evaluation *own)
     const struct query_range *range = &own->regions.query->range;
     enum err err = ERR_OK;
 
-    own->regions.preferred_bytes = region_bytes(own->regions.decode.snapshot);
+    own->regions.preferred_bytes = plan_regions(&own->regions);
     own->id = CATALOG_NONE;
     own->memory.allow = allow;
     own->stream = (struct range_stream){.windows = range_stream_windows(range),

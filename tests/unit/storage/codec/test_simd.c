@@ -438,3 +438,56 @@ Test(simd, every_level_sees_times_that_descend)
         }
     }
 }
+
+Test(simd, searches_in_samples_find_a_hit_at_every_position)
+{
+    const struct simd_kernels *kernels;
+
+    EACH_LEVEL(kernels)
+    for (uint32_t count = 2; count < 100; count++) {
+        int64_t *times = malloc(count * sizeof *times);
+        double *values = malloc(count * sizeof *values);
+
+        cr_assert(times != NULL && values != NULL);
+        for (uint32_t hit = 2; hit <= count; hit++) {
+            kernels->fill_times(-70, 7, count, times);
+            cr_assert_eq(times[count - 1], -77 + 7 * (int64_t)count);
+            for (uint32_t i = 0; i < count; i++) {
+                times[i] += i >= hit;
+                values[i] = i == hit ? -HUGE_VAL : (double)(i & ~1u);
+            }
+            cr_assert_eq(kernels->count_regular(times, count), hit);
+            cr_assert_eq(kernels->count_rising(values, count), hit);
+            cr_assert_eq(kernels->count_finite(values, count), hit);
+            values[1] = -NAN; /* Its differences have a sign, but it is no fall. */
+            cr_assert_eq(kernels->count_finite(values, count), 1);
+            cr_assert_eq(kernels->count_rising(values, count), hit == 2 ? count : hit);
+        }
+        free(times);
+        free(values);
+    }
+}
+
+Test(simd, changes_and_compensated_sums_are_exact_on_every_level)
+{
+    enum { COUNT = 37 };
+    const struct simd_kernels *kernels;
+    double squares[3 * COUNT];
+
+    for (uint32_t i = 0; i < 3 * COUNT; i++)
+        squares[i] = (i + 1) * (i + 1);
+    EACH_LEVEL(kernels)
+    for (uint32_t shift = 1; shift <= 3; shift++) {
+        struct simd_changes changes = {squares, squares + 1, shift, COUNT, 0.5, 3.5, 1};
+        double scaled[COUNT], sums[COUNT], errors[COUNT] = {0};
+
+        cr_assert_not(kernels->scale_changes(&changes, scaled));
+        changes.first_weight = 2.5; /* Only the first change, 3, outweighs its value, 1. */
+        cr_assert(kernels->scale_changes(&changes, scaled));
+        for (uint32_t i = 0; i < COUNT; i++)
+            sums[i] = 0x1p70;
+        kernels->add_compensated(scaled, COUNT, sums, errors);
+        for (uint32_t i = 0; i < COUNT; i++)
+            cr_assert(scaled[i] == i * shift + 1.5 && sums[i] == 0x1p70 && errors[i] == scaled[i]);
+    }
+}

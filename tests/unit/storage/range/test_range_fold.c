@@ -34,7 +34,9 @@ static double result_of(enum range_aggregation aggregation, const double values[
     for (int i = 0; i < 3; i++) {
         const char labels[] = {1, 'a', 1, (char)('0' + i)};
 
-        cr_assert_eq(range_fold_add(folds[i >= split], (struct slice){labels, 4}, &values[i], 1),
+        cr_assert_eq(range_fold_add(folds[i >= split],
+                                    (struct slice){labels, aggregation >= RANGE_FOLD_TOPK ? 4 : 0},
+                                    &values[i], 1),
                      ERR_OK);
     }
     for (int i = 0; i < 2; i++)

@@ -1,4 +1,4 @@
-/* What a shard refuses of a range query. tests/unit/node/promql has the results. */
+/* What a shard refuses of a range query, and how it reads. tests/unit/node/promql has the results. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
@@ -19,8 +19,11 @@ static const struct query good = {
     .but = true,
     .range = {.on = true, .function = RANGE_INSTANT, .name = "t_f", .steps = 1000, .range_ms = 9}};
 
+static uint64_t digest; /* Of the last batch. */
+
 static enum err count_rows(void *rows, const struct columns *batch)
 {
+    digest = key_hash(batch->columns[1].text.data, batch->columns[1].text.size);
     *(uint32_t *)rows += batch->rows;
     return ERR_OK;
 }
@@ -123,4 +126,45 @@ Test(scan_range, a_query_that_makes_no_sense_is_invalid)
         cr_assert_eq(
             run(&rig, &bad[i], (struct scan_limits){1 << 24, .result_bytes = 1 << 24}, &rows),
             ERR_INVALID, "query %d", i);
+}
+
+/* The rows take several regions, and each segment has two groups. */
+Test(scan_range, groups_that_stay_open_give_the_same_result)
+{
+    enum { SERIES = 70, ROWS = 1000, SEGMENTS = 2 };
+    static struct entries_value values[ROWS];
+    struct query query = good;
+    uint64_t kept_open;
+    uint32_t rows = 0;
+
+    for (int segment = 0; segment < SEGMENTS; segment++) {
+        for (int series = 0; series < SERIES; series++) {
+            char host[16];
+
+            (void)snprintf(host, sizeof host, "h%d", series);
+            for (int row = 0; row < ROWS; row++) {
+                int ms = 1 + segment * ROWS + row;
+
+                values[row] = (struct entries_value){.table = "t",
+                                                     .host = host,
+                                                     .field = "f",
+                                                     .type = FIELD_INT,
+                                                     .time_ns = ms * INT64_C(1000000),
+                                                     .bits = (uint64_t)(ms * series)};
+            }
+            store_rig_write(&rig, &(struct entries_from){0}, values, ROWS);
+        }
+        cr_assert_eq(store_rig_seal(&rig), ERR_OK);
+    }
+    query.from_ns = 1;
+    query.range.function = RANGE_SUM;
+    query.range.first_ms = query.range.step_ms = query.range.range_ms = 100;
+    query.range.steps = SEGMENTS * ROWS / 100;
+    cr_assert_eq(run(&rig, &query, (struct scan_limits){1 << 24, .result_bytes = 1 << 24}, &rows),
+                 ERR_OK);
+    kept_open = digest;
+    /* That is too little memory to keep groups open. */
+    cr_assert_eq(run(&rig, &query, (struct scan_limits){1 << 20, .result_bytes = 1 << 24}, &rows),
+                 ERR_OK);
+    cr_assert(rows == 2 * SERIES && digest == kept_open);
 }
