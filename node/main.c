@@ -297,10 +297,9 @@ int main(int argc, char **argv)
         return EXIT_SUCCESS;
     }
     log_line_set_level(options.log_level);
-    if (ruler_load(&options.rules) != ERR_OK) {
-        fprintf(stderr, "millraced: %s\n", err_detail());
-        return EXIT_USAGE;
-    }
+    if (ruler_load(&options.rules) != ERR_OK) /* Storing rows matters more. */
+        log_error("rules: this node has none until the error is corrected and it is reloaded: %s",
+                  err_detail());
     service = service_open();
     code = run(service, &options, &arguments);
     service_close(service);

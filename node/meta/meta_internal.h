@@ -152,7 +152,7 @@ MUST_CHECK enum err meta_apply_rollup(struct meta *meta, uint64_t index, const v
 /* ---- Rules (meta_rules.c) ------------------------------------------------------------------- */
 
 /** Respond to a FRAME_RULES once a quorum has confirmed that this node leads. An empty request
- * asks only for that confirmation. */
+ * asks only for that confirmation. ERR_BUSY, ERR_LIMIT: the response does not fit its budget. */
 void meta_rules(struct meta *meta, struct order_request *request);
 
 /* ---- Leases (meta_lease.c) ------------------------------------------------------------------ */

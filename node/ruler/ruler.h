@@ -19,7 +19,7 @@
 struct worker;
 
 /** Read the rule files, log their warnings, and put them into force. After an error, which names
- * file and line, the previous rules stay. For the main thread. */
+ * file and line, the previous rules stay, if any. For the main thread. */
 MUST_CHECK enum err ruler_load(const struct options_rules *options);
 /** Check the rule files and the settings of Alertmanagers. Warnings go to `out`. Any thread. */
 MUST_CHECK enum err ruler_check(const struct options *options, FILE *out);

@@ -16,6 +16,21 @@ struct api_job {
     char database[NAME_SIZE_MAX + 1];
 };
 
+/* The task counts the response after this step, so the account only checks that it fits. */
+static enum err admit(struct job_memory *memory, size_t size)
+{
+    enum err err = job_memory_charge(memory, size, "the rules and alerts");
+
+    if (err == ERR_LIMIT)
+        return err_set(err,
+                       "the response of %zu bytes exceeds limits.query_bytes: request "
+                       "/api/v1/rules with exclude_alerts, rule_group[] or rule_name[]",
+                       size);
+    if (err == ERR_OK)
+        job_memory_refund(memory, size);
+    return err;
+}
+
 static enum err step(struct job *job, struct job_env *env, enum job_next *ret_next)
 {
     struct api_job *own = (struct api_job *)job;
@@ -41,6 +56,8 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
         *ret_next = JOB_REST;
         return ERR_OK;
     }
+    if (err == ERR_OK && own->written == 0)
+        err = admit(&env->memory, response.size);
     if (err != ERR_OK)
         return err == ERR_NOT_LEADER ? ERR_UNAVAILABLE : err;
     size = response.size - own->written < JOB_PIECE ? response.size - own->written : JOB_PIECE;

@@ -3,6 +3,7 @@
  *
  * It sends FRAME_RULES to the meta leader, and retries while a leader is being elected.
  *
+ * Memory   The response must fit the account: ERR_LIMIT, ERR_BUSY.
  * Thread   The job's.
  */
 #ifndef NODE_RULES_RULE_API_H

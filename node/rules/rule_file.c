@@ -362,6 +362,9 @@ static enum err add_rule(struct rule_set *set, struct rule rule)
 {
     struct rule_group *group = &set->groups[set->group_count - 1];
     enum err err = inherit_labels(set, group->labels, &rule.labels);
+    uint64_t name = mix(group->id, rule.name), first_id;
+    uint32_t namesake = rule_set_find(set, RULE_KEY_RULE_NAME, name), number = set->rule_count,
+             twin;
 
     if (err != ERR_OK)
         return err;
@@ -370,16 +373,17 @@ static enum err add_rule(struct rule_set *set, struct rule rule)
     if (!ARRAY_GROW(set->rules, set->rule_capacity, set->rule_count, 16))
         return err_set(ERR_NO_MEMORY, "no memory for rules");
     rule.group = set->group_count - 1;
-    rule.id = mix(mix(group->id + rule.is_alert, rule.name), rule.labels);
-    for (uint32_t i = group->first; i < set->rule_count; i++) {
-        if (!slice_equal(set->rules[i].name, rule.name))
-            continue;
-        rule.shares_name = set->rules[i].shares_name = true;
-        rule.id += set->rules[i].id == rule.id;
-    }
+    first_id = mix(mix(group->id + rule.is_alert, rule.name), rule.labels);
+    twin = rule_set_find(set, RULE_KEY_RULE_TWIN, first_id);
+    rule.id = twin != RULE_NONE ? set->rules[twin].id + 1 : first_id;
+    if (namesake != RULE_NONE)
+        rule.shares_name = set->rules[namesake].shares_name = true;
     set->rules[set->rule_count++] = rule;
     group->count++;
-    return ERR_OK;
+    err = rule_set_note(set, RULE_KEY_RULE_NAME, name, number);
+    if (err == ERR_OK)
+        err = rule_set_note(set, RULE_KEY_RULE_TWIN, first_id, number);
+    return err == ERR_OK ? rule_set_note(set, RULE_KEY_RULE, rule.id, number) : err;
 }
 
 enum { RECORD, ALERT, EXPR, FOR, KEEP, LABELS, ANNOTATIONS, RULE_KEYS };
@@ -428,6 +432,10 @@ static enum err add_group(struct file *file, struct rule_group group)
 {
     struct rule_set *set = file->set;
     const char *slash = strrchr(file->path.data, '/');
+    uint64_t first_id =
+        mix(mix(0, slice_from_text(slash != NULL ? slash + 1 : file->path.data)), group.name);
+    uint32_t twin = rule_set_find(set, RULE_KEY_GROUP_TWIN, first_id), number = set->group_count;
+    enum err err;
 
     if (group.name.size == 0)
         return err_set(ERR_INVALID, "the group has no name");
@@ -435,20 +443,16 @@ static enum err add_group(struct file *file, struct rule_group group)
         group.interval_ms = set->options.interval_ms;
     if (group.interval_ms < INTERVAL_MS_MIN)
         return err_set(ERR_INVALID, "the interval must be at least %dms", INTERVAL_MS_MIN);
-    group.id =
-        mix(mix(0, slice_from_text(slash != NULL ? slash + 1 : file->path.data)), group.name);
-    for (uint32_t i = 0; i < set->group_count; i++) {
-        if (i >= file->first_group && slice_equal(set->groups[i].name, group.name))
-            return err_set(ERR_INVALID, "the file has two groups named \"%s\"",
-                           quote(group.name).text);
-        group.id += set->groups[i].id == group.id;
-    }
+    if (twin != RULE_NONE && twin >= file->first_group)
+        return err_set(ERR_INVALID, "the file has two groups named \"%s\"", quote(group.name).text);
+    group.id = twin != RULE_NONE ? set->groups[twin].id + 1 : first_id;
     if (set->group_count == RULE_SET_RULES_MAX)
         return err_set(ERR_LIMIT, "more than %d groups", RULE_SET_RULES_MAX);
     if (!ARRAY_GROW(set->groups, set->group_capacity, set->group_count, 4))
         return err_set(ERR_NO_MEMORY, "no memory for rules");
     set->groups[set->group_count++] = group;
-    return ERR_OK;
+    err = rule_set_note(set, RULE_KEY_GROUP_TWIN, first_id, number);
+    return err == ERR_OK ? rule_set_note(set, RULE_KEY_GROUP, group.id, number) : err;
 }
 
 static enum err read_group(struct file *file, const yaml_node_t *node)
@@ -496,15 +500,16 @@ enum err rule_file_read(struct rule_set *set, const char *path, struct slice tex
 
 static enum err load_file(struct rule_set *set, const char *path)
 {
-    uint8_t *bytes;
-    size_t size;
+    uint64_t hash = key_hash(path, strlen(path));
+    uint8_t *bytes = NULL;
+    size_t size = 0;
     enum err err;
 
-    for (uint32_t i = 0; i < set->group_count; i++) {
-        if (strcmp(set->groups[i].file.data, path) == 0) /* Two globs match it. */
-            return ERR_OK;
-    }
-    err = disk_read_all(disk_system(), path, RULE_FILE_BYTES_MAX, &bytes, &size);
+    if (rule_set_find(set, RULE_KEY_FILE, hash) != RULE_NONE) /* Two globs match it. */
+        return ERR_OK;
+    err = rule_set_note(set, RULE_KEY_FILE, hash, set->group_count);
+    if (err == ERR_OK)
+        err = disk_read_all(disk_system(), path, RULE_FILE_BYTES_MAX, &bytes, &size);
     if (err != ERR_OK)
         return err_wrap(err, "rules.files");
     err = rule_file_read(set, path, (struct slice){(const char *)bytes, size});

@@ -38,6 +38,29 @@ enum err rule_set_keep(struct rule_set *set, struct slice *text)
     return ERR_OK;
 }
 
+uint32_t rule_set_find(const struct rule_set *set, enum rule_key kind, uint64_t hash)
+{
+    const uint64_t key[] = {kind, hash};
+    uint32_t at = key_map_find(&set->keys, key_hash(key, sizeof key), key, sizeof key);
+
+    return at != KEY_MAP_NONE ? set->numbers[at] : RULE_NONE;
+}
+
+enum err rule_set_note(struct rule_set *set, enum rule_key kind, uint64_t hash, uint32_t number)
+{
+    const uint64_t key[] = {kind, hash}, of_key = key_hash(key, sizeof key);
+    uint32_t at = key_map_find(&set->keys, of_key, key, sizeof key);
+
+    if (at == KEY_MAP_NONE) {
+        at = set->keys.count;
+        if (!ARRAY_GROW(set->numbers, set->number_capacity, at, 16) ||
+            !key_map_add(&set->keys, &set->key_arena, of_key, key, sizeof key))
+            return err_set(ERR_NO_MEMORY, "no memory for rules");
+    }
+    set->numbers[at] = number;
+    return ERR_OK;
+}
+
 static enum err read_external_labels(struct rule_set *set)
 {
     const char *list = set->options.external_labels;
@@ -99,6 +122,8 @@ void rule_set_unref(struct rule_set *set)
         return;
     arena_fini(&set->arena);
     bytes_fini(&set->warnings);
+    block_arena_fini(&set->key_arena);
+    free(set->numbers);
     free(set->groups);
     free(set->rules);
     free(set);

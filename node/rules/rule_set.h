@@ -16,6 +16,7 @@
 #include "node/query/arena.h"
 #include "node/settings/options.h"
 #include "storage/base/bytes.h"
+#include "storage/block/key_map.h"
 
 enum { RULE_SET_RULES_MAX = 10000, RULE_SET_BYTES_MAX = 16 << 20 };
 
@@ -42,6 +43,18 @@ struct rule_group {
     uint32_t first, count; /* Its rules. */
 };
 
+/** What a set finds by a hash, so that loading and reloading take linear time. */
+enum rule_key {
+    RULE_KEY_FILE,       /* The path. */
+    RULE_KEY_GROUP,      /* The ID. */
+    RULE_KEY_RULE,       /* The ID. */
+    RULE_KEY_RULE_NAME,  /* The group's ID and the rule's name. */
+    RULE_KEY_GROUP_TWIN, /* The ID that the first of several equal groups has. */
+    RULE_KEY_RULE_TWIN,  /* Likewise for rules. */
+};
+
+#define RULE_NONE UINT32_MAX
+
 struct rule_set {
     atomic_uint owners;
     struct options_rules options;
@@ -53,6 +66,10 @@ struct rule_set {
     struct bytes warnings; /* A line for each template that cannot be expanded. */
     struct job_memory memory;
     struct arena arena; /* Has all texts. */
+    struct block_arena key_arena;
+    struct key_map keys; /* Each is an enum rule_key and a hash. */
+    uint32_t *numbers;   /* Owned: what each of `keys` stands for. */
+    uint32_t number_capacity;
 };
 
 /** Create a set without rules. ERR_INVALID names the setting; ERR_NO_MEMORY. */
@@ -62,6 +79,12 @@ void rule_set_unref(struct rule_set *set); /* NULL is allowed. */
 
 /** Replace *text with a copy that lives as long as the set. ERR_LIMIT, ERR_NO_MEMORY. */
 MUST_CHECK enum err rule_set_keep(struct rule_set *set, struct slice *text);
+
+/** The number that was last noted for a key, or RULE_NONE. */
+uint32_t rule_set_find(const struct rule_set *set, enum rule_key kind, uint64_t hash);
+/** Note the number of a group or a rule under a key, while the set is loaded. ERR_NO_MEMORY. */
+MUST_CHECK enum err rule_set_note(struct rule_set *set, enum rule_key kind, uint64_t hash,
+                                  uint32_t number);
 
 /** The last evaluation time of a group that is not after `now_ms`. Groups are spread over their
  * interval by their IDs and the site's, so a center can tell its recorded series from those that

@@ -33,26 +33,28 @@ void rule_table_fini(struct rule_table *table)
     rule_set_unref(table->set);
 }
 
-/* Move the states of one group from `old` to the same rules in `table`. */
-static void carry_over(struct rule_table *old, uint32_t from, struct rule_table *table, uint32_t to)
+/* Move the states from `old` to the same groups and rules in `table`. */
+static void carry_over(struct rule_table *old, struct rule_table *table)
 {
-    const struct rule_group *was = &old->set->groups[from], *is = &table->set->groups[to];
+    for (uint32_t to = 0; to < table->set->group_count; to++) {
+        const struct rule_group *group = &table->set->groups[to];
+        uint32_t from = rule_set_find(old->set, RULE_KEY_GROUP, group->id);
 
-    if (old->groups[from].left == 0 && was->interval_ms == is->interval_ms) {
+        if (from == RULE_NONE || old->groups[from].left > 0 ||
+            old->set->groups[from].interval_ms != group->interval_ms)
+            continue;
         table->groups[to].slot_ms = old->groups[from].slot_ms;
         table->groups[to].duration_ns = old->groups[from].duration_ns;
     }
-    for (uint32_t i = is->first; i < is->first + is->count; i++) {
-        uint32_t j = was->first;
+    for (uint32_t to = 0; to < table->set->rule_count; to++) {
+        uint32_t from = rule_set_find(old->set, RULE_KEY_RULE, table->set->rules[to].id);
 
-        while (j < was->first + was->count && old->set->rules[j].id != table->set->rules[i].id)
-            j++;
-        if (j == was->first + was->count)
+        if (from == RULE_NONE)
             continue;
-        table->rules[i] = old->rules[j];
-        table->bytes += old->rules[j].state.size;
-        old->bytes -= old->rules[j].state.size;
-        old->rules[j] = (struct rule_run){.known_ms = 0};
+        table->rules[to] = old->rules[from];
+        table->bytes += old->rules[from].state.size;
+        old->bytes -= old->rules[from].state.size;
+        old->rules[from] = (struct rule_run){.known_ms = 0};
     }
 }
 
@@ -72,12 +74,8 @@ bool rule_table_use(struct rule_table *table, struct rule_set *set)
     table->groups = groups;
     table->rules = rules;
     table->bytes = 0;
-    for (uint32_t to = 0; carries && to < set->group_count; to++) {
-        for (uint32_t from = 0; from < old.set->group_count; from++) {
-            if (old.set->groups[from].id == set->groups[to].id)
-                carry_over(&old, from, table, to);
-        }
-    }
+    if (carries)
+        carry_over(&old, table);
     rule_table_fini(&old);
     return true;
 }

@@ -86,9 +86,10 @@ void status_rules_metrics(struct bytes *out)
                      "Hash of the loaded rule files, which should be equal on all nodes",
                      set != NULL ? set->digest : 0);
     rule_set_unref(set);
-    metric_put_gauge(out, "millrace_rules_reload_failed",
-                     "1 if the last reload failed, so that the previous rules are in force",
-                     load_error[0] != '\0');
+    metric_put_gauge(
+        out, "millrace_rules_reload_failed",
+        "1 if the rule files failed to load, so that the previous rules or none are in force",
+        load_error[0] != '\0');
     metric_put_gauge(out, "millrace_rules_evaluating", "1 if this node evaluates the rules",
                      status.is_active);
     metric_put_gauge(out, "millrace_rules_failing",

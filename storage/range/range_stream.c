@@ -130,8 +130,8 @@ static inline int64_t ms_of(int64_t time_ns)
                         : -1 - (-1 - time_ns) / NANOSECONDS;
 }
 
-/* Append rows that all have a value and are the same whole number of milliseconds apart. False: they
- * are not such rows. */
+/* Append rows that all have a value and are the same whole number of milliseconds apart. False:
+ * they are not such rows. */
 static bool add_regular(struct range_samples *samples, const int64_t *times_ns,
                         const uint8_t *present, const uint64_t *bits, uint32_t rows)
 {

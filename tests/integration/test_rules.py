@@ -138,14 +138,20 @@ alertmanager: {{urls: ["{broken.url}", "{secure.url}"], user: me, password_file:
         assert max(len(body) for *_, body in secure.requests) < 150
 
 
-def test_rules_send_alerts_while_the_disk_is_full(make_cluster, tmp_path):
+def test_rules_neither_stop_a_start_nor_fall_silent_on_a_full_disk(make_cluster, tmp_path):
     path = tmp_path / "rules.yml"
-    path.write_text("groups: [{name: a, rules: [{alert: Before, expr: '1'}]}]")
+    path.write_text("groups: [{name: a, rules: [{alert: Before, expr: '1 +'}]}]")
     with Receiver() as receiver:
         cluster = make_cluster(nodes=1, settings=f"rules: {{files: {path}, interval: 100ms}}\n"
                                                  f"alertmanager: {{urls: '{receiver.url}'}}\n")
         disks, node = Disks(cluster), cluster.nodes[0]
         disks.start(node)
+        node.wait_ready()
+        write(node, "oven temp=1")
+        assert f"{path}:1: expr" in node.log.read_text() and node.metric("millrace_rules_reload_failed")
+        assert f"were not loaded: {path}:1:" in node.run("status").stdout and rules_of(node) == {}
+        path.write_text("groups: [{name: a, rules: [{alert: Before, expr: '1'}]}]")
+        node.process.send_signal(signal.SIGHUP)
         wait_until(lambda: receiver.alerts("Before"), node.tail)
         disks.set(node, full=True)
         wait_until(lambda: node.status()["disk"]["full"], node.tail)

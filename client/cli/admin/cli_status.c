@@ -196,7 +196,7 @@ static void note_rules(struct cli_table *table, const json_t *node)
         cli_table_note(table, "      %" PRId64 " rules fail: %s\n",
                        cli_json_integer(rules, "failing"), string(rules, "error"));
     if (json_string_length(json_object_get(rules, "reload_error")) > 0)
-        cli_table_note(table, "      the rule files were not reloaded: %s\n",
+        cli_table_note(table, "      the rule files were not loaded: %s\n",
                        string(rules, "reload_error"));
     json_array_foreach(json_object_get(rules, "alertmanagers"), at, receiver)
     {

@@ -44,7 +44,8 @@ const ALERTS_SHOWN = 200;
 // Any node has the alerts, but only the meta leader knows about failing rules and Alertmanagers.
 async function showAlerts(signal, {rules}) {
   $('alerts').parentNode.hidden = !rules?.loaded;
-  if (!rules?.loaded) return [];
+  const unloaded = rules?.reload_error ? [`The rule files were not loaded: ${rules.reload_error}`] : [];
+  if (!rules?.loaded) return unloaded;
   const {alerts} = await prometheusList({db: rules.database, signal}, 'alerts', {}).catch(error => {
     if (error.cause != 403) throw error;
     return {};
@@ -60,6 +61,6 @@ async function showAlerts(signal, {rules}) {
   ...alerts?.length > ALERTS_SHOWN ? [note(`These are the first ${ALERTS_SHOWN} of ${alerts.length} alerts.`)] : []);
   return [...[...new Set(firing.map(alert => alert.labels.alertname))].map(name => `Alert ${name} is firing.`),
     rules.failing && `Evaluation fails for ${plural(rules.failing, 'rule')}: ${rules.error}`,
-    rules.reload_error && `The rule files were not reloaded: ${rules.reload_error}`,
+    ...unloaded,
     ...rules.alertmanagers.map(({url, error}) => error && `Alerts are not sent to ${url}: ${error}`)].filter(Boolean);
 }

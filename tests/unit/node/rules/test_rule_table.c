@@ -106,3 +106,19 @@ Test(rule_table, an_alert_that_is_forgotten_before_it_is_sent_needs_no_request)
                             (struct slice){0}, now_ms, 1);
     cr_assert(table.rules[0].unsent == 0 && table.rules[0].sending == 0);
 }
+
+Test(rule_table, a_reload_finds_moved_groups_and_equal_rules)
+{
+    use("groups: [" LONG ", {name: b, rules: [{alert: A, expr: up}, {alert: A, expr: up}]}]");
+    (void)run(ERR_OK);
+    for (uint32_t i = 0; i < 5; i++)
+        table.rules[i].pending = i + 1;
+    use("groups: [{name: b, rules: [{alert: A, expr: up}, {alert: A, expr: up}, {alert: A, expr: "
+        "up}]},"
+        "{name: c, rules: [{alert: B, expr: up}]}, " LONG "]");
+    for (uint32_t i = 0; i < 7; i++)
+        cr_assert_eq(table.rules[i].pending, (uint32_t)("4500123"[i] - '0'), "rule %u", i);
+    cr_assert(table.set->rules[0].shares_name && table.set->rules[2].shares_name);
+    cr_assert_not(table.set->rules[4].shares_name);
+    cr_assert_str_eq(run(ERR_OK), "B", "only the new group is due");
+}

@@ -1,4 +1,4 @@
-/* What a shard refuses of a range query, and how it reads. tests/unit/node/promql has the results. */
+/* What a shard refuses of a range query, and how it reads. See also tests/unit/node/promql. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 
