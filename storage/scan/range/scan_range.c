@@ -18,6 +18,7 @@ enum {
     REGION_BYTES_PER_SEGMENT = 512 * 1024,
     REGION_BYTES_PER_GROUP = 2048,
     REGION_BYTES_PER_HEAD_ROW = 16,
+    OPEN_SERIES_MIN = 32, /* Fewer take few regions, so more cursors would only cost time. */
     OPEN_GROUPS_MAX = 8,
     OPEN_GROUP_BYTES = 2 << 20, /* The most for its times and one column of numbers. */
     STEPS_PER_CHECK = 1 << 20,  /* Series with few rows still cost something for each step. */
@@ -180,7 +181,7 @@ static uint64_t plan_regions(struct scan_regions *regions)
     uint32_t segments = count_segments(snapshot);
     uint64_t bytes = REGION_BYTES;
 
-    if (segments == 0 || segments > OPEN_GROUPS_MAX ||
+    if (regions->match.count < OPEN_SERIES_MIN || segments == 0 || segments > OPEN_GROUPS_MAX ||
         (uint64_t)segments * OPEN_GROUP_BYTES > regions->limits->memory_bytes ||
         !section_keep_open(&regions->decode.reader, segments))
         bytes += (uint64_t)segments * REGION_BYTES_PER_SEGMENT;
