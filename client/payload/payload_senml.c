@@ -22,6 +22,18 @@ static const struct {
     {PAYLOAD_SLICE("vd"), FIELD_STRING},
 };
 
+enum { NAMES_MAX = 256 }; /* Of one base name, whose units are told apart. */
+
+/* What is known at the current record. */
+struct pack {
+    const struct json_node *found[LABELS];
+    struct slice base_unit, unit;
+    bool has_null;         /* The record has a label without a value. */
+    struct slice base_tag; /* The name of the tag for the base name. */
+    uint32_t name_count;
+    struct tag names[NAMES_MAX]; /* Each with the unit that it had first. */
+};
+
 static bool has_string(struct json_node *record, enum label label)
 {
     const struct json_node *node = json_tree_find(record, labels[label].name);
@@ -36,7 +48,7 @@ bool payload_senml_detect(struct json_node *root)
 }
 
 static enum err read_member(struct payload *payload, const struct json_node *member,
-                            const struct json_node *found[LABELS])
+                            struct pack *pack)
 {
     struct slice name = member->field.name;
     enum field_type type = member->field.type;
@@ -47,7 +59,14 @@ static enum err read_member(struct payload *payload, const struct json_node *mem
     if (label == LABELS && name.size > 0 && name.data[name.size - 1] == '_')
         return err_set(ERR_INVALID, "the mandatory extension \"%s\" is not supported",
                        quote(name).text);
+    if (label == LABELS && member->kind == JSON_KIND_SCALAR) {
+        if (slice_equal_short(name, PAYLOAD_TEXT("u")))
+            pack->unit = member->field.text;
+        else if (slice_equal_short(name, PAYLOAD_TEXT("bu")))
+            pack->base_unit = member->field.text;
+    }
     if (label == LABELS || member->kind == JSON_KIND_NULL) {
+        pack->has_null |= label >= V && label < LABELS;
         payload_build_note(payload, name,
                            label == LABELS ? "this SenML label is not stored" : "it has no value");
         return ERR_OK;
@@ -59,7 +78,7 @@ static enum err read_member(struct payload *payload, const struct json_node *mem
             ERR_INVALID, "\"%s\" is not a %s; if this is not SenML, set format: json in a rule",
             labels[label].name.data,
             labels[label].type == FIELD_FLOAT ? "number" : field_type_name(labels[label].type));
-    found[label] = member;
+    pack->found[label] = member;
     return ERR_OK;
 }
 
@@ -92,19 +111,58 @@ static enum err add_value(struct payload *payload, uint32_t row, struct slice na
     return payload_build_value(payload, row, &field);
 }
 
-static enum err add_values(struct payload *payload, const struct json_node *const found[LABELS])
+/* Records may differ in their unit alone, such as a longitude and a latitude. */
+static enum err name_field(struct payload *payload, struct pack *pack, struct slice *ret_name)
 {
-    bool is_named = found[N] != NULL && found[N]->field.text.size > 0;
-    struct slice name = is_named                  ? found[N]->field.text
-                        : payload->field.size > 0 ? payload->field
-                                                  : PAYLOAD_TEXT("value");
+    const struct json_node *own = pack->found[N];
+    struct slice unit = pack->unit.size > 0 ? pack->unit : pack->base_unit;
+    struct slice name = own != NULL && own->field.text.size > 0 ? own->field.text
+                        : payload->field.size > 0               ? payload->field
+                                                                : PAYLOAD_TEXT("value");
+
+    *ret_name = name;
+    if (unit.size == 0)
+        return ERR_OK;
+    for (uint32_t i = 0; i < pack->name_count; i++) {
+        if (slice_equal_short(pack->names[i].name, name))
+            return slice_equal_short(pack->names[i].value, unit)
+                       ? ERR_OK
+                       : payload_build_join(payload, name, PAYLOAD_TEXT("_"), unit, ret_name);
+    }
+    if (pack->name_count < NAMES_MAX)
+        pack->names[pack->name_count++] = (struct tag){name, unit};
+    return ERR_OK;
+}
+
+/* Beside its base, a missing value or sum is zero (RFC 8428, 4.5.4). That does not make a number of
+ * a text, of a null, or of a record that only sets bases. */
+static void imply_zeros(struct pack *pack)
+{
+    static const struct json_node zero = {.field.type = FIELD_FLOAT, .kind = JSON_KIND_SCALAR};
+    const struct json_node **found = pack->found;
+
+    if (pack->has_null || found[VS] != NULL || found[VB] != NULL || found[VD] != NULL ||
+        (found[V] != NULL ? found[V]->field.type > FIELD_UINT : !found[N] && !found[T]))
+        return;
+    if (found[BV] != NULL && found[V] == NULL && found[S] == NULL)
+        found[V] = &zero;
+    if (found[BS] != NULL && found[S] == NULL)
+        found[S] = &zero;
+}
+
+static enum err add_values(struct payload *payload, struct pack *pack)
+{
+    const struct json_node *const *found = pack->found;
     const struct json_node *value = found[V] ? found[V] : found[VS] ? found[VS] : found[VB];
     struct payload_time time = {0};
+    struct slice name;
     uint32_t row = 0;
-    enum err err = find_time(found, &time);
+    enum err err = name_field(payload, pack, &name);
 
     if (found[VD] != NULL)
         payload_build_leave_out(payload, name, "it is binary");
+    if (err == ERR_OK)
+        err = find_time(found, &time);
     if (err == ERR_OK)
         err = payload_build_shared_row(payload, time, &row);
     if (err == ERR_OK && value != NULL)
@@ -115,37 +173,52 @@ static enum err add_values(struct payload *payload, const struct json_node *cons
     return err == ERR_OK ? add_value(payload, row, name, found[S], found[BS]) : err;
 }
 
-static enum err add_record(struct payload *payload, struct json_node *record,
-                           const struct json_node *found[LABELS])
+static enum err add_record(struct payload *payload, struct json_node *record, struct pack *pack)
 {
-    const struct json_node *base_name = found[BN];
+    const struct payload_series *series = payload->series;
+    const struct json_node *base_name = pack->found[BN];
     enum err err = ERR_OK;
 
     if (record->kind != JSON_KIND_OBJECT)
         return err_set(ERR_INVALID, "it is not an object");
     for (enum label label = BASES; label < LABELS; label++)
-        found[label] = NULL;
+        pack->found[label] = NULL;
+    pack->unit = (struct slice){0};
+    pack->has_null = false;
     JSON_TREE_EACH (member, record) {
-        if ((err = read_member(payload, member, found)) != ERR_OK)
+        if ((err = read_member(payload, member, pack)) != ERR_OK)
             return err;
     }
-    if (found[BN] != base_name)
-        err = payload_build_tag(payload, PAYLOAD_TEXT("device"), found[BN]->field.text);
-    if (err == ERR_OK && (found[BN] != base_name || payload->series == NULL))
+    imply_zeros(pack);
+    if (pack->found[BN] != base_name)
+        err = payload_build_tag(payload, pack->base_tag, pack->found[BN]->field.text);
+    if (err == ERR_OK && (pack->found[BN] != base_name || series == NULL))
         err = payload_build_series(payload);
-    return err == ERR_OK ? add_values(payload, found) : err;
+    if (payload->series != series)
+        pack->name_count = 0;
+    return err == ERR_OK ? add_values(payload, pack) : err;
+}
+
+/* A base name such as "/3303/0/" must not replace the device that the topic gives. */
+static struct slice base_tag(const struct payload *payload)
+{
+    for (uint32_t i = 0; i < payload->tag_count; i++) {
+        if (slice_equal(payload->tags[i].name, PAYLOAD_TEXT("device")))
+            return PAYLOAD_TEXT("bn");
+    }
+    return PAYLOAD_TEXT("device");
 }
 
 enum err payload_senml_rows(struct payload *payload)
 {
-    const struct json_node *found[LABELS] = {0};
     struct json_node *root = payload->json.nodes;
+    struct pack pack = {.base_tag = base_tag(payload)};
     uint32_t number = 0;
 
     if (root->kind != JSON_KIND_ARRAY)
         return err_set(ERR_INVALID, "SenML: expected an array of records");
     JSON_TREE_EACH (record, root) {
-        enum err err = add_record(payload, record, found);
+        enum err err = add_record(payload, record, &pack);
 
         number++;
         if (err != ERR_OK)

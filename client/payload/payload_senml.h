@@ -1,9 +1,10 @@
 /*
  * payload_senml.h - rows from a SenML pack in JSON (RFC 8428).
  *
- * The base name is the tag `device`, and a record's name is its field, else `value`. A sum is
- * NAME_sum. Base time, value and sum are added, and times below 2^28 s count from the arrival.
- * Units are dropped, and binary values are left out. Values of one device and time share a row.
+ * The base name is the tag `device`, or `bn` if the topic gives that. A record's name is its field,
+ * else `value`, and a sum is NAME_sum. Base time, value and sum are added, and times below 2^28 s
+ * count from the arrival. A name that returns with another unit is NAME_UNIT; otherwise units are
+ * dropped. Binary values are left out. Values of one device and time share a row.
  *
  * Errors and thread as in payload_build.h.
  */

@@ -13,9 +13,40 @@ Test(payload_senml, base_values_apply_until_they_are_replaced)
            "[{\"bn\":\"d1\",\"bt\":1.769860800001e+09,\"bv\":100,\"bs\":10,\"bu\":\"A\",\"n\":"
            "\"i\",\"v\":1.5},{\"n\":\"e\",\"s\":2},{\"bn\":\"d2\",\"n\":\"on\",\"vb\":false},{"
            "\"bv\":0,\"n\":\"i\",\"t\":-5,\"v\":2},{\"bn\":\"d1\",\"n\":\"l\",\"vs\":\"x\"}]",
-           "s,device=d1,topic=s i=101.5,e_sum=12,l=\"x\" 1769860800001000000\n"
+           "s,device=d1,topic=s i=101.5,i_sum=10,e_sum=12,l=\"x\" 1769860800001000000\n"
            "s,device=d2,topic=s on=false 1769860800001000000\n"
-           "s,device=d2,topic=s i=2 1769860795001000000");
+           "s,device=d2,topic=s i=2,i_sum=10 1769860795001000000");
+}
+
+Test(payload_senml, a_base_alone_is_the_value_of_a_record)
+{
+    expect("s", "[{\"n\":\"a\",\"bv\":7},{\"n\":\"b\",\"v\":1},{\"n\":\"c\",\"v\":null}]",
+           "s,topic=s a=7,b=8");
+    expect("s", "[{\"bn\":\"d\",\"bs\":90},{\"t\":-1},{\"s\":2}]",
+           "s,device=d,topic=s value_sum=92\n"
+           "s,device=d,topic=s value_sum=90 @-1000000000");
+}
+
+Test(payload_senml, one_name_with_several_units_keeps_all_its_values)
+{
+    expect("s",
+           "[{\"bn\":\"van\",\"bu\":\"Cel\",\"v\":4},{\"u\":\"lat\",\"v\":48.1},{\"bn\":\"van\","
+           "\"u\":\"lon\",\"v\":11.6},{\"t\":-9,\"u\":\"lat\",\"v\":48},{\"t\":-9,\"v\":5},"
+           "{\"bn\":\"pump\",\"u\":\"V\",\"v\":230}]",
+           "s,device=van,topic=s value=4,value_lat=48.1,value_lon=11.6\n"
+           "s,device=van,topic=s value_lat=48,value=5 @-9000000000\n"
+           "s,device=pump,topic=s value=230");
+    (void)decode_bytes(
+        "s", slice_from_text(repeated("[", "{\"n\":\"f#\",\"u\":\"V\",\"v\":1},", 1000, "]")));
+    cr_assert_eq(rig.result.row_count, 1);
+}
+
+Test(payload_senml, a_base_name_does_not_replace_the_device_of_the_topic)
+{
+    use_rules("[{topic: 's/{device}'}]");
+    expect("s/m1", "[{\"bn\":\"/3303/0/\",\"n\":\"5700\",\"v\":1},{\"bn\":\"\",\"v\":2}]",
+           "s,bn=/3303/0/,device=m1 5700=1\n"
+           "s,device=m1 value=2");
 }
 
 Test(payload_senml, small_times_count_from_the_arrival)
