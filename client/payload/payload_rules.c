@@ -48,7 +48,7 @@ static const char *const formats[PAYLOAD_FORMATS] = {"auto", "json",  "senml",  
 
 /* ---- YAML ---------------------------------------------------------------------------------- */
 
-static enum err next(struct reading *reading)
+static enum err next_or_alias(struct reading *reading)
 {
     yaml_parser_t *parser = &reading->parser;
 
@@ -62,9 +62,17 @@ static enum err next(struct reading *reading)
                        parser->problem != NULL ? parser->problem : "unreadable bytes");
     }
     reading->line = reading->event.start_mark.line + 1;
-    if (reading->event.type == YAML_ALIAS_EVENT)
-        return err_set(ERR_INVALID, "YAML aliases (*name) are not supported; repeat the value");
     return ERR_OK;
+}
+
+/* For the rules and the keys that lead to them. The rest of a file may have aliases. */
+static enum err next(struct reading *reading)
+{
+    enum err err = next_or_alias(reading);
+
+    if (err == ERR_OK && reading->event.type == YAML_ALIAS_EVENT)
+        return err_set(ERR_INVALID, "YAML aliases (*name) are not supported; repeat the value");
+    return err;
 }
 
 static bool is(const struct reading *reading, yaml_event_type_t type)
@@ -93,7 +101,7 @@ static enum err skip(struct reading *reading)
             return ERR_OK;
         if (depth > NESTING_MAX)
             return err_set(ERR_INVALID, "the YAML is nested more than %d levels deep", NESTING_MAX);
-        err = next(reading);
+        err = next_or_alias(reading);
         if (err != ERR_OK)
             return err;
     }
@@ -113,7 +121,8 @@ static enum err find(struct reading *reading, const char *path)
         bool leads = key.size <= strlen(path) && memcmp(key.data, path, key.size) == 0 &&
                      (path[key.size] == '\0' || path[key.size] == '.');
 
-        if ((err = skip(reading)) != ERR_OK || (err = next(reading)) != ERR_OK)
+        if ((err = skip(reading)) != ERR_OK ||
+            (err = leads ? next(reading) : next_or_alias(reading)) != ERR_OK)
             return err;
         err = leads ? find(reading, path + key.size + (path[key.size] == '.')) : skip(reading);
         if (err != (leads ? ERR_END : ERR_OK))

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <yaml.h>
 
 #include "client/wire/amount.h"
@@ -276,13 +277,24 @@ static struct gateway_value child(struct gateway_value parent, int node)
     return parent;
 }
 
+/* Whether it is an empty text or YAML's null, which programs write for a missing value. */
+static bool is_empty(const yaml_node_t *node)
+{
+    const char *text = (const char *)node->data.scalar.value;
+
+    return node->type == YAML_SCALAR_NODE &&
+           (node->data.scalar.length == 0 ||
+            (node->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
+             (strcmp(text, "~") == 0 || strcasecmp(text, "null") == 0)));
+}
+
 /* The number of items or members of a value that should have this type. */
 static uint32_t count_of(struct gateway_value value, yaml_node_type_t type, uint32_t max)
 {
     const yaml_node_t *node = node_of(value);
     ptrdiff_t count;
 
-    if (node == NULL || (node->type == YAML_SCALAR_NODE && node->data.scalar.length == 0))
+    if (node == NULL || is_empty(node))
         return 0;
     if (node->type != type) {
         gateway_yaml_fail(value, "expected %s",
@@ -400,7 +412,7 @@ const char *gateway_yaml_text(struct gateway_value value, const char *otherwise)
 
     if (node == NULL)
         return otherwise;
-    if (node->type != YAML_SCALAR_NODE || node->data.scalar.length == 0) {
+    if (node->type != YAML_SCALAR_NODE || is_empty(node)) {
         gateway_yaml_fail(value, "expected a single value");
         return otherwise;
     }
