@@ -17,7 +17,6 @@
 
 #define STANDBY_NS      (100 * NS_PER_MS) /* Between looks at a lease that another machine holds. */
 #define SLEEP_MAX_NS    (500 * NS_PER_MS) /* Between looks at one that this machine holds. */
-#define SILENCE_MAX_NS  ((uint64_t)(3 * NS_PER_S))
 #define STATUS_EVERY_NS ((uint64_t)(60 * NS_PER_S))
 
 static_assert((int)GATEWAY_BUSES_MAX <= (int)GATEWAY_LEASES_MAX, "each bus may need a lease");
@@ -46,7 +45,6 @@ struct poller {
     struct device *devices;           /* Owned. */
     struct gateway_schedule schedule; /* Its turns are owned. */
     bool was_connected;               /* Ever. */
-    uint64_t silent_ns;               /* Since when no device has been reached; 0: one was. */
     _Atomic bool active;              /* This machine polls the bus. */
     _Atomic uint64_t polls, failed, missed;
     struct line row;
@@ -147,11 +145,11 @@ static void record(struct poller *poller, uint32_t at, int64_t begin_ns,
                    enum gateway_outcome outcome, const char *cause)
 {
     struct device *device = &poller->devices[at];
-    bool failed = outcome != GATEWAY_OK && outcome != GATEWAY_REFUSED;
+    bool failed = gateway_poll_has_failed(outcome);
     bool changed = outcome != device->state || strcmp(cause, device->cause) != 0;
     uint64_t now_ns = clk_now_ns(), missed = poller->schedule.turns[at].missed;
 
-    gateway_schedule_done(&poller->schedule, at, begin_ns, failed);
+    gateway_schedule_done(&poller->schedule, at, begin_ns, outcome);
     device->polls++;
     device->failed += failed;
     device->state = outcome;
@@ -170,17 +168,6 @@ static void record(struct poller *poller, uint32_t at, int64_t begin_ns,
         queue_status(poller, at, begin_ns);
         device->status_ns = now_ns;
     }
-}
-
-static bool reaches_no_device(const struct poller *poller)
-{
-    for (uint32_t i = 0; i < poller->bus->device_count; i++) {
-        enum gateway_outcome state = poller->devices[i].state;
-
-        if (state != GATEWAY_TIMEOUT && state != GATEWAY_UNREACHABLE)
-            return false;
-    }
-    return true;
 }
 
 static void poll_device(struct poller *poller, uint32_t at, int64_t slot_ns, int64_t begin_ns)
@@ -204,30 +191,29 @@ static void poll_device(struct poller *poller, uint32_t at, int64_t slot_ns, int
         if (poller->schedule.turns[i].due_ns <= begin_ns)
             record(poller, i, begin_ns, outcome, cause.detail);
     }
-    if (!reaches_no_device(poller))
-        poller->silent_ns = 0;
-    else if (poller->silent_ns == 0)
-        poller->silent_ns = clk_now_ns();
 }
 
 /* ---- The thread of a bus ------------------------------------------------------------------- */
 
+/* The lease of a dead bus goes round the machines, which is not worth a line each time. */
+static enum log_level handover_level(const struct poller *poller)
+{
+    return poller->schedule.silent_ns != 0 ? LOG_DEBUG : LOG_INFO;
+}
+
 static void take_over(struct poller *poller, int64_t now_ns)
 {
+    LOG_LINE(handover_level(poller), "bus=%s polling started", poller->bus->name);
     gateway_schedule_start(&poller->schedule, now_ns);
     for (uint32_t i = 0; i < poller->bus->device_count; i++)
         poller->devices[i].status_ns = 0;
-    /* The lease of a dead bus goes round the machines, which is not worth a line each time. */
-    LOG_LINE(reaches_no_device(poller) ? LOG_DEBUG : LOG_INFO, "bus=%s polling started",
-             poller->bus->name);
-    poller->silent_ns = 0;
     poller->active = true;
 }
 
 static void stand_by(struct poller *poller)
 {
     gateway_link_close(poller->link);
-    LOG_LINE(reaches_no_device(poller) ? LOG_DEBUG : LOG_INFO,
+    LOG_LINE(handover_level(poller),
              "bus=%s polling stopped: this machine no longer holds the lease", poller->bus->name);
     poller->active = false;
 }
@@ -236,13 +222,14 @@ static void stand_by(struct poller *poller)
 static int64_t step(struct poller *poller)
 {
     struct gateway_leases *leases = poller->modbus->leases;
-    int64_t now_ns, slot_ns;
+    int64_t now_ns = 0, slot_ns;
+    bool has_time = gateway_lease_time(leases, &now_ns);
     uint32_t at;
 
-    if (!poller->bus->serial && poller->active && poller->silent_ns != 0 &&
-        clk_now_ns() - poller->silent_ns >= SILENCE_MAX_NS)
+    if (!poller->bus->serial && poller->active &&
+        gateway_schedule_gives_up(&poller->schedule, now_ns))
         gateway_lease_release(leases, poller->lease);
-    if (!may_poll(poller) || !gateway_lease_time(leases, &now_ns)) {
+    if (!has_time || !may_poll(poller)) {
         if (poller->active)
             stand_by(poller);
         return STANDBY_NS;

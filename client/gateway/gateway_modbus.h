@@ -5,7 +5,7 @@
  *                                  '--> a row, and a row of modbus_status --> gateway_writer.h
  *
  * ONE POLLER  A TCP bus is polled while this machine holds its lease, which is checked before each
- *             request and before the row is queued. A holder that has reached no device for 3 s
+ *             request and before the row is queued. A holder that reaches no device
  *             releases it, since another machine may have a better connection. A serial bus has a
  *             file lock instead, so its polling goes on while the site is unreachable.
  * TIME        A row has the time of its slot, by the site's clock. So two pollers that overlap

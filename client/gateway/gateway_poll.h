@@ -26,6 +26,11 @@ enum gateway_outcome {
     GATEWAY_CANCELED,    /* This process may no longer use the bus. */
 };
 
+static inline bool gateway_poll_has_failed(enum gateway_outcome outcome)
+{
+    return outcome != GATEWAY_OK && outcome != GATEWAY_REFUSED;
+}
+
 struct gateway_request {
     enum gateway_area area;
     uint16_t address, count;

@@ -6,6 +6,8 @@
 
 #define BACKOFF_MAX_NS (30 * NS_PER_S)
 #define GRACE_MAX_NS   (10 * NS_PER_S) /* Longer than a failover. */
+#define SILENCE_MAX_NS (3 * NS_PER_S)
+#define HANDOVER_NS    (6 * NS_PER_S) /* Until a released lease is back, if nobody takes it. */
 
 static int64_t slot_of(const struct gateway_turn *turn, int64_t ns)
 {
@@ -22,6 +24,8 @@ static void start_turn(struct gateway_turn *turn, int64_t now_ns)
 
 void gateway_schedule_start(struct gateway_schedule *schedule, int64_t now_ns)
 {
+    schedule->started = schedule->polls;
+    schedule->silent_ns = 0;
     for (uint32_t i = 0; i < schedule->count; i++) {
         struct gateway_turn *turn = &schedule->turns[i];
 
@@ -72,12 +76,27 @@ bool gateway_schedule_next(struct gateway_schedule *schedule, int64_t now_ns, ui
     return true;
 }
 
+static bool all_are_silent(const struct gateway_schedule *schedule)
+{
+    for (uint32_t i = 0; i < schedule->count; i++) {
+        if (!schedule->turns[i].is_silent)
+            return false;
+    }
+    return true;
+}
+
 void gateway_schedule_done(struct gateway_schedule *schedule, uint32_t at, int64_t begin_ns,
-                           bool failed)
+                           enum gateway_outcome outcome)
 {
     struct gateway_turn *turn = &schedule->turns[at];
     int64_t slot_ns = slot_of(turn, begin_ns), wait_ns = turn->every_ns;
+    bool failed = gateway_poll_has_failed(outcome);
 
+    turn->is_silent = outcome == GATEWAY_TIMEOUT || outcome == GATEWAY_UNREACHABLE;
+    if (outcome != GATEWAY_UNREACHABLE && !all_are_silent(schedule))
+        schedule->silent_ns = 0;
+    else if (schedule->silent_ns == 0 || begin_ns < schedule->silent_ns)
+        schedule->silent_ns = begin_ns;
     turn->number = ++schedule->polls;
     if (turn->failures > 0)
         schedule->last_retry = turn->number;
@@ -89,4 +108,18 @@ void gateway_schedule_done(struct gateway_schedule *schedule, uint32_t at, int64
     if (wait_ns > BACKOFF_MAX_NS && turn->every_ns < BACKOFF_MAX_NS)
         wait_ns = slot_of(turn, BACKOFF_MAX_NS);
     turn->due_ns = slot_ns + wait_ns;
+}
+
+bool gateway_schedule_gives_up(const struct gateway_schedule *schedule, int64_t now_ns)
+{
+    if (schedule->silent_ns == 0 || now_ns - schedule->silent_ns < SILENCE_MAX_NS)
+        return false;
+    for (uint32_t i = 0; i < schedule->count; i++) {
+        const struct gateway_turn *turn = &schedule->turns[i];
+
+        if (turn->due_ns - now_ns < HANDOVER_NS &&
+            (turn->failures < 2 || turn->number <= schedule->started))
+            return false;
+    }
+    return true;
 }

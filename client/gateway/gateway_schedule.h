@@ -7,19 +7,22 @@
  * PRIORITY  A failing device may cost a whole timeout, so it waits until no other device is due. On
  *           a bus that is never idle it gets a turn when it is 30 s late, but no working device
  *           waits for two such turns in a row.
+ * SILENCE   A bus is silent while it has no connection, or no device responds. After 3 s of that,
+ *           another machine should try. But that may pause polling for 5 s, so a device that is due
+ *           by then first gets its turn, unless it has failed twice, also since the takeover.
  * Thread    One at a time. There is no I/O, and all times are the caller's: positive, in ns.
  */
 #ifndef CLIENT_GATEWAY_GATEWAY_SCHEDULE_H
 #define CLIENT_GATEWAY_GATEWAY_SCHEDULE_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "client/gateway/gateway_poll.h"
 
 /** One device. */
 struct gateway_turn {
     int64_t every_ns;  /* Set by the caller. */
     int64_t due_ns;    /* The first slot in which it is polled again. */
     uint32_t failures; /* In a row. */
+    bool is_silent;    /* Its last poll got no response. */
     uint64_t number;   /* Of its last poll, among those of the bus. */
     uint64_t missed;   /* Slots that passed while it was working and the bus was busy. */
 };
@@ -29,6 +32,8 @@ struct gateway_schedule {
     uint32_t count;
     uint64_t polls;      /* The number of the last poll. */
     uint64_t last_retry; /* The number of the last poll of a failing device. */
+    uint64_t started;    /* The number of the last poll before the takeover. */
+    int64_t silent_ns;   /* Since when the bus is silent; 0: it is not. */
 };
 
 /** Begin, or resume after another machine has polled. A slot that has only just begun is included,
@@ -42,6 +47,9 @@ bool gateway_schedule_next(struct gateway_schedule *schedule, int64_t now_ns, ui
 
 /** Record a poll that began at `begin_ns`. */
 void gateway_schedule_done(struct gateway_schedule *schedule, uint32_t at, int64_t begin_ns,
-                           bool failed);
+                           enum gateway_outcome outcome);
+
+/** Whether the bus should be left to another machine; see SILENCE. */
+bool gateway_schedule_gives_up(const struct gateway_schedule *schedule, int64_t now_ns);
 
 #endif

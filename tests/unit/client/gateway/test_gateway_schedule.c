@@ -24,14 +24,23 @@ static void begin(uint32_t count, int64_t every_ns)
     gateway_schedule_start(&schedule, now_ns);
 }
 
+static enum gateway_outcome failure = GATEWAY_TIMEOUT;
+static bool has_lease; /* A lone machine releases it, and has it back after 5 s. */
+static int releases;
+
 /* Run the bus. The first `dead` devices fail after `timeout_ns`; the others take `poll_ns`. */
 static void run(int64_t for_ns, uint32_t dead, int64_t timeout_ns, int64_t poll_ns)
 {
     for (int64_t end_ns = now_ns + for_ns, ns; now_ns < end_ns;) {
         uint32_t at;
 
+        if (has_lease && gateway_schedule_gives_up(&schedule, now_ns)) {
+            releases++;
+            gateway_schedule_start(&schedule, now_ns += 5 * S);
+        }
         if (!gateway_schedule_next(&schedule, now_ns, &at, &ns)) {
             cr_assert_gt(ns, now_ns);
+            ns = ns < now_ns + 500 * MS ? ns : now_ns + 500 * MS;
             now_ns = ns < end_ns ? ns : end_ns;
             continue;
         }
@@ -39,7 +48,7 @@ static void run(int64_t for_ns, uint32_t dead, int64_t timeout_ns, int64_t poll_
         cr_assert(ns <= now_ns && now_ns - ns < turns[at].every_ns);
         slots_ns[at] = ns;
         polls[at]++;
-        gateway_schedule_done(&schedule, at, now_ns, at < dead);
+        gateway_schedule_done(&schedule, at, now_ns, at < dead ? failure : GATEWAY_OK);
         now_ns += at < dead ? timeout_ns : poll_ns;
     }
 }
@@ -109,4 +118,45 @@ Test(gateway_schedule, polling_goes_on_after_the_clock_is_set_back)
     now_ns -= 3600 * S;
     run(5 * S, 0, 0, MS);
     cr_assert_eq(polls[0], 10);
+}
+
+Test(gateway_schedule, a_silent_bus_is_given_up_after_3_s_but_not_for_one_dead_unit)
+{
+    has_lease = true;
+    begin(2, S);
+    run(60 * S, 1, 100 * MS, MS);
+    run(3 * S, 2, 100 * MS, MS);
+    cr_assert_eq(releases, 0);
+    run(S, 2, 100 * MS, MS);
+    cr_assert_eq(releases, 1);
+}
+
+Test(gateway_schedule, a_unit_that_returns_behind_dead_ones_is_found)
+{
+    has_lease = true;
+    begin(10, S);
+    run(120 * S, 10, S, MS);
+    cr_assert_gt(releases, 1);
+    run(30 * S, 9, S, MS);
+    cr_assert_eq(turns[9].failures, 0);
+}
+
+Test(gateway_schedule, a_device_that_is_seldom_due_does_not_keep_a_bus_without_a_connection)
+{
+    has_lease = true;
+    begin(2, S);
+    turns[1].every_ns = 3600 * S;
+    run(20 * S, 0, 0, MS);
+    failure = GATEWAY_UNREACHABLE;
+    run(4 * S, 2, MS, MS);
+    cr_assert_eq(releases, 1);
+}
+
+Test(gateway_schedule, one_lost_response_costs_one_slot)
+{
+    has_lease = true;
+    begin(1, 5 * S);
+    run(S, 1, S, MS);
+    run(19 * S, 0, 0, MS);
+    cr_assert(polls[0] == 4 && releases == 0);
 }
