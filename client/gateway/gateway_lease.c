@@ -36,8 +36,8 @@ struct gateway_leases {
     uint64_t server;         /* The node to ask; 0: any. */
     uint32_t turn;           /* Counts the changes of that node. */
     uint64_t answered_ns;    /* When a request last succeeded, or the thread started. */
-    uint64_t opened_ns;      /* When `client` was. */
-    bool complained;         /* A failure was logged since then. */
+    uint64_t opened_ns;      /* When it last tried to open a client. */
+    bool complained;         /* A failure was logged since `answered_ns`. */
 };
 
 /* ---- Requests ------------------------------------------------------------------------------ */
@@ -131,24 +131,30 @@ static uint64_t note_response(struct gateway_leases *leases, const struct lease_
     return complete ? RENEW_MS : STANDBY_MS;
 }
 
+/* The old client stays if no configured node responds, since it may know other nodes. */
+static void open_client(struct gateway_leases *leases)
+{
+    struct millrace_options options = {.nodes = leases->site->nodes, .timeout_ms = CONNECT_MS};
+    struct millrace *client = NULL;
+
+    if (millrace_open_as(&options, &leases->site->login, &client) == MILLRACE_OK) {
+        (void)millrace_close(leases->client);
+        leases->client = client;
+        leases->server = 0;
+    }
+    leases->opened_ns = clk_boot_ns();
+}
+
 /* Connect if necessary, and make a request. Returns the pause before the next one, in ms. */
 static uint64_t step(struct gateway_leases *leases)
 {
-    struct millrace_options options = {.nodes = leases->site->nodes, .timeout_ms = CONNECT_MS};
     struct lease_response response;
-    enum err err = ERR_OK;
+    enum err err;
 
-    if (leases->client != NULL && leases->complained &&
-        clk_boot_ns() - leases->opened_ns > (uint64_t)REOPEN_MS * NS_PER_MS) {
-        (void)millrace_close(leases->client);
-        leases->client = NULL;
-    }
+    if (leases->client == NULL ||
+        (leases->complained && clk_boot_ns() - leases->opened_ns > (uint64_t)REOPEN_MS * NS_PER_MS))
+        open_client(leases);
     if (leases->client == NULL) {
-        err = (enum err)millrace_open_as(&options, &leases->site->login, &leases->client);
-        leases->opened_ns = clk_boot_ns();
-        leases->server = 0;
-    }
-    if (err != ERR_OK) {
         (void)note_failure(leases, ERR_UNAVAILABLE);
         return RENEW_MS;
     }

@@ -67,6 +67,7 @@ struct gateway_writer {
     struct bytes encoded; /* Scratch for gateway_writer_put(). */
     struct gateway_writer_counts counts;
     bool closing;
+    uint64_t drained_ms; /* While it closes: when it stops retrying. */
 };
 
 static void list_add(struct row_list *list, struct row *row)
@@ -167,13 +168,8 @@ static void on_ack(void *ctx, const struct millrace_ack *ack)
     atomic_fetch_add_explicit(&lane->answered, ack->rows, memory_order_release);
 }
 
-static void disconnect(struct lane *lane)
-{
-    (void)millrace_close(lane->client); /* Every row has had its answer. */
-    lane->client = NULL;
-    lane->series_max = 0;
-}
-
+/* After trouble the client is replaced too: it refuses a restored site, which has a new id. But it
+ * stays if no configured node responds, since it may know other nodes. */
 static enum err connect_client(struct lane *lane)
 {
     const struct gateway_site *site = lane->writer->site;
@@ -182,13 +178,20 @@ static enum err connect_client(struct lane *lane)
                                        .timeout_ms = TIMEOUT_MS,
                                        .on_ack = on_ack,
                                        .ctx = lane};
+    struct millrace *client = NULL;
     enum err err;
 
-    if (lane->series_max >= CLIENT_SERIES_MAX)
-        disconnect(lane);
+    if (lane->client != NULL && lane->series_max < CLIENT_SERIES_MAX &&
+        lane->trouble.code == ERR_OK)
+        return ERR_OK;
+    err = (enum err)millrace_open_as(&options, &site->login, &client);
+    if (err == ERR_OK) {
+        (void)millrace_close(lane->client); /* Every row has had its answer. */
+        lane->client = client;
+        lane->series_max = 0;
+    }
     if (lane->client != NULL)
         return ERR_OK;
-    err = (enum err)millrace_open_as(&options, &site->login, &lane->client);
     return gateway_writer_is_rejection(err) ? ERR_UNAVAILABLE : err; /* No row is at fault. */
 }
 
@@ -349,7 +352,7 @@ static uint64_t fail_queued(struct lane *lane, bool all)
 }
 
 /* Wait for rows, and take the first ones. NULL: the writer closes, and none is left. */
-static struct row *take_round(struct lane *lane, bool *ret_closing)
+static struct row *take_round(struct lane *lane)
 {
     struct gateway_writer *writer = lane->writer;
     struct row_list round = {0};
@@ -365,46 +368,52 @@ static struct row *take_round(struct lane *lane, bool *ret_closing)
         bytes += row->size;
         list_add(&round, row);
     }
-    *ret_closing = writer->closing;
     pthread_mutex_unlock(&writer->mutex);
     return round.first;
 }
 
-/* Queue rows again, after the others: those may belong to a shard that works. Then pause. */
-static void requeue(struct lane *lane, struct row *row)
+/* Queue rows again, after the others: those may belong to a shard that works. Then pause. False:
+ * the writer closes, and its time for retries is over. */
+static bool requeue(struct lane *lane, struct row *row)
 {
     struct gateway_writer *writer = lane->writer;
-    uint64_t end_ms = clk_coarse_ms() + (row != NULL ? RETRY_MS : 0), now_ms;
+    uint64_t end_ms = clk_coarse_ms() + (row != NULL ? RETRY_MS : 0);
+    bool retries;
 
     pthread_mutex_lock(&writer->mutex);
     for (struct row *next; row != NULL; row = next) {
         next = row->next;
         list_add(&lane->queue, row);
     }
-    while (!writer->closing && (now_ms = clk_coarse_ms()) < end_ms)
+    for (;;) {
+        uint64_t now_ms = clk_coarse_ms();
+
+        retries = !writer->closing || now_ms < writer->drained_ms;
+        if (!retries || now_ms >= end_ms)
+            break;
         thread_wait(&lane->work, &writer->mutex, end_ms - now_ms);
+    }
     pthread_mutex_unlock(&writer->mutex);
+    return retries;
 }
 
 static void run_lane(void *arg)
 {
     struct lane *lane = arg;
     struct row *round;
-    bool closing;
 
-    while ((round = take_round(lane, &closing)) != NULL) {
+    while ((round = take_round(lane)) != NULL) {
         struct row_list retry = run_round(lane, round);
         uint64_t dropped;
 
         if (lane->trouble.code == ERR_OK)
             continue;
-        requeue(lane, retry.first);
-        dropped = fail_queued(lane, closing);
+        dropped = fail_queued(lane, !requeue(lane, retry.first));
         if (dropped > 0)
             log_error("database=%s dropped %" PRIu64 " rows at shutdown: %s", lane->database,
                       dropped, lane->trouble.detail);
     }
-    disconnect(lane);
+    (void)millrace_close(lane->client);
 }
 
 /* ---- Callers ------------------------------------------------------------------------------- */
@@ -520,6 +529,10 @@ void gateway_writer_free(struct gateway_writer *writer)
         return;
     pthread_mutex_lock(&writer->mutex);
     writer->closing = true;
+    writer->drained_ms = clk_coarse_ms() + (uint64_t)(writer->site->drain_ns / NS_PER_MS);
+    if (writer->counts.waiting > 0)
+        log_info("storing %" PRIu64 " rows before exiting; site.drain limits their retries",
+                 writer->counts.waiting);
     for (uint32_t i = 0; i < writer->lane_count; i++)
         pthread_cond_signal(&writer->lanes[i]->work);
     pthread_mutex_unlock(&writer->mutex);

@@ -37,8 +37,9 @@ bool gateway_writer_is_rejection(enum err err);
 
 /** `site` is borrowed until gateway_writer_free(). NULL: there is no memory. */
 struct gateway_writer *gateway_writer_new(const struct gateway_site *site);
-/** Store what is queued, and free. If the site fails, the remaining kept rows are dropped and
- * logged, and callbacks get the error. No row may be put meanwhile. NULL is allowed. */
+/** Store what is queued, and free. At the first failure after the site's `drain_ns`, the remaining
+ * kept rows are dropped, and their number is logged. No row may be put meanwhile. NULL is
+ * allowed. */
 void gateway_writer_free(struct gateway_writer *writer);
 
 /**

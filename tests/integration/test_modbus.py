@@ -138,6 +138,25 @@ def test_rows_wait_for_the_site_in_bounded_memory(make_cluster, tmp_path):
         assert len(rows(cluster, "wide")) + len(rows(cluster, "modbus_status")) >= stored
 
 
+@pytest.mark.skipif(not SLOW, reason="takes 10 s: set MODBUS_FAILOVERS=1")
+def test_a_stopping_gateway_waits_for_the_site(make_cluster, tmp_path):
+    cluster = make_cluster(nodes=1, shards=1, workers=1).start()
+    with Devices(tmp_path / "devices", {1: SMALL}, serial=True) as devices:
+        config = {"site": {"nodes": cluster.natives(), "drain": "60s"}, "profiles": {"small": SMALL_PROFILE},
+                  "modbus": [bus(devices, [dict(name="d", profile="small")])]}
+        with Gateway(tmp_path / "gateway.yaml", config) as gateway:
+            wait_rows(cluster, "small", "d", 1)
+            cluster.nodes[0].kill()
+            gateway.wait_said("cannot store rows now")
+            gateway.process.terminate()
+            gateway.wait_said("rows before exiting")
+            cluster.nodes[0].start()
+            gateway.wait_said("millrace-gateway stopped")
+    waiting, = re.findall(r"storing (\d+) rows", gateway.said())
+    assert "dropped" not in gateway.said()
+    wait_rows(cluster, "small", "d", int(waiting))
+
+
 @pytest.mark.parametrize("blow", [signal.SIGKILL, *[signal.SIGSTOP] * SLOW], ids=lambda blow: blow.name)
 def test_another_gateway_takes_over(site, tmp_path, blow):
     table = blow.name

@@ -6,6 +6,7 @@
 #include "client/login.h"
 #include "client/net/tls.h"
 #include "client/session.h"
+#include "storage/base/clk.h"
 #include "storage/base/types.h"
 
 enum { BUFFER_MIN = 64 * 1024, BUFFER_BYTES = 64 * 1024 * 1024, BUFFER_MAX = 1024 * 1024 * 1024 };
@@ -57,7 +58,7 @@ void gateway_site_read(struct gateway_value section, struct gateway_site *ret_si
 {
     struct millrace_login *login = &ret_site->login;
 
-    gateway_yaml_keys(section, "nodes, tls_ca, tls_cert, tls_key, token_file, buffer");
+    gateway_yaml_keys(section, "nodes, tls_ca, tls_cert, tls_key, token_file, buffer, drain");
     ret_site->nodes = gateway_site_nodes(gateway_yaml_get(section, "nodes"));
     login->size = sizeof *login;
     login->tls_ca = gateway_yaml_path(gateway_yaml_get(section, "tls_ca"), NULL);
@@ -66,6 +67,8 @@ void gateway_site_read(struct gateway_value section, struct gateway_site *ret_si
     login->token = read_token(gateway_yaml_get(section, "token_file"));
     ret_site->buffer_bytes = (size_t)gateway_yaml_size(gateway_yaml_get(section, "buffer"),
                                                        BUFFER_MIN, BUFFER_MAX, BUFFER_BYTES);
+    ret_site->drain_ns =
+        gateway_yaml_duration(gateway_yaml_get(section, "drain"), 0, 60 * NS_PER_S, 20 * NS_PER_S);
 }
 
 enum err gateway_site_check(const struct gateway_site *site)

@@ -17,6 +17,7 @@ struct gateway_site {
     const char *nodes;           /* For millrace_options; NULL: the library's default. */
     struct millrace_login login; /* For millrace_open_as(). */
     size_t buffer_bytes;         /* For the rows of one database that are not stored yet. */
+    int64_t drain_ns;            /* For how long those are retried at shutdown. */
 };
 
 /** Read the section, which may be absent. Errors are kept in its gateway_yaml. */

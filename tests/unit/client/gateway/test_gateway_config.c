@@ -37,6 +37,25 @@ Test(gateway_config, an_empty_file_has_the_defaults)
     cr_assert_eq(config.buses.count, 0);
     cr_assert_null(config.site.nodes);
     (void)accept_text("site:\nmodbus:\nprofiles:\n");
+    (void)accept_text("site: ~\nmodbus: null\n");
+    cr_assert_eq(config.site.drain_ns, 20 * NS_PER_S);
+}
+
+Test(gateway_config, aliases_are_allowed_outside_the_rules)
+{
+    const struct gateway_bus *bus = accept_text(
+        "profiles: {p: &p {fields: {v: {input: 7}}}, q: *p}\n"
+        "modbus: [{bus: 'tcp://h', database: &d 'null', devices: [{name: d, profile: q}]}]\n"
+        "coap: {allow: 10.0.0.1, database: *d, rules: [{topic: a}]}");
+
+    cr_assert_eq(bus->devices->profile->fields->address, 7);
+    cr_assert_str_eq(config.coap.database, "null");
+    cr_assert_not_null(payload_rules_at(config.coap.rules, 0));
+    finish();
+    cr_assert_neq(gateway_config_parse(&config, "g",
+                                       slice_from_text("site: &s\ncoap: {allow: '::', rules: *s}")),
+                  ERR_OK);
+    cr_assert_not_null(strstr(err_detail(), "g:2: YAML aliases"), "%s", err_detail());
 }
 
 Test(gateway_config, coap_is_off_without_its_section)
@@ -143,6 +162,7 @@ Test(gateway_config, errors_have_file_line_and_cause)
         {FIELD("input: 0, missing: 0x10000"), "g:4: missing: expected an unscaled value of 16"},
         {FIELD("input: 0, missing: -32769"), "g:4: missing: expected an unscaled value of 16"},
         {BUS("bus: 'plc:502'"), "g:2: bus: expected tcp://HOST"},
+        {BUS("bus: 'tcp://h', machine: null"), "g:2: machine: expected a single value"},
         {BUS("bus: 'tcp://h:65536'"), "g:2: bus: expected tcp://HOST"},
         {BUS("bus: 'tcp://[::1'"), "g:2: bus: expected tcp://HOST"},
         {BUS("bus: 'tcp://h', baud: 9600"), "g:2: modbus: baud, parity and stop_bits apply"},

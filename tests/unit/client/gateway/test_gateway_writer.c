@@ -1,20 +1,144 @@
+/*
+ * The writer, on a played client library and a clock that leaps a second whenever it is read.
+ */
 #include "client/gateway/gateway_writer.h"
 
 #include <criterion/criterion.h>
 #include <semaphore.h>
+#include <stdlib.h>
 
+#include "client/client.h"
+#include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 
-/* No socket can have this path, so the site is unreachable. */
-static const struct gateway_site site = {.nodes = "/dev/null/admin.sock",
-                                         .login = {sizeof site.login, "", "", "", ""},
-                                         .buffer_bytes = 4096};
-static struct line row = {.table = {"t", 1},
-                          .field_count = 1,
-                          .fields = {{{"v", 1}, FIELD_INT, 1, {0}}},
-                          .has_time = true};
+enum { BAD_VALUE = 13 }; /* The site rejects a batch that has it. */
+
+static struct gateway_site site = {.buffer_bytes = 4096};
+static struct gateway_writer *writer;
+static pthread_t main_thread;
 static sem_t answered;
 static enum err answer;
+
+/* Set by a test while the lanes are idle, or else by the only lane. */
+static unsigned site_id = 1;
+static bool refuses_open, refuses_rows;
+static unsigned failures_at_close; /* The site is back after so many; 0: it is not. */
+static _Atomic bool is_closing;
+static _Atomic uint64_t stored_sum;
+
+/* ---- The played library -------------------------------------------------------------------- */
+
+struct played {
+    struct millrace client;
+    struct millrace_options options;
+    unsigned site_id;
+    void *tag, *tags[64];
+    uint32_t count;
+    uint64_t sum;
+    bool is_bad;
+};
+
+static struct played *played_of(struct millrace *client)
+{
+    return CONTAINER_OF(client, struct played, client);
+}
+
+uint64_t clk_coarse_ms(void)
+{
+    static _Atomic uint64_t now_ms;
+
+    if (pthread_equal(pthread_self(), main_thread)) /* Only gateway_writer_free() reads it. */
+        is_closing = true;
+    return now_ms += 1000;
+}
+
+int64_t clk_wall_ns(void)
+{
+    return 0;
+}
+
+uint64_t clk_now_ns(void)
+{
+    return 0;
+}
+
+enum millrace_code millrace_open_as(const struct millrace_options *options,
+                                    const struct millrace_login *login, struct millrace **ret)
+{
+    struct played *played;
+
+    (void)login;
+    if (is_closing && failures_at_close > 0 && --failures_at_close == 0)
+        refuses_open = false;
+    if (refuses_open)
+        return (enum millrace_code)err_set(ERR_UNAVAILABLE, "no node responds");
+    played = calloc(1, sizeof *played);
+    played->options = *options;
+    played->site_id = site_id;
+    *ret = &played->client;
+    return MILLRACE_OK;
+}
+
+enum millrace_code millrace_close(struct millrace *client)
+{
+    free(client != NULL ? played_of(client) : NULL);
+    return MILLRACE_OK;
+}
+
+enum err client_series(struct millrace *client, struct slice table, const struct tag *tags,
+                       size_t tag_count, uint32_t *ret_series)
+{
+    (void)client, (void)table, (void)tags, (void)tag_count;
+    *ret_series = 0;
+    return ERR_OK;
+}
+
+void millrace_tag_rows(struct millrace *client, void *tag)
+{
+    played_of(client)->tag = tag;
+}
+
+enum err client_write_row(struct millrace *client, uint32_t series, int64_t time_ns,
+                          const struct line_field *fields, size_t count)
+{
+    struct played *played = played_of(client);
+
+    (void)series, (void)time_ns, (void)count;
+    played->tags[played->count++] = played->tag;
+    played->sum += fields->bits;
+    played->is_bad |= fields->bits == BAD_VALUE;
+    return ERR_OK;
+}
+
+enum millrace_code millrace_flush(struct millrace *client, uint32_t timeout_ms)
+{
+    struct played *played = played_of(client);
+    struct millrace_ack ack = {.code = refuses_rows || played->site_id != site_id ? MILLRACE_TIMEOUT
+                                       : played->is_bad                           ? MILLRACE_INVALID
+                                                                                  : MILLRACE_OK,
+                               .rows = played->count,
+                               .tags = played->tags,
+                               .text = "played"};
+
+    (void)timeout_ms;
+    stored_sum += ack.code == MILLRACE_OK ? played->sum : 0;
+    played->options.on_ack(played->options.ctx, &ack);
+    played->sum = played->count = 0;
+    played->is_bad = false;
+    return ack.code;
+}
+
+/* ---- Tests --------------------------------------------------------------------------------- */
+
+static void start(void)
+{
+    log_line_set_level(LOG_ERROR);
+    main_thread = pthread_self();
+    sem_init(&answered, 0, 0);
+    writer = gateway_writer_new(&site);
+}
+
+TestSuite(gateway_writer, .init = start);
 
 static void on_done(void *ctx, enum err err)
 {
@@ -23,29 +147,80 @@ static void on_done(void *ctx, enum err err)
     sem_post(&answered);
 }
 
+static enum err put(const char *database, uint64_t value, gateway_writer_cb done)
+{
+    static struct line row = {.table = {"t", 1}, .field_count = 1, .has_time = true};
+
+    row.fields[0] = (struct line_field){{"v", 1}, FIELD_INT, value, {0}};
+    return gateway_writer_put(writer, slice_from_text(database), &row, done, NULL);
+}
+
+/* Returns the outcome. The sender of a row that is put too soon gets that of the last failure. */
+static enum err store(void)
+{
+    cr_assert_eq(put("a", 1, on_done), ERR_OK);
+    sem_wait(&answered);
+    return answer;
+}
+
+static bool stores_again(void)
+{
+    for (int i = 0; i < 100000; i++) {
+        if (store() == ERR_OK)
+            return true;
+    }
+    return false;
+}
+
 Test(gateway_writer, without_a_site_kept_rows_wait_and_senders_are_answered)
 {
-    struct gateway_writer *writer = gateway_writer_new(&site);
-    struct slice database = slice_from_text("a");
     struct gateway_writer_counts counts;
     uint64_t kept = 1;
     enum err err;
 
-    log_line_set_level(LOG_ERROR);
-    sem_init(&answered, 0, 0);
-    cr_assert_eq(gateway_writer_put(writer, database, &row, NULL, NULL), ERR_OK);
-    cr_assert_eq(gateway_writer_put(writer, database, &row, on_done, NULL), ERR_OK);
-    sem_wait(&answered);
-    cr_assert(answer != ERR_OK && !gateway_writer_is_rejection(answer));
-    while ((err = gateway_writer_put(writer, database, &row, NULL, NULL)) == ERR_OK)
+    refuses_open = true;
+    cr_assert_eq(put("a", 1, NULL), ERR_OK);
+    cr_assert_eq(store(), ERR_UNAVAILABLE);
+    while ((err = put("a", 1, NULL)) == ERR_OK)
         cr_assert_lt(++kept, site.buffer_bytes / 16);
     cr_assert_eq(err, ERR_BUSY);
     counts = gateway_writer_counts(writer);
     cr_assert(counts.waiting == kept && counts.dropped == 2 && counts.stored == 0);
 
     /* Another database has its own room, and the shutdown answers too. */
-    cr_assert_eq(gateway_writer_put(writer, slice_from_text("b"), &row, on_done, NULL), ERR_OK);
+    cr_assert_eq(put("b", 1, on_done), ERR_OK);
+    site.drain_ns = 60 * NS_PER_S;
     gateway_writer_free(writer);
     cr_assert_eq(sem_trywait(&answered), 0);
     cr_assert_neq(sem_trywait(&answered), 0);
+}
+
+Test(gateway_writer, a_shutdown_waits_for_the_site_and_a_bad_row_costs_no_other)
+{
+    refuses_open = true;
+    failures_at_close = 4;
+    site.drain_ns = 60 * NS_PER_S;
+    cr_assert(put("a", 100, NULL) == ERR_OK && put("a", BAD_VALUE, NULL) == ERR_OK &&
+              put("a", 200, NULL) == ERR_OK);
+    gateway_writer_free(writer);
+    cr_assert_eq(stored_sum, 300);
+}
+
+Test(gateway_writer, a_restored_site_gets_a_new_client)
+{
+    cr_assert_eq(store(), ERR_OK);
+    site_id++;
+    cr_assert_eq(store(), ERR_TIMEOUT);
+    cr_assert(stores_again());
+    gateway_writer_free(writer);
+}
+
+Test(gateway_writer, the_client_stays_while_the_configured_nodes_are_down)
+{
+    cr_assert_eq(store(), ERR_OK);
+    refuses_open = refuses_rows = true;
+    cr_assert_eq(store(), ERR_TIMEOUT);
+    refuses_rows = false;
+    cr_assert(stores_again());
+    gateway_writer_free(writer);
 }

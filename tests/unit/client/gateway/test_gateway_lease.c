@@ -1,0 +1,147 @@
+/*
+ * The thread that renews leases, on a played client library. Each request takes a second.
+ */
+#include "client/gateway/gateway_lease.h"
+
+#include <criterion/criterion.h>
+#include <semaphore.h>
+#include <stdlib.h>
+
+#include "client/call.h"
+#include "client/client.h"
+#include "client/lease/lease_wire.h"
+#include "storage/base/log_line.h"
+
+static const struct gateway_site site;
+static const char *const names[] = {"bus"};
+static struct gateway_leases *leases;
+static sem_t at_rest, goes_on;
+
+/* The thread uses these only while the test waits in play(). */
+static _Atomic uint64_t boot_ns = NS_PER_S;
+static unsigned requests_left, opens, site_id = 1, client_site_id;
+static bool refuses_open, has_quorum = true;
+static enum lease_op last_op;
+static bool has_begun;
+
+uint64_t clk_boot_ns(void)
+{
+    return boot_ns;
+}
+
+uint64_t clk_now_ns(void)
+{
+    return boot_ns;
+}
+
+int64_t clk_wall_ns(void)
+{
+    return 0;
+}
+
+/* Pauses are over at once. */
+uint64_t clk_coarse_ms(void)
+{
+    static uint64_t now_ms;
+
+    return now_ms += 1000;
+}
+
+static void take_turn(void)
+{
+    if (!has_begun || requests_left == 0) {
+        if (has_begun)
+            sem_post(&at_rest);
+        has_begun = true;
+        sem_wait(&goes_on);
+    }
+    requests_left--;
+    boot_ns += NS_PER_S;
+}
+
+enum millrace_code millrace_open_as(const struct millrace_options *options,
+                                    const struct millrace_login *login, struct millrace **ret)
+{
+    static struct io io = {.mutex = PTHREAD_MUTEX_INITIALIZER};
+
+    (void)options, (void)login;
+    take_turn();
+    if (refuses_open)
+        return (enum millrace_code)err_set(ERR_UNAVAILABLE, "no node responds");
+    opens++;
+    client_site_id = site_id;
+    *ret = calloc(1, sizeof **ret);
+    (*ret)->io = &io;
+    return MILLRACE_OK;
+}
+
+enum millrace_code millrace_close(struct millrace *client)
+{
+    free(client);
+    return MILLRACE_OK;
+}
+
+enum err io_call_with(struct io *io, struct call *call, struct bytes *bytes, const char *what)
+{
+    struct lease_response response = {.time_ns = 1, .count = 1, .verdicts = {LEASE_GRANTED}};
+    struct lease_request request;
+    enum err err;
+
+    (void)io, (void)what;
+    take_turn();
+    CHECK(lease_wire_get_request(bytes->data, bytes->size, &request) == ERR_OK);
+    last_op = request.items[0].op;
+    bytes_clear(bytes);
+    lease_wire_put_response(&response, bytes);
+    err = has_quorum && client_site_id == site_id
+              ? call->on_answer(call->ctx, FRAME_LEASE_OK, bytes->data, bytes->size)
+              : err_set(ERR_TIMEOUT, "no response");
+    bytes_fini(bytes);
+    return err == ERR_END ? ERR_OK : err;
+}
+
+/* Let so many seconds pass. Returns whether the lease is held then. */
+static bool play(unsigned seconds)
+{
+    requests_left = seconds;
+    sem_post(&goes_on);
+    sem_wait(&at_rest);
+    return gateway_lease_held(leases, 0);
+}
+
+static void start(void)
+{
+    log_line_set_level(LOG_ERROR);
+    sem_init(&at_rest, 0, 0);
+    sem_init(&goes_on, 0, 0);
+    cr_assert_eq(gateway_leases_start(&site, names, 1, &leases), ERR_OK);
+    cr_assert(play(3));
+}
+
+/* Its last request releases the lease. */
+static void stop(void)
+{
+    requests_left = UINT32_MAX;
+    sem_post(&goes_on);
+    gateway_leases_stop(leases);
+    cr_assert_eq(last_op, LEASE_RELEASE);
+}
+
+Test(gateway_lease, a_restored_site_gets_a_new_client, .init = start)
+{
+    site_id++;
+    cr_assert_not(play(3));
+    cr_assert(play(10));
+    cr_assert_eq(opens, 2);
+    stop();
+}
+
+Test(gateway_lease, the_client_stays_while_the_configured_nodes_are_down, .init = start)
+{
+    refuses_open = true;
+    has_quorum = false;
+    cr_assert_not(play(20));
+    has_quorum = true;
+    cr_assert(play(4));
+    stop();
+}
