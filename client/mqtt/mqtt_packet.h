@@ -65,9 +65,7 @@ enum mqtt_reason {
     MQTT_BAD_AUTH_METHOD = 0x8c,
     MQTT_KEEP_ALIVE_TIMEOUT = 0x8d,
     MQTT_TAKEN_OVER = 0x8e,
-    MQTT_BAD_TOPIC = 0x90,
     MQTT_ID_NOT_FOUND = 0x92,
-    MQTT_RECEIVE_MAXIMUM_EXCEEDED = 0x93,
     MQTT_BAD_TOPIC_ALIAS = 0x94,
     MQTT_TOO_LARGE = 0x95,
     MQTT_QUOTA_EXCEEDED = 0x97,
@@ -196,9 +194,7 @@ MUST_CHECK enum err mqtt_packet_get_ack(const struct mqtt_packet *packet, enum m
 /* A subscription's options, besides its QoS in the lowest two bits. MQTT 5 only. */
 enum {
     MQTT_NO_LOCAL = 0x04,
-    MQTT_RETAIN_AS_PUBLISHED = 0x08,
     MQTT_RETAINED_IF_NEW = 0x10,
-    MQTT_RETAINED_NEVER = 0x20,
 };
 
 /** A SUBSCRIBE or UNSUBSCRIBE with at least one filter. */

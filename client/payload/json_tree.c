@@ -69,9 +69,7 @@ static enum err grow(struct json_tree *tree)
     if (tree->count >= JSON_TREE_NODES_MAX)
         return err_set(ERR_LIMIT, "the JSON has more than %d values; split the message",
                        JSON_TREE_NODES_MAX);
-    if (!ARRAY_GROW(tree->nodes, tree->capacity, tree->count, 256))
-        return err_set(ERR_NO_MEMORY, "no memory for the values of a message");
-    return ERR_OK;
+    return payload_memory_grow(tree->memory, &tree->nodes, &tree->capacity, sizeof *tree->nodes);
 }
 
 /* Convert the words that nearly all messages consist of. False: json_tree_word() has to. */

@@ -13,7 +13,7 @@
 #ifndef CLIENT_PAYLOAD_JSON_TREE_H
 #define CLIENT_PAYLOAD_JSON_TREE_H
 
-#include "client/wire/line_protocol.h"
+#include "client/payload/payload_memory.h"
 
 enum { JSON_TREE_DEPTH_MAX = 16, JSON_TREE_NODES_MAX = 256 * 1024 };
 
@@ -30,6 +30,7 @@ struct json_node {
 struct json_tree {
     struct json_node *nodes; /* Owned. The first is the root. */
     uint32_t count, capacity;
+    struct payload_memory *memory; /* Borrowed: it counts the nodes. */
 };
 
 #define JSON_TREE_EACH(child, parent)                                               \

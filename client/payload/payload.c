@@ -17,7 +17,11 @@
 
 struct payload *payload_new(void)
 {
-    return calloc(1, sizeof(struct payload));
+    struct payload *payload = calloc(1, sizeof *payload);
+
+    if (payload != NULL)
+        payload->json.memory = payload->inner.memory = &payload->memory;
+    return payload;
 }
 
 void payload_rest(struct payload *payload)
@@ -39,6 +43,11 @@ void payload_free(struct payload *payload)
     free(payload->inner.nodes);
     free(payload->line);
     free(payload);
+}
+
+void payload_limit(struct payload *payload, payload_hold_fn hold, void *ctx)
+{
+    payload->memory = (struct payload_memory){.hold = hold, .ctx = ctx};
 }
 
 void payload_explain(struct payload *payload, void (*note)(void *ctx, const char *text), void *ctx)

@@ -15,7 +15,7 @@
  * TYPES     payload_retype() fits a row to the types that its table already has.
  * Memory    Buffers are reused, so small messages allocate nothing. What a large one has needed,
  *           at most about 30 MiB, is freed by the next call or by payload_rest(). The caller limits
- *           the size of a message.
+ *           the size of a message, and may limit that memory with payload_limit().
  * Thread    One at a time for a `struct payload`, and for a source.
  */
 #ifndef CLIENT_PAYLOAD_PAYLOAD_H
@@ -59,6 +59,15 @@ struct payload *payload_new(void);
 void payload_free(struct payload *payload);
 /** Forget the last message, and free the memory that only a large one needs. */
 void payload_rest(struct payload *payload);
+
+/**
+ * The message is about to need `bytes` in all, beyond the buffers of small messages. 0 cannot fail.
+ *
+ * Errors  ERR_NO_MEMORY: not now. ERR_LIMIT: never, which rejects the message.
+ */
+typedef enum err (*payload_hold_fn)(void *ctx, size_t bytes);
+/** Call `hold` whenever that memory changes. Set it before the first message. */
+void payload_limit(struct payload *payload, payload_hold_fn hold, void *ctx);
 
 /** From now on, describe each part of a message that is not stored, in one line. This is slow. */
 void payload_explain(struct payload *payload, void (*note)(void *ctx, const char *text), void *ctx);

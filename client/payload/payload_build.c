@@ -10,7 +10,6 @@
 
 enum {
     CHUNK_SIZE = 128 * 1024,
-    KEPT_MAX = 4096, /* Elements of each array that stay allocated between messages. */
     FEW_FIELDS = 8,
     HEAD_BYTES_MAX = 64 * 1024 * 1024,
     /* Of a key's bytes, those that are left for the database and the sizes. */
@@ -22,20 +21,15 @@ struct payload_chunk {
     _Alignas(8) char bytes[];
 };
 
-static enum err no_memory(void)
-{
-    return err_set(ERR_NO_MEMORY, "no memory for the rows of a message");
-}
-
 /* ---- Memory -------------------------------------------------------------------------------- */
 
-#define SHRINK(array, capacity)      \
-    do {                             \
-        if ((capacity) > KEPT_MAX) { \
-            free(array);             \
-            (array) = NULL;          \
-            (capacity) = 0;          \
-        }                            \
+#define SHRINK(array, capacity)                 \
+    do {                                        \
+        if ((capacity) > PAYLOAD_MEMORY_KEPT) { \
+            free(array);                        \
+            (array) = NULL;                     \
+            (capacity) = 0;                     \
+        }                                       \
     } while (0)
 
 void payload_build_reset(struct payload *payload)
@@ -50,6 +44,7 @@ void payload_build_reset(struct payload *payload)
     SHRINK(payload->values, payload->value_capacity);
     SHRINK(payload->json.nodes, payload->json.capacity);
     SHRINK(payload->inner.nodes, payload->inner.capacity);
+    payload_memory_release(&payload->memory);
     payload->free_at = payload->room;
     payload->free_end = payload->room + sizeof payload->room;
     payload->chunk_bytes = payload->head_bytes = 0;
@@ -62,14 +57,17 @@ void payload_build_reset(struct payload *payload)
 static enum err add_chunk(struct payload *payload, size_t size)
 {
     struct payload_chunk *chunk;
+    enum err err;
 
     size = size > CHUNK_SIZE ? size : CHUNK_SIZE;
     if (size > PAYLOAD_TEXT_MAX - payload->chunk_bytes)
         return err_set(ERR_LIMIT, "its names and tags take more than %d MiB; split the message",
                        PAYLOAD_TEXT_MAX >> 20);
+    if ((err = payload_memory_take(&payload->memory, size)) != ERR_OK)
+        return err;
     chunk = malloc(sizeof *chunk + size);
     if (chunk == NULL)
-        return no_memory();
+        return err_set(ERR_NO_MEMORY, "no memory for the names of a message");
     chunk->next = payload->chunks;
     payload->chunks = chunk;
     payload->chunk_bytes += size;
@@ -244,12 +242,15 @@ static enum err too_many(void)
 
 enum err payload_build_row(struct payload *payload, struct payload_time time, uint32_t *ret_row)
 {
-    if (payload->row_count == PAYLOAD_VALUES_MAX)
-        return too_many();
-    if (charge_head(payload, payload->series->head.size) != ERR_OK)
-        return ERR_LIMIT;
-    if (!ARRAY_GROW(payload->rows, payload->row_capacity, payload->row_count, 64))
-        return no_memory();
+    enum err err = payload->row_count == PAYLOAD_VALUES_MAX
+                       ? too_many()
+                       : charge_head(payload, payload->series->head.size);
+
+    if (err == ERR_OK && payload->row_count == payload->row_capacity)
+        err = payload_memory_grow(&payload->memory, &payload->rows, &payload->row_capacity,
+                                  sizeof *payload->rows);
+    if (err != ERR_OK)
+        return err;
     payload->rows[payload->row_count] = (struct payload_draft){payload->series, time, 0, 0, 0, 0};
     *ret_row = payload->row_count++;
     return ERR_OK;
@@ -434,16 +435,19 @@ enum err payload_build_value(struct payload *payload, uint32_t row, const struct
 {
     struct payload_draft *draft = &payload->rows[row];
     uint32_t at = payload->value_count;
+    enum err err = ERR_OK;
 
     if (at == PAYLOAD_VALUES_MAX)
         return too_many();
-    if (!ARRAY_GROW(payload->values, payload->value_capacity, at, 256))
-        return no_memory();
+    if (at == payload->value_capacity)
+        err = payload_memory_grow(&payload->memory, &payload->values, &payload->value_capacity,
+                                  sizeof *payload->values);
+    if (err != ERR_OK)
+        return err;
     payload->values[at].field = *field;
     if (payload->rule->types.count > 0 || is_no_value(field) ||
         is_reserved(draft->series, field->name) || fault_of(field->name, NAME_SIZE_MAX) != NULL) {
-        enum err err = prepare(payload, draft->series, &payload->values[at].field);
-
+        err = prepare(payload, draft->series, &payload->values[at].field);
         if (err != ERR_OK)
             return err == ERR_END ? ERR_OK : err;
     }

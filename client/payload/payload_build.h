@@ -58,7 +58,8 @@ struct payload {
     bool is_verbatim; /* Values are neither skipped nor renamed, as in line protocol. */
     struct payload_result result;
     struct json_tree json, inner; /* The payload, and JSON inside one of its strings. */
-    struct line *line;            /* Owned: room for a line; NULL until it is needed. */
+    struct payload_memory memory;
+    struct line *line; /* Owned: room for a line; NULL until it is needed. */
 
     /* The rest belongs to the builder: */
     void (*note)(void *ctx, const char *text);

@@ -14,6 +14,9 @@ static enum err add_series(struct payload *payload, struct slice text, struct li
 {
     enum err err = ERR_OK;
 
+    /* A device that sends "T=21.5 H=40" would get a table for each temperature. */
+    if (payload->rule->format == PAYLOAD_AUTO && memchr(line->table.data, '=', line->table.size))
+        return err_set(ERR_INVALID, "it begins with NAME=VALUE instead of a table");
     if (!payload->has_table) {
         err = keep(payload, text, &line->table);
         payload->table = line->table;

@@ -482,6 +482,7 @@ static void place_all(struct mqtt_inbox *inbox)
     while (inbox->placed < inbox->end && inbox->retry_ms == 0 &&
            place(inbox, message_at(inbox, inbox->placed)))
         inbox->placed++;
+    payload_rest(inbox->context->payload);
     if (inbox->open != NULL && !decode_payload_waits(inbox->open->request))
         end_run(inbox);
 }

@@ -176,9 +176,22 @@ static enum err take_connect(struct mqtt_conn *conn, const struct mqtt_packet *p
 
 /* ---- Subscriptions ------------------------------------------------------------------------- */
 
+/* Whether it can match spBv1.0/GROUP/NCMD/NODE. An edge node also subscribes to the commands of
+ * each of its devices, which must not use up FILTER_BYTES_MAX. */
 static bool may_match_rebirth(struct slice filter)
 {
-    return starts_with(filter, "spBv1.0/") || filter.data[0] == '+' || filter.data[0] == '#';
+    static const char *const levels[] = {"spBv1.0", NULL, "NCMD"};
+
+    for (size_t i = 0; i < sizeof levels / sizeof *levels && filter.data[0] != '#'; i++) {
+        const char *slash = memchr(filter.data, '/', filter.size - 1);
+        struct slice level = {filter.data, slash != NULL ? (size_t)(slash - filter.data) : 0};
+
+        if (level.size == 0 || (levels[i] != NULL && level.data[0] != '+' &&
+                                !slice_equal(level, slice_from_text(levels[i]))))
+            return false;
+        filter = (struct slice){slash + 1, filter.size - level.size - 1};
+    }
+    return true;
 }
 
 static void remove_filter(struct mqtt_conn *conn, struct slice filter)

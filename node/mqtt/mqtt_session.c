@@ -23,6 +23,7 @@ struct mqtt_sessions {
     struct mqtt_inbox_context context;
     struct mqtt_session *first; /* The newest. */
     struct mqtt_session *due;
+    uint64_t decode_counted;  /* What context.payload holds of the budget for ingest. */
     uint64_t walk_ms;         /* When all sessions are looked at again. */
     uint8_t room[READ_BYTES]; /* For all sessions, since what is read is used at once. */
 };
@@ -566,7 +567,6 @@ static void tick(struct part *part, uint64_t now_ms)
     }
     count /= SESSIONS_A_MS;
     all->walk_ms = now_ms + (count < WALK_MS_MAX ? count : WALK_MS_MAX);
-    payload_rest(all->context.payload);
 }
 
 static void drain(struct part *part)
@@ -605,6 +605,26 @@ static void free_all(struct part *part)
     free(all_of(part));
 }
 
+/* A payload_hold_fn. The ingest begins no request without a quarter of the budget, so that is left
+ * for the rows of the message. */
+static enum err hold_decoding(void *ctx, size_t bytes)
+{
+    struct mqtt_sessions *all = ctx;
+    uint64_t budget = memory_budget(BUDGET_INGEST);
+
+    if (bytes > budget / 2)
+        return err_set(ERR_LIMIT,
+                       "decoding it takes more than %llu bytes; split the message, or raise "
+                       "memory.limit",
+                       (unsigned long long)(budget / 2));
+    if (bytes > 0 && !memory_fits(BUDGET_INGEST, bytes - all->decode_counted + budget / 4)) {
+        (void)memory_refuse(BUDGET_INGEST);
+        return ERR_NO_MEMORY;
+    }
+    memory_hold(BUDGET_INGEST, &all->decode_counted, bytes);
+    return ERR_OK;
+}
+
 static const struct part_ops ops = {.flush = flush,
                                     .tick = tick,
                                     .drain = drain,
@@ -630,6 +650,7 @@ enum err mqtt_session_open_all(struct worker *worker)
         free(all);
         return err_set(ERR_NO_MEMORY, "MQTT sessions");
     }
+    payload_limit(all->context.payload, hold_decoding, all);
     part_add(&worker->parts, &all->part, &ops);
     return ERR_OK;
 }

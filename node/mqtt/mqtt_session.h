@@ -17,6 +17,8 @@
  * QoS 2      PUBREC follows the commit. Identifiers are remembered for this connection alone.
  * LIMITS     A packet has at most limits.line_bytes. The session ends if it waits for the rest of a
  *            large packet, or for the peer to read, for longer than limits.idle.
+ *            Decoding a large message counts toward the budget for ingest. It waits while that has
+ *            no room, and is rejected if it would take more than half.
  * Thread     The worker's.
  */
 #ifndef NODE_MQTT_MQTT_SESSION_H

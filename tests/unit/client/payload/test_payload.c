@@ -205,6 +205,7 @@ Test(payload, text_that_is_not_line_protocol_throughout_stays_text)
 {
     expect("a/b", "m x=1\noops", "a,topic=a/b value_string=\"m x=1\noops\"");
     expect("a/b", "x=1", "a,topic=a/b value_string=\"x=1\"");
+    expect("a/b", "T=21.5 H=40", "a,topic=a/b value_string=\"T=21.5 H=40\"");
     expect("a/b", "# x=1", "a,topic=a/b value_string=\"# x=1\"");
     cr_assert_eq(decode_bytes("a", slice_from_text(repeated("", "QUJD", 600, " x=1"))),
                  PAYLOAD_ROWS);
@@ -243,6 +244,41 @@ Test(payload, memory_and_work_are_limited_and_a_large_message_leaves_nothing_beh
     expect("a", "1", "a,topic=a value=1");
     cr_assert(rig.payload->chunks == NULL && rig.payload->row_capacity <= 4096 &&
               rig.payload->value_capacity <= 4096 && rig.payload->json.capacity <= 4096);
+}
+
+static size_t held, held_max;
+static enum err beyond;
+
+static enum err hold(void *ctx, size_t bytes)
+{
+    (void)ctx;
+    if (bytes > held_max)
+        return err_set(beyond, "no room");
+    held = bytes;
+    return ERR_OK;
+}
+
+Test(payload, the_owner_grants_all_memory_of_a_large_message)
+{
+    const struct payload *payload = rig.payload;
+    const char *large = repeated("[", "{\"a\":{\"b\":#}},", 9000, "]");
+    struct payload_message message = {.topic = {"a", 1}, .bytes = slice_from_text(large)};
+
+    payload_limit(rig.payload, hold, NULL);
+    expect("a", "{\"a\":{\"b\":1}}", "a,topic=a a_b=1");
+    held_max = SIZE_MAX;
+    expect_count(large, 9000, 1);
+    cr_assert_gt(payload->chunk_bytes, 0);
+    cr_assert_eq(held, payload->chunk_bytes + payload->row_capacity * sizeof *payload->rows +
+                           payload->value_capacity * sizeof *payload->values +
+                           payload->json.capacity * sizeof *payload->json.nodes);
+    held_max = held - 1;
+    beyond = ERR_LIMIT;
+    expect_rejected("a", large, "no room");
+    beyond = ERR_NO_MEMORY;
+    cr_assert_eq(payload_decode(rig.payload, NULL, &message, &rig.result), ERR_NO_MEMORY);
+    payload_rest(rig.payload);
+    cr_assert_eq(held, 0);
 }
 
 /* ---- Types --------------------------------------------------------------------------------- */

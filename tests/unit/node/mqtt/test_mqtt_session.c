@@ -423,6 +423,76 @@ Test(mqtt_session, a_rebirth_request_needs_a_subscription, .init = start)
     stop();
 }
 
+static uint8_t subscribe_to(const char *filter)
+{
+    struct slice text = slice_from_text(filter);
+    struct mqtt_packet packet;
+    struct mqtt_suback suback;
+
+    mqtt_packet_put_subscribe(&out, version, MQTT_SUBSCRIBE, 1, &text, 1, 0);
+    send_out(SIZE_MAX);
+    packet = expect_packet(MQTT_SUBACK);
+    cr_assert_eq(mqtt_packet_get_suback(&packet, version, &suback), ERR_OK);
+    return (uint8_t)suback.reasons.data[0];
+}
+
+Test(mqtt_session, only_filters_for_the_commands_of_nodes_are_limited, .init = start)
+{
+    static const char *const filters[] = {"#", "spBv1.0/#", "+/g/#", "+/+/+/+", "+/g/NCMD/n/#"};
+    char filter[64];
+
+    for (size_t i = 0; i < sizeof filters / sizeof *filters; i++) {
+        connect_device();
+        for (unsigned device = 0; i == 0 && device < 400; device++) {
+            (void)snprintf(filter, sizeof filter, "spBv1.0/g/DCMD/n/device-%u", device);
+            cr_assert_eq(subscribe_to(filter), MQTT_SUCCESS);
+        }
+        cr_assert_eq(subscribe_to("spBv1.0/"), MQTT_SUCCESS);
+        cr_assert_eq(subscribe_to(filters[i]), MQTT_SUCCESS);
+        publish("spBv1.0/g/NDATA/n", DATA("\x02"));
+        (void)expect_packet(MQTT_PUBLISH);
+        hang_up();
+    }
+    stop();
+}
+
+/* A row with `count` nulls, which take some 56 bytes each to decode. */
+static void publish_nulls(unsigned count)
+{
+    struct bytes text = {0};
+
+    bytes_put_text(&text, "{\"v\":0");
+    for (unsigned i = 0; i < count; i++)
+        bytes_put_text(&text, ",\"v\":null");
+    bytes_put(&text, "}", 2);
+    publish("a", (const char *)text.data);
+    bytes_fini(&text);
+}
+
+Test(mqtt_session, decoding_waits_for_its_budget_and_never_exceeds_half, .init = start)
+{
+    uint64_t others = 0;
+
+    memory_open(BUDGET_LIMIT_MIN);
+    node.options.limits.line_bytes = 1 << 20;
+    connect_device();
+    publish_nulls(40000);
+    expect_ack(MQTT_PUBACK, 1, MQTT_BAD_PAYLOAD);
+    cr_assert_eq(memory_used(BUDGET_INGEST), 0);
+
+    memory_hold(BUDGET_INGEST, &others, memory_budget(BUDGET_INGEST) * 2 / 3);
+    publish("a", "0");
+    publish_nulls(9000);
+    respond();
+    expect_ack(MQTT_PUBACK, 2, MQTT_SUCCESS);
+    expect_silence();
+    memory_hold(BUDGET_INGEST, &others, 0);
+    pass(100);
+    respond();
+    expect_ack(MQTT_PUBACK, 3, MQTT_SUCCESS);
+    stop();
+}
+
 Test(mqtt_session, a_lasting_failure_closes_without_an_acknowledgment, .init = start)
 {
     connect_device();
