@@ -2,7 +2,8 @@
 
 #include "storage/base/bytes.h"
 
-enum { FIRST_CAPACITY = 128 };
+/* Doubling stops at STEP_MAX, since room that is never used would count too. */
+enum { FIRST_CAPACITY = 128, STEP_MAX = 16 * 1024 };
 
 enum err payload_memory_take(struct payload_memory *memory, size_t more)
 {
@@ -16,7 +17,8 @@ enum err payload_memory_take(struct payload_memory *memory, size_t more)
 enum err payload_memory_grow(struct payload_memory *memory, void *array, uint32_t *capacity,
                              size_t element_size)
 {
-    uint32_t wanted = *capacity == 0 ? FIRST_CAPACITY : 2 * *capacity;
+    uint32_t wanted =
+        *capacity == 0 ? FIRST_CAPACITY : *capacity + (*capacity < STEP_MAX ? *capacity : STEP_MAX);
     uint32_t counted = *capacity > PAYLOAD_MEMORY_KEPT ? *capacity : 0;
     enum err err = ERR_OK;
 

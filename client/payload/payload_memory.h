@@ -23,7 +23,8 @@ struct payload_memory {
 /** Count `more` bytes, which the caller is about to allocate. */
 MUST_CHECK enum err payload_memory_take(struct payload_memory *memory, size_t more);
 
-/** Double an array. `array` is the address of its pointer, which starts as NULL. */
+/** Enlarge an array. `array` is the address of its pointer, which starts as NULL. The capacity
+ * reaches every power of two exactly. */
 MUST_CHECK enum err payload_memory_grow(struct payload_memory *memory, void *array,
                                         uint32_t *capacity, size_t element_size);
 
