@@ -17,10 +17,9 @@ struct piece {
 enum {
     /* Fields that are decoded at a time, before they are written into the rows. */
     COLUMNS_MAX = 64,
-    AHEAD_SHORT = 16,          /* Prefetch distance in pieces, if they have a row or two. */
-    AHEAD_LONG = 2,            /* The same for longer pieces. */
-    FETCH_WORDS_MAX = 512,     /* The processor prefetches the rest of a piece by itself. */
-    FETCH_BUCKET_BYTES = 2048, /* How far ahead the rows of a bucket are prefetched. */
+    AHEAD_SHORT = 16,      /* Prefetch distance in pieces, if they have a row or two. */
+    AHEAD_LONG = 2,        /* The same for longer pieces. */
+    FETCH_WORDS_MAX = 512, /* The processor prefetches the rest of a piece by itself. */
     /* Values that are decoded at a time: they fit into a core's cache. */
     COLUMN_VALUES = 1 << 17,
 
@@ -650,10 +649,8 @@ static inline __attribute__((always_inline)) void move_rows(const uint64_t *from
                                                             uint32_t words, uint32_t *next,
                                                             uint64_t *sorted)
 {
-    for (uint32_t row = 0; row < rows; row++, from += words) {
-        __builtin_prefetch((const void *)((uintptr_t)from + FETCH_BUCKET_BYTES));
+    for (uint32_t row = 0; row < rows; row++, from += words)
         memcpy(sorted + (size_t)next[tags[row]]++ * words, from, words * sizeof *from);
-    }
 }
 
 /* Sort the rows of a bucket by series, which keeps the log order of each. The first series is at
