@@ -10,6 +10,7 @@
 
 #include "client/wire/fetch.h"
 #include "node/shard/shard_internal.h"
+#include "node/worker/query_pool.h"
 #include "storage/compaction/manifest.h"
 
 static_assert((int)MANIFEST_SEGMENT_SIZE == (int)FETCH_FACTS_SIZE,
@@ -180,5 +181,6 @@ void shard_piece(struct shard *shard, struct piece_request *request)
     task->request = request;
     (void)snprintf(task->path, sizeof task->path, "%s/%s", store_dir(shard->store), name);
     shard->tasks++;
-    worker_pool(shard->worker, &task->job);
+    /* Not in the pool: if each piece waited for a seal, no copy would outrun heavy writes. */
+    query_pool_run(shard->worker, QUERY_LANE_STEPS, &task->job);
 }

@@ -1,7 +1,8 @@
 /*
  * query_pool.h - the threads that work for queries, so that no seal waits behind one.
  *
- * There are two lanes of `pool_threads` threads: an answer is written while a long scan runs.
+ * There are two lanes of `pool_threads` threads: an answer is written while a long scan runs. The
+ * lane of steps also reads the pieces of files that other nodes copy.
  *
  * Memory   Scans and seals share a budget. They run side by side only while memory is ample;
  *          otherwise a scan passes the turnstile of the pool.

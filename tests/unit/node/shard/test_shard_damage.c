@@ -9,6 +9,7 @@
 
 #include "node/repair/state/scrub_list.h"
 #include "node/shard/shard_internal.h"
+#include "node/worker/query_pool.h"
 #include "storage/store_internal.h"
 #include "tests/support/store_rig.h"
 #include "tests/unit/node/replica/group_fake.h"
@@ -71,8 +72,9 @@ void group_poke(struct group *group)
     pokes++;
 }
 
-void worker_pool(struct worker *worker, struct pool_job *job)
+void query_pool_run(struct worker *worker, enum query_lane lane, struct pool_job *job)
 {
+    cr_assert_eq(lane, QUERY_LANE_STEPS, "a piece waits neither for seals nor for scans");
     job->worker = worker;
     job->run(job);
     job->done(job);
