@@ -56,8 +56,21 @@ static struct shard_task *new_task(struct shard *shard, void (*done)(struct comp
     if (task != NULL) {
         task->task = (struct compact_task){shard->worker, run_in_thread, done, NULL};
         task->shard = shard;
+        /* The outcome if shard_compact_cancel() keeps it from running. */
+        task->err = err_set(ERR_CANCELED, "the replica is being closed");
+        err_save(&task->note, task->err);
     }
     return task;
+}
+
+static bool is_of_shard(const struct compact_task *task, const void *shard)
+{
+    return CONTAINER_OF(task, const struct shard_task, task)->shard == shard;
+}
+
+void shard_compact_cancel(struct shard *shard)
+{
+    compactor_skip(shard->worker->node->compactor, is_of_shard, shard);
 }
 
 /* ---- Proving ------------------------------------------------------------------------------- */

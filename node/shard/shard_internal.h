@@ -130,6 +130,8 @@ void shard_teach_cutoffs(struct shard *shard, const struct buf *seal);
 
 /** Every tick: merge what the leader has ordered. */
 void shard_compact_tick(struct shard *shard, uint64_t now_ms);
+/** End a task that waits for the compactor, which may be busy with other shards for minutes. */
+void shard_compact_cancel(struct shard *shard);
 /** The merges to include in a seal that is ordered now. `ret_compactions` has space for
  * SEAL_COMPACTIONS_MAX; returns how many there are. */
 uint32_t shard_compact_plan(struct shard *shard, struct seal_compaction *ret_compactions);

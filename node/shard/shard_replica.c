@@ -174,6 +174,8 @@ static bool op_release(void *machine)
 
     atomic_store(&shard->cancel, true);
     shard_memory_pass_turn(shard);
+    if (shard->tasks > 0)
+        shard_compact_cancel(shard);
     if (shard->tasks > 0 || shard->seals != NULL || shard->declaring ||
         (scrub != NULL && !scrub_release(scrub, shard->id)))
         return false;

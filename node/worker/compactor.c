@@ -131,6 +131,27 @@ void compactor_queue(struct compactor *compactor, struct compact_task *task)
     (void)pthread_mutex_unlock(&compactor->lock);
 }
 
+void compactor_skip(struct compactor *compactor,
+                    bool (*is_meant)(const struct compact_task *task, const void *arg),
+                    const void *arg)
+{
+    struct compact_task *task, *next;
+
+    (void)pthread_mutex_lock(&compactor->lock);
+    task = compactor->queue.first;
+    list_init(&compactor->queue);
+    for (; task != NULL; task = next) {
+        next = task->next;
+        if (is_meant(task, arg)) {
+            list_put(&compactor->finished[task->worker->number], task);
+            (void)uv_async_send(&task->worker->bell);
+        } else {
+            list_put(&compactor->queue, task);
+        }
+    }
+    (void)pthread_mutex_unlock(&compactor->lock);
+}
+
 void compactor_collect(struct compactor *compactor, struct worker *worker)
 {
     struct compact_task *task;

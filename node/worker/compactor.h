@@ -35,6 +35,11 @@ void compactor_stop(struct compactor *compactor);
 
 /** Queue a task. Called by the task's worker, which must not end before done(). */
 void compactor_queue(struct compactor *compactor, struct compact_task *task);
+/** Skip run() of the tasks that still wait and for which is_meant() is true. It is called under the
+ * lock, for the tasks of all workers. done() follows as usual. Any worker. */
+void compactor_skip(struct compactor *compactor,
+                    bool (*is_meant)(const struct compact_task *task, const void *arg),
+                    const void *arg);
 /** Call done() for the worker's tasks that have run. Called by the worker, when its bell was
  * rung. */
 void compactor_collect(struct compactor *compactor, struct worker *worker);

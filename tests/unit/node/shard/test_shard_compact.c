@@ -28,6 +28,19 @@ void compactor_queue(struct compactor *compactor, struct compact_task *task)
     queued = task;
 }
 
+void compactor_skip(struct compactor *compactor,
+                    bool (*is_meant)(const struct compact_task *task, const void *arg),
+                    const void *arg)
+{
+    struct compact_task *task = queued;
+
+    (void)compactor;
+    if (!is_meant(task, arg))
+        return;
+    queued = NULL;
+    task->done(task);
+}
+
 void group_poke(struct group *group)
 {
     (void)group;
@@ -148,6 +161,19 @@ Test(shard_compact, what_was_ordered_is_made_and_taken_in)
     cr_assert_eq(stats().compactions, 0);
     shard_compact_tick(&shard, now_ms);
     cr_assert_null(queued);
+}
+
+Test(shard_compact, a_merge_that_waits_for_the_compactor_is_canceled_without_a_failure)
+{
+    struct shard other = {.worker = &worker};
+
+    order();
+    shard_compact_tick(&shard, now_ms);
+    shard_compact_cancel(&other);
+    cr_assert_eq(shard.tasks, 1);
+    shard_compact_cancel(&shard);
+    cr_assert(shard.tasks == 0 && !shard.compact_failed && to_adopt == NULL);
+    cr_assert_eq(stats().segments, 2);
 }
 
 Test(shard_compact, what_fails_is_said_once_and_not_tried_at_once)

@@ -121,6 +121,37 @@ Test(compactor, ends_a_task_at_its_own_worker_alone)
     cr_assert_eq(tasks[0].ends, 1);
 }
 
+static uv_sem_t may_end;
+
+static void run_long(struct compact_task *task)
+{
+    uv_sem_wait(&may_end);
+    run(task);
+}
+
+static bool is_odd(const struct compact_task *task, const void *arg)
+{
+    (void)arg;
+    return CONTAINER_OF(task, const struct numbered, task)->number % 2 == 1;
+}
+
+Test(compactor, skipped_tasks_end_while_a_long_one_runs)
+{
+    cr_assert_eq(uv_sem_init(&may_end, 0), 0);
+    tasks[0] = (struct numbered){.task = {&workers[0], run_long, done, NULL}};
+    compactor_queue(node.compactor, &tasks[0].task);
+    for (unsigned i = 1; i < 4; i++)
+        queue(i, i % WORKERS);
+    compactor_skip(node.compactor, is_odd, NULL);
+    wait_for(&workers[1]);
+    queue(4, 0);
+    uv_sem_post(&may_end);
+    wait_for(&workers[0]);
+    for (unsigned i = 0; i < 5; i++)
+        cr_assert(tasks[i].runs == 1 - i % 2 && tasks[i].ends == 1, "task %u", i);
+    uv_sem_destroy(&may_end);
+}
+
 static void done_and_again(struct compact_task *task)
 {
     done(task);
