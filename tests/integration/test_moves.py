@@ -12,6 +12,8 @@ from harness.faults import wait_rejoined
 from harness.rows import count_rows, fill, read
 
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB}\n"
+# A copy gets its first file and no other, so it is still in progress however slow the test is.
+STALLS = {"MILLRACE_FAULT": "rejoin.file:broken:2"}
 
 
 def folders(node):
@@ -94,7 +96,9 @@ def test_a_move_survives_the_end_of_its_source_and_destination(make_cluster):
     cluster.start()
     whole = fill(cluster, 12)
     cluster.ask_members("set", "--move-rate", "64KiB")
-    new = cluster.add_node(wait=False)
+    new = cluster.new_node()
+    new.start(environment=STALLS)
+    cluster.add_node(node=new, wait=False)
 
     copy = wait_until(lambda: copy_in_progress(new), new.tail)
     assert copy["state"] == "joining"
@@ -125,7 +129,7 @@ def test_deletions_leave_nothing_behind_and_spare_the_only_copy(make_cluster):
     last = next(node for node in cluster.nodes if node.is_up())
     others = [node for node in cluster.nodes if node is not last]
     for node in others:
-        node.start()
+        node.start(environment=STALLS)
     wait_tidy(cluster)
 
     # The map changes its mind during a copy.
