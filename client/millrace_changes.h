@@ -97,7 +97,8 @@ struct millrace_position {
 MILLRACE_API enum millrace_code millrace_changes_list(struct millrace *m,
                                                       struct millrace_position **ret_positions,
                                                       size_t *ret_count);
-/** Remove a named position. MILLRACE_NOT_FOUND: there is none. */
+/** Remove a named position. MILLRACE_NOT_FOUND: there is none; MILLRACE_DENIED, as in a commit: it
+ * belongs to another client, and this one is no admin. */
 MILLRACE_API enum millrace_code millrace_changes_drop(struct millrace *m, const char *name);
 
 #ifdef __cplusplus

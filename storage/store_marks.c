@@ -358,5 +358,10 @@ enum err store_marks_apply(struct store *store, uint64_t index, const struct buf
     store->marks_verdict = marks_judge(&store->marks, &request, store->applied_index);
     if (store->marks_verdict != MARKS_CHANGE)
         return ERR_OK;
-    return marks_change(&store->marks, &request, index, time_ns);
+    err = marks_change(&store->marks, &request, index, time_ns);
+    if (err != ERR_OK || request.op != MARK_SET || request.mark.key.kind == MARK_POSITION)
+        return err;
+    return marks_keep_horizon(&store->marks, request.mark.key.database,
+                              cutoffs_find(&store->cutoffs, request.mark.key.database).before_ns,
+                              index, time_ns);
 }

@@ -191,7 +191,8 @@ enum err target_drain(struct target *target)
     return conclude(target, settled, target->ops->wait(target, target->state.written, UINT64_MAX));
 }
 
-enum err target_delete(struct target *target, const struct tombstone *tombstone)
+enum err target_delete(struct target *target, const struct tombstone *tombstone,
+                       const struct target_page *series)
 {
     enum err err;
 
@@ -199,7 +200,7 @@ enum err target_delete(struct target *target, const struct tombstone *tombstone)
     err = target_drain(target);
     if (err != ERR_OK)
         return err;
-    err = target->ops->erase(target, tombstone);
+    err = target->ops->erase(target, tombstone, series);
     return err == ERR_TOO_LARGE ? err : conclude(target, target->state.settled, err);
 }
 

@@ -116,7 +116,8 @@ struct target_ops {
     enum err (*write)(struct target *target, const struct target_page *page);
     /* Send all, and return once state.settled >= `page`, or at `until_ns`. */
     enum err (*wait)(struct target *target, uint64_t page, uint64_t until_ns);
-    enum err (*erase)(struct target *target, const struct tombstone *tombstone);
+    enum err (*erase)(struct target *target, const struct tombstone *tombstone,
+                      const struct target_page *series);
     enum err (*query)(struct target *target, const struct query *query,
                       struct millrace_result *result);
     void (*interrupt)(struct target *target);
@@ -162,13 +163,16 @@ MUST_CHECK enum err target_drain(struct target *target);
  * Drain, then delete on all shards of the center, among the series with the tag. It never frees
  * field types. Needs a claim, and state.is_site.
  *
- * tombstone   of the sending site; its database is ignored. The caller has clipped its times, and
- *             has removed `rows`, whose ids mean nothing there. `fields` are widened as by
- *             target_name_fields(), so the caller sends what it has of those afterward
- * Errors      ERR_TOO_LARGE, which alone keeps the claim: it exceeds a limit with the tag, so
- *             delete a wider choice of series
+ * tombstone   of the sending site; its database is ignored. The caller has clipped its times.
+ *             `fields` are widened as by target_name_fields(), so the caller sends what it has of
+ *             those afterward
+ * series      if it has a set of rows: a row of tags for each series of that set, in their order.
+ *             Otherwise NULL
+ * Errors      ERR_TOO_LARGE, which alone keeps the claim: it exceeds a limit with the tag, and
+ *             nothing was deleted
  */
-MUST_CHECK enum err target_delete(struct target *target, const struct tombstone *tombstone);
+MUST_CHECK enum err target_delete(struct target *target, const struct tombstone *tombstone,
+                                  const struct target_page *series);
 
 /**
  * Run a query at the center, among the series with the tag. Its database is ignored, and the names

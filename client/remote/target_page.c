@@ -47,7 +47,7 @@ enum err target_page_open(struct target_page_reader *reader, struct target *targ
         else
             reader->fields[reader->field_count++] = column;
     }
-    if (err == ERR_OK && page->count > 0 && reader->times == NULL)
+    if (err == ERR_OK && reader->field_count > 0 && reader->times == NULL)
         return err_set(ERR_INVALID, "a page of rows has no timestamps");
     return err;
 }

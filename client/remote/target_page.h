@@ -31,7 +31,7 @@ struct target_page_reader {
 };
 
 /** Borrows the page until target_page_close(), which follows also after an error. ERR_INVALID: the
- * rows have no times; ERR_NO_MEMORY. */
+ * rows have fields, but no times; ERR_NO_MEMORY. */
 MUST_CHECK enum err target_page_open(struct target_page_reader *reader, struct target *target,
                                      const struct target_page *page);
 void target_page_close(struct target_page_reader *reader);

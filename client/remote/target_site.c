@@ -196,10 +196,10 @@ static enum err translate(const struct target_tag *tag, struct slice storage,
     (void)reader_slice(&key, NAME_SIZE_MAX);
     bytes_put_string(&to->key, storage.data, storage.size);
     bytes_put(&to->key, key.at, reader_left(&key));
-    if (tombstone_is_wide(tombstone))
-        target_name_choice(tag, tombstone->choice, &to->choice);
-    else
+    if (!tombstone_is_wide(tombstone))
         err = translate_conditions(tag, to);
+    else if (tombstone->rows.size == 0) /* Otherwise its keys have the tag. */
+        target_name_choice(tag, tombstone->choice, &to->choice);
     if (tombstone->fields.size > 0)
         target_name_fields(tombstone->fields, &to->fields);
     if (err != ERR_OK)
@@ -234,17 +234,17 @@ static enum err delete_everywhere(struct remote *remote, struct slice tombstone)
     for (uint32_t i = 0; i < remote->shard_count; i++)
         call_fini(&calls[i]);
     free(calls);
-    return err == ERR_TOO_LARGE ? ERR_INVALID
-                                : err; /* The link is closed, so the claim must end. */
+    return err;
 }
 
-static enum err site_erase(struct target *target, const struct tombstone *tombstone)
+static enum err site_erase(struct target *target, const struct tombstone *tombstone,
+                           const struct target_page *series)
 {
     struct remote *remote = remote_of(target);
     struct policy_storage storage;
     struct translation *to;
     struct bytes bytes = {0};
-    enum err err = tombstone->rows.size > 0
+    enum err err = tombstone->rows.size > 0 && series == NULL
                        ? err_set(ERR_INVALID, "a delete of rows by their ids cannot be forwarded")
                        : remote_rows_resolve(remote, &storage);
 
@@ -255,8 +255,12 @@ static enum err site_erase(struct target *target, const struct tombstone *tombst
         return err_set(ERR_NO_MEMORY, "a delete");
     to->tombstone = *tombstone;
     err = translate(&target->state.tag, policy_storage_name(&storage), to, &bytes);
-    if (err == ERR_OK)
-        err = delete_everywhere(remote, slice_of(&bytes));
+    if (err == ERR_OK) {
+        err = series != NULL ? remote_keyed_delete(remote, policy_storage_name(&storage),
+                                                   &to->tombstone, series)
+                             : delete_everywhere(remote, slice_of(&bytes));
+        err = err == ERR_TOO_LARGE ? ERR_INVALID : err; /* The link is closed: end the claim. */
+    }
     bytes_fini(&to->key);
     bytes_fini(&to->choice);
     bytes_fini(&to->fields);

@@ -2,21 +2,13 @@
 
 #include "storage/base/check.h"
 
-enum {
-    FLAG_SUSPECT = 1,
-    FLAG_REFILL = 2,
-    FLAG_HORIZON = 4,
-    FLAG_RESTORES = 8,
-    FLAG_HISTORY = 16,
-    FLAGS_END = 32
-};
+enum { FLAG_SUSPECT = 1, FLAG_REFILL = 2, FLAG_HISTORY = 4, FLAGS_END = 8 };
 
 static_assert((UPLINK_SPANS_MAX + 1) * (NAME_SIZE_MAX + 96) <= MARK_STATE_MAX, "any state fits");
 
 void uplink_spans_init(struct uplink_spans *spans)
 {
     memset(spans, 0, offsetof(struct uplink_spans, span));
-    spans->horizon_ns = INT64_MIN;
     spans->count = 1;
     spans->span[0] = (struct uplink_span){.from_ns = INT64_MIN};
 }
@@ -33,20 +25,17 @@ static void put_place(const struct uplink_place *place, struct bytes *out)
 enum err uplink_spans_write(const struct uplink_spans *spans, struct mark *mark,
                             struct bytes *state)
 {
-    bool refill = spans->refill.tombstone != 0, restores = refill && spans->refill.restores;
-    bool horizon = spans->horizon_ns != INT64_MIN, history = spans->history != 0;
+    bool refill = spans->refill.tombstone != 0, history = spans->history != 0;
 
     bytes_clear(state);
     bytes_put_u8(state, UPLINK_SPANS_VERSION);
     bytes_put_u8(state, (uint8_t)(spans->suspect * FLAG_SUSPECT | refill * FLAG_REFILL |
-                                  horizon * FLAG_HORIZON | restores * FLAG_RESTORES |
+
                                   history * FLAG_HISTORY));
     bytes_put_u64(state, spans->owner);
     bytes_put_u64(state, spans->target);
     bytes_put_u64(state, (uint64_t)spans->verified_ns);
     bytes_put_varint(state, spans->deleted);
-    if (horizon)
-        bytes_put_u64(state, (uint64_t)spans->horizon_ns);
     if (history)
         bytes_put_u64(state, spans->history);
     if (refill) {
@@ -54,8 +43,6 @@ enum err uplink_spans_write(const struct uplink_spans *spans, struct mark *mark,
         bytes_put_varint(state, spans->refill.shard);
         put_place(&spans->refill.place, state);
     }
-    if (restores)
-        bytes_put_u64(state, (uint64_t)spans->refill.from_ns);
     for (uint32_t i = 0; i < spans->count; i++) {
         const struct uplink_span *span = &spans->span[i];
 
@@ -109,10 +96,6 @@ static void get_state(struct reader *reader, struct uplink_spans *spans)
     spans->target = reader_u64(reader);
     spans->verified_ns = get_clock(reader);
     spans->deleted = reader_varint(reader);
-    if ((flags & FLAG_HORIZON) != 0) {
-        spans->horizon_ns = (int64_t)reader_u64(reader);
-        reader->bad |= spans->horizon_ns == INT64_MIN;
-    }
     if ((flags & FLAG_HISTORY) != 0) {
         spans->history = reader_u64(reader);
         reader->bad |= spans->history == 0;
@@ -122,11 +105,6 @@ static void get_state(struct reader *reader, struct uplink_spans *spans)
         spans->refill.shard = get_number(reader);
         get_place(reader, &spans->refill.place);
         reader->bad |= spans->refill.tombstone == 0;
-    }
-    if ((flags & FLAG_RESTORES) != 0) {
-        spans->refill.restores = true;
-        spans->refill.from_ns = (int64_t)reader_u64(reader);
-        reader->bad |= (flags & FLAG_REFILL) == 0;
     }
     for (uint32_t i = 0; i < spans->count; i++) {
         struct uplink_span *span = &spans->span[i];

@@ -14,9 +14,9 @@
  * FORMAT     The mark's ranges have `from_ns`, `since` and `upto`. Its state has the rest, in
  *            version 1. It may also be empty, which means that all of that is 0.
  *
- *     u8 version, u8 flags (1: suspect, 2: refill, 4: horizon, 8: restores, 16: history)
- *     u64 owner, u64 target, i64 verified, varint deleted; if flagged: i64 horizon, u64 history
- *     with a refill: varint tombstone, varint shard, PLACE; if it restores: i64 from
+ *     u8 version, u8 flags (1: suspect, 2: refill, 4: history)
+ *     u64 owner, u64 target, i64 verified, varint deleted; if flagged: u64 history
+ *     with a refill: varint tombstone, varint shard, PLACE
  *     for each range: i64 sent; unless its upto is 0: i64 began, PLACE
  *     PLACE           string table, varint series, i64 time
  *
@@ -50,8 +50,6 @@ struct uplink_refill {
     uint64_t tombstone; /* Its log index in this shard; 0: no refill is open. */
     uint32_t shard;     /* That is being read. Lower ones are complete. */
     struct uplink_place place;
-    bool restores;   /* The target has deleted more than the site did, */
-    int64_t from_ns; /* from this timestamp on. */
 };
 
 struct uplink_spans {
@@ -60,9 +58,6 @@ struct uplink_spans {
     bool suspect;        /* That has changed, and no verification has completed since. */
     int64_t verified_ns; /* When the last verification began, or the first row was sent. */
     uint64_t deleted; /* The tombstones up to this log index are done, even if they still wait. */
-    /* The latest cutoff that the shard has had, or INT64_MIN. A longer retention takes the cutoff
-     * back, but the target still has the only copy of the rows before it. */
-    int64_t horizon_ns;
     uint64_t history; /* That of the site when the mark was saved (uplink_source.h); 0: unknown. */
     struct uplink_refill refill;
     uint32_t count; /* At least 1. */

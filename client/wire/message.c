@@ -6,7 +6,7 @@
 #include "client/wire/line_protocol.h"
 #include "client/wire/quote.h"
 #include "storage/base/check.h"
-#include "storage/block/tombstone.h"
+#include "storage/block/keyed_rows.h"
 
 enum err message_malformed(const char *frame, size_t size)
 {
@@ -316,7 +316,7 @@ enum err message_get_delete(const void *bytes, size_t size, struct message_delet
     if (r.bad)
         return message_malformed("DELETE", size);
     ret->tombstone = (struct slice){(const char *)r.at, reader_left(&r)};
-    return tombstone_get(ret->tombstone.data, ret->tombstone.size, &tombstone);
+    return keyed_rows_get(ret->tombstone, &tombstone, &r);
 }
 
 /* ---- WRITE --------------------------------------------------------------------------------- */

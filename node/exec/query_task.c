@@ -531,6 +531,16 @@ static void write_failed(struct query_task *task, enum err err)
     go_on(task, err_wrap(err == ERR_TIMEOUT ? ERR_UNAVAILABLE : err, "writing the result"));
 }
 
+/* A limit comes first, since a job may want to retry the rows that it has rejected. */
+static enum err rejection_of(const struct ingest_result *result)
+{
+    for (uint32_t i = 0; i < result->error_count; i++)
+        if (result->errors[i].code == ERR_LIMIT || !result->met_limit)
+            return err_set(result->errors[i].code, "%s", result->errors[i].text);
+    return result->met_limit ? err_set(ERR_LIMIT, "a limit on series or fields is reached")
+                             : ERR_OK;
+}
+
 static void written(void *ctx, const struct ingest_result *result)
 {
     struct query_task *task = ctx;
@@ -543,9 +553,7 @@ static void written(void *ctx, const struct ingest_result *result)
     }
     write->stored = result->accepted;
     write->rejected = result->rejected;
-    err_save(&write->rejection, result->error_count == 0 ? ERR_OK
-                                                         : err_set(result->errors[0].code, "%s",
-                                                                   result->errors[0].text));
+    err_save(&write->rejection, rejection_of(result));
     task->env.taken += write->rows.bytes.size;
     job_rows_clear(&write->rows);
     start_clock(task);

@@ -47,6 +47,7 @@ struct ingest_result {
     uint32_t retry_s;  /* Seconds for Retry-After, if the error is transient; 0: unknown. */
     uint64_t accepted; /* The number of rows that are stored. */
     uint64_t rejected; /* The number of invalid rows. */
+    bool met_limit;    /* One of them was rejected with ERR_LIMIT, even if it is not listed. */
     uint32_t error_count;
     struct ingest_error *errors; /* The first invalid rows. Borrowed during the callback. */
 };

@@ -22,6 +22,7 @@ void ingest_reject(struct ingest_request *request, uint32_t number, enum err cod
 
     metric_add(METRIC_INGEST_REJECTED, rows);
     result->rejected += rows;
+    result->met_limit |= code == ERR_LIMIT;
     if (result->errors == NULL) /* 12 KiB that hardly any request needs. */
         result->errors = calloc(INGEST_ERRORS_MAX, sizeof *result->errors);
     if (result->errors == NULL) {

@@ -11,8 +11,8 @@
 #include "client/wire/message.h"
 #include "node/ports/native_internal.h"
 #include "node/worker/gate.h"
+#include "storage/block/keyed_rows.h"
 #include "storage/block/mark_request.h"
-#include "storage/block/tombstone.h"
 
 /* What frames need one of these roles. Those that are not listed are an admin's. Wherever
  * ACCESS_BOUND appears, the payload is checked against the client's tag or concerns no series. */
@@ -170,15 +170,16 @@ static enum err check_delete(const struct native_conn *conn, struct buf *payload
     struct message_delete message;
     struct tombstone tombstone;
     unsigned roles = ACCESS_ADMIN;
+    struct reader keys;
     struct tag tag;
     enum err err = message_get_delete(payload->bytes, payload->size, &message);
 
     if (err == ERR_OK)
-        err = tombstone_get(message.tombstone.data, message.tombstone.size, &tombstone);
+        err = keyed_rows_get(message.tombstone, &tombstone, &keys);
     if (err != ERR_OK)
         return err;
     if (access_bound_tag(&conn->server->worker->access, &conn->key, &tag) &&
-        native_uplink_may_delete(&tombstone, tag))
+        native_uplink_may_delete(&tombstone, keys, tag))
         roles |= ACCESS_BOUND;
     err = native_access_judge(conn, roles, database_of(tombstone.table_key));
     if (err == ERR_OK)
@@ -203,7 +204,8 @@ static enum err judge_mark(const struct native_conn *conn, const struct buf *pay
 {
     static const uint8_t to_change[MARK_KIND_END] = {[MARK_POSITION] = ACCESS_READER,
                                                      [MARK_UPLINK] = ACCESS_WRITER,
-                                                     [MARK_ROLLUP] = ACCESS_ADMIN};
+                                                     [MARK_ROLLUP] = ACCESS_ADMIN,
+                                                     [MARK_HORIZON] = ACCESS_ADMIN};
     struct mark_request request;
     const struct mark_key *key = &request.mark.key;
     enum err err;
@@ -217,6 +219,23 @@ static enum err judge_mark(const struct native_conn *conn, const struct buf *pay
     if (err != ERR_OK || request.op == MARK_GET || request.op == MARK_LIST)
         return err;
     return native_access_judge(conn, to_change[key->kind], key->database);
+}
+
+enum err native_access_sign_mark(const struct native_conn *conn, const struct buf *payload,
+                                 struct bytes *out)
+{
+    struct mark_request request;
+    enum err err = mark_request_get(payload->bytes, payload->size, &request);
+
+    if (err != ERR_OK)
+        return err;
+    request.client = slice_from_text(request.mark.key.kind == MARK_POSITION ? conn->name : "");
+    /* Not through the gate, which would count a denied request. */
+    request.is_admin = access_judge(&conn->server->worker->access, &conn->key, ACCESS_ADMIN,
+                                    no_database) == ERR_OK;
+    bytes_clear(out);
+    mark_request_put(&request, out);
+    return out->failed ? err_set(ERR_NO_MEMORY, "a mark") : ERR_OK;
 }
 
 bool native_access_allows(struct native_conn *conn, const struct frame_header *header,

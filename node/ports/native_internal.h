@@ -148,6 +148,10 @@ bool native_access_wants(void *frames, const struct frame_header *header);
  * the producer in the fence of a delete the client's own. */
 bool native_access_allows(struct native_conn *conn, const struct frame_header *header,
                           struct buf *payload);
+/** Replace `out` with a MARK request that names the connection's client, whatever it claims itself.
+ * ERR_INVALID, ERR_NO_MEMORY. */
+MUST_CHECK enum err native_access_sign_mark(const struct native_conn *conn,
+                                            const struct buf *payload, struct bytes *out);
 /** Close the connections of strangers that have had their time. */
 void native_access_tick(struct native_server *server, uint64_t now_ms);
 /** Make the producer of an entry the client's own, so that no other can use up its numbers, and
@@ -167,8 +171,9 @@ const struct access_key *native_access_limits(const struct native_conn *conn);
 
 /** Serve UPLINK. */
 void native_uplink_begin(struct native_conn *conn, uint64_t number, const struct buf *payload);
-/** Whether a delete removes only rows of series with this tag. */
-bool native_uplink_may_delete(const struct tombstone *tombstone, struct tag tag);
+/** Whether a delete removes only rows of series with this tag. `keys`: see keyed_rows.h. */
+bool native_uplink_may_delete(const struct tombstone *tombstone, struct reader keys,
+                              struct tag tag);
 /** Whether a query is a digest or lists tables, and sees only series with this tag. */
 bool native_uplink_may_query(const struct query *query, struct tag tag);
 

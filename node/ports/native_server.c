@@ -401,6 +401,8 @@ static void serve_order(struct native_conn *conn, const struct frame_header *hea
                        ? err_set(ERR_NO_MEMORY, "an order")
                        : router_read_order(header->type, payload, &order->request, &order->answer);
 
+    if (err == ERR_OK && header->type == FRAME_MARK)
+        err = native_access_sign_mark(conn, payload, &order->request.message);
     if (err != ERR_OK) {
         native_refuse(conn, header->request, err, err == ERR_NO_MEMORY ? NATIVE_RETRY_MS : 0);
         if (order != NULL)

@@ -53,8 +53,22 @@ static bool begins_with_tag(struct slice choice, struct tag tag)
            choice_set_count(first.set) == 1 && choice_set_has(first.set, tag.value);
 }
 
-bool native_uplink_may_delete(const struct tombstone *tombstone, struct tag tag)
+static bool has_tag(struct slice key, struct tag tag)
 {
+    struct key_parts parts;
+
+    return key_parse(key.data, key.size, &parts) == 0 &&
+           slice_equal(choice_tag(&parts, tag.name), tag.value);
+}
+
+bool native_uplink_may_delete(const struct tombstone *tombstone, struct reader keys, struct tag tag)
+{
+    while (reader_left(&keys) > 0) {
+        if (!has_tag(reader_slice(&keys, KEY_SIZE_MAX), tag))
+            return false;
+        if (reader_left(&keys) == 0)
+            return true;
+    }
     for (uint32_t i = 0; i < tombstone->condition_count; i++)
         if (!tombstone->conditions[i].negate &&
             slice_equal(tombstone->conditions[i].tag, tag.name) &&

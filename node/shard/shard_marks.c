@@ -89,8 +89,11 @@ static void put_list(const struct shard *shard, const struct mark_key *key, stru
 static void respond(struct shard *shard, struct order_request *order,
                     const struct mark_request *request, enum marks_verdict verdict)
 {
+    static const enum err errors[] = {
+        [MARKS_FULL] = ERR_LIMIT, [MARKS_DENIED] = ERR_DENIED, [MARKS_AHEAD] = ERR_INVALID};
     const struct mark_key *key = &request->mark.key;
     const struct marks_item *item = marks_find(store_marks(shard->store), key);
+    int64_t horizon_ns = marks_horizon(store_marks(shard->store), key->database);
     struct mark_response response = {
         .applied_index = store_applied_index(shard->store),
         .cutoff_ns = store_database_cutoff(shard->store, key->database).before_ns,
@@ -100,9 +103,10 @@ static void respond(struct shard *shard, struct order_request *order,
      * has expired yet, but the center has years of its rows. */
     if (key->kind == MARK_UPLINK)
         response.cutoff_ns = shard_retained_from(shard, key->database);
-    if (verdict == MARKS_FULL || verdict == MARKS_AHEAD) {
-        fail(shard, order,
-             err_wrap(verdict == MARKS_FULL ? ERR_LIMIT : ERR_INVALID, "shard %u", shard->id));
+    if (key->kind != MARK_POSITION && horizon_ns > response.cutoff_ns)
+        response.cutoff_ns = horizon_ns;
+    if (errors[verdict] != ERR_OK) {
+        fail(shard, order, err_wrap(errors[verdict], "shard %u", shard->id));
         return;
     }
     mark_request_put_response(&response, &order->answer);
@@ -141,6 +145,8 @@ static enum err check_change(const struct shard *shard, const struct mark_reques
     if (log_writer_is_short(shard->worker->node->writer))
         return err_set(ERR_DISK_FULL, "shard %u: the log's disk is full; free up space on it",
                        shard->id);
+    if (request->mark.key.kind == MARK_HORIZON)
+        return err_set(ERR_INVALID, "only the shard changes the horizon of a database");
     if (request->op != MARK_SET)
         return ERR_OK;
     /* All marks share the room for deletes, and any reader may save a position. */

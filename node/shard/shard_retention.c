@@ -10,9 +10,11 @@
 #include "client/wire/message.h"
 #include "node/shard/shard_internal.h"
 #include "storage/base/log_line.h"
+#include "storage/block/keyed_rows.h"
 #include "storage/block/seal_order.h"
 #include "storage/block/tombstone.h"
 #include "storage/catalog/database_map.h"
+#include "storage/store_keyed.h"
 #include "storage/store_marks.h"
 #include "storage/store_proof.h"
 #include "storage/store_retired.h"
@@ -289,9 +291,11 @@ static enum err check_delete(const struct shard *shard, struct slice bytes)
     return ERR_OK;
 }
 
+/* ERR_END: there is nothing to delete. */
 static enum err propose_delete(struct shard *shard, struct order_request *request)
 {
     struct message_delete message;
+    struct bytes resolved = {0};
     struct buf *entry = NULL;
     bool drops;
     enum err err = message_get_delete(request->message.data, request->message.size, &message);
@@ -299,6 +303,10 @@ static enum err propose_delete(struct shard *shard, struct order_request *reques
     if (err == ERR_OK && message.fence.producer != 0)
         err = store_check_fence(shard->store, message.fence.producer, message.fence.epoch,
                                 message.fence.sequence);
+    if (err == ERR_OK && keyed_rows_is(message.tombstone)) {
+        err = store_keyed_resolve(shard->store, message.tombstone, &resolved);
+        message.tombstone = (struct slice){(const char *)resolved.data, resolved.size};
+    }
     if (err == ERR_OK)
         err = check_delete(shard, message.tombstone);
     if (err == ERR_OK) {
@@ -309,6 +317,7 @@ static enum err propose_delete(struct shard *shard, struct order_request *reques
     }
     if (err == ERR_OK)
         shard->seal_index = request->wait_index;
+    bytes_fini(&resolved);
     buf_unref(entry);
     return err;
 }
@@ -322,6 +331,11 @@ void shard_delete(struct shard *shard, struct order_request *request)
         return;
     }
     err = propose_delete(shard, request);
+    if (err == ERR_END) {
+        request->route.answer.code = ERR_OK;
+        router_answer(shard->worker, &request->route);
+        return;
+    }
     if (err != ERR_OK) {
         router_fail(shard->worker, &request->route, err,
                     err == ERR_BUSY || err == ERR_NO_MEMORY ? RETRY_BUSY_MS : 0);

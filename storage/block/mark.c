@@ -4,6 +4,8 @@
 #include "storage/base/utf8.h"
 #include "storage/block/tombstone.h"
 
+enum { FLAG_WANTS_DELETES = 1, FLAG_CLIENT = 2, FLAGS_END = 4 };
+
 struct mark mark_initial(struct mark_key key)
 {
     return (struct mark){.key = key, .range_count = 1, .ranges = {{.from_ns = INT64_MIN}}};
@@ -81,7 +83,10 @@ void mark_put(const struct mark *mark, struct bytes *out)
     bytes_put_u8(out, (uint8_t)mark->key.kind);
     bytes_put_string(out, mark->key.name.data, mark->key.name.size);
     bytes_put_u64(out, mark->version);
-    bytes_put_u8(out, mark->wants_deletes);
+    bytes_put_u8(out, (uint8_t)(mark->wants_deletes * FLAG_WANTS_DELETES |
+                                (mark->client.size > 0) * FLAG_CLIENT));
+    if (mark->client.size > 0)
+        bytes_put_string(out, mark->client.data, mark->client.size);
     bytes_put_u8(out, (uint8_t)mark->range_count);
     for (uint32_t i = 0; i < mark->range_count && i < MARK_RANGES_MAX; i++) {
         bytes_put_u64(out, (uint64_t)mark->ranges[i].from_ns);
@@ -135,15 +140,19 @@ static enum err get_ranges(struct reader *reader, struct mark *mark)
 enum err mark_get(struct reader *reader, struct mark *ret_mark)
 {
     struct mark mark = {0};
-    uint8_t wants_deletes;
+    uint8_t flags;
     enum err err;
 
     mark.key.database = reader_slice(reader, NAME_SIZE_MAX);
     mark.key.kind = (enum mark_kind)reader_u8(reader);
     mark.key.name = reader_slice(reader, NAME_SIZE_MAX);
     mark.version = reader_u64(reader);
-    wants_deletes = reader_u8(reader);
-    mark.wants_deletes = wants_deletes != 0;
+    flags = reader_u8(reader);
+    mark.wants_deletes = (flags & FLAG_WANTS_DELETES) != 0;
+    if ((flags & FLAG_CLIENT) != 0) {
+        mark.client = reader_slice(reader, MARK_NAME_MAX);
+        reader->bad |= mark.client.size == 0;
+    }
     err = mark_key_check(&mark.key);
     if (err == ERR_OK)
         err = get_ranges(reader, &mark);
@@ -157,7 +166,7 @@ enum err mark_get(struct reader *reader, struct mark *ret_mark)
     mark.lost = get_gap(reader);
     mark.delete_count = reader_u32(reader);
     mark.deletes = reader_slice(reader, MARK_DELETES_SIZE_MAX);
-    if (reader->bad || wants_deletes > 1)
+    if (reader->bad || flags >= FLAGS_END)
         return err_set(ERR_INVALID, "a mark is malformed, or its state exceeds %d bytes",
                        (int)MARK_STATE_MAX);
     if (tombstones_check(mark.deletes.data, mark.deletes.size) != ERR_OK)

@@ -14,9 +14,16 @@
  * DELETES   With `wants_deletes`, the shard copies each later tombstone of the database into the
  *           mark, unchanged, where it waits until the owner clears it. A tombstone that does not
  *           fit is added to `overflow` instead. Neither changes the version.
+ * CLIENT    A subscriber's mark belongs to the client that creates it. If that has no name, it goes
+ *           to the first one that saves it and is no admin.
+ * HORIZON   With the first uplink or continuous query of a database, the shard creates a mark that
+ *           never advances. Its `lost` thus ends with the latest row that retention has removed,
+ *           also after a longer retention has taken the cutoff back, or the others are removed.
+ *           A center or a rollup may have the only copy of the rows up to there.
  * DROPS     Dropping the database removes its marks.
  *
- *     string database | u8 kind | string name | u64 version | u8 wants deletes
+ *     string database | u8 kind | string name | u64 version
+ *     u8 flags (1: wants deletes, 2: has a client) | if flagged: string client
  *     u8 ranges, then for each: i64 from, u64 since, u64 upto | string state
  *     refused | string refusal | i64 advanced | overflow | lost | u32 deletes | string their list
  *     a gap is: u64 count, and unless that is 0: i64 first, i64 last, u64 index
@@ -42,9 +49,10 @@ enum {
 
 /* These numbers are stored. */
 enum mark_kind {
-    MARK_POSITION = 1, /* Of a subscriber. Any reader of the database may change it. */
+    MARK_POSITION = 1, /* Of a subscriber. Requires the reader role; see CLIENT. */
     MARK_UPLINK = 2,   /* Requires the writer role too, and appears in the node's status. */
     MARK_ROLLUP = 3,   /* Of a continuous query. Requires the admin role. */
+    MARK_HORIZON = 4,  /* The shard's own. It does not count toward the limits of the others. */
     MARK_KIND_END
 };
 
@@ -84,6 +92,7 @@ struct mark {
 
     /* ---- Set by the shard, and ignored in a MARK_SET ---- */
 
+    struct slice client;      /* The name of the one that it belongs to; empty: none. */
     int64_t advanced_ns;      /* The site's time when `since` of the last range last increased. */
     struct mark_gap overflow; /* Counts the tombstones that did not fit. */
     struct mark_gap lost;     /* Counts the times that retention removed unhandled rows. */

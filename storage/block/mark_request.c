@@ -44,8 +44,34 @@ static void put_owned(struct mark mark, struct bytes *out)
     mark.advanced_ns = 0;
     mark.overflow = mark.lost = (struct mark_gap){0};
     mark.delete_count = 0;
-    mark.deletes = (struct slice){"", 0};
+    mark.client = mark.deletes = (struct slice){"", 0};
     mark_put(&mark, out);
+}
+
+static bool may_name_client(const struct mark_request *request)
+{
+    return request->mark.key.kind == MARK_POSITION &&
+           (request->op == MARK_SET || request->op == MARK_REMOVE);
+}
+
+static void put_client(const struct mark_request *request, struct bytes *out)
+{
+    if (!may_name_client(request) || (request->client.size == 0 && !request->is_admin))
+        return;
+    bytes_put_string(out, request->client.data, request->client.size);
+    bytes_put_u8(out, request->is_admin);
+}
+
+static void get_client(struct reader *reader, struct mark_request *request)
+{
+    uint8_t is_admin;
+
+    if (!may_name_client(request) || reader_left(reader) == 0)
+        return;
+    request->client = reader_slice(reader, MARK_NAME_MAX);
+    is_admin = reader_u8(reader);
+    request->is_admin = is_admin != 0;
+    reader->bad |= is_admin > 1 || (is_admin == 0 && request->client.size == 0);
 }
 
 void mark_request_put(const struct mark_request *request, struct bytes *out)
@@ -56,6 +82,7 @@ void mark_request_put(const struct mark_request *request, struct bytes *out)
     bytes_put_u8(out, (uint8_t)request->op);
     if (request->op == MARK_SET) {
         put_owned(request->mark, out);
+        put_client(request, out);
         return;
     }
     bytes_put_string(out, key->database.data, key->database.size);
@@ -70,6 +97,7 @@ void mark_request_put(const struct mark_request *request, struct bytes *out)
     }
     if (request->op == MARK_REPORT)
         put_report(&request->report, out);
+    put_client(request, out);
 }
 
 static enum err get_with_key(struct reader *reader, struct mark_request *request)
@@ -108,6 +136,7 @@ enum err mark_request_get(const void *bytes, size_t size, struct mark_request *r
         request.op == MARK_SET ? mark_get(&reader, &request.mark) : get_with_key(&reader, &request);
     if (err != ERR_OK)
         return err;
+    get_client(&reader, &request);
     if (!reader_done(&reader) || request.mark.deletes.size > 0)
         return err_set(ERR_INVALID, "malformed MARK request of %zu bytes", size);
     *ret = request;

@@ -20,9 +20,11 @@
  *           succeeds without a log write, whatever its version, so a retry is safe.
  * ERRORS    ERR_VERSION: the site is below LEVEL_MARKS; ERR_LIMIT: too many marks; ERR_NOT_FOUND:
  *           the database was dropped; ERR_INVALID: also for an index that the log has not reached;
- *           ERR_DENIED: all need the reader role for the database, and enum mark_kind names more.
+ *           ERR_DENIED: all need the reader role for the database, and enum mark_kind names more;
+ *           or the mark belongs to another client.
  *
  *     request    u32 shard | u8 op | by op: mark (mark.h), or key | two u64, or report
+ *                if a client or an admin sets or removes: string client, u8 is admin
  *     response   u64 applied index | i64 cutoff | u8 conflict | for each: mark, backlog, report
  *     entry      i64 the site's time | request
  *
@@ -80,6 +82,9 @@ struct mark_request {
     uint64_t deletes_upto;  /* Remove the tombstones up to this log index; 0: none. */
     uint64_t overflow_upto; /* Reset `overflow` unless its index is higher; 0: keep it. */
     struct mark_report report;
+    /* Who sets or removes a position. The node that the client is connected to overwrites both. */
+    struct slice client; /* Empty: it has no name. */
+    bool is_admin;
 };
 
 /** One mark of a response. */
@@ -91,7 +96,9 @@ struct mark_item {
 
 struct mark_response {
     uint64_t applied_index;
-    int64_t cutoff_ns; /* Retention has removed the database's rows before it; or INT64_MIN. */
+    /* Retention has removed the database's rows before it; or INT64_MIN. Except for a position, it
+     * is not before the horizon (mark.h). */
+    int64_t cutoff_ns;
     bool conflict;
     struct reader items; /* For mark_request_next(). */
 };

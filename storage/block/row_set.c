@@ -1,6 +1,7 @@
 #include "storage/block/row_set.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "storage/base/check.h"
@@ -132,4 +133,45 @@ void row_set_times(struct slice set, int64_t *ret_first_ns, int64_t *ret_last_ns
     }
     *ret_first_ns = first_ns;
     *ret_last_ns = last_ns;
+}
+
+static bool begins_series(struct slice set, size_t at)
+{
+    return at == 0 || run_at(set, at).series != run_at(set, at - 1).series;
+}
+
+uint32_t row_set_series_count(struct slice set)
+{
+    uint32_t count = 0;
+
+    for (size_t i = 0; i < run_count(set); i++)
+        count += begins_series(set, i);
+    return count;
+}
+
+static int compare_runs(const void *left, const void *right)
+{
+    const struct run *a = left, *b = right;
+
+    if (a->series != b->series)
+        return a->series < b->series ? -1 : 1;
+    return (a->first_ns > b->first_ns) - (a->first_ns < b->first_ns);
+}
+
+void row_set_renumber(struct slice set, const uint32_t *ids, struct bytes *out)
+{
+    uint32_t id = ROW_SET_NONE;
+
+    CHECK(out->size == 0);
+    for (size_t i = 0; i < run_count(set); i++) {
+        struct run run = run_at(set, i);
+
+        if (begins_series(set, i))
+            id = *ids++;
+        run.series = id;
+        if (id != ROW_SET_NONE)
+            bytes_put(out, &run, sizeof run);
+    }
+    if (out->size > 0)
+        qsort(out->data, out->size / sizeof(struct run), sizeof(struct run), compare_runs);
 }

@@ -17,7 +17,13 @@
 #include "storage/base/bytes.h"
 #include "storage/base/slice.h"
 
-enum { ROW_SET_RUN_SIZE = 24, ROW_SET_SIZE_MAX = 4096 * ROW_SET_RUN_SIZE };
+enum {
+    ROW_SET_RUN_SIZE = 24,
+    ROW_SET_RUNS_MAX = 4096,
+    ROW_SET_SIZE_MAX = ROW_SET_RUNS_MAX * ROW_SET_RUN_SIZE,
+};
+
+#define ROW_SET_NONE UINT32_MAX
 
 /** Add a row that sorts after all rows of the set. False: the set is full, or set->failed. */
 bool row_set_add(struct bytes *set, uint32_t series, int64_t time_ns);
@@ -28,5 +34,12 @@ bool row_set_has(struct slice set, uint32_t series, int64_t time_ns);
 bool row_set_has_series(struct slice set, uint32_t id_min, uint32_t id_max);
 /** The earliest and the latest timestamp in the set. */
 void row_set_times(struct slice set, int64_t *ret_first_ns, int64_t *ret_last_ns);
+
+/** The number of different series in a set. */
+uint32_t row_set_series_count(struct slice set);
+/** Fill the empty `out` with a set's rows under other ids: `ids` has one for each of its series, in
+ * their order. ROW_SET_NONE leaves a series out. The result is valid if it is not empty and the ids
+ * differ. */
+void row_set_renumber(struct slice set, const uint32_t *ids, struct bytes *out);
 
 #endif

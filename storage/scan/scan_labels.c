@@ -341,8 +341,9 @@ static enum err put_matching(struct labels *labels)
                                            labels->limits, &labels->match);
     uint32_t kept = 0;
 
+    /* A page tells the tags of ids, which a delete may have left without rows. */
     for (uint32_t i = 0; i < labels->match.count; i++)
-        if (!retired_has(labels->retired, labels->match.ids[i]))
+        if (labels->query->page.on || !retired_has(labels->retired, labels->match.ids[i]))
             labels->match.ids[kept++] = labels->match.ids[i];
     labels->match.count = kept;
     return err == ERR_OK ? put_match(labels) : err;

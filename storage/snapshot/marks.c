@@ -66,6 +66,27 @@ uint32_t marks_of(const struct marks *marks, struct slice database, uint32_t *re
     return end - first;
 }
 
+static struct mark_key horizon_key(struct slice database)
+{
+    return (struct mark_key){database, MARK_HORIZON, slice_from_text("horizon")};
+}
+
+static struct marks_item *find_horizon(const struct marks *marks, struct slice database)
+{
+    struct mark_key key = horizon_key(database);
+
+    return marks_find(marks, &key);
+}
+
+int64_t marks_horizon(const struct marks *marks, struct slice database)
+{
+    const struct marks_item *item = find_horizon(marks, database);
+
+    if (item == NULL || item->mark.lost.count == 0)
+        return INT64_MIN;
+    return item->mark.lost.last_ns + (item->mark.lost.last_ns < INT64_MAX);
+}
+
 /* ---- Judging ------------------------------------------------------------------------------- */
 
 static bool has_same_owned(const struct mark *a, const struct mark *b)
@@ -76,29 +97,38 @@ static bool has_same_owned(const struct mark *a, const struct mark *b)
            slice_equal(a->state, b->state) && slice_equal(a->refusal, b->refusal);
 }
 
-static uint32_t count_positions(const struct marks *marks, uint32_t first, uint32_t count)
+static uint32_t count_kind(const struct marks *marks, uint32_t first, uint32_t count,
+                           enum mark_kind kind)
 {
-    uint32_t positions = 0;
+    uint32_t found = 0;
 
     for (uint32_t i = first; i < first + count; i++)
-        positions += marks->items[i].mark.key.kind == MARK_POSITION;
-    return positions;
+        found += marks->items[i].mark.key.kind == kind;
+    return found;
 }
 
 static enum err check_room(const struct marks *marks, const struct mark_key *key)
 {
     uint32_t first, count = marks_of(marks, key->database, &first);
+    uint32_t horizons = count_kind(marks, 0, marks->count, MARK_HORIZON);
     bool is_position = key->kind == MARK_POSITION;
+    bool has_horizon = find_horizon(marks, key->database) != NULL;
 
-    if (count >= MARKS_PER_DATABASE ||
-        (is_position && count_positions(marks, first, count) >= MARK_POSITIONS_PER_DATABASE))
+    if (!is_position && !has_horizon && horizons >= MARKS_PER_SHARD)
+        return err_set(
+            ERR_LIMIT,
+            "%d databases have had uplinks or continuous queries; drop one of them first",
+            (int)MARKS_PER_SHARD);
+    if (count - has_horizon >= MARKS_PER_DATABASE ||
+        (is_position &&
+         count_kind(marks, first, count, MARK_POSITION) >= MARK_POSITIONS_PER_DATABASE))
         return err_set(ERR_LIMIT,
                        "a database can have %d uplinks and named subscriptions, of which %d "
                        "subscriptions; remove one of database \"%.*s\" first",
                        (int)MARKS_PER_DATABASE, (int)MARK_POSITIONS_PER_DATABASE,
                        (int)key->database.size, key->database.data);
-    if (marks->count >= MARKS_PER_SHARD ||
-        (is_position && count_positions(marks, 0, marks->count) >= POSITIONS_PER_SHARD))
+    if (marks->count - horizons >= MARKS_PER_SHARD ||
+        (is_position && count_kind(marks, 0, marks->count, MARK_POSITION) >= POSITIONS_PER_SHARD))
         return err_set(ERR_LIMIT,
                        "a site can have %d uplinks and named subscriptions, of which %d "
                        "subscriptions; remove one first",
@@ -120,6 +150,17 @@ static enum err check_indexes(const struct mark *mark, uint64_t applied_index)
                            index, applied_index);
     }
     return ERR_OK;
+}
+
+static enum err check_client(const struct mark *mark, const struct mark_request *request)
+{
+    if (mark->client.size == 0 || request->is_admin || slice_equal(mark->client, request->client))
+        return ERR_OK;
+    return err_set(ERR_DENIED,
+                   "position \"%.*s\" belongs to client %.*s: choose another name, or have that "
+                   "client or an admin drop it",
+                   (int)mark->key.name.size, mark->key.name.data, (int)mark->client.size,
+                   mark->client.data);
 }
 
 static bool clears_overflow(const struct mark *mark, const struct mark_request *request)
@@ -147,6 +188,8 @@ enum marks_verdict marks_judge(const struct marks *marks, const struct mark_requ
     if (request->op == MARK_REMOVE ? item == NULL
                                    : item != NULL && has_same_owned(&item->mark, wanted))
         return MARKS_SAME;
+    if (item != NULL && check_client(&item->mark, request) != ERR_OK)
+        return MARKS_DENIED;
     if (wanted->version != MARK_VERSION_ANY && wanted->version != version)
         return MARKS_CONFLICT;
     if (request->op == MARK_REMOVE)
@@ -166,7 +209,8 @@ static void point_at_deletes(struct marks_item *item)
 /* Make `mark` the item's, with copies of its texts. The item keeps its own tombstones. */
 static enum err take_mark(struct marks_item *item, struct mark mark)
 {
-    struct slice *texts[] = {&mark.key.database, &mark.key.name, &mark.state, &mark.refusal};
+    struct slice *texts[] = {&mark.key.database, &mark.key.name, &mark.client, &mark.state,
+                             &mark.refusal};
     struct bytes copy = {0};
     size_t at = 0;
 
@@ -232,11 +276,15 @@ static uint64_t live_since(const struct mark *mark)
     return mark->ranges[mark->range_count - 1].since;
 }
 
-static enum err set(struct marks *marks, struct mark mark, uint64_t index, int64_t time_ns)
+static enum err set(struct marks *marks, const struct mark_request *request, uint64_t index,
+                    int64_t time_ns)
 {
+    struct mark mark = request->mark;
     struct marks_item *item = marks_find(marks, &mark.key);
     bool advances = item == NULL || live_since(&mark) > live_since(&item->mark);
+    bool adopts = item == NULL || (item->mark.client.size == 0 && !request->is_admin);
 
+    mark.client = adopts ? request->client : item->mark.client;
     if (item == NULL)
         item = insert(marks, place_of(marks, &mark.key));
     if (item == NULL)
@@ -259,7 +307,7 @@ enum err marks_change(struct marks *marks, const struct mark_request *request, u
     struct marks_item *item = marks_find(marks, &request->mark.key);
 
     if (request->op == MARK_SET)
-        return set(marks, request->mark, index, time_ns);
+        return set(marks, request, index, time_ns);
     CHECK(item != NULL);
     if (request->op == MARK_REMOVE) {
         remove_items(marks, (uint32_t)(item - marks->items), 1);
@@ -268,6 +316,26 @@ enum err marks_change(struct marks *marks, const struct mark_request *request, u
     clear_deletes(item, request->deletes_upto);
     if (clears_overflow(&item->mark, request))
         item->mark.overflow = (struct mark_gap){0};
+    return ERR_OK;
+}
+
+enum err marks_keep_horizon(struct marks *marks, struct slice database, int64_t cutoff_ns,
+                            uint64_t index, int64_t time_ns)
+{
+    struct mark_request create = {.mark = mark_initial(horizon_key(database))};
+    enum err err = find_horizon(marks, database) ? ERR_OK : set(marks, &create, index, time_ns);
+    struct marks_item *item = find_horizon(marks, database);
+    struct mark_gap *lost;
+
+    if (err != ERR_OK || item == NULL)
+        return err;
+    lost = &item->mark.lost;
+    if (cutoff_ns > marks_horizon(marks, database))
+        mark_gap_add(lost, 1, INT64_MIN, cutoff_ns - 1);
+    if (lost->count > 0 && lost->last_ns > time_ns) { /* The clocks were ahead. */
+        lost->first_ns = INT64_MIN;
+        lost->last_ns = time_ns;
+    }
     return ERR_OK;
 }
 
@@ -339,7 +407,7 @@ enum err marks_check(const void *bytes, size_t size)
 
         if (mark_get(&reader, &mark) != ERR_OK)
             return err_wrap(ERR_CORRUPT, "mark %u", count);
-        if (count == MARKS_PER_SHARD || mark_key_compare(&before, &mark.key) >= 0 ||
+        if (count == 2 * MARKS_PER_SHARD || mark_key_compare(&before, &mark.key) >= 0 ||
             mark.version == 0 || mark.delete_count != count_deletes(&mark))
             return err_set(ERR_CORRUPT, "mark %u is out of order, or inconsistent", count);
         before = mark.key;

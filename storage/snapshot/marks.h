@@ -5,7 +5,8 @@
  *
  * LIMITS    MARKS_PER_DATABASE and MARKS_PER_SHARD, of which subscribers get three quarters. The
  *           waiting tombstones take MARK_DELETES_SIZE_MAX bytes in a mark, and
- *           MARKS_DELETES_SIZE_MAX in all. So marks never hold back a delete.
+ *           MARKS_DELETES_SIZE_MAX in all. So marks never hold back a delete. There may be
+ *           MARKS_PER_SHARD horizons besides.
  * Errors    After ERR_NO_MEMORY, only marks_fini() is allowed.
  * Thread    The worker that owns the shard.
  */
@@ -18,7 +19,7 @@ enum { MARKS_DELETES_SIZE_MAX = 16 * MARK_DELETES_SIZE_MAX };
 
 struct marks_item {
     struct mark mark;     /* Borrows from the next two members. */
-    struct bytes texts;   /* Owned: key, state and refusal. */
+    struct bytes texts;   /* Owned: key, client, state and refusal. */
     struct bytes deletes; /* Owned. */
 
     /* Not replicated: what this node has seen as the leader. */
@@ -38,6 +39,7 @@ enum marks_verdict {
     MARKS_SAME,     /* The mark already is as requested. */
     MARKS_CONFLICT, /* It has another version. */
     MARKS_FULL,     /* A limit is reached; err_detail() says which. */
+    MARKS_DENIED,   /* It belongs to another client; err_detail() says which. */
     MARKS_AHEAD,    /* It has an index that the log has not reached; err_detail() says which. */
 };
 
@@ -54,6 +56,12 @@ enum marks_verdict marks_judge(const struct marks *marks, const struct mark_requ
 /** Apply a request whose verdict is MARKS_CHANGE, at this log index. ERR_NO_MEMORY. */
 MUST_CHECK enum err marks_change(struct marks *marks, const struct mark_request *request,
                                  uint64_t index, int64_t time_ns);
+/** After an uplink or a continuous query has set its mark: create the database's horizon if there
+ * is none, and let it include the current cutoff. ERR_NO_MEMORY. */
+MUST_CHECK enum err marks_keep_horizon(struct marks *marks, struct slice database,
+                                       int64_t cutoff_ns, uint64_t index, int64_t time_ns);
+/** Retention has removed rows up to just before this time, and no later ones; or INT64_MIN. */
+int64_t marks_horizon(const struct marks *marks, struct slice database);
 /** Copy a valid tombstone into the marks that want it. ERR_NO_MEMORY. */
 MUST_CHECK enum err marks_add_tombstone(struct marks *marks, uint64_t index,
                                         struct slice tombstone);

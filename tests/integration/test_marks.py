@@ -1,12 +1,14 @@
 """Marks, and what a site shows of its uplinks. The tests play the gateway's part, so that they can stop anywhere."""
 import json
 import os
+import random
 import shutil
 import time
 
 import pytest
 
 from harness import millrace, must, replica_files, wait_until
+from harness.faults import flip
 from harness.marks import CLEAR, GET, POSITION, REPORT, SET, MarkError, mark_call
 
 HOUR = 3600 * 10**9
@@ -78,6 +80,15 @@ def test_a_mark_and_its_status_outlive_the_gateway_the_leader_and_the_site(make_
     leader.start()
     cluster.wait_ready()
     replica_files(cluster)
+
+    # A corrupt manifest is repaired with its marks.
+    manifest = min(leader.dir.glob("shard-*/manifest.mrm"))
+    intact = manifest.read_bytes()
+    flip(manifest, intact.index(b"\2hq") + 1, random.Random(0))
+    must(cluster.run("scrub"))
+    wait_until(lambda: manifest.read_bytes() == intact, "the manifest is not repaired")
+    assert leader.status()["scrub"]["found"] > 0
+
     hq, = status(cluster)
     assert (hq["backlog_rows"], hq["deletes_waiting"], hq["lost"]) == (40, 1, None), hq
     assert hq["lag_s"] > 0 and 9 * 3600 < hq["expires_s"] <= 10 * 3600, hq

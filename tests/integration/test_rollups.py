@@ -110,6 +110,14 @@ def test_the_life_of_a_query_on_one_node(make_cluster, tmp_path):
     wait_complete(cluster, time.time_ns(), "means")
     assert values(do(node, "plant", "SELECT * FROM long.cpu GROUP BY *")) == before
 
+    # A new query does not replace them with the late rows that a longer retention lets in.
+    do(node, "", "DROP CONTINUOUS QUERY means ON plant; ALTER RETENTION POLICY raw ON plant DURATION 1d")
+    wait_until(lambda: node.run("write", "-", "--db", "plant", data=lines(rng, [5])[0]).returncode == 0,
+               "the row is too old")
+    do(node, "", SETUP.split(";")[-1])
+    wait_complete(cluster, time.time_ns(), "means")
+    assert not differences(values(do(node, "plant", "SELECT * FROM long.cpu GROUP BY *")), before)
+
     # An error shows in the status, and the query goes with its database.
     do(node, "", "DROP RETENTION POLICY long ON plant")
     write(node, [f"cpu v=1 {time.time_ns()}"])
@@ -118,6 +126,21 @@ def test_the_life_of_a_query_on_one_node(make_cluster, tmp_path):
     assert do(node, "", "SHOW CONTINUOUS QUERIES")["series"][0]["values"][0][0] == "means"
     do(node, "", "DROP DATABASE plant")
     wait_until(lambda: not statuses(cluster), "the query outlives its database")
+
+    # Rows that a limit rejects are retried. Meanwhile the others are written, also in much older windows.
+    do(node, "", "CREATE DATABASE mill")
+    must(node.run("db", "create", "small", "--series-max", 2))
+    write(node, [f"cpu,host=a max=0 {START * S}"], "small")
+    write(node, lines(rng, [0], "a") + lines(rng, [9000], "abcdefgh"), "mill")
+    do(node, "", f"""CREATE CONTINUOUS QUERY means ON mill RESAMPLE EVERY 300ms BEGIN
+        {MEANS.format("INTO small..cpu")} END""")
+    wait_until(lambda: "--series-max" in statuses(cluster).get("means", {}).get("error", "")
+               and len(values(do(node, "small", "SELECT mean FROM cpu WHERE host = 'a'"))) == 2,
+               lambda: statuses(cluster))
+    must(node.run("db", "alter", "small", "--series-max", 0))
+    assert wait_complete(cluster, 0, "means")["means"]["rejected_rows"] == 0
+    assert not differences(values(do(node, "small", "SELECT * FROM cpu GROUP BY *")),
+                           values(do(node, "mill", MEANS.format("") + " fill(none)")))
 
 
 @pytest.mark.skipif(not os.environ.get("MILLRACE_LONG"), reason="takes a minute")

@@ -108,6 +108,43 @@ def test_uplinks_choose_tables_and_policies_and_count_what_the_center_refuses(en
         wait_until(lambda: len(center.rows_of("ship-9", database="fleet/means")) == len(means) + 1, "it deleted")
 
 
+def test_a_delete_by_values_removes_exactly_its_rows(ends):
+    site, center = Site(*ends, name="ship-3", database="dock"), ends[1]
+    wide = [f"id={n:02}{'x' * 15000}" for n in range(120)]  # Their keys need several requests for a shard.
+    tags = ["", ",a=1", ",a=1,b=2", ",a=2,b=1", ",site=aft"]
+    site.write("".join(f"hoist{tag} v={v},w={v} {NOW + i}\n" for tag in tags for i, v in enumerate((900, 1, 901, 50)))
+               + "".join(f"hoist,{tag} v=900 {NOW}\n" for tag in wide))
+    with site.gateway() as gateway:
+        site.wait_sent()
+        gateway.process.send_signal(signal.SIGSTOP)
+        # Only the center has these: between the deleted rows, and at their times in other series.
+        only = [f"hoist,a=1,b=1 v=900 {NOW}", f"hoist,a=1,c=1 v=900 {NOW}", f"hoist,a=1 v=2 {NOW + 5}"]
+        site.write(f"hoist,a=1 v=900 {NOW + 9}\nhoist,unsent=1 v=900 {NOW}\n")
+        center.write("".join(line.replace(" ", ",site=ship-3 ", 1) + "\n" for line in only)
+                     + f"hoist,a=1,site=ship-4 v=900 {NOW}\n")
+        site.delete("--table", "hoist", "--if", "v>100")
+        site.admin("query", "--db", "dock", "DELETE FIELD w FROM hoist WHERE v = 50")
+        site.admin("query", "--db", "dock", f"DROP SERIES WHERE id = '{wide[0][3:]}'")  # It is no longer listed.
+        site.write(f"hoist,a=1 v=3 {NOW}\n")
+        gateway.process.send_signal(signal.SIGCONT)
+        assert site.wait_sent()["refused"] is None
+    assert len(site.export()) == 11 and site.difference() == ([], sorted(only))
+    assert center.rows_of("ship-4", "--table", "hoist") == [f"hoist,a=1 v=900 {NOW}"]
+
+
+def test_a_line_protocol_target_gets_no_deletes(ends):
+    center = Center(ends[0], database="archive")
+    site = Site(ends[0], center, name="ship-2", database="quay")
+    url = f"http://127.0.0.1:{center.cluster.nodes[0].http}/write?db=archive"
+    site.write(f"winch v=900 {NOW}\nwinch v=1 {NOW + 1}\n")
+    with site.gateway(to=url, tag="site=ship-2", into=None, token_file=None):
+        site.wait_equal()
+        site.delete("--table", "winch", "--if", "v>100")
+        site.write(f"winch v=2 {NOW + 2}\n")
+        wait_until(lambda: site.difference() == ([], [f"winch v=900 {NOW}"]), site.difference)
+        assert site.wait_sent()["refused"] is None
+
+
 def test_deletes_spare_the_rows_that_the_site_does_not_retain(ends):
     site, center = Site(*ends, name="ship-5", database="yard", retention="10d"), ends[1]
 
@@ -123,14 +160,16 @@ def test_deletes_spare_the_rows_that_the_site_does_not_retain(ends):
         site.wait_sent()
         delete_all("h0", [NOW - 300 * DAY])
 
-        # A longer retention takes the cutoff back, but not the rows that have expired.
-        site.admin("db", "alter", "yard", "--retention", "2d")
-        wait_until(lambda: len(site.export()) == 1, site.export)
-        site.write(f"crane,host=h2 v=1 {NOW}\n")
+    # A longer retention takes the cutoff back, but not the rows that have expired. No position has seen them go.
+    site.admin("uplink", "forget", "hq", "--db", "yard")
+    site.admin("db", "alter", "yard", "--retention", "2d")
+    wait_until(lambda: len(site.export()) == 1, site.export)
+    site.admin("db", "alter", "yard", "--retention", "100w")
+    verify = ("uplink", "verify", "hq", "--config", gateway.path)
+    wait_until(lambda: "different  crane" in site.run(*verify).stdout, "the cutoff is not taken back")
+    assert "start the gateway first" in site.run(*verify, "--repair", "--exact", "--yes").stderr
+    with site.gateway():
         site.wait_sent()
-        site.admin("db", "alter", "yard", "--retention", "100w")
-        verify = ("uplink", "verify", "hq", "--config", gateway.path)
-        wait_until(lambda: "different  crane" in site.run(*verify).stdout, "the cutoff is not taken back")
         delete_all("h1", [NOW - 5 * DAY])
         site.wait_sent()
         before = center.rows_of("ship-5")

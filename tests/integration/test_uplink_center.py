@@ -169,6 +169,42 @@ def test_a_foreign_tag_is_refused_by_key_and_by_id(center):
     assert center.rows("foreign") == ["foreign,site=ship-8 v=1 1", "foreign,site=ship-8 v=2 2"]
 
 
+def test_a_bound_client_deletes_rows_only_by_keys_with_its_tag(center):
+    def string(*parts):
+        return b"".join(bytes([len(part)]) + part for part in parts)
+
+    def delete(*sites):
+        """The error codes of all shards, for the row at time 1 of these sites."""
+        rows = b"".join(struct.pack("<IIqQ", number, 1, 1, 0) for number in range(len(sites)))
+        tables = struct.pack("<II", 1, 5) + b"keyed"
+        tombstone = string(string(b"fleet")) + struct.pack("<qqI", 1, 1, 0) + string(tables, b"", b"", rows)
+        keys = string(*(string(b"fleet", b"keyed", b"site", site) for site in sites))
+        return {center.replay("ship-7", DELETE, struct.pack("<I", shard) + b"\0"
+                              + string(tombstone + struct.pack("<I", shard)) + keys) for shard in range(4)}
+
+    center.admin("write", "-", "--db", "fleet", data="keyed,site=ship-7 v=1 1\nkeyed,site=ship-8 v=1 1")
+    assert delete(b"ship-7", b"ship-8") == delete(b"ship-8", b"ship-7") == {DENIED}
+    assert delete(b"ship-7") == {0}
+    assert center.rows("keyed") == ["keyed,site=ship-8 v=1 1"]
+
+
+def test_a_subscription_belongs_to_its_client(center):
+    def tail(name, *arguments):
+        return millrace("tail", "--node", center.cluster.natives(), "--db", "feed", *arguments,
+                        "--token", (center.cluster.dir / name).read_text().strip())
+
+    center.admin("db", "create", "feed")
+    for name, role in ("ann", "reader"), ("bob", "reader"), ("root", "admin"):
+        center.add(name, role)
+    wait_until(lambda: all(tail(name, "--list").returncode == 0 for name in ("ann", "bob", "root")), "no access")
+    must(tail("ann", "--name", "billing", "--once"))
+    center.admin("write", "-", "--db", "feed", data="meter v=1 1")
+    for refused in tail("bob", "--name", "billing", "--once"), tail("bob", "--drop", "billing"):
+        assert refused.returncode != 0 and "belongs to client ann" in refused.stderr, refused
+    assert must(tail("ann", "--name", "billing", "--once")) == "meter v=1 1\n"
+    must(tail("root", "--drop", "billing"))
+
+
 def test_a_stale_sender_can_neither_overwrite_nor_delete(center):
     with (Link(center.node.native) as link, center.target("ship-7", link) as stale,
           center.target("ship-7") as new):

@@ -219,8 +219,12 @@ uint32_t query_rig_marks(const struct query_rig *rig)
 {
     uint32_t count = 0;
 
-    for (uint32_t i = 0; i < rig->shard_count; i++)
-        count += store_marks(rig->shards[i].store)->count;
+    for (uint32_t i = 0; i < rig->shard_count; i++) {
+        const struct marks *marks = store_marks(rig->shards[i].store);
+
+        for (uint32_t at = 0; at < marks->count; at++)
+            count += marks->items[at].mark.key.kind != MARK_HORIZON;
+    }
     return count;
 }
 

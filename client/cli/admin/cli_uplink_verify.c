@@ -20,7 +20,6 @@
 #include "client/client_policy.h"
 #include "client/marks/mark_call.h"
 #include "client/remote/target_site.h"
-#include "client/uplink/uplink_spans.h"
 #include "client/uplink/uplink_verify.h"
 #include "storage/block/tombstone.h"
 
@@ -324,7 +323,7 @@ static enum err delete_range(struct verification *v, const struct uplink_differe
     for (uint32_t i = 0; i < CLAIM_ATTEMPTS && err == ERR_SEQUENCE; i++) {
         err = target->state.claimed ? ERR_OK : target_claim(target);
         if (err == ERR_OK)
-            err = target_delete(target, &tombstone);
+            err = target_delete(target, &tombstone, NULL);
     }
     v->deleted += err == ERR_OK;
     return err == ERR_OK ? ERR_OK : err_wrap(err, "deleting at the center");
@@ -362,7 +361,6 @@ static enum err read_marks(struct verification *v)
 {
     uint32_t shards = io_shards(v->verify.m->io);
     struct mark_reply reply = {0};
-    struct uplink_spans spans;
     enum err err = ERR_OK;
 
     v->horizon_ns = INT64_MIN;
@@ -373,10 +371,13 @@ static enum err read_marks(struct verification *v)
         const struct mark_gap *gap = &reply.mark.overflow;
 
         err = mark_call_get(v->verify.m, shard, key_of(v), &reply);
-        if (err == ERR_OK)
-            err = uplink_spans_read(&spans, &reply.mark);
-        if (err == ERR_OK && spans.horizon_ns > v->horizon_ns)
-            v->horizon_ns = spans.horizon_ns;
+        if (err == ERR_OK && reply.mark.version == 0)
+            err = err_set(ERR_NOT_FOUND,
+                          "shard %u has no position of this uplink, so nothing would send the rows "
+                          "that --exact deletes: start the gateway first",
+                          shard);
+        if (err == ERR_OK && reply.response.cutoff_ns > v->horizon_ns)
+            v->horizon_ns = reply.response.cutoff_ns;
         if (err == ERR_OK && gap->count > 0 &&
             (gap->first_ns >= v->verify.from_ns || reply.response.cutoff_ns >= v->verify.from_ns) &&
             (gap->last_ns < v->verify.to_ns || v->verify.to_ns == INT64_MAX))

@@ -7,8 +7,6 @@
 #include "storage/codec/column_string.h"
 #include "storage/query/row_filter.h"
 
-enum { CHOICE_SIZE_MAX = TOMBSTONE_SIZE_MAX / 2 }; /* Leaves room for tables and the site's tag. */
-
 static struct slice slice_of(const struct bytes *bytes)
 {
     return (struct slice){(const char *)bytes->data, bytes->size};
@@ -24,7 +22,8 @@ void uplink_delete_fini(struct uplink_delete *plan)
     bytes_fini(&plan->filter);
     bytes_fini(&plan->original);
     bytes_fini(&plan->tables);
-    bytes_fini(&plan->choice);
+    bytes_fini(&plan->rows);
+    columns_fini(&plan->series);
     bytes_fini(&plan->names);
     memset(plan, 0, sizeof *plan);
 }
@@ -63,45 +62,36 @@ static enum err keep_sent_tables(struct uplink_delete *plan, const struct uplink
 
 /* ---- Sets of rows -------------------------------------------------------------------------- */
 
-/* Read the next range of consecutive series ids. False: there is none. */
-static bool next_ids(struct reader *rows, struct query_page *ids)
+/* Look up each series by itself, since a list of series does not have their ids. A DELETE makes a
+ * set for one table at a time; series that the first table lacks are left out. */
+static enum err find_series(struct uplink_delete *plan, struct uplink_source *source)
 {
-    bool any = false;
+    struct tombstone *tombstone = &plan->tombstone;
+    struct reader runs = reader_on(tombstone->rows.data, tombstone->rows.size);
+    struct slice name = choice_set_text(tombstone->tables, 0);
+    struct query_page id = {.on = true, .shard = tombstone->shard};
+    char table[NAME_SIZE_MAX + 1] = "";
+    uint32_t ids[ROW_SET_RUNS_MAX], count = 0;
 
-    while (reader_left(rows) > 0) {
-        struct reader run = *rows;
-        uint32_t series = reader_u32(&run);
+    memcpy(table, name.data, name.size < NAME_SIZE_MAX ? name.size : NAME_SIZE_MAX);
+    while (reader_left(&runs) > 0) {
+        uint32_t series = reader_u32(&runs), before = plan->series.rows;
+        enum err err;
 
-        if (any && series - ids->series_last > 1)
-            break;
-        if (!any)
-            ids->series_first = series;
-        ids->series_last = series;
-        any = true;
-        (void)reader_take(rows, ROW_SET_RUN_SIZE);
+        (void)reader_take(&runs, ROW_SET_RUN_SIZE - sizeof series);
+        if (count > 0 && series == id.series_first)
+            continue;
+        id.series_first = id.series_last = series;
+        err = source->ops->series(source, table, id, &plan->series);
+        if (err != ERR_OK)
+            return err;
+        ids[count++] = plan->series.rows > before ? series : ROW_SET_NONE;
     }
-    return any;
-}
-
-static enum err find_series(const struct tombstone *tombstone, struct uplink_source *source,
-                            struct columns *tags, uint64_t *ret_wanted)
-{
-    struct reader rows = reader_on(tombstone->rows.data, tombstone->rows.size);
-    struct query_page ids = {.on = true, .shard = tombstone->shard};
-    enum err err = ERR_OK;
-
-    *ret_wanted = 0;
-    while (err == ERR_OK && next_ids(&rows, &ids)) {
-        *ret_wanted += ids.series_last - ids.series_first + 1;
-        for (uint32_t i = 0; i < choice_set_count(tombstone->tables) && err == ERR_OK; i++) {
-            struct slice name = choice_set_text(tombstone->tables, i);
-            char table[NAME_SIZE_MAX + 1] = "";
-
-            memcpy(table, name.data, name.size < NAME_SIZE_MAX ? name.size : NAME_SIZE_MAX);
-            err = source->ops->series(source, table, ids, tags);
-        }
-    }
-    return err;
+    row_set_renumber(tombstone->rows, ids, &plan->rows);
+    tombstone->rows = slice_of(&plan->rows);
+    plan->only_refills = plan->series.rows == 0;
+    plan->is_partial = plan->series.rows < count;
+    return plan->rows.failed ? no_memory() : ERR_OK;
 }
 
 static struct slice value_of(const struct column *tag, uint32_t row)
@@ -114,7 +104,8 @@ static struct slice value_of(const struct column *tag, uint32_t row)
                           column_string_size(string)};
 }
 
-/* A tag with too many values is left out, which only widens the choice. */
+/* The series whose tags each have a value that one of these has. A tag with too many values is left
+ * out, which only widens the choice. */
 static enum err choose_series(const struct columns *tags, struct bytes *out)
 {
     struct slice *values = malloc(tags->rows * sizeof *values);
@@ -134,7 +125,7 @@ static enum err choose_series(const struct columns *tags, struct bytes *out)
         bytes_put_string(out, tag->name, strlen(tag->name));
         choice_set_put(values, choice_set_sort(values, tags->rows), out);
         choice_end(begun, out);
-        if (out->size > CHOICE_SIZE_MAX)
+        if (out->size > TOMBSTONE_SIZE_MAX)
             out->size = before;
     }
     free(values);
@@ -142,27 +133,6 @@ static enum err choose_series(const struct columns *tags, struct bytes *out)
     if (out->size == empty)
         out->size = 0;
     return out->failed ? no_memory() : ERR_OK;
-}
-
-/* *ret_complete is false if a series no longer exists. An earlier attempt may then have deleted
- * more at the center than this one does. */
-static enum err widen_rows(struct uplink_delete *plan, struct uplink_source *source,
-                           bool *ret_complete)
-{
-    struct tombstone *tombstone = &plan->tombstone;
-    struct columns tags = {0};
-    uint64_t wanted;
-    enum err err = find_series(tombstone, source, &tags, &wanted);
-
-    if (err == ERR_OK && tags.rows > 0)
-        err = choose_series(&tags, &plan->choice);
-    *ret_complete = tags.rows == wanted;
-    plan->only_refills = tags.rows == 0;
-    columns_fini(&tags);
-    tombstone->choice = slice_of(&plan->choice);
-    tombstone->rows = (struct slice){0};
-    tombstone->shard = 0;
-    return err;
 }
 
 /* ---- The refill ---------------------------------------------------------------------------- */
@@ -195,12 +165,12 @@ static void put_choice(struct reader *choice, struct bytes *out) /* NOLINT(misc-
 }
 
 /* What does not fit into a filter is read without one. */
-static void make_filter(const struct tombstone *tombstone, struct bytes *out)
+static void make_filter(const struct tombstone *tombstone, struct slice series, struct bytes *out)
 {
-    struct reader choice = reader_on(tombstone->choice.data, tombstone->choice.size);
+    struct reader choice = reader_on(series.data, series.size);
     bool has_fields;
 
-    if (tombstone->choice.size > 0)
+    if (series.size > 0)
         put_choice(&choice, out);
     for (uint32_t i = 0; i < tombstone->condition_count; i++) {
         put_comparison(tombstone->conditions[i].tag, tombstone->conditions[i].value,
@@ -240,12 +210,25 @@ static enum err list_fields(struct uplink_delete *plan)
     return ERR_OK;
 }
 
+static enum err plan_rows(struct uplink_delete *plan, struct uplink_source *source)
+{
+    struct bytes choice = {0};
+    enum err err = find_series(plan, source);
+
+    if (err != ERR_OK || plan->only_refills)
+        return err;
+    err = choose_series(&plan->series, &choice);
+    if (err == ERR_OK)
+        make_filter(&plan->tombstone, slice_of(&choice), &plan->filter);
+    bytes_fini(&choice);
+    return err;
+}
+
 enum err uplink_delete_plan(struct uplink_delete *plan, struct slice encoded,
                             const struct uplink_config *config, struct uplink_source *source,
-                            int64_t cutoff_ns, int64_t lasting_ns)
+                            int64_t cutoff_ns)
 {
     struct tombstone *tombstone = &plan->tombstone;
-    bool complete = true;
     enum err err;
 
     uplink_delete_fini(plan);
@@ -264,15 +247,9 @@ enum err uplink_delete_plan(struct uplink_delete *plan, struct slice encoded,
     err = plan->is_empty ? ERR_OK : keep_sent_tables(plan, config);
     if (err != ERR_OK || plan->is_empty)
         return err;
-    plan->first_ns = tombstone->first_ns;
-    plan->is_widened = tombstone->rows.size > 0;
-    if (plan->is_widened)
-        err = widen_rows(plan, source, &complete);
-    if (plan->is_widened && tombstone->first_ns < lasting_ns) {
-        tombstone->first_ns = lasting_ns;
-        plan->only_refills |= lasting_ns > tombstone->last_ns;
-    }
-    if (err == ERR_OK && complete)
-        make_filter(tombstone, &plan->filter);
+    if (tombstone->rows.size > 0)
+        err = plan_rows(plan, source);
+    else
+        make_filter(tombstone, tombstone->choice, &plan->filter);
     return err == ERR_OK && tombstone->fields.size > 0 ? list_fields(plan) : err;
 }

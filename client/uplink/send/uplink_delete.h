@@ -5,13 +5,11 @@
  * already have rows that were written after it. So the center deletes, and a *refill* then sends
  * the rows that match now, from all shards. Usually there are none.
  *
- * RANGE    It begins no earlier than the site's cutoff. The site cannot refill older rows, and a
- *          delete there must not remove the years that only the center keeps.
+ * RANGE    It begins no earlier than retention has ever reached at the site. The site cannot refill
+ *          older rows, and a delete there must not remove the years that only the center keeps.
  * TABLES   Those that the uplink does not send are left out.
  * ROWS     A set of rows, from a delete with conditions on fields, names series by the ids of one
- *          shard. It is widened to its range of time, and to the series whose tags each have a
- *          value that one of those series has. The refill has to restore the rows in between, so
- *          the center spares those that are about to expire at the site.
+ *          shard. The plan has their tags, so that the center deletes exactly those rows.
  *
  * Thread   The sender's.
  */
@@ -25,25 +23,23 @@
 /** Zeroed is empty and valid. */
 struct uplink_delete {
     bool is_empty;              /* The center has nothing to delete; only `original` is valid. */
-    bool only_refills;          /* All its series no longer exist, or all its times are spared. */
-    bool is_widened;            /* It also deletes rows that the site has kept. */
-    struct tombstone tombstone; /* For target_delete(). Its tables and end are the refill's. */
-    int64_t first_ns;           /* Of the refill. From here to the tombstone, rows are spared. */
+    bool only_refills;          /* The site knows none of its series. */
+    bool is_partial;            /* Or not all, so the center keeps their rows. */
+    struct tombstone tombstone; /* For target_delete(). Its tables and times are the refill's. */
+    struct columns series;      /* With a set of rows: the tags of each of its series. */
     /* The refill reads the rows that pass `filter`, and these fields; none: all. Both may select
      * more than the center has deleted, but never less. */
     struct bytes filter;
     const char *fields[QUERY_FIELDS_MAX];
     uint32_t field_count;
-    struct bytes original;              /* The site's tombstone. */
-    struct bytes tables, choice, names; /* What the other members borrow from. */
+    struct bytes original;            /* The site's tombstone. */
+    struct bytes tables, rows, names; /* What the other members borrow from. */
 };
 
-/** Replace `plan` with that for a valid tombstone. Rows before `lasting_ns` may expire before a
- * refill has sent them. The errors of the source; ERR_NO_MEMORY. */
+/** Replace `plan` with that for a valid tombstone. The errors of the source; ERR_NO_MEMORY. */
 MUST_CHECK enum err uplink_delete_plan(struct uplink_delete *plan, struct slice tombstone,
                                        const struct uplink_config *config,
-                                       struct uplink_source *source, int64_t cutoff_ns,
-                                       int64_t lasting_ns);
+                                       struct uplink_source *source, int64_t cutoff_ns);
 void uplink_delete_fini(struct uplink_delete *plan);
 
 bool uplink_delete_has_table(const struct uplink_delete *plan, const char *table);

@@ -40,7 +40,13 @@ enum err uplink_lane_prepare(struct uplink_lane *lane)
         return err;
     request = (struct mark_request){.op = MARK_SET, .mark = lane->reply.mark};
     request.mark.wants_deletes = lane->lanes->wants_deletes;
-    err = call(lane, &request);
+    if (request.mark.version == 0) { /* Deletes may wait, and be backed up, before the next save. */
+        uplink_spans_init(&lane->spans);
+        lane->spans.history = lane->lanes->source->history;
+        err = uplink_spans_write(&lane->spans, &request.mark, &lane->checkpoint.state);
+    }
+    if (err == ERR_OK)
+        err = call(lane, &request);
     return err == ERR_SEQUENCE ? ERR_OK : err;
 }
 

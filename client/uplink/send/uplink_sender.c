@@ -7,13 +7,12 @@
 #include "client/uplink/send/uplink_lane.h"
 #include "client/uplink/send/uplink_plan.h"
 #include "storage/base/check.h"
+#include "storage/block/choice.h"
 
 /* Between the checkpoints of a long pass. A broken link repeats what was sent in that time. */
 #define CHECKPOINT_NS ((uint64_t)NS_PER_S)
 #define PAGES_MIN_NS  ((uint64_t)NS_PER_S / 2)
 #define RETRY_NS      ((uint64_t)NS_PER_S)
-
-enum { EXPIRING_PARTS = 10 }; /* The oldest tenth of what the site retains is about to expire. */
 
 /* A lane, and when it is served. */
 struct shard {
@@ -187,6 +186,8 @@ void uplink_sender_end(struct uplink_sender *sender)
             err = uplink_lane_save(lane);
         lane->loaded = false;
     }
+    /* No saved position has passed them, so the next claim finds and counts them again. */
+    sender->lanes.refused = (struct mark_gap){0};
     sender->deletion.shard = NULL;
     sender->target_error.code = ERR_OK;
 }
@@ -334,17 +335,6 @@ static void end_pass(struct uplink_sender *sender, struct uplink_lane *lane, uin
     lane->urgent = lane->changed;
 }
 
-static void note_cutoff(struct uplink_lane *lane, int64_t cutoff_ns, int64_t site_ns)
-{
-    int64_t *horizon_ns = &lane->spans.horizon_ns, before_ns = *horizon_ns;
-
-    if (*horizon_ns > site_ns) /* It is from a time when the clocks were ahead. */
-        *horizon_ns = site_ns;
-    if (*horizon_ns < cutoff_ns)
-        *horizon_ns = cutoff_ns;
-    lane->changed |= *horizon_ns != before_ns;
-}
-
 /* A pass without rows ends at once, and is no reason to save the mark. */
 static enum err begin_pass(struct uplink_sender *sender, struct uplink_lane *lane, uint32_t at)
 {
@@ -362,7 +352,6 @@ static enum err begin_pass(struct uplink_sender *sender, struct uplink_lane *lan
         lane->loaded = false;
         return err_set(ERR_UNAVAILABLE, "its log ends before the uplink's position");
     }
-    note_cutoff(lane, tables->state.cutoff_ns, sender->clock.site_ns);
     if (reading.live)
         lane->highest = reading.list->range.upto = tables->state.applied_index;
     span->upto = lane->highest;
@@ -482,33 +471,14 @@ static int64_t site_cutoff(const struct uplink_sender *sender)
     return cutoff_ns;
 }
 
-static enum err plan_delete(struct uplink_sender *sender, struct slice tombstone)
+static void report_delete(struct uplink_sender *sender, const char *text)
 {
-    int64_t cutoff_ns = site_cutoff(sender), site_ns = sender->clock.site_ns;
-    int64_t lasting_ns = cutoff_ns;
+    const struct tombstone *tombstone = &sender->deletion.plan.tombstone;
 
-    if (cutoff_ns != INT64_MIN && cutoff_ns < site_ns)
-        lasting_ns += (int64_t)(((uint64_t)site_ns - (uint64_t)cutoff_ns) / EXPIRING_PARTS);
-    for (uint32_t i = 0; i < sender->source->shards; i++) {
-        if (sender->shards[i].lane.spans.horizon_ns > cutoff_ns)
-            cutoff_ns = sender->shards[i].lane.spans.horizon_ns;
-    }
-    return uplink_delete_plan(&sender->deletion.plan, tombstone, sender->config, sender->source,
-                              cutoff_ns, lasting_ns);
-}
-
-/* Report the part of the delete's times that is in [from_ns, to_ns), if there is any. */
-static void report_delete(struct uplink_sender *sender, int64_t from_ns, int64_t to_ns,
-                          const char *text)
-{
-    int64_t last_ns = sender->deletion.plan.tombstone.last_ns;
-
-    if (from_ns < to_ns && from_ns <= last_ns)
-        uplink_sender_refused(
-            sender, &(struct target_refusal){.first_ns = from_ns,
-                                             .last_ns = to_ns <= last_ns ? to_ns - 1 : last_ns,
-                                             .values = 1,
-                                             .text = text});
+    uplink_sender_refused(sender, &(struct target_refusal){.first_ns = tombstone->first_ns,
+                                                           .last_ns = tombstone->last_ns,
+                                                           .values = 1,
+                                                           .text = text});
 }
 
 static void finish_delete(struct uplink_lane *lane, uint64_t index)
@@ -516,18 +486,6 @@ static void finish_delete(struct uplink_lane *lane, uint64_t index)
     lane->spans.deleted = index;
     lane->spans.refill.tombstone = 0;
     lane->changed = lane->urgent = true;
-}
-
-static void finish_refill(struct uplink_sender *sender)
-{
-    struct uplink_lane *lane = &sender->deletion.shard->lane;
-    const struct uplink_refill *refill = &lane->spans.refill;
-
-    if (refill->tombstone == sender->deletion.index && refill->restores)
-        report_delete(sender, refill->from_ns, site_cutoff(sender),
-                      "rows expired here while they were being sent again after a delete with a "
-                      "condition on fields: the center may lack them");
-    finish_delete(lane, sender->deletion.index);
 }
 
 /* A user's delete leaves the same tombstone in each shard. Those that were read before the center
@@ -549,35 +507,36 @@ static void finish_twins(struct uplink_sender *sender)
     }
 }
 
+static enum err send_delete(struct target *target, const struct uplink_delete *plan)
+{
+    struct target_page series = {.columns = &plan->series, .count = plan->series.rows};
+
+    if (plan->only_refills)
+        return ERR_OK;
+    if (plan->tombstone.rows.size == 0)
+        return target_delete(target, &plan->tombstone, NULL);
+    series.table = choice_set_text(plan->tombstone.tables, 0);
+    return target_delete(target, &plan->tombstone, &series);
+}
+
 static enum err delete_at_center(struct uplink_sender *sender)
 {
     struct deletion *deletion = &sender->deletion;
-    const struct tombstone *tombstone = &deletion->plan.tombstone;
     struct uplink_lane *lane = &deletion->shard->lane;
-    enum err err = deletion->plan.only_refills ? ERR_OK : target_delete(sender->target, tombstone);
+    enum err err = send_delete(sender->target, &deletion->plan);
 
     if (err == ERR_TOO_LARGE) {
         /* A wider delete would remove rows that nobody has asked to delete. */
-        uplink_sender_refused(
-            sender, &(struct target_refusal){
-                        .first_ns = tombstone->first_ns,
-                        .last_ns = tombstone->last_ns,
-                        .values = 1,
-                        .text = "a delete was too large for the center: run `millrace uplink "
-                                "verify --repair --exact`"});
+        report_delete(sender, "a delete was too large for the center: repeat it there");
     } else if (err != ERR_OK) {
         err_save(&sender->target_error, err);
         return err;
+    } else if (deletion->plan.is_partial) {
+        report_delete(sender, "a delete of rows named unknown series: repeat it at the center");
     }
-    report_delete(sender, deletion->plan.first_ns, tombstone->first_ns,
-                  "a delete with a condition on fields spared the rows that are about to expire "
-                  "here: repeat it at the center");
     finish_twins(sender);
     sender->deletes++;
-    lane->spans.refill = (struct uplink_refill){
-        .tombstone = deletion->index,
-        .restores = deletion->plan.is_widened && !deletion->plan.only_refills && err == ERR_OK,
-        .from_ns = tombstone->first_ns};
+    lane->spans.refill = (struct uplink_refill){.tombstone = deletion->index};
     lane->changed = true;
     deletion->list.range.storage = NULL;
     return ERR_OK;
@@ -591,14 +550,14 @@ static enum err refill(struct uplink_sender *sender)
     struct uplink_refill *at = &lane->spans.refill;
     struct reading reading = {
         .sender = sender,
-        .range = {sender->source->storage, at->shard, 0, 0, deletion->plan.first_ns,
+        .range = {sender->source->storage, at->shard, 0, 0, tombstone->first_ns,
                   tombstone->last_ns < INT64_MAX ? tombstone->last_ns + 1 : INT64_MAX, 0},
         .list = &deletion->list,
         .refill = &deletion->plan};
     enum err err;
 
     if (at->shard >= sender->source->shards) {
-        finish_refill(sender);
+        finish_delete(lane, deletion->index);
         return ERR_OK;
     }
     err = send_page(&reading, &at->place);
@@ -624,14 +583,15 @@ static enum err forward(struct uplink_sender *sender, struct shard *shard, uint6
         return uplink_lane_own(lane);
     }
     if (deletion->shard != shard || deletion->index != index) {
-        err = plan_delete(sender, tombstone);
+        err = uplink_delete_plan(&deletion->plan, tombstone, sender->config, sender->source,
+                                 site_cutoff(sender));
         deletion->shard = err == ERR_OK ? shard : NULL;
         deletion->index = index;
         deletion->list.range.storage = NULL;
         return err;
     }
     if (deletion->plan.is_empty) {
-        finish_refill(sender);
+        finish_delete(lane, index);
         return ERR_OK;
     }
     return lane->spans.refill.tombstone == index ? refill(sender) : delete_at_center(sender);

@@ -8,6 +8,9 @@
  * A step is a SELECT INTO over adjacent pending windows. Steps widen while they are quick, so that
  * a long backlog or an empty stretch takes few of them. One that is too large or too slow is
  * abandoned and narrowed; what it has written is correct, and is written again.
+ *
+ * A limit of the target may be raised, so a step whose rows it rejects stays pending. The turn goes
+ * on with the other windows, and the query fails at its end.
  */
 #include "node/influxql/rollup/influxql_round_internal.h"
 
@@ -66,6 +69,7 @@ static enum err begin_step(struct round *round, struct job_env *env)
                                           .env = env,
                                           .pin = &compute->pin};
     compute->step_ns = clk_now_ns();
+    compute->met_limit = false;
     compute->state = COMPUTE_SELECTING;
     return influxql_into_new(&compute->with, &compute->into);
 }
@@ -85,6 +89,10 @@ static void start_over(struct round *round, struct job_env *env, uint64_t width)
 
 static void next_query(struct round *round, struct job_env *env)
 {
+    struct rollup_windows *limited = &round->compute.limited;
+
+    while (limited->count > 0)
+        rollup_windows_add(&current(round)->progress.pending, limited->ranges[--limited->count]);
     start_over(round, env, 0);
     round->compute.width = 0;
     round->compute.query_at++;
@@ -99,6 +107,8 @@ static enum err finish_step(struct round *round, struct job_env *env)
 
     end_step(compute, env);
     rollup_windows_done(&query->progress.pending, compute->range);
+    if (compute->met_limit)
+        rollup_windows_add(&compute->limited, compute->range);
     query->report.windows += windows;
     metric_add(METRIC_ROLLUP_WINDOWS, windows);
     if (windows >= compute->width / 2 && ms_since(compute->step_ns) < QUICK_MS &&
@@ -180,11 +190,15 @@ static void count_rows(struct round *round, const struct job_write *write)
     struct influxql_round_report *report = &current(round)->report;
 
     report->rows += write->stored;
-    report->rejected += write->rejected;
-    if (write->rejected > 0)
-        report->rejection = write->rejection;
     metric_add(METRIC_ROLLUP_ROWS, write->stored);
-    metric_add(METRIC_ROLLUP_REJECTED, write->rejected);
+    if (write->rejected > 0 && write->rejection.code == ERR_LIMIT) {
+        err_save(&report->error, err_wrap(err_restore(&write->rejection), "writing the result"));
+        round->compute.met_limit = true;
+    } else if (write->rejected > 0) {
+        report->rejected += write->rejected;
+        report->rejection = write->rejection;
+        metric_add(METRIC_ROLLUP_REJECTED, write->rejected);
+    }
     round->in_effect = false;
     round->compute.state = COMPUTE_SELECTING;
 }

@@ -56,9 +56,12 @@ struct round_compute {
     uint64_t width;            /* The most windows of a step. */
     uint32_t confirmed;        /* Shards. */
     struct bytes tables;       /* For the look. */
+    /* The steps of this turn in which a limit has rejected rows. They stay pending. */
+    struct rollup_windows limited;
 
     /* The SELECT INTO of the step: */
     struct rollup_range range;
+    bool met_limit;
     struct influxql_statement statement; /* Planning adds to its tree, so each step has its own. */
     struct influxql_pin pin;
     struct influxql_site site;

@@ -80,7 +80,6 @@ struct model {
     uint32_t shard_count;
     struct model_shard shards[MODEL_SHARDS_MAX];
     uint32_t cutoff_s; /* 0: there is none. */
-    bool hides_cutoff; /* The retention was extended, so the shards report none. */
     uint64_t mark_writes;
     void (*before_set)(const struct mark *mark); /* May be NULL. */
 

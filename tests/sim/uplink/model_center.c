@@ -1,4 +1,6 @@
 #include "storage/base/check.h"
+#include "storage/block/row_set.h"
+#include "storage/codec/column_string.h"
 #include "tests/sim/uplink/model.h"
 
 enum { PAGES_IN_FLIGHT = 6 };
@@ -180,16 +182,36 @@ static enum err wait_for(struct target *target, uint64_t page, uint64_t until_ns
     return err;
 }
 
-static enum err erase(struct target *target, const struct tombstone *tombstone)
+/* The center has only the tags, and finds its own ids by them. */
+static struct slice find_rows(struct slice set, const struct target_page *series, struct bytes *out)
 {
+    const struct column *hosts = series->columns->columns;
+    uint32_t ids[MODEL_HOSTS];
+
+    CHECK(series->count == row_set_series_count(set) && series->count <= MODEL_HOSTS);
+    for (uint32_t i = 0; i < series->count; i++)
+        ids[i] = (uint32_t)(series->table.data[0] - 'a') * MODEL_HOSTS +
+                 (uint32_t)(hosts->text.data[column_string_offset(hosts->values[i]) + 1] - '0');
+    row_set_renumber(set, ids, out);
+    return (struct slice){(const char *)out->data, out->size};
+}
+
+static enum err erase(struct target *target, const struct tombstone *tombstone,
+                      const struct target_page *series)
+{
+    struct tombstone own = *tombstone;
+    struct bytes rows = {0};
     struct model_gateway *gateway = gateway_of(target);
     enum err err = check_link(gateway);
 
-    CHECK(tombstone->rows.size == 0);
+    CHECK((tombstone->rows.size > 0) == (series != NULL));
     if (model.refuses_deletes)
         return err_set(ERR_TOO_LARGE, "the delete is too large");
+    if (series != NULL)
+        own.rows = find_rows(tombstone->rows, series, &rows);
     for (uint32_t i = 0; i < model.center_shards && err == ERR_OK; i++)
-        tombstone_put(tombstone, &add_packet(gateway, i)->tombstone);
+        tombstone_put(&own, &add_packet(gateway, i)->tombstone);
+    bytes_fini(&rows);
     while (err == ERR_OK && first_packet(gateway) < model.packet_count) {
         deliver_like(first_packet(gateway));
         err = check_link(gateway);

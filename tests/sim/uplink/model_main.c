@@ -411,42 +411,32 @@ static const char *check_live_first(struct model_gateway *gateway)
                                                      : settle_and_compare(gateway);
 }
 
-/* A delete of two rows is forwarded as the range between them, which expires during the refill. */
-static const char *check_expiring_refill(struct model_gateway *gateway)
+/* A delete of two rows leaves the one between them, which only the center has. */
+static const char *check_exact_rows(struct model_gateway *gateway)
 {
-    uint32_t now_s = (uint32_t)(model.now_ns / NS_PER_S), old_s = model.cutoff_s;
-    uint32_t young_s = now_s - 5, *center = model.center.at[0];
+    uint32_t first_s = MODEL_SECONDS - 4, *center = model.center.at[0];
     struct tombstone two = {slice_from_text("\1d"), INT64_MIN, INT64_MAX,
                             .shard = model_site_shard(0)};
-    struct model_shard *shard = &model.shards[two.shard];
     struct bytes tables = {0}, rows = {0};
-    uint64_t reports = count_reports();
+    bool is_kept;
 
-    if (now_s >= MODEL_SECONDS || old_s + 20 > now_s || shard->write_count + 2 > MODEL_WRITES_MAX)
-        return NULL;
-    model_site_write(0, old_s + 1, ++story.values);
-    model_site_write(0, young_s, ++story.values);
-    (void)settle(gateway);
-    CHECK(row_set_add(&rows, 0, old_s * NS_PER_S));
-    CHECK(row_set_add(&rows, 0, (young_s + 1) * NS_PER_S));
+    center[first_s] = center[first_s + 1] = center[first_s + 2] = ARCHIVE_VALUE;
+    CHECK(row_set_add(&rows, 0, first_s * NS_PER_S));
+    CHECK(row_set_add(&rows, 0, (first_s + 2) * NS_PER_S));
     choice_set_put(&(struct slice){model_tables[0], 1}, 1, &tables);
     two.tables = (struct slice){(const char *)tables.data, tables.size};
     two.rows = (struct slice){(const char *)rows.data, rows.size};
     bytes_clear(&story.delete);
     tombstone_put(&two, &story.delete);
-    model_site_delete(shard, (struct slice){(const char *)story.delete.data, story.delete.size});
+    model_site_delete(&model.shards[two.shard],
+                      (struct slice){(const char *)story.delete.data, story.delete.size});
     bytes_fini(&tables);
     bytes_fini(&rows);
-    for (uint32_t i = 0; i < CALM_STEPS_MAX && center[young_s] != 0; i++)
-        step(gateway);
-    model.cutoff_s = young_s + 1;
-    model.now_ns += 2 * (uint64_t)NS_PER_S;
     (void)settle(gateway);
-    if (center[old_s + 1] == 0)
-        return "a widened delete removed a row that was about to expire";
-    return center[young_s] == 0 && (count_reports() != reports + 2 || !is_reported(young_s))
-               ? "a row that expired during a refill was not reported"
-               : compare();
+    is_kept = center[first_s + 1] != 0;
+    if (center[first_s + 1] == ARCHIVE_VALUE)
+        center[first_s + 1] = 0;
+    return is_kept ? compare() : "a delete of rows removed another that only the center had";
 }
 
 /* Delete all rows of the first series' table from so many shards. That series is in the first. */
@@ -461,24 +451,21 @@ static void delete_table(uint32_t shards)
                           (struct slice){(const char *)story.delete.data, story.delete.size});
 }
 
-/* The site takes its cutoff back, and another sender forwards a delete of all times. */
-static const char *check_longer_retention(struct model_gateway *gateway)
-{
-    model.hides_cutoff = true;
-    restart(gateway);
-    delete_table(model.shard_count);
-    return settle_and_compare(gateway);
-}
-
 /* A backup has a delete that waits. The row that follows it is then only at the center. */
 static const char *check_restored_delete(struct model_gateway *gateway)
 {
-    uint64_t reports = count_reports();
     uint32_t *center = &model.center.at[0][MODEL_SECONDS - 1], value;
+    uint64_t reports;
 
-    for (uint32_t i = 0; i < model.shard_count; i++) /* So that each mark is saved. */
-        model_site_resend(&model.shards[i], 0, 1);
-    (void)settle(gateway);
+    if (model_below(2) == 0) { /* The marks are new, and nothing has been sent with them. */
+        for (uint32_t i = 0; i < model.shard_count; i++) {
+            model.shards[i].mark = (struct mark){0};
+            model.shards[i].state_size = 0;
+        }
+        restart(gateway);
+        step(gateway);
+    }
+    reports = count_reports();
     delete_table(model.shard_count);
     memcpy(story.site_backup, model.shards, sizeof model.shards);
     model_site_write(0, MODEL_SECONDS - 1, ++story.values);
@@ -539,6 +526,21 @@ static const char *check_refused_delete(struct model_gateway *gateway)
     return count_reports() == reports ? "a refused delete was not counted" : finding;
 }
 
+/* The link breaks before the position after a refused page is saved, so the page is repeated. */
+static const char *check_repeated_refusal(struct model_gateway *gateway)
+{
+    struct target_refusal refusal = {.values = 1, .text = "too old"};
+    uint64_t reports = count_reports();
+
+    uplink_sender_refused(gateway->sender, &refusal);
+    uplink_sender_end(gateway->sender);
+    target_release(&gateway->target);
+    uplink_sender_refused(gateway->sender, &refusal);
+    model_site_resend(&model.shards[0], 0, 1);
+    (void)settle(gateway);
+    return count_reports() != reports + 1 ? "a refusal was not counted once" : NULL;
+}
+
 /* What is wrong at its end, or NULL. */
 static const char *run_seed(uint64_t seed)
 {
@@ -555,18 +557,18 @@ static const char *run_seed(uint64_t seed)
     finding = settle_and_compare(&model.gateways[story.active]);
     if (finding == NULL)
         finding = check_live_first(&model.gateways[story.active]);
-    if (finding == NULL && model.config.forwards_deletes && story.retains)
-        finding = check_expiring_refill(&model.gateways[story.active]);
+    if (finding == NULL && model.config.forwards_deletes)
+        finding = check_exact_rows(&model.gateways[story.active]);
     if (finding == NULL)
         finding = check_weekly(&model.gateways[story.active]);
-    if (finding == NULL && story.retains)
-        finding = check_longer_retention(&model.gateways[story.active]);
     if (finding == NULL && model.config.forwards_deletes)
         finding = check_takeover(&model.gateways[story.active]);
     if (finding == NULL && model.config.forwards_deletes)
         finding = check_refused_delete(&model.gateways[story.active]);
     model.refuses_deletes = false;
     model.before_set = NULL;
+    if (finding == NULL)
+        finding = check_repeated_refusal(&model.gateways[story.active]);
     if (finding == NULL && model.config.forwards_deletes)
         finding = check_restored_delete(&model.gateways[story.active]);
     model_center_drop_all();

@@ -83,7 +83,7 @@ void model_site_merge(struct model_shard *shard)
 
 static int64_t cutoff(void)
 {
-    return model.cutoff_s > 0 && !model.hides_cutoff ? model.cutoff_s * NS_PER_S : INT64_MIN;
+    return model.cutoff_s > 0 ? model.cutoff_s * NS_PER_S : INT64_MIN;
 }
 
 static bool is_visible(const struct model_write *write)

@@ -345,7 +345,7 @@ Test(formats, a_partial_tombstone_is_written_as_the_golden_one)
     store_rig_fini(&replica);
 }
 
-Test(formats, a_mark_is_written_as_the_golden_one_and_leaves_no_trace_when_removed)
+Test(formats, a_mark_is_written_as_the_golden_one_and_leaves_only_the_horizon_when_removed)
 {
     struct mark_request request = {
         .op = MARK_SET, .mark = mark_initial((struct mark_key){{"db", 2}, MARK_UPLINK, {"hq", 2}})};
@@ -380,7 +380,11 @@ Test(formats, a_mark_is_written_as_the_golden_one_and_leaves_no_trace_when_remov
     cr_assert_eq(store_rig_apply(&replica, mark_request_entry(&request, 1700), &outcome), ERR_OK);
     cr_assert_eq(store_rig_seal(&replica), ERR_OK);
     bytes = mem_disk_get(replica.disk, "data/manifest.mrm", &size);
-    cr_assert_eq(bytes[8], MANIFEST_VERSION_LEVEL_4);
+    marks_fini(&marks);
+    manifest_fini(&manifest);
+    cr_assert_eq(manifest_decode(bytes, size, &manifest), ERR_OK, "%s", err_detail());
+    cr_assert_eq(marks_load(&marks, &manifest.marks), ERR_OK);
+    cr_assert(marks.count == 1 && marks.items[0].mark.key.kind == MARK_HORIZON);
     marks_fini(&marks);
     manifest_fini(&manifest);
     free(bytes);

@@ -223,7 +223,7 @@ Test(store_marks, dropping_the_database_removes_its_marks)
     apply(order(INT64_MIN, 7));
     reopen();
     cr_assert_null(the_mark());
-    cr_assert_eq(store_marks(rig.store)->count, 1);
+    cr_assert_eq(store_marks(rig.store)->count, 2, "the other uplink, and its horizon");
 }
 
 /* ---- Backlog and losses -------------------------------------------------------------------- */
@@ -279,6 +279,42 @@ Test(store_marks, retention_does_not_wait_and_records_only_unread_rows)
     cr_assert(the_mark()->lost.count == 2 && the_mark()->lost.last_ns == 2 * DAY_NS + 1);
     cr_assert_eq(segment_count(), 1);
     expect_a_follower_to_agree();
+}
+
+static int64_t horizon(void)
+{
+    return marks_horizon(store_marks(rig.store), hq.database);
+}
+
+Test(store_marks, the_horizon_outlives_the_uplink_and_the_cutoff)
+{
+    struct mark_request forget = {.op = MARK_REMOVE, .mark = {hq, MARK_VERSION_ANY}};
+    struct seal_database longer = {hq.database, DAY_NS, INT64_MIN, 0, SEAL_REOPENS};
+
+    move_to(write("cpu", DAY_NS + 9, 1), 0);
+    write("cpu", 3 * DAY_NS, 1);
+    apply(mark_request_entry(&forget, 5));
+    seal();
+    cr_assert_eq(horizon(), INT64_MIN);
+    apply(order(2 * DAY_NS, 0));
+    apply(seal_order_entry(0, rig.log_count,
+                           &(struct seal_content){.databases = &longer, .database_count = 1}));
+    reopen();
+    cr_assert_eq(store_database_cutoff(rig.store, hq.database).before_ns, INT64_MIN);
+    cr_assert_eq(horizon(), DAY_NS + 10);
+    expect_a_follower_to_agree();
+
+    move_to(1, 0); /* At time 5, so the clocks were ahead. */
+    cr_assert_eq(horizon(), 6);
+}
+
+Test(store_marks, a_new_horizon_begins_at_the_cutoff)
+{
+    write("cpu", 3 * DAY_NS, 1);
+    apply(order(2 * DAY_NS, 0));
+    apply(mark_request_entry(&(struct mark_request){.op = MARK_SET, .mark = mark_initial(hq)},
+                             4 * DAY_NS));
+    cr_assert_eq(horizon(), 2 * DAY_NS);
 }
 
 /* ---- Cuts ---------------------------------------------------------------------------------- */

@@ -53,31 +53,11 @@ Test(uplink_spans, so_are_its_optional_members)
     struct bytes state = {0};
 
     cr_assert_eq(uplink_spans_read(&spans, &mark), ERR_OK);
-    cr_assert(spans.horizon_ns == -7 && spans.history == 0xabcdef);
-    cr_assert(spans.refill.restores && spans.refill.from_ns == 12);
+    cr_assert(spans.history == 0xabcdef);
     cr_assert(spans.refill.tombstone == 400 && spans.span[1].sent_ns == 3000);
     cr_assert_eq(uplink_spans_write(&spans, &written, &state), ERR_OK);
     cr_assert(slice_equal(written.state, mark.state));
     bytes_fini(&state);
-}
-
-Test(uplink_spans, the_horizon_and_what_a_refill_restores_outlive_a_resend)
-{
-    char room[256];
-    struct mark mark = golden_mark(room, sizeof room);
-    struct bytes first = {0}, second = {0};
-
-    cr_assert_eq(uplink_spans_read(&spans, &mark), ERR_OK);
-    cr_assert(spans.horizon_ns == INT64_MIN && !spans.refill.restores);
-    spans.horizon_ns = -7;
-    spans.refill.restores = true;
-    spans.refill.from_ns = 12;
-    cr_assert_eq(uplink_spans_write(&spans, &mark, &first), ERR_OK);
-    cr_assert_eq(uplink_spans_resend(&mark, 10, 20, &second), ERR_OK);
-    cr_assert_eq(uplink_spans_read(&spans, &mark), ERR_OK);
-    cr_assert(spans.horizon_ns == -7 && spans.refill.restores && spans.refill.from_ns == 12);
-    bytes_fini(&first);
-    bytes_fini(&second);
 }
 
 Test(uplink_spans, a_state_that_is_cut_short_or_newer_is_refused)

@@ -154,6 +154,61 @@ Test(marks, subscribers_cannot_take_all_marks_of_a_database_or_a_shard)
     cr_assert_eq(marks.count, MARKS_PER_SHARD - 16);
 }
 
+Test(marks, horizons_have_a_limit_of_their_own)
+{
+    char database[16];
+    unsigned uplinks = 0;
+
+    for (unsigned i = 0; i < MARKS_PER_SHARD; i++) {
+        (void)snprintf(database, sizeof database, "d%u", i);
+        cr_assert_eq(marks_keep_horizon(&marks, slice_from_text(database), INT64_MIN, 1, 1),
+                     ERR_OK);
+    }
+    while (create("d7", MARK_UPLINK, uplinks) == MARKS_CHANGE)
+        uplinks++;
+    cr_assert_eq(uplinks, MARKS_PER_DATABASE);
+    cr_assert_eq(create("new", MARK_UPLINK, 0), MARKS_FULL);
+    cr_assert_eq(create("new", MARK_POSITION, 0), MARKS_CHANGE);
+}
+
+/* Each call moves the position, and the marks are saved and loaded after it. */
+static enum marks_verdict change_as(enum mark_op op, const char *client, bool is_admin)
+{
+    struct mark_request request = {
+        .op = op,
+        .mark = mark_initial((struct mark_key){hq.database, MARK_POSITION, hq.name}),
+        .client = slice_from_text(client),
+        .is_admin = is_admin};
+    struct bytes sent = {0}, saved = {0};
+    enum marks_verdict verdict;
+
+    request.mark.version = MARK_VERSION_ANY;
+    request.mark.ranges[0].since = last_index;
+    mark_request_put(&request, &sent);
+    cr_assert_eq(mark_request_get(sent.data, sent.size, &request), ERR_OK);
+    verdict = apply(request);
+    marks_encode(&marks, &saved);
+    marks_fini(&marks);
+    cr_assert_eq(marks_load(&marks, &saved), ERR_OK);
+    bytes_fini(&sent);
+    bytes_fini(&saved);
+    return verdict;
+}
+
+Test(marks, only_its_client_or_an_admin_changes_a_position)
+{
+    cr_assert_eq(change_as(MARK_SET, "", true), MARKS_CHANGE);
+    cr_assert_eq(change_as(MARK_SET, "root", true), MARKS_CHANGE);
+    cr_assert_eq(change_as(MARK_SET, "ann", false), MARKS_CHANGE, "it belonged to nobody");
+    cr_assert_eq(change_as(MARK_SET, "root", true), MARKS_CHANGE);
+    cr_assert_eq(change_as(MARK_SET, "bob", false), MARKS_DENIED);
+    cr_assert_eq(change_as(MARK_REMOVE, "bob", false), MARKS_DENIED);
+    cr_assert_eq(change_as(MARK_SET, "ann", false), MARKS_CHANGE);
+    cr_assert_eq(change_as(MARK_REMOVE, "root", true), MARKS_CHANGE);
+    cr_assert_eq(change_as(MARK_SET, "root", true), MARKS_CHANGE);
+    cr_assert_eq(change_as(MARK_SET, "ann", false), MARKS_DENIED);
+}
+
 Test(marks, deletes_wait_in_the_marks_that_want_them_until_they_are_cleared)
 {
     struct mark mark = mark_initial(hq);

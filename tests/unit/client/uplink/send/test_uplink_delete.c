@@ -11,8 +11,7 @@
 
 static struct uplink_delete plan;
 static struct bytes tables, more, encoded;
-static int64_t lasting_ns = INT64_MIN;
-static uint32_t series_max; /* Higher ids no longer exist. */
+static uint32_t series_max; /* Higher ids are unknown. */
 
 static void finish(void)
 {
@@ -54,7 +53,7 @@ static void make_plan(struct tombstone tombstone, int64_t cutoff_ns)
     tombstone.tables = SLICE(tables);
     tombstone_put(&tombstone, &encoded);
     cr_assert_eq(uplink_delete_plan(&plan, SLICE(encoded), &(struct uplink_config){0},
-                                    &(struct uplink_source){.ops = &ops}, cutoff_ns, lasting_ns),
+                                    &(struct uplink_source){.ops = &ops}, cutoff_ns),
                  ERR_OK);
 }
 
@@ -74,40 +73,26 @@ Test(uplink_delete, nothing_before_the_cutoff_is_deleted)
     cr_assert(plan.is_empty);
 }
 
-Test(uplink_delete, a_set_of_rows_deletes_only_series_that_exist_and_may_refill_more)
+Test(uplink_delete, a_set_of_rows_stays_exact_and_has_the_tags_of_its_series)
 {
     struct tombstone rows = {.first_ns = INT64_MIN, .last_ns = INT64_MAX};
 
-    cr_assert(row_set_add(&more, 1, 50) && row_set_add(&more, 3, 20) && row_set_add(&more, 4, 70));
+    cr_assert(row_set_add(&more, 1, 50) && row_set_add(&more, 1, 51) && row_set_add(&more, 1, 60));
+    cr_assert(row_set_add(&more, 3, 20) && row_set_add(&more, 4, 70));
     rows.rows = SLICE(more);
     series_max = 9;
-    make_plan(rows, INT64_MIN);
-    cr_assert(plan.tombstone.first_ns == 20 && plan.tombstone.last_ns == 70);
-    cr_assert(deletes_host("b") && !deletes_host("c") && deletes_host("d") && deletes_host("e"));
-    cr_assert(plan.tombstone.rows.size == 0 && plan.filter.size > 0 && !plan.only_refills);
+    make_plan(rows, 30);
+    cr_assert(plan.tombstone.first_ns == 30 && plan.tombstone.last_ns == 70);
+    cr_assert(slice_equal(plan.tombstone.rows, rows.rows) && plan.tombstone.choice.size == 0);
+    cr_assert(slice_equal(SLICE(plan.series.columns[0].text), slice_from_text("bde")));
+    cr_assert(plan.filter.size > 0 && !plan.is_partial);
     series_max = 3;
     make_plan(rows, INT64_MIN);
-    cr_assert(deletes_host("d") && !deletes_host("e") && plan.filter.size == 0);
-    series_max = 0;
+    cr_assert(plan.is_partial && plan.series.rows == 2 && !plan.only_refills);
+    cr_assert(row_set_has(plan.tombstone.rows, 3, 20) && !row_set_has(plan.tombstone.rows, 4, 70));
+    series_max = 0; /* Without its set of rows, the tombstone would delete the whole range. */
     make_plan(rows, INT64_MIN);
-    cr_assert(plan.only_refills && plan.filter.size == 0);
-}
-
-Test(uplink_delete, only_a_widened_delete_spares_rows_that_are_about_to_expire)
-{
-    struct tombstone all = {.first_ns = INT64_MIN, .last_ns = INT64_MAX}, rows = all;
-
-    cr_assert(row_set_add(&more, 1, 20) && row_set_add(&more, 1, 70));
-    rows.rows = SLICE(more);
-    series_max = 9;
-    lasting_ns = 70;
-    make_plan(all, 30);
-    cr_assert(plan.first_ns == 30 && plan.tombstone.first_ns == 30 && !plan.is_widened);
-    make_plan(rows, 30);
-    cr_assert(plan.first_ns == 30 && plan.tombstone.first_ns == 70 && !plan.only_refills);
-    lasting_ns = 71; /* An earlier attempt may have deleted them. */
-    make_plan(rows, 30);
-    cr_assert(plan.first_ns == 30 && plan.only_refills && !plan.is_empty);
+    cr_assert(plan.only_refills);
 }
 
 Test(uplink_delete, a_choice_that_is_too_long_for_a_filter_is_refilled_without_one)
