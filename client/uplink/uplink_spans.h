@@ -55,7 +55,7 @@ struct uplink_refill {
 struct uplink_spans {
     uint64_t owner;      /* Differs each time that a sender takes the mark over. */
     uint64_t target;     /* A hash of what the rows were sent to; 0: nothing was sent yet. */
-    bool suspect;        /* That has changed, and no verification has completed since. */
+    bool suspect;        /* It may lack rows, and no verification has completed since. */
     int64_t verified_ns; /* When the last verification began, or the first row was sent. */
     uint64_t deleted; /* The tombstones up to this log index are done, even if they still wait. */
     uint64_t history; /* That of the site when the mark was saved (uplink_source.h); 0: unknown. */

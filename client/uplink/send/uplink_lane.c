@@ -29,6 +29,22 @@ static enum err call(struct uplink_lane *lane, struct mark_request *request)
 
 /* ---- Loading ------------------------------------------------------------------------------- */
 
+/* Deletes may wait in a new mark, and be backed up, before it is saved again: so it has the history.
+ * Deletes that are given up may lack their refill: a verification makes up for that. */
+static enum err prepare_state(struct uplink_lane *lane, struct mark *mark)
+{
+    struct uplink_spans *spans = &lane->spans;
+    enum err err = uplink_spans_read(spans, mark);
+
+    if (err != ERR_OK)
+        return err;
+    if (mark->version == 0)
+        spans->history = lane->lanes->source->history;
+    spans->suspect |= mark->deletes.size > 0;
+    spans->refill.tombstone = 0;
+    return uplink_spans_write(spans, mark, &lane->checkpoint.state);
+}
+
 enum err uplink_lane_prepare(struct uplink_lane *lane)
 {
     struct mark_request request = {.op = MARK_GET};
@@ -40,11 +56,7 @@ enum err uplink_lane_prepare(struct uplink_lane *lane)
         return err;
     request = (struct mark_request){.op = MARK_SET, .mark = lane->reply.mark};
     request.mark.wants_deletes = lane->lanes->wants_deletes;
-    if (request.mark.version == 0) { /* Deletes may wait, and be backed up, before the next save. */
-        uplink_spans_init(&lane->spans);
-        lane->spans.history = lane->lanes->source->history;
-        err = uplink_spans_write(&lane->spans, &request.mark, &lane->checkpoint.state);
-    }
+    err = prepare_state(lane, &request.mark);
     if (err == ERR_OK)
         err = call(lane, &request);
     return err == ERR_SEQUENCE ? ERR_OK : err;

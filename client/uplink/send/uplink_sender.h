@@ -56,7 +56,7 @@ void uplink_sender_refused(struct uplink_sender *sender, const struct target_ref
 enum uplink_doubt {
     UPLINK_NO_DOUBT,
     UPLINK_DOUBT_AGE,    /* The last verification was a week ago. */
-    UPLINK_DOUBT_TARGET, /* The center was restored or recovered, or is another one. */
+    UPLINK_DOUBT_TARGET, /* The center was restored, is another one, or may lack a refill. */
 };
 
 struct uplink_status {

@@ -541,6 +541,22 @@ static const char *check_repeated_refusal(struct model_gateway *gateway)
     return count_reports() != reports + 1 ? "a refusal was not counted once" : NULL;
 }
 
+/* The center has deleted a later row too, when the uplink becomes one that ignores deletes. */
+static const char *check_abandoned_refill(struct model_gateway *gateway)
+{
+    uint64_t done = model.deletes_done;
+
+    delete_table(1);
+    model_site_write(0, MODEL_SECONDS - 1, ++story.values);
+    for (uint32_t i = 0; i < CALM_STEPS_MAX && model.deletes_done == done; i++)
+        step(gateway);
+    uplink_sender_end(gateway->sender);
+    model.config.forwards_deletes = false;
+    story.has_surplus = true;
+    restart(gateway);
+    return settle_and_compare(gateway);
+}
+
 /* What is wrong at its end, or NULL. */
 static const char *run_seed(uint64_t seed)
 {
@@ -571,6 +587,8 @@ static const char *run_seed(uint64_t seed)
         finding = check_repeated_refusal(&model.gateways[story.active]);
     if (finding == NULL && model.config.forwards_deletes)
         finding = check_restored_delete(&model.gateways[story.active]);
+    if (finding == NULL && model.config.forwards_deletes)
+        finding = check_abandoned_refill(&model.gateways[story.active]);
     model_center_drop_all();
     for (uint32_t i = 0; i < MODEL_GATEWAYS; i++)
         uplink_sender_free(model.gateways[i].sender);
