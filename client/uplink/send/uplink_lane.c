@@ -29,8 +29,8 @@ static enum err call(struct uplink_lane *lane, struct mark_request *request)
 
 /* ---- Loading ------------------------------------------------------------------------------- */
 
-/* Deletes may wait in a new mark, and be backed up, before it is saved again: so it has the history.
- * Deletes that are given up may lack their refill: a verification makes up for that. */
+/* A new mark has the history at once, since deletes may wait in it when a backup is taken. Deletes
+ * that are given up may lack their refill, which a verification makes up for. */
 static enum err prepare_state(struct uplink_lane *lane, struct mark *mark)
 {
     struct uplink_spans *spans = &lane->spans;
