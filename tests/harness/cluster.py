@@ -160,6 +160,7 @@ class Cluster:
         self.shards, self.workers, self.settings = shards, workers, settings
         self.nodes = [Node(self, i + 1, self.base + i * 10) for i in range(nodes)]
         self.retired = []
+        self.map_version = 0  # After the last change through ask_members().
         for node in self.nodes:
             node.configure(self.nodes)
             if upgraded:
@@ -263,7 +264,10 @@ class Cluster:
                 errors.append(f"node {node.number}: {result.stderr}")
             return None
 
-        return wait_until(answer, lambda: errors[-len(self.nodes):])
+        found = wait_until(answer, lambda: errors[-len(self.nodes):])
+        if "changed" in found:
+            self.map_version = found["version"]
+        return found
 
     def add_node(self, zone=None, arbiter=False, wait=True, node=None):
         """Add `node`, or start and add a new one. With `wait`, until the site has settled and the node is ready."""
@@ -298,8 +302,11 @@ class Cluster:
 
     def wait_settled(self):
         """Until all replicas are where the site map wants them; returns site_map()."""
-        return wait_until(lambda: (found := self.site_map())["settled"] and found, self.site_map,
-                          pause_max=COMMAND_PAUSE)
+        def settled():  # A follower may still have the map from before the last change.
+            found = self.site_map()
+            return found["settled"] and found["version"] >= self.map_version and found
+
+        return wait_until(settled, self.site_map, pause_max=COMMAND_PAUSE)
 
     def natives(self):
         return ",".join(f"127.0.0.1:{n.native}" for n in self.nodes)

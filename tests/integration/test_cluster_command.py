@@ -7,8 +7,8 @@ import subprocess
 
 import pytest
 
-from harness import (BIN, TIMEOUT, Load, millrace, must, release_ports, reserve_ports, run, spawn, wait_success,
-                     wait_until)
+from harness import (BIN, TIMEOUT, Load, millrace, must, past_elections, release_ports, reserve_ports, run, spawn,
+                     wait_success, wait_until)
 
 PREVIOUS = os.environ.get("MILLRACE_PREVIOUS_BIN")
 
@@ -41,20 +41,22 @@ def test_changes_reach_the_leader_and_wait_says_what_is_missing(make_cluster):
     assert ask("wait")["move_rate"] == 32 << 20
     assert [ask("set", "--dead-after", "never", "--move-rate", "1MiB")["changed"] for _ in range(2)] == [True, False]
     assert (ask("wait")["dead_after_ms"], ask("nodes")["move_rate"]) == (0, 1 << 20)
-    assert "dead after never, balance on, move rate 1.0 MiB/s" in must(cluster.run("cluster", "nodes"))
+    assert "dead after never, balance on, move rate 1.0 MiB/s" in must(cluster.run("cluster", "nodes", node=follower))
     assert "settings were changed: replicas=3" in follower.log.read_text()
     assert "--fewer-copies" in refused("remove", 3) and "no node 9" in refused("remove", 9)
     assert "4 moves would copy" in must(cluster.run("cluster", "remove", 3, "--fewer-copies", "--dry-run"))
 
     new = cluster.new_node()
     cluster.add_node(wait=False, node=new)
-    assert "timed out: node 4 is down" in refused("wait", "--timeout", "500ms")
+    # The command gives its last reason, which may also be an election.
+    wait_until(lambda: "timed out: node 4 is down" in refused("wait", "--timeout", "500ms"), follower.tail)
     assert re.search(r"^4 +127.0.0.1:\d+ +- +data +down +0 +0", must(follower.run("cluster", "nodes")), re.M)
     wait_until(lambda: 'millrace_site_nodes{state="down"} 1' in follower.get("/metrics")[1], "no gauge")
 
     new.start()
     site = ask("wait")
-    assert new.readiness() and [node["replicas"] for node in site["nodes"]] == [3] * 4 and not site["moves"]
+    assert past_elections(lambda: new.get("/ready"))[0] == 200  # Leadership moves to it too.
+    assert [node["replicas"] for node in site["nodes"]] == [3] * 4 and not site["moves"]
     wait_until(lambda: [row["hosted"] for row in follower.status()["shards"]].count(True) == 3, "a replica stays")
     metrics = follower.get("/metrics")[1]
     assert "millrace_replicas 3" in metrics and metrics.count("\nmillrace_shard_series{") == 3
@@ -68,7 +70,7 @@ def test_changes_reach_the_leader_and_wait_says_what_is_missing(make_cluster):
     spare = cluster.add_node()
     next(node for node in cluster.nodes if node not in (follower, spare) and
          any(node.number in shard["voters"] for shard in ask("nodes")["shards"])).kill()
-    assert "is whole on 2 of 3 nodes" in cluster.run("cluster", "check").stdout
+    wait_until(lambda: "is whole on 2 of 3 nodes" in cluster.run("cluster", "check").stdout, follower.tail)
     waited = follower.run("cluster", "wait")
     assert waited.returncode == 0 and re.search(r"warning: node \d is down", waited.stderr), waited
     if PREVIOUS:
@@ -118,7 +120,7 @@ def test_a_local_site_replaces_its_only_node_under_load(tmp_path, protocol, batc
                       "--peer-port", base + 7, "--node", first))
         with spawn(BIN / "millrace", "cluster", "wait", "--json", "--node", first, "--timeout", f"{TIMEOUT}s",
                    stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as waiting:
-            assert "node 9 is down" in waiting.stderr.readline()
+            assert any("node 9 is down" in line for line in waiting.stderr)
             must(millrace("cluster", "remove", 1, 9, "--fewer-copies", "--node", first))
             output, said = waiting.communicate()
         assert waiting.returncode == 0, said

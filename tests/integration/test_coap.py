@@ -160,9 +160,10 @@ def test_pending_requests_are_bounded_and_a_refused_one_can_be_retried(site, tmp
     with running(site, tmp_path) as (_, device), Device(site.nodes[0].native) as busy:
         request = device.request("later", "1")
         with frozen(site):
-            for _ in range(1024):
-                busy.socket.send(busy.request("busy", "1", options=[(NO_RESPONSE, b"\x1a")]))
-                assert busy.read()[:2] == (ACK, "0.00")
+            for _ in range(1024 // 64):  # Few round trips, because the gateway gives up on the site after 5 s.
+                for _ in range(64):
+                    busy.socket.send(busy.request("busy", "1", options=[(NO_RESPONSE, b"\x1a")]))
+                assert [busy.read()[:2] for _ in range(64)] == [(ACK, "0.00")] * 64
             found = device.exchange(request)
             assert found.code == "5.03" and found.rest.startswith(option(MAX_AGE, b"\5") + b"\xfftoo many")
         wait_until(lambda: device.exchange(request).code == "2.04", "the request is not stored")
@@ -179,11 +180,19 @@ def test_a_lost_site_gives_service_unavailable(make_cluster, tmp_path):
 def test_responses_that_await_their_ack_are_bounded(site, tmp_path):
     with running(site, tmp_path) as (_, device):
         kinds = {}
-        for sent in range(64, 4096 + 65, 64):
+
+        def receive():
+            data = device.socket.recv(2000)
+            if data[0] >> 4 & 3 != ACK:
+                kinds[data[2:4]] = data[0] >> 4 & 3
+
+        for sent in range(64, 4096 + 1, 64):
             for _ in range(64):
                 device.socket.send(device.request("asleep", "1"))
-            while len(kinds) < min(sent, 4095) or sent > 4096 and NON not in kinds.values():
-                data = device.socket.recv(2000)
-                if data[1] != 0:
-                    kinds[data[2:4]] = data[0] >> 4 & 3
+            while len(kinds) < min(sent, 4095):
+                receive()
+        while NON not in kinds.values():  # It is sent only once, and retransmissions may have filled the socket.
+            device.socket.send(device.request("asleep", "1"))
+            receive()
+            assert len(kinds) < 8192
         assert 4000 < list(kinds.values()).count(CON) <= 4096

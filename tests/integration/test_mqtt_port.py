@@ -158,7 +158,8 @@ def test_a_node_that_stops_acknowledges_what_it_has_stored(site):
             client.start(numbered("stop", range(20)))
             for number in itertools.count(20):
                 acknowledged.append(client.ack().reason)
-                client.start(numbered("stop", [number]))
+                with contextlib.suppress(ConnectionError):  # Acknowledgments may still be unread.
+                    client.start(numbered("stop", [number]))
 
     with Client(port(node)) as client, Client(port(node)) as idle:
         thread = threading.Thread(target=write, args=[client], daemon=True)

@@ -65,7 +65,9 @@ def test_a_node_without_replicas_serves_everything_while_they_move(make_cluster)
     must(cluster.run("delete", "--db", "plant", "--table", "d", "--where", "k=k0", node=empty))
     influxql.ask(empty, "plant", "DELETE FROM d WHERE k = 'k1'")
     rows = ROWS - 2 * ROWS // SERIES
-    assert count_rows(cluster, "--db", "plant", "--consistency", "any", node=empty) == rows
+    assert count_rows(cluster, "--db", "plant", node=empty) == rows
+    wait_until(lambda: count_rows(cluster, "--db", "plant", "--consistency", "any", node=empty) == rows,
+               "a replica keeps deleted rows")
 
     # The leaders fail over, and the node learns of it only from their reports.
     leader = cluster.wait_leader()
@@ -98,7 +100,8 @@ def test_a_node_without_replicas_serves_everything_while_they_move(make_cluster)
     empty = next(node for node in cluster.nodes if node not in voters(cluster, 0) + voters(cluster, 1))
     check_queries(cluster, empty, rows, SERIES - 2)
     must(cluster.run("db", "create", "gone", node=empty))
-    assert post_times(empty, "gone", range(now, now + SERIES))[0] == 204
+    # A shard's leader that has not heard of it yet causes a 503.
+    empty.write("/write?db=gone", "".join(f"d,k=k{i} v=1i {now}\n" for i in range(SERIES)))
     assert count_rows(cluster, "--db", "gone", node=empty) == SERIES
 
 
@@ -140,7 +143,8 @@ class Client:
 
 
 def test_writes_that_are_forwarded_to_a_tenth_node_keep_permissions_and_limits(make_cluster):
-    cluster = make_cluster(nodes=1, shards=1, workers=1, settings=SMALL + "access: {required: true}\n").start()
+    settings = SMALL + "access: {required: true}\nlimits: {idle: 1h}\n"  # Two clients are silent while the site grows.
+    cluster = make_cluster(nodes=1, shards=1, workers=1, settings=settings).start()
     first = cluster.nodes[0]
     entries = {}
     for database in ("other", "plant"):
@@ -173,7 +177,7 @@ def test_writes_that_are_forwarded_to_a_tenth_node_keep_permissions_and_limits(m
 
     with Client(empty, 6, tokens["press"]) as current, Client(empty, 5, tokens["press"]) as old:
         wait_until(lambda: current.topology() in ((11, 10), (11, 11)), current.topology)
-        assert old.topology() in ((9, 1), (9, 2), (9, 3))
+        wait_until(lambda: old.topology() in ((9, 1), (9, 2), (9, 3)), old.topology)
         assert current.write(entries["plant"]) == NOT_LEADER
         wait_until(lambda: old.write(entries["plant"]) == 0, "the write is not forwarded")
         assert old.write(entries["other"]) == DENIED

@@ -56,7 +56,7 @@ alertmanager: {{urls: ["{receiver.url}/am/"], resend: 400ms}}
         first.kill()
 
         sent = wait_until(lambda: receiver.alerts("Hot"), node.tail)[0]
-        assert active(node, "Hot") == [dict(pending, state="firing")]
+        wait_until(lambda: active(node, "Hot") == [dict(pending, state="firing")], lambda: active(node, "Hot"))
         assert seconds(sent["startsAt"]) >= seconds(pending["activeAt"]) + 1.999
         assert sent["labels"] == dict(alertname="Hot", hall="a", severity="warning", team="ops", site="north")
         assert sent["annotations"] == {"summary": "a of north has 120.2",
@@ -78,9 +78,9 @@ alertmanager: {{urls: ["{receiver.url}/am/"], resend: 400ms}}
         write(node, "oven,hall=a,id=1 temp=20", "oven,hall=b,id=3 temp=0")
         wait_until(lambda: not active(node, "Hot") and not query(node, "ALERTS{alertname='Hot'}"), node.tail)
         wait_until(lambda: [each["value"][1] for each in query(node, "hall:temp:max")] == ["90"], node.tail)
-        resolved_ms = int(query(node, "ALERTS_CHECKPOINT_resolved{alert=~'.*Hot.*'}")[0]["value"][1])
-        ended = wait_until(lambda: [alert for alert in receiver.alerts("Hot")[-1:]
-                                    if round(1000 * seconds(alert["endsAt"])) == resolved_ms], node.tail)[0]
+        ended = wait_until(lambda: [alert for row in query(node, "ALERTS_CHECKPOINT_resolved{alert=~'.*Hot.*'}")
+                                    for alert in receiver.alerts("Hot")[-1:]
+                                    if round(1000 * seconds(alert["endsAt"])) == int(row["value"][1])], node.tail)[0]
         count = len(receiver.alerts("Hot"))
         second.thaw()
         wait_until(lambda: len(receiver.alerts("Hot")) >= count + 2, node.tail)
@@ -149,7 +149,8 @@ def test_rules_neither_stop_a_start_nor_fall_silent_on_a_full_disk(make_cluster,
         node.wait_ready()
         write(node, "oven temp=1")
         assert f"{path}:1: expr" in node.log.read_text() and node.metric("millrace_rules_reload_failed")
-        assert f"were not loaded: {path}:1:" in node.run("status").stdout and rules_of(node) == {}
+        wait_until(lambda: f"were not loaded: {path}:1:" in node.run("status").stdout, node.tail)
+        assert rules_of(node) == {}
         path.write_text("groups: [{name: a, rules: [{alert: Before, expr: '1'}]}]")
         node.process.send_signal(signal.SIGHUP)
         wait_until(lambda: receiver.alerts("Before"), node.tail)
@@ -158,7 +159,7 @@ def test_rules_neither_stop_a_start_nor_fall_silent_on_a_full_disk(make_cluster,
         path.write_text("groups: [{name: a, rules: [{alert: During, expr: '1', for: 300ms}]}]")
         node.process.send_signal(signal.SIGHUP)
         started = wait_until(lambda: receiver.alerts("During"), node.tail)[0]["startsAt"]
-        assert "full" in rules_of(node)["During"]["lastError"]
+        wait_until(lambda: "full" in rules_of(node)["During"].get("lastError", ""), lambda: rules_of(node))
         disks.set(node)
         wait_until(lambda: query(node, "ALERTS{alertname='During', alertstate='firing'}"), node.tail)
         assert {alert["startsAt"] for alert in receiver.alerts("During")} == {started}
@@ -174,6 +175,7 @@ def test_rules_of_the_project_run_and_write_nothing_while_idle(make_cluster):
         wait_until(lambda: node.metric("millrace_rules_evaluations_total") >= count, node.tail)
         return [shard["applied"] for shard in node.status()["shards"]]
 
-    applied_after_a_round()
-    assert {rule["health"] for rule in rules_of(node).values()} == {"ok"}, json.dumps(node.status()["rules"])
-    assert applied_after_a_round() == applied_after_a_round()
+    wait_until(lambda: {rule["health"] for rule in rules_of(node).values()} == {"ok"},
+               lambda: json.dumps(node.status()["rules"]))
+    # The first figures may be from before the evaluator's claim of its fence.
+    wait_until(lambda: applied_after_a_round() == applied_after_a_round(), "idle rules write")

@@ -11,6 +11,7 @@ import pytest
 from harness import TIMEOUT, millrace, must, wait_until
 from harness.frames import AUTH, ERROR, WRITE, crc32c, exchange, frame, hello
 from harness.link import Link
+from harness.marks import PASSING
 from harness.target import Target
 
 QUERY, DELETE = 12, 20  # Frames.
@@ -44,12 +45,19 @@ class Center:
         return sorted(self.admin("export", "--db", database, "--table", table).splitlines())
 
     def replay(self, name, kind, payload, node=None, why=b""):
-        """The error code of a frame on a connection of this client; 0: it succeeded."""
-        with socket.create_connection(("127.0.0.1", (node or self.node).native), TIMEOUT) as connection:
-            exchange(connection, hello(b"test level 6"))
-            exchange(connection, frame(AUTH, 0, (self.cluster.dir / name).read_bytes().strip()))
-            exchange(connection, frame(108))  # UPLINK, so that the node forwards.
-            response, body = exchange(connection, frame(kind, 0, payload))
+        """The error code of a frame on a connection of this client, after any election; 0: it succeeded."""
+        login = frame(AUTH, 0, (self.cluster.dir / name).read_bytes().strip())
+
+        def attempt():
+            with socket.create_connection(("127.0.0.1", (node or self.node).native), TIMEOUT) as connection:
+                # 108 is UPLINK, so that the node forwards.
+                for request in hello(b"test level 6"), login, frame(108), frame(kind, 0, payload):
+                    response, body = exchange(connection, request)
+                    if response == ERROR and body[0] in PASSING:
+                        return None
+            return response, body
+
+        response, body = wait_until(attempt, "no leader responds")
         assert why in body
         return body[0] if response == ERROR else 0
 
@@ -60,13 +68,13 @@ def center(make_shared_cluster):
 
 
 def sent(link, kind):
-    """The payloads of the frames of one type that have crossed a link."""
+    """The payloads of the frames of one type that have crossed a link, without retries."""
     data, found = bytes(link.captured), []
     while data:
         size, its_kind = struct.unpack_from("<IH", data, 8)
         found += [data[24:24 + size]] if its_kind == kind else []
         data = data[24 + size:]
-    return found
+    return list(dict.fromkeys(found))
 
 
 def restamped(entry, tag=0):
@@ -141,17 +149,20 @@ def test_a_center_at_a_limit_makes_the_uplink_wait_and_say_why(center):
         assert "was bound to a tag" in result.stderr
         wait_until(lambda: "no longer binds" in target.run("claim").detail, "it goes on without the tag")
     with center.target("ship-7", into="small") as target:
-        assert target.run("claim").code == "ok" and target.send(page).code == "denied"
+        target.claim()
+        assert target.send(page).code == "denied"
     with center.target("ship-7", tag="site=ship-8") as target:
-        assert "binds this client to the tag site=ship-7" in target.run("claim").detail
+        wait_until(lambda: "binds this client to the tag site=ship-7" in target.run("claim").detail,
+                   lambda: target.run("claim"))
 
 
 def test_a_foreign_tag_is_refused_by_key_and_by_id(center):
     with Link(center.node.native, keep_history=True) as link, center.target("ship-8", link) as eight:
         eight.claim()
         eight.store(["foreign v=1 1"])
+        by_key = restamped(sent(link, WRITE)[-1])
         eight.store(["foreign v=2 2"])
-        by_key, by_id = map(restamped, sent(link, WRITE)[-2:])
+        by_id = restamped(sent(link, WRITE)[-1])
         assert b"ship-8" in by_key and b"ship-8" not in by_id
         eight.must("digest foreign")
         eight.must("tables")

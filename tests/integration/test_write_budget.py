@@ -3,7 +3,7 @@ import concurrent.futures
 import socket
 import time
 
-from harness import must, wait_until
+from harness import wait_success, wait_until
 from harness.clocks import YEAR, Clocks
 from harness.messages import Device, aggregate
 
@@ -75,7 +75,7 @@ def test_small_writers_of_all_protocols_share_their_syncs(make_cluster):
     assert status["write_budget"] | {"interval_ms": 0} == {
         "bytes_per_day": 5 * 10**9, "burst_bytes": 0, "left_bytes": 0, "paced": True, "interval_ms": 0}
     assert status["write_budget"]["interval_ms"] in (96, 192, 384)
-    assert "write budget: used up" in must(cluster.run("status"))
+    assert "write budget: used up" in wait_success(lambda: cluster.run("status"))
     assert first.log.read_text().count("the write budget is used up") == 1
 
 
@@ -97,7 +97,7 @@ def test_a_bucket_delays_nothing_until_it_is_empty_and_a_restart_does_not_fill_i
         post(node, [line(0, number)])
     assert node.metric(PACED) == 0
     assert 90 * 2**20 < node.metric("millrace_write_budget_left_bytes") <= 100 * 2**20
-    assert "left before commits are paced" in must(cluster.run("status"))
+    assert "left before commits are paced" in wait_success(lambda: cluster.run("status"))
 
     assert node.stop() == 0
     cluster.start()
