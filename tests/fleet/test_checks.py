@@ -130,7 +130,9 @@ def results(tmp_path_factory):
 @pytest.fixture(scope="module")
 def errors(results):
     """The error of each site that has failed."""
-    return {host: f"{result['msg']} {result.get('stderr', '')}" for _, host, result in results if result.get("failed")}
+    return {host: " ".join(f"{part.get('msg', '')} {part.get('stderr', '')}"
+                           for part in (result, *result.get("results", [])))  # A loop has a result for each item.
+            for _, host, result in results if result.get("failed")}
 
 
 @pytest.mark.parametrize("name", CASES)
