@@ -11,8 +11,17 @@ void runner_redirect(FILE *stream);
 /** Whether exactly this text, of at most 4 KiB, was written to a redirected stream. */
 bool runner_wrote(FILE *stream, const char *text);
 
-#define cr_redirect_stdout()          runner_redirect(stdout)
-#define cr_redirect_stderr()          runner_redirect(stderr)
+/* Functions, so that a test can name them as its `.init`. */
+static inline void cr_redirect_stdout(void)
+{
+    runner_redirect(stdout);
+}
+
+static inline void cr_redirect_stderr(void)
+{
+    runner_redirect(stderr);
+}
+
 #define cr_assert_stdout_eq_str(text) cr_assert(runner_wrote(stdout, text))
 #define cr_assert_stderr_eq_str(text) cr_assert(runner_wrote(stderr, text))
 
