@@ -10,6 +10,7 @@
 
 #include <math.h>
 
+#include "storage/codec/simd.h"
 #include "storage/codec/simd_registers.h"
 
 enum { SAMPLES_BLOCK = 32 };
