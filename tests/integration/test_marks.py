@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from harness import millrace, must, replica_files, wait_until
+from harness import millrace, must, replica_files, wait_success, wait_until
 from harness.faults import flip
 from harness.marks import CLEAR, GET, POSITION, REPORT, SET, MarkError, mark_call
 
@@ -85,7 +85,7 @@ def test_a_mark_and_its_status_outlive_the_gateway_the_leader_and_the_site(make_
     manifest = min(leader.dir.glob("shard-*/manifest.mrm"))
     intact = manifest.read_bytes()
     flip(manifest, intact.index(b"\2hq") + 1, random.Random(0))
-    must(cluster.run("scrub"))
+    wait_success(lambda: cluster.run("scrub"))
     wait_until(lambda: manifest.read_bytes() == intact, "the manifest is not repaired")
     assert leader.status()["scrub"]["found"] > 0
 

@@ -123,9 +123,13 @@ def test_deletions_leave_nothing_behind_and_spare_the_only_copy(make_cluster):
     cluster.wait_ready()
     whole = fill(cluster, 6)
 
-    # Two nodes crash while they delete their replicas.
-    cluster.ask_members("set", "--replicas", "1", "--move-rate", "64KiB")
-    wait_until(lambda: sum(not node.is_up() for node in cluster.nodes) == 2, cluster.nodes[0].tail)
+    def two_are_down():
+        return sum(not node.is_up() for node in cluster.nodes) == 2
+
+    # Two nodes crash while they delete their replicas, possibly before the command has its response.
+    wait_until(lambda: any(two_are_down() or node.run("cluster", "set", "--replicas", 1, "--move-rate", "64KiB")
+                           .returncode == 0 for node in cluster.nodes), cluster.nodes[0].tail)
+    wait_until(two_are_down, cluster.nodes[0].tail)
     last = next(node for node in cluster.nodes if node.is_up())
     others = [node for node in cluster.nodes if node is not last]
     for node in others:

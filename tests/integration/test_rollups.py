@@ -84,11 +84,12 @@ def test_the_life_of_a_query_on_one_node(make_cluster, tmp_path):
         (("copy", *key[1:]), value) for key, value in values(do(node, "plant", "SELECT * FROM cpu GROUP BY *")).items()]
     assert results(node, "plant", "SELECT count(v) AS v INTO long.copy FROM cpu")[0]["error"].endswith("dropped=1")
 
-    # Idle rounds log nothing, and the query survives a restart.
-    wait_complete(cluster, time.time_ns(), "means")
-    applied = [shard["applied"] for shard in cluster.wait_equal()]
-    wait_complete(cluster, time.time_ns(), "means")
-    assert [shard["applied"] for shard in cluster.wait_equal()] == applied
+    def applied_after_a_round():
+        wait_complete(cluster, time.time_ns(), "means")
+        return [shard["applied"] for shard in cluster.wait_equal()]
+
+    # Idle rounds log nothing, though a seal may add an entry meanwhile. The query survives a restart.
+    wait_until(lambda: applied_after_a_round() == applied_after_a_round(), "idle rounds write to the log")
     node.stop()
     node.start()
     node.wait_ready()
