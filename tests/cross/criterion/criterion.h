@@ -77,8 +77,11 @@ _Noreturn void runner_abort(void);
     cr_assert(__builtin_fabs((a) - (b)) <= (margin), __VA_ARGS__)
 
 #define cr_expect(a, ...)           RUNNER_CHECK(a, (void)0, __VA_ARGS__)
+#define cr_expect_not(a, ...)       cr_expect(!(a), __VA_ARGS__)
+#define cr_expect_null(a, ...)      cr_expect((a) == NULL, __VA_ARGS__)
 #define cr_expect_not_null(a, ...)  cr_expect((a) != NULL, __VA_ARGS__)
 #define cr_expect_eq(a, b, ...)     cr_expect((a) == (b), __VA_ARGS__)
+#define cr_expect_neq(a, b, ...)    cr_expect((a) != (b), __VA_ARGS__)
 #define cr_expect_gt(a, b, ...)     cr_expect((a) > (b), __VA_ARGS__)
 #define cr_expect_str_eq(a, b, ...) cr_expect(strcmp(a, b) == 0, __VA_ARGS__)
 
