@@ -8,8 +8,9 @@ set(CRITERION_FOUND ON PARENT_SCOPE)
 
 add_executable(cross.runner runner_test.c)
 target_link_libraries(cross.runner PRIVATE cross_runner warnings)
-add_test(NAME cross.runner COMMAND cross.runner)
-set_tests_properties(cross.runner PROPERTIES PASS_REGULAR_EXPRESSION "Passing: 2 \\| Failing: 7")
+# It prints nothing, since the summary of check.sh would count its planted failures.
+add_test(NAME cross.runner COMMAND sh -c "\"$@\" 2>&1 | grep -q 'Passing: 2 | Failing: 7'" sh
+    ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:cross.runner>)
 set_tests_properties(cross.runner PROPERTIES LABELS unit)
 add_dependencies(programs cross.runner)
 
