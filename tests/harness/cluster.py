@@ -208,6 +208,16 @@ class Cluster:
 
         return wait_until(running_leader, f"shard {shard} has no leader")
 
+    def wait_preferred_leaders(self):
+        """Until the founders lead the groups in rotation. A new site gets there by transfers, after some seconds."""
+        def leaders(status):
+            return [status["meta_leader"], *(shard["leader"] for shard in status["shards"])]
+
+        expected = [self.nodes[group % len(self.nodes)].number for group in range(self.shards + 1)]
+        wait_until(lambda: all(leaders(node.status()) == expected for node in self.nodes),
+                   lambda: leaders(self.nodes[0].status()))
+        return self
+
     def wait_rows(self, load):
         """Until the rows of a load are arriving, or it has ended."""
         before = max(total(self, "rows"))

@@ -20,8 +20,8 @@ CYCLES = int(os.environ.get("CYCLES", "1"))
 
 @pytest.fixture(scope="module")
 def site(make_shared_cluster):
-    cluster = make_shared_cluster(shards=2, settings="storage: {erase_after: 1s}\n").start()
-    return cluster
+    """A change of leader would let a delete return before its series are retired."""
+    return make_shared_cluster(shards=2, settings="storage: {erase_after: 1s}\n").start().wait_preferred_leaders()
 
 
 def own(site, node, database, *flags):

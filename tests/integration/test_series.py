@@ -17,8 +17,8 @@ KNOWN = 10  # They fit however they are spread over the shards.
 
 @pytest.fixture(scope="module")
 def site(make_shared_cluster):
-    cluster = make_shared_cluster().start()
-    return cluster
+    """A change of leader would let a delete return before its series are retired."""
+    return make_shared_cluster().start().wait_preferred_leaders()
 
 
 def lines(first, last, time_ns):
