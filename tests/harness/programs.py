@@ -2,7 +2,6 @@
 import json
 import os
 import pathlib
-import re
 import signal
 import subprocess
 from typing import Any, Callable, Optional
@@ -43,16 +42,18 @@ def spawn(*command: Any, environment: Optional[dict[str, str]] = None, **options
 
 
 def request_stop(process: "subprocess.Popen[Any]", number: int = signal.SIGTERM) -> None:
-    """Send a signal as soon as the program catches or blocks it. Sent earlier, it would kill a program that is
-    still being loaded."""
+    """Send a signal as soon as the program handles it. Sent earlier, it would kill a program that is still loading.
+
+    A node blocks SIGTERM instead of catching it, and then ignores SIGPIPE. Only the latter is a reliable sign: the
+    allocator's threads block signals before main(), and a thread in sigwait() shows none as blocked.
+    """
+    def has(mask: str, wanted: int) -> bool:
+        status = pathlib.Path(f"/proc/{process.pid}/status").read_text()
+        return bool(int(status.split(f"{mask}:")[1].split()[0], 16) >> (wanted - 1) & 1)
+
     def is_handled() -> bool:
-        if process.poll() is not None:
-            return True
-        try:  # A thread in sigwait() does not show the signal as blocked, but the other threads do.
-            status = "".join(path.read_text() for path in pathlib.Path(f"/proc/{process.pid}/task").glob("*/status"))
-        except OSError:  # A thread has ended.
-            return False
-        return any(int(mask, 16) >> (number - 1) & 1 for mask in re.findall(r"Sig(?:Blk|Cgt):\s(\w+)", status))
+        return (process.poll() is not None or has("SigCgt", number)
+                or number == signal.SIGTERM and has("SigIgn", signal.SIGPIPE))
 
     wait_until(is_handled, f"{process.args!r} does not handle signal {number}")
     process.send_signal(number)
