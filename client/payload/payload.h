@@ -63,7 +63,7 @@ void payload_rest(struct payload *payload);
 /**
  * The message is about to need `bytes` in all, beyond the buffers of small messages. 0 cannot fail.
  *
- * Errors  ERR_NO_MEMORY: not now. ERR_LIMIT: never, which rejects the message.
+ * Errors  ERR_NO_MEMORY: retry later. ERR_LIMIT: the message can never fit, and is rejected.
  */
 typedef enum err (*payload_hold_fn)(void *ctx, size_t bytes);
 /** Call `hold` whenever that memory changes. Set it before the first message. */
