@@ -214,7 +214,10 @@ if wanted integration long fleet fleet-short; then
     earlier_release 0.6.0 build/old-0.6.0/bin MILLRACE_PREVIOUS_BIN
 fi
 if wanted integration long; then earlier_release 0.4.0 build/old-0.4.0/bin MILLRACE_LEVEL_4_BIN; fi
-if wanted integration; then cluster_tests release; fi
+if wanted integration; then
+    earlier_release 0.7.0 build/old-0.7.0/bin MILLRACE_LEVEL_7_BIN
+    cluster_tests release
+fi
 if wanted long && build release programs; then
     earlier_release 0.5.0 build/old-0.5.0/bin MILLRACE_LEVEL_5_BIN
     run_pytest release long tests/integration -m long

@@ -39,12 +39,13 @@ enum entry_kind {
     ENTRY_ACCESS = 6, /* Group 0 only: changes who may do what (client/common/protocol/access.h). */
     ENTRY_FORGET = 7, /* Group 0 only: frees the types of a table (node/cluster/meta/meta.h). */
     ENTRY_RETIRE = 8, /* From level 5 on: retires series that have no rows (retire_command.h). */
-    ENTRY_SITE_MAP = 9,  /* Group 0 only, from level 6 on: replaces the site map (site_map.h). */
-    ENTRY_MARK = 10,     /* From level 6 on: changes a mark (mark_request.h). */
-    ENTRY_ROLLUP = 11,   /* Group 0 only, from level 6 on: a continuous query (rollup_list.h). */
-    ENTRY_CLAIM = 12,    /* Group 0 only, from level 6 on: its index is an epoch (meta.h). */
-    ENTRY_REMOVAL = 13,  /* From level 7 on: what a delete has removed (removal_entry.h). */
-    ENTRY_REGISTRY = 15, /* Group 0 only, from level 7 on: about an uplink (meta_registry.h). */
+    ENTRY_SITE_MAP = 9,   /* Group 0 only, from level 6 on: replaces the site map (site_map.h). */
+    ENTRY_MARK = 10,      /* From level 6 on: changes a mark (mark_request.h). */
+    ENTRY_ROLLUP = 11,    /* Group 0 only, from level 6 on: a continuous query (rollup_list.h). */
+    ENTRY_CLAIM = 12,     /* Group 0 only, from level 6 on: its index is an epoch (meta.h). */
+    ENTRY_REMOVAL = 13,   /* From level 7 on: what a delete has removed (removal_entry.h). */
+    ENTRY_REGISTRY = 15,  /* Group 0 only, from level 7 on: about an uplink (meta_registry.h). */
+    ENTRY_DOCUMENTS = 16, /* Group 0 only, from level 8 on: documents (meta_service.h). */
     ENTRY_KIND_END
 };
 

@@ -21,7 +21,8 @@ enum {
     META_VERSION_6 = 5,                /* From level 6. It adds the site map. */
     /* At level 6, after the first continuous query. It adds their list. */
     META_VERSION_ROLLUPS = 6,
-    META_VERSION = 7, /* From level 7. It always has that list, and adds the registry of uplinks. */
+    META_VERSION_7 = 7, /* At level 7. It always has that list, and adds the registry of uplinks. */
+    META_VERSION = 8,   /* From level 8. It adds the documents, after the site map. */
 };
 
 #endif

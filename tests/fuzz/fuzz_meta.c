@@ -21,6 +21,7 @@ static void expect_same(const struct meta_state *state)
     CHECK(meta_decode(again.data, again.size, &back) == ERR_OK);
     CHECK(back.applied == state->applied);
     CHECK(back.level == state->level);
+    CHECK(documents_size(&back.documents) == documents_size(&state->documents));
     CHECK(back.access.count == state->access.count);
     CHECK(back.map.fields.totals.fields == state->map.fields.totals.fields);
     CHECK(back.map.database_count == state->map.database_count);

@@ -138,6 +138,16 @@ enum frame_type {
     FRAME_SHARD_QUERY_AT = 150, /* Peers: u64 log index (0: the newest), then a SHARD_QUERY */
     FRAME_SHARD_RENEW = 151,    /* Peers: u32 shard, u64 log index that is in use; no response */
     FRAME_WRITE_VIA = 152,      /* a WRITE that the node forwards if it is not the leader */
+
+    /* These reach the meta leader as a service call (service_call.h). */
+    FRAME_CONFIG = 170, /* to read or change the site's stored settings and documents */
+    FRAME_CONFIG_OK = 171,
+    FRAME_CA = 172, /* to show or rotate the site's CA, or to revoke a node */
+    FRAME_CA_OK = 173,
+    FRAME_INVITE = 174, /* to create, list or cancel invitations */
+    FRAME_INVITE_OK = 175,
+    FRAME_JOIN = 176, /* to use an invitation */
+    FRAME_JOIN_OK = 177,
 };
 
 struct frame_header {

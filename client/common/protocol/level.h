@@ -82,14 +82,18 @@ enum {
     LEVEL_RANGE_FIELDS = 7,  /* A range query can read several fields, or list series. */
     LEVEL_COMPUTED = 7,      /* Shards aggregate columns that they compute from stored fields. */
 
-    LEVEL = 7, /* The highest level that this program supports. */
+    /* Release 0.8.0. */
+    LEVEL_DOCUMENTS = 8, /* The meta group stores settings, documents, a CA and invitations. */
+    LEVEL_SQL = 8,       /* Shards count rows, and keep those whose selected fields are null. */
+
+    LEVEL = 8, /* The highest level that this program supports. */
 };
 
 /* The words of an agent string. The recovery generation and the site's level precede the end. */
 #define AGENT_ERA  " era="
 #define AGENT_SITE " site="
 #define AGENT_ID   " id="
-#define LEVEL_SAID " level 7"
+#define LEVEL_SAID " level 8"
 
 /** The level that an agent string reports; LEVEL_FIRST if it reports none. */
 uint32_t level_of(struct slice agent);

@@ -9,6 +9,7 @@
 #include "client/common/net/token.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
+#include "client/common/protocol/service_call.h"
 #include "node/api/ports/native_internal.h"
 #include "node/api/ports/native_lease.h"
 #include "node/worker/gate.h"
@@ -247,6 +248,20 @@ enum err native_access_sign_mark(const struct native_conn *conn, const struct bu
     bytes_clear(out);
     mark_request_put(&request, out);
     return out->failed ? err_set(ERR_NO_MEMORY, "a mark") : ERR_OK;
+}
+
+enum err native_access_sign_call(const struct native_conn *conn, const struct buf *payload,
+                                 struct bytes *out)
+{
+    const struct access_client *client = access_find(&conn->server->worker->access, &conn->key);
+    struct service_call call = {
+        .client = slice_from_text(conn->name),
+        .is_privileged = conn->admin || (client != NULL && (client->roles & ACCESS_ADMIN) != 0),
+        .payload = {(const char *)payload->bytes, payload->size}};
+
+    bytes_clear(out);
+    service_call_put(&call, out);
+    return out->failed ? err_set(ERR_NO_MEMORY, "a request of %u bytes", payload->size) : ERR_OK;
 }
 
 bool native_access_allows(struct native_conn *conn, const struct frame_header *header,

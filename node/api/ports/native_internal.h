@@ -153,6 +153,9 @@ bool native_access_allows(struct native_conn *conn, const struct frame_header *h
  * ERR_INVALID, ERR_NO_MEMORY. */
 MUST_CHECK enum err native_access_sign_mark(const struct native_conn *conn,
                                             const struct buf *payload, struct bytes *out);
+/** Replace `out` with the payload as a service call of this client. ERR_NO_MEMORY. */
+MUST_CHECK enum err native_access_sign_call(const struct native_conn *conn,
+                                            const struct buf *payload, struct bytes *out);
 /** Close the connections of strangers that have had their time. */
 void native_access_tick(struct native_server *server, uint64_t now_ms);
 /** Make the producer of an entry the client's own, so that no other can use up its numbers, and

@@ -10,6 +10,7 @@
 #include "client/common/formats/line_text.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
+#include "client/common/protocol/service_call.h"
 #include "node/api/ports/native_copy.h"
 #include "node/api/ports/native_internal.h"
 #include "node/api/ports/ports.h"
@@ -433,6 +434,8 @@ static void serve_order(struct native_conn *conn, const struct frame_header *hea
 
     if (err == ERR_OK && header->type == FRAME_MARK)
         err = native_access_sign_mark(conn, payload, &order->request.message);
+    if (err == ERR_OK && service_call_is_frame(header->type))
+        err = native_access_sign_call(conn, payload, &order->request.message);
     if (err != ERR_OK) {
         native_refuse(conn, header->request, err, err == ERR_NO_MEMORY ? NATIVE_RETRY_MS : 0);
         if (order != NULL)
@@ -621,6 +624,10 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     case FRAME_CLAIM:
     case FRAME_REGISTRY:
     case FRAME_MARK:
+    case FRAME_CONFIG:
+    case FRAME_CA:
+    case FRAME_INVITE:
+    case FRAME_JOIN:
         serve_order(conn, header, payload, 0);
         break;
     case FRAME_WRITE:

@@ -8,6 +8,7 @@
 #include "client/common/protocol/frame.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
+#include "client/common/protocol/service_call.h"
 #include "node/cluster/meta/meta_internal.h"
 #include "node/cluster/meta/meta_registry.h"
 #include "node/worker/names_budget.h"
@@ -357,6 +358,8 @@ void meta_order(struct meta *meta, struct order_request *request)
         meta_rules(meta, request);
     else if (request->frame == FRAME_LEASE)
         meta_lease(meta, request);
+    else if (service_call_is_frame(request->frame))
+        meta_service_order(meta, request);
     else
         meta_database(meta, request);
 }
@@ -373,6 +376,7 @@ void meta_lost(struct meta *meta)
     }
     meta->waiting_end = &meta->waiting;
     meta->site_proposed = 0;
+    meta->documents_proposed = 0;
     meta_lose_leases(meta);
     meta_lose_orders(meta);
 }
@@ -468,6 +472,8 @@ static enum err apply_entry(struct meta *meta, uint64_t index, const struct buf 
         return meta_apply_rollup(meta, index, body, size);
     case ENTRY_REGISTRY:
         return meta_registry_apply(meta, index, body, size);
+    case ENTRY_DOCUMENTS:
+        return meta_service_apply(meta, index, body, size);
     case ENTRY_FORGET:
         return meta_apply_forget(meta, index, body, size);
     default:

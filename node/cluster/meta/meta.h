@@ -20,16 +20,18 @@
  *    ENTRY_SITE_MAP   site_map           replaces the site map, if its version is the next one
  *    ENTRY_ROLLUP     rollup_change      creates or drops a continuous query (rollup_list.h)
  *    ENTRY_REGISTRY   meta_registry.h    changes what the site remembers about an uplink
+ *    ENTRY_DOCUMENTS  meta_service.h     changes documents, and perhaps the site map and clients
  *
  * SAVED    `meta.mrc` in the data directory, in two copies (disk/twin.h), holds the state up to a
- *          log index. The pool replaces it some seconds after a change, or at once if the level or
- *          the site map has changed. Then the log may forget those entries.
+ *          log index. The pool replaces it some seconds after a change, or at once if the level,
+ *          the map or a document has changed. Then the log may forget those entries.
  * Thread   Worker 0's; meta_open() on the main thread before it runs.
  */
 #ifndef NODE_CLUSTER_META_META_H
 #define NODE_CLUSTER_META_META_H
 
 #include "client/common/protocol/access.h"
+#include "client/common/protocol/documents.h"
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/registry.h"
 #include "client/common/protocol/site_map.h"
@@ -55,6 +57,7 @@ struct meta_state {
     struct site_map site; /* Its version is 0 until the site has a map. */
     struct bytes rollups; /* The continuous queries (node/rollups/state/rollup_list.h). */
     struct registry registry;
+    struct documents documents;
 };
 void meta_state_fini(struct meta_state *state);
 

@@ -13,13 +13,16 @@
 #include "storage/base/log_line.h"
 #include "storage/disk/twin.h"
 
-enum { META_SAVE_AFTER_MS = 5000 };
+/* Every save rewrites the documents, which rarely change. So that they do not wear out a flash
+ * disk, a save that can wait does so for a millisecond more for every four bytes of them. */
+enum { META_SAVE_AFTER_MS = 5000, DOCUMENT_BYTES_PER_MS = 4 };
 
 /* ---- The bytes ----------------------------------------------------------------------------- */
 
 static uint32_t version_of(uint32_t level)
 {
-    return level >= LEVEL_REGISTRY   ? META_VERSION
+    return level >= LEVEL_DOCUMENTS  ? META_VERSION
+           : level >= LEVEL_REGISTRY ? META_VERSION_7
            : level >= LEVEL_SITE_MAP ? META_VERSION_6
            : level >= LEVEL_POLICIES ? META_VERSION_5
            : level >= LEVEL_SAVED    ? META_VERSION_2
@@ -73,6 +76,16 @@ static void put_registry(const struct registry *registry, struct bytes *out)
     bytes_fini(&encoded);
 }
 
+static void put_documents(const struct documents *documents, struct bytes *out)
+{
+    struct bytes encoded = {0};
+
+    documents_put(documents, &encoded);
+    out->failed |= encoded.failed;
+    bytes_put_string(out, encoded.data, encoded.size);
+    bytes_fini(&encoded);
+}
+
 void meta_encode(const struct meta_state *state, struct bytes *out)
 {
     const struct schema_map *map = &state->map;
@@ -88,6 +101,8 @@ void meta_encode(const struct meta_state *state, struct bytes *out)
         bytes_put_u32(out, state->level);
     if (state->level >= LEVEL_SITE_MAP)
         put_site(&state->site, out);
+    if (state->level >= LEVEL_DOCUMENTS)
+        put_documents(&state->documents, out);
     if (version >= META_VERSION_ROLLUPS)
         bytes_put_string(out, state->rollups.data, state->rollups.size);
     if (state->level >= LEVEL_REGISTRY)
@@ -163,6 +178,7 @@ void meta_state_fini(struct meta_state *state)
     access_fini(&state->access);
     bytes_fini(&state->rollups);
     registry_fini(&state->registry);
+    documents_fini(&state->documents);
 }
 
 enum err meta_check(const void *bytes, size_t size)
@@ -235,6 +251,8 @@ enum err meta_decode(const void *bytes, size_t size, struct meta_state *ret_stat
     err = decode_level(&reader, version, &state.level);
     if (err == ERR_OK && state.level >= LEVEL_SITE_MAP)
         err = decode_site(&reader, &state.site);
+    if (err == ERR_OK && state.level >= LEVEL_DOCUMENTS)
+        err = documents_get(reader_slice(&reader, META_FILE_MAX), &state.documents);
     if (err == ERR_OK && version >= META_VERSION_ROLLUPS)
         err = decode_rollups(&reader, version, &state.rollups);
     if (err == ERR_OK && state.level >= LEVEL_REGISTRY)
@@ -359,7 +377,10 @@ void meta_save_again(struct meta *meta)
 
 static bool wants_save(struct meta *meta, uint64_t now_ms)
 {
-    bool changed = meta->changed_ms != 0 && now_ms - meta->changed_ms >= META_SAVE_AFTER_MS;
+    bool changed =
+        meta->changed_ms != 0 &&
+        now_ms - meta->changed_ms >=
+            META_SAVE_AFTER_MS + documents_size(&meta->state.documents) / DOCUMENT_BYTES_PER_MS;
 
     return !meta->saving && (changed || atomic_load(&meta->again));
 }

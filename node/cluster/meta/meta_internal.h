@@ -3,6 +3,7 @@
  *
  *    meta_replica.c    the callbacks for the replica
  *    meta.c            opens the state, decides field types, and applies entries
+ *    meta_service.c    documents, for the modules above; it has a header of its own
  *    meta_database.c   databases and retention policies
  *    meta_forget.c     frees field types
  *    meta_access.c     clients and their permissions
@@ -60,6 +61,8 @@ struct meta {
     struct lease_table leases;
     meta_rules_cb describe_rules;
     void *rules_ctx;
+    struct meta_service *services; /* Borrowed. */
+    uint64_t documents_proposed;   /* The log index of this leader's last ENTRY_DOCUMENTS. */
 };
 
 /** The state has just been read from the disk: publish its level and its site map. */
@@ -143,9 +146,23 @@ MUST_CHECK enum err meta_apply_level(struct meta *meta, uint64_t index, const vo
 void meta_change_site(struct meta *meta, struct order_request *request);
 /** As the leader, propose the next map if there is one. */
 void meta_site_tick(struct meta *meta, uint64_t now_ms);
+/** Whether the leader may propose a changed map now. ERR_BUSY, ERR_VERSION. */
+MUST_CHECK enum err meta_site_can_change(const struct meta *meta);
+/** Replace the map with the next one, which an entry holds. */
+void meta_site_replace(struct meta *meta, const struct site_map *map);
 /** Apply an ENTRY_SITE_MAP. ERR_CORRUPT, ERR_VERSION. */
 MUST_CHECK enum err meta_apply_site(struct meta *meta, uint64_t index, const void *body,
                                     size_t size);
+
+/* ---- Documents (meta_service.c) ------------------------------------------------------------- */
+
+/** Pass a service call to the service of its frame. */
+void meta_service_order(struct meta *meta, struct order_request *request);
+/** Apply an ENTRY_DOCUMENTS. ERR_CORRUPT, ERR_VERSION, ERR_NO_MEMORY. */
+MUST_CHECK enum err meta_service_apply(struct meta *meta, uint64_t index, const void *body,
+                                       size_t size);
+/** Tell the services that the documents may have changed. */
+void meta_service_notify(struct meta *meta);
 
 /* ---- Claims (meta_claim.c) ------------------------------------------------------------------ */
 

@@ -105,6 +105,7 @@ static void op_take(void *machine)
         meta_loaded(meta);
         for (uint32_t i = 0; i < node->worker_count; i++)
             propagate(meta, &before.map, &node->workers[i]);
+        meta_service_notify(meta);
     }
     free_loaded(meta);
 }

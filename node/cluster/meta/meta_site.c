@@ -98,7 +98,7 @@ void meta_site_tick(struct meta *meta, uint64_t now_ms)
 
 /* ---- An operator's changes ----------------------------------------------------------------- */
 
-static enum err check_can_change(const struct meta *meta)
+enum err meta_site_can_change(const struct meta *meta)
 {
     if (meta->state.level < LEVEL_SITE_MAP)
         return err_set(
@@ -183,7 +183,7 @@ void meta_change_site(struct meta *meta, struct order_request *request)
     }
     request->wait_index = 0;
     if (err == ERR_OK)
-        err = check_can_change(meta);
+        err = meta_site_can_change(meta);
     if (err == ERR_OK)
         err = change_map(meta, &change, request);
     /* A deposed leader must not respond from its stale map, so a quorum confirms each response. */
@@ -226,24 +226,31 @@ static void log_changes(const struct site_map *before, const struct site_map *af
             log_info("node %" PRIu64 " was removed from the site", before->nodes[at].id);
 }
 
+void meta_site_replace(struct meta *meta, const struct site_map *map)
+{
+    struct site_map *known = &meta->state.site;
+
+    if (known->version != 0)
+        log_changes(known, map);
+    if (map->node_count > known->node_count)
+        meta->site_added_ms = worker_now_ms();
+    *known = *map;
+    (void)members_set_map(&node_of(meta)->members, known);
+    atomic_store(&node_of(meta)->applied_map_version, known->version);
+    meta_save_again(meta);
+}
+
 enum err meta_apply_site(struct meta *meta, uint64_t index, const void *body, size_t size)
 {
     struct order_request *request = meta_order_applied(meta, index);
-    struct site_map *known = &meta->state.site, map;
+    const struct site_map *known = &meta->state.site;
+    struct site_map map;
     enum err err = site_map_decode(body, size, &map);
     bool follows = err == ERR_OK && map.version > known->version &&
                    (map.version == known->version + 1 || map.version % SITE_RECOVERY_STEP == 0);
 
-    if (follows) {
-        if (known->version != 0)
-            log_changes(known, &map);
-        if (map.node_count > known->node_count)
-            meta->site_added_ms = worker_now_ms();
-        *known = map;
-        (void)members_set_map(&node_of(meta)->members, known);
-        atomic_store(&node_of(meta)->applied_map_version, known->version);
-        meta_save_again(meta);
-    }
+    if (follows)
+        meta_site_replace(meta, &map);
     if (request != NULL && follows)
         meta_order_done(meta, request);
     else if (request != NULL)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "client/common/protocol/message.h"
+#include "client/common/protocol/service_call.h"
 #include "node/cluster/routing/router.h"
 #include "node/worker/memory.h"
 #include "node/worker/worker.h"
@@ -64,7 +65,8 @@ static bool answers_order(uint16_t type)
            type == FRAME_ACCESS_OK || type == FRAME_FORGET_OK || type == FRAME_STATUS_OK ||
            type == FRAME_APPLIED_OK || type == FRAME_CHANGE_OK || type == FRAME_LEASE_OK ||
            type == FRAME_CLAIM_OK || type == FRAME_MARK_OK || type == FRAME_ROLLUP_OK ||
-           type == FRAME_RULES_OK || type == FRAME_SCRUB_OK || type == FRAME_REGISTRY_OK;
+           type == FRAME_RULES_OK || type == FRAME_SCRUB_OK || type == FRAME_REGISTRY_OK ||
+           service_call_is_frame((uint16_t)(type - 1));
 }
 
 static enum err take_order_ok(struct order_request *request, const struct buf *payload)

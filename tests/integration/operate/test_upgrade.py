@@ -1,8 +1,8 @@
 """Sites that are upgraded node by node from an earlier release, under load: they work on, may go back
 until the upgrade is ended, and then keep the old program out.
 
-MILLRACE_OLD_BIN, MILLRACE_LEVEL_4_BIN, MILLRACE_LEVEL_5_BIN and MILLRACE_PREVIOUS_BIN are folders of such programs
-(tests/support/old_release.sh builds them).
+MILLRACE_OLD_BIN, MILLRACE_LEVEL_4_BIN, MILLRACE_LEVEL_5_BIN, MILLRACE_PREVIOUS_BIN and MILLRACE_LEVEL_7_BIN are folders
+of such programs (tests/support/old_release.sh builds them).
 """
 import json
 import os
@@ -14,7 +14,7 @@ import pytest
 from harness import BIN, Load, mqtt, must, run, wait_success
 
 REFUSED = 1  # Exit code of a program that cannot run with these files.
-LEVEL = 7
+LEVEL = 8
 # What it says then, by the level that it speaks.
 # Releases that know the charter read it first. It has its new version once the node has the site map.
 REFUSAL = r"(meta.mrc|charter): (written in version \d, this program|unsupported format version \d; this release) reads"
@@ -47,7 +47,7 @@ def expect_level(cluster, level):
 
 # Native clients find the leaders themselves; over HTTP the nodes forward rows.
 @pytest.mark.parametrize("release, protocol", [
-    ("OLD", "native"), ("OLD", "http"), ("PREVIOUS", "native"), ("PREVIOUS", "http"),
+    ("OLD", "native"), ("OLD", "http"), ("PREVIOUS", "native"), ("LEVEL_7", "http"),
     pytest.param("LEVEL_4", "http", marks=pytest.mark.long), pytest.param("LEVEL_5", "http", marks=pytest.mark.long)])
 def test_a_site_is_upgraded_goes_back_and_is_finalized_under_load(make_cluster, release, protocol):
     cluster = make_cluster()
