@@ -13,6 +13,7 @@ static const struct {
 } special[] = {
     {"log_level", CHANGE_RELOAD},
     {"cluster.join", CHANGE_RELOAD}, /* It matters only at a start without data. */
+    {"cluster.wait_for_founders", CHANGE_RELOAD},
     {"rules.files", CHANGE_RELOAD},
     {"rules.database", CHANGE_RELOAD},
     {"rules.interval", CHANGE_RELOAD},

@@ -1,5 +1,6 @@
 #include "node/settings/machine.h"
 
+#include <sched.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +10,12 @@
 #include "node/settings/budget.h"
 
 enum { TEXT_SIZE = 4096, MIB = 1 << 20 };
+
+/* A controller of control groups. `read` lowers *least to the limit of the group in `dir`. */
+struct controller {
+    const char *name;
+    void (*read)(const char *dir, uint64_t *least);
+};
 
 static FILE *open_in(const char *dir, const char *name)
 {
@@ -38,16 +45,44 @@ static void read_limit(const char *dir, const char *name, const char *label, uin
     (void)fclose(file);
 }
 
+static void read_memory(const char *dir, uint64_t *least)
+{
+    read_limit(dir, "memory.max", "", least);
+    read_limit(dir, "memory.high", "", least);
+    read_limit(dir, "memory.limit_in_bytes", "", least);
+    read_limit(dir, "memory.stat", "hierarchical_memory_limit ", least);
+}
+
+/* A group may run for a quota of microseconds in each period, which is rounded up to whole cores.
+ * Without a quota, version 2 has "max PERIOD". Version 1 has -1, which is read as UINT64_MAX. */
+static void read_cores(const char *dir, uint64_t *least)
+{
+    uint64_t quota = UINT64_MAX, period = UINT64_MAX;
+    FILE *file = open_in(dir, "cpu.max");
+    char line[128], *end;
+
+    if (file != NULL && fgets(line, sizeof line, file) != NULL) {
+        quota = strtoull(line, &end, 10);
+        period = strtoull(end, NULL, 10);
+    }
+    if (file != NULL)
+        (void)fclose(file);
+    read_limit(dir, "cpu.cfs_quota_us", "", &quota);
+    read_limit(dir, "cpu.cfs_period_us", "", &period);
+    if (quota == 0 || quota == UINT64_MAX || period == 0 || period == UINT64_MAX)
+        return;
+    if ((quota - 1) / period < *least)
+        *least = (quota - 1) / period + 1;
+}
+
 /* Read the limits of a control group and of its ancestors. `dir` is the group's directory, and its
  * first `top` bytes are the mount point. */
-static void read_upwards(char *dir, size_t top, uint64_t *least)
+static void read_upwards(const struct controller *controller, char *dir, size_t top,
+                         uint64_t *least)
 {
     for (char *end = dir + strlen(dir); end != NULL; end = strrchr(dir + top, '/')) {
         *end = '\0';
-        read_limit(dir, "memory.max", "", least);
-        read_limit(dir, "memory.high", "", least);
-        read_limit(dir, "memory.limit_in_bytes", "", least);
-        read_limit(dir, "memory.stat", "hierarchical_memory_limit ", least);
+        controller->read(dir, least);
     }
 }
 
@@ -77,7 +112,8 @@ static void unescape(char *text)
     *out = '\0';
 }
 
-static void read_group(const char *root, const char *type, const char *group, uint64_t *least)
+static void read_group(const struct controller *controller, const char *root, const char *type,
+                       const char *group, uint64_t *least)
 {
     FILE *mounts = open_in(root, "proc/self/mountinfo");
     char line[TEXT_SIZE], mounted[TEXT_SIZE], point[TEXT_SIZE], dir[TEXT_SIZE];
@@ -94,13 +130,22 @@ static void read_group(const char *root, const char *type, const char *group, ui
         unescape(point);
         rest = below(group, mounted);
         if (rest != NULL && snprintf(dir, sizeof dir, "%s%s%s", root, point, rest) < TEXT_SIZE)
-            read_upwards(dir, strlen(root) + strlen(point), least);
+            read_upwards(controller, dir, strlen(root) + strlen(point), least);
     }
     (void)fclose(mounts);
 }
 
+/* Whether a list such as "cpu,cpuacct" has this name. The list is overwritten. */
+static bool is_listed(char *list, const char *name)
+{
+    while (list != NULL)
+        if (strcmp(strsep(&list, ","), name) == 0)
+            return true;
+    return false;
+}
+
 /* Each line has the form NUMBER:CONTROLLERS:PATH. In version 2, the controllers are empty. */
-static void read_groups(const char *root, uint64_t *least)
+static void read_groups(const struct controller *controller, const char *root, uint64_t *least)
 {
     FILE *groups = open_in(root, "proc/self/cgroup");
     char line[TEXT_SIZE];
@@ -116,9 +161,9 @@ static void read_groups(const char *root, uint64_t *least)
         *path++ = '\0';
         path[strcspn(path, "\n")] = '\0';
         if (controllers[0] == '\0')
-            read_group(root, " - cgroup2 ", path, least);
-        else if (strstr(controllers, "memory") != NULL)
-            read_group(root, " - cgroup ", path, least);
+            read_group(controller, root, " - cgroup2 ", path, least);
+        else if (is_listed(controllers, controller->name))
+            read_group(controller, root, " - cgroup ", path, least);
     }
     (void)fclose(groups);
 }
@@ -131,6 +176,19 @@ uint64_t machine_memory_limit(const char *root)
 
     if (pages <= 0 || limit > BUDGET_LIMIT_MAX)
         limit = BUDGET_LIMIT_MAX;
-    read_groups(root, &limit);
+    read_groups(&(struct controller){"memory", read_memory}, root, &limit);
     return limit < BUDGET_LIMIT_MIN ? BUDGET_LIMIT_MIN : limit / MIB * MIB;
+}
+
+uint32_t machine_cores(const char *root)
+{
+    cpu_set_t allowed;
+    /* The call fails on a machine with more cores than a cpu_set_t has bits. */
+    long count = sched_getaffinity(0, sizeof allowed, &allowed) == 0
+                     ? CPU_COUNT(&allowed)
+                     : sysconf(_SC_NPROCESSORS_ONLN);
+    uint64_t cores = count < 1 ? 1 : (uint64_t)count;
+
+    read_groups(&(struct controller){"cpu", read_cores}, root, &cores);
+    return (uint32_t)cores;
 }

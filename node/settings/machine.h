@@ -1,12 +1,12 @@
 /*
- * machine.h - how much memory the machine and the control groups of this process allow.
+ * machine.h - the memory and the cores that the machine and the control groups allow this process.
  *
  *     /proc/self/cgroup: the group's path --> /proc/self/mountinfo: where that is mounted
  *         --> the lowest limit of the group and of all above it that can be seen
  *
  * Version 2 has memory.max and memory.high. Version 1 has memory.limit_in_bytes, and memory.stat
  * reports the limit of ancestors that a container cannot see. A file that cannot be read sets no
- * limit.
+ * limit. The CPU quota is in cpu.max, or in cpu.cfs_quota_us and cpu.cfs_period_us.
  *
  * Thread   Any.
  */
@@ -19,5 +19,9 @@
  * control group if that is less. The result is in whole MiB, and within the setting's range. `root`
  * is a prefix for all paths, and is "" except in tests. */
 uint64_t machine_memory_limit(const char *root);
+
+/** Return the number of cores in the affinity mask, or the CPU quota of the control group, rounded
+ * up, if that is less. The result is at least 1. */
+uint32_t machine_cores(const char *root);
 
 #endif

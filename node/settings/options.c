@@ -189,7 +189,7 @@ static void derive(const struct options_source *source, const struct options_nod
 {
     struct options *options = source->options;
     uint64_t part = options->storage.head_bytes_max / options->cluster.shards;
-    long cores = sysconf(_SC_NPROCESSORS_ONLN);
+    uint32_t cores = machine_cores("");
     /* At 100 ms, idle heartbeats share their wake-ups with the workers' periodic work. */
     uint32_t idle_ms = options->raft.election_ms / 3 < 100 ? options->raft.election_ms / 3 : 100;
 
@@ -214,7 +214,7 @@ static void derive(const struct options_source *source, const struct options_nod
                        "%.*s.membership", (int)size, options->node.data_dir);
     }
     if (!is_given(source, &options->workers))
-        options->workers = cores < 1 ? 1 : cores > 64 ? 64 : (uint32_t)cores;
+        options->workers = cores > 64 ? 64 : cores;
     if (!is_given(source, &options->raft.idle_heartbeat_ms))
         options->raft.idle_heartbeat_ms =
             is_given(source, &options->raft.heartbeat_ms) ? options->raft.heartbeat_ms : idle_ms;

@@ -132,6 +132,7 @@ struct options {
         char id[OPTIONS_NAME_MAX];
         uint32_t shards;
         bool join;
+        bool wait_for_founders;
         /* Not a setting: options_load() found OPTIONS_MAP_FILE in the data directory. */
         bool has_map;
         uint32_t node_count;

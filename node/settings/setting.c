@@ -48,6 +48,10 @@ const struct setting settings[] = {
     {"cluster.join", SETTING_SWITCH, AT(cluster.join), 0, 0, "false", NULL,
      "With an empty data directory, never found a site: get the site map from the nodes in "
      "cluster.nodes, and wait for millrace cluster add. A node that has data ignores it."},
+    {"cluster.wait_for_founders", SETTING_SWITCH, AT(cluster.wait_for_founders), 0, 0, "false",
+     NULL,
+     "Found a site only once all nodes in cluster.nodes have reported that they are empty, instead "
+     "of a majority. Nodes that lose their disks together then cannot found a second site."},
 
     {"listen.host", SETTING_ADDRESS, AT(listen.host), 0, 0, "0.0.0.0", NULL,
      "Address that the native, HTTP and peer ports listen on. Use :: for both IPv4 and IPv6."},
@@ -123,7 +127,8 @@ const struct setting settings[] = {
      "Require clients to authenticate with a certificate or a token, and enforce the permissions "
      "set with millrace role. Tokens are protected in transit only with tls.mode: demand."},
 
-    {"workers", SETTING_COUNT, AT(workers), 1, 64, "", "the number of cores",
+    {"workers", SETTING_COUNT, AT(workers), 1, 64, "",
+     "the number of cores that the affinity mask and the cgroup's CPU quota allow",
      "Number of worker threads, which serve connections and shards. It is lowered to "
      "cluster.shards plus one."},
     {"pool_threads", SETTING_COUNT, AT(pool_threads), 1, 64, "1", NULL,

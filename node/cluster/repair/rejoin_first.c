@@ -10,6 +10,8 @@
  * Otherwise the node waits, and says for which others. Most of the nodes are enough, so that two of
  * three can begin without the third one; before that counts, the links have had time to come up.
  *
+ * ALL       Two of three nodes that lose their disks while the third is down are a majority too.
+ *           With cluster.wait_for_founders, a node therefore waits for the responses of all.
  * JOINING   With cluster.join, or the id of a site in its directory, a blank node founds nothing.
  *           It waits until a site map lists it, and then gets its replicas as after a lost disk. In
  *           a site without a map it may still be a late founder, once another node has begun.
@@ -164,8 +166,11 @@ static enum verdict judge_without_map(struct rejoin *rejoin, const struct census
     if (node->site_id != 0 || (rejoin->first.joins && census->begun == 0))
         return wait_for_site(rejoin);
     atomic_store(&rejoin->first.abstains, false);
-    if (census->missed == 0 ||
-        (!rejoin->first.joins && census->empty > node->members.count / 2 && links_had_time(rejoin)))
+    if (census->missed == 0)
+        return FIRST_START;
+    if (node->options.cluster.wait_for_founders)
+        return wait_for(census, ", as cluster.wait_for_founders requires");
+    if (!rejoin->first.joins && census->empty > node->members.count / 2 && links_had_time(rejoin))
         return FIRST_START;
     return wait_for(census, " or from a majority of nodes with empty logs");
 }

@@ -1,6 +1,7 @@
 /* The files of /proc and /sys are played by a folder. */
 #include <criterion/criterion.h>
 #include <ftw.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,4 +93,49 @@ Test(machine, version_1_in_a_container_has_its_own_group_mounted)
     cr_assert_eq(limit_mib(), 256);
     put("c g/in/memory.stat", "cache 0\nhierarchical_memory_limit 104857600\n");
     cr_assert_eq(limit_mib(), 100);
+}
+
+static uint32_t allowed_cores(void)
+{
+    cpu_set_t allowed;
+
+    cr_assert_eq(sched_getaffinity(0, sizeof allowed, &allowed), 0);
+    return (uint32_t)CPU_COUNT(&allowed);
+}
+
+Test(machine, cores_follow_the_affinity_mask)
+{
+    cpu_set_t one;
+
+    cr_assert_eq(machine_cores(root), allowed_cores());
+    CPU_ZERO(&one);
+    CPU_SET((size_t)sched_getcpu(), &one);
+    cr_assert_eq(sched_setaffinity(0, sizeof one, &one), 0);
+    cr_assert_eq(machine_cores(root), 1);
+}
+
+Test(machine, the_lowest_cpu_quota_of_version_2_is_rounded_up)
+{
+    put("proc/self/cgroup", "0::/pod/node\n");
+    put("proc/self/mountinfo", "30 23 0:26 / /cg rw - cgroup2 cgroup2 rw\n");
+    put("cg/pod/node/cpu.max", "max 100000\n");
+    put("cg/cpu.max", "5 0\n");
+    cr_assert_eq(machine_cores(root), allowed_cores());
+    put("cg/pod/node/cpu.max", "100001 100000\n");
+    cr_assert_eq(machine_cores(root), allowed_cores() < 2 ? 1 : 2);
+    put("cg/pod/cpu.max", "25000 100000\n");
+    cr_assert_eq(machine_cores(root), 1);
+}
+
+Test(machine, the_cpu_quota_of_version_1_is_that_of_the_cpu_controller)
+{
+    put("proc/self/cgroup", "5:cpuset:/other\n4:cpu,cpuacct:/node\n");
+    put("proc/self/mountinfo", "30 23 0:26 / /cg rw - cgroup cgroup rw,cpu,cpuacct\n");
+    put("cg/other/cpu.cfs_quota_us", "1000\n");
+    put("cg/other/cpu.cfs_period_us", "100000\n");
+    put("cg/node/cpu.cfs_quota_us", "-1\n");
+    put("cg/node/cpu.cfs_period_us", "100000\n");
+    cr_assert_eq(machine_cores(root), allowed_cores());
+    put("cg/node/cpu.cfs_quota_us", "100000\n");
+    cr_assert_eq(machine_cores(root), 1);
 }
