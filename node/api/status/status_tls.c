@@ -37,12 +37,19 @@ static void add(struct problems *problems, uint64_t node, const char *reason, co
     (void)snprintf(problem->detail, sizeof problem->detail, "%s%s", start, rest);
 }
 
+/* Connections check the files for changes, but an idle single node has none. */
+static struct tls_keys *take_newest(const struct node *node)
+{
+    tls_look(node->tls);
+    return tls_take(node->tls);
+}
+
 static void find_problems(const struct node *node, struct problems *problems)
 {
     static const char *const reasons[] = {[TLS_PEER_EXPIRED] = "expired",
                                           [TLS_PEER_NOT_YET_VALID] = "not_yet_valid",
                                           [TLS_PEER_REJECTS_OURS] = "rejects_ours"};
-    struct tls_keys *keys = tls_take(node->tls);
+    struct tls_keys *keys = take_newest(node);
     enum tls_verdict own = tls_time_check(keys->period);
 
     tls_keys_unref(keys);
@@ -115,7 +122,7 @@ void status_tls_metrics(const struct node *node, struct bytes *out)
 
     if (node->tls == NULL)
         return;
-    keys = tls_take(node->tls);
+    keys = take_newest(node);
     metric_put_gauge(out, "millrace_tls_certificate_begins_seconds",
                      "Unix time at which the node's certificate becomes valid",
                      (uint64_t)keys->period.begins_s);
