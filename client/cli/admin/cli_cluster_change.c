@@ -13,7 +13,7 @@
 #include "storage/base/clk.h"
 
 /* Long enough for an election, and for other changes that are in flight. */
-enum { CHANGE_TIMEOUT_MS = 20000 };
+enum { CHANGE_TIMEOUT_MS = 20000, MAP_POLL_MS = 100, DEFAULT_PEER_PORT = 7402 };
 
 struct request {
     struct cli_cluster_common common;
@@ -171,6 +171,115 @@ static int run(struct request *request)
     return code;
 }
 
+/* ---- Finding members by their hosts ---------------------------------------------------------- */
+
+/* A node that lags would miss a member, so the map must be as new as the meta leader's, whose
+ * version an empty dry run returns. The caller owns the `site`. */
+static int fetch_newest(struct request *request, json_t **ret_site)
+{
+    const struct site_change nothing = {.verb = SITE_SET, .flags = SITE_DRY_RUN};
+    struct site_outcome newest;
+    json_t *site = NULL;
+    struct millrace *m;
+    int code;
+
+    request->common.connect.timeout_ms = CHANGE_TIMEOUT_MS;
+    code = cli_cluster_change_send("cluster", &request->common.connect, &nothing, &newest);
+    if (code == CLI_OK)
+        code = cli_open("cluster", &request->common.connect, &m);
+    if (code != CLI_OK)
+        return code;
+    for (uint32_t waited_ms = 0; code == CLI_OK; waited_ms += MAP_POLL_MS) {
+        code = cli_cluster_nodes_fetch("cluster", m, &site);
+        if (code != CLI_OK || (uint64_t)cli_json_integer(site, "version") >= newest.version)
+            break;
+        json_decref(site);
+        if (waited_ms >= CHANGE_TIMEOUT_MS)
+            code = cli_error("cluster", CLI_FAILED,
+                             "the node has a stale site map; name another one with --node");
+        cli_sleep_ms(MAP_POLL_MS);
+    }
+    millrace_close(m);
+    if (code == CLI_OK)
+        *ret_site = site;
+    return code;
+}
+
+/* Return the ID of the member that has the address of `node`, or 0. */
+static uint64_t find_member(const json_t *site, const struct site_node *node)
+{
+    int64_t port = node->peer_port != 0 ? node->peer_port : DEFAULT_PEER_PORT;
+    const json_t *member;
+    size_t at;
+
+    json_array_foreach(json_object_get(site, "nodes"), at, member)
+    {
+        if (strcmp(cli_json_string(member, "host"), node->host) == 0 &&
+            cli_json_integer(member, "peer_port") == port)
+            return (uint64_t)cli_json_integer(member, "id");
+    }
+    return 0;
+}
+
+static bool was_used(const json_t *site, uint64_t id)
+{
+    return cli_json_find(json_object_get(site, "nodes"), "id", (int64_t)id) != NULL ||
+           cli_json_has(json_object_get(site, "retired"), (int64_t)id);
+}
+
+/* A member is left as it is, because adding it again would cancel its removal. */
+static int add_with_step(struct request *request, uint64_t step)
+{
+    struct site_node *node = &request->change.node;
+    struct site_outcome outcome = {0};
+    json_t *site = NULL;
+    int code = fetch_newest(request, &site);
+    uint64_t id = find_member(site, node);
+
+    while (was_used(site, node->id))
+        node->id += step;
+    json_decref(site);
+    if (code == CLI_OK && id == 0) {
+        id = node->id;
+        if (id > UINT16_MAX)
+            return cli_error("cluster", CLI_FAILED,
+                             "all IDs of this sequence were used; start with another ID");
+        request->change.flags |= request->dry_run ? SITE_DRY_RUN : 0;
+        code = cli_cluster_change_send("cluster", &request->common.connect, &request->change,
+                                       &outcome);
+    }
+    if (code != CLI_OK)
+        return code;
+    if (outcome.warning[0] != '\0')
+        cli_error("cluster", 0, "warning: %s", outcome.warning);
+    printf("%" PRIu64 "\n", id); /* A number is also valid JSON. */
+    return CLI_OK;
+}
+
+/* Without a member on any of the hosts, the request becomes one that changes nothing. */
+static int choose_by_hosts(struct request *request, int count, char **hosts)
+{
+    struct site_change *change = &request->change;
+    json_t *site = NULL;
+    int code = fetch_newest(request, &site);
+    const json_t *member;
+    size_t at;
+
+    json_array_foreach(json_object_get(site, "nodes"), at, member)
+    {
+        bool named = false;
+
+        for (int i = 0; i < count; i++)
+            named |= strcmp(cli_json_string(member, "host"), hosts[i]) == 0;
+        if (named && change->id_count < SITE_NODES_MAX)
+            change->ids[change->id_count++] = (uint64_t)cli_json_integer(member, "id");
+    }
+    json_decref(site);
+    if (change->id_count == 0)
+        *change = (struct site_change){.verb = SITE_SET, .flags = SITE_DRY_RUN};
+    return code;
+}
+
 /* ---- add and remove -------------------------------------------------------------------------- */
 
 static int parse_id(const char *text, uint64_t *ret_id)
@@ -194,12 +303,13 @@ int cli_cluster_change_add(int argc, char **argv)
 {
     struct request request = {.change.verb = SITE_ADD};
     struct site_node *node = &request.change.node;
-    uint64_t native_port = 0, http_port = 0, peer_port = 0;
+    uint64_t native_port = 0, http_port = 0, peer_port = 0, step = 0;
     const char *zone = NULL;
     bool arbiter = false;
     const struct cli_option options[] = {
         CLI_CLUSTER_OPTIONS(&request.common),
         {"dry-run", .flag = &request.dry_run},
+        {"step", .number = &step, .min = 1, .max = UINT16_MAX},
         {"zone", .text = &zone},
         {"arbiter", .flag = &arbiter},
         {"native-port", .number = &native_port, .min = 1, .max = UINT16_MAX},
@@ -223,26 +333,30 @@ int cli_cluster_change_add(int argc, char **argv)
     node->http_port = (uint16_t)http_port;
     node->peer_port = (uint16_t)peer_port;
     request.change.flags = (zone != NULL ? SITE_HAS_ZONE : 0u) | (arbiter ? SITE_ARBITER : 0u);
-    return run(&request);
+    return step != 0 ? add_with_step(&request, step) : run(&request);
 }
 
 int cli_cluster_change_remove(int argc, char **argv)
 {
     struct request request = {.change.verb = SITE_REMOVE};
-    bool fewer_copies = false;
+    bool fewer_copies = false, hosts = false;
     const struct cli_option options[] = {
         CLI_CLUSTER_OPTIONS(&request.common),
         {"dry-run", .flag = &request.dry_run},
         {"fewer-copies", .flag = &fewer_copies},
+        {"hosts", .flag = &hosts},
         {0},
     };
     int code = cli_cluster_parse(options, SITE_NODES_MAX, &argc, &argv);
 
     if (code == CLI_OK && argc == 0)
-        code = cli_usage("cluster", "remove requires the ID of at least one node");
-    for (int i = 0; code == CLI_OK && i < argc; i++)
+        code = cli_usage("cluster", "remove requires the %s of at least one node",
+                         hosts ? "host" : "ID");
+    for (int i = 0; code == CLI_OK && !hosts && i < argc; i++)
         code = parse_id(argv[i], &request.change.ids[request.change.id_count++]);
     request.change.flags = fewer_copies ? SITE_FEWER_COPIES : 0;
+    if (code == CLI_OK && hosts)
+        code = choose_by_hosts(&request, argc, argv);
     return code == CLI_OK ? run(&request) : code;
 }
 
