@@ -97,7 +97,7 @@ target_link_libraries(uplink_core PUBLIC remote millrace_core yaml_files)
 # ---- The command line program -------------------------------------------------------------------
 
 # Its parts are a library for their tests.
-add_folders(millrace_cli_core cli/read cli/common cli/output cli/data cli/admin)
+add_folders(millrace_cli_core cli/read cli/common cli/output cli/data cli/admin cli/site)
 target_link_libraries(millrace_cli_core PUBLIC millrace_core payload uplink_core PkgConfig::ZLIB)
 
 # The commands that read a node's files. The library and the other commands know nothing of storage.

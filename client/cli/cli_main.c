@@ -8,6 +8,7 @@
 #include "client/cli/data/cli_data.h"
 #include "client/cli/offline/cli_offline.h"
 #include "client/cli/read/cell.h"
+#include "client/cli/site/cli_site_commands.h"
 
 static const struct {
     const char *name;
@@ -27,6 +28,7 @@ static const struct {
     {"collect", cli_collect, "collect and store system metrics of this machine"},
     {"local", cli_local, "run a site on this machine for evaluation and testing"},
     {"cluster", cli_cluster, "add and remove nodes, check fault tolerance, finalize an upgrade"},
+    {"config", cli_config, "store settings, rule files, dashboards and secrets for all nodes"},
     {"role", cli_role, "manage clients, their permissions and their rate limits"},
     {"token", cli_token, "create and revoke authentication tokens"},
     {"segment", cli_segment, "inspect segment files: info, cat, verify, salvage, discard"},

@@ -44,6 +44,7 @@ static const struct {
     {FRAME_INFLUXQL, ACCESS_READER | ACCESS_WRITER}, /* The task judges each statement. */
     {FRAME_INFLUXQL_MORE, ACCESS_READER | ACCESS_WRITER},
     {FRAME_STATUS, ACCESS_READER},
+    {FRAME_CONFIG, ACCESS_READER},   /* The meta leader checks the operation. */
     {FRAME_DATABASE, ACCESS_READER}, /* native_access_allows() checks the operation. */
 };
 

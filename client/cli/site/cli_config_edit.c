@@ -1,0 +1,177 @@
+/*
+ * cli_config_edit.c - the planners of `millrace config set`, `unset`, `put` and `drop`.
+ */
+#include <unistd.h>
+
+#include "client/cli/site/cli_config.h"
+#include "client/cli/site/cli_config_settings.h"
+#include "storage/text/quote.h"
+
+/* ---- Settings ------------------------------------------------------------------------------ */
+
+static enum err plan_set(const struct cli_config *config, void *given, struct cli_config_plan *plan)
+{
+    json_t *map = json_object();
+    enum err err = cli_config_apply_stored(plan, map);
+
+    (void)config;
+    if (err == ERR_OK && json_object_update(map, given) != 0)
+        err = err_set(ERR_NO_MEMORY, "no memory for the settings");
+    if (err == ERR_OK)
+        err = cli_config_apply_settings(plan, map);
+    json_decref(map);
+    return err;
+}
+
+/* `path` is NULL for a file with sections. */
+static enum err take_file(const char *file, const char *path, json_t *given)
+{
+    const char *name = strcmp(file, "-") == 0 ? "standard input" : file;
+    struct bytes text = {0};
+    enum err err = cli_config_load(file, &text);
+
+    if (err != ERR_OK)
+        err = err_wrap(err, "%s", name);
+    else if (path != NULL)
+        err = cli_config_settings_add(given, path, name, bytes_text(&text));
+    else
+        err = cli_config_settings_read(given, name, bytes_text(&text));
+    bytes_fini(&text);
+    return err;
+}
+
+static int take_settings(const struct cli_config *config, json_t *given)
+{
+    const char *path_of_file = NULL;
+    enum err err = ERR_OK;
+
+    if (config->count == 0 && config->file == NULL)
+        return cli_usage("config", "expected set SETTING=VALUE..., or set --file FILE");
+    for (int i = 0; i < config->count && err == ERR_OK; i++) {
+        char *word = config->words[i], *equals = strchr(word, '=');
+
+        if (equals == NULL && (config->file == NULL || path_of_file != NULL))
+            return cli_usage("config", "expected SETTING=VALUE, not \"%s\"",
+                             quote(slice_from_text(word)).text);
+        if (equals == NULL) {
+            path_of_file = word;
+            continue;
+        }
+        *equals = '\0';
+        err = cli_config_settings_add(given, word, NULL, slice_from_text(equals + 1));
+    }
+    if (err == ERR_OK && config->file != NULL)
+        err = take_file(config->file, path_of_file, given);
+    return err == ERR_OK ? CLI_OK : cli_config_failed(err);
+}
+
+int cli_config_edit_set(struct cli_config *config)
+{
+    json_t *given = json_object();
+    struct cli_config_planner planner = {DOCUMENT_SETTINGS, .plan = plan_set, .ctx = given};
+    int code = take_settings(config, given);
+
+    if (code == CLI_OK)
+        code = cli_config_apply(config, &planner);
+    json_decref(given);
+    return code;
+}
+
+static enum err plan_unset(const struct cli_config *config, void *ctx, struct cli_config_plan *plan)
+{
+    json_t *map = json_object(), *value;
+    enum err err = cli_config_apply_stored(plan, map);
+    const char *path;
+    void *next;
+
+    (void)ctx;
+    for (int i = 0; i < config->count && err == ERR_OK; i++) {
+        json_object_foreach_safe(map, next, path, value)
+        {
+            if (cli_config_settings_selects(config->words[i], path))
+                (void)json_object_del(map, path);
+        }
+    }
+    if (err == ERR_OK)
+        err = cli_config_apply_settings(plan, map);
+    json_decref(map);
+    return err;
+}
+
+int cli_config_edit_unset(struct cli_config *config)
+{
+    return cli_config_apply(config,
+                            &(struct cli_config_planner){DOCUMENT_SETTINGS, .plan = plan_unset});
+}
+
+/* ---- Documents ----------------------------------------------------------------------------- */
+
+static enum err plan_put(const struct cli_config *config, void *body, struct cli_config_plan *plan)
+{
+    enum err err = cli_config_apply_edit(plan, config->words[0], body);
+
+    if (err == ERR_OK && config->base != CONFIG_ANY_BASE)
+        plan->edits[0].base = config->base;
+    return err;
+}
+
+/* The error does not name the file, since the user may have put the secret in its place. */
+static enum err load_secret(const char *file, struct bytes *text)
+{
+    char *typed;
+
+    if (strcmp(file, "-") == 0 && isatty(STDIN_FILENO) && (typed = getpass("Secret: ")) != NULL) {
+        bytes_put_text(text, typed);
+        explicit_bzero(typed, strlen(typed));
+        return text->failed ? err_set(ERR_NO_MEMORY, "no memory for the secret") : ERR_OK;
+    }
+    if (cli_config_load(file, text) != ERR_OK)
+        return err_wrap(ERR_IO, "a secret comes from a file, or from standard input with -");
+    /* Editors and `echo` add a line end. */
+    text->size -= text->size > 0 && text->data[text->size - 1] == '\n';
+    text->size -= text->size > 0 && text->data[text->size - 1] == '\r';
+    return ERR_OK;
+}
+
+int cli_config_edit_put(struct cli_config *config)
+{
+    const char *name = config->words[0], *file = config->words[1];
+    struct bytes text = {0};
+    struct slice body;
+    struct cli_config_planner planner = {name, .plan = plan_put, .ctx = &body};
+    enum err err = documents_check_name(slice_from_text(name));
+    int code;
+
+    if (err == ERR_OK && text_starts_with(name, DOCUMENT_SECRETS))
+        err = load_secret(file, &text);
+    else if (err == ERR_OK && (err = cli_config_load(file, &text)) != ERR_OK)
+        err = err_wrap(err, "%s", strcmp(file, "-") == 0 ? "standard input" : file);
+    body = bytes_text(&text);
+    code = err == ERR_OK ? cli_config_apply(config, &planner) : cli_config_failed(err);
+    if (text.data != NULL)
+        explicit_bzero(text.data, text.capacity);
+    bytes_fini(&text);
+    return code;
+}
+
+static enum err plan_drop(const struct cli_config *config, void *ctx, struct cli_config_plan *plan)
+{
+    enum err err = ERR_OK;
+
+    (void)ctx;
+    for (int i = 0; i < config->count && err == ERR_OK; i++) {
+        const char *name = config->words[i];
+
+        err = documents_check_name(slice_from_text(name));
+        if (err == ERR_OK && cli_config_show_find(&plan->stored.documents, name) == NULL)
+            cli_error("config", 0, "note: %s", err_detail());
+        if (err == ERR_OK)
+            err = cli_config_apply_edit(plan, name, NULL);
+    }
+    return err;
+}
+
+int cli_config_edit_drop(struct cli_config *config)
+{
+    return cli_config_apply(config, &(struct cli_config_planner){"", .plan = plan_drop});
+}

@@ -1,0 +1,74 @@
+/*
+ * config_wire.h - the payloads of FRAME_CONFIG, with which clients read and change the site's
+ * documents (documents.h).
+ *
+ *    CONFIG_READ     a prefix --> a listing: the documents whose names begin with it
+ *    CONFIG_CHANGE   edits    --> an outcome
+ *
+ * RETRIES  An edit names the version of the document that it replaces. If the document has another
+ *          version, the whole change is a conflict, so neither a concurrent editor nor a delayed
+ *          retry overwrites what it has not seen. An edit whose result is already stored is no
+ *          conflict, since it may be the retry of one whose response was lost.
+ * BYTES    See "CONFIG" in docs/internals/protocol.md.
+ * Thread   Any.
+ */
+#ifndef CLIENT_COMMON_PROTOCOL_CONFIG_WIRE_H
+#define CLIENT_COMMON_PROTOCOL_CONFIG_WIRE_H
+
+#include "client/common/protocol/documents.h"
+
+/* The numbers of all enums here are sent. */
+enum config_op { CONFIG_READ = 1, CONFIG_CHANGE = 2 };
+
+enum config_flag {
+    CONFIG_HISTORY = 1, /* CONFIG_READ: add the revisions of those documents. */
+    CONFIG_DRY_RUN = 2, /* Check the change, but do not commit it. */
+    CONFIG_FORCE = 4,   /* It may weaken access or TLS, and drop a secret that is in use. */
+    CONFIG_UNDO = 8,    /* It reverts an earlier change. */
+    CONFIG_FLAGS = 15,
+};
+
+/** As the base of an edit: it replaces whatever is stored. */
+#define CONFIG_ANY_BASE UINT64_MAX
+
+struct config_edit {
+    struct document_edit edit; /* A secret's body is in clear text; the leader encrypts it. */
+    uint64_t base;             /* The document's version; 0: it does not exist. */
+};
+
+struct config_request {
+    uint8_t op, flags;
+    struct slice prefix;       /* For CONFIG_READ. */
+    struct config_edit *edits; /* For CONFIG_CHANGE. Their names differ. */
+    uint32_t count;
+};
+
+enum config_result { CONFIG_UNCHANGED, CONFIG_CHANGED, CONFIG_CONFLICT };
+
+struct config_outcome {
+    uint8_t result;   /* enum config_result; after a dry run, what it would be. */
+    uint64_t version; /* Of all documents, after the request. */
+};
+
+struct config_listing {
+    struct documents documents; /* Owned. The bodies of secrets are empty. */
+    /* The last change that `undo` does not pick or pass unasked: an undo, or a change of secrets,
+     * which have no history. 0: there is none, or the history was not requested. */
+    uint64_t barrier;
+    bool barrier_is_undo;
+};
+
+void config_wire_put_request(const struct config_request *request, struct bytes *out);
+/** Decode untrusted bytes, from which the texts are borrowed. On success, the caller frees
+ * `ret->edits`. ERR_INVALID, ERR_TOO_LARGE, ERR_NO_MEMORY. */
+MUST_CHECK enum err config_wire_get_request(struct slice bytes, struct config_request *ret);
+
+void config_wire_put_outcome(const struct config_outcome *outcome, struct bytes *out);
+/** ERR_INVALID. */
+MUST_CHECK enum err config_wire_get_outcome(struct slice bytes, struct config_outcome *ret);
+
+void config_wire_put_listing(const struct config_listing *listing, struct bytes *out);
+/** On success, the caller frees `ret->documents`. ERR_CORRUPT, ERR_NO_MEMORY. */
+MUST_CHECK enum err config_wire_get_listing(struct slice bytes, struct config_listing *ret);
+
+#endif

@@ -1,0 +1,56 @@
+#include "client/lib/client_config.h"
+
+#include "client/lib/call.h"
+#include "client/lib/client.h"
+
+static enum err on_response(void *ctx, uint16_t type, const uint8_t *payload, size_t size)
+{
+    struct bytes *response = ctx;
+
+    if (type != FRAME_CONFIG_OK)
+        return err_set(ERR_INVALID, "unexpected response of type %u to CONFIG", (unsigned)type);
+    bytes_put(response, payload, size);
+    return response->failed ? err_set(ERR_NO_MEMORY, "the site's documents") : ERR_END;
+}
+
+static enum err send_request(struct millrace *m, const struct config_request *request,
+                             struct bytes *response)
+{
+    struct call call = {.type = FRAME_CONFIG,
+                        .timeout_ns = m->timeout_ns,
+                        .on_answer = on_response,
+                        .ctx = response};
+    struct bytes payload = {0};
+
+    config_wire_put_request(request, &payload);
+    return io_call_with(m->io, &call, &payload, "a request about the site's documents");
+}
+
+enum err client_config_read(struct millrace *m, const char *prefix, bool with_history,
+                            struct config_listing *ret_listing)
+{
+    struct config_request request = {.op = CONFIG_READ,
+                                     .flags = with_history ? CONFIG_HISTORY : 0,
+                                     .prefix = slice_from_text(prefix)};
+    struct bytes response = {0};
+    enum err err = send_request(m, &request, &response);
+
+    if (err == ERR_OK)
+        err = config_wire_get_listing(bytes_text(&response), ret_listing);
+    bytes_fini(&response);
+    return err;
+}
+
+enum err client_config_change(struct millrace *m, struct config_edit *edits, uint32_t count,
+                              unsigned flags, struct config_outcome *ret_outcome)
+{
+    struct config_request request = {
+        .op = CONFIG_CHANGE, .flags = (uint8_t)flags, .edits = edits, .count = count};
+    struct bytes response = {0};
+    enum err err = send_request(m, &request, &response);
+
+    if (err == ERR_OK)
+        err = config_wire_get_outcome(bytes_text(&response), ret_outcome);
+    bytes_fini(&response);
+    return err;
+}

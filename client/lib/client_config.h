@@ -1,0 +1,27 @@
+/*
+ * client_config.h - reads and changes the site's documents, for the CLI and the gateway. It is not
+ * part of libmillrace's interface.
+ *
+ * Errors   Those of the meta leader: ERR_DENIED; ERR_VERSION: the site's feature level is too low;
+ *          ERR_INVALID, ERR_TOO_LARGE and ERR_LIMIT for a document. After ERR_TIMEOUT, a change may
+ *          or may not have been committed, and it is safe to send it again.
+ * Thread   The client's.
+ */
+#ifndef CLIENT_LIB_CLIENT_CONFIG_H
+#define CLIENT_LIB_CLIENT_CONFIG_H
+
+#include "client/common/protocol/config_wire.h"
+#include "client/millrace.h"
+
+/** Get the documents whose names begin with `prefix`, which may be a whole name or "". On success,
+ * the caller frees `ret_listing->documents` with documents_fini(). */
+MUST_CHECK enum err client_config_read(struct millrace *m, const char *prefix, bool with_history,
+                                       struct config_listing *ret_listing);
+
+/** Put and drop documents, all or none. `flags` are of enum config_flag. A conflict is an outcome,
+ * not an error. */
+MUST_CHECK enum err client_config_change(struct millrace *m, struct config_edit *edits,
+                                         uint32_t count, unsigned flags,
+                                         struct config_outcome *ret_outcome);
+
+#endif

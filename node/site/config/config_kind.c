@@ -1,0 +1,105 @@
+#include "node/site/config/config_kind.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "node/rules/evaluate/rule_file.h"
+#include "node/settings/options_yaml.h"
+#include "node/worker/node.h"
+#include "storage/text/quote.h"
+
+static enum err check_settings(struct node *node, const char *name, struct slice body)
+{
+    struct options_source source = {.options = malloc(sizeof *source.options), .name = name};
+    enum err err;
+
+    if (source.options == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory to check %s", name);
+    *source.options = node->options;
+    err = options_yaml_read(&source, body.data, body.size);
+    free(source.options);
+    return err;
+}
+
+static enum err check_rules(struct node *node, const char *name, struct slice body)
+{
+    struct rule_set *set = NULL;
+    enum err err = rule_set_new(&node->options.rules, &set);
+
+    if (err == ERR_OK)
+        err = rule_file_read(set, name, body);
+    rule_set_unref(set);
+    return err;
+}
+
+static enum err check_dashboard(struct node *node, const char *name, struct slice body)
+{
+    json_error_t error;
+    json_t *json = json_loadb(body.data, body.size, JSON_DECODE_ANY, &error);
+    enum err err = ERR_OK;
+
+    (void)node;
+    if (json == NULL)
+        err = err_set(ERR_INVALID, "%s:%d: invalid JSON: %s", name, error.line, error.text);
+    else if (!json_is_object(json))
+        err = err_set(ERR_INVALID, "%s: expected a JSON object", name);
+    json_decref(json);
+    return err;
+}
+
+static enum err check_secret(struct node *node, const char *name, struct slice body)
+{
+    (void)node;
+    (void)body;
+    return err_set(ERR_INVALID, "%s: only a site made by millrace init can store secrets", name);
+}
+
+/* A kind that ends with a slash is a prefix of names. A new kind needs only its row. */
+static const struct kind {
+    const char *name;
+    enum err (*check)(struct node *node, const char *name, struct slice body);
+} kinds[] = {
+    {DOCUMENT_SETTINGS, check_settings},
+    {"rules/", check_rules},
+    {CONFIG_KIND_DASHBOARDS, check_dashboard},
+    {DOCUMENT_SECRETS, check_secret},
+};
+
+enum { KINDS = sizeof kinds / sizeof *kinds };
+
+/* NULL: the error is set. */
+static const struct kind *find_kind(struct slice name)
+{
+    char known[ERR_DETAIL_MAX] = "";
+
+    for (size_t i = 0; i < KINDS; i++) {
+        bool is_prefix = text_has_suffix(kinds[i].name, "/");
+
+        if (is_prefix ? slice_starts_with(name, kinds[i].name) : slice_is(name, kinds[i].name))
+            return &kinds[i];
+        (void)snprintf(known + strlen(known), sizeof known - strlen(known), "%s%s%s",
+                       i == 0          ? ""
+                       : i + 1 < KINDS ? ", "
+                                       : " or ",
+                       kinds[i].name, is_prefix ? "NAME" : "");
+    }
+    (void)err_set(ERR_INVALID, "%s is of no known kind; expected %s", quote(name).text, known);
+    return NULL;
+}
+
+enum err config_kind_check_name(struct slice name)
+{
+    return find_kind(name) != NULL ? ERR_OK : ERR_INVALID;
+}
+
+enum err config_kind_check(struct node *node, struct slice name, struct slice body)
+{
+    const struct kind *kind = find_kind(name);
+    char text[DOCUMENT_NAME_MAX + 1];
+
+    if (kind == NULL)
+        return ERR_INVALID;
+    (void)snprintf(text, sizeof text, "%.*s", (int)name.size, name.data);
+    return kind->check(node, text, body);
+}

@@ -1,0 +1,114 @@
+#include "node/site/config/config_service.h"
+
+#include <stdlib.h>
+
+#include "node/site/config/config_change.h"
+#include "node/site/config/config_kind.h"
+
+struct config_service {
+    struct part part;
+    struct meta_service service;
+    struct node *node;
+};
+
+static bool may_read(const struct service_call *call, struct slice name)
+{
+    return !slice_starts_with(name, DOCUMENT_SITE) &&
+           (call->is_privileged || slice_starts_with(name, CONFIG_KIND_DASHBOARDS));
+}
+
+static bool is_listed(const struct service_call *call, struct slice prefix, const char *name)
+{
+    return strlen(name) >= prefix.size && slice_equal((struct slice){name, prefix.size}, prefix) &&
+           may_read(call, slice_from_text(name));
+}
+
+/* The listing borrows its bodies, so only its arrays are freed. */
+static enum err put_listing(const struct documents *all, const struct service_call *call,
+                            const struct config_request *read, struct bytes *out)
+{
+    static struct buf no_body;
+    uint32_t revisions = (read->flags & CONFIG_HISTORY) != 0 ? all->history_count : 0;
+    struct config_listing listing = {.documents.version = all->version};
+    struct documents *some = &listing.documents;
+
+    some->items = calloc(all->count + 1, sizeof *some->items);
+    some->history = calloc(revisions + 1, sizeof *some->history);
+    if (some->items == NULL || some->history == NULL) {
+        documents_fini(some);
+        return err_set(ERR_NO_MEMORY, "a list of the site's documents");
+    }
+    for (uint32_t i = 0; i < all->count; i++) {
+        struct document item = all->items[i];
+
+        if (text_starts_with(item.name, DOCUMENT_SECRETS))
+            item.body = &no_body;
+        if (is_listed(call, read->prefix, item.name))
+            some->items[some->count++] = item;
+    }
+    for (uint32_t i = 0; i < revisions; i++)
+        if (is_listed(call, read->prefix, all->history[i].name))
+            some->history[some->history_count++] = all->history[i];
+    if (revisions > 0)
+        config_change_barrier(all, &listing);
+    bytes_clear(out);
+    config_wire_put_listing(&listing, out);
+    free(some->items);
+    free(some->history);
+    return ERR_OK;
+}
+
+/* A reader that lists everything gets what it may read. */
+static enum err check_permission(const struct service_call *call,
+                                 const struct config_request *config)
+{
+    if (call->is_privileged || (config->op == CONFIG_READ && config->flags == 0 &&
+                                (config->prefix.size == 0 || may_read(call, config->prefix))))
+        return ERR_OK;
+    return err_set(ERR_DENIED,
+                   "this needs a node's admin socket (sudo, or --node /PATH/admin.sock), or an "
+                   "admin on a site that requires authentication");
+}
+
+static enum err serve(struct meta_service *service, const struct service_call *call,
+                      struct order_request *request)
+{
+    struct node *node = CONTAINER_OF(service, struct config_service, service)->node;
+    struct config_request config;
+    enum err err = config_wire_get_request(call->payload, &config);
+
+    if (err != ERR_OK)
+        return err;
+    err = check_permission(call, &config);
+    if (err == ERR_OK && config.op == CONFIG_CHANGE) {
+        err = config_change_serve(node, call->client, &config, request);
+    } else if (err == ERR_OK) {
+        err = put_listing(&meta_state(node->meta)->documents, call, &config, &request->answer);
+        if (err == ERR_OK)
+            err = meta_service_confirm(node->meta, request);
+    }
+    free(config.edits);
+    return err;
+}
+
+static void free_service(struct part *part)
+{
+    free(CONTAINER_OF(part, struct config_service, part));
+}
+
+enum err config_service_open(struct worker *worker)
+{
+    static const struct part_ops ops = {.free = free_service};
+    struct config_service *config;
+
+    if (worker->number != 0)
+        return ERR_OK;
+    config = calloc(1, sizeof *config);
+    if (config == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory to serve the site's documents");
+    config->node = worker->node;
+    config->service = (struct meta_service){.frame = FRAME_CONFIG, .serve = serve};
+    meta_service_add(worker->node->meta, &config->service);
+    part_add(&worker->parts, &config->part, &ops);
+    return ERR_OK;
+}
