@@ -73,6 +73,9 @@ struct millrace_feed_state {
     /* An estimate of how many stored values of the selected tables the new position skipped because
      * of `from_now`. It is 0 if there were none. */
     uint64_t skipped_values;
+    /* A restore or a recovery changes this number. Both take the position back with the rows, so a
+     * subscriber that saved another number may hold rows that the site no longer has. */
+    uint32_t generation;
 };
 
 /** Return the feed's state, which is valid until the feed is closed. A subscriber that expects to

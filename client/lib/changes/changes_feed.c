@@ -268,6 +268,7 @@ static enum err open_feed(struct millrace_feed *feed, const struct millrace_feed
     if (err == ERR_OK)
         err = client_policy_resolve(m, m->database, &feed->storage);
     feed->generation = atomic_load_explicit(&m->io->site_era, memory_order_relaxed);
+    feed->state.generation = feed->generation;
     if (err == ERR_OK && options->name != NULL) {
         struct mark_key key = key_of(feed);
 
