@@ -116,7 +116,7 @@ if(TARGET millrace_python)
 "This module writes rows, NumPy columns and data frames to a site. It returns
 the results of InfluxQL and PromQL queries as pandas frames or Arrow streams.")
     set(CPACK_DEBIAN_PYTHON_PACKAGE_DEPENDS "python3 (>= 3.11~)")
-    set(CPACK_DEBIAN_PYTHON_PACKAGE_SUGGESTS python3-pandas)
+    set(CPACK_DEBIAN_PYTHON_PACKAGE_SUGGESTS "python3-pandas, python3-pyarrow (>= 17)")
     set(CPACK_DEBIAN_PYTHON_PACKAGE_CONTROL_EXTRA
         ${CMAKE_CURRENT_SOURCE_DIR}/python/postinst ${CMAKE_CURRENT_SOURCE_DIR}/python/prerm)
 else()

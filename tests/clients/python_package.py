@@ -5,7 +5,8 @@
 
 pip builds the last commit from a git URL into a virtual environment. Then it builds a wheel of the working tree, for
 another Python that has the Arrow libraries. That is $MILLRACE_ARROW_PYTHON, or else one that micromamba installs from
-conda-forge into build/arrow-python. Both run tests/python.
+conda-forge into build/arrow-python. Both run tests/python. The export to Parquet is tested with SeaweedFS, which is
+$MILLRACE_WEED, or else installed likewise into build/seaweedfs.
 """
 import os
 import pathlib
@@ -25,22 +26,23 @@ def call(*command: object, **environment: str) -> None:
     subprocess.run(list(map(str, command)), env=os.environ | {"PYTHONPATH": ""} | environment, check=True)
 
 
-def arrow_python() -> str:
-    if "MILLRACE_ARROW_PYTHON" in os.environ:
-        return os.environ["MILLRACE_ARROW_PYTHON"]
-    folder = ROOT / "build/arrow-python"
-    if not (folder / "bin/python").exists():
+def conda_program(variable: str, folder: str, program: str, *packages: str) -> str:
+    if variable in os.environ:
+        return os.environ[variable]
+    path = ROOT / "build" / folder / "bin" / program
+    if not path.exists():
         if not shutil.which("micromamba"):
-            sys.exit("install micromamba, or set MILLRACE_ARROW_PYTHON to a Python with pytest, pandas, pyarrow, "
-                     "polars and duckdb")
-        call("micromamba", "create", "--quiet", "--yes", "--prefix", folder, "--channel", "conda-forge", "python=3.12",
-             "pytest", "pandas", "pyarrow", "polars", "python-duckdb")
-    return str(folder / "bin/python")
+            sys.exit(f"install micromamba, or set {variable} to a `{program}` with {', '.join(packages)}")
+        call("micromamba", "create", "--quiet", "--yes", "--prefix", path.parents[1], "--channel", "conda-forge",
+             *packages)
+    return str(path)
 
 
 def main() -> None:
     call(ROOT / "tests/support/install_deps.sh", "python")
-    other = arrow_python()
+    other = conda_program("MILLRACE_ARROW_PYTHON", "arrow-python", "python", "python=3.12", "pytest", "pandas",
+                          "pyarrow", "polars", "python-duckdb")
+    weed = conda_program("MILLRACE_WEED", "seaweedfs", "weed", "seaweedfs")
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         python = folder / "venv/bin/python"
@@ -52,7 +54,7 @@ def main() -> None:
         wheel, = folder.glob("millrace-*-cp311-abi3-linux_*.whl")
         call(python, *PIP, "install", *OFFLINE, "--target", folder / "wheel", wheel)
         assert all((folder / "wheel/millrace" / file).exists() for file in ("py.typed", "_native.pyi"))
-        call(other, *PYTEST, ROOT / "tests/python", PYTHONPATH=str(folder / "wheel"))
+        call(other, *PYTEST, ROOT / "tests/python", PYTHONPATH=str(folder / "wheel"), MILLRACE_WEED=weed)
 
 
 if __name__ == "__main__":

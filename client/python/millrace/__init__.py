@@ -6,6 +6,7 @@
         frame = db.query("SELECT * FROM pump WHERE time > now() - 1h").to_pandas()
 
 Results are Arrow record batches, which pyarrow, Polars and DuckDB read without a copy. NumPy and pandas are optional.
+`python3 -m millrace.parquet` exports a database to Parquet files.
 """
 from . import _native
 from ._client import Client, Counts, connect

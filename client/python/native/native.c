@@ -273,6 +273,13 @@ static PyMethodDef methods[] = {
     {"schema", native_result_schema, METH_O, NULL},
     {"batches", native_result_batches, METH_O, NULL},
     {"export", native_result_export, METH_O, NULL},
+    {"scan", native_parts_scan, METH_VARARGS, NULL},
+    {"databases", native_parts_databases, METH_O, NULL},
+    {"open_feed", native_parts_open_feed, METH_VARARGS, NULL},
+    {"catch_up", native_parts_catch_up, METH_VARARGS, NULL},
+    {"commit", native_parts_commit, METH_O, NULL},
+    {"positions", native_parts_positions, METH_O, NULL},
+    {"drop_position", native_parts_drop_position, METH_VARARGS, NULL},
     {NULL, NULL, 0, NULL},
 };
 

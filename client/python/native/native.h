@@ -4,6 +4,7 @@
  *    native.c          the module, clients and single rows
  *    native_write.c    Arrow streams and buffers into the site
  *    native_result.c   queries, their batches, and streams for other libraries
+ *    native_parts.c    change feeds and scans, for the export to Parquet
  *
  * The module uses only the stable ABI of Python 3.11 and the public headers of libmillrace. Its
  * objects are capsules, which the classes of the package wrap; _native.pyi has the signatures.
@@ -59,5 +60,13 @@ PyObject *native_result_warnings(PyObject *module, PyObject *capsule);
 PyObject *native_result_schema(PyObject *module, PyObject *capsule);
 PyObject *native_result_batches(PyObject *module, PyObject *capsule);
 PyObject *native_result_export(PyObject *module, PyObject *capsule);
+
+PyObject *native_parts_scan(PyObject *module, PyObject *args);
+PyObject *native_parts_databases(PyObject *module, PyObject *capsule);
+PyObject *native_parts_open_feed(PyObject *module, PyObject *args);
+PyObject *native_parts_catch_up(PyObject *module, PyObject *args);
+PyObject *native_parts_commit(PyObject *module, PyObject *capsule);
+PyObject *native_parts_positions(PyObject *module, PyObject *capsule);
+PyObject *native_parts_drop_position(PyObject *module, PyObject *args);
 
 #endif

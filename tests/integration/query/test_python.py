@@ -21,8 +21,8 @@ def test_python_package(tmp_path):
         # The interpreter does not free everything at exit. The unit tests of client/lib/arrow look for leaks.
         environment |= {"LD_PRELOAD": runtime[1], "ASAN_OPTIONS": "detect_leaks=0:quarantine_size_mb=16:exitcode=99"}
     must(run(PYTHON, "-B", "-m", "pytest", "-q", "--capture=sys", "-p", "no:cacheprovider",
-             "--basetemp", tmp_path / "run", ROOT / "tests/python/test_package.py", environment=environment,
-             timeout=10 * TIMEOUT))
+             "--basetemp", tmp_path / "run", ROOT / "tests/python/test_package.py",
+             ROOT / "tests/python/test_parquet_layout.py", environment=environment, timeout=10 * TIMEOUT))
 
 
 def test_c_example_of_text_queries(make_cluster):

@@ -1,0 +1,240 @@
+"""One pass of an export to Parquet.
+
+The change feed only marks partitions. Each is rewritten from a scan, and the feed's position is committed after the
+last file is durable, so a pass that dies is repeated. A row that arrives during a scan is still ahead of the position.
+
+A file may be the last copy of its rows. It loses values only if the site has the history that the export was made
+from, and retention cannot be the cause. Memory grows with the number of marked partitions, but not with their rows.
+"""
+import dataclasses
+import os
+import time
+from collections.abc import Callable
+
+from . import _native
+from ._client import Client
+from ._parquet_file import Counts, Footer, Part, RawColumn, Writer, read_footer
+from ._parquet_layout import DAY_NS, Column, ExportError, Partition, State, digest
+from ._parquet_target import STATE, Target
+
+_TIME_MIN, _TIME_MAX = -2**63, 2**63 - 1
+_REMEDY = ("The files may hold rows that the site has lost. Export to a new target to keep them, or pass --rebuild "
+           "once to make them match the site")
+
+
+@dataclasses.dataclass
+class Report:
+    written: int = 0
+    removed: int = 0
+    values: int = 0
+    warnings: list[str] = dataclasses.field(default_factory=list)  # Each is about rows that the files lack.
+
+
+def claim(target: Target, wanted: State, rebuild: bool) -> None:
+    """Take over a target, and give it a state if it is new. Wrong options do not disturb a running exporter."""
+    def load() -> State | None:
+        if (data := target.read(STATE)) is None:
+            if files := target.files():
+                raise ExportError(f"{target.location} has {files[0]} of another export, but no {STATE}: restore that "
+                                  "file, or use a new target")
+            return None
+        state = State.decode(data)
+        if (state.database, state.tag, state.only) != (wanted.database, wanted.tag, wanted.only):
+            options = [f"--db {state.database}", *[f"--table {table}" for table in state.only]]
+            options += [f"--partition-by {state.tag}"] if state.tag else []
+            raise ExportError(f"{target.location} was exported with {' '.join(options)}: use the same options, or a "
+                              "new target")
+        return state
+
+    load()
+    target.take_over()
+    state = load()
+    if state is None or rebuild:
+        target.write(STATE, dataclasses.replace(state or wanted, generation=None).encode())
+
+
+def read_retention(client: Client, database: str) -> tuple[int, int]:
+    """Return the limits of age and size. A default policy is listed under the name of its database."""
+    limits = {os.fsdecode(name): (age, size) for name, age, size in client._call(_native.databases)}
+    found = limits.get(database) or limits.get(database.rpartition("/")[0])
+    if found is None:
+        raise ExportError(f'database "{database}" does not exist, or this client may not read it: check --db')
+    if 0 < found[0] < 2 * DAY_NS:
+        raise ExportError(f'database "{database}" keeps rows for less than two days, so a day could expire before its '
+                          "file is complete: raise it with `millrace db alter --retention`")
+    return found
+
+
+class Pass:
+    """Use it once, on a target that is claimed, with a client of its own. After any exception, a new pass is safe."""
+
+    def __init__(self, client: Client, target: Target) -> None:
+        target.check_owner()
+        self._client, self._target = client, target
+        self._saved = target.read(STATE) or b""
+        self._state = State.decode(self._saved)
+        self._tag = os.fsencode(self._state.tag)
+        # A copy of the target must not move the position of the original.
+        self._position = "parquet-" + digest(os.fsencode(f"{self._state.id} {target.location}"))
+        self._generation = self._state.generation
+        self._report = Report()
+
+    def run(self, verify: bool) -> Report:
+        is_first = self._generation is None
+        self._note_retention()
+        feed = self._start_feed() if is_first else self._resume_feed()
+        changed = self._read_feed(feed)
+        self._save_state()
+        for partition in sorted(changed):
+            if not self._update(partition):
+                self._report.warnings.append(f"{self._state.path(partition)} is kept as it is, because retention may "
+                                             "have removed some of its rows from the site. It may lack late rows")
+        if verify or is_first:
+            for table in sorted(self._state.tables):
+                self._verify(table, changed, compare=not is_first)
+        self._state.generation = self._generation
+        self._save_state()
+        self._target.check_owner()
+        if _native.commit(feed) and not is_first:
+            self._report.warnings.append("retention has removed rows before they were exported: export more often")
+        return self._report
+
+    def _save_state(self) -> None:
+        if (data := self._state.encode()) != self._saved:
+            self._target.write(STATE, data)
+            self._saved = data
+
+    def _note_retention(self) -> None:
+        self._retention = read_retention(self._client, self._state.database)
+        self._state.note_retention(time.time_ns(), *self._retention)
+
+    # ---- The feed -----------------------------------------------------------------------------------------------
+
+    def _start_feed(self) -> object:
+        if self._position in self._client._call(_native.positions):
+            self._client._call(_native.drop_position, self._position)
+        feed, _, self._generation = self._client._call(_native.open_feed, self._position)
+        return feed
+
+    def _resume_feed(self) -> object:
+        """Open the position, if the site still has the history that the files were made from.
+
+        Opening creates a missing position, which would hide the loss from the next run, so the list comes first.
+        """
+        if self._position in self._client._call(_native.positions):
+            feed, is_new, generation = self._client._call(_native.open_feed, self._position)
+            if generation != self._generation:
+                raise ExportError(f"the site was restored or recovered since the last export. {_REMEDY}")
+            if not is_new:
+                return feed
+            self._client._call(_native.drop_position, self._position)
+        raise ExportError(f'database "{self._state.database}" has no position "{self._position}": it was dropped or '
+                          f"restored, its default policy has changed, or the target has moved. {_REMEDY}")
+
+    def _read_feed(self, feed: object) -> set[Partition]:
+        only = set(map(os.fsencode, self._state.only))
+        changed: set[Partition] = set()
+
+        def mark(table: bytes, rows: int, columns: list[RawColumn]) -> None:
+            if rows and (not only or table in only):
+                part = Part(table, rows, columns)
+                counts: dict[Partition, Counts] = {}
+                part.count_into(counts, self._tag)
+                changed.update(counts)
+                self._state.learn(table, part.columns)
+
+        _native.catch_up(feed, mark)
+        return changed
+
+    # ---- Files --------------------------------------------------------------------------------------------------
+
+    def _scan(self, table: bytes, partition: Partition | None, on_part: Callable[[Part], None]) -> None:
+        def deliver(_: bytes, rows: int, columns: list[RawColumn]) -> None:
+            if rows:
+                on_part(Part(table, rows, columns))
+
+        if partition is None:
+            self._client._call(_native.scan, table, b"", b"", 0, 0, deliver)
+        else:
+            start = partition.day * DAY_NS
+            self._client._call(_native.scan, table, self._tag, partition.value, max(start, _TIME_MIN),
+                               min(start + DAY_NS, _TIME_MAX), deliver)
+
+    def _footer(self, path: str) -> Footer | None:
+        """Return None if there is no such file."""
+        if (file := self._target.open(path)) is None:
+            return None
+        with file:
+            footer = read_footer(file)
+        if footer is None:
+            raise ExportError(f"{self._target.location}/{path} is corrupt, or another program has written it: move it "
+                              "away, and export with --verify")
+        return footer
+
+    def _stage(self, partition: Partition) -> Counts:
+        """Write a partition to the staged file. If its rows have columns that are newer than the feed, start over."""
+        names = self._state.tables[partition.table].columns
+        unknown: set[Column] = set()
+        counts = {partition: Counts()}
+
+        def add(part: Part) -> None:
+            unknown.update(part.columns.keys() - names.keys())
+            if not unknown:
+                writer.add(part)
+                part.count_into(counts, self._tag)
+
+        while True:
+            with self._target.stage() as stream:
+                writer = Writer(stream, partition, names)
+                try:
+                    self._scan(partition.table, partition, add)
+                    writer.finish(counts[partition])
+                finally:
+                    writer.close()
+            if not unknown:
+                return counts[partition]
+            self._state.learn(partition.table, unknown)
+            self._save_state()
+            unknown.clear()
+            counts[partition].clear()
+
+    def _update(self, partition: Partition) -> bool:
+        """Make a partition's file match the site. Returns False if retention forbids that."""
+        path = self._state.path(partition)
+        old = self._footer(path)
+        if old and self._state.must_keep(partition.day, shrinks=False):
+            return False
+        try:
+            counts = self._stage(partition)
+            shrinks = bool(old and old.counts - counts)
+            if shrinks:  # The cause may have arisen during the scan.
+                self._resume_feed()
+                self._note_retention()
+            self._state.note_retention(time.time_ns(), *self._retention)
+            if old and self._state.must_keep(partition.day, shrinks):
+                return False
+            if counts:
+                self._target.publish(path)
+                self._report.written += 1
+                self._report.values += counts.total()
+            elif old:
+                self._target.remove(path)
+                self._report.removed += 1
+            return True
+        finally:
+            self._target.discard()
+
+    def _verify(self, table: bytes, done: set[Partition], compare: bool) -> None:
+        """Update the files whose counts differ from the site's, or without `compare`, all that are not done."""
+        in_site: dict[Partition, Counts] = {}
+        in_files: dict[Partition, Counts] = {}
+        if compare:
+            self._scan(table, None, lambda part: part.count_into(in_site, self._tag))
+        done_paths = set() if compare else {self._state.path(other) for other in done if other.table == table}
+        for path in set(self._target.files(self._state.tables[table].folder)) - done_paths:
+            footer = self._footer(path)
+            if footer and footer.partition.table == table and self._state.path(footer.partition) == path:
+                in_files[footer.partition] = footer.counts
+        for partition in sorted(in_site.keys() | in_files.keys()):
+            if in_site.get(partition) != in_files.get(partition):
+                self._update(partition)

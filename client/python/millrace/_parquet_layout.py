@@ -1,0 +1,190 @@
+"""The names in an export to Parquet, and the state that keeps them stable. This module does not need pyarrow.
+
+Names and tag values are the site's bytes. A file's path depends only on the state and its partition. Once a table or a
+column has a name in the export, it keeps it, and no other gets one that differs only in case.
+"""
+import dataclasses
+import datetime
+import hashlib
+import json
+import re
+import secrets
+import unicodedata
+from collections.abc import Callable, Iterable
+from typing import NamedTuple
+
+HOUR_NS = 3600 * 10**9
+DAY_NS = 24 * HOUR_NS
+TIME, TAG, FIELD = 1, 2, 3  # As in enum millrace_kind.
+FLOAT, INTEGER, UNSIGNED, BOOLEAN, STRING = 1, 2, 3, 4, 5  # As in enum millrace_type.
+FILE_NAME = re.compile(r"millrace-[0-9a-f]{16}\.parquet")
+
+_FORMAT = 1
+_NULL_FOLDER = "__HIVE_DEFAULT_PARTITION__"
+_NAME_BYTES = 180  # File systems allow 255, which must also hold a key or a suffix.
+_OWN_COLUMNS = ("time", "time_ns", "date")
+# Readers take these folder values for numbers, dates or nulls, unless a character is escaped.
+_NOT_TEXT = re.compile(rf"[-+\d]|(null|nan|inf|infinity|epoch|{_NULL_FOLDER})\Z", re.IGNORECASE | re.ASCII)
+
+
+class ExportError(Exception):
+    """The export cannot continue until someone acts. The message says how."""
+
+    exit_code = 1
+
+
+class Partition(NamedTuple):
+    """The rows of one file. `value` is empty if they lack the partition tag, and `day` counts from 1970."""
+
+    table: bytes
+    value: bytes
+    day: int
+
+
+class Column(NamedTuple):
+    """A tag or a field. A field that returns with another type, after its table was dropped, is another column."""
+
+    name: bytes
+    kind: int
+    type: int
+
+
+def to_text(raw: bytes) -> str:
+    """Decode as queries do: what is not UTF-8 is Latin-1."""
+    try:
+        return raw.decode()
+    except UnicodeDecodeError:
+        return raw.decode("latin-1")
+
+
+def to_json_text(raw: bytes) -> str:
+    """Decode without loss, for JSON."""
+    return raw.decode(errors="surrogateescape")
+
+
+def from_json_text(text: str) -> bytes:
+    return text.encode(errors="surrogateescape")
+
+
+def escape(text: str, *, first: bool = False) -> str:
+    """Return one folder name, with the first character escaped on request.
+
+    Only ASCII is escaped, because Hive decodes each %XX as a character, but Arrow and DuckDB as a byte of UTF-8. Text
+    that is too long is cut, and ends with a hash.
+    """
+    def is_plain(at: int, char: str) -> bool:
+        return not char.isascii() or not (first and at == 0) and (
+            char.isalnum() or char in "-_" or char == "." and 0 < at < len(text) - 1)
+
+    name = "".join(char if is_plain(at, char) else f"%{ord(char):02X}" for at, char in enumerate(text))
+    if len(name.encode()) <= _NAME_BYTES:
+        return name
+    start = re.sub(r"%.?\Z", "", name.encode()[:_NAME_BYTES - 17].decode(errors="ignore"))
+    return f"{start}~{digest(text.encode())}"
+
+
+def digest(data: bytes) -> str:
+    return hashlib.sha256(data).hexdigest()[:16]
+
+
+def _fold(name: str) -> str:
+    return unicodedata.normalize("NFD", name.upper().casefold())
+
+
+def _unused(name: str, taken: Iterable[str], suffix: Callable[[int], str]) -> str:
+    folded = set(map(_fold, taken))
+    candidate, attempt = name, 0
+    while _fold(candidate) in folded:
+        attempt += 1
+        candidate = name + suffix(attempt)
+    return candidate
+
+
+@dataclasses.dataclass
+class Table:
+    folder: str
+    columns: dict[Column, str] = dataclasses.field(default_factory=dict)
+
+
+@dataclasses.dataclass
+class State:
+    """What a target remembers. It must be saved before a file uses one of its names."""
+
+    database: str
+    tag: str  # The partition tag, or empty.
+    only: list[str]  # The tables to export, or empty for all.
+    id: str = dataclasses.field(default_factory=lambda: secrets.token_hex(16))
+    generation: int | None = None  # The site's; None until the first pass, or a rebuild, is complete.
+    expired_day: int | None = None  # Retention by age has reached this day and all before it.
+    size_limited_day: int | None = None  # The last day on which the database had a size limit.
+    tables: dict[bytes, Table] = dataclasses.field(default_factory=dict)
+
+    @property
+    def key(self) -> str:
+        """The partition tag's name in paths. Not all readers decode escapes there."""
+        is_plain = re.fullmatch(r"[A-Za-z]\w{0,63}", self.tag, re.ASCII) and self.tag.lower() not in _OWN_COLUMNS
+        return self.tag if is_plain else "tag"
+
+    def learn(self, table: bytes, columns: Iterable[Column]) -> None:
+        """Give names to a table and to columns that have none yet."""
+        if table not in self.tables:
+            text = to_text(table)
+            folder = escape(text, first=text.startswith("_"))  # Readers skip folders that start with an underscore.
+            taken = (other.folder for other in self.tables.values())
+            self.tables[table] = Table(_unused(folder, taken, lambda attempt: f"~{attempt + 1}"))
+        names = self.tables[table].columns
+        reserved = [*_OWN_COLUMNS, self.key] if self.tag else _OWN_COLUMNS
+        # As in InfluxQL, a name refers to the field rather than the tag.
+        for column in sorted(set(columns) - names.keys(), key=lambda column: (-column.kind, column)):
+            kind = "_tag" if column.kind == TAG else "_field"
+            names[column] = _unused(to_text(column.name), [*reserved, *names.values()],
+                                    lambda attempt: kind if attempt == 1 else f"{kind}{attempt}")
+
+    def path(self, partition: Partition) -> str:
+        """The hash keeps files apart whose folders coincide, as on a file system that ignores case."""
+        parts = [self.tables[partition.table].folder]
+        if self.tag:
+            text = to_text(partition.value)
+            parts.append(f"{self.key}={escape(text, first=bool(_NOT_TEXT.match(text))) or _NULL_FOLDER}")
+        parts.append(f"date={datetime.date(1970, 1, 1) + datetime.timedelta(partition.day)}")
+        parts.append("millrace-" + digest(partition.table + b"\0" + partition.value) + ".parquet")
+        return "/".join(parts)
+
+    def note_retention(self, now_ns: int, retention_ns: int, retention_bytes: int) -> None:
+        """Both days only advance, because a longer retention does not bring rows back.
+
+        The site's clock may be ahead of this machine's, so a day counts as reached an hour early.
+        """
+        if retention_ns:
+            day = (now_ns + HOUR_NS - retention_ns) // DAY_NS
+            self.expired_day = day if self.expired_day is None else max(day, self.expired_day)
+        if retention_bytes:
+            self.size_limited_day = max(now_ns // DAY_NS, self.size_limited_day or 0)
+
+    def must_keep(self, day: int, shrinks: bool) -> bool:
+        """Whether an existing file may hold rows that retention has removed from the site."""
+        return (self.expired_day is not None and day <= self.expired_day
+                or shrinks and self.size_limited_day is not None and day <= self.size_limited_day)
+
+    def encode(self) -> bytes:
+        tables = {to_json_text(name): {
+            "folder": table.folder,
+            "columns": {text: [to_json_text(raw), kind, type_] for (raw, kind, type_), text in table.columns.items()}}
+            for name, table in self.tables.items()}
+        return json.dumps({"format": _FORMAT, **vars(self), "tables": tables}).encode() + b"\n"
+
+    @classmethod
+    def decode(cls, data: bytes) -> "State":
+        try:
+            members = json.loads(data)
+            if members.pop("format") != _FORMAT:
+                raise ExportError("the target was written by a later release: upgrade this package")
+            members["tables"] = {from_json_text(name): Table(table["folder"], {
+                Column(from_json_text(raw), kind, type_): text
+                for text, (raw, kind, type_) in table["columns"].items()}) for name, table in members["tables"].items()}
+            state = cls(**members)
+            if any("/" in table.folder or table.folder[:1] in "._" for table in state.tables.values()):
+                raise ValueError("a table's folder is not valid")
+            return state
+        except (ValueError, KeyError, TypeError, AttributeError) as error:
+            raise ExportError(f"_millrace/state.json is corrupt ({error}): restore it, or use a new target") from None

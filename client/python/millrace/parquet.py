@@ -1,0 +1,140 @@
+"""Keep a folder or an S3 prefix of Parquet files up to date with a database, for DuckDB, Spark and Trino."""
+import argparse
+import math
+import re
+import signal
+import sys
+import time
+from typing import TYPE_CHECKING
+
+from . import Client, Error, TimedOutError, UnavailableError, connect
+from ._parquet_layout import ExportError, State
+
+if TYPE_CHECKING:
+    from ._parquet_target import Target
+
+_PYARROW = 17  # The first release that can add to a footer after the rows are written.
+_VERIFY_SECONDS = 24 * 3600
+_EPILOG = """Credentials come from the environment: MILLRACE_TOKEN or client.conf, and AWS_ACCESS_KEY_ID with
+AWS_SECRET_ACCESS_KEY or another source of the AWS SDK. Exit codes: 0 up to date, 1 failed, 2 wrong usage,
+3 retention has kept rows out of the files, 4 another exporter uses the target."""
+
+
+def _say(text: str) -> None:
+    print("millrace.parquet: " + "".join(char if char.isprintable() else "?" for char in text), file=sys.stderr,
+          flush=True)
+
+
+def _parse(arguments: list[str] | None) -> argparse.Namespace:
+    """No message repeats an argument that could be a secret."""
+    parser = argparse.ArgumentParser("python3 -m millrace.parquet", description=__doc__, epilog=_EPILOG,
+                                     allow_abbrev=False)
+    add = parser.add_argument
+    add("target", metavar="DIR_OR_S3_URL", help="a folder, or s3://BUCKET/PREFIX")
+    add("--db", required=True, help="the database, or DATABASE/POLICY")
+    add("--table", action="append", default=[], help="export only this table; may be repeated")
+    add("--partition-by", metavar="TAG", default="", help="write separate files for each value of this tag")
+    add("--every", metavar="SECONDS", type=float, help="keep running, and pause so long between passes")
+    add("--verify", action="store_true",
+        help="also apply deletes and replace missing files, which reads all rows; with --every, once a day")
+    add("--rebuild", action="store_true", help="make the files match a database that was restored or created again")
+    add("--node", help="addresses or a connection string; default: $MILLRACE_NODE or client.conf")
+    add("--token-file", metavar="FILE", help="a file with the token for the site")
+    add("--s3-endpoint", metavar="URL", help="the server, if it is not AWS")
+    add("--s3-region", metavar="REGION", help="the bucket's region; default: that of the AWS configuration")
+    options, unknown = parser.parse_known_args(arguments)
+    if unknown:
+        name = re.match(r"--[a-z0-9-]+", unknown[0])
+        parser.error(f"unknown option {name[0]}" if name else "too many arguments: name one target")
+    if re.search(r"[?&;]token=|@", options.node or ""):
+        parser.error("other users can see --node: pass the token with --token-file or $MILLRACE_TOKEN")
+    is_s3 = options.target.startswith("s3://")
+    if is_s3 and not re.fullmatch(r"s3://[\w.-]+(/[^/?@]+)*/?", options.target):
+        parser.error("an S3 target is s3://BUCKET/PREFIX; credentials belong in $AWS_ACCESS_KEY_ID and "
+                     "$AWS_SECRET_ACCESS_KEY")
+    if not is_s3 and (not options.target or re.match(r"\w+:/", options.target)):
+        parser.error("the target must be a folder, or start with s3://")
+    if not is_s3 and (options.s3_endpoint or options.s3_region):
+        parser.error("--s3-endpoint and --s3-region require a target that starts with s3://")
+    if options.s3_endpoint is not None and not re.fullmatch(r"https?://[^/?@]+/?", options.s3_endpoint):
+        parser.error("--s3-endpoint must be http://HOST[:PORT] or https://HOST[:PORT], without credentials")
+    if options.every is not None and not 0 < options.every <= _VERIFY_SECONDS:
+        parser.error(f"--every must be more than 0 and at most {_VERIFY_SECONDS} seconds")
+    return options
+
+
+def _require_pyarrow() -> None:
+    remedy = f"run `pip install 'pyarrow>={_PYARROW}'`, on Debian in a virtual environment with --system-site-packages"
+    try:
+        import pyarrow
+        import pyarrow.acero
+        import pyarrow.parquet
+    except ImportError as error:
+        raise ExportError(f"this command needs pyarrow ({error}): {remedy}") from None
+    if int(pyarrow.__version__.partition(".")[0]) < _PYARROW:
+        raise ExportError(f"pyarrow {pyarrow.__version__} is too old: {remedy}")
+
+
+def _connect(options: argparse.Namespace) -> Client:
+    return connect(options.node, database=options.db, token_file=options.token_file)
+
+
+def _run_pass(options: argparse.Namespace, target: "Target", verify: bool) -> int:
+    from ._parquet_export import Pass
+
+    with _connect(options) as client:
+        report = Pass(client, target).run(verify)
+    for warning in report.warnings:
+        _say(warning)
+    if report.written or report.removed or options.every is None:
+        print(f"files written: {report.written}, removed: {report.removed}; values written: {report.values}",
+              flush=True)
+    return 3 if report.warnings else 0
+
+
+def _export(options: argparse.Namespace) -> int:
+    from ._parquet_export import claim, read_retention
+    from ._parquet_target import Target
+
+    with _connect(options) as client:  # A mistyped database must not end up in the state of a new target.
+        read_retention(client, options.db)
+    target = Target(options.target, options.s3_endpoint, options.s3_region)
+    claim(target, State(options.db, options.partition_by, sorted(set(options.table))), options.rebuild)
+    if options.every is None:
+        return _run_pass(options, target, options.verify)
+    verified = -math.inf
+    while True:
+        verify = options.verify and time.monotonic() - verified >= _VERIFY_SECONDS
+        try:
+            _run_pass(options, target, verify)
+            verified = time.monotonic() if verify else verified
+        except (Error, OSError) as error:
+            if isinstance(error, Error) and not isinstance(error, UnavailableError | TimedOutError):
+                raise
+            _say(f"{error}; trying again in {options.every:g} s")
+        time.sleep(options.every)
+
+
+def main(arguments: list[str] | None = None) -> int:
+    """Run the command, and return its exit code."""
+    options = _parse(arguments)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        _require_pyarrow()
+        return _export(options)
+    except ExportError as error:
+        _say(str(error))
+        return error.exit_code
+    except Error as error:
+        _say(str(error))
+    except OSError as error:
+        _say(f"cannot update {options.target}: {error}")
+    except KeyboardInterrupt:
+        if options.every is not None:
+            return 0
+        _say("interrupted; the next run completes the export")
+    return 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,309 @@
+"""python3 -m millrace.parquet, read by DuckDB and pyarrow. $MILLRACE_WEED or the PATH has SeaweedFS's `weed`."""
+import contextlib
+import json
+import os
+import random
+import re
+import shutil
+import struct
+import subprocess
+import sys
+import time
+import urllib.parse
+
+import duckdb
+import pyarrow as pa
+import pyarrow.dataset
+import pyarrow.fs
+import pyarrow.parquet as pq
+import pytest
+
+import millrace
+from harness import BIN, ROOT, TIMEOUT, Cluster, millrace as cli, must, release_ports, reserve_ports, wait_until
+from millrace import _parquet_export
+from millrace._parquet_layout import DAY_NS as DAY, ExportError, State
+from millrace._parquet_target import InUseError, Target
+
+T = 20_000 * DAY
+AWS = {"AWS_ACCESS_KEY_ID": "exporter", "AWS_SECRET_ACCESS_KEY": "not-for-logs", "AWS_EC2_METADATA_DISABLED": "true",
+       "AWS_CONFIG_FILE": os.devnull, "AWS_SHARED_CREDENTIALS_FILE": os.devnull}
+os.environ.update(AWS)
+
+
+class Lake:
+    """A target, and the command that exports to it."""
+
+    def __init__(self, address, folder, endpoint=None):
+        self.nodes, self.database = address.removeprefix("millrace://").split("/")
+        self.folder, self.endpoint = folder, endpoint
+        self.name = f"s3://lake/{self.database}" if endpoint else str(folder)
+
+    def command(self, *options):
+        s3 = ["--s3-endpoint", self.endpoint, "--s3-region", "us-east-1"] if self.endpoint else []
+        return [sys.executable, "-m", "millrace.parquet", self.name, "--node", self.nodes, "--db", self.database,
+                "--partition-by", "site", *s3, *options]
+
+    def export(self, *options, code=0, **environment):
+        done = subprocess.run(self.command(*options), capture_output=True, text=True, timeout=4 * TIMEOUT,
+                              env=os.environ | environment)
+        assert done.returncode == code and "Traceback" not in done.stderr, done.stderr
+        return done.stdout + done.stderr
+
+    @contextlib.contextmanager
+    def running(self):
+        with subprocess.Popen(self.command("--every", "0.05"), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                              text=True) as process:
+            try:
+                yield process
+            finally:
+                process.kill()
+
+    @property
+    def s3(self):
+        return pyarrow.fs.S3FileSystem(endpoint_override=self.endpoint, region="us-east-1")
+
+    def rows(self, columns="time_ns, site, v", table="t"):
+        """DuckDB would have to download an extension for S3, so it reads a copy."""
+        if self.endpoint:
+            shutil.rmtree(self.folder, ignore_errors=True)
+            for info in self.s3.get_file_info(pyarrow.fs.FileSelector(self.name[5:], recursive=True)):
+                if info.is_file and info.extension == "parquet":
+                    copy = self.folder / info.path.split("/", 2)[2]
+                    copy.parent.mkdir(parents=True, exist_ok=True)
+                    copy.write_bytes(self.s3.open_input_file(info.path).read())
+        return duckdb.execute(f"SELECT {columns} FROM read_parquet(?, union_by_name = true) ORDER BY time_ns",
+                              [f"{self.folder}/{table}/**/*.parquet"]).fetchall()
+
+
+@pytest.fixture(scope="module")
+def endpoint(tmp_path_factory):
+    folder, base = tmp_path_factory.mktemp("s3"), reserve_ports(8)
+    keys = {"accessKey": AWS["AWS_ACCESS_KEY_ID"], "secretKey": AWS["AWS_SECRET_ACCESS_KEY"]}
+    (folder / "s3.json").write_text(json.dumps(
+        {"identities": [{"name": "test", "credentials": [keys], "actions": ["Admin", "Read", "Write", "List"]}]}))
+    ports = [f"-{server}.port{kind}" for server in ("s3", "master", "volume", "filer") for kind in ("", ".grpc")]
+    command = [os.environ.get("MILLRACE_WEED", "weed"), "server", "-s3", "-dir=.", "-s3.config=s3.json",
+               "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-s3.ip.bind=127.0.0.1", "-master.telemetry=false",
+               "-s3.port.iceberg=0", "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock", "-volume.max=32",
+               "-master.volumeSizeLimitMB=64", "-volume.minFreeSpace=0",
+               *[f"{flag}={base + at}" for at, flag in enumerate(ports)]]
+    url = f"http://127.0.0.1:{base}"
+
+    def has_bucket():
+        with contextlib.suppress(OSError):
+            s3 = pyarrow.fs.S3FileSystem(endpoint_override=url, region="us-east-1", allow_bucket_creation=True)
+            s3.create_dir("lake")
+            with s3.open_output_stream("lake/ready") as stream:
+                return stream.write(b"yes")
+
+    with open(folder / "log", "w") as log, subprocess.Popen(command, cwd=folder, stdout=log, stderr=log) as server:
+        try:
+            wait_until(has_bucket, "SeaweedFS stores a file", timeout=3 * TIMEOUT)
+            yield url
+        finally:
+            server.kill()
+    release_ports(base)
+
+
+@pytest.fixture
+def lake(address, tmp_path):
+    return Lake(address, tmp_path / "lake")
+
+
+@pytest.fixture(params=["folder", "s3"])
+def any_lake(request, address, tmp_path):
+    return Lake(address, tmp_path / "lake", request.getfixturevalue("endpoint") if request.param == "s3" else None)
+
+
+def test_duckdb_equals_influxql_after_late_rows_deletes_and_kills(db, any_lake):
+    lake, rng, count = any_lake, random.Random(1), 60_000
+    db.write_columns("t", [T + n * (3 * DAY // count) for n in range(count)], {"v": list(range(count))},
+                     {"site": ["ab"[n % 2] for n in range(count)]})
+    assert "written: 6," in lake.export()
+    db.write_lines(f't,site=a v=-1i {T}\nt,site=c new="x" {T - DAY}')
+    assert "written: 2," in lake.export()
+    for turn in range(4):
+        with lake.running() as process:
+            db.write_lines(f"t,site=a v={turn}i {T}")
+            assert "written" in process.stdout.readline()
+            db.write_lines("\n".join(f"t,site={site} v={turn}i {T + day * DAY + 7}" for site in "ab"
+                                     for day in range(3)))
+            time.sleep(rng.uniform(0.03, 0.15))
+        assert len(lake.rows()) >= count  # Every file is whole.
+    lake.export()
+    db.query(f"DELETE FROM t WHERE site = 'b' AND time >= {T + DAY + DAY // 2}")
+    assert "written: 1, removed: 1" in lake.export("--verify")
+    assert "written: 0, removed: 0" in lake.export("--verify")
+    assert sorted(lake.rows("time_ns, site, v, new"), key=repr) == sorted(
+        db.query("SELECT site, v, new FROM t"), key=repr)
+
+
+def test_values_are_exact(db, lake):
+    db.write_lines(b't,site=a,x=tag x=1i,u=18446744073709551615u,b=true,X=-9223372036854775808i,date=2 -1\n'
+                   b't,site=a b=false,s="" -9223372036854775806\nt,site=a b=false 9223372036854775806\n'
+                   b"t,site=a b=true 1234567891", precision="ns")
+    db.write("t", {"s": b"caf\xe9"}, {"site": "a", "x": "tag"}, -1, precision="ns")
+    for at, value in enumerate(("inf", "-inf", "-0.0")):
+        db.write("f", {"v": float(value)}, time=at, precision="ns")
+    db.flush()
+    lake.export()
+    assert lake.rows("time_ns, epoch_us(time), date::text, b, s") == [
+        (-2**63 + 2, -9223372036854776, "1677-09-21", False, ""), (-1, -1, "1969-12-31", True, "café"),
+        (1234567891, 1234567, "1970-01-01", True, None), (2**63 - 2, 9223372036854775, "2262-04-11", False, None)]
+    assert lake.rows("X, x_field, x_tag, u, date_field")[1] == (-2**63, 1, "tag", 2**64 - 1, 2.0)
+    assert str(lake.rows("v, site", "f")) == "[(inf, None), (-inf, None), (-0.0, None)]"
+    assert "written: 0, removed: 0" in lake.export("--verify")
+
+
+def test_nan_is_not_a_missing_value():
+    """The package writes NaN as a missing value, but other clients can store it."""
+    part = _parquet_export.Part(b"t", 2, [(b"time", 1, 2, b"\1\1", bytes(24), b""),
+                                          (b"v", 3, 1, b"\1\0", struct.pack("3d", float("nan"), 0, 0), b"")])
+    assert str(part.array(*part.columns).to_pylist()) == "[nan, None]"
+
+
+def test_readers_decode_any_name(db, lake):
+    values = ["a/b", "..", "a=b", "50%", "%41", "Köln", "köln", "東京", "a b+c", "007", "NULL", "*", "2024-01-01", "x'\"",
+              "__HIVE_DEFAULT_PARTITION__", None]
+    tables = ["t", "T", "../up", "_millrace", ".", "температура", "a=b", "長" * 80]
+    for at, value in enumerate(values):
+        db.write("t", {"v": at, "ü/. =%": 1}, {"site": value}, T + at)
+    for at, table in enumerate(tables[1:]):
+        db.write(table, {"v": at}, {"site": "007"}, T)
+    db.write("long", {"v": 1}, {"site": "/" * 200}, T)
+    db.flush()
+    lake.export()
+    state = State.decode((lake.folder / "_millrace/state.json").read_bytes())
+    assert lake.rows('site, site_tag, "ü/. =%"', state.tables[b"t"].folder) == [(value, value, 1) for value in values]
+    for at, table in enumerate(tables[1:]):
+        assert lake.rows("site, v", state.tables[table.encode()].folder) == [("007", at)]
+    assert urllib.parse.unquote(state.tables[b"../up"].folder) == "../up"
+    assert len({path.name.lower() for path in lake.folder.iterdir()}) == len(tables) + 2
+    assert lake.rows("site_tag", "long") == [("/" * 200,)]
+    table = pyarrow.dataset.dataset(lake.folder / state.tables[b"t"].folder, partitioning="hive").to_table()
+    table = table.filter(pa.compute.field("site_tag") != "__HIVE_DEFAULT_PARTITION__")  # pyarrow decodes first.
+    assert table["site"].to_pylist() == table["site_tag"].to_pylist() and len(table) == len(values) - 2
+
+
+def test_column_that_appears_after_the_feed_was_read(db, lake, monkeypatch):
+    read_feed = _parquet_export.Pass._read_feed
+    monkeypatch.setattr(_parquet_export.Pass, "_read_feed",
+                        lambda *args: (read_feed(*args), db.write_lines("t,site=a new=2 2"))[0])
+    db.write_lines("t,site=a v=1 1")
+    target = Target(lake.name, None, None)
+    _parquet_export.claim(target, State(lake.database, "site", []), rebuild=False)
+    assert _parquet_export.Pass(db, target).run(verify=False).values == 2
+    assert lake.rows("v, new") == [(1, None), (None, 2)]
+
+
+def test_file_survives_a_drop_during_the_pass(db, lake, monkeypatch):
+    db.write_lines("t,site=a v=1 1")
+    lake.export()
+    db.write_lines("t,site=a v=2 2")
+    read_feed = _parquet_export.Pass._read_feed
+    monkeypatch.setattr(_parquet_export.Pass, "_read_feed",
+                        lambda *args: (read_feed(*args), db.query(f"DROP DATABASE {lake.database}"))[0])
+    target = Target(lake.name, None, None)
+    target.take_over()
+    with pytest.raises((ExportError, millrace.NotFoundError)):
+        _parquet_export.Pass(db, target).run(verify=False)
+    assert lake.rows() == [(1, "a", 1)]
+
+
+def test_retention_never_takes_rows_from_a_file(site, db, lake):
+    def alter(*options):
+        must(site.run("db", "alter", lake.database, "--yes", *options))
+
+    now = time.time_ns()
+    db.write_lines(f"t,site=a v=1 {now - 9 * DAY}\nt,site=a v=2 {now}")
+    lake.export()
+    alter("--retention", "3d")
+    wait_until(lambda: len(db.query("SELECT v FROM t")) == 1, "the old row has expired")
+    lake.export("--verify")
+    alter("--retention", "30d", "--retention-bytes", "10GiB")
+    db.write_lines(f"t,site=b v=3 {now + 1}")
+    db.query(f"DELETE FROM t WHERE time = {now}")  # Under a size limit, this looks like retention.
+    lake.export("--verify")
+    db.write_lines(f"t,site=a v=4 {now // DAY * DAY + (now + DAY // 2) % DAY}")
+    assert "is kept as it is" in lake.export(code=3)
+    db.write_lines(f"t,site=a v=5 {now - 9 * DAY}")
+    assert "is kept as it is" in lake.export(code=3)
+    assert lake.rows("v") == [(1,), (2,), (3,)]
+    alter("--retention", "1d")
+    assert "less than two days" in lake.export(code=1)
+
+
+def test_restore_and_new_database_need_a_rebuild(tmp_path):
+    with (Cluster(tmp_path / "old", nodes=1, shards=1) as old,
+          Cluster(tmp_path / "new", nodes=1, shards=1, name="restored") as new):
+        lake = Lake(f"{old.start().natives()}/plant", tmp_path / "lake")
+        old.nodes[0].write("/write?db=plant", "t,site=a v=1 1")
+        lake.export()
+        must(old.nodes[0].run("backup", old.nodes[0].dir, tmp_path / "backup"))
+        old.nodes[0].write("/write?db=plant", "t,site=a v=2 1\nt,site=b v=3 2")
+        lake.export()
+        must(cli("restore", "--id", 1, "--cluster", new.name, "--nodes", 1, tmp_path / "backup", new.nodes[0].dir))
+        lake.nodes = new.start().natives()
+        assert "restored" in lake.export("--verify", code=1) and lake.rows("v") == [(2,), (3,)]
+        lake.export("--rebuild")
+        assert lake.rows("v") == [(1,)]
+
+        with millrace.connect(lake.nodes, database="plant", timeout=TIMEOUT) as db:
+            db.query("DROP DATABASE plant")
+            assert "does not exist" in lake.export(code=1)
+            db.query("CREATE DATABASE plant")
+        new.nodes[0].write("/write?db=plant", f't,site=c v="text" {T}')
+        for _ in range(2):
+            assert "--rebuild" in lake.export("--verify", code=1) and lake.rows("v") == [(1,)]
+        lake.export("--rebuild")
+        assert lake.rows("v, v_field") == [(None, "text")]
+
+
+def test_second_exporter_is_refused_or_takes_over(db, any_lake):
+    lake = any_lake
+    db.write_lines("t,site=a v=1 1")
+    with lake.running() as process:
+        assert "written: 1" in process.stdout.readline()
+        assert "another exporter" in lake.export(code=4)
+        process.terminate()
+        assert process.wait(TIMEOUT) == 0
+    if lake.endpoint:  # Another spelling of the endpoint has another lock, as another machine does.
+        first = Target(lake.name, lake.endpoint + "/", "us-east-1")
+        first.take_over()
+        with first.stage() as stream:
+            stream.write(b"stale")
+        lake.export()
+        assert first.read(first._staged.split("/", 2)[2]) is None
+        with pytest.raises(InUseError):
+            first.publish("t/stale")
+        assert "wrong-secret" not in lake.export(code=1, AWS_SECRET_ACCESS_KEY="wrong-secret")
+
+
+def test_files_of_others_are_left_alone(db, lake):
+    db.write_lines("t,site=a v=1 1\nother v=1 1")
+    lake.export("--table", "t")
+    assert "--table t" in lake.export(code=1)
+    own, = lake.folder.rglob("*.parquet")
+    others = [own.with_name("mine.parquet"), own.parent.parent / own.name, lake.folder / "_millrace/notes.tmp"]
+    for other in others:
+        shutil.copy(own, other)
+    own.unlink()
+    assert "written: 1" in lake.export("--table", "t", "--verify")
+    db.query("DROP MEASUREMENT t")
+    assert "removed: 1" in lake.export("--table", "t", "--verify")
+    pq.write_table(pa.table({"x": [1]}), own)
+    assert "another program" in lake.export("--table", "t", "--verify", code=1)
+    (lake.folder / "_millrace/state.json").unlink()
+    assert "another export" in lake.export("--table", "t", code=1)
+    assert all(file.exists() for file in [own, *others])
+
+
+def test_examples_of_the_manual(site, tmp_path):
+    page = (ROOT / "docs/query/parquet.md").read_text()
+    examples = re.findall(r"^```(sh|python) pyarrow\n(.*?)^```\n\n```text\n(.*?)^```\n", page, re.DOTALL | re.M)
+    environment = os.environ | {"MILLRACE_NODE": site.natives(),
+                                "PATH": f"{os.path.dirname(sys.executable)}:{BIN}:{os.environ['PATH']}"}
+    assert len(examples) == 3
+    for language, code, promised in examples:
+        command = ["sh", "-ec", code] if language == "sh" else [sys.executable, "-c", code]
+        assert subprocess.check_output(command, cwd=tmp_path, env=environment, text=True) == promised
