@@ -91,6 +91,10 @@ struct millrace_text_options {
     uint64_t lookback_ms;
 };
 
+/** Return the highest feature level that the site has reported to this client, which nodes do when
+ * it connects to them. The manual names the level that a function of InfluxQL requires. */
+MILLRACE_API uint32_t millrace_feature_level(const struct millrace *m);
+
 /**
  * Run InfluxQL statements in the client's database, and wait for the start of the response. The
  * error of a single statement is reported with its result. `options` may be NULL.

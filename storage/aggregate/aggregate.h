@@ -12,7 +12,8 @@
  *          is left out.
  * SUMS     They are exact, and rounded once at the end. So the result is the same to the bit,
  *          whatever the order of rows, blocks, shards and replicas. If a sum of integers does not
- *          fit into 64 bits, the column becomes float. For floats see aggregate_sum.h.
+ *          fit into 64 bits, the column becomes float, unless the query has `exact_sums`.
+ *          For floats see aggregate_sum.h.
  *          A digest is a sum of unsigned numbers that wraps around instead.
  * NAN      min and max skip NaN unless all values are NaN. Sums and means do not skip it. With the
  *          query's skip_nan it is no value for any aggregate.

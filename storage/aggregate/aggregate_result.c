@@ -310,18 +310,38 @@ static enum err put_tag(const struct result *result, uint32_t tag, struct column
     return err;
 }
 
+static enum err put_digits(struct column *column, struct int128 sum, uint64_t *ret_bits)
+{
+    const uint64_t low_limit = UINT64_C(10000000000000000000); /* 2^127 / 10^19 fits 64 bits. */
+    bool negative = int128_less(sum, int128_of(0));
+    char text[sizeof "-170141183460469231731687303715884105728"], *at = text + sizeof text;
+    uint64_t low;
+    uint64_t high = int128_low(
+        int128_divide_unsigned(negative ? int128_sub(int128_of(0), sum) : sum, low_limit, &low));
+
+    for (int digits = high > 0 ? 19 : 1; digits > 0 || low > 0; digits--, low /= 10)
+        *--at = (char)('0' + low % 10);
+    for (; high > 0; high /= 10)
+        *--at = (char)('0' + high % 10);
+    if (negative)
+        *--at = '-';
+    return put_text(column, (struct slice){at, (size_t)(text + sizeof text - at)}, ret_bits);
+}
+
 static enum err put_field(const struct aggregate *aggregate, const struct aggregate_field *field,
                           const struct result *result, struct columns *columns)
 {
     struct column *column = NULL;
     enum query_agg agg = aggregate->agg;
     bool exact = true, wraps = aggregate->query->agg == QUERY_DIGEST;
+    bool as_digits = aggregate->query->exact_sums && field->type != FIELD_FLOAT;
     enum err err;
 
     for (uint32_t row = 0; row < field->count && exact && agg == QUERY_SUM && !wraps; row++)
         exact = aggregate_cell_is_exact(agg, field->type, &field->cells[row]);
     err = add_column(columns, (struct slice){field->name, field->name_size}, COLUMN_FIELD,
-                     aggregate_cell_type(agg, field->type, exact), &column);
+                     as_digits ? FIELD_STRING : aggregate_cell_type(agg, field->type, exact),
+                     &column);
     for (uint32_t i = 0; i < columns->rows && err == ERR_OK; i++) {
         uint32_t row = result->rows[i];
 
@@ -330,7 +350,9 @@ static enum err put_field(const struct aggregate *aggregate, const struct aggreg
         if (!has_cell(field, row))
             continue;
         column->present[i] = 1;
-        if (column->type == FIELD_STRING)
+        if (as_digits)
+            err = put_digits(column, field->cells[row].as.sum, &column->values[i]);
+        else if (column->type == FIELD_STRING)
             err = put_text(column, field->cells[row].as.text, &column->values[i]);
         else
             column->values[i] = aggregate_cell_bits(agg, field->type, exact, &field->cells[row]);

@@ -74,6 +74,7 @@ enum err scan_decode_init(struct scan_decode *decode, const struct snapshot *sna
         .match = match,
         .columns = calloc((size_t)asked + more + 1, sizeof *decode->columns),
         .column_count = asked,
+        .reader.row_name = slice_from_text(QUERY_ROW_FIELD),
         .column_capacity = asked + more + 1,
     };
     if (decode->columns == NULL)
@@ -247,26 +248,34 @@ static bool is_asked(struct scan_decode *decode, struct slice name)
     return true;
 }
 
+static void list_field(struct scan_decode *decode, uint32_t at, struct segment_field field)
+{
+    if (!has_list(decode) || is_asked(decode, field.name))
+        decode->asked[decode->asked_count++] =
+            (struct scan_field){.field = at, .column = SCAN_COLUMN_NONE, .type = field.type};
+}
+
 /* List the fields of the section that the query asks for. The list stays valid for the next
  * sections of the same table. */
 static enum err list_asked(struct scan_decode *decode)
 {
     struct section_reader *reader = &decode->reader;
     uint32_t fields = reader->section.fields;
+    bool row_field = decode->query != NULL && decode->query->row_field;
 
     if (reader->table != NULL && reader->table == decode->asked_of)
         return ERR_OK;
     decode->asked_count = 0;
     decode->asked_of = NULL;
-    if (!ARRAY_RESERVE(decode->asked, decode->asked_capacity, fields))
+    if (!ARRAY_RESERVE(decode->asked, decode->asked_capacity, fields + row_field))
         return err_set(ERR_NO_MEMORY, "scan: no memory for %" PRIu32 " fields", fields);
+    if (row_field)
+        list_field(decode, SECTION_ROW_FIELD, section_field(reader, SECTION_ROW_FIELD));
     for (uint32_t i = 0; i < fields; i++) {
         struct segment_field field = section_field(reader, i);
 
-        if (has_list(decode) && !is_asked(decode, field.name))
-            continue;
-        decode->asked[decode->asked_count++] =
-            (struct scan_field){.field = i, .column = SCAN_COLUMN_NONE, .type = field.type};
+        if (!row_field || !slice_equal(field.name, reader->row_name))
+            list_field(decode, i, field);
     }
     decode->asked_of = reader->table;
     return ERR_OK;

@@ -227,7 +227,7 @@ static bool is_plain(const struct scan_last *last)
     const struct query *query = decode->query;
 
     if (query->field_count == 0 || last->slots * query->field_count > VALUES_FEW ||
-        decode->snapshot->tombstone_count > 0)
+        decode->snapshot->tombstone_count > 0 || query->row_field)
         return false;
     for (uint32_t i = 0; i < query->field_count; i++)
         if (shown_name_has_sign(query->fields[i]))

@@ -190,6 +190,8 @@ enum err scan_packed_add(struct scan_packed *packed, struct aggregate *into,
     enum err err;
 
     *ret_done = false;
+    if (at == SECTION_ROW_FIELD)
+        return ERR_OK;
     if (!is_sum && (of.type == FIELD_STRING || (agg != QUERY_MIN && agg != QUERY_MAX)))
         return ERR_OK;
     err = section_packed(reader, at, &values);

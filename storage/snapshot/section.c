@@ -108,6 +108,7 @@ enum err section_open_table(struct section_reader *reader, const struct snapshot
     reader->table = NULL;
     reader->count = 0;
     reader->masked = 0;
+    reader->has_row_stats = false;
     reader->source = source;
     reader->series = series;
     return source->segment != NULL ? open_group(reader) : open_block(reader, table);
@@ -157,12 +158,40 @@ void section_go(struct section_reader *reader, uint32_t at)
         go_in_group(reader);
 }
 
+/* ---- The field that every row has ---------------------------------------------------------- */
+
+static const struct segment_stats *find_row_stats(struct section_reader *reader)
+{
+    for (uint32_t i = 0; i < reader->count && !reader->has_row_stats; i++)
+        reader->row_stats[i] =
+            (struct segment_stats){.count = (uint16_t)reader->cursor.chunks[i].rows,
+                                   .sum_form = SEGMENT_SUM_NONE,
+                                   .min = true,
+                                   .max = true,
+                                   .first = true,
+                                   .last = true};
+    reader->has_row_stats = true;
+    return &reader->row_stats[reader->at];
+}
+
+static enum err read_row_field(uint32_t first, uint32_t end, uint8_t *present, uint64_t *values,
+                               const char **ret_strings)
+{
+    memset(present + first, 1, end - first);
+    for (uint32_t row = first; row < end; row++)
+        values[row] = true;
+    *ret_strings = NULL;
+    return ERR_OK;
+}
+
 /* ---- Columns ------------------------------------------------------------------------------- */
 
 struct segment_field section_field(const struct section_reader *reader, uint32_t field)
 {
     const struct block_field *own;
 
+    if (field == SECTION_ROW_FIELD)
+        return (struct segment_field){reader->row_name, FIELD_BOOL};
     CHECK(field < reader->section.fields);
     if (reader->block == NULL)
         return reader->cursor.table->fields[field];
@@ -172,10 +201,15 @@ struct segment_field section_field(const struct section_reader *reader, uint32_t
 
 enum err section_values(struct section_reader *reader, uint32_t field, uint32_t *ret_values)
 {
-    uint32_t hidden = section_mask_count(reader, field);
     const struct segment_stats *stats;
+    uint32_t hidden;
     enum err err;
 
+    if (field == SECTION_ROW_FIELD) {
+        *ret_values = reader->section.rows;
+        return ERR_OK;
+    }
+    hidden = section_mask_count(reader, field);
     if (reader->block != NULL) {
         *ret_values = block_field(reader->block, reader->at, field)->values - hidden;
         return ERR_OK;
@@ -190,7 +224,10 @@ enum err section_stats(struct section_reader *reader, uint32_t field,
                        const struct segment_stats **ret_stats)
 {
     *ret_stats = NULL;
-    if (reader->block != NULL || section_mask_count(reader, field) > 0)
+    if (reader->block == NULL && field == SECTION_ROW_FIELD)
+        *ret_stats = find_row_stats(reader);
+    if (reader->block != NULL || field == SECTION_ROW_FIELD ||
+        section_mask_count(reader, field) > 0)
         return ERR_OK;
     return segment_cursor_stats(&reader->cursor, reader->at, field, ret_stats);
 }
@@ -230,6 +267,8 @@ enum err section_read_field(struct section_reader *reader, uint32_t field, uint8
 {
     enum err err;
 
+    if (field == SECTION_ROW_FIELD)
+        return read_row_field(0, reader->section.rows, present, values, ret_strings);
     if (reader->block == NULL)
         err =
             segment_cursor_field(&reader->cursor, reader->at, field, present, values, ret_strings);
@@ -267,6 +306,8 @@ enum err section_read_some_values(struct section_reader *reader, uint32_t field,
 
     if (reader->block == NULL)
         return section_read_field(reader, field, present, values, ret_strings);
+    if (field == SECTION_ROW_FIELD)
+        return read_row_field(first, end, present, values, ret_strings);
     err = block_read_some_values(reader->block, reader->at, field, first, end, present, values,
                                  ret_strings);
     return err != ERR_OK ? err : section_mask_clear(reader, field, first, end, present, values);

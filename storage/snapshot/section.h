@@ -10,6 +10,7 @@
  * the group.
  *
  * MASK     Values that a delete hides count as absent once the section is masked: section_mask.h.
+ * ROWS     Besides its stored fields, each section has SECTION_ROW_FIELD, which needs no reading.
  * TRUST    All that is read is checked before it is used. ERR_CORRUPT says what is wrong.
  * Thread   One at a time for each reader.
  */
@@ -19,6 +20,10 @@
 #include "storage/block/block_reader.h"
 #include "storage/segment/segment_cursor.h"
 #include "storage/snapshot/snapshot.h"
+
+/** The number of a boolean field that is true in every row, even in those that a mask hides. It is
+ * not among section.fields, and has no packed form. */
+#define SECTION_ROW_FIELD UINT32_MAX
 
 /** What is known of a section before anything of it is decoded. */
 struct section {
@@ -49,6 +54,11 @@ struct section_reader {
 
     struct section_mask *mask; /* Owned: section_mask.h. NULL until one is applied. */
     uint32_t masked;           /* The section that `mask` is for, plus 1; 0: none. */
+
+    struct slice row_name; /* Borrowed. A caller that reads SECTION_ROW_FIELD sets its name. */
+    /* The index of that field in the open group. It is made when it is first needed. */
+    struct segment_stats row_stats[SEGMENT_GROUP_CHUNKS];
+    bool has_row_stats;
 };
 
 /** A zeroed struct is valid. */

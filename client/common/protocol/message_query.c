@@ -27,6 +27,8 @@ enum section {
     SECTION_NAMES = 5,
     SECTION_TABLES = 6,
     SECTION_GROUPS = 7,
+    SECTION_ROW_FIELD = 8,
+    SECTION_EXACT_SUMS = 9,
 };
 
 static void put_name(const char *name, struct bytes *out)
@@ -95,6 +97,10 @@ static void put_sections(const struct query *query, struct bytes *out)
         bytes_put_u8(out, SECTION_GROUPS);
         bytes_put_u32(out, query->groups_max);
     }
+    if (query->row_field)
+        bytes_put_u8(out, SECTION_ROW_FIELD);
+    if (query->exact_sums)
+        bytes_put_u8(out, SECTION_EXACT_SUMS);
 }
 
 void message_put_query(const struct query *query, uint32_t shard, uint32_t timeout_ms,
@@ -293,6 +299,12 @@ static void get_sections(struct reader *r, struct query *query, struct bytes *ro
         case SECTION_GROUPS:
             query->groups_max = reader_u32(r);
             r->bad |= query->groups_max == 0;
+            break;
+        case SECTION_ROW_FIELD:
+            query->row_field = true;
+            break;
+        case SECTION_EXACT_SUMS:
+            query->exact_sums = true;
             break;
         default:
             r->bad = true;

@@ -80,6 +80,11 @@ enum err cursor_fail(struct millrace_cursor *cursor, enum err err)
 
 /* ---- Starting ------------------------------------------------------------------------------ */
 
+uint32_t millrace_feature_level(const struct millrace *m)
+{
+    return atomic_load_explicit(&m->io->site_level, memory_order_relaxed);
+}
+
 static enum err send_statement(struct millrace_cursor *cursor, const struct statement *statement)
 {
     struct bytes bytes = {0};
@@ -108,7 +113,7 @@ static enum err complete_statement(struct millrace *m, const struct millrace_tex
 {
     struct millrace_query named = {.about = "tables", .consistency = options->consistency};
     bool is_promql = statement->language == STATEMENT_PROMQL;
-    uint32_t level = atomic_load_explicit(&m->io->site_level, memory_order_relaxed);
+    uint32_t level = millrace_feature_level(m);
     struct query *checked = NULL;
     enum err err = query_make(m, &named, &checked);
 

@@ -81,6 +81,9 @@ static bool is_alone(const struct collect_rule *rule, const struct windows *wind
 bool collect_can_share(const struct collect_rule *a, const struct collect_rule *b,
                        const struct windows *windows)
 {
+    if (a->weights.on || b->weights.on)
+        return a->weights.on == b->weights.on && a->weights.max_age_ns == b->weights.max_age_ns &&
+               a->field.type == b->field.type && strcmp(a->field.name, b->field.name) == 0;
     return !is_alone(a, windows) && !is_alone(b, windows) &&
            (a->function == SUMMARY_INTEGRAL) == (b->function == SUMMARY_INTEGRAL);
 }

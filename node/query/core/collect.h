@@ -23,6 +23,7 @@
 
 #include "node/query/core/job.h"
 #include "storage/aggregate/summary_plan.h"
+#include "storage/scan/scan_value.h"
 
 /** A field or a tag. Numbers are cast to `type`, and values of any other type count as null. */
 struct collect_name {
@@ -31,11 +32,19 @@ struct collect_name {
     unsigned type; /* enum field_type, or 0 if it has no values. */
 };
 
+/** What time_weighted.h computes in the place of a function. */
+struct collect_weights {
+    bool on;                 /* False: the other members are not used. */
+    int64_t max_age_ns;      /* How long a value holds at most. 0: until the next one. */
+    struct scan_value state; /* The value whose time is measured. If it is null, the mean is. */
+};
+
 struct collect_rule {
     enum summary_function function;
+    struct collect_weights weights;
     struct collect_name field;
     double percent;
-    /* Positive: the unit of an integral in ns, or the number of rows to select. */
+    /* Positive: the unit of an integral or a time in ns, or the number of rows to select. */
     int64_t argument;
     const char *const *databases; /* As for row_reader_new_merged(). */
     const char *const *groups;    /* All tags that the query groups by. */

@@ -312,16 +312,17 @@ enum err held_rows_run(struct held_rows *rows, const int64_t *times_ns, uint32_t
         err = fold_rows(rows);
     if (err == ERR_OK && rows->is_direct) {
         rows->is_new_series = false;
-        return held_folds_times(&rows->folds, &rows->parts, is_new_series, times_ns, count);
+        err = held_folds_times(&rows->folds, &rows->parts, is_new_series, times_ns, count);
     }
-    if (err == ERR_OK && rows->open.rows > 0 &&
+    if (err == ERR_OK && !rows->is_direct && rows->open.rows > 0 &&
         (bytes >= BLOCK_BYTES || bytes >= rows->memory->limit / BLOCKS_MIN))
         err = end_block(rows);
-    if (err == ERR_OK)
+    if (err == ERR_OK && !rows->is_direct)
         err = add_rows(rows, times_ns, count);
     if (err != ERR_OK)
         return err;
-    memset(bits, 0, count * sizeof *bits);
+    for (uint32_t row = 0; row < count; row++)
+        bits[row] = true;
     memset(present, 1, count);
     return held_rows_column(rows, HELD_ROWS_FIELD,
                             &(struct points){FIELD_BOOL, bits, present, NULL});

@@ -23,7 +23,7 @@
 #include "storage/query/points.h"
 
 #define HELD_ROWS_DATABASE "held"
-#define HELD_ROWS_FIELD    "\xff\xfe"
+#define HELD_ROWS_FIELD    QUERY_ROW_FIELD
 #define HELD_ROWS_TAG      "\xff\xff"
 
 enum {

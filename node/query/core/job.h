@@ -127,6 +127,9 @@ struct job_env {
     /* The job appends its response. The task accounts for the memory, and removes bytes between
      * steps. */
     struct bytes out;
+    /* If not 0, so many bytes at the end of a full `out` say where the response can be resumed. The
+     * task resets it when it removes them. */
+    size_t place_size;
     uint64_t taken;     /* The bytes that the task has sent or stored so far. */
     size_t slack;       /* The bytes by which a piece may exceed JOB_PIECE. */
     uint64_t stale_ms;  /* The lag of the stalest replica that has responded. */

@@ -37,7 +37,8 @@ struct job_task {
 struct job_piece {
     struct slice bytes;
     bool last;
-    bool broken, changes; /* As in struct job_env. */
+    bool broken, changes; /* As in struct job_env, and so is the next. */
+    size_t place_size;
 };
 
 #endif

@@ -1,5 +1,7 @@
 #include "node/query/core/series_load.h"
 
+#include "node/query/core/time_weighted.h"
+
 enum { EMPTY_WINDOWS_MAX = 4 }; /* After this many, it searches for the next row. */
 
 static void end_collect(struct series_load *load, struct job_env *env)
@@ -48,7 +50,8 @@ static bool go_together(const struct series_load *load, const struct series_want
                         const struct series_want *b)
 {
     if (a->agg != b->agg || a->from_ns != b->from_ns || a->to_ns != b->to_ns ||
-        a->own_times != b->own_times || a->ignores_windows != b->ignores_windows)
+        a->own_times != b->own_times || a->ignores_windows != b->ignores_windows ||
+        (a->result == SERIES_DIGITS) != (b->result == SERIES_DIGITS))
         return false;
     return a->agg != QUERY_RAW ||
            (!load->by_rows && !a->own_times && load->source_count < SUMMARY_CALLS_MAX &&
@@ -103,6 +106,8 @@ static enum err begin_collect(struct series_load *load, struct job_env *env)
                                 .times = want->own_times,
                                 .by_rows = load->by_rows};
 
+    if (want->rule.weights.on)
+        return time_weighted_new(env, &task, &load->request, &load->collect);
     return collect_new(env, &task, &load->request, &load->collect);
 }
 
@@ -116,6 +121,7 @@ static enum err send_request(struct series_load *load, struct job_env *env, enum
     query->agg = seeks_next_row(load) ? QUERY_FIRST : load->want->agg;
     /* Timestamps also decide which of several simultaneous rows is the first or the last. */
     query->times = load->want->own_times || query->agg == QUERY_FIRST || query->agg == QUERY_LAST;
+    query->exact_sums = query->agg == QUERY_SUM && load->want->result == SERIES_DIGITS;
     query->from_ns = load->at_ns;
     query->to_ns = load->want->to_ns;
     query->every_ns = query->origin_ns = 0;
@@ -165,11 +171,16 @@ static enum err find_source(struct series_load *load, uint32_t at)
         want->overflowed |=
             want->rule.function == SUMMARY_SUM && source->values->type != want->rule.field.type;
     } else {
+        enum field_type type = want->result == SERIES_DIGITS ? FIELD_STRING : want->field->type;
+
         source->values = column_of(result, COLUMN_FIELD, want->field->name);
         if (want->own_times)
             times = column_of(result, COLUMN_TIME, want->field->name);
-        if (source->values != NULL && source->values->type != want->field->type) {
-            want->overflowed |= want->agg == QUERY_SUM && source->values->type == FIELD_FLOAT;
+        if (source->values != NULL && want->result == SERIES_TIME) {
+            source->values = column_of(result, COLUMN_TIME, want->field->name);
+        } else if (source->values != NULL && source->values->type != type) {
+            want->overflowed |= want->agg == QUERY_SUM && want->result == SERIES_VALUE &&
+                                source->values->type == FIELD_FLOAT;
             if (!want->overflowed && want->agg != QUERY_COUNT && want->agg != QUERY_MEAN)
                 return err_set(ERR_TYPE_CONFLICT,
                                "the type of field %.100s changed during the query; retry",

@@ -23,11 +23,19 @@
 #include "node/query/core/series_set.h"
 #include "storage/text/windows.h"
 
+/** Which result of an aggregate is loaded. */
+enum series_result {
+    SERIES_VALUE,
+    SERIES_TIME,   /* The timestamp of the row that QUERY_FIRST or QUERY_LAST takes. */
+    SERIES_DIGITS, /* QUERY_SUM of integers, as an exact string. */
+};
+
 /** Describes what to load into one column of the set. */
 struct series_want {
     const struct job_field *field; /* NULL leaves the column empty. */
     int64_t from_ns, to_ns;
     enum query_agg agg; /* What the shards compute. With QUERY_RAW, collect.h applies `rule`. */
+    enum series_result result;
     struct collect_rule rule;
     const uint32_t *aux; /* The set's column for each of rule.aux. */
     /* Points keep the timestamps of their rows. Otherwise they get the start of their window or,

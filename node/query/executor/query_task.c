@@ -872,6 +872,7 @@ enum err query_task_peek(const struct query_task *task, struct job_piece *piece)
     piece->bytes = (struct slice){(const char *)task->env.out.data, task->env.out.size};
     piece->last = task->with.job == NULL;
     piece->broken = task->env.broken;
+    piece->place_size = task->env.place_size;
     return ERR_OK;
 }
 
@@ -880,6 +881,7 @@ void query_task_next(struct query_task *task)
     CHECK(task->sm.now == SENDING);
     CHECK(task->with.job != NULL);
     task->env.taken += task->env.out.size;
+    task->env.place_size = 0;
     bytes_clear(&task->env.out);
     start_clock(task);
     resume(task, ERR_OK);

@@ -177,7 +177,7 @@ static enum err check_call(const struct influxql_plan *plan, const struct influx
 
     if (err != ERR_OK)
         return err;
-    if (input.transform_count > 0 || input.aggregate == INFLUXQL_AGG_INTEGRAL)
+    if (input.transform_count > 0 || input.aggregate == INFLUXQL_AGG_INTEGRAL || input.weights.on)
         return err_set(ERR_INVALID,
                        REFUSAL "cannot use %s(), which reads beyond one window: store an aggregate "
                                "such as last() or mean(), and apply %s() when you query it",
@@ -427,7 +427,8 @@ bool continuous_query_reads(const struct continuous_query *query, struct slice t
 static bool has_field(const struct influxql_expr *expr, struct slice fields)
 {
     for (; expr != NULL; expr = expr->next) {
-        if (influxql_check_is_wild(expr) || has_field(expr->first, fields) ||
+        if (influxql_check_is_wild(expr) || expr->cast == INFLUXQL_CAST_ROW ||
+            has_field(expr->first, fields) ||
             (expr->kind == INFLUXQL_NAME &&
              series_selector_set_has(fields, slice_from_text(expr->text))))
             return true;

@@ -330,8 +330,13 @@ static void read_call(struct influxql_parser *parser, struct influxql_expr *call
         name[i] = (char)(call->text[i] | ('A' <= call->text[i] && call->text[i] <= 'Z' ? 0x20 : 0));
     call->kind = INFLUXQL_CALL;
     call->text = name;
-    if (token_take(parser->token, ")"))
+    if (token_take(parser->token, ")")) {
+        if (parser->in_field && strcmp(name, "row") == 0) {
+            call->kind = INFLUXQL_NAME;
+            call->cast = INFLUXQL_CAST_ROW;
+        }
         return;
+    }
     do {
         parser->takes_months = takes_months(name);
         last = add_operand(parser, call, last, influxql_parse_expr(parser));

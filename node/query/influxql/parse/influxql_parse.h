@@ -23,6 +23,7 @@ struct influxql_parser {
     struct influxql_tree *tree;
     bool failed;
     bool takes_months; /* The call that is being read accepts 1mo and 1y. */
+    bool in_field;     /* A field of SELECT is being read. */
     uint32_t nodes, sources, depth, subqueries;
     struct influxql_expr spare; /* The dummy node that is returned after an error. */
 };

@@ -177,9 +177,13 @@ static const struct influxql_expr *find_condition(const struct influxql_expr *ex
 static struct influxql_expr *read_field(struct influxql_parser *parser)
 {
     struct token place = *parser->token;
-    struct influxql_expr *field = influxql_parse_expr(parser);
-    const struct influxql_expr *condition = parser->failed ? NULL : find_condition(field);
+    const struct influxql_expr *condition;
+    struct influxql_expr *field;
 
+    parser->in_field = true;
+    field = influxql_parse_expr(parser);
+    parser->in_field = false;
+    condition = parser->failed ? NULL : find_condition(field);
     if (condition != NULL) {
         (void)err_set(ERR_INVALID, "invalid operator %s in SELECT clause",
                       influxql_tree_op_name(condition->op));

@@ -131,7 +131,9 @@ static void put_expr(struct influxql_shown *shown, const struct influxql_expr *e
     case INFLUXQL_NAME:
     case INFLUXQL_WILDCARD:
         put_between(shown, "", expr->kind == INFLUXQL_NAME ? expr->text : "*");
-        if (expr->cast != INFLUXQL_CAST_NONE)
+        if (expr->cast == INFLUXQL_CAST_ROW)
+            put(shown, "()");
+        else if (expr->cast != INFLUXQL_CAST_NONE)
             put(shown, "::%s", influxql_tree_cast_name(expr->cast));
         break;
     case INFLUXQL_CALL:

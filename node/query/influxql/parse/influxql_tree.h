@@ -70,8 +70,13 @@ enum influxql_op {
 };
 
 /** The cast after `::` is one of these, or an enum field_type, whose values lie between the first
- * two. */
-enum { INFLUXQL_CAST_NONE = 0, INFLUXQL_CAST_FIELD = FIELD_TYPE_END, INFLUXQL_CAST_TAG };
+ * two. Among the fields of SELECT, row() becomes the name "row" with INFLUXQL_CAST_ROW. */
+enum {
+    INFLUXQL_CAST_NONE = 0,
+    INFLUXQL_CAST_FIELD = FIELD_TYPE_END,
+    INFLUXQL_CAST_TAG,
+    INFLUXQL_CAST_ROW
+};
 
 struct influxql_expr {
     enum influxql_expr_kind kind;

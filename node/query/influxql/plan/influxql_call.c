@@ -21,6 +21,11 @@ static const struct function {
     {"first", 1, 1, FIELD_STRING, .aggregate = INFLUXQL_AGG_FIRST},
     {"last", 1, 1, FIELD_STRING, .aggregate = INFLUXQL_AGG_LAST},
     {"spread", 1, 1, FIELD_UINT, .aggregate = INFLUXQL_AGG_SPREAD},
+    {"exact_sum", 1, 1, FIELD_UINT, .aggregate = INFLUXQL_AGG_EXACT_SUM},
+    {"first_time", 1, 1, FIELD_STRING, .aggregate = INFLUXQL_AGG_FIRST_TIME},
+    {"last_time", 1, 1, FIELD_STRING, .aggregate = INFLUXQL_AGG_LAST_TIME},
+    {"time_weighted_mean", 1, 2, FIELD_BOOL, .aggregate = INFLUXQL_AGG_TIME_WEIGHTED_MEAN},
+    {"time_in_state", 2, 4, FIELD_STRING, .aggregate = INFLUXQL_AGG_TIME_IN_STATE},
     {"distinct", 1, 1, FIELD_STRING, .aggregate = INFLUXQL_AGG_DISTINCT},
     {"median", 1, 1, FIELD_UINT, .aggregate = INFLUXQL_AGG_MEDIAN},
     {"mode", 1, 1, FIELD_STRING, .aggregate = INFLUXQL_AGG_MODE},
@@ -188,7 +193,7 @@ static enum err read_top(const struct influxql_expr *call, struct influxql_input
     input->unique = argument;
     input->unique_count = call->count - 2;
     for (; argument->next != NULL; argument = argument->next) {
-        if (argument->kind != INFLUXQL_NAME)
+        if (argument->kind != INFLUXQL_NAME || argument->cast == INFLUXQL_CAST_ROW)
             return err_set(ERR_INVALID, "only fields or tags are allowed in %s(), found %s",
                            call->text, influxql_tree_show(argument).text);
     }
@@ -204,11 +209,59 @@ static enum err read_top(const struct influxql_expr *call, struct influxql_input
     return ERR_OK;
 }
 
+/* Read an optional argument, which leaves *ret_ns unchanged if it is NULL. */
+static enum err read_duration(const struct influxql_expr *call,
+                              const struct influxql_expr *argument, const char *what,
+                              int64_t *ret_ns)
+{
+    uint64_t bits;
+
+    if (argument == NULL)
+        return ERR_OK;
+    if (influxql_call_constant(argument, &bits) != INFLUXQL_TYPE_DURATION || (int64_t)bits <= 0)
+        return err_set(ERR_INVALID, "the %s of %s() must be a positive duration, got %s", what,
+                       call->text, influxql_tree_show(argument).text);
+    *ret_ns = (int64_t)bits;
+    return ERR_OK;
+}
+
+static enum err read_state(const struct influxql_expr *call, struct influxql_input *input)
+{
+    const struct influxql_expr *state = call->first->next, *unit = state->next;
+    struct scan_value *value = &input->weights.state;
+    enum err err;
+
+    if (influxql_check_is_wild(call->first))
+        return err_set(ERR_INVALID, "expected field argument in time_in_state()");
+    value->type = influxql_call_constant(state, &value->bits);
+    if (value->type == 0 || value->type == INFLUXQL_TYPE_DURATION ||
+        (value->type == FIELD_STRING && state->kind != INFLUXQL_TEXT))
+        return err_set(ERR_INVALID,
+                       "the state of time_in_state() must be a number, a boolean or a string in "
+                       "single quotes, got %s",
+                       influxql_tree_show(state).text);
+    if (value->type == FIELD_STRING) {
+        value->text = state->text;
+        value->size = (uint32_t)strlen(state->text);
+    }
+    input->argument = NS_PER_S;
+    err = read_duration(call, unit, "unit", &input->argument);
+    if (err != ERR_OK || unit == NULL)
+        return err;
+    return read_duration(call, unit->next, "maximum age", &input->weights.max_age_ns);
+}
+
 static enum err read_aggregate(const struct influxql_expr *call, struct influxql_input *input)
 {
     uint64_t bits;
     unsigned type;
 
+    input->weights.on = input->aggregate == INFLUXQL_AGG_TIME_WEIGHTED_MEAN ||
+                        input->aggregate == INFLUXQL_AGG_TIME_IN_STATE;
+    if (input->aggregate == INFLUXQL_AGG_TIME_WEIGHTED_MEAN)
+        return read_duration(call, call->first->next, "maximum age", &input->weights.max_age_ns);
+    if (input->aggregate == INFLUXQL_AGG_TIME_IN_STATE)
+        return read_state(call, input);
     if (input->aggregate >= INFLUXQL_AGG_TOP)
         return read_top(call, input);
     if (input->aggregate == INFLUXQL_AGG_SAMPLE)
@@ -298,6 +351,8 @@ bool influxql_call_takes(const char *name, unsigned type)
 {
     const struct function *function = find(name);
 
+    if (function != NULL && function->aggregate == INFLUXQL_AGG_EXACT_SUM && type == FIELD_FLOAT)
+        return false;
     return type <= (function ? function->type_max : FIELD_UINT);
 }
 
@@ -315,8 +370,12 @@ unsigned influxql_call_type(const struct influxql_input *input)
 {
     const unsigned floats = 1 << INFLUXQL_AGG_MEAN | 1 << INFLUXQL_AGG_MEDIAN |
                             1 << INFLUXQL_AGG_STDDEV | 1 << INFLUXQL_AGG_INTEGRAL;
+    const unsigned integers = 1 << INFLUXQL_AGG_COUNT | 1 << INFLUXQL_AGG_COUNT_DISTINCT |
+                              1 << INFLUXQL_AGG_FIRST_TIME | 1 << INFLUXQL_AGG_LAST_TIME;
 
-    if (input->aggregate == INFLUXQL_AGG_COUNT || input->aggregate == INFLUXQL_AGG_COUNT_DISTINCT)
+    if ((integers >> input->aggregate & 1) != 0)
         return FIELD_INT;
-    return (floats >> input->aggregate & 1) != 0 ? FIELD_FLOAT : input->type;
+    if (input->aggregate == INFLUXQL_AGG_EXACT_SUM)
+        return FIELD_STRING;
+    return input->weights.on || (floats >> input->aggregate & 1) != 0 ? FIELD_FLOAT : input->type;
 }

@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 
+#include "client/common/protocol/level.h"
 #include "node/query/influxql/plan/influxql_call.h"
 
 /* Counts of what the fields of a SELECT contain. */
@@ -107,6 +108,45 @@ static enum err check_group(struct influxql_plan *plan, const struct influxql_ex
 
 /* ---- Fields ---- */
 
+static enum err check_level(const struct influxql_plan *plan, const char *function)
+{
+    if (plan->with->env->level >= LEVEL_SQL)
+        return ERR_OK;
+    return err_set(ERR_VERSION,
+                   "%s() requires feature level %d, but the site is at level %u: upgrade all nodes "
+                   "to 0.8.0 or later, then run millrace cluster finalize",
+                   function, LEVEL_SQL, plan->with->env->level);
+}
+
+/* A value holds from its row on, so the rows before and between time ranges count too. */
+static enum err check_weighted(const struct influxql_plan *plan, const char *function)
+{
+    if (plan->clauses->sources->subquery != NULL)
+        return err_set(ERR_INVALID,
+                       "%s() must read a table, to find the value from before the time range: move "
+                       "it into the subquery",
+                       function);
+    for (; plan != NULL; plan = plan->outer) {
+        if (plan->where.filters_time)
+            return err_set(ERR_INVALID,
+                           "%s() requires a single time range: use a statement for each range",
+                           function);
+    }
+    return ERR_OK;
+}
+
+static enum err check_extensions(const struct influxql_plan *plan, const struct influxql_expr *call,
+                                 const struct influxql_input *input)
+{
+    enum err err = ERR_OK;
+
+    if (influxql_call_is_extension(input))
+        err = check_level(plan, call->text);
+    else if (call->first->cast == INFLUXQL_CAST_ROW)
+        err = check_level(plan, call->first->text);
+    return err == ERR_OK && input->weights.on ? check_weighted(plan, call->text) : err;
+}
+
 static enum err check_call(struct survey *survey, const struct influxql_expr *call,
                            bool may_be_wild)
 {
@@ -123,6 +163,8 @@ static enum err check_call(struct survey *survey, const struct influxql_expr *ca
                        inner->text);
     if (wild && inner->first->cast == INFLUXQL_CAST_TAG)
         return err_set(ERR_INVALID, "unable to use tag wildcard in %s()", inner->text);
+    if (err == ERR_OK)
+        err = check_extensions(survey->plan, inner, &input);
     if (err == ERR_OK && input.aggregate >= INFLUXQL_AGG_TOP) {
         if (limit > 0 && (uint64_t)input.argument > limit)
             return err_set(ERR_INVALID,
@@ -153,6 +195,8 @@ static enum err check_expr(struct survey *survey, const struct influxql_expr *ex
         return err_set(ERR_INVALID, "unable to use %s in a binary expression",
                        expr->kind == INFLUXQL_PATTERN ? "regex" : "wildcard");
     survey->names += expr->kind == INFLUXQL_NAME || influxql_check_is_wild(expr);
+    if (expr->cast == INFLUXQL_CAST_ROW)
+        return check_level(survey->plan, expr->text);
     if (expr->kind == INFLUXQL_BINARY && op == ARITH_OP_END)
         return err_set(ERR_INVALID, "the operator %s is allowed only in WHERE",
                        influxql_tree_op_name(expr->op));

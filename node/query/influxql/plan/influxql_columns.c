@@ -288,11 +288,20 @@ static void *grown(struct planner *planner, void *array, uint32_t count, size_t 
 
 /* ---- Inputs ---- */
 
+static bool is_same_state(struct scan_value a, struct scan_value b)
+{
+    if (a.type != b.type)
+        return false;
+    return a.type == FIELD_STRING ? strcmp(a.text, b.text) == 0 : a.bits == b.bits;
+}
+
 static bool is_same(const struct influxql_input *a, const struct influxql_input *b)
 {
     bool same = a->aggregate == b->aggregate && a->is_tag == b->is_tag && a->type == b->type &&
-                a->percent == b->percent && a->argument == b->argument &&
-                a->transform_count == b->transform_count && strcmp(a->name, b->name) == 0;
+                a->is_row == b->is_row && a->weights.max_age_ns == b->weights.max_age_ns &&
+                is_same_state(a->weights.state, b->weights.state) && a->percent == b->percent &&
+                a->argument == b->argument && a->transform_count == b->transform_count &&
+                strcmp(a->name, b->name) == 0;
 
     for (uint32_t i = 0; same && i < a->transform_count; i++) {
         const struct transform_rule *x = &a->transforms[i], *y = &b->transforms[i];
@@ -312,7 +321,10 @@ static void resolve(const struct planner *planner, const struct influxql_expr *l
         key = *planner->key;
     else if (leaf->cast == INFLUXQL_CAST_NONE || leaf->cast == INFLUXQL_CAST_FIELD)
         key.type = key_type(planner->keys, leaf->text);
+    else if (leaf->cast == INFLUXQL_CAST_ROW)
+        key.type = FIELD_BOOL;
     input->name = key.name;
+    input->is_row = leaf->cast == INFLUXQL_CAST_ROW;
     input->is_tag =
         key.type == INFLUXQL_CAST_TAG && may_be_tag && leaf->cast != INFLUXQL_CAST_FIELD;
     input->type = key.type != INFLUXQL_CAST_TAG ? key.type : input->is_tag ? FIELD_STRING : 0;
@@ -328,7 +340,8 @@ static enum err unsupported(const struct influxql_expr *call, const struct influ
 static enum err check_cast(const struct planner *planner, const struct influxql_expr *call,
                            const struct influxql_input *input)
 {
-    if ((input->aggregate != INFLUXQL_AGG_SUM && input->aggregate != INFLUXQL_AGG_MEAN) ||
+    if ((input->aggregate != INFLUXQL_AGG_SUM && input->aggregate != INFLUXQL_AGG_MEAN &&
+         input->aggregate != INFLUXQL_AGG_EXACT_SUM) ||
         (input->type != FIELD_INT && input->type != FIELD_UINT) ||
         key_type(planner->keys, input->name) != FIELD_FLOAT)
         return ERR_OK;
@@ -336,6 +349,18 @@ static enum err check_cast(const struct planner *planner, const struct influxql_
                    "%s() of floats that are cast to integers is not supported: omit the cast and "
                    "round the result",
                    call->text);
+}
+
+static enum err check_state(const struct influxql_expr *call, const struct influxql_input *input)
+{
+    unsigned type = input->weights.state.type;
+
+    if (type == 0 || input->type == 0 || type == input->type ||
+        (field_type_is_number(type) && field_type_is_number(input->type)))
+        return ERR_OK;
+    return err_set(ERR_INVALID, "time_in_state(): %.100s is a %s field, so it is never %s",
+                   input->name, field_type_name(input->type),
+                   influxql_tree_show(call->first->next).text);
 }
 
 static enum err read_call(const struct planner *planner, const struct influxql_expr *call,
@@ -354,7 +379,8 @@ static enum err read_call(const struct planner *planner, const struct influxql_e
         call = call->first;
     if (input->transform_count > 0 && !influxql_call_takes(call->text, influxql_call_type(input)))
         return unsupported(call, input);
-    return check_cast(planner, inner, input);
+    err = check_state(inner, input);
+    return err == ERR_OK ? check_cast(planner, inner, input) : err;
 }
 
 static enum err plan_input(struct planner *planner, const struct influxql_expr *expr,
@@ -384,6 +410,7 @@ static enum err plan_input(struct planner *planner, const struct influxql_expr *
     if (plan->inputs == NULL)
         return refused(planner);
     plan->inputs[plan->input_count++] = input;
+    plan->has_row_input |= input.is_row;
     /* top() and bottom() need these names even inside arithmetic, where they are not columns. */
     for (; input.unique_count > 0 && err == ERR_OK;
          input.unique_count--, input.unique = input.unique->next)
@@ -591,7 +618,7 @@ static enum err add_field(struct planner *planner, const struct influxql_expr *f
     if (influxql_check_is_wild(leaf))
         return each_key(planner->keys, leaf, add_key, planner);
     err = add_column(planner, field, planner->name, field->alias != NULL);
-    if (field->count <= 2)
+    if (field->count <= 2 || strcmp(field->text, "time_in_state") == 0)
         return err;
     /* The names between the field and the number of top and bottom are columns, too. */
     for (leaf = field->first->next; leaf->next != NULL && err == ERR_OK; leaf = leaf->next)

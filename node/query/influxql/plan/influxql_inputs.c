@@ -49,6 +49,8 @@ static const enum summary_function collected[] = {
     [INFLUXQL_AGG_MAX] = SUMMARY_MAX,
     [INFLUXQL_AGG_FIRST] = SUMMARY_FIRST,
     [INFLUXQL_AGG_LAST] = SUMMARY_LAST,
+    [INFLUXQL_AGG_TIME_WEIGHTED_MEAN] = SUMMARY_MEAN,
+    [INFLUXQL_AGG_TIME_IN_STATE] = SUMMARY_MEAN,
     [INFLUXQL_AGG_DISTINCT] = SUMMARY_DISTINCT,
     [INFLUXQL_AGG_COUNT_DISTINCT] = SUMMARY_COUNT_DISTINCT,
     [INFLUXQL_AGG_MEDIAN] = SUMMARY_MEDIAN,
@@ -65,7 +67,8 @@ static const enum summary_function collected[] = {
 
 static struct collect_name name_of(const struct influxql_input *input)
 {
-    return (struct collect_name){input->name, input->is_tag, input->type};
+    return (struct collect_name){input->is_row ? QUERY_ROW_FIELD : input->name, input->is_tag,
+                                 input->type};
 }
 
 /* Whether floats are cast to integers. Each must then be truncated before it is compared, which
@@ -112,6 +115,7 @@ static void want_input(const struct influxql_plan *plan, const struct influxql_i
     want->own_times = input->aggregate >= INFLUXQL_AGG_SAMPLE ||
                       (alone && plan->windows.every_ns == 0 && influxql_call_selects(input));
     want->rule = (struct collect_rule){.field = name_of(input),
+                                       .weights = input->weights,
                                        .percent = input->percent,
                                        .argument = input->argument,
                                        .groups = plan->groups,
@@ -168,6 +172,32 @@ static void set_aggregate(struct series_want *want, enum influxql_aggregate aggr
     want->rule.function = collected[aggregate];
 }
 
+/* Whether the input is another result of a plain aggregate, which only shards provide. */
+static bool is_other_result(const struct influxql_input *input)
+{
+    return input->aggregate >= INFLUXQL_AGG_EXACT_SUM && input->aggregate <= INFLUXQL_AGG_LAST_TIME;
+}
+
+static void set_other_result(struct series_want *want, enum influxql_aggregate aggregate)
+{
+    want->result = aggregate == INFLUXQL_AGG_EXACT_SUM ? SERIES_DIGITS : SERIES_TIME;
+    want->agg = aggregate == INFLUXQL_AGG_EXACT_SUM    ? QUERY_SUM
+                : aggregate == INFLUXQL_AGG_FIRST_TIME ? QUERY_FIRST
+                                                       : QUERY_LAST;
+}
+
+static enum err check_merged(const struct influxql_plan *plan, const struct influxql_input *input)
+{
+    for (uint32_t i = 0; i < plan->table_count && is_other_result(input); i++) {
+        if (plan->databases[i] != NULL)
+            return err_set(ERR_INVALID,
+                           "exact_sum(), first_time() and last_time() cannot merge the tables "
+                           "\"%.100s\" of several databases or policies: query each by itself",
+                           plan->tables[i]->name);
+    }
+    return ERR_OK;
+}
+
 bool influxql_inputs_aim(struct influxql_inputs *inputs, uint32_t table_at)
 {
     const struct influxql_plan *plan = inputs->plan;
@@ -188,6 +218,8 @@ bool influxql_inputs_aim(struct influxql_inputs *inputs, uint32_t table_at)
             *minimum = *want;
             set_aggregate(minimum++, INFLUXQL_AGG_MIN, false);
             set_aggregate(want, INFLUXQL_AGG_MAX, false);
+        } else if (is_other_result(input)) {
+            set_other_result(want, input->aggregate);
         } else {
             set_aggregate(want, input->aggregate, is_truncated(input, want->field));
         }
@@ -325,6 +357,8 @@ enum err influxql_inputs_init(struct influxql_inputs *inputs, const struct influ
 
     *inputs = (struct influxql_inputs){.plan = plan, .want_count = plan->input_count};
     for (uint32_t i = 0; i < plan->input_count; i++) {
+        if (check_merged(plan, &plan->inputs[i]) != ERR_OK)
+            return ERR_INVALID;
         inputs->want_count += plan->inputs[i].aggregate == INFLUXQL_AGG_SPREAD;
         inputs->want_count += has_start(plan, &plan->inputs[i]);
         if (plan->inputs[i].aggregate != INFLUXQL_AGG_NONE) {

@@ -21,7 +21,7 @@ struct influxql_inputs {
     struct series_join join;
 };
 
-/** Set up the columns and the join, with memory from the arena. ERR_LIMIT, ERR_BUSY,
+/** Set up the columns and the join, with memory from the arena. ERR_INVALID, ERR_LIMIT, ERR_BUSY,
  * ERR_NO_MEMORY. */
 MUST_CHECK enum err influxql_inputs_init(struct influxql_inputs *inputs,
                                          const struct influxql_plan *plan, struct arena *arena);

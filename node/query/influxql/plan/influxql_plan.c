@@ -37,6 +37,7 @@ enum err influxql_plan_query(const struct influxql_plan *plan, uint32_t table_at
     *plan->query_memory = NULL;
     *query = (struct query){.skip_nan = true, .but = plan->group_count > QUERY_TAGS_MAX};
     err = influxql_where_put(plan->with, &where, plan->tables[table_at], query, plan->query_memory);
+    query->row_field = plan->has_row_input;
     query->from_ns = plan->from_ns;
     query->to_ns = plan->to_ns;
     query->group_count = query->but ? 0 : plan->group_count;
@@ -47,8 +48,11 @@ enum err influxql_plan_query(const struct influxql_plan *plan, uint32_t table_at
 const struct job_field *influxql_plan_field(const struct influxql_input *input,
                                             const struct job_table *table)
 {
+    static const struct job_field row_field = {QUERY_ROW_FIELD, FIELD_BOOL};
     const struct job_field *field = input->is_tag ? NULL : job_schema_field(table, input->name);
 
+    if (input->is_row)
+        return &row_field;
     if (field == NULL || field->type == input->type || field->type == INFLUXQL_TYPE_MIXED)
         return field;
     return field_type_is_number(field->type) && field_type_is_number(input->type) ? field : NULL;

@@ -15,6 +15,7 @@
 #define NODE_QUERY_INFLUXQL_PLAN_INFLUXQL_PLAN_H
 
 #include "node/query/core/arena.h"
+#include "node/query/core/collect.h"
 #include "node/query/influxql/plan/influxql_where.h"
 #include "storage/query/arith.h"
 #include "storage/query/transform.h"
@@ -37,6 +38,11 @@ enum influxql_aggregate {
     INFLUXQL_AGG_FIRST,
     INFLUXQL_AGG_LAST,
     INFLUXQL_AGG_SPREAD,
+    INFLUXQL_AGG_EXACT_SUM, /* This and the next four are extensions. */
+    INFLUXQL_AGG_FIRST_TIME,
+    INFLUXQL_AGG_LAST_TIME,
+    INFLUXQL_AGG_TIME_WEIGHTED_MEAN,
+    INFLUXQL_AGG_TIME_IN_STATE,
     INFLUXQL_AGG_DISTINCT, /* This and the following need all points. */
     INFLUXQL_AGG_COUNT_DISTINCT,
     INFLUXQL_AGG_MEDIAN,
@@ -53,13 +59,16 @@ enum influxql_aggregate {
 struct influxql_input {
     const char *name;
     bool is_tag;
+    bool is_row; /* It is row(), whose field is QUERY_ROW_FIELD. */
     /* The type to which it is cast (influxql_plan_field()), or 0 if no table has it. A tag is a
      * string. */
     unsigned type;
     enum influxql_aggregate aggregate;
     double percent; /* The argument of `percentile`. */
-    /* The unit of integral() in ns, or the count of top(), bottom() and sample(). */
+    /* The unit of an integral or a time in a state, in ns, or the count of top(), bottom() and
+     * sample(). */
     int64_t argument;
+    struct collect_weights weights;
     /* The names between the field and the count of top() and bottom(), of which each combination is
      * returned once. */
     const struct influxql_expr *unique;
@@ -81,6 +90,7 @@ struct influxql_plan {
     uint32_t group_count;
     /* No input has an aggregate. Then either each has one transform, or none has any. */
     bool raw;
+    bool has_row_input; /* One of the inputs is row(). */
     struct influxql_input *inputs;
     uint32_t input_count;
     struct formula formula;
@@ -126,8 +136,8 @@ static inline bool influxql_check_is_wild(const struct influxql_expr *expr)
     return expr->kind == INFLUXQL_WILDCARD || expr->kind == INFLUXQL_PATTERN;
 }
 
-/** Initialize a query of tables[table_at] with its database, table, time range, conditions, groups
- * and skip_nan. What it points to is valid until the next call. The errors are those of
+/** Initialize a query of tables[table_at] with its database, table, time range, conditions, groups,
+ * skip_nan and row_field. What it points to is valid until the next call. The errors are those of
  * influxql_where_put(). */
 MUST_CHECK enum err influxql_plan_query(const struct influxql_plan *plan, uint32_t table_at,
                                         struct query *query);

@@ -103,7 +103,7 @@ static void list_fields(struct rows_job *job)
         job->field_count += at == job->field_count;
         job->columns[i].field = at;
     }
-    if (names_a_column && keeps_empty_rows(job))
+    if (names_a_column && keeps_empty_rows(job) && !job->plan->has_row_input)
         job->fields[job->field_count++] = HELD_ROWS_FIELD;
 }
 

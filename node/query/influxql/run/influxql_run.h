@@ -69,8 +69,8 @@ MUST_CHECK enum err influxql_into_new(const struct influxql_job *with, struct jo
  * job_memory.h. */
 MUST_CHECK enum err influxql_rows_new(const struct influxql_plan *plan, struct job **ret_job);
 
-/** Create the job for a plan with aggregates, which stays borrowed. ERR_LIMIT, ERR_BUSY,
- * ERR_NO_MEMORY. */
+/** Create the job for a plan with aggregates, which stays borrowed. ERR_INVALID, ERR_LIMIT,
+ * ERR_BUSY, ERR_NO_MEMORY. */
 MUST_CHECK enum err influxql_groups_new(const struct influxql_plan *plan, struct job **ret_job);
 
 #endif
