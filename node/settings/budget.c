@@ -117,12 +117,12 @@ static void lower_heads(struct options *options)
 }
 
 /* Packets of 1 MiB are accepted with any memory.limit. */
-static void lower_packets(struct options *options)
+uint32_t budget_packet_max(const struct options *options)
 {
-    uint64_t bytes = options->mqtt.packet_bytes, most = options->limits.inflight_bytes / 4;
+    uint64_t bytes = 16 * MIB, most = options->limits.inflight_bytes / 4;
 
     lower(&bytes, most > MIB ? most : MIB);
-    options->mqtt.packet_bytes = (uint32_t)bytes;
+    return (uint32_t)bytes;
 }
 
 void budget_apply(struct options *options)
@@ -143,7 +143,8 @@ void budget_apply(struct options *options)
     limits->connections = (uint32_t)connections;
     lower(&limits->inflight_bytes, budget_bytes(limit, BUDGET_INFLIGHT));
     lower(&limits->body_bytes, limits->inflight_bytes);
-    lower_packets(options);
+    if (options->mqtt.packet_bytes > budget_packet_max(options))
+        options->mqtt.packet_bytes = budget_packet_max(options);
     lower(&limits->query_bytes,
           budget_bytes(limit, BUDGET_RESULTS) + budget_bytes(limit, BUDGET_AGGREGATES));
 }

@@ -57,6 +57,8 @@ uint64_t budget_catalog(uint64_t limit);
 /** The name of a budget in metrics and documentation, as a static string. */
 const char *budget_name(enum budget budget);
 
+/** The highest mqtt.packet_bytes that the other settings allow. */
+uint32_t budget_packet_max(const struct options *options);
 /** Lower the settings that exceed their budgets, or what other settings allow. Valid settings stay
  * valid, and a second call changes nothing. */
 void budget_apply(struct options *options);

@@ -110,8 +110,10 @@ static enum err refuse_variable(const char *variable, size_t size)
     }
     for (i = strlen(prefix); name[i] != '\0' && name[i] != '_'; i++)
         section[i - strlen(prefix)] = (char)tolower((unsigned char)name[i]);
-    /* MILLRACE_NODE has only a section and no key. It tells clients where to connect. */
-    if (name[i] == '\0' || setting_section(section, strlen(section)) == NULL)
+    /* MILLRACE_NODE has only a section and no key. It tells clients where to connect. Variables
+     * that begin with MILLRACE_SITE were in use before there was such a section. */
+    if (name[i] == '\0' || strcmp(section, "site") == 0 ||
+        setting_section(section, strlen(section)) == NULL)
         return ERR_OK;
     return err_set(ERR_INVALID,
                    "environment: %s is not a setting of section %s (see --print-config)", name,
@@ -177,7 +179,7 @@ static enum err require(const struct options_source *source)
         if (settings[i].initial[0] == '\0' && settings[i].derived == NULL && !source->given[i])
             return err_set(ERR_INVALID, "%s is not set. %s", settings[i].path, settings[i].help);
     }
-    if (!source->nodes_given || source->options->cluster.node_count == 0)
+    if (!source->lists_given[OPTIONS_LIST_NODES] || source->options->cluster.node_count == 0)
         return err_set(ERR_INVALID,
                        "%s is not set. List the id and host of every node, including this one.",
                        nodes_path);
@@ -395,6 +397,17 @@ static enum err finish(const struct options_source *source)
         err = check_lines("tcp", &options->tcp);
     if (err == ERR_OK)
         err = check_tls(options);
+    if (err == ERR_OK)
+        err = check_sizes(options);
+    if (err == ERR_OK)
+        budget_apply(options);
+    return err;
+}
+
+enum err options_check_again(struct options *options)
+{
+    enum err err = check_ports(options);
+
     if (err == ERR_OK)
         err = check_sizes(options);
     if (err == ERR_OK)

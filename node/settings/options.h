@@ -89,8 +89,9 @@ struct options_broker {
     char user[OPTIONS_PATH_MAX];
     char password_file[OPTIONS_PATH_MAX];
     char tls_ca[OPTIONS_PATH_MAX], tls_cert[OPTIONS_PATH_MAX], tls_key[OPTIONS_PATH_MAX];
-    bool rebirth;       /* Sparkplug rebirth requests may be published to it. */
-    bool names_rebirth; /* The key is given, rather than left at its default. */
+    bool rebirth;             /* Sparkplug rebirth requests may be published to it. */
+    bool names_rebirth;       /* The key is given, rather than left at its default. */
+    uint64_t secrets_version; /* Not a setting: it changes with the stored secrets that it uses. */
 };
 
 struct options_mqtt {
@@ -119,6 +120,7 @@ struct options_alertmanager {
     char user[OPTIONS_PATH_MAX], password_file[OPTIONS_PATH_MAX], token_file[OPTIONS_PATH_MAX];
     char tls_ca[OPTIONS_PATH_MAX], tls_cert[OPTIONS_PATH_MAX], tls_key[OPTIONS_PATH_MAX];
     uint32_t timeout_ms, resend_ms;
+    uint64_t secrets_version; /* As in struct options_broker. */
 };
 
 struct options {
@@ -127,7 +129,12 @@ struct options {
         char name[OPTIONS_NAME_MAX];
         char data_dir[OPTIONS_PATH_MAX];
         char membership_file[OPTIONS_PATH_MAX + 16]; /* Has room for a suffix to any data_dir. */
+        char secrets_dir[OPTIONS_PATH_MAX];
+        bool skips_documents; /* Not a setting: --skip-documents. */
     } node;
+    struct {
+        char name[OPTIONS_PATH_MAX]; /* "": cluster.id stands for it. */
+    } site;
     struct {
         char id[OPTIONS_NAME_MAX];
         uint32_t shards;
@@ -224,6 +231,9 @@ MUST_CHECK enum err options_load(struct options *ret_options, const char *file, 
  * memory. `name` is used in messages. */
 MUST_CHECK enum err options_parse(struct options *ret_options, const char *name, const char *text,
                                   size_t size);
+
+/** Check and lower valid settings again, after some have been replaced. ERR_INVALID. */
+MUST_CHECK enum err options_check_again(struct options *options);
 
 /** Write all settings as a YAML file, each with its comment. Loading that file gives the same
  * settings. */

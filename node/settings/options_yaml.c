@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/common/protocol/documents.h"
 #include "client/common/yaml/yaml_tree.h"
 #include "node/settings/options_mqtt.h"
 #include "node/settings/setting.h"
@@ -37,6 +38,68 @@ static enum err once(const struct walk *walk, const struct yaml_node *key, size_
                   err_set(ERR_INVALID, "%s is set twice, first on line %zu", what, *line));
     *line = key->line;
     return ERR_OK;
+}
+
+/* ---- Secrets of the stored document -------------------------------------------------------- */
+
+bool options_yaml_is_secret(const struct setting *setting)
+{
+    static const char *const keys[] = {"password_file", "token_file", "tls_ca", "tls_cert",
+                                       "tls_key"};
+    const char *dot = strchr(setting->path, '.');
+
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        if (strcmp(dot != NULL ? dot + 1 : setting->path, keys[i]) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The path of a secret's setting without the suffix _file. */
+static struct slice stored_path(const struct setting *setting)
+{
+    const char *suffix = strstr(setting->path, "_file");
+
+    return suffix != NULL ? (struct slice){setting->path, (size_t)(suffix - setting->path)}
+                          : slice_from_text(setting->path);
+}
+
+const struct setting *options_yaml_find_stored(const struct setting *table, size_t count,
+                                               struct slice path)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (options_yaml_is_secret(&table[i]) && slice_equal(stored_path(&table[i]), path))
+            return &table[i];
+    }
+    return setting_find(table, count, path.data, path.size);
+}
+
+static const struct setting *find(const struct walk *walk, const struct setting *table,
+                                  size_t count, struct slice path)
+{
+    return walk->source->secrets_dir != NULL ? options_yaml_find_stored(table, count, path)
+                                             : setting_find(table, count, path.data, path.size);
+}
+
+/* The error does not quote the value, which may be a password. */
+static enum err read_secret(struct walk *walk, const struct yaml_node *value,
+                            const struct setting *setting, void *base)
+{
+    struct slice key = stored_path(setting), name = {"", 0};
+    char path[2 * OPTIONS_PATH_MAX];
+
+    if (value->kind == YAML_MAPPING && value->count == 2 &&
+        slice_equal(value->items[0]->text, slice_from_text("secret")))
+        name = value->items[1]->text;
+    if (name.size == 0 || name.size > DOCUMENT_NAME_MAX - strlen(DOCUMENT_SECRETS) ||
+        memchr(name.data, '/', name.size) != NULL || documents_check_name(name) != ERR_OK)
+        return at(walk, value,
+                  err_set(ERR_INVALID,
+                          "stored settings contain no paths or passwords: write %.*s: {secret: "
+                          "NAME}, with a NAME of letters, digits, '.', '_' and '-'",
+                          (int)key.size, key.data));
+    (void)snprintf(path, sizeof path, "%s/%s", walk->source->secrets_dir, name.data);
+    return at(walk, value, setting_parse(setting, base, path, strlen(path)));
 }
 
 /* ---- Settings ------------------------------------------------------------------------------ */
@@ -74,6 +137,8 @@ static enum err read_list(struct walk *walk, const struct yaml_node *list,
 static enum err read_value(struct walk *walk, const struct yaml_node *value,
                            const struct setting *setting, void *base)
 {
+    if (walk->source->secrets_dir != NULL && options_yaml_is_secret(setting))
+        return read_secret(walk, value, setting, base);
     if ((setting->kind == SETTING_NETWORKS || setting->kind == SETTING_NAMES) &&
         value->kind == YAML_LIST)
         return read_list(walk, value, setting, base);
@@ -132,7 +197,7 @@ static enum err read_nodes(struct walk *walk, const struct yaml_node *list)
                           "%s: expected a list of nodes, such as [{id: 1, host: 10.0.0.1}]",
                           nodes_path));
     options->cluster.node_count = 0;
-    walk->source->nodes_given = true;
+    walk->source->lists_given[OPTIONS_LIST_NODES] = true;
     for (uint32_t i = 0; i < list->count; i++) {
         const struct yaml_node *item = list->items[i];
         struct options_node node = {0};
@@ -180,8 +245,7 @@ static enum err read_broker(struct walk *walk, const struct yaml_node *mapping,
     broker->rebirth = true;
     for (uint32_t i = 0; i < mapping->count; i += 2) {
         const struct yaml_node *key = mapping->items[i], *value = mapping->items[i + 1];
-        const struct setting *setting =
-            setting_find(options_mqtt_keys, OPTIONS_MQTT_KEYS, key->text.data, key->text.size);
+        const struct setting *setting = find(walk, options_mqtt_keys, OPTIONS_MQTT_KEYS, key->text);
         enum err err;
 
         if (key->kind != YAML_SCALAR)
@@ -301,7 +365,7 @@ static enum err read_mapping(struct walk *walk, const struct yaml_node *mapping,
             return at(walk, key, err_set(ERR_INVALID, "expected a key"));
         if (!make_path(section, key->text, path))
             return refuse_key(walk, key, path);
-        setting = setting_find(settings, setting_count, path, strlen(path));
+        setting = find(walk, settings, setting_count, slice_from_text(path));
         first = section[0] == '\0' ? setting_section(path, strlen(path)) : NULL;
         while (list < OPTIONS_LISTS && strcmp(path, options_yaml_lists[list]) != 0)
             list++;
@@ -314,6 +378,7 @@ static enum err read_mapping(struct walk *walk, const struct yaml_node *mapping,
             err = once(walk, key, &walk->list_lines[list], path);
             if (err == ERR_OK)
                 err = list_readers[list](walk, value);
+            walk->source->lists_given[list] = true;
         } else if (first != NULL) {
             err = once(walk, key, &walk->section_lines[first - settings], path);
             if (err == ERR_OK)

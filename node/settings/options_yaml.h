@@ -19,8 +19,17 @@ struct options_source {
     struct options *options;
     const char *name;         /* Name of the source for messages, such as "node.yaml". */
     bool given[SETTINGS_MAX]; /* By row of settings[]. */
-    bool nodes_given;         /* Whether cluster.nodes was given. */
+    bool lists_given[OPTIONS_LISTS];
+    /* NULL for a node's own sources. Otherwise the text is the stored document, whose secrets
+     * become paths in this directory (stored_settings.h). */
+    const char *secrets_dir;
 };
+
+/** Whether a setting, or a key of a broker, names a file for which a document names a secret. */
+bool options_yaml_is_secret(const struct setting *setting);
+/** As setting_find(), for a key of the document, where `password` stands for `password_file`. */
+const struct setting *options_yaml_find_stored(const struct setting *table, size_t count,
+                                               struct slice path);
 
 /** Read a whole file. ERR_INVALID: the text begins with NAME:LINE. */
 MUST_CHECK enum err options_yaml_read(struct options_source *source, const char *text, size_t size);

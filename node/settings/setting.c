@@ -38,6 +38,13 @@ const struct setting settings[] = {
      "node.data_dir with the suffix .membership",
      "File outside the data directory that records that the site has grown or has removed this "
      "node, so that the node never founds a second site with an empty directory."},
+    {"node.secrets_dir", SETTING_PATH, AT(node.secrets_dir), 0, 0, "/etc/millrace/secrets", NULL,
+     "Directory with a file for each secret that stored settings name, unless the site stores the "
+     "secret itself."},
+
+    {"site.name", SETTING_FILE, AT(site.name), 0, 0, "", "cluster.id",
+     "Display name of the site, in status output and the web UI. Unlike cluster.id, it can "
+     "change."},
 
     {"cluster.id", SETTING_TEXT, AT(cluster.id), 0, 0, "", NULL,
      "Name of the site. It must be the same on all nodes, and prevents nodes of different sites "

@@ -30,6 +30,7 @@ struct clock_watch;
 struct compactor;
 struct worker;
 struct link_book;
+struct live_state;
 struct meta;
 struct mqtt_rules;
 struct recovery;
@@ -39,6 +40,7 @@ struct saved_map;
 struct scrub;
 struct scrub_list;
 struct site_reports;
+struct site_settings;
 struct tls;
 struct restart_history;
 
@@ -64,6 +66,7 @@ struct disk_state {
 };
 
 struct node {
+    /* This node's own. For a setting that the site can store, use worker_options(). */
     struct options options;
     const struct disk *disk;
     struct descriptors descriptors;
@@ -114,7 +117,9 @@ struct node {
     struct saved_map *saved_map;
     struct site_reports *reporting;
     struct mqtt_rules *mqtt_rules;
-    struct tls *tls; /* Our certificate; NULL: the ports do without TLS. */
+    struct site_settings *site_settings; /* Applies the stored documents. */
+    struct live_state *live;             /* The result: node/worker/live_settings.h. */
+    struct tls *tls;                     /* Our certificate; NULL: the ports do without TLS. */
 
     /* ---- What workers tell everybody ---- */
 

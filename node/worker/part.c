@@ -75,6 +75,14 @@ void parts_wake(const struct parts *parts)
     }
 }
 
+void parts_reconfigure(const struct parts *parts)
+{
+    for (struct part *part = parts->first; part != NULL; part = part->next) {
+        if (part->ops->reconfigure != NULL)
+            part->ops->reconfigure(part);
+    }
+}
+
 void parts_drain(const struct parts *parts)
 {
     for (struct part *part = parts->first; part != NULL; part = part->next) {

@@ -4,8 +4,8 @@
  * Ports, the ingest and the query executor are *parts*. A part embeds a struct part in its state
  * and registers it. The worker then drives all parts through their hooks, without knowing any:
  *
- *     part_add() --> bell, flush, tick, wake --> drain --> cancel --> close --> free
- *                                                  '--> has_writes, has_clients
+ *     part_add() --> bell, flush, tick, wake, reconfigure --> drain --> cancel --> close --> free
+ *                                                               '--> has_writes, has_clients
  *
  * ORDER    Each hook runs for all parts, in the order of their registration, before the next hook
  *          starts. Only free runs in reverse order, so a part can use all earlier parts for
@@ -25,7 +25,7 @@
 
 struct part;
 
-/** The hooks of a part, all of which are optional. The first four also run while the worker drains,
+/** The hooks of a part, all of which are optional. The first five also run while the worker drains,
  * but not once it has started to close. */
 struct part_ops {
     /* Another thread has woken the worker. */
@@ -36,6 +36,8 @@ struct part_ops {
     void (*tick)(struct part *part, uint64_t now_ms);
     /* Retry the requests that are waiting for the list of databases. */
     void (*wake)(struct part *part);
+    /* worker_options() may have changed (live_settings.h). */
+    void (*reconfigure)(struct part *part);
 
     /* Shutdown has begun: accept no new clients. Requests in flight continue. */
     void (*drain)(struct part *part);
@@ -85,6 +87,7 @@ static inline void parts_flush(const struct parts *parts)
 
 void parts_tick(const struct parts *parts, uint64_t now_ms);
 void parts_wake(const struct parts *parts);
+void parts_reconfigure(const struct parts *parts);
 void parts_drain(const struct parts *parts);
 bool parts_have_writes(const struct parts *parts);
 bool parts_have_clients(const struct parts *parts);

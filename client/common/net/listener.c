@@ -297,3 +297,10 @@ bool listener_close(struct listener *listener, void (*closed)(struct listener *l
         (void)close(listener->accepted_fd);
     return true;
 }
+
+bool listener_discard(struct listener *listener, void (*closed)(struct listener *listener))
+{
+    if (listener->open)
+        listener_kept_forget(listener->fd);
+    return listener_close(listener, closed);
+}

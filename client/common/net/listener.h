@@ -87,5 +87,7 @@ uint16_t listener_port(const struct listener *listener);
 /** Close. closed() follows, and then the memory may be freed. False: it was not open, so closed()
  * is not called. */
 bool listener_close(struct listener *listener, void (*closed)(struct listener *listener));
+/** As listener_close(), for an address that is given up: its socket is not kept for a restart. */
+bool listener_discard(struct listener *listener, void (*closed)(struct listener *listener));
 
 #endif

@@ -155,3 +155,13 @@ void listener_kept_leave(int fd)
     }
     (void)pthread_mutex_unlock(&lock);
 }
+
+void listener_kept_forget(int fd)
+{
+    (void)pthread_mutex_lock(&lock);
+    for (unsigned i = 0; i < count; i++) {
+        if (kept[i].in_use && kept[i].fd == fd)
+            kept[i] = kept[--count];
+    }
+    (void)pthread_mutex_unlock(&lock);
+}

@@ -40,5 +40,7 @@ uint16_t listener_kept_port(int fd);
 /** The caller has a shared socket, and is going to close it after listener_kept_leave(). */
 void listener_kept_use(int fd);
 void listener_kept_leave(int fd);
+/** The caller's socket is not to be kept after all. */
+void listener_kept_forget(int fd);
 
 #endif

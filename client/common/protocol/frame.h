@@ -148,6 +148,8 @@ enum frame_type {
     FRAME_INVITE_OK = 175,
     FRAME_JOIN = 176, /* to use an invitation */
     FRAME_JOIN_OK = 177,
+
+    FRAME_POLICY = 182, /* Peers: the access and TLS that the site demands (site_settings.h) */
 };
 
 struct frame_header {

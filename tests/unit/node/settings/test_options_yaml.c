@@ -69,10 +69,10 @@ Test(options_yaml, knows_which_settings_were_given)
     cr_assert(is_given("workers") && is_given("node.id") && count_given() == 2);
     cr_assert_eq(options.workers, 3);
     cr_assert_eq(options.node.id, 7);
-    cr_assert_not(source.nodes_given);
+    cr_assert_not(source.lists_given[OPTIONS_LIST_NODES]);
     expect_good("cluster: {nodes: []}");
     cr_assert_eq(count_given(), 0);
-    cr_assert(source.nodes_given);
+    cr_assert(source.lists_given[OPTIONS_LIST_NODES]);
 }
 
 Test(options_yaml, nothing_is_a_file_without_settings)
