@@ -25,6 +25,7 @@
 #include "node/cluster/shard/shard.h"
 #include "node/rules/schedule/ruler.h"
 #include "node/settings/change.h"
+#include "node/site/authority/authority.h"
 #include "node/worker/compactor.h"
 #include "node/worker/query_pool.h"
 #include "node/worker_peers.h"
@@ -205,6 +206,8 @@ static enum err hold_to_charter(struct node *node)
     peer_settings_set_own(&node->options);
     if (err == ERR_OK)
         err = has_map ? worker_peers_load_map(node, &map) : worker_peers_recall_site(node);
+    if (err == ERR_OK && !has_map)
+        err = authority_take_first_map(node);
     return err == ERR_OK ? link_book_new(&charter, &node->book) : err;
 }
 
@@ -333,7 +336,7 @@ static enum err open_all(struct node *node, bool rejoin)
         hold_groups(node);
     if (err == ERR_OK)
         founding_open(node, node->replayed.records == 0 && meta_applied(node->meta) == 0);
-    return err;
+    return err == ERR_OK ? authority_start(node) : err;
 }
 
 enum err node_start(const struct options *options, bool rejoin, struct node **ret_node)
@@ -364,6 +367,8 @@ enum err node_start(const struct options *options, bool rejoin, struct node **re
         err = site_reports_open(node);
     if (err == ERR_OK)
         err = lock_directory(node);
+    if (err == ERR_OK)
+        err = authority_open(node);
     if (err == ERR_OK)
         err = hold_to_charter(node);
     if (err == ERR_OK)
@@ -486,6 +491,7 @@ void node_stop(struct node *node)
                  err_detail());
     log_close(node->log);
     keys_close(node);
+    authority_close(node);
     link_book_free(node->book);
     clock_watch_close(node);
     (void)close(node->lock_fd);

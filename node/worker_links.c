@@ -175,6 +175,7 @@ enum err worker_open_links(struct worker *worker)
         .listen_port = options->listen.peer_port,
         .founding = &worker->node->founding.active,
         .tls = worker->node->tls,
+        .by_key = options->tls.managed,
         .tls_demand = options->tls.demand,
         .access_required = options->access.required,
         .site_level = &worker->node->level,

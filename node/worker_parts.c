@@ -8,6 +8,7 @@
 #include "node/query/executor/rollup_runner.h"
 #include "node/query/executor/schema_lookup.h"
 #include "node/rules/schedule/ruler.h"
+#include "node/site/authority/authority.h"
 #include "node/site/config/config_service.h"
 #include "node/worker_turn.h"
 #include "node/write/ingest/ingest.h"
@@ -19,9 +20,9 @@
 /* The ports come last. They use the other parts, and flush after the ingest, so that a response
  * leaves in the turn that completes its write. */
 static enum err (*const openers[])(struct worker *worker) = {
-    query_open,           database_list_open,  schema_lookup_open,  query_task_open,
-    ingest_open,          rollup_runner_open,  ruler_open,          mqtt_session_open_all,
-    mqtt_subscriber_open, config_service_open, PORT_TABLE(PORT_ROW)};
+    authority_open_part,   query_open,           database_list_open,  schema_lookup_open,
+    query_task_open,       ingest_open,          rollup_runner_open,  ruler_open,
+    mqtt_session_open_all, mqtt_subscriber_open, config_service_open, PORT_TABLE(PORT_ROW)};
 
 enum err worker_open_parts(struct worker *worker)
 {

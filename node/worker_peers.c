@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "node/cluster/membership/peer_map.h"
@@ -11,6 +12,7 @@
 #include "node/cluster/repair/state/map_file.h"
 #include "node/cluster/repair/state/membership_file.h"
 #include "node/cluster/repair/state/rejoin.h"
+#include "node/site/authority/authority.h"
 #include "storage/base/log_line.h"
 
 enum { RETRY_MS = 2000, LINE_MS = 60000 };
@@ -51,6 +53,8 @@ static void bar(struct node *node)
 
 static enum err retired_error(const struct node *node)
 {
+    if (node->options.tls.managed)
+        return authority_removed_error(node);
     return err_set(ERR_INVALID,
                    "node %" PRIu64 " was removed from the site; this process is exiting. Disable "
                    "its service. To use this machine again, give it a new node.id, an empty data "
@@ -197,6 +201,15 @@ static bool is_retired(void *ctx, uint64_t server)
     return retired;
 }
 
+static bool had_key(void *ctx, const uint8_t *key)
+{
+    const struct members *members = &((struct worker *)ctx)->node->members;
+    bool had = site_map_had_key(members_lock(members), key);
+
+    members_unlock(members);
+    return had;
+}
+
 static bool are_both_mapped(const struct node *node, uint64_t server)
 {
     const struct site_map *map = members_lock(&node->members);
@@ -224,6 +237,7 @@ enum err worker_peers_connect(struct worker *worker)
         peers[count] = (struct link_peer){
             .server = id, .port = member.peer_port, .mapped = are_both_mapped(node, id)};
         (void)snprintf(peers[count].host, sizeof peers[count].host, "%s", member.host);
+        memcpy(peers[count].key, member.key, sizeof member.key);
         count++;
     }
     err = links_set_peers(worker->links, peers, count);
@@ -242,7 +256,7 @@ static void update_peers(void *ctx)
     if (worker_peers_connect(worker) != ERR_OK)
         log_every(LINE_MS, LOG_WARN, "failed to connect to a new node, and will retry: %s",
                   err_detail());
-    if (is_retired(worker, node->server)) {
+    if (is_retired(worker, node->server) || authority_has_lost_key(node)) {
         (void)retired_error(node);
         bar(node);
     }
@@ -338,6 +352,7 @@ void worker_peers_set_events(struct link_events *events)
     events->site = own_site;
     events->update_peers = update_peers;
     events->is_retired = is_retired;
+    events->had_key = had_key;
     events->put_map = put_map;
     events->take_map = take_map;
     events->claimed = on_claimed;

@@ -41,7 +41,7 @@ static const struct {
 
 static uint32_t connection_bytes(const struct options *options)
 {
-    return options->tls.cert[0] != '\0' ? TLS_CONNECTION_BYTES : CONNECTION_BYTES;
+    return options_has_tls(options) ? TLS_CONNECTION_BYTES : CONNECTION_BYTES;
 }
 
 uint64_t budget_divided(const struct options *options)

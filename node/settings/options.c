@@ -2,12 +2,14 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "client/common/formats/line_protocol.h"
 #include "client/common/net/networks.h"
+#include "client/common/net/site_ca.h"
 #include "node/settings/machine.h"
 #include "node/settings/options_mqtt.h"
 #include "node/settings/options_yaml.h"
@@ -19,6 +21,8 @@
 #define MIB UINT64_C(1048576)
 /* With less, a commit could wait for seconds. */
 #define WRITES_PER_DAY_MIN UINT64_C(1000000000)
+/* A certificate is renewed daily, and must outlast that. */
+#define LIFETIME_MS_MIN (UINT64_C(2) * 24 * 60 * 60 * 1000)
 
 static const char nodes_path[] = "cluster.nodes";
 
@@ -229,6 +233,10 @@ static void derive(const struct options_source *source, const struct options_nod
                                          : (uint32_t)(16 * MIB);
     if (!is_given(source, &options->mqtt.host))
         memcpy(options->mqtt.host, options->listen.host, sizeof options->mqtt.host);
+    options->tls.demand_locally = options->tls.demand;
+    options->access.required_locally = options->access.required;
+    options->tls.demand |= options->tls.managed;
+    options->access.required |= options->tls.managed;
     options->storage.seal_bytes_derived = !is_given(source, &options->storage.seal_bytes);
     if (options->storage.seal_bytes_derived)
         options->storage.seal_bytes =
@@ -309,16 +317,35 @@ static enum err check_lines(const char *section, const struct options_lines *lin
     return ERR_OK;
 }
 
+enum err options_check_managed(const struct options *options)
+{
+    if (!options->tls.managed && (options->tls.names[0] != '\0' || options->tls.lifetime_ms != 0 ||
+                                  options->tls.client_ca[0] != '\0'))
+        return err_set(ERR_INVALID,
+                       "tls.names, tls.lifetime and tls.client_ca need a managed site; "
+                       "see millrace init");
+    if (options->tls.lifetime_ms != 0 && options->tls.lifetime_ms < LIFETIME_MS_MIN)
+        return err_set(ERR_INVALID, "tls.lifetime must be at least 2d, or 0 for no expiry");
+    if (strchr(options->tls.client_ca, '/') != NULL)
+        return err_set(ERR_INVALID, "tls.client_ca names stored secrets, not files; store the "
+                                    "certificate with millrace config put secrets/NAME FILE");
+    return site_ca_check_names(options->tls.names) == ERR_OK ? ERR_OK
+                                                             : err_wrap(ERR_INVALID, "tls.names");
+}
+
 static enum err check_tls(const struct options *options)
 {
     bool cert = options->tls.cert[0] != '\0';
 
     if (cert != (options->tls.key[0] != '\0') || cert != (options->tls.ca[0] != '\0'))
         return err_set(ERR_INVALID, "tls.cert, tls.key and tls.ca must be set together");
-    if (!cert && (options->tls.demand || options->tls.deny[0] != '\0'))
+    if (options->tls.managed && (cert || options->tls.deny[0] != '\0'))
+        return err_set(ERR_INVALID, "a managed node makes its own certificates; remove tls.cert, "
+                                    "tls.key, tls.ca and tls.deny");
+    if (!options_has_tls(options) && (options->tls.demand || options->tls.deny[0] != '\0'))
         return err_set(ERR_INVALID, "%s requires tls.cert, tls.key and tls.ca",
                        options->tls.demand ? "tls.mode: demand" : "tls.deny");
-    return ERR_OK;
+    return options_check_managed(options);
 }
 
 static enum err check_heartbeat(const char *path, uint32_t heartbeat_ms, uint32_t election_ms)
@@ -409,6 +436,8 @@ enum err options_check_again(struct options *options)
     enum err err = check_ports(options);
 
     if (err == ERR_OK)
+        err = options_check_managed(options);
+    if (err == ERR_OK)
         err = check_sizes(options);
     if (err == ERR_OK)
         budget_apply(options);
@@ -428,6 +457,47 @@ static enum err read_file(struct options_source *source, const char *path)
     source->name = path;
     err = options_yaml_read(source, (const char *)text, size);
     free(text);
+    return err;
+}
+
+/* Forget what was read for the settings whose paths begin with `prefix`. */
+static void reset_section(struct options_source *source, const char *prefix)
+{
+    for (size_t i = 0; i < setting_count; i++) {
+        const struct setting *setting = &settings[i];
+
+        if (strncmp(setting->path, prefix, strlen(prefix)) != 0)
+            continue;
+        source->given[i] = false;
+        if (setting->initial[0] != '\0')
+            CHECK(setting_parse(setting, source->options, setting->initial,
+                                strlen(setting->initial)) == ERR_OK);
+        else if (setting_is_text(setting->kind))
+            ((char *)source->options)[setting->offset] = '\0';
+    }
+}
+
+/* `millrace init` and `millrace join` do not edit the package's file, but write one beside it. */
+static enum err read_member_file(struct options_source *source, const char *beside)
+{
+    const char *slash = strrchr(beside, '/');
+    char path[PATH_MAX];
+    enum err err;
+
+    (void)snprintf(path, sizeof path, "%.*s" OPTIONS_MEMBER_FILE,
+                   slash == NULL ? 0 : (int)(slash + 1 - beside), beside);
+    if (strcmp(path, beside) == 0 || access(path, F_OK) != 0)
+        return ERR_OK;
+    reset_section(source, "cluster.");
+    reset_section(source, "tls.");
+    source->lists_given[OPTIONS_LIST_NODES] = false;
+    err = read_file(source, path);
+    source->name = NULL; /* The buffer ends with this function. */
+    if (err == ERR_OK && !source->options->tls.managed)
+        return err_set(ERR_INVALID,
+                       "%s does not set tls.managed: true; that name is reserved for the file that "
+                       "millrace init and millrace join write",
+                       path);
     return err;
 }
 
@@ -479,6 +549,8 @@ enum err options_load(struct options *ret_options, const char *file, const char 
         err = preset_dev(&source, dev);
     if (err == ERR_OK && file != NULL)
         err = read_file(&source, file);
+    if (err == ERR_OK && file != NULL)
+        err = read_member_file(&source, file);
     if (err == ERR_OK)
         err = read_environment(&source);
     if (err == ERR_OK)

@@ -1,7 +1,7 @@
 /*
  * options.h - the settings of a node: read from one YAML file, checked wholly, never changed later.
  *
- *     defaults < file < environment (MILLRACE_SECTION_KEY) < --set section.key=value
+ *     defaults < file < member.yaml < environment (MILLRACE_SECTION_KEY) < --set section.key=value
  *
  *     node: {id: 1, data_dir: /var/lib/millrace}
  *     cluster:
@@ -32,7 +32,8 @@
 #include "storage/base/log_line.h"
 #include "storage/text/encoding.h"
 
-#define OPTIONS_MAP_FILE "sitemap" /* node/cluster/repair/state/map_file.h */
+#define OPTIONS_MAP_FILE    "sitemap"     /* node/cluster/repair/state/map_file.h */
+#define OPTIONS_MEMBER_FILE "member.yaml" /* In the folder of the configuration file. */
 
 enum {
     OPTIONS_NODES_MAX = 32,
@@ -162,9 +163,16 @@ struct options {
         char ca[OPTIONS_PATH_MAX];
         char deny[OPTIONS_PATH_MAX];
         bool demand; /* Connections without TLS are refused. */
+        /* Not a setting: the node's own settings say `demand`, so no stored value weakens it. */
+        bool demand_locally;
+        bool managed; /* The node makes its certificates. It has none of the files above. */
+        char names[OPTIONS_PATH_MAX];
+        uint64_t lifetime_ms;             /* 0: the certificate is undated. */
+        char client_ca[OPTIONS_PATH_MAX]; /* The names of secrets. */
     } tls;
     struct {
-        bool required; /* Clients have to show who they are. */
+        bool required;         /* Clients have to show who they are. */
+        bool required_locally; /* Not a setting; like tls.demand_locally. */
     } access;
     uint32_t workers;
     uint32_t pool_threads;
@@ -214,6 +222,11 @@ struct options {
     enum log_level log_level;
 };
 
+static inline bool options_has_tls(const struct options *options)
+{
+    return options->tls.managed || options->tls.cert[0] != '\0';
+}
+
 /**
  * Put together the settings of a node from all sources, and check them.
  *
@@ -234,6 +247,9 @@ MUST_CHECK enum err options_parse(struct options *ret_options, const char *name,
 
 /** Check and lower valid settings again, after some have been replaced. ERR_INVALID. */
 MUST_CHECK enum err options_check_again(struct options *options);
+
+/** Check tls.names, tls.lifetime and tls.client_ca. ERR_INVALID. */
+MUST_CHECK enum err options_check_managed(const struct options *options);
 
 /** Write all settings as a YAML file, each with its comment. Loading that file gives the same
  * settings. */

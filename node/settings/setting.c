@@ -130,6 +130,18 @@ const struct setting settings[] = {
     {"tls.mode", SETTING_TLS, AT(tls.demand), 0, 0, "accept", NULL,
      "With accept, all ports allow both TLS and plaintext connections, so that a site can enable "
      "TLS one node at a time. With demand, TLS is required. udp.port and tcp.port never use TLS."},
+    {"tls.managed", SETTING_SWITCH, AT(tls.managed), 0, 0, "false", NULL,
+     "The site has its own CA, and this node makes its certificates. millrace init and millrace "
+     "join set this in member.yaml. TLS and authentication are then required, unless the site "
+     "stores otherwise."},
+    {"tls.names", SETTING_NAMES, AT(tls.names), 0, 0, "", "none",
+     "In a managed site, further DNS names and IP addresses for the certificates of the nodes."},
+    {"tls.lifetime", SETTING_AGE, AT(tls.lifetime_ms), 0, 3650 * DAY, "0", NULL,
+     "In a managed site, the validity period of the HTTP port's certificate, at least 2d. It is "
+     "renewed daily. With 0, or while the clock is not confirmed, the certificate never expires."},
+    {"tls.client_ca", SETTING_NAMES, AT(tls.client_ca), 0, 0, "", "none",
+     "In a managed site, the stored secrets that hold the CA certificates of clients. Without "
+     "one, clients authenticate only with tokens."},
     {"access.required", SETTING_SWITCH, AT(access.required), 0, 0, "false", NULL,
      "Require clients to authenticate with a certificate or a token, and enforce the permissions "
      "set with millrace role. Tokens are protected in transit only with tls.mode: demand."},

@@ -65,7 +65,7 @@ uint32_t shared_settings_value(const struct options *options, uint32_t setting)
     case SHARED_ACCESS:
         return 1u + options->access.required;
     case SHARED_TLS:
-        return 1u + (options->tls.cert[0] != '\0') + options->tls.demand;
+        return 1u + options_has_tls(options) + options->tls.demand;
     /* Nodes on one machine need different ports, so only on or off counts. */
     case SHARED_MQTT_PORT:
         return 1u + (options->mqtt.port != 0);

@@ -45,6 +45,9 @@ static const struct key {
     {"alertmanager.tls_key", LEVEL_DOCUMENTS},
     {"alertmanager.timeout", LEVEL_DOCUMENTS},
     {"alertmanager.resend", LEVEL_DOCUMENTS},
+    {"tls.names", LEVEL_DOCUMENTS},
+    {"tls.lifetime", LEVEL_DOCUMENTS},
+    {"tls.client_ca", LEVEL_DOCUMENTS},
 };
 
 enum { KEYS = sizeof keys / sizeof *keys };
@@ -187,8 +190,8 @@ enum err stored_settings_apply(const struct options *own, struct slice text, uin
         has_alertmanager |= is_alertmanager(key) && (given >> key & 1);
     if (!has_alertmanager)
         ret_options->alertmanager = own->alertmanager;
-    ret_options->access.required |= own->access.required;
-    ret_options->tls.demand |= own->tls.demand;
+    ret_options->access.required |= own->access.required_locally;
+    ret_options->tls.demand |= own->tls.demand_locally;
     *ret_keys = given;
     return ERR_OK;
 }

@@ -32,6 +32,9 @@ struct worker;
  * run. */
 struct founding {
     atomic_bool active;
+    /* This node alone is to make its site a managed one, which needs the newest level. It is set
+     * before the workers run. */
+    bool becomes_managed;
     /* While all nodes are connected: until when readiness waits for the level and the site map.
      * Otherwise 0. */
     _Atomic uint64_t wait_until_ms;

@@ -26,6 +26,7 @@
 #include "storage/disk/file.h"
 #include "storage/store.h"
 
+struct authority;
 struct clock_watch;
 struct compactor;
 struct worker;
@@ -120,6 +121,7 @@ struct node {
     struct site_settings *site_settings; /* Applies the stored documents. */
     struct live_state *live;             /* The result: node/worker/live_settings.h. */
     struct tls *tls;                     /* Our certificate; NULL: the ports do without TLS. */
+    struct authority *authority;         /* The keys of a managed site; NULL: it is not managed. */
 
     /* ---- What workers tell everybody ---- */
 

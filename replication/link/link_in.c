@@ -267,6 +267,18 @@ static void turn_unknown_away(struct link_in *in, uint64_t server, struct link_s
                                 in->links->options.server));
 }
 
+/* Only the map can tell a node that it was removed, revoked or replaced. */
+static void reject_key(struct link_in *in)
+{
+    const struct link_events *events = &in->links->events;
+    const struct identity *identity = conn_identity(&in->conn);
+
+    in->joining = true;
+    if (identity != NULL && events->had_key(events->ctx, identity->key))
+        links_put_map(in->links, &in->answer);
+    turn_away(in, ERR_DENIED);
+}
+
 static void ask_for_map(struct link_in *in, uint64_t server)
 {
     in->map_step = LINK_MAP_ASKED;
@@ -324,13 +336,18 @@ static enum err greet(struct link_in *in, const struct frame_header *header, con
         return err_set(ERR_INVALID, "the peer did not wait for the response to its handshake");
     if (header->type == FRAME_MAP && in->map_step == LINK_MAP_ASKED) {
         in->map_step = LINK_MAP_RECEIVED;
-        err =
-            links_take_map(links, in->map_from, (struct slice){(const char *)bytes, header->size});
+        err = links_check_key(links, &in->conn, in->map_from);
+        if (err == ERR_OK)
+            err = links_take_map(links, in->map_from,
+                                 (struct slice){(const char *)bytes, header->size});
     } else if (header->type != FRAME_HELLO) {
         err = err_set(ERR_INVALID, "the first frame has unexpected type %u", header->type);
     } else if ((err = check_hello(in, bytes, header->size, &hello)) == ERR_OK) {
         links->events.update_peers(links->events.ctx);
-        admit(in, &hello);
+        if (links_check_key(links, &in->conn, hello.server) == ERR_OK)
+            admit(in, &hello);
+        else
+            reject_key(in);
     }
     if (err != ERR_OK)
         turn_away(in, err);

@@ -19,6 +19,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "client/common/net/key_pair.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 #include "storage/base/types.h"
@@ -33,10 +34,11 @@ struct x509_st; /* OpenSSL's X509. */
 
 struct identity {
     char uri[IDENTITY_URI_MAX + 1];
-    uint32_t site_at;   /* Where SITE begins in `uri`. */
-    uint32_t site_size; /* The size of SITE in bytes. */
-    uint32_t name_at;   /* Where N or C begins in `uri`. */
-    uint64_t node;      /* N; 0: this is a client. */
+    uint32_t site_at;                /* Where SITE begins in `uri`. */
+    uint32_t site_size;              /* The size of SITE in bytes. */
+    uint32_t name_at;                /* Where N or C begins in `uri`. */
+    uint64_t node;                   /* N; 0: this is a client. */
+    uint8_t key[KEY_PAIR_HASH_SIZE]; /* Of the other side of a session; otherwise zeros. */
 };
 
 /** Read an identity. ERR_INVALID says what is wrong with it. */

@@ -142,6 +142,17 @@ struct tls_keys *tls_take(struct tls *tls)
     return keys;
 }
 
+void tls_replace(struct tls *tls, struct tls_keys *keys)
+{
+    struct tls_keys *old;
+
+    (void)pthread_mutex_lock(&tls->lock);
+    old = tls->keys;
+    tls->keys = keys;
+    (void)pthread_mutex_unlock(&tls->lock);
+    tls_keys_unref(old);
+}
+
 enum err tls_rejected(struct tls *tls)
 {
     struct err_note rejected;
@@ -163,16 +174,29 @@ static const char *copy(const char *text, bool *failed)
     return copied;
 }
 
-enum err tls_new(const struct tls_options *options, struct tls **ret_tls)
+enum err tls_new_with(struct tls_keys *keys, struct tls **ret_tls)
 {
     struct tls *tls = calloc(1, sizeof *tls);
-    bool failed = false;
-    enum err err;
 
-    if (tls == NULL)
+    if (tls == NULL) {
+        tls_keys_unref(keys);
         return err_set(ERR_NO_MEMORY, "TLS");
+    }
     (void)pthread_mutex_init(&tls->reading, NULL);
     (void)pthread_mutex_init(&tls->lock, NULL);
+    tls->keys = keys;
+    *ret_tls = tls;
+    return ERR_OK;
+}
+
+enum err tls_new(const struct tls_options *options, struct tls **ret_tls)
+{
+    struct tls *tls = NULL;
+    bool failed = false;
+    enum err err = tls_new_with(NULL, &tls);
+
+    if (tls == NULL)
+        return err;
     tls->options = *options;
     tls->options.site = copy(options->site, &failed);
     tls->options.files =

@@ -35,6 +35,12 @@ struct tls_options {
 /** Read the files. The errors of tls_keys_load(); ERR_INVALID: it is another node's certificate. */
 MUST_CHECK enum err tls_new(const struct tls_options *options, struct tls **ret_tls);
 
+/** As tls_new(), with keys that come from no files. Takes over one count of them, also after an
+ * error. ERR_NO_MEMORY. */
+MUST_CHECK enum err tls_new_with(struct tls_keys *keys, struct tls **ret_tls);
+/** Replace such keys. Takes over one count. */
+void tls_replace(struct tls *tls, struct tls_keys *keys);
+
 /** Free it, when no connection uses it any more. NULL is allowed. */
 void tls_free(struct tls *tls);
 

@@ -10,6 +10,7 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include "client/common/net/site_ca.h"
 #include "client/common/net/tls_peers.h"
 #include "storage/base/bytes.h"
 #include "storage/text/number_text.h"
@@ -32,6 +33,17 @@ static const char *reason(void)
 static enum tls_side side_of(const SSL *session)
 {
     return (enum tls_side)(uintptr_t)SSL_get_app_data(session);
+}
+
+static bool is_with_node(enum tls_side side)
+{
+    return side == TLS_TO_NODE || side == TLS_FROM_NODE;
+}
+
+/* Whether the other side is trusted for its key alone, whatever the issuer or the dates. */
+static bool is_managed_peer(const struct tls_keys *keys, const SSL *session)
+{
+    return keys->is_managed && is_with_node(side_of(session));
 }
 
 /* 0: the certificate is missing, or is not that of a node. */
@@ -70,6 +82,10 @@ enum err tls_keys_explain(const struct tls_keys *keys, const SSL *session, const
 {
     long verified = SSL_get_verify_result(session);
 
+    if (keys->is_managed && !keys->serves_clients && !is_with_node(side_of(session))) {
+        ERR_clear_error();
+        return err_set(ERR_IO, "%s: this node does not have the site's CA yet", what);
+    }
     if (verified == X509_V_ERR_APPLICATION_VERIFICATION ||
         verified == X509_V_ERR_CERT_HAS_EXPIRED || verified == X509_V_ERR_CERT_NOT_YET_VALID ||
         rejected_our_period(keys, session)) {
@@ -220,8 +236,7 @@ static bool verify_chain(X509_STORE_CTX *chain, struct tls_period *ret_period)
 static enum tls_verdict check_period(const struct tls_keys *keys, enum tls_side side, uint64_t node,
                                      struct tls_period period)
 {
-    bool is_peer =
-        node != 0 && keys->host == NULL && (side == TLS_TO_NODE || side == TLS_FROM_NODE);
+    bool is_peer = node != 0 && keys->host == NULL && is_with_node(side);
     enum tls_verdict verdict =
         is_peer ? tls_time_check_peer(keys->period, period) : tls_time_check(period);
 
@@ -276,8 +291,10 @@ static enum err check_peer(const struct tls_keys *keys, enum tls_side side, X509
     write_serial(certificate, serial, sizeof serial);
     if (is_denied(keys, serial) || is_denied(keys, identity.uri))
         return err_set(ERR_INVALID, "certificate %s of %s is denied", serial, identity.uri);
-    if (identity.node == 0 && (side == TLS_TO_NODE || side == TLS_FROM_NODE))
+    if (identity.node == 0 && is_with_node(side))
         return err_set(ERR_INVALID, "%s does not identify a node", identity.uri);
+    if (identity.node != 0 && keys->is_managed && !is_with_node(side))
+        return err_set(ERR_INVALID, "%s does not identify a client", identity.uri);
     if (keys->own.uri[0] != '\0' && !identity_same_site(&identity, &keys->own))
         return err_set(ERR_INVALID, "%s belongs to a different site than %s", identity.uri,
                        keys->own.uri);
@@ -289,15 +306,17 @@ static int verify_cb(X509_STORE_CTX *chain, void *keys)
 {
     const SSL *session = X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
     X509 *certificate = X509_STORE_CTX_get0_cert(chain);
-    struct tls_period period;
+    struct tls_period period = {0};
     enum tls_verdict verdict;
 
-    if (!verify_chain(chain, &period))
+    if (!is_managed_peer(keys, session) && !verify_chain(chain, &period))
         return 0;
     if (check_peer(keys, side_of(session), certificate) != ERR_OK) {
         X509_STORE_CTX_set_error(chain, X509_V_ERR_APPLICATION_VERIFICATION);
         return 0;
     }
+    if (is_managed_peer(keys, session))
+        return 1;
     if (may_contradict_us(keys, session))
         return 1; /* tls_keys_admit() checks the period. */
     verdict = check_period(keys, side_of(session), node_of(certificate), period);
@@ -311,7 +330,7 @@ enum err tls_keys_admit(const struct tls_keys *keys, const SSL *session)
 {
     uint64_t node;
 
-    if (side_of(session) != TLS_FROM_NODE)
+    if (side_of(session) != TLS_FROM_NODE || keys->is_managed)
         return ERR_OK;
     node = node_of(SSL_get0_peer_certificate(session));
     if (may_contradict_us(keys, session))
@@ -349,10 +368,12 @@ static enum err check_chain(const struct tls_keys *keys, X509 *certificate, STAC
 
 enum err tls_keys_check(const struct tls_keys *keys, const SSL *session)
 {
-    X509 *certificate = SSL_get1_peer_certificate(session);
+    X509 *certificate = SSL_get0_peer_certificate(session);
     struct tls_period period = {0};
     enum err err;
 
+    if (is_managed_peer(keys, session))
+        return ERR_OK;
     if (certificate == NULL)
         return ERR_OK; /* A client without one. Others are not let in without it. */
     err = check_chain(keys, certificate, SSL_get_peer_cert_chain(session),
@@ -362,7 +383,6 @@ enum err tls_keys_check(const struct tls_keys *keys, const SSL *session)
     if (err == ERR_OK &&
         check_period(keys, side_of(session), node_of(certificate), period) != TLS_VALID)
         err = ERR_INVALID;
-    X509_free(certificate);
     return err;
 }
 
@@ -371,7 +391,7 @@ enum err tls_keys_check_end(const struct tls_keys *keys, const SSL *session, uin
     const X509 *certificate = SSL_get0_peer_certificate(session);
     struct tls_period period;
 
-    if (certificate == NULL)
+    if (certificate == NULL || is_managed_peer(keys, session))
         return ERR_OK;
     period = period_of(certificate);
     /* A clock that is set back to before the start does not close a connection. */
@@ -382,7 +402,8 @@ void tls_keys_peer(const SSL *session, struct identity *ret_identity)
 {
     X509 *certificate = SSL_get0_peer_certificate(session);
 
-    if (certificate == NULL || identity_of(certificate, ret_identity) != ERR_OK)
+    if (certificate == NULL || identity_of(certificate, ret_identity) != ERR_OK ||
+        !key_pair_hash_public(X509_get0_pubkey(certificate), ret_identity->key))
         ret_identity->uri[0] = '\0';
 }
 
@@ -478,10 +499,10 @@ static enum err set_up(SSL_CTX *context, struct tls_keys *keys)
     return ERR_OK;
 }
 
-enum err tls_keys_load(const struct tls_files *files, struct tls_keys **ret_keys)
+/* NULL: there is no memory. */
+static struct tls_keys *new_keys(void)
 {
     struct tls_keys *keys;
-    enum err err;
 
     /* OpenSSL would tidy up at exit(), while other threads may still use it. */
     (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
@@ -489,9 +510,19 @@ enum err tls_keys_load(const struct tls_files *files, struct tls_keys **ret_keys
     keys = calloc(1, sizeof *keys);
     if (keys == NULL || (keys->context = SSL_CTX_new(TLS_method())) == NULL) {
         free(keys);
-        return err_set(ERR_NO_MEMORY, "TLS");
+        return NULL;
     }
     atomic_init(&keys->owners, 1);
+    return keys;
+}
+
+enum err tls_keys_load(const struct tls_files *files, struct tls_keys **ret_keys)
+{
+    struct tls_keys *keys = new_keys();
+    enum err err;
+
+    if (keys == NULL)
+        return err_set(ERR_NO_MEMORY, "TLS");
     err = set_up(keys->context, keys);
     if (err == ERR_OK && files->host != NULL)
         err = expect_host(keys, files->host);
@@ -519,9 +550,104 @@ void tls_keys_unref(struct tls_keys *keys)
     if (keys == NULL || atomic_fetch_sub_explicit(&keys->owners, 1, memory_order_acq_rel) > 1)
         return;
     SSL_CTX_free(keys->context);
+    X509_free(keys->dated);
     free(keys->denied);
     free(keys->host);
     free(keys);
+}
+
+/* ---- Managed nodes ------------------------------------------------------------------------- */
+
+/* The caller frees the result with free_all(). It is empty or NULL if there are no certificates. */
+static STACK_OF(X509) * read_all(struct slice pem)
+{
+    BIO *memory = pem.size == 0 ? NULL : BIO_new_mem_buf(pem.data, (int)pem.size);
+    STACK_OF(X509) *all = memory == NULL ? NULL : sk_X509_new_null();
+    X509 *next = NULL;
+
+    while (all != NULL &&
+           (next = PEM_read_bio_X509(memory, NULL, no_passphrase_cb, NULL)) != NULL &&
+           sk_X509_push(all, next) > 0)
+        continue;
+    X509_free(next);
+    BIO_free(memory);
+    ERR_clear_error();
+    return all;
+}
+
+static void free_all(STACK_OF(X509) * all)
+{
+    sk_X509_pop_free(all, X509_free);
+}
+
+enum err tls_keys_check_client_cas(struct slice pem)
+{
+    STACK_OF(X509) *all = read_all(pem);
+    enum err err =
+        sk_X509_num(all) > 0 ? ERR_OK : err_set(ERR_INVALID, "it has no PEM certificate");
+
+    for (int i = 0; i < sk_X509_num(all); i++)
+        if (site_ca_is_one(sk_X509_value(all, i)))
+            err = err_set(ERR_INVALID, "it is the CA of a managed site, whose key every node has");
+    free_all(all);
+    return err;
+}
+
+static enum err use_chain(struct tls_keys *keys, const struct tls_managed *managed)
+{
+    STACK_OF(X509) *chain = read_all(managed->chain), *dated = read_all(managed->dated);
+    EVP_PKEY *key = key_pair_decode(managed->key);
+    X509 *own = sk_X509_shift(chain);
+    enum err err = own != NULL && key != NULL &&
+                           SSL_CTX_use_cert_and_key(keys->context, own, key, chain, 1) == 1
+                       ? identity_of(own, &keys->own)
+                       : err_set(ERR_INVALID, "the node's certificate: %s", reason());
+
+    if (err == ERR_OK) {
+        write_serial(own, keys->serial, sizeof keys->serial);
+        keys->period = period_of(own);
+        keys->expires_s = keys->period.ends_s;
+        keys->serves_clients = sk_X509_num(chain) > 0;
+        keys->dated = sk_X509_shift(dated);
+    }
+    X509_free(own);
+    EVP_PKEY_free(key);
+    free_all(dated);
+    free_all(chain);
+    return err;
+}
+
+static enum err use_client_cas(struct tls_keys *keys, struct slice pem)
+{
+    STACK_OF(X509) *all = read_all(pem);
+    enum err err = tls_keys_check_client_cas(pem);
+
+    for (int i = 0; err == ERR_OK && i < sk_X509_num(all); i++)
+        if (X509_STORE_add_cert(SSL_CTX_get_cert_store(keys->context), sk_X509_value(all, i)) != 1)
+            err = err_set(ERR_NO_MEMORY, "the CAs of clients");
+    keys->has_client_cas = true;
+    free_all(all);
+    return err;
+}
+
+enum err tls_keys_make(const struct tls_managed *managed, struct tls_keys **ret_keys)
+{
+    struct tls_keys *keys = new_keys();
+    enum err err;
+
+    if (keys == NULL)
+        return err_set(ERR_NO_MEMORY, "TLS");
+    keys->is_managed = true;
+    err = set_up(keys->context, keys);
+    if (err == ERR_OK)
+        err = use_chain(keys, managed);
+    if (err == ERR_OK && managed->client_cas.size > 0)
+        err = use_client_cas(keys, managed->client_cas);
+    if (err == ERR_OK)
+        *ret_keys = keys;
+    else
+        tls_keys_unref(keys);
+    return err;
 }
 
 /* ---- Sessions ------------------------------------------------------------------------------ */
@@ -529,19 +655,26 @@ void tls_keys_unref(struct tls_keys *keys)
 enum err tls_keys_session(struct tls_keys *keys, enum tls_side side, SSL **ret_session)
 {
     SSL *session = SSL_new(keys->context);
+    bool allows_old = side == TLS_FROM_WEB || side == TLS_FROM_HTTP || keys->host != NULL;
     int verify = SSL_VERIFY_PEER;
 
     if (session == NULL)
         return err_set(ERR_NO_MEMORY, "a TLS session");
     /* A server with several names needs to know which one we want. */
-    if (keys->host != NULL && !keys->host_is_address &&
-        SSL_set_tlsext_host_name(session, keys->host) != 1) {
+    if ((keys->host != NULL && !keys->host_is_address &&
+         SSL_set_tlsext_host_name(session, keys->host) != 1) ||
+        (side == TLS_FROM_HTTP && keys->dated != NULL &&
+         SSL_use_certificate(session, keys->dated) != 1)) {
         SSL_free(session);
         return err_set(ERR_NO_MEMORY, "a TLS session");
     }
     (void)SSL_set_app_data(session, (void *)(uintptr_t)side);
-    (void)SSL_set_min_proto_version(
-        session, side == TLS_FROM_WEB || keys->host != NULL ? TLS1_2_VERSION : TLS1_3_VERSION);
+    (void)SSL_set_min_proto_version(session, allows_old ? TLS1_2_VERSION : TLS1_3_VERSION);
+    if (keys->is_managed && !is_with_node(side)) {
+        verify = keys->has_client_cas ? SSL_VERIFY_PEER : SSL_VERIFY_NONE;
+        if (!keys->serves_clients)
+            SSL_certs_clear(session); /* The handshake fails. */
+    }
     if (side == TLS_FROM_NODE)
         verify |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
     SSL_set_verify(session, verify, NULL);

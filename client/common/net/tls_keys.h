@@ -16,6 +16,9 @@
  * HOST      Keys with a `host` are for connections to that server only, such as an MQTT broker. Its
  *           certificate must have that name or address, and neither side needs a SPIFFE ID. Our
  *           certificate may come from any CA. TLS 1.2 is accepted.
+ * MANAGED   The keys of a managed node are made in memory. They take any certificate from a peer,
+ *           which proves only that it has that key: the caller must compare it with the site map.
+ *           Clients' certificates count only if they come from `client_cas`.
  * STRENGTH  112 bits at least: RSA of 2048, curves of 224, no SHA-1.
  * Thread    Any. Counted: the last owner frees it.
  */
@@ -43,7 +46,8 @@ enum tls_side {
     TLS_TO_NODE,     /* We connected to a node, with 1.3, or to the keys' `host`. */
     TLS_FROM_NODE,   /* A node connected to us, and shows its certificate. 1.3. */
     TLS_FROM_CLIENT, /* A client connected to us. It may have a certificate. 1.3. */
-    TLS_FROM_WEB,    /* The same over HTTP and MQTT, where small devices use 1.2. */
+    TLS_FROM_WEB,    /* The same over MQTT, where small devices use 1.2. */
+    TLS_FROM_HTTP,   /* Likewise, but with the dated certificate, if there is one. */
 };
 
 struct tls_files {
@@ -64,10 +68,28 @@ struct tls_keys {
     char *denied; /* Owned: serial numbers and SPIFFE IDs, each with a '\n' before and after it. */
     char *host;   /* Owned; NULL: the keys are for a site. */
     bool host_is_address;
+    bool is_managed;
+    bool serves_clients;   /* Managed keys only: the site's CA has signed them. */
+    bool has_client_cas;   /* Managed keys only. */
+    struct x509_st *dated; /* Owned; may be NULL. */
+};
+
+/** What a managed node's keys are made from. All is borrowed. */
+struct tls_managed {
+    struct slice key;   /* As key_pair_make() gives it. */
+    struct slice chain; /* As site_ca_issue() gives it. */
+    /* PEM, or empty: another certificate for the key, and the CAs of clients. */
+    struct slice dated, client_cas;
 };
 
 /** Read and check the files. ERR_INVALID and ERR_IO name the file. */
 MUST_CHECK enum err tls_keys_load(const struct tls_files *files, struct tls_keys **ret_keys);
+
+/** Make the keys of a managed node. ERR_INVALID, ERR_NO_MEMORY. */
+MUST_CHECK enum err tls_keys_make(const struct tls_managed *managed, struct tls_keys **ret_keys);
+/** Check that PEM text has certificates, and none of a managed site's CA, with whose key any node
+ * could issue itself an admin's certificate. ERR_INVALID. */
+MUST_CHECK enum err tls_keys_check_client_cas(struct slice pem);
 
 struct tls_keys *tls_keys_ref(struct tls_keys *keys);
 void tls_keys_unref(struct tls_keys *keys); /* NULL is allowed. */

@@ -37,6 +37,16 @@ void tls_time_contradicted(uint32_t count)
     (void)pthread_mutex_unlock(&lock);
 }
 
+bool tls_time_is_confirmed(void)
+{
+    bool confirmed;
+
+    (void)pthread_mutex_lock(&lock);
+    confirmed = state.site.confirmed;
+    (void)pthread_mutex_unlock(&lock);
+    return confirmed;
+}
+
 /* ---- Choosing a time: under the lock ------------------------------------------------------- */
 
 static bool is_node(void)

@@ -52,6 +52,9 @@ struct tls_now {
 };
 struct tls_now tls_time_now(void);
 
+/** Whether NTP or the operator has confirmed the clock of this node's machine. */
+bool tls_time_is_confirmed(void);
+
 enum tls_verdict { TLS_VALID, TLS_EXPIRED, TLS_NOT_YET_VALID };
 
 /** Check a period at tls_time_now(). Unless it is valid, err_detail() has the period and the time

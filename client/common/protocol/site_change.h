@@ -30,7 +30,8 @@ enum site_flag {
 struct site_change {
     enum site_verb verb;
     uint32_t flags;
-    /* SITE_ADD: id, host, ports and zone. A port of 0 keeps its value, or gets the default. */
+    /* SITE_ADD: id, host, ports and zone. A port of 0 keeps its value, or gets the default.
+     * The key is never sent: only the site's services set one, to add or to replace a node. */
     struct site_node node;
     /* SITE_REMOVE */
     uint32_t id_count;

@@ -57,6 +57,53 @@ bool site_map_group_is_settled(const struct site_map *map, uint32_t group)
     return of->voters == of->target && (of->voters | of->learners) == site_map_holders(map, group);
 }
 
+/* ---- Keys ---------------------------------------------------------------------------------- */
+
+bool site_map_node_has_key(const struct site_node *node)
+{
+    return memcmp(node->key, (uint8_t[SITE_NODE_KEY_SIZE]){0}, sizeof node->key) != 0;
+}
+
+bool site_map_has_keys(const struct site_map *map)
+{
+    for (uint32_t at = 0; at < map->node_count; at++)
+        if (site_map_node_has_key(&map->nodes[at]))
+            return true;
+    return false;
+}
+
+/* A match of the prefix only ever refuses a key, so it need not resist collisions. */
+static uint64_t prefix_of(const uint8_t key[SITE_NODE_KEY_SIZE])
+{
+    struct reader reader = reader_on(key, SITE_NODE_KEY_SIZE);
+
+    return reader_u64(&reader);
+}
+
+bool site_map_had_key(const struct site_map *map, const uint8_t key[SITE_NODE_KEY_SIZE])
+{
+    for (uint32_t i = 0; i < map->former_key_count; i++)
+        if (map->former_keys[i] == prefix_of(key))
+            return true;
+    return false;
+}
+
+static void remember(uint64_t list[SITE_RETIRED_MAX], uint32_t *count, uint64_t value)
+{
+    if (*count == SITE_RETIRED_MAX)
+        memmove(list, list + 1, --*count * sizeof *list);
+    list[(*count)++] = value;
+}
+
+void site_map_drop_key(struct site_map *map, uint32_t at)
+{
+    struct site_node *node = &map->nodes[at];
+
+    if (site_map_node_has_key(node))
+        remember(map->former_keys, &map->former_key_count, prefix_of(node->key));
+    memset(node->key, 0, sizeof node->key);
+}
+
 /* ---- Retiring ------------------------------------------------------------------------------ */
 
 static uint32_t renumber(uint32_t set, uint32_t gone)
@@ -71,9 +118,8 @@ void site_map_retire(struct site_map *map, uint32_t at)
     uint32_t arbiters = renumber(site_map_sets(map).arbiters, at);
 
     CHECK(at < map->node_count);
-    if (map->retired_count == SITE_RETIRED_MAX)
-        memmove(map->retired, map->retired + 1, --map->retired_count * sizeof *map->retired);
-    map->retired[map->retired_count++] = map->nodes[at].id;
+    remember(map->retired, &map->retired_count, map->nodes[at].id);
+    site_map_drop_key(map, at);
     map->node_count--;
     memmove(&map->nodes[at], &map->nodes[at + 1], (map->node_count - at) * sizeof *map->nodes);
     for (uint32_t g = 0; g < map->group_count; g++) {
@@ -116,9 +162,23 @@ static void put_node(const struct site_node *node, struct bytes *out)
                                 (node->leaving ? IS_LEAVING : 0)));
 }
 
+static void put_keys(const struct site_map *map, struct bytes *out)
+{
+    for (uint32_t at = 0; at < map->node_count; at++)
+        bytes_put(out, map->nodes[at].key, SITE_NODE_KEY_SIZE);
+    bytes_put_u16(out, (uint16_t)map->former_key_count);
+    for (uint32_t i = 0; i < map->former_key_count; i++)
+        bytes_put_u64(out, map->former_keys[i]);
+}
+
+static bool needs_keys_format(const struct site_map *map)
+{
+    return map->former_key_count > 0 || site_map_has_keys(map);
+}
+
 void site_map_encode(const struct site_map *map, struct bytes *out)
 {
-    bytes_put_u8(out, SITE_MAP_FORMAT);
+    bytes_put_u8(out, needs_keys_format(map) ? SITE_MAP_FORMAT_KEYS : SITE_MAP_FORMAT);
     bytes_put_u64(out, map->site);
     bytes_put_u64(out, map->version);
     bytes_put_u8(out, (uint8_t)map->settings.replicas);
@@ -139,6 +199,8 @@ void site_map_encode(const struct site_map *map, struct bytes *out)
         bytes_put_u8(out, map->groups[g].leader);
         bytes_put_u64(out, map->groups[g].index);
     }
+    if (needs_keys_format(map))
+        put_keys(map, out);
 }
 
 void site_map_get_text(struct reader *reader, char *ret_text, size_t size)
@@ -217,14 +279,31 @@ static bool get_groups(struct reader *reader, struct site_map *map)
     return true;
 }
 
+static bool get_keys(struct reader *reader, struct site_map *map)
+{
+    for (uint32_t at = 0; at < map->node_count; at++) {
+        const uint8_t *key = reader_take(reader, SITE_NODE_KEY_SIZE);
+
+        if (key == NULL)
+            return false;
+        memcpy(map->nodes[at].key, key, SITE_NODE_KEY_SIZE);
+    }
+    map->former_key_count = reader_u16(reader);
+    if (map->former_key_count > SITE_RETIRED_MAX)
+        return false;
+    for (uint32_t i = 0; i < map->former_key_count; i++)
+        map->former_keys[i] = reader_u64(reader);
+    return needs_keys_format(map);
+}
+
 enum err site_map_decode(const void *bytes, size_t size, struct site_map *ret_map)
 {
     struct reader reader = reader_on(bytes, size);
     uint8_t format = reader_u8(&reader), balance;
 
-    if (!reader.bad && format != SITE_MAP_FORMAT)
+    if (!reader.bad && format != SITE_MAP_FORMAT && format != SITE_MAP_FORMAT_KEYS)
         return err_set(ERR_VERSION, "unsupported site map format %u; this release reads format %d",
-                       format, (int)SITE_MAP_FORMAT);
+                       format, (int)SITE_MAP_FORMAT_KEYS);
     memset(ret_map, 0, sizeof *ret_map);
     ret_map->site = reader_u64(&reader);
     ret_map->version = reader_u64(&reader);
@@ -235,7 +314,8 @@ enum err site_map_decode(const void *bytes, size_t size, struct site_map *ret_ma
     ret_map->settings.move_rate = reader_u64(&reader);
     if (ret_map->site == 0 || ret_map->version == 0 || balance > 1 ||
         site_map_check_settings(&ret_map->settings) != ERR_OK || !get_nodes(&reader, ret_map) ||
-        !get_retired(&reader, ret_map) || !get_groups(&reader, ret_map) || !reader_done(&reader))
+        !get_retired(&reader, ret_map) || !get_groups(&reader, ret_map) ||
+        (format == SITE_MAP_FORMAT_KEYS && !get_keys(&reader, ret_map)) || !reader_done(&reader))
         return err_set(ERR_CORRUPT, "the site map of %zu bytes is malformed", size);
     return ERR_OK;
 }

@@ -8,6 +8,8 @@
  *          valid only for the map that it was taken from. Anything else refers to nodes by id.
  * VERSION  Each change increments it. Version 0 is a map that a node has derived from its settings;
  *          such a map is never stored or sent.
+ * KEYS     In a managed site, a peer is trusted for its key in the map. A key that leaves the map
+ *          is remembered, so that it can never return, and its holder can be told.
  * BYTES    See "Site map" in docs/internals/formats.md.
  * Memory   A map holds no pointers, and is copied by assignment. It takes about 30 KiB.
  * Thread   Any.
@@ -23,6 +25,8 @@
 
 enum {
     SITE_MAP_FORMAT = 1,
+    SITE_MAP_FORMAT_KEYS = 2, /* It is written only for a map with keys. */
+    SITE_NODE_KEY_SIZE = 32,
     SITE_NODES_MAX = 32,
     SITE_GROUPS_MAX = 1025, /* The meta group, which is number 0, and one for each shard. */
     SITE_REPLICAS_MAX = 9,
@@ -44,6 +48,9 @@ struct site_node {
     bool arbiter;             /* It votes and keeps the log, but stores no shard. */
     bool dead;                /* The meta leader has not heard from it for `dead_after_ms`. */
     bool leaving;             /* It is retired once it has no replica left. */
+    /* The hash of its public key (client/common/net/key_pair.h). Zeros: it has none, since the site
+     * is not managed, or the node was revoked. */
+    uint8_t key[SITE_NODE_KEY_SIZE];
 };
 
 struct site_group {
@@ -66,9 +73,10 @@ struct site_map {
     uint64_t site; /* A random number, not 0, that tells sites of the same name apart. */
     uint64_t version;
     struct site_settings settings;
-    uint32_t node_count, retired_count, group_count;
+    uint32_t node_count, retired_count, former_key_count, group_count;
     struct site_node nodes[SITE_NODES_MAX]; /* In the order in which they were added. */
     uint64_t retired[SITE_RETIRED_MAX];     /* Ids that may not be used again, oldest first. */
+    uint64_t former_keys[SITE_RETIRED_MAX]; /* The first 8 bytes of each, oldest first. */
     struct site_group groups[SITE_GROUPS_MAX];
 };
 
@@ -107,13 +115,21 @@ const struct site_node *site_map_node(const struct site_map *map, uint64_t id);
 uint32_t site_map_bit(const struct site_map *map, uint64_t id);
 bool site_map_is_retired(const struct site_map *map, uint64_t id);
 
+bool site_map_node_has_key(const struct site_node *node);
+/** Whether any node has a key, which means that the site is managed. */
+bool site_map_has_keys(const struct site_map *map);
+/** Whether a key was dropped from the map. */
+bool site_map_had_key(const struct site_map *map, const uint8_t key[SITE_NODE_KEY_SIZE]);
+/** Drop the key of the node at `at`, if it has one. */
+void site_map_drop_key(struct site_map *map, uint32_t at);
+
 /** The nodes that should have a replica of a group, as voters or as learners. */
 uint32_t site_map_holders(const struct site_map *map, uint32_t group);
 /** Whether the reported configuration of a group is the one that the map calls for. */
 bool site_map_group_is_settled(const struct site_map *map, uint32_t group);
 
-/** Take the node at `at` out of the map and all its sets, and remember its id. Each group's target
- * must have another data node. */
+/** Take the node at `at` out of the map and all its sets, and remember its id and key. Each
+ * group's target must have another data node. */
 void site_map_retire(struct site_map *map, uint32_t at);
 
 /** Check settings that come from a user, a peer or a disk. ERR_INVALID says which one is wrong. */

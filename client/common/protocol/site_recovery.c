@@ -71,6 +71,8 @@ void site_recovery_found(const struct site_map *map, const uint64_t *ids, uint32
     CHECK(count <= SITE_NODES_MAX);
     site_recovery_init(ret_command, map);
     ret_command->restored = true;
+    for (uint32_t at = 0; at < next->node_count; at++)
+        site_map_drop_key(next, at);
     next->retired_count = 0;
     next->node_count = count;
     for (uint32_t at = 0; at < count; at++) {

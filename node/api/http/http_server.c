@@ -163,7 +163,7 @@ enum err http_server_new(uv_loop_t *loop, const struct http_options *options,
         return err_wrap(err, "HTTP");
     }
     server->listener.tls = options->tls;
-    server->listener.side = TLS_FROM_WEB;
+    server->listener.side = TLS_FROM_HTTP;
     server->listener.tls_demand = options->tls_demand;
     server->handles++;
     *ret_server = server;

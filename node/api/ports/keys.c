@@ -62,8 +62,11 @@ static void tell(const struct node *node, enum err err)
 
 enum err keys_open(struct node *node)
 {
-    enum err err = read_files(&node->options, &node->tls);
+    enum err err;
 
+    if (node->options.tls.managed)
+        return ERR_OK; /* authority_open() has made node->tls. */
+    err = read_files(&node->options, &node->tls);
     if (err == ERR_OK && node->tls == NULL)
         log_warn("tls.cert is not set: anyone who can reach a port can read and write");
     else if (err == ERR_OK)
@@ -79,6 +82,6 @@ void keys_close(struct node *node)
 
 void keys_reload(struct node *node)
 {
-    if (node->tls != NULL)
+    if (node->tls != NULL && !node->options.tls.managed)
         tell(node, tls_reload(node->tls));
 }

@@ -10,12 +10,20 @@ static uint64_t own_address(const struct node *node)
     return members_node(&node->members, node->server, &own) ? site_edit_address(&own) : 0;
 }
 
+static void send_probe(struct worker *worker, uint64_t id)
+{
+    struct buf *empty = buf_new(0);
+
+    if (empty != NULL)
+        (void)(links_frame(worker->links, id, FRAME_PROBE, 0, empty, true) == ERR_OK);
+    buf_unref(empty);
+}
+
 static bool has_responded(struct worker *worker, uint64_t id, uint64_t since_ms,
                           uint64_t *ret_address)
 {
     const struct node *node = worker->node;
     const struct peer_health *health = members_health(&node->members, id);
-    struct buf *empty;
 
     if (id == node->server) {
         *ret_address = own_address(node);
@@ -29,10 +37,7 @@ static bool has_responded(struct worker *worker, uint64_t id, uint64_t since_ms,
         *ret_address = atomic_load(&health->address);
         return true;
     }
-    empty = buf_new(0);
-    if (empty != NULL)
-        (void)(links_frame(worker->links, id, FRAME_PROBE, 0, empty, true) == ERR_OK);
-    buf_unref(empty);
+    send_probe(worker, id);
     return false;
 }
 
@@ -53,6 +58,19 @@ bool peer_probe_all(struct worker *worker, const struct site_map *map, uint64_t 
     return all;
 }
 
+bool peer_probe_has_map(struct worker *worker, uint64_t id, uint64_t version)
+{
+    const struct node *node = worker->node;
+    const struct peer_health *health = members_health(&node->members, id);
+
+    if (id == node->server)
+        return atomic_load(&node->applied_map_version) >= version;
+    if (health != NULL && atomic_load(&health->map_version) >= version)
+        return true;
+    send_probe(worker, id);
+    return false;
+}
+
 void peer_probe_receive_request(struct worker *worker, uint64_t from,
                                 const struct frame_header *header, struct buf *payload)
 {
@@ -61,6 +79,8 @@ void peer_probe_receive_request(struct worker *worker, uint64_t from,
 
     (void)payload;
     bytes_put_u64(&bytes, own_address(worker->node));
+    if (worker->node->options.tls.managed)
+        bytes_put_u64(&bytes, atomic_load(&worker->node->applied_map_version));
     response = buf_from(&bytes);
     if (response != NULL)
         (void)(links_answer(worker->links, from, FRAME_PROBE_OK, header->request, response, true) ==
@@ -75,11 +95,13 @@ void peer_probe_receive(struct worker *worker, uint64_t from, const struct frame
     struct members *members = &worker->node->members;
     struct reader reader = reader_on(payload->bytes, payload->size);
     uint64_t address = reader_u64(&reader);
+    uint64_t map_version = worker->node->options.tls.managed ? reader_u64(&reader) : 0;
     int slot = members_slot(members, from);
 
     (void)header;
     if (!reader_done(&reader) || slot < 0)
         return;
     atomic_store(&members->list[slot].health.address, address);
+    atomic_store(&members->list[slot].health.map_version, map_version);
     atomic_store(&members->list[slot].health.probed_ms, worker_now_ms());
 }

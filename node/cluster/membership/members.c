@@ -87,6 +87,7 @@ static void clear_health(struct peer_health *health)
     atomic_store(&health->reported_ms, 0);
     atomic_store(&health->probed_ms, 0);
     atomic_store(&health->address, 0);
+    atomic_store(&health->map_version, 0);
 }
 
 static void assign_slots(struct members *members, const struct site_map *map)

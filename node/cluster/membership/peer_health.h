@@ -63,8 +63,9 @@ struct peer_health {
 
     /* ---- Written by the worker that receives FRAME_PROBE_OK ---- */
 
-    _Atomic uint64_t probed_ms; /* When the member last responded to a probe; 0: never. */
-    _Atomic uint64_t address;   /* The site_edit_address() that its own configuration gives it. */
+    _Atomic uint64_t probed_ms;   /* When the member last responded to a probe; 0: never. */
+    _Atomic uint64_t address;     /* The site_edit_address() that its own configuration gives it. */
+    _Atomic uint64_t map_version; /* Of the site map that it has applied. Managed sites only. */
 
     /* ---- By worker, which alone reads and writes its element ---- */
 

@@ -119,6 +119,40 @@ static enum err check_move(const struct site_map *map, const struct planner_fact
                    known->id, known->host, known->peer_port);
 }
 
+static bool changes_key(const struct site_node *known, const struct site_node *given)
+{
+    return site_map_node_has_key(given) &&
+           (known == NULL || memcmp(known->key, given->key, sizeof given->key) != 0);
+}
+
+/* In a managed site a node without a key could never connect. */
+static enum err check_key(const struct site_map *map, const struct planner_facts *facts,
+                          const struct site_node *known, const struct site_node *given)
+{
+    bool is_used = site_map_had_key(map, given->key);
+
+    if (site_map_has_keys(map) && !site_map_node_has_key(given) &&
+        (known == NULL || !site_map_node_has_key(known)))
+        return err_set(ERR_INVALID,
+                       "this site is managed, and has no key for node %" PRIu64 "; run millrace "
+                       "cluster invite, and then millrace join on that machine",
+                       given->id);
+    if (!changes_key(known, given))
+        return ERR_OK;
+    for (uint32_t at = 0; at < map->node_count; at++)
+        is_used |= memcmp(map->nodes[at].key, given->key, sizeof given->key) == 0;
+    if (is_used)
+        return err_set(ERR_INVALID, "the key of this machine is or was that of a member; move its "
+                                    "data directory away, and join again");
+    if (known != NULL && site_map_node_has_key(known) &&
+        (facts->down & site_map_bit(map, known->id)) == 0)
+        return err_set(ERR_INVALID,
+                       "node %" PRIu64 " is running at %s:%u, and cannot be replaced; stop it "
+                       "first, or invite a new node",
+                       known->id, known->host, known->peer_port);
+    return ERR_OK;
+}
+
 static enum err add(struct site_map *map, const struct planner_facts *facts,
                     const struct site_change *change)
 {
@@ -131,6 +165,8 @@ static enum err add(struct site_map *map, const struct planner_facts *facts,
                              .arbiter = arbiter};
     enum err err = known == NULL ? check_new(map, given) : ERR_OK;
 
+    if (err == ERR_OK)
+        err = check_key(map, facts, known, given);
     if (known != NULL)
         node = *known;
     if (err == ERR_OK && arbiter && !node.arbiter)
@@ -154,9 +190,15 @@ static enum err add(struct site_map *map, const struct planner_facts *facts,
     err = check_address(map, &node, known == NULL);
     if (err == ERR_OK && known != NULL)
         err = check_move(map, facts, known, &node);
-    if (err == ERR_OK)
-        map->nodes[known == NULL ? map->node_count++ : (uint32_t)(known - map->nodes)] = node;
-    return err;
+    if (err != ERR_OK)
+        return err;
+    if (changes_key(known, given)) {
+        memcpy(node.key, given->key, sizeof node.key);
+        if (known != NULL)
+            site_map_drop_key(map, (uint32_t)(known - map->nodes));
+    }
+    map->nodes[known == NULL ? map->node_count++ : (uint32_t)(known - map->nodes)] = node;
+    return ERR_OK;
 }
 
 /* ---- remove and set ------------------------------------------------------------------------ */
@@ -410,7 +452,8 @@ static bool same_nodes_and_settings(const struct site_map *a, const struct site_
 
         same = strcmp(x->host, y->host) == 0 && strcmp(x->zone, y->zone) == 0 &&
                x->native_port == y->native_port && x->http_port == y->http_port &&
-               x->peer_port == y->peer_port && x->leaving == y->leaving;
+               x->peer_port == y->peer_port && x->leaving == y->leaving &&
+               memcmp(x->key, y->key, sizeof x->key) == 0;
     }
     return same;
 }
@@ -424,7 +467,7 @@ bool site_edit_needs_probe(const struct site_map *map, const struct site_change 
                change->settings.replicas != map->settings.replicas;
     if (change->verb == SITE_ADD)
         return known != NULL &&
-               (strcmp(known->host, change->node.host) != 0 ||
+               (changes_key(known, &change->node) || strcmp(known->host, change->node.host) != 0 ||
                 port_or(change->node.peer_port, known->peer_port) != known->peer_port);
     return true;
 }
@@ -456,5 +499,32 @@ enum err site_edit_apply(struct site_map *map, const struct planner_facts *facts
         return err;
     (void)snprintf(ret_outcome->warning, sizeof ret_outcome->warning, "%s", warning_for(&after));
     *map = after;
+    return ERR_OK;
+}
+
+/* ---- revoke -------------------------------------------------------------------------------- */
+
+enum err site_edit_revoke(struct site_map *map, uint32_t down, uint64_t id)
+{
+    uint32_t node = site_map_bit(map, id), at;
+
+    if (node == 0)
+        return err_set(ERR_NOT_FOUND, "the site has no node %" PRIu64, id);
+    at = (uint32_t)__builtin_ctz(node);
+    for (uint32_t g = 0; g < map->group_count; g++) {
+        uint32_t voters = map->groups[g].voters;
+
+        if ((voters & node) != 0 && !has_quorum(voters, ~down & ~node))
+            return err_set(ERR_LIMIT,
+                           "%s has no quorum without node %" PRIu64 "; start the other nodes. If "
+                           "that cannot help, run millrace node recover --lost %" PRIu64
+                           ", and then this command again",
+                           name_group(g).text, id, id);
+    }
+    if (!map->nodes[at].arbiter && !map->nodes[at].leaving && data_nodes(map) == 1)
+        return err_set(ERR_LIMIT, "all other data nodes are leaving; first keep one of them, with "
+                                  "millrace cluster add");
+    map->nodes[at].leaving = true;
+    site_map_drop_key(map, at);
     return ERR_OK;
 }

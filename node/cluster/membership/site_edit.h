@@ -17,7 +17,7 @@
 uint64_t site_edit_address(const struct site_node *node);
 
 /** Whether the change is safe only with facts that were gathered after it had arrived: it removes a
- * node, or changes the replication factor or a member's address. */
+ * node, or changes the replication factor or a member's address or key. */
 bool site_edit_needs_probe(const struct site_map *map, const struct site_change *change);
 
 /**
@@ -31,5 +31,10 @@ bool site_edit_needs_probe(const struct site_map *map, const struct site_change 
 MUST_CHECK enum err site_edit_apply(struct site_map *map, const struct planner_facts *facts,
                                     const struct site_change *change,
                                     struct site_outcome *ret_outcome);
+
+/** Drop a node's key, and let it leave. Nothing but a lost quorum may delay that, so it is not
+ * checked whether its replicas can move. `down` is the set of the nodes that do not respond.
+ * ERR_NOT_FOUND, ERR_LIMIT. */
+MUST_CHECK enum err site_edit_revoke(struct site_map *map, uint32_t down, uint64_t id);
 
 #endif

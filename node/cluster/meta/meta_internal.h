@@ -23,6 +23,7 @@
 #include <stdatomic.h>
 
 #include "client/common/protocol/lease_table.h"
+#include "client/common/protocol/site_change.h"
 #include "node/cluster/meta/meta.h"
 #include "node/cluster/replica/replica.h"
 #include "node/worker/names_quota.h"
@@ -148,6 +149,9 @@ void meta_change_site(struct meta *meta, struct order_request *request);
 void meta_site_tick(struct meta *meta, uint64_t now_ms);
 /** Whether the leader may propose a changed map now. ERR_BUSY, ERR_VERSION. */
 MUST_CHECK enum err meta_site_can_change(const struct meta *meta);
+/** As meta_service_edit_map(), after meta_site_can_change(). */
+MUST_CHECK enum err meta_site_edit(struct meta *meta, const struct site_change *change,
+                                   struct site_map *ret_map, struct site_outcome *ret_outcome);
 /** Replace the map with the next one, which an entry holds. */
 void meta_site_replace(struct meta *meta, const struct site_map *map);
 /** Apply an ENTRY_SITE_MAP. ERR_CORRUPT, ERR_VERSION. */

@@ -3,7 +3,7 @@
  *
  * The leader proposes ENTRY_LEVEL when all nodes are connected and support a higher level, and
  *
- *    - the site is new (node/worker/founding.h), or
+ *    - the site is new or becomes managed (node/worker/founding.h), or
  *    - an operator finalizes the upgrade, or
  *    - they have supported that level for a day.
  *
@@ -85,7 +85,8 @@ void meta_finalize(struct meta *meta, struct order_request *request)
 
 void meta_level_tick(struct meta *meta, uint64_t now_ms)
 {
-    bool is_new = atomic_load(&meta->replica->worker->node->founding.active);
+    const struct founding *founding = &meta->replica->worker->node->founding;
+    bool is_new = atomic_load(&founding->active) || founding->becomes_managed;
     uint64_t server, index;
     uint32_t level = spoken(meta, &server);
     struct answer answer;

@@ -78,6 +78,14 @@ enum err meta_service_confirm(struct meta *meta, struct order_request *request)
     return replica_read(meta->replica, confirmed_cb, request);
 }
 
+enum err meta_service_edit_map(struct meta *meta, const struct site_change *change,
+                               struct site_map *ret_map, struct site_outcome *ret_outcome)
+{
+    enum err err = meta_site_can_change(meta);
+
+    return err == ERR_OK ? meta_site_edit(meta, change, ret_map, ret_outcome) : err;
+}
+
 /* ---- Entries ------------------------------------------------------------------------------- */
 
 static void put_piece(struct bytes *piece, struct bytes *out)

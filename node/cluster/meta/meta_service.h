@@ -17,6 +17,7 @@
 #define NODE_CLUSTER_META_META_SERVICE_H
 
 #include "client/common/protocol/service_call.h"
+#include "client/common/protocol/site_change.h"
 #include "node/cluster/meta/meta.h"
 
 struct meta_service {
@@ -50,6 +51,13 @@ void meta_service_add(struct meta *meta, struct meta_service *service);
  * access_check(). */
 MUST_CHECK enum err meta_service_commit(struct meta *meta, const struct meta_change *change,
                                         struct order_request *request);
+
+/** Apply a change to a copy of the site map, with all the checks of an operator's, for
+ * meta_service_commit(). On failure the results are undefined. ERR_BUSY: the nodes are being
+ * probed, or the map is changing; the errors of site_edit_apply(). */
+MUST_CHECK enum err meta_service_edit_map(struct meta *meta, const struct site_change *change,
+                                          struct site_map *ret_map,
+                                          struct site_outcome *ret_outcome);
 
 /** Respond without a change, once a quorum has confirmed that this node leads. ERR_NO_MEMORY. */
 MUST_CHECK enum err meta_service_confirm(struct meta *meta, struct order_request *request);

@@ -135,25 +135,34 @@ static enum err probe_nodes(struct meta *meta, struct planner_facts *facts)
     return ERR_OK;
 }
 
-/* Sets the request's wait_index if the change was proposed. */
-static enum err change_map(struct meta *meta, const struct site_change *change,
-                           struct order_request *request)
+enum err meta_site_edit(struct meta *meta, const struct site_change *change,
+                        struct site_map *ret_map, struct site_outcome *ret_outcome)
 {
-    struct site_map map = meta->state.site;
     struct planner_facts facts;
-    struct site_outcome outcome;
-    bool probes = site_edit_needs_probe(&map, change);
+    bool probes = site_edit_needs_probe(&meta->state.site, change);
     enum err err;
 
-    reports_facts(&node_of(meta)->reports, &map, worker_now_ms(), &facts);
+    *ret_map = meta->state.site;
+    reports_facts(&node_of(meta)->reports, ret_map, worker_now_ms(), &facts);
     err = probes ? probe_nodes(meta, &facts) : ERR_OK;
     if (err == ERR_OK)
-        err = site_edit_apply(&map, &facts, change, &outcome);
+        err = site_edit_apply(ret_map, &facts, change, ret_outcome);
     if ((err == ERR_LIMIT || (err == ERR_OK && probes && change->verb == SITE_ADD)) &&
         awaits_reports(meta, &facts))
         err = err_set(ERR_BUSY, "not all nodes have reported to the meta leader yet; retry");
     if (probes && err != ERR_BUSY)
         meta->site_probed_ms = 0;
+    return err;
+}
+
+/* Sets the request's wait_index if the change was proposed. */
+static enum err change_map(struct meta *meta, const struct site_change *change,
+                           struct order_request *request)
+{
+    struct site_map map;
+    struct site_outcome outcome;
+    enum err err = meta_site_edit(meta, change, &map, &outcome);
+
     if (err == ERR_OK && outcome.changed && (change->flags & SITE_DRY_RUN) == 0) {
         err = propose(meta, &map);
         request->wait_index = meta->site_proposed;

@@ -66,6 +66,7 @@ uint32_t map_file_digest(const struct site_map *map)
         sum = crc32c(sum, &node->id, sizeof node->id);
         sum = crc32c(sum, node->host, strlen(node->host) + 1);
         sum = crc32c(sum, &node->peer_port, sizeof node->peer_port);
+        sum = crc32c(sum, node->key, sizeof node->key);
     }
     return sum == 0 ? 1 : sum;
 }

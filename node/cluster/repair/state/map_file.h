@@ -21,8 +21,8 @@ MUST_CHECK enum err map_file_load(const struct disk *disk, const char *dir,
 MUST_CHECK enum err map_file_save(const struct disk *disk, const char *dir,
                                   const struct site_map *map);
 
-/** A hash of the site id and of the nodes' ids and addresses; never 0. While it stays the same,
- * the file need not be replaced. */
+/** A hash of the site id and of the nodes' ids, addresses and keys; never 0. While it stays the
+ * same, the file need not be replaced. */
 uint32_t map_file_digest(const struct site_map *map);
 
 #endif

@@ -1,0 +1,380 @@
+#include "client/common/net/site_ca.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include "client/common/net/identity.h"
+#include "storage/text/quote.h"
+
+#define ORGANIZATION   "Millrace site CA"
+#define DNS_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+
+enum {
+    FORMAT = 1,
+    CERTIFICATES_MAX = 1 + SITE_CA_CROSS_MAX,
+    SERIAL_BITS = 127,
+    DNS_NAME_MAX = 253,
+    COMMON_NAME_MAX = 64, /* RFC 5280 */
+};
+
+/* A decoded record. A zeroed struct is empty, and all of it is owned. */
+struct ca {
+    struct slice encrypted_key; /* Borrowed from the record. */
+    EVP_PKEY *key;              /* NULL until it is decrypted. */
+    uint32_t count;
+    X509 *certificates[CERTIFICATES_MAX];
+};
+
+static void ca_fini(struct ca *ca)
+{
+    EVP_PKEY_free(ca->key);
+    for (uint32_t i = 0; i < CERTIFICATES_MAX; i++)
+        X509_free(ca->certificates[i]);
+    ERR_clear_error();
+}
+
+/* ---- Records ------------------------------------------------------------------------------- */
+
+static enum err decode(struct slice record, struct ca *ca)
+{
+    struct reader reader = reader_on(record.data, record.size);
+    uint8_t format = reader_u8(&reader);
+
+    ca->encrypted_key = reader_slice(&reader, SITE_CA_RECORD_MAX);
+    ca->count = reader_u8(&reader);
+    reader.bad |= format != FORMAT || ca->count == 0 || ca->count > CERTIFICATES_MAX;
+    for (uint32_t i = 0; i < ca->count && !reader.bad; i++) {
+        struct slice der = reader_slice(&reader, SITE_CA_RECORD_MAX);
+        const uint8_t *at = (const uint8_t *)der.data;
+
+        ca->certificates[i] = d2i_X509(NULL, &at, (long)der.size);
+        reader.bad |= ca->certificates[i] == NULL;
+    }
+    return reader_done(&reader) ? ERR_OK : err_set(ERR_CORRUPT, "the site's CA is malformed");
+}
+
+static enum err decode_with_key(const struct site_key *key, struct slice record, struct ca *ca)
+{
+    struct bytes der = {0};
+    enum err err = decode(record, ca);
+
+    if (err == ERR_OK)
+        err = site_key_decrypt(key, slice_from_text(SITE_CA_DOCUMENT), ca->encrypted_key, &der);
+    if (err != ERR_OK)
+        return err;
+    ca->key = key_pair_decode(bytes_slice(&der));
+    site_key_wipe(&der);
+    if (ca->key == NULL || X509_check_private_key(ca->certificates[0], ca->key) != 1)
+        return err_set(ERR_CORRUPT, "the key of the site's CA does not fit its certificate");
+    return ERR_OK;
+}
+
+static void put_der(const X509 *certificate, struct bytes *out)
+{
+    uint8_t *der = NULL;
+    int size = i2d_X509(certificate, &der);
+
+    if (size > 0)
+        bytes_put_string(out, der, (size_t)size);
+    else
+        out->failed = true;
+    OPENSSL_free(der);
+}
+
+static void put_pem(const X509 *certificate, struct bytes *out)
+{
+    BIO *memory = BIO_new(BIO_s_mem());
+    char *text = NULL;
+    long size = memory != NULL && PEM_write_bio_X509(memory, certificate) == 1
+                    ? BIO_get_mem_data(memory, &text)
+                    : 0;
+
+    if (size > 0)
+        bytes_put(out, text, (size_t)size);
+    else
+        out->failed = true;
+    BIO_free(memory);
+}
+
+static enum err check_written(const struct bytes *out)
+{
+    return out->failed ? err_set(ERR_NO_MEMORY, "a certificate") : ERR_OK;
+}
+
+enum err site_ca_describe(struct slice record, struct site_ca_info *ret_info)
+{
+    struct ca ca = {0};
+    enum err err = decode(record, &ca);
+
+    if (err == ERR_OK && !key_pair_hash_public(X509_get0_pubkey(ca.certificates[0]), ret_info->pin))
+        err = err_set(ERR_CORRUPT, "the site's CA has no public key");
+    if (err == ERR_OK)
+        ret_info->cross_count = ca.count - 1;
+    ca_fini(&ca);
+    return err;
+}
+
+enum err site_ca_check_key(const struct site_key *key, struct slice record)
+{
+    struct ca ca = {0};
+    enum err err = decode_with_key(key, record, &ca);
+
+    ca_fini(&ca);
+    return err;
+}
+
+enum err site_ca_put_pem(struct slice record, struct bytes *out)
+{
+    struct ca ca = {0};
+    enum err err = decode(record, &ca);
+
+    if (err == ERR_OK)
+        put_pem(ca.certificates[0], out);
+    ca_fini(&ca);
+    return err == ERR_OK ? check_written(out) : err;
+}
+
+bool site_ca_is_one(const X509 *certificate)
+{
+    char text[sizeof ORGANIZATION + 1];
+
+    return X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_organizationName, text,
+                                     sizeof text) > 0 &&
+           strcmp(text, ORGANIZATION) == 0;
+}
+
+/* ---- Signing ------------------------------------------------------------------------------- */
+
+static bool add_to_subject(X509 *certificate, int field, const char *text)
+{
+    return X509_NAME_add_entry_by_NID(X509_get_subject_name(certificate), field, MBSTRING_ASC,
+                                      (const uint8_t *)text, -1, -1, 0) == 1;
+}
+
+/* Begin an undated certificate for a key. RFC 5280 reserves the end date for this purpose. */
+static X509 *begin(EVP_PKEY *key, const char *common_name)
+{
+    X509 *certificate = X509_new();
+    BIGNUM *serial = BN_new();
+    bool done = certificate != NULL && serial != NULL &&
+                BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
+                BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(certificate)) != NULL &&
+                X509_set_version(certificate, X509_VERSION_3) == 1 &&
+                X509_set_pubkey(certificate, key) == 1 &&
+                add_to_subject(certificate, NID_commonName, common_name) &&
+                ASN1_TIME_set_string(X509_getm_notBefore(certificate), "700101000000Z") == 1 &&
+                ASN1_TIME_set_string(X509_getm_notAfter(certificate), "99991231235959Z") == 1;
+
+    BN_free(serial);
+    if (done)
+        return certificate;
+    X509_free(certificate);
+    return NULL;
+}
+
+static bool add_extension(X509 *certificate, X509 *issuer, int kind, const char *value)
+{
+    X509V3_CTX context = {0};
+    X509_EXTENSION *extension;
+    bool done;
+
+    X509V3_set_ctx(&context, issuer, certificate, NULL, NULL, 0);
+    extension = X509V3_EXT_nconf_nid(NULL, &context, kind, value);
+    done = extension != NULL && X509_add_ext(certificate, extension, -1) == 1;
+    X509_EXTENSION_free(extension);
+    return done;
+}
+
+/* Strict clients demand both key identifiers. */
+static bool sign(X509 *certificate, X509 *issuer, EVP_PKEY *issuer_key)
+{
+    return X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1 &&
+           add_extension(certificate, issuer, NID_subject_key_identifier, "hash") &&
+           (issuer == certificate ||
+            add_extension(certificate, issuer, NID_authority_key_identifier, "keyid:always")) &&
+           X509_sign(certificate, issuer_key, EVP_sha256()) > 0;
+}
+
+/* ---- A new CA ------------------------------------------------------------------------------ */
+
+/* Append a certificate for a CA's key. Without an `issuer`, it is self-signed. Clients find issuers
+ * by their subjects, so each CA has a part of its pin in its name. */
+static void put_ca(EVP_PKEY *key, const char *name, const struct ca *issuer, struct bytes *out)
+{
+    char common_name[COMMON_NAME_MAX + 1];
+    uint8_t pin[KEY_PAIR_HASH_SIZE];
+    X509 *certificate = NULL;
+
+    if (key_pair_hash_public(key, pin)) {
+        (void)snprintf(common_name, sizeof common_name, "%.48s %02x%02x%02x%02x%02x%02x", name,
+                       pin[0], pin[1], pin[2], pin[3], pin[4], pin[5]);
+        certificate = begin(key, common_name);
+    }
+    if (certificate != NULL && add_to_subject(certificate, NID_organizationName, ORGANIZATION) &&
+        add_extension(certificate, NULL, NID_basic_constraints, "critical,CA:TRUE") &&
+        add_extension(certificate, NULL, NID_key_usage, "critical,keyCertSign") &&
+        (issuer == NULL ? sign(certificate, certificate, key)
+                        : sign(certificate, issuer->certificates[0], issuer->key)))
+        put_der(certificate, out);
+    else
+        out->failed = true;
+    X509_free(certificate);
+}
+
+enum err site_ca_make(const struct site_key *key, const char *name, struct slice previous,
+                      struct bytes *out)
+{
+    struct ca old = {0}, new = {0};
+    struct bytes der = {0}, encrypted = {0};
+    enum err err = previous.size > 0 ? decode_with_key(key, previous, &old) : ERR_OK;
+
+    if (err == ERR_OK)
+        err = key_pair_make(&der);
+    if (err == ERR_OK)
+        err =
+            site_key_encrypt(key, slice_from_text(SITE_CA_DOCUMENT), bytes_slice(&der), &encrypted);
+    if (err == ERR_OK) {
+        new.key = key_pair_decode(bytes_slice(&der));
+        new.count = old.count < CERTIFICATES_MAX ? old.count + 1 : CERTIFICATES_MAX;
+        bytes_put_u8(out, FORMAT);
+        bytes_put_slice(out, bytes_slice(&encrypted));
+        bytes_put_u8(out, (uint8_t) new.count);
+        put_ca(new.key, name, NULL, out);
+        if (old.count > 0)
+            put_ca(new.key, name, &old, out);
+        for (uint32_t i = 2; i < new.count; i++)
+            put_der(old.certificates[i - 1], out);
+        err = check_written(out);
+    }
+    site_key_wipe(&der);
+    bytes_fini(&encrypted);
+    ca_fini(&new);
+    ca_fini(&old);
+    return err;
+}
+
+/* ---- The certificates of nodes ------------------------------------------------------------- */
+
+/* Take the next name off a list. A name that is too long becomes "?", which is not valid. */
+static bool next_name(const char **list, char name[DNS_NAME_MAX + 1])
+{
+    const char *at = *list + strspn(*list, ", ");
+    size_t size = strcspn(at, ", ");
+
+    *list = at + size;
+    (void)snprintf(name, DNS_NAME_MAX + 1, "%.*s", size > DNS_NAME_MAX ? 1 : (int)size,
+                   size > DNS_NAME_MAX ? "?" : at);
+    return size > 0;
+}
+
+/* GEN_IPADD or GEN_DNS; -1: it is neither. */
+static int kind_of_name(const char *name)
+{
+    ASN1_OCTET_STRING *address = a2i_IPADDRESS(name);
+    const char *rest = strncmp(name, "*.", 2) == 0 ? name + 2 : name;
+    bool is_address = address != NULL;
+
+    ASN1_OCTET_STRING_free(address);
+    if (is_address)
+        return GEN_IPADD;
+    return *rest != '\0' && *rest != '.' && rest[strspn(rest, DNS_CHARACTERS)] == '\0' &&
+                   rest[strlen(rest) - 1] != '.' && strstr(rest, "..") == NULL
+               ? GEN_DNS
+               : -1;
+}
+
+enum err site_ca_check_names(const char *names)
+{
+    char name[DNS_NAME_MAX + 1];
+
+    while (next_name(&names, name))
+        if (kind_of_name(name) < 0)
+            return err_set(ERR_INVALID, "\"%s\" is neither a DNS name nor an IP address",
+                           quote(slice_from_text(name)).text);
+    return ERR_OK;
+}
+
+static bool add_name(GENERAL_NAMES *names, int kind, const char *text)
+{
+    GENERAL_NAME *name = a2i_GENERAL_NAME(NULL, NULL, NULL, kind, text, 0);
+    bool is_known = false;
+
+    for (int i = 0; name != NULL && i < sk_GENERAL_NAME_num(names); i++)
+        is_known |= GENERAL_NAME_cmp(sk_GENERAL_NAME_value(names, i), name) == 0;
+    if (name != NULL && !is_known && sk_GENERAL_NAME_push(names, name) > 0)
+        return true;
+    GENERAL_NAME_free(name);
+    return is_known;
+}
+
+static bool add_names(X509 *certificate, const struct site_ca_request *request)
+{
+    GENERAL_NAMES *names = GENERAL_NAMES_new();
+    char uri[IDENTITY_URI_MAX + 1], name[DNS_NAME_MAX + 1];
+    bool done;
+
+    (void)snprintf(uri, sizeof uri, "spiffe://" SITE_CA_DOMAIN "/site/%s/node/%" PRIu64,
+                   request->site, request->node);
+    done = names != NULL && add_name(names, GEN_URI, uri);
+    for (const char *list = request->names; done && next_name(&list, name);) {
+        int kind = kind_of_name(name);
+
+        done = kind < 0 || add_name(names, kind, name);
+    }
+    done = done && X509_add1_ext_i2d(certificate, NID_subject_alt_name, names, 0, 0) == 1;
+    GENERAL_NAMES_free(names);
+    return done;
+}
+
+static bool describe_node(X509 *certificate, const struct site_ca_request *request)
+{
+    if (request->ends_s != 0 &&
+        (ASN1_TIME_set(X509_getm_notBefore(certificate), (time_t)request->begins_s) == NULL ||
+         ASN1_TIME_set(X509_getm_notAfter(certificate), (time_t)request->ends_s) == NULL))
+        return false;
+    return add_extension(certificate, NULL, NID_basic_constraints, "critical,CA:FALSE") &&
+           add_extension(certificate, NULL, NID_key_usage, "critical,digitalSignature") &&
+           add_extension(certificate, NULL, NID_ext_key_usage, "serverAuth,clientAuth") &&
+           add_names(certificate, request);
+}
+
+static enum err issue(const struct ca *ca, const struct site_ca_request *request, struct bytes *out)
+{
+    EVP_PKEY *key = key_pair_decode(request->node_key);
+    char common_name[COMMON_NAME_MAX + 1];
+    X509 *certificate;
+
+    if (key == NULL)
+        return err_set(ERR_CORRUPT, "the node's private key is corrupt");
+    (void)snprintf(common_name, sizeof common_name, "node %" PRIu64, request->node);
+    certificate = begin(key, common_name);
+    if (certificate != NULL && describe_node(certificate, request) &&
+        (ca->count == 0 ? sign(certificate, certificate, key)
+                        : sign(certificate, ca->certificates[0], ca->key)))
+        put_pem(certificate, out);
+    else
+        out->failed = true;
+    /* A self-signed certificate would end the path before the cross-certificates. */
+    for (uint32_t i = ca->count > 1 ? 1 : 0; i < ca->count; i++)
+        put_pem(ca->certificates[i], out);
+    X509_free(certificate);
+    EVP_PKEY_free(key);
+    return check_written(out);
+}
+
+enum err site_ca_issue(const struct site_key *key, struct slice record,
+                       const struct site_ca_request *request, struct bytes *out)
+{
+    struct ca ca = {0};
+    enum err err = record.size > 0 ? decode_with_key(key, record, &ca) : ERR_OK;
+
+    if (err == ERR_OK)
+        err = issue(&ca, request, out);
+    ca_fini(&ca);
+    return err;
+}

@@ -1,0 +1,201 @@
+/*
+ * authority_certificate.c - signs the certificates of a managed node, in memory.
+ *
+ * The inputs are gathered every few seconds, and compared with those of the certificates in use. So
+ * no event has to announce a new address, a new day or a step of the clock.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "client/common/net/local_names.h"
+#include "client/common/net/tls.h"
+#include "node/site/authority/authority_internal.h"
+#include "storage/base/log_line.h"
+
+/* A dated certificate begins this long before its day, for clients whose clocks are behind. */
+enum { DAY_S = 24 * 60 * 60, EARLY_S = 60 * 60, LINE_MS = 60000 };
+
+struct inputs {
+    struct slice ca; /* Borrowed. Empty: the node cannot serve clients. */
+    struct bytes names, client_cas;
+    int64_t begins_s, ends_s; /* Of the dated certificate; both 0: there is none. */
+    struct err_note not_ready, client_ca_problem;
+};
+
+/* ---- The inputs ---------------------------------------------------------------------------- */
+
+static enum err check_ca(const struct authority *authority, struct slice ca)
+{
+    const struct buf *used = authority->ca;
+
+    if (authority->cannot_found.code != ERR_OK)
+        return err_set(ERR_UNAVAILABLE, "%s", authority->cannot_found.detail);
+    if (authority->is_founding)
+        return err_set(ERR_UNAVAILABLE, "this node is founding the managed site");
+    if (ca.size == 0)
+        return err_set(ERR_UNAVAILABLE, "this node has not received the site's CA yet");
+    if ((used != NULL && slice_equal(ca, (struct slice){(const char *)used->bytes, used->size})) ||
+        site_ca_check_key(&authority->keyring.site_key, ca) == ERR_OK)
+        return ERR_OK;
+    (void)err_set(ERR_UNAVAILABLE,
+                  "%s; copy " KEYRING_FOLDER "/site.key from another node, and "
+                  "restart this one",
+                  err_detail());
+    log_every(LINE_MS, LOG_ERROR, "%s", err_detail());
+    return ERR_UNAVAILABLE;
+}
+
+static void put_name(struct bytes *names, const char *name)
+{
+    bytes_put_text(names, name);
+    bytes_put_u8(names, ',');
+}
+
+static void gather_names(const struct authority *authority, struct bytes *names)
+{
+    const struct node *node = authority->node;
+    const struct site_node *mapped = site_map_node(members_lock(&node->members), node->server);
+    struct site_node configured;
+
+    if (mapped != NULL)
+        put_name(names, mapped->host);
+    members_unlock(&node->members);
+    if (members_node(&node->members, node->server, &configured))
+        put_name(names, configured.host);
+    put_name(names, authority->names);
+    local_names_put(names);
+    bytes_put_u8(names, '\0');
+}
+
+/* A CA that cannot be used only locks its own clients out, so the others are still gathered. */
+static void gather_client_cas(const struct authority *authority, struct inputs *inputs)
+{
+    for (const char *at = authority->client_ca; *(at += strspn(at, ", ")) != '\0';) {
+        struct slice name = {at, strcspn(at, ", ")};
+        struct bytes pem = {0};
+
+        if (authority_secret(authority->node, name, &pem) == ERR_OK &&
+            tls_keys_check_client_cas(bytes_slice(&pem)) == ERR_OK) {
+            bytes_put(&inputs->client_cas, pem.data, pem.size);
+            bytes_put_u8(&inputs->client_cas, '\n');
+        } else {
+            err_save(
+                &inputs->client_ca_problem,
+                err_wrap(ERR_INVALID, "tls.client_ca: %.*s is not in use", (int)name.size, at));
+        }
+        site_key_wipe(&pem);
+        at += name.size;
+    }
+}
+
+static void gather(const struct authority *authority, struct inputs *inputs)
+{
+    int64_t now_s = clk_wall_ns() / NS_PER_S;
+
+    gather_names(authority, &inputs->names);
+    err_save(&inputs->not_ready, check_ca(authority, authority_stored_ca(authority)));
+    if (inputs->not_ready.code != ERR_OK)
+        return;
+    inputs->ca = authority_stored_ca(authority);
+    gather_client_cas(authority, inputs);
+    if (authority->lifetime_ms != 0 && tls_time_is_confirmed()) {
+        inputs->begins_s = now_s - now_s % DAY_S - EARLY_S;
+        inputs->ends_s = inputs->begins_s + (int64_t)(authority->lifetime_ms / 1000) - 1;
+    }
+}
+
+static void encode(const struct inputs *inputs, struct bytes *out)
+{
+    bytes_put_slice(out, inputs->ca);
+    bytes_put_slice(out, bytes_text(&inputs->names));
+    bytes_put_slice(out, bytes_text(&inputs->client_cas));
+    bytes_put_u64(out, (uint64_t)inputs->begins_s);
+    bytes_put_u64(out, (uint64_t)inputs->ends_s);
+    out->failed |= inputs->names.failed || inputs->client_cas.failed;
+}
+
+/* ---- Signing ------------------------------------------------------------------------------- */
+
+static enum err make_keys(const struct authority *authority, const struct inputs *inputs,
+                          struct tls_keys **ret_keys)
+{
+    const struct site_key *key = &authority->keyring.site_key;
+    struct site_ca_request request = {.node_key = bytes_slice(&authority->keyring.node_key),
+                                      .site = authority->node->options.cluster.id,
+                                      .node = authority->node->server,
+                                      .names = (const char *)inputs->names.data};
+    struct bytes chain = {0}, dated = {0};
+    enum err err = site_ca_issue(key, inputs->ca, &request, &chain);
+
+    request.begins_s = inputs->begins_s;
+    request.ends_s = inputs->ends_s;
+    if (err == ERR_OK && request.ends_s != 0)
+        err = site_ca_issue(key, inputs->ca, &request, &dated);
+    if (err == ERR_OK)
+        err = tls_keys_make(&(struct tls_managed){.key = request.node_key,
+                                                  .chain = bytes_slice(&chain),
+                                                  .dated = bytes_slice(&dated),
+                                                  .client_cas = bytes_slice(&inputs->client_cas)},
+                            ret_keys);
+    bytes_fini(&dated);
+    bytes_fini(&chain);
+    return err;
+}
+
+static enum err sign(struct authority *authority, const struct inputs *inputs)
+{
+    struct node *node = authority->node;
+    struct tls_keys *keys = NULL;
+    enum err err = make_keys(authority, inputs, &keys);
+
+    if (err != ERR_OK)
+        return err;
+    if (node->tls == NULL)
+        return tls_new_with(keys, &node->tls);
+    if (inputs->ca.size > 0)
+        log_info("signed certificate %s for %s%s", keys->serial, keys->own.uri,
+                 keys->dated != NULL ? ", and a dated one for HTTP" : "");
+    tls_replace(node->tls, keys);
+    return ERR_OK;
+}
+
+static void publish(struct authority *authority, const struct inputs *inputs)
+{
+    const struct document *ca = inputs->ca.size == 0
+                                    ? NULL
+                                    : documents_find(&meta_state(authority->node->meta)->documents,
+                                                     slice_from_text(SITE_CA_DOCUMENT));
+
+    if (inputs->client_ca_problem.code != ERR_OK)
+        log_every(LINE_MS, LOG_WARN, "%s", inputs->client_ca_problem.detail);
+    (void)pthread_mutex_lock(&authority->lock);
+    buf_unref(authority->ca);
+    authority->ca = ca == NULL ? NULL : buf_ref(ca->body);
+    authority->not_ready = inputs->not_ready;
+    authority->client_ca_problem = inputs->client_ca_problem;
+    (void)pthread_mutex_unlock(&authority->lock);
+}
+
+enum err authority_certificate_refresh(struct authority *authority)
+{
+    struct inputs inputs = {0};
+    struct bytes encoded = {0};
+    enum err err = ERR_OK;
+
+    gather(authority, &inputs);
+    encode(&inputs, &encoded);
+    if (encoded.failed)
+        err = err_set(ERR_NO_MEMORY, "the node's certificate");
+    else if (!slice_equal(bytes_text(&encoded), bytes_text(&authority->inputs)))
+        err = sign(authority, &inputs);
+    if (err == ERR_OK) {
+        publish(authority, &inputs);
+        bytes_fini(&authority->inputs);
+        authority->inputs = encoded;
+    } else {
+        bytes_fini(&encoded);
+    }
+    bytes_fini(&inputs.client_cas);
+    bytes_fini(&inputs.names);
+    return err;
+}
