@@ -41,16 +41,32 @@ enum err client_config_read(struct millrace *m, const char *prefix, bool with_hi
     return err;
 }
 
-enum err client_config_change(struct millrace *m, struct config_edit *edits, uint32_t count,
-                              unsigned flags, struct config_outcome *ret_outcome)
+static enum err send_change(struct millrace *m, struct config_edit *edits, uint32_t count,
+                            unsigned flags, struct bytes *response,
+                            struct config_outcome *ret_outcome)
 {
     struct config_request request = {
         .op = CONFIG_CHANGE, .flags = (uint8_t)flags, .edits = edits, .count = count};
+    enum err err = send_request(m, &request, response);
+
+    return err == ERR_OK ? config_wire_get_outcome(bytes_text(response), ret_outcome) : err;
+}
+
+enum err client_config_change(struct millrace *m, struct config_edit *edits, uint32_t count,
+                              unsigned flags, struct config_outcome *ret_outcome)
+{
     struct bytes response = {0};
-    enum err err = send_request(m, &request, &response);
+    enum err err = send_change(m, edits, count, flags, &response, ret_outcome);
 
     if (err == ERR_OK)
-        err = config_wire_get_outcome(bytes_text(&response), ret_outcome);
+        ret_outcome->settings = (struct slice){0};
     bytes_fini(&response);
     return err;
+}
+
+enum err client_config_try(struct millrace *m, struct config_edit *edits, uint32_t count,
+                           unsigned flags, struct bytes *response,
+                           struct config_outcome *ret_outcome)
+{
+    return send_change(m, edits, count, flags | CONFIG_DRY_RUN, response, ret_outcome);
 }

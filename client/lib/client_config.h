@@ -24,4 +24,10 @@ MUST_CHECK enum err client_config_change(struct millrace *m, struct config_edit 
                                          uint32_t count, unsigned flags,
                                          struct config_outcome *ret_outcome);
 
+/** The same as a dry run. `ret_outcome->settings` borrows from `response`, which is empty at first
+ * and needs bytes_fini(). */
+MUST_CHECK enum err client_config_try(struct millrace *m, struct config_edit *edits, uint32_t count,
+                                      unsigned flags, struct bytes *response,
+                                      struct config_outcome *ret_outcome);
+
 #endif

@@ -72,6 +72,8 @@ enum err router_read_order(uint16_t frame, const struct buf *payload, struct ord
 
 void router_free_order(struct order_request *request)
 {
+    if (request->frame == FRAME_CONFIG && request->message.size > 0) /* It may have a secret. */
+        explicit_bzero(request->message.data, request->message.size);
     bytes_fini(&request->message);
     bytes_fini(&request->answer);
     free(request);

@@ -1,12 +1,34 @@
 /*
- * A series of changes to the site's documents. What they lead to can be saved and read again.
+ * A series of changes to the site's documents. What they lead to can be saved and read again. The same
+ * bytes are also each payload of FRAME_CONFIG.
  */
 #include <stdlib.h>
 
-#include "client/common/protocol/documents.h"
+#include "client/common/protocol/config_wire.h"
 #include "storage/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void decode_config(struct slice bytes)
+{
+    struct config_request request, again;
+    struct config_listing listing;
+    struct config_outcome outcome;
+    struct bytes encoded = {0};
+
+    if (config_wire_get_request(bytes, &request) == ERR_OK) {
+        config_wire_put_request(&request, &encoded);
+        CHECK(config_wire_get_request(bytes_text(&encoded), &again) == ERR_OK);
+        CHECK(again.count == request.count && again.flags == request.flags);
+        free(again.edits);
+        free(request.edits);
+    }
+    if (config_wire_get_listing(bytes, &listing) == ERR_OK)
+        documents_fini(&listing.documents);
+    if (config_wire_get_outcome(bytes, &outcome) == ERR_OK)
+        CHECK(outcome.settings.size < bytes.size);
+    bytes_fini(&encoded);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -16,6 +38,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct document_edit *edits;
     struct bytes saved = {0};
 
+    decode_config((struct slice){(const char *)data, size});
     while (documents_get_change(&reader, &change, &edits) == ERR_OK) {
         enum err err;
 

@@ -72,6 +72,8 @@ void config_wire_put_outcome(const struct config_outcome *outcome, struct bytes 
 {
     bytes_put_u8(out, outcome->result);
     bytes_put_u64(out, outcome->version);
+    bytes_put_u8(out, outcome->demands);
+    bytes_put_slice(out, outcome->settings);
 }
 
 enum err config_wire_get_outcome(struct slice bytes, struct config_outcome *ret)
@@ -81,6 +83,8 @@ enum err config_wire_get_outcome(struct slice bytes, struct config_outcome *ret)
 
     outcome.result = reader_u8(&reader);
     outcome.version = reader_u64(&reader);
+    outcome.demands = reader_u8(&reader);
+    outcome.settings = reader_slice(&reader, FRAME_PAYLOAD_MAX);
     if (!reader_done(&reader) || outcome.result > CONFIG_CONFLICT)
         return err_set(ERR_INVALID, "malformed response to CONFIG");
     *ret = outcome;

@@ -45,9 +45,16 @@ struct config_request {
 
 enum config_result { CONFIG_UNCHANGED, CONFIG_CHANGED, CONFIG_CONFLICT };
 
+enum config_demand { CONFIG_DEMANDS_ACCESS = 1, CONFIG_DEMANDS_TLS = 2 };
+
 struct config_outcome {
     uint8_t result;   /* enum config_result; after a dry run, what it would be. */
     uint64_t version; /* Of all documents, after the request. */
+
+    /* A dry run also tells what a client needs to compare the change with each node's status. */
+    uint8_t demands; /* Bits of enum config_demand: what the site begins to demand. */
+    /* Borrowed. If the change stores the settings: those as YAML, each as a status has it. */
+    struct slice settings;
 };
 
 struct config_listing {
@@ -64,7 +71,7 @@ void config_wire_put_request(const struct config_request *request, struct bytes 
 MUST_CHECK enum err config_wire_get_request(struct slice bytes, struct config_request *ret);
 
 void config_wire_put_outcome(const struct config_outcome *outcome, struct bytes *out);
-/** ERR_INVALID. */
+/** The result borrows from `bytes`. ERR_INVALID. */
 MUST_CHECK enum err config_wire_get_outcome(struct slice bytes, struct config_outcome *ret);
 
 void config_wire_put_listing(const struct config_listing *listing, struct bytes *out);

@@ -2,6 +2,9 @@
 
 #include <stdlib.h>
 
+#include "client/common/net/site_key.h"
+#include "node/site/authority/authority.h"
+#include "node/site/config/config_guard.h"
 #include "node/site/config/config_kind.h"
 #include "node/worker/node.h"
 
@@ -15,6 +18,7 @@ struct draft {
     struct node *node;
     const struct documents *stored;
     struct document_edit *edits; /* Owned. It has space for the barrier too. */
+    struct bytes *encrypted;     /* Owned. By edit: the body, if it is a secret. */
     uint32_t count;
     bool has_conflict, has_history;
 };
@@ -32,11 +36,21 @@ static bool is_secret(struct slice name)
     return slice_starts_with(name, DOCUMENT_SECRETS);
 }
 
-static bool is_stored(const struct document *old, const struct document_edit *edit)
+static bool is_stored(struct node *node, const struct document *old,
+                      const struct document_edit *edit)
 {
+    struct bytes plain = {0};
+    bool is_same;
+
     if (old == NULL || edit->drop)
         return old == NULL && edit->drop;
-    return slice_equal(document_body(old), edit->body);
+    if (!is_secret(edit->name))
+        return slice_equal(document_body(old), edit->body);
+    /* A secret that cannot be decrypted, as after a restore without its key, is replaced. */
+    is_same = authority_decrypt(node, edit->name, document_body(old), &plain) == ERR_OK &&
+              slice_equal(bytes_text(&plain), edit->body);
+    site_key_wipe(&plain);
+    return is_same;
 }
 
 static enum err add_edit(struct draft *draft, const struct config_edit *item)
@@ -49,7 +63,7 @@ static enum err add_edit(struct draft *draft, const struct config_edit *item)
     if ((old == NULL || slice_starts_with(edit.name, DOCUMENT_SITE)) &&
         config_kind_check_name(edit.name) != ERR_OK)
         return ERR_INVALID;
-    if (is_stored(old, &edit))
+    if (is_stored(draft->node, old, &edit))
         return ERR_OK;
     if (item->base != CONFIG_ANY_BASE && item->base != (old == NULL ? 0 : old->version)) {
         draft->has_conflict = true;
@@ -57,32 +71,58 @@ static enum err add_edit(struct draft *draft, const struct config_edit *item)
     }
     if (!edit.drop)
         err = config_kind_check(draft->node, edit.name, edit.body);
+    if (err == ERR_OK && !edit.drop && is_secret(edit.name)) {
+        err = authority_encrypt(draft->node, edit.name, edit.body, &draft->encrypted[draft->count]);
+        edit.body = bytes_text(&draft->encrypted[draft->count]);
+    }
     draft->has_history |= !is_secret(edit.name);
     draft->edits[draft->count++] = edit;
     return err;
 }
 
-static enum err decide(struct draft *draft, const struct config_request *change,
-                       struct config_outcome *ret_outcome)
+/* `settings` is the memory for those of the outcome. */
+static enum err check_whole(struct draft *draft, unsigned flags, struct bytes *settings,
+                            struct config_outcome *outcome)
 {
-    bool is_undo = (change->flags & CONFIG_UNDO) != 0;
-    enum err err = ERR_OK;
+    struct documents_change change = {.base = draft->stored->version, .edits = draft->edits};
+    bool is_undo = (flags & CONFIG_UNDO) != 0;
+    enum err err;
 
-    for (uint32_t i = 0; i < change->count && err == ERR_OK; i++)
-        err = add_edit(draft, &change->edits[i]);
-    *ret_outcome = (struct config_outcome){.result = draft->has_conflict ? CONFIG_CONFLICT
-                                                     : draft->count > 0  ? CONFIG_CHANGED
-                                                                         : CONFIG_UNCHANGED,
-                                           .version = draft->stored->version};
-    if (err != ERR_OK || ret_outcome->result != CONFIG_CHANGED)
-        return err;
     if (is_undo || !draft->has_history)
         draft->edits[draft->count++] = (struct document_edit){
             .name = slice_from_text(BARRIER), .body = slice_from_text(is_undo ? BARRIER_UNDO : "")};
-    /* The commit checks the budget too, but a dry run has none. */
-    return documents_check(draft->stored, &(struct documents_change){.base = draft->stored->version,
-                                                                     .edits = draft->edits,
-                                                                     .count = draft->count});
+    change.count = draft->count;
+    err = documents_check(draft->stored, &change);
+    if (err == ERR_OK && (flags & CONFIG_FORCE) == 0)
+        err = config_guard_check(draft->node, draft->stored, &change);
+    if (err == ERR_OK && (flags & CONFIG_DRY_RUN) != 0)
+        err =
+            config_guard_explain(draft->node, draft->stored, &change, settings, &outcome->demands);
+    outcome->settings = bytes_text(settings);
+    return err;
+}
+
+static enum err respond(struct draft *draft, struct slice client, unsigned flags,
+                        struct order_request *request)
+{
+    struct config_outcome outcome = {.result = draft->has_conflict ? CONFIG_CONFLICT
+                                               : draft->count > 0  ? CONFIG_CHANGED
+                                                                   : CONFIG_UNCHANGED};
+    bool commits = outcome.result == CONFIG_CHANGED && (flags & CONFIG_DRY_RUN) == 0;
+    struct bytes settings = {0};
+    enum err err =
+        outcome.result == CONFIG_CHANGED ? check_whole(draft, flags, &settings, &outcome) : ERR_OK;
+    struct meta_change entry = {
+        .client = client, .edits = draft->edits, .edit_count = draft->count};
+
+    outcome.version = draft->stored->version + commits;
+    bytes_clear(&request->answer);
+    config_wire_put_outcome(&outcome, &request->answer);
+    bytes_fini(&settings);
+    if (err != ERR_OK)
+        return err;
+    return commits ? meta_service_commit(draft->node->meta, &entry, request)
+                   : meta_service_confirm(draft->node->meta, request);
 }
 
 enum err config_change_serve(struct node *node, struct slice client,
@@ -90,24 +130,22 @@ enum err config_change_serve(struct node *node, struct slice client,
 {
     struct draft draft = {.node = node,
                           .stored = &meta_state(node->meta)->documents,
-                          .edits = calloc(change->count + 1, sizeof *draft.edits)};
-    struct config_outcome outcome;
-    enum err err;
+                          .edits = calloc(change->count + 1, sizeof *draft.edits),
+                          .encrypted = calloc(change->count + 1, sizeof *draft.encrypted)};
+    enum err err = ERR_OK;
 
-    if (draft.edits == NULL)
-        return err_set(ERR_NO_MEMORY, "a change to the site's documents");
-    err = decide(&draft, change, &outcome);
-    if (err == ERR_OK) {
-        bool commits = outcome.result == CONFIG_CHANGED && (change->flags & CONFIG_DRY_RUN) == 0;
-        struct meta_change entry = {
-            .client = client, .edits = draft.edits, .edit_count = draft.count};
-
-        outcome.version += commits;
-        bytes_clear(&request->answer);
-        config_wire_put_outcome(&outcome, &request->answer);
-        err = commits ? meta_service_commit(node->meta, &entry, request)
-                      : meta_service_confirm(node->meta, request);
+    if (draft.edits == NULL || draft.encrypted == NULL) {
+        err = err_set(ERR_NO_MEMORY, "a change to the site's documents");
+        goto free_arrays;
     }
+    for (uint32_t i = 0; i < change->count && err == ERR_OK; i++)
+        err = add_edit(&draft, &change->edits[i]);
+    if (err == ERR_OK)
+        err = respond(&draft, client, change->flags, request);
+    for (uint32_t i = 0; i < change->count; i++)
+        bytes_fini(&draft.encrypted[i]);
+free_arrays:
+    free(draft.encrypted);
     free(draft.edits);
     return err;
 }

@@ -5,20 +5,21 @@
 #include <stdlib.h>
 
 #include "node/rules/evaluate/rule_file.h"
-#include "node/settings/options_yaml.h"
+#include "node/settings/stored_settings.h"
 #include "node/worker/node.h"
 #include "storage/text/quote.h"
 
+enum { SECRET_SIZE_MAX = 64 * 1024 };
+
 static enum err check_settings(struct node *node, const char *name, struct slice body)
 {
-    struct options_source source = {.options = malloc(sizeof *source.options), .name = name};
-    enum err err;
+    struct options *options = malloc(sizeof *options);
+    uint64_t keys;
+    enum err err = options == NULL ? err_set(ERR_NO_MEMORY, "no memory to check %s", name)
+                                   : stored_settings_apply(&node->options, body, node_level(node),
+                                                           options, &keys);
 
-    if (source.options == NULL)
-        return err_set(ERR_NO_MEMORY, "no memory to check %s", name);
-    *source.options = node->options;
-    err = options_yaml_read(&source, body.data, body.size);
-    free(source.options);
+    free(options);
     return err;
 }
 
@@ -50,9 +51,15 @@ static enum err check_dashboard(struct node *node, const char *name, struct slic
 
 static enum err check_secret(struct node *node, const char *name, struct slice body)
 {
-    (void)node;
-    (void)body;
-    return err_set(ERR_INVALID, "%s: only a site made by millrace init can store secrets", name);
+    if (!node->options.tls.managed)
+        return err_set(ERR_INVALID,
+                       "only a site that millrace init has made can store secrets; put the file "
+                       "%s into node.secrets_dir on each node instead",
+                       name + strlen(DOCUMENT_SECRETS));
+    if (body.size == 0 || body.size > SECRET_SIZE_MAX || memchr(body.data, 0, body.size) != NULL)
+        return err_set(ERR_INVALID, "%s: a secret is text of 1 byte to %d KiB, without NUL bytes",
+                       name, SECRET_SIZE_MAX >> 10);
+    return ERR_OK;
 }
 
 /* A kind that ends with a slash is a prefix of names. A new kind needs only its row. */

@@ -1,0 +1,143 @@
+#include "node/site/config/config_guard.h"
+
+#include <stdlib.h>
+
+#include "client/common/yaml/yaml_tree.h"
+#include "node/settings/stored_settings.h"
+#include "node/worker/node.h"
+
+static const struct slice settings_name = {DOCUMENT_SETTINGS, sizeof DOCUMENT_SETTINGS - 1};
+
+static const struct document_edit *find_edit(const struct documents_change *change,
+                                             struct slice name)
+{
+    for (uint32_t i = 0; change != NULL && i < change->count; i++)
+        if (slice_equal(change->edits[i].name, name))
+            return &change->edits[i];
+    return NULL;
+}
+
+/* A document's body after a change, which may be NULL. It is empty if there is none. */
+static struct slice body_after(const struct documents *stored,
+                               const struct documents_change *change, struct slice name)
+{
+    const struct document_edit *edit = find_edit(change, name);
+    const struct document *document = documents_find(stored, name);
+
+    if (edit != NULL)
+        return edit->body;
+    return document == NULL ? slice_from_text("") : document_body(document);
+}
+
+static unsigned policy_after(const struct node *node, const struct documents *stored,
+                             const struct documents_change *change)
+{
+    return stored_settings_policy(body_after(stored, change, settings_name),
+                                  node->options.tls.managed);
+}
+
+/* ---- Secrets in use ------------------------------------------------------------------------ */
+
+/* Whether a value is this name, or a list that has it, in YAML or with commas. */
+static bool lists(const struct yaml_node *value, struct slice name)
+{
+    for (uint32_t i = 0; i <= value->count; i++) {
+        const char *at = (i < value->count ? value->items[i] : value)->text.data;
+
+        for (at += strspn(at, ", "); *at != '\0'; at += strspn(at, ", ")) {
+            struct slice word = {at, strcspn(at, ", ")};
+
+            if (slice_equal(word, name))
+                return true;
+            at += word.size;
+        }
+    }
+    return false;
+}
+
+/* Documents refer to a secret as {secret: NAME}, and tls.client_ca lists such names. This needs no
+ * schema, so it also works for a document that this release cannot apply. */
+static bool uses(struct slice text, struct slice secret)
+{
+    struct yaml_tree tree = {.name = ""};
+    bool found = yaml_tree_parse(&tree, text) == ERR_NO_MEMORY;
+
+    for (const struct yaml_node *node = tree.nodes; node != NULL && !found; node = node->next) {
+        for (uint32_t i = 0; node->kind == YAML_MAPPING && i + 1 < node->count; i += 2) {
+            struct slice key = node->items[i]->text;
+
+            if (slice_is(key, "secret") || slice_is(key, "client_ca") ||
+                slice_is(key, "tls.client_ca"))
+                found = found || lists(node->items[i + 1], secret);
+        }
+    }
+    yaml_tree_fini(&tree);
+    return found;
+}
+
+static enum err check_drop(const struct documents *stored, const struct documents_change *change,
+                           struct slice name)
+{
+    struct slice secret = {name.data + strlen(DOCUMENT_SECRETS),
+                           name.size - strlen(DOCUMENT_SECRETS)};
+    uint32_t count;
+    const struct document *uplinks = documents_with_prefix(stored, "uplinks/", &count);
+
+    for (uint32_t i = 0; i <= count; i++) {
+        struct slice user = i < count ? slice_from_text(uplinks[i].name) : settings_name;
+
+        if (uses(body_after(stored, change, user), secret))
+            return err_set(ERR_INVALID, "%.*s is in use; change %.*s first, or add --force",
+                           (int)name.size, name.data, (int)user.size, user.data);
+    }
+    return ERR_OK;
+}
+
+/* ---- Checking and explaining --------------------------------------------------------------- */
+
+enum err config_guard_check(const struct node *node, const struct documents *stored,
+                            const struct documents_change *change)
+{
+    unsigned lost = policy_after(node, stored, NULL) & ~policy_after(node, stored, change);
+    enum err err = ERR_OK;
+
+    if (lost != 0)
+        return err_set(ERR_INVALID, "the site would no longer demand %s; --force allows that",
+                       lost == STORED_ACCESS ? "authentication"
+                       : lost == STORED_TLS  ? "TLS"
+                                             : "authentication or TLS");
+    for (uint32_t i = 0; i < change->count && err == ERR_OK; i++)
+        if (change->edits[i].drop && slice_starts_with(change->edits[i].name, DOCUMENT_SECRETS))
+            err = check_drop(stored, change, change->edits[i].name);
+    return err;
+}
+
+enum err config_guard_explain(const struct node *node, const struct documents *stored,
+                              const struct documents_change *change, struct bytes *settings,
+                              uint8_t *ret_demands)
+{
+    const struct document_edit *edit = find_edit(change, settings_name);
+    unsigned gained = policy_after(node, stored, change) & ~policy_after(node, stored, NULL);
+    struct options *options;
+    uint64_t keys = 0;
+    enum err err;
+
+    *ret_demands = (uint8_t)(((gained & STORED_ACCESS) != 0 ? CONFIG_DEMANDS_ACCESS : 0) |
+                             ((gained & STORED_TLS) != 0 ? CONFIG_DEMANDS_TLS : 0));
+    if (edit == NULL || edit->drop)
+        return ERR_OK;
+    options = malloc(sizeof *options);
+    err = options == NULL
+              ? err_set(ERR_NO_MEMORY, "no memory to check the settings")
+              : stored_settings_apply(&node->options, edit->body, node_level(node), options, &keys);
+    for (uint32_t key = 0; key < stored_settings_count() && err == ERR_OK; key++) {
+        if ((keys >> key & 1) == 0)
+            continue;
+        bytes_put_text(settings, stored_settings_path(key));
+        bytes_put_text(settings, ": ");
+        stored_settings_format(options, key, settings);
+        bytes_put_u8(settings, '\n');
+    }
+    free(options);
+    return err == ERR_OK && settings->failed ? err_set(ERR_NO_MEMORY, "the settings") : err;
+}
