@@ -1,7 +1,7 @@
 ---
 # From bare machines to sites that run. It may be run again at any time: it changes what differs from the inventory.
 # While a host is down, it does on the others what needs no restart.
-# --tags takes a part of it: machine, node, clients, gateway, observe.
+# --tags takes a part of it: machine, node, clients, gateway, stored, observe.
 - name: Machines and nodes
   hosts: millrace
   become: true
@@ -52,6 +52,15 @@
   tags: node
   vars:
     rolling_for: changes
+
+# It follows the restarts, since a change is checked against the files that the nodes run with.
+- name: Stored settings and documents
+  hosts: millrace
+  become: true
+  gather_facts: false
+  tags: stored
+  roles:
+    - {role: stored, when: "inventory_hostname == millrace_plan.first | default('')"}
 
 - name: Prometheus
   ansible.builtin.import_playbook: observe.yml

@@ -15,8 +15,9 @@ millrace_common_public: >-
   millrace_quota_series_percent millrace_rejected_bytes millrace_rejected_retention millrace_remove_erase
   millrace_remove_fewer_copies millrace_replace millrace_replicas millrace_report millrace_restore_erase
   millrace_restore_from millrace_rule_files millrace_rules millrace_service_limits millrace_service_rejoin
-  millrace_settings millrace_site millrace_site_group millrace_state millrace_tls_mode millrace_tuning_sysctl
-  millrace_uplinks millrace_verify_certificate_days millrace_version millrace_zone
+  millrace_settings millrace_site millrace_site_group millrace_state millrace_stored_documents millrace_stored_force
+  millrace_stored_secrets millrace_stored_settings millrace_tls_mode millrace_tuning_sysctl millrace_uplinks
+  millrace_verify_certificate_days millrace_version millrace_zone
 
 # The variables that roles and playbooks set for themselves.
 millrace_common_internal: >-

@@ -1,0 +1,12 @@
+---
+galaxy_info:
+  author: The Millrace maintainers
+  description: Stores settings and documents once for a whole site
+  license: Apache-2.0
+  min_ansible_version: "2.14"
+  platforms:
+    - name: Debian
+      versions: [all]
+    - name: Ubuntu
+      versions: [all]
+dependencies: []
