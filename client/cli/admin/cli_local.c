@@ -2,6 +2,7 @@
  * cli_local.c - `millrace local`: bring a site on this machine up and down; add, kill and start
  * nodes.
  */
+#include <arpa/inet.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
@@ -13,6 +14,7 @@
 #include "client/cli/admin/cli_admin.h"
 #include "client/cli/admin/cli_cluster.h"
 #include "client/cli/admin/cli_site.h"
+#include "client/cli/admin/cli_site_socket.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/output/cli_print.h"
 #include "storage/base/clk.h"
@@ -30,6 +32,8 @@ static const char usage[] =
     "  --base-port P      up: node N has the native port P + 10 * N, followed by its HTTP, peer\n"
     "                     and admin ports (default: 7400)\n"
     "  --mqtt-port P      up: node N accepts MQTT on the port P + 10 * N (default: no MQTT)\n"
+    "  --mqtt-host IP     up: accept MQTT at this address, by default on the port 1883. With\n"
+    "                     0.0.0.0, anyone on the network can write rows (default: 127.0.0.1)\n"
     "  --shards S         up: number of shards of a new site (default: 4)\n"
     "  --workers W        up: worker threads per node (default: 1)\n"
     "  --foreground       up: stay in the foreground, and stop the nodes on Ctrl-C\n"
@@ -41,8 +45,9 @@ static const char usage[] =
     "Nodes are numbered from 0. Node N has the ID N + 1 in millrace status, logs and metrics.\n"
     "To remove it, run millrace cluster remove with that ID. A site has at most 32 nodes.\n"
     "The nodes run $MILLRACED, or else the millraced in the directory of this program.\n"
-    "When they start, they also get the settings in DIR/settings.yaml, such as mqtt.rules. That\n"
-    "file may have all sections except node, cluster, listen and workers.\n"
+    "A site keeps the options of up, and what you store with millrace config. The nodes also read\n"
+    "DIR/settings.yaml, which may have all sections except node, cluster, listen and workers.\n"
+    "All ports but that of MQTT always listen on loopback.\n"
     "\n"
     "Examples\n"
     "  millrace local up --nodes 3 --dir /tmp/site\n"
@@ -52,7 +57,7 @@ static const char usage[] =
     "  millrace local down --dir /tmp/site\n"
     "\n" CLI_EXIT_HELP;
 
-enum { LOG_TAIL = 2048, WAIT_MS = 50, NODE_PORTS = 4 };
+enum { LOG_TAIL = 2048, WAIT_MS = 50, NODE_PORTS = 4, MQTT_PORT = 1883 };
 
 struct arguments {
     const char *action;
@@ -62,6 +67,7 @@ struct arguments {
     uint64_t timeout_s;
     uint64_t node; /* The node to kill or start. */
     const char *zone;
+    const char *mqtt_host; /* NULL: it is not given. */
     bool arbiter, foreground, json;
 };
 
@@ -78,6 +84,11 @@ static int fail(void)
 }
 
 /* ---- The current state ---- */
+
+static const char *mqtt_host_of(const struct cli_site *site)
+{
+    return site->mqtt_host[0] != '\0' ? site->mqtt_host : "127.0.0.1";
+}
 
 static void print_json(const struct cli_site *site, const char *addresses)
 {
@@ -96,9 +107,9 @@ static void print_json(const struct cli_site *site, const char *addresses)
                                                "admin_port", port + 3, "removed", site->removed[i],
                                                "mqtt_port", (int)cli_site_mqtt_port(site, i)));
     }
-    json =
-        json_pack("{s:o, s:s, s:i, s:o}", "dir", cli_print_json_text(site->dir, strlen(site->dir)),
-                  "address", addresses, "shards", (int)site->shards, "nodes", nodes);
+    json = json_pack("{s:o, s:s, s:s, s:i, s:o}", "dir",
+                     cli_print_json_text(site->dir, strlen(site->dir)), "address", addresses,
+                     "mqtt_host", mqtt_host_of(site), "shards", (int)site->shards, "nodes", nodes);
     text = json_dumps(json, JSON_COMPACT);
     puts(text ? text : "{}");
     free(text);
@@ -127,7 +138,8 @@ static void print_status(const struct cli_site *site, bool json)
         else
             printf("node %u  stopped", (unsigned)i);
         if (!site->removed[i] && pid && site->mqtt_port != 0)
-            printf("  mqtt 127.0.0.1:%u", cli_site_mqtt_port(site, i));
+            printf(strchr(site->mqtt_host, ':') != NULL ? "  mqtt [%s]:%u" : "  mqtt %s:%u",
+                   mqtt_host_of(site), cli_site_mqtt_port(site, i));
         putchar('\n');
     }
     printf("--node %s\n", addresses);
@@ -152,10 +164,11 @@ static json_t *status_at(const char *addresses, bool all)
     return status;
 }
 
-/* Return the result of millrace_status(), which the caller owns, or NULL if no node responds. */
-static json_t *fetch_status(const struct cli_site *site, bool all)
+/* Return the result of millrace_status(), which the caller owns, or NULL if no node responds. Set
+ * `addresses` to where it was requested last. */
+static json_t *fetch_status_from(const struct cli_site *site, bool all,
+                                 char addresses[CLI_SITE_PATH_MAX])
 {
-    char addresses[CLI_SITE_PATH_MAX];
     uint32_t node = 0;
     json_t *status;
 
@@ -163,13 +176,20 @@ static json_t *fetch_status(const struct cli_site *site, bool all)
     status = status_at(addresses, all);
     if (status != NULL)
         return status;
-    /* settings.yaml may require TLS or credentials on the ports, but not on the admin socket. */
+    /* The settings may require TLS or credentials on the ports, but not on the admin socket. */
     while (node < site->nodes && (site->removed[node] || cli_site_pid(site, node) == 0))
         node++;
     if (node == site->nodes)
         return NULL;
-    cli_site_path(site, node, "data/admin.sock", addresses);
+    cli_site_socket_path(site, node, addresses);
     return status_at(addresses, all);
+}
+
+static json_t *fetch_status(const struct cli_site *site, bool all)
+{
+    char addresses[CLI_SITE_PATH_MAX];
+
+    return fetch_status_from(site, all, addresses);
 }
 
 /* `millrace cluster remove` does not know this directory, so each action checks the site for
@@ -349,14 +369,23 @@ static int check_ports(const struct cli_site *site, uint32_t node)
         bool is_mqtt = i == NODE_PORTS;
         uint16_t port =
             (uint16_t)(is_mqtt ? cli_site_mqtt_port(site, node) : cli_site_port(site, node) + i);
+        struct in_addr address = {htonl(INADDR_LOOPBACK)};
 
-        if (!cli_port_is_free(INADDR_LOOPBACK, port))
-            return cli_error("local", CLI_FAILED,
-                             "node %u cannot listen on port %u: %s; stop the program that uses it, "
-                             "or %s",
-                             (unsigned)node, (unsigned)port, strerror(errno),
-                             is_mqtt ? "choose another --mqtt-port"
-                                     : "create a site with another --base-port");
+        if (is_mqtt) /* For an IPv6 address, only loopback is checked here. */
+            (void)inet_pton(AF_INET, site->mqtt_host, &address);
+        if (cli_port_is_free(ntohl(address.s_addr), port))
+            continue;
+        if (is_mqtt && errno == EADDRNOTAVAIL)
+            return cli_error(
+                "local", CLI_FAILED,
+                "this machine does not have the address %s; choose another --mqtt-host",
+                site->mqtt_host);
+        return cli_error("local", CLI_FAILED,
+                         "node %u cannot listen on port %u: %s; stop the program that uses it, "
+                         "or %s",
+                         (unsigned)node, (unsigned)port, strerror(errno),
+                         is_mqtt ? "choose another --mqtt-port"
+                                 : "create a site with another --base-port");
     }
     return CLI_OK;
 }
@@ -370,10 +399,35 @@ static uint32_t count_members(const struct cli_site *site)
     return count;
 }
 
+static int settle_mqtt(struct cli_site *site, const struct arguments *arguments)
+{
+    const char *host = arguments->mqtt_host;
+    uint16_t port = arguments->mqtt_port ? (uint16_t)arguments->mqtt_port : site->mqtt_port;
+    bool moves = host != NULL && strcmp(host, site->mqtt_host) != 0;
+
+    if (host != NULL && port == 0)
+        port = MQTT_PORT;
+    for (uint32_t i = 0; i < site->nodes; i++) {
+        if ((moves || port != site->mqtt_port) && cli_site_pid(site, i) != 0)
+            return cli_error(
+                "local", CLI_FAILED,
+                "--mqtt-%s takes effect when nodes start: run millrace local down first",
+                moves ? "host" : "port");
+    }
+    site->mqtt_port = port;
+    if (host != NULL)
+        snprintf(site->mqtt_host, sizeof site->mqtt_host, "%s", host);
+    if (cli_site_mqtt_port(site, site->nodes - 1) > UINT16_MAX)
+        return cli_error("local", CLI_USAGE, "--mqtt-port %u leaves no room for %u nodes",
+                         (unsigned)site->mqtt_port, (unsigned)site->nodes);
+    return CLI_OK;
+}
+
 /* Determine the site's settings: from the options, else from the directory, else the defaults. */
 static int settle(struct cli_site *site, const struct arguments *arguments)
 {
     enum err err = cli_site_load(site);
+    int code;
 
     if (err == ERR_NOT_FOUND) {
         site->nodes = arguments->nodes ? (uint32_t)arguments->nodes : 3;
@@ -394,18 +448,9 @@ static int settle(struct cli_site *site, const struct arguments *arguments)
     }
     if (arguments->workers)
         site->workers = (uint32_t)arguments->workers;
-    for (uint32_t i = 0; i < site->nodes; i++) {
-        if (arguments->mqtt_port && arguments->mqtt_port != site->mqtt_port &&
-            cli_site_pid(site, i) != 0)
-            return cli_error(
-                "local", CLI_FAILED,
-                "--mqtt-port takes effect when nodes start: run millrace local down first");
-    }
-    if (arguments->mqtt_port)
-        site->mqtt_port = (uint16_t)arguments->mqtt_port;
-    if (cli_site_mqtt_port(site, site->nodes - 1) > UINT16_MAX)
-        return cli_error("local", CLI_USAGE, "--mqtt-port %u leaves no room for %u nodes",
-                         (unsigned)site->mqtt_port, (unsigned)site->nodes);
+    code = settle_mqtt(site, arguments);
+    if (code != CLI_OK)
+        return code;
     if (cli_site_port(site, site->nodes) > UINT16_MAX)
         return cli_error("local", CLI_USAGE, "--base-port %u leaves no room for %u nodes",
                          (unsigned)site->base_port, (unsigned)site->nodes);
@@ -413,6 +458,31 @@ static int settle(struct cli_site *site, const struct arguments *arguments)
         if (check_ports(site, i) != CLI_OK)
             return CLI_FAILED;
     return cli_site_save(site) == ERR_OK ? CLI_OK : fail();
+}
+
+/* The address is remembered, so each start repeats the warning. */
+static void warn_of_mqtt(const struct cli_site *site)
+{
+    json_t *status = site->mqtt_port != 0 ? fetch_status(site, false) : NULL;
+    const json_t *ignored = json_object_get(json_object_get(status, "documents"), "ignored");
+    const char *host = mqtt_host_of(site);
+
+    if (!text_starts_with(host, "127.") && strcmp(host, "::1") != 0)
+        cli_error("local", 0,
+                  "warning: MQTT is open to the network at %s. Unless you set access.required, "
+                  "anyone who reaches it can write rows and fill the disk. To close it: millrace "
+                  "local down, then up --mqtt-host 127.0.0.1",
+                  host);
+    for (size_t at = 0; at < json_array_size(ignored); at++) {
+        const char *name = json_string_value(json_array_get(ignored, at));
+
+        if (name != NULL && (strcmp(name, "mqtt.host") == 0 || strcmp(name, "mqtt.port") == 0))
+            cli_error("local", 0,
+                      "warning: the stored %s overrides the option; to remove it: millrace config "
+                      "unset %s",
+                      name, name);
+    }
+    json_decref(status);
 }
 
 static int up(struct cli_site *site, const struct arguments *arguments)
@@ -441,6 +511,7 @@ static int up(struct cli_site *site, const struct arguments *arguments)
                (unsigned)site->shards);
     print_status(site, arguments->json);
     fflush(stdout);
+    warn_of_mqtt(site);
     return arguments->foreground ? stay(site, arguments->timeout_s) : CLI_OK;
 }
 
@@ -504,7 +575,7 @@ static int add(struct cli_site *site, const struct arguments *arguments)
     json_t *map = NULL;
     int code;
 
-    cli_site_addresses(site, true, addresses);
+    json_decref(fetch_status_from(site, false, addresses));
     if (addresses[0] == '\0')
         return cli_error("local", CLI_FAILED, "the site is down: start it with millrace local up");
     code = choose_number(site, &connect);
@@ -596,6 +667,13 @@ static int run(struct cli_site *site, const struct arguments *arguments)
 
 /* ---- Options ------------------------------------------------------------------------------- */
 
+static bool is_ip_address(const char *text)
+{
+    struct in6_addr address;
+
+    return inet_pton(AF_INET, text, &address) == 1 || inet_pton(AF_INET6, text, &address) == 1;
+}
+
 /* Parse what follows the options: an action, and for two of them a node. */
 static int parse_action(int argc, char **argv, struct arguments *arguments)
 {
@@ -624,11 +702,14 @@ static int parse_action(int argc, char **argv, struct arguments *arguments)
     else if (strlen(arguments->zone) >= SITE_ZONE_MAX)
         return cli_usage("local", "--zone: at most %d bytes are allowed", SITE_ZONE_MAX - 1);
     if (strcmp(arguments->action, "up") != 0)
-        cli_option_ignore("local", "nodes base-port mqtt-port shards workers foreground ",
+        cli_option_ignore("local", "nodes base-port mqtt-port mqtt-host shards workers foreground ",
                           "it applies only to millrace local up");
     else if (arguments->nodes > 0 && arguments->nodes % 2 == 0)
         return cli_usage("local", "--nodes %" PRIu64 ": the number of nodes must be odd",
                          arguments->nodes);
+    else if (arguments->mqtt_host != NULL && !is_ip_address(arguments->mqtt_host))
+        return cli_usage("local", "--mqtt-host %s: expected an IP address, such as 0.0.0.0",
+                         arguments->mqtt_host);
     return CLI_OK;
 }
 
@@ -647,6 +728,7 @@ int cli_local(int argc, char **argv)
          .complaint = range},
         {"mqtt-port", .number = &arguments.mqtt_port, .min = 1024, .max = UINT16_MAX,
          .complaint = range},
+        {"mqtt-host", .text = &arguments.mqtt_host},
         {"shards", .number = &arguments.shards, .min = 1, .max = 1024, .complaint = range},
         {"workers", .number = &arguments.workers, .min = 1, .max = 64, .complaint = range},
         {"timeout", .duration_ns = &timeout_ns, .min = NS_PER_S, .max = 3600 * NS_PER_S,

@@ -81,10 +81,11 @@ enum err cli_site_save(const struct cli_site *site)
     for (uint32_t i = 0; i < site->nodes; i++)
         if (site->removed[i])
             json_array_append_new(removed, json_integer(i));
-    json = json_pack("{s:i, s:i, s:i, s:i, s:i, s:o, s:i}", "nodes",
+    json = json_pack("{s:i, s:i, s:i, s:i, s:i, s:o, s:i, s:s}", "nodes",
                      (int)(site->nodes - site->added), "base_port", (int)site->base_port, "shards",
                      (int)site->shards, "workers", (int)site->workers, "added", (int)site->added,
-                     "removed", removed, "mqtt_port", (int)site->mqtt_port);
+                     "removed", removed, "mqtt_port", (int)site->mqtt_port, "mqtt_host",
+                     site->mqtt_host);
     describe_path(site, path);
     snprintf(temporary, sizeof temporary, "%s.%d", path, (int)getpid());
     failed = !json || json_dump_file(json, temporary, JSON_INDENT(2)) != 0 ||
@@ -98,6 +99,7 @@ enum err cli_site_load(struct cli_site *site)
     char path[CLI_SITE_PATH_MAX];
     int nodes, base_port, shards, workers, added = 0, mqtt_port = 0;
     json_t *json, *removed = NULL;
+    const char *mqtt_host = "";
     json_error_t error;
     int bad;
 
@@ -106,9 +108,11 @@ enum err cli_site_load(struct cli_site *site)
         return err_set(ERR_NOT_FOUND, "there is no site in %s: create one with millrace local up",
                        site->dir);
     json = json_load_file(path, 0, &error);
-    bad = json_unpack(json, "{s:i, s:i, s:i, s:i, s?i, s?o, s?i}", "nodes", &nodes, "base_port",
-                      &base_port, "shards", &shards, "workers", &workers, "added", &added,
-                      "removed", &removed, "mqtt_port", &mqtt_port);
+    bad =
+        json_unpack(json, "{s:i, s:i, s:i, s:i, s?i, s?o, s?i, s?s}", "nodes", &nodes, "base_port",
+                    &base_port, "shards", &shards, "workers", &workers, "added", &added, "removed",
+                    &removed, "mqtt_port", &mqtt_port, "mqtt_host", &mqtt_host);
+    bad |= snprintf(site->mqtt_host, sizeof site->mqtt_host, "%s", mqtt_host) >= INET6_ADDRSTRLEN;
     for (int i = 0; i < CLI_SITE_NODES_MAX; i++)
         site->removed[i] = cli_json_has(removed, i);
     json_decref(json);
@@ -299,7 +303,7 @@ static enum err write_config(const struct cli_site *site, uint32_t node, const c
     if (!file)
         return err_set(ERR_IO, "cannot write %s: %s", path, strerror(errno));
     fprintf(file,
-            "# Written by millrace local at each start. Add settings to ../settings.yaml.\n"
+            "# Written by millrace local at each start. Use millrace config or ../settings.yaml.\n"
             "node:\n"
             "  id: %u\n"
             "  data_dir: \"%s/node%u/data\"\n"
@@ -328,7 +332,7 @@ static enum err write_config(const struct cli_site *site, uint32_t node, const c
 static _Noreturn void become(const struct cli_site *site, uint32_t node, const char *config,
                              int log)
 {
-    char mqtt[NAMES_MAX];
+    char port[NAMES_MAX], host[NAMES_MAX];
     int null = open("/dev/null", O_RDWR);
     sigset_t none;
 
@@ -344,9 +348,10 @@ static _Noreturn void become(const struct cli_site *site, uint32_t node, const c
     unsetenv("MILLRACE_TLS_CERT");
     unsetenv("MILLRACE_TLS_KEY");
     /* A file has each section only once, and the one for MQTT is left to the user. */
-    snprintf(mqtt, sizeof mqtt, "mqtt.port=%u", cli_site_mqtt_port(site, node));
+    snprintf(port, sizeof port, "mqtt.port=%u", cli_site_mqtt_port(site, node));
+    snprintf(host, sizeof host, "mqtt.host=%s", site->mqtt_host);
     execl(site->program, site->program, "--config", config, site->mqtt_port != 0 ? "--set" : NULL,
-          mqtt, (char *)NULL);
+          port, site->mqtt_host[0] != '\0' ? "--set" : NULL, host, (char *)NULL);
     dprintf(STDERR_FILENO, "millrace local: %s: %s\n", site->program, strerror(errno));
     _exit(127);
 }

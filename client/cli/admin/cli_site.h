@@ -10,6 +10,7 @@
  *
  * Node N, from 0, has server id N + 1 and listens on loopback: base + 10 N native, + 1 HTTP,
  * + 2 peers, + 3 admin. A node that was removed from the site keeps its number and its directory.
+ * Only the MQTT port can have another address.
  *
  * PIDS    A pid file outlives its process, and the number may be given to another one. So the file
  *         has the process' start time too (field 22 of /proc/PID/stat), and a process is signalled
@@ -18,6 +19,7 @@
 #ifndef CLIENT_CLI_ADMIN_CLI_SITE_H
 #define CLIENT_CLI_ADMIN_CLI_SITE_H
 
+#include <netinet/in.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -38,7 +40,8 @@ struct cli_site {
     uint32_t added;                  /* Those of them that came after the founding. */
     uint32_t shards, workers;
     uint16_t base_port;
-    uint16_t mqtt_port; /* That of node 0; 0: the nodes have none. */
+    uint16_t mqtt_port;               /* That of node 0; 0: the nodes have none. */
+    char mqtt_host[INET6_ADDRSTRLEN]; /* Empty: as the settings say, by default loopback. */
     bool removed[CLI_SITE_NODES_MAX];
 };
 

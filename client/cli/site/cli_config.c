@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "client/cli/admin/cli_site_socket.h"
 #include "client/cli/data/cli_typo.h"
 #include "client/cli/read/source.h"
 #include "client/cli/site/cli_site_commands.h"
@@ -38,7 +39,8 @@ static const char usage[] =
     "is YAML. A SETTING of show and unset may be a section, such as mqtt.\n"
     "\n"
     "The command needs an admin socket, or an admin on a site that requires authentication. If no\n"
-    "node is named, it uses " SOCKET " where it can.\n"
+    "node is named, it uses " SOCKET " where it can. It also finds the socket\n"
+    "of a site that you have started with millrace local up.\n"
     "\n"
     "The exit code is 5 if a change is stored, but a node has not applied it or reports a "
     "problem.\n"
@@ -54,26 +56,35 @@ enum { TIMEOUT_MS = 10000, WAIT_MS = 30000, ANY = DOCUMENTS_COUNT_MAX };
 
 /* ---- Connecting ---------------------------------------------------------------------------- */
 
-/* An operator who is locked out of the network ports has only the admin socket. */
-static bool defaults_to_socket(const struct cli_config *config)
+/* Return the admin socket to use instead of the network, or NULL. The user of a local site has no
+ * credentials, and an operator who is locked out of the network ports has only the socket. */
+static const char *choose_socket(const struct cli_config *config)
 {
+    static char local[CLI_SITE_PATH_MAX];
+    const char *path = NULL, *nodes;
     struct login login;
-    bool is_named;
 
-    if (config->connect.nodes != NULL || access(SOCKET, W_OK) != 0 ||
-        login_init(&login, NULL) != ERR_OK)
-        return false;
-    is_named = login.values[LOGIN_NODE] != NULL;
+    if (login_init_at(&login, NULL, config->connect.nodes) != ERR_OK)
+        return NULL;
+    nodes = login.values[LOGIN_NODE];
+    if (login_token(&login) == NULL && login.values[LOGIN_TLS_CERT] == NULL &&
+        cli_site_socket_find(nodes, local))
+        path = local;
+    else if (nodes == NULL && access(SOCKET, W_OK) == 0)
+        path = SOCKET;
     login_fini(&login);
-    return !is_named;
+    return path;
 }
 
 int cli_config_connect(struct cli_config *config)
 {
+    const char *path;
+
     if (config->m != NULL)
         return CLI_OK;
-    if (defaults_to_socket(config))
-        config->connect.nodes = SOCKET;
+    path = choose_socket(config);
+    if (path != NULL)
+        config->connect.nodes = path;
     return cli_open("config", &config->connect, &config->m);
 }
 
