@@ -200,9 +200,10 @@ enum err rejoin_check_held(struct rejoin *rejoin)
         return ERR_OK;
     (void)pthread_mutex_lock(&rejoin->lock);
     err = err_set(ERR_UNAVAILABLE, "%s",
-                  rejoin->first.joins ? rejoin->first.what
-                                      : "the log is empty; checking with the other nodes whether "
-                                        "this node has run before");
+                  rejoin->first.joins || rejoin->node->options.cluster.wait_for_founders
+                      ? rejoin->first.what
+                      : "the log is empty; checking with the other nodes whether "
+                        "this node has run before");
     (void)pthread_mutex_unlock(&rejoin->lock);
     return err;
 }
