@@ -8,7 +8,7 @@
 #include <strings.h>
 
 #include "client/common/net/networks.h"
-#include "node/settings/options.h"
+#include "node/settings/options_yaml.h"
 #include "storage/text/amount.h"
 #include "storage/text/quote.h"
 
@@ -434,16 +434,18 @@ const char *setting_suggest(const char *path)
 
     if (strlen(path) >= 64)
         return NULL;
-    for (size_t i = 0; i < setting_count; i++) {
-        const char *dot = strchr(settings[i].path, '.');
-        size_t changes = distance(path, settings[i].path);
+    for (size_t i = 0; i < setting_count + OPTIONS_LISTS; i++) {
+        const char *known =
+            i < setting_count ? settings[i].path : options_yaml_lists[i - setting_count];
+        const char *dot = strchr(known, '.');
+        size_t changes = distance(path, known);
 
         /* The key is right, but its section is wrong or missing. */
         if (dot != NULL && strcmp(dot + 1, path) == 0)
-            return settings[i].path;
+            return known;
         if (changes < least) {
             least = changes;
-            nearest = settings[i].path;
+            nearest = known;
         }
     }
     return nearest;

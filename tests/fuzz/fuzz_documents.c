@@ -1,6 +1,6 @@
 /*
- * A series of changes to the site's documents. What they lead to can be saved and read again. The same
- * bytes are also each payload of FRAME_CONFIG.
+ * A series of changes to the site's documents. What they lead to can be saved and read again.
+ * The same bytes are also each payload of FRAME_CONFIG.
  */
 #include <stdlib.h>
 

@@ -357,6 +357,7 @@ Test(setting, suggests_what_was_meant)
             cr_assert_str_eq(strrchr(found, '.'), key);
         }
     }
+    cr_assert_str_eq(setting_suggest("mqtt.broker"), "mqtt.brokers");
     cr_assert_null(setting_suggest("gibberish"));
     cr_assert_null(setting_suggest(""));
     memset(path, 'x', sizeof path); /* As long as it likes. */
