@@ -2,7 +2,7 @@
  * config_guard.h - what a change to the documents means for the site's security.
  *
  * The rules of --force that need only the documents are enforced here, on the leader, for every
- * client. Those that need each node's files and connections are the CLI's (cli_config_risk.c).
+ * client. Those that need each node's files and connections are the CLI's.
  *
  * Thread   Worker 0.
  */
