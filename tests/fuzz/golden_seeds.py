@@ -49,6 +49,9 @@ def seeds(golden):
         yield "meta", name, (golden / f"{name}.bin").read_bytes()
     for name in ("rollup_change_v1", "rollup_state_v1", "rollup_state_v2"):
         yield "rollup", name, (golden / f"{name}.bin").read_bytes()
+    yield "invitation", "record", b"\0" + (golden / "invitation_v1.bin").read_bytes()
+    yield "invitation", "create", b"\1\1" + (golden / "invitation_v1.bin").read_bytes()
+    yield "invitation", "token", b"\2" + (golden / "invitation_token_v1.txt").read_bytes()
     yield "site_map", "map", b"\0" + (golden / "site_map_v1.bin").read_bytes()
     yield "map_file", "map", (golden / "site_map_v1.bin").read_bytes()
     for name in ("report_v1", "cutoffs_v1"):

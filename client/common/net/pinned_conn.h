@@ -1,0 +1,42 @@
+/*
+ * pinned_conn.h - a blocking TLS connection to a node that is known only by a pin (ca_pin.h).
+ *
+ * Other connections trust a file of CAs, and belong to an event loop. A machine that joins has
+ * neither, and sends one request at a time.
+ *
+ * INVARIANT  No frame is sent before the node has been verified.
+ * LIMITS     Everything but resolving a name ends at the deadline. A response has at most
+ *            PINNED_CONN_RESPONSE_MAX bytes.
+ * Thread     One at a time.
+ */
+#ifndef CLIENT_COMMON_NET_PINNED_CONN_H
+#define CLIENT_COMMON_NET_PINNED_CONN_H
+
+#include "client/common/net/identity.h"
+#include "client/common/protocol/invitation.h"
+
+enum { PINNED_CONN_RESPONSE_MAX = 128 * 1024 };
+
+struct pinned_conn {
+    int fd;
+    struct ssl_st *session;             /* Owned. */
+    const struct invitation_site *site; /* Borrowed until it is closed. */
+    uint64_t deadline_ns;               /* By clk_now_ns(). */
+    struct err_note verdict;            /* On the node's certificate. */
+    struct identity node;               /* The other side. */
+    char local_host[SITE_HOST_MAX];     /* The IP address of this side. */
+};
+
+/** Connect, and verify the node. On failure nothing needs closing. ERR_IO: it cannot be reached, or
+ * does not use TLS; ERR_DENIED: it is no node of the site; ERR_NO_MEMORY. */
+MUST_CHECK enum err pinned_conn_open(struct pinned_conn *conn, const struct invitation_site *site,
+                                     const struct invitation_address *address,
+                                     uint64_t deadline_ns);
+void pinned_conn_close(struct pinned_conn *conn);
+
+/** Send a request, and replace `ret_payload` with that of its response. ERR_IO: the request may or
+ * may not have arrived; ERR_NO_MEMORY; or the error that the node has responded with. */
+MUST_CHECK enum err pinned_conn_call(struct pinned_conn *conn, uint16_t type,
+                                     const struct bytes *request, struct bytes *ret_payload);
+
+#endif
