@@ -27,6 +27,7 @@ static const struct {
     {"uplink", cli_uplink, "show, verify, rewind and remove the uplinks to a center"},
     {"collect", cli_collect, "collect and store system metrics of this machine"},
     {"local", cli_local, "run a site on this machine for evaluation and testing"},
+    {"join", cli_join, "join a site with the token of an invitation"},
     {"cluster", cli_cluster, "add and remove nodes, check fault tolerance, finalize an upgrade"},
     {"config", cli_config, "store settings, rule files, dashboards and secrets for all nodes"},
     {"role", cli_role, "manage clients, their permissions and their rate limits"},
@@ -66,6 +67,8 @@ static void warn_of_login(const char *command)
 
     if (cell_among(name, "local "))
         cli_option_ignore(command, names, "a local site has neither TLS nor authentication");
+    else if (cell_among(name, "join "))
+        cli_option_ignore(command, names, "the invitation identifies the site and this machine");
     else if (cell_among(name, "fsck restore "))
         cli_option_ignore(command, names, "this command does not connect to a node");
 }

@@ -14,6 +14,10 @@ add_executable(target_driver target_driver.c)
 target_link_libraries(target_driver PRIVATE remote_http warnings)
 add_dependencies(programs target_driver)
 
+add_executable(join_driver join_driver.c)
+target_link_libraries(join_driver PRIVATE millrace_cli_core warnings)
+add_dependencies(programs join_driver)
+
 # A site that client tests talk to.
 add_library(fake_site STATIC fake_site.c fake_store.c)
 target_link_libraries(fake_site PUBLIC wire block base PRIVATE warnings)

@@ -6,6 +6,8 @@
 #ifndef CLIENT_CLI_ADMIN_CLI_ADMIN_H
 #define CLIENT_CLI_ADMIN_CLI_ADMIN_H
 
+#include <stdint.h>
+
 int cli_status(int argc, char **argv);
 int cli_db(int argc, char **argv);
 int cli_cluster(int argc, char **argv);
@@ -17,5 +19,8 @@ int cli_mqtt(int argc, char **argv);
 int cli_scrub(int argc, char **argv);
 int cli_doctor(int argc, char **argv);
 int cli_local(int argc, char **argv);
+
+/** Parse roles such as "writer,reader" into their bits. 0: a word is no role. */
+uint8_t cli_role_parse(const char *text);
 
 #endif

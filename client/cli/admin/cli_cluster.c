@@ -11,6 +11,7 @@
 
 static const char usage[] =
     "millrace cluster nodes [options]       show the members, their replicas and all moves\n"
+    "millrace cluster invite [options]      let a machine join; see invite --help\n"
     "millrace cluster add ID HOST           add a node, or change its address or zone\n"
     "millrace cluster remove ID...          move the replicas off these nodes, then remove them\n"
     "millrace cluster set [options]         change the replication factor and how replicas move\n"
@@ -63,8 +64,6 @@ static const char usage[] =
     "\n"
     "Examples\n"
     "  millrace cluster add 4 10.0.0.4 --zone b && millrace cluster wait\n"
-    "  millrace cluster remove 2 --dry-run\n"
-    "  millrace cluster set --dead-after 10m --move-rate 8MiB\n"
     "  millrace cluster check && millrace node drain\n"
     "\n" CLI_EXIT_HELP;
 
@@ -142,6 +141,7 @@ static const struct verb {
     int (*run_connected)(struct millrace *m, bool json);
 } verbs[] = {
     {"nodes", .run_connected = cli_cluster_nodes},
+    {"invite", .run = cli_invite_command},
     {"add", .run = cli_cluster_change_add},
     {"remove", .run = cli_cluster_change_remove},
     {"set", .run = cli_cluster_change_set},
@@ -179,8 +179,9 @@ int cli_cluster_parse(const struct cli_option *options, int operands_max, int *a
     if (code != CLI_OK)
         return code;
     if (*argc == 0)
-        return cli_usage("cluster", "missing command: expected nodes, add, remove, set, wait, "
-                                    "check, finalize or confirm-clock");
+        return cli_usage("cluster",
+                         "missing command: expected nodes, invite, add, remove, set, wait, "
+                         "check, finalize or confirm-clock");
     if (verb == NULL || strcmp((*argv)[0], verb->name) != 0)
         return cli_usage("cluster", "unknown command \"%s\"", (*argv)[0]);
     (*argc)--;

@@ -6,6 +6,7 @@
  *    cli_cluster_check.c    check
  *    cli_cluster_nodes.c    nodes
  *    cli_cluster_wait.c     wait
+ *    cli_invite_command.c   invite
  *
  * Each verb parses its own options, so that one like --dry-run is never silently ignored. It takes
  * all arguments of the command, and returns an exit code. A `site` is the member "site" of a node's
@@ -56,6 +57,8 @@ int cli_cluster_nodes(struct millrace *m, bool json);
 int cli_cluster_nodes_fetch(const char *command, struct millrace *m, json_t **ret_site);
 /** Print a table of moves. Returns false if memory was short. */
 MUST_CHECK bool cli_cluster_nodes_print_moves(const json_t *moves);
+
+int cli_invite_command(int argc, char **argv);
 
 int cli_cluster_wait(int argc, char **argv);
 /** Wait until the site is settled and its nodes are ready. The caller owns the final `site`.

@@ -152,8 +152,7 @@ static int list(const struct bytes *answer, bool as_json)
 
 /* ---- The command --------------------------------------------------------------------------- */
 
-/* Read "writer,reader". 0: a word is no role. */
-static uint8_t parse_roles(const char *text)
+uint8_t cli_role_parse(const char *text)
 {
     uint8_t bits = 0;
 
@@ -237,7 +236,7 @@ static int run_words(const struct arguments *arguments, int count, char **words)
         order.op = ACCESS_DROP;
     } else if (count == 3 && strcmp(words[0], "set") == 0) {
         order.op = ACCESS_SET;
-        order.roles = parse_roles(words[2]);
+        order.roles = cli_role_parse(words[2]);
         if (order.roles == 0)
             return cli_usage(
                 "role", "invalid role \"%s\": expected one or more of reader, writer and admin",

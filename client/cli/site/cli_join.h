@@ -1,0 +1,18 @@
+/*
+ * cli_join.h - what `millrace join` does for each kind of invitation.
+ *
+ *    cli_join.c          the options, and the choice by the token's kind
+ *    cli_join_client.c   a laptop or another client: writes its client file
+ *
+ * Each function checks before it writes, and can be repeated after it was killed at any step. It
+ * returns an exit code.
+ */
+#ifndef CLIENT_CLI_SITE_CLI_JOIN_H
+#define CLIENT_CLI_SITE_CLI_JOIN_H
+
+#include "client/cli/site/cli_redeem.h"
+
+/** `config` is the client file; NULL: the one that the other commands read. */
+int cli_join_client(const struct invitation_token *token, const char *config, uint32_t timeout_ms);
+
+#endif
