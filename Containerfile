@@ -1,4 +1,4 @@
-# An image with the daemon and the CLI. See docs/start/containers.md.
+# An image with the daemon, the CLI and the gateway. See docs/start/containers.md.
 
 FROM debian:13-slim AS build
 WORKDIR /src
@@ -7,13 +7,15 @@ RUN tests/support/install_deps.sh package
 COPY . .
 # Installing the package would put one private key into every container, so it is only unpacked.
 RUN cmake --workflow --preset package && \
-    dpkg-deb --extract build/packages/millrace_*.deb /package && \
-    dpkg-deb --field build/packages/millrace_*.deb Depends | tr , '\n' | grep '^ *lib' | paste -sd, >/libraries
+    for package in build/packages/millrace_*.deb build/packages/millrace-gateway_*.deb; do \
+        dpkg-deb --extract "$package" /package && dpkg-deb --field "$package" Depends >>/depends || exit 1; \
+    done && \
+    tr , '\n' </depends | grep '^ *lib' | paste -sd, >/libraries
 
 FROM debian:13-slim
 COPY --from=build /libraries /tmp/
 RUN apt-get update && \
-    DEBIAN_FRONTEND=noninteractive apt-get satisfy -y --no-install-recommends tzdata "$(cat /tmp/libraries)" && \
+    DEBIAN_FRONTEND=noninteractive apt-get satisfy -y --no-install-recommends ca-certificates tzdata "$(cat /tmp/libraries)" && \
     rm -rf /tmp/libraries /var/lib/apt/lists/* && \
     groupadd --gid 7400 millrace && \
     useradd --uid 7400 --gid 7400 --home-dir /var/lib/millrace --shell /usr/sbin/nologin millrace && \

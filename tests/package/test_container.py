@@ -152,6 +152,7 @@ def test_three_nodes_keep_their_rows_through_a_restart(site):
     rows = output_of(*nodes[2].command(["millrace", "query", "--table", "room"]))
     assert "21.5" in rows and "22.5" in rows
     assert output_of(*nodes[0].command(["id", "-un"])) == "millrace\n"
+    assert "millrace-gateway" in output_of(*nodes[0].command(["millrace-gateway", "--version"]))
 
 
 def test_compose_accepts_the_file():
