@@ -26,6 +26,7 @@
 #                the container image; both commands of the README on Debian 13
 #   cross        unit tests and a cluster on armhf, the codec on arm64 and riscv64 too; emulated
 #   clients      Debian's clients of InfluxDB, its Prometheus and Chromium use a site
+#   kubernetes   the Helm chart on a real control plane, which micromamba installs
 #
 # A stage that cannot run on this machine is skipped with a reason; with CI=true it fails.
 # The last line is "N passed, N failed"; the exit code is 0 only if none failed.
@@ -38,9 +39,9 @@ all="style lint unit stress fuzz sim integration long compilers package fleet-sh
 [ $# != 0 ] || set -- quick
 stages=
 for stage in "$@"; do
-    case " quick all rest $all fleet debian cross --cross clients " in
+    case " quick all rest $all fleet debian cross --cross clients kubernetes " in
     *" $stage "*) ;;
-    *) echo "unknown stage $stage; choose from: quick all rest $all fleet debian cross clients" >&2; exit 2 ;;
+    *) echo "unknown stage $stage; choose from: quick all rest $all fleet debian cross clients kubernetes" >&2; exit 2 ;;
     esac
     case $stage in all | rest) stage="$stage $all" ;; esac
     stages="$stages $stage"
@@ -289,6 +290,15 @@ if wanted clients && build release programs; then
     run clients-promtool tests/clients/promtool.py
     run clients-prometheus tests/clients/prometheus.py --seconds 60
     run clients-promql tests/clients/promql.py
+fi
+
+if wanted kubernetes && can_isolate kubernetes; then
+    if ! [ -x build/kubernetes/bin/helm ] && ! command -v micromamba >/dev/null; then
+        skip kubernetes "it needs micromamba on the PATH, to install Kubernetes and Helm"
+    elif run kubernetes-tools tests/support/install_deps.sh kubernetes && build release programs; then
+        run kubernetes env MILLRACE_BIN="$PWD/build/release/bin" tests/kubernetes/run -rP \
+            --junit-xml "$PWD/$logs/kubernetes.xml"
+    fi
 fi
 
 python3 tests/support/summary.py "$logs"

@@ -25,6 +25,13 @@ else
     packages="$packages libllhttp-dev"
 fi
 
+# Debian has no control plane and no Helm. They come from conda-forge, into build/kubernetes.
+install_kubernetes() {
+    folder=$(realpath "$(dirname "$0")/../..")/build/kubernetes
+    [ -x "$folder/bin/helm" ] || micromamba create -q -y -p "$folder" -c conda-forge \
+        kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4 etcd coredns
+}
+
 [ $# != 0 ] || set -- package test lint
 for purpose in "$@"; do
     case $purpose in
@@ -49,7 +56,9 @@ for purpose in "$@"; do
     python) more="git make libpython3-dev python3-influxdb python3-pandas python3-pip python3-pytest
         python3-setuptools python3-venv python3-wheel" ;;
     browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;
-    *) echo "$purpose: unknown; known are build, quick, package, arm64, armhf, test, lint, trees, debian, clients, devices, python, prometheus, targets, browser" >&2
+    kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
+        install_kubernetes ;;
+    *) echo "$purpose: unknown; known are build, quick, package, arm64, armhf, test, lint, trees, debian, clients, devices, python, prometheus, targets, browser, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

@@ -1,0 +1,82 @@
+{{/* The labels of a component, and its selector. Argument: (list $ COMPONENT). */}}
+{{- define "millrace.labels" -}}
+{{- dict "app.kubernetes.io/name" "millrace" "app.kubernetes.io/instance" (first .).Release.Name
+    "app.kubernetes.io/component" (last .) | toJson }}
+{{- end }}
+
+{{/* The host of a pod. Argument: (list $ ORDINAL). */}}
+{{- define "millrace.host" -}}
+{{- printf "%s-%d.%s-peers" (first .).Release.Name (last .) (first .).Release.Name }}
+{{- end }}
+
+{{/* The native ports of the founders, which are members for good, separated by commas. */}}
+{{- define "millrace.seeds" -}}
+{{- range $at := until (int .Values.founders) }}
+{{- if $at }},{{ end }}{{ include "millrace.host" (list $ (add1 $at)) }}:7400
+{{- end }}
+{{- end }}
+
+{{- define "millrace.tlsSecret" -}}
+{{- .Values.tlsSecret | default (printf "%s-tls" .Release.Name) | quote }}
+{{- end }}
+
+{{/* A volume with the CA and one client's certificate. Argument: (list $ CLIENT). */}}
+{{- define "millrace.clientVolume" -}}
+name: tls
+secret:
+  secretName: {{ include "millrace.tlsSecret" (first .) }}
+  defaultMode: 0440
+  items:
+    {{- range list "ca.crt" (print (last .) ".crt") (print (last .) ".key") }}
+    - {key: {{ . }}, path: {{ . }}}
+    {{- end }}
+{{- end }}
+
+{{/* What all pods have in common. It satisfies the Pod Security level `restricted`. */}}
+{{- define "millrace.pod" -}}
+enableServiceLinks: false # A node rejects the variables MILLRACE_* that Services would define.
+automountServiceAccountToken: false
+imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 7400
+  runAsGroup: 7400
+  fsGroup: 7400
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+{{- end }}
+
+{{- define "millrace.container" -}}
+image: {{ required "set image to an image that you have built from the Containerfile" .Values.image | quote }}
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* millraced.yaml. start.sh adds what differs between the pods. */}}
+{{- define "millrace.config" -}}
+{{- $nodes := list }}
+{{- range $at := until (int .Values.founders) }}
+{{- $nodes = append $nodes (dict "id" (add1 $at) "host" (include "millrace.host" (list $ (add1 $at)))) }}
+{{- end }}
+{{- $own := dict "node" (dict "data_dir" "/var/lib/millrace/data")
+    "cluster" (dict "id" .Release.Name "nodes" $nodes "wait_for_founders" true) }}
+{{- if not .Values.insecure }}
+{{- $_ := set $own "tls" (dict "ca" "/etc/millrace-tls/ca.crt" "mode" "demand") }}
+{{- $_ := set $own "access" (dict "required" true) }}
+{{- end }}
+{{- if .Values.rules }}
+{{- $_ := set $own "rules" (dict "files" (list "/etc/millrace-rules/*")) }}
+{{- end }}
+{{- range $section, $settings := $own }}
+{{- range $key, $_ := $settings }}
+{{- if hasKey (get $.Values.settings $section | default dict) $key }}
+{{- fail (printf "remove settings.%s.%s: the chart sets it" $section $key) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- mergeOverwrite (deepCopy .Values.settings) $own | toYaml }}
+{{- end }}
