@@ -21,7 +21,9 @@
  *           they are read. Batches and schemas stay valid until they are released, on any thread.
  * QUERIES   A client has one query in flight. Starting another one, or closing the client, ends it:
  *           reading rows that had not arrived by then fails with MILLRACE_CANCELED.
- * FAILOVER  A query is retried at another node only if it changes nothing and no rows have arrived.
+ * FAILOVER  A query is retried at another node if it changes nothing and no rows have arrived. From
+ *           feature level 8, a single SELECT of raw rows also resumes after its last row, if its
+ *           node fails or its reader pauses for long. docs/reference/c-library.md has the details.
  * ERRORS    After any failed call of this header, millrace_last_error(NULL) on the same thread says
  *           why.
  * THREADS   Using or releasing a cursor or a stream counts as using its client, until the

@@ -3,7 +3,7 @@
  *
  *      byte 0   the format of the response, and the memory limit
  *      byte 1   which charge finds the node's memory busy, and which request exceeds a limit
- *      then     the query, optionally followed by a NUL and its parameters
+ *      then     the query, optionally followed by a NUL and its parameters, or by two and a place
  *
  * The receiver of every request and command must be able to decode it, all memory must be refunded,
  * and JSON output must be valid UTF-8. Input that begins with TZif is also parsed as a time zone
@@ -251,10 +251,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     *text = (struct slice){(const char *)data + 2, strnlen((const char *)data + 2, size - 2)};
     if (text->size < size - 2)
         request.params = (struct slice){text->data + text->size + 1, size - 3 - text->size};
+    if (request.params.size > 0 && request.params.data[0] == '\0') {
+        request.has_places = true;
+        request.place = (struct slice){request.params.data + 1, request.params.size - 1};
+        request.params.size = 0;
+    }
     if (influxql_new(&request, &job) != ERR_OK || run(job, &env) != ERR_OK)
         influxql_text_refuse(&request.style, err_detail(), &env.out);
     CHECK(env.memory.used == 0);
-    CHECK(request.style.form == &influxql_text_csv ||
+    CHECK(request.style.form == &influxql_text_csv || request.has_places ||
           encoding_valid((struct slice){(const char *)env.out.data, env.out.size}) == env.out.size);
     bytes_fini(&env.out);
     bytes_fini(&rollups);

@@ -37,6 +37,7 @@ struct query_rig {
     struct schema_map map;
     struct bytes rollups;
     uint32_t level;
+    struct bytes *place; /* Borrowed, or NULL. */
     bool deletes_locally;
 };
 
@@ -81,6 +82,11 @@ void query_rig_free(struct query_rig *rig)
     bytes_fini(&rig->rollups);
     schema_map_fini(&rig->map);
     free(rig);
+}
+
+void query_rig_stop_at_place(struct query_rig *rig, struct bytes *place)
+{
+    rig->place = place;
 }
 
 void query_rig_set_level(struct query_rig *rig, uint32_t level)
@@ -572,6 +578,13 @@ enum err query_rig_run_with(struct query_rig *rig, struct job *job, int64_t now_
             err = serve(rig, &view, &env, next);
         if (err != ERR_OK && job->fail != NULL)
             err = job->fail(job, &env, err);
+        if (env.place_size > 0 && rig->place != NULL) {
+            CHECK(next == JOB_MORE && job_is_full(&env));
+            env.out.size -= env.place_size;
+            bytes_clear(rig->place);
+            bytes_put(rig->place, env.out.data + env.out.size, env.place_size);
+            next = JOB_DONE;
+        }
         if (next == JOB_DONE || job_is_full(&env)) {
             bytes_put(out, env.out.data, env.out.size);
             env.taken += env.out.size;

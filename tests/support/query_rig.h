@@ -25,6 +25,10 @@ void query_rig_set_level(struct query_rig *rig, uint32_t level);
 /** Whether the deletes of jobs are local from now on. */
 void query_rig_delete_locally(struct query_rig *rig, bool is_local);
 
+/** From now on, end each job at its first piece that has a place, which replaces the contents of
+ * `place` instead of being output. NULL ends that. */
+void query_rig_stop_at_place(struct query_rig *rig, struct bytes *place);
+
 /** Write line protocol with timestamps in ns. The database is created if it does not exist. */
 void query_rig_write(struct query_rig *rig, const char *database, struct slice lines);
 /** Move all rows from the heads to segments. */

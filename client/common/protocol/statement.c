@@ -4,7 +4,7 @@
 
 #include "storage/query/query.h"
 
-enum { KNOWN = 1, BITS = 2, OFFSET = 4, NAME = 8, TEXT = 16 };
+enum { KNOWN = 1, BITS = 2, OFFSET = 4, NAME = 8, TEXT = 16, LONG_TEXT = 32 };
 
 /* What follows the byte of each kind, in this order. */
 static const uint8_t members[UINT8_MAX + 1] = {
@@ -22,6 +22,7 @@ static const uint8_t members[UINT8_MAX + 1] = {
     [STATEMENT_RESULT] = BITS | TEXT,
     [STATEMENT_SHAPE] = BITS,
     [STATEMENT_TYPE] = BITS | NAME,
+    [STATEMENT_BLOCK] = BITS | LONG_TEXT, /* Its size is a u32, so that it can be set last. */
 };
 
 static struct slice get_text(struct reader *reader)
@@ -42,8 +43,10 @@ void statement_put(const struct statement *statement, struct bytes *out)
     bytes_put_u64(out, (uint64_t)statement->start_ns);
     bytes_put_u64(out, (uint64_t)statement->end_ns);
     bytes_put_u64(out, (uint64_t)statement->step_ns);
-    if (statement->lookback_ms != 0)
+    if (statement->lookback_ms != 0 || statement->streams)
         bytes_put_u64(out, statement->lookback_ms);
+    if (statement->streams)
+        bytes_put_slice(out, statement->place);
 }
 
 enum err statement_get(const void *bytes, size_t size, struct statement *ret_statement)
@@ -61,8 +64,12 @@ enum err statement_get(const void *bytes, size_t size, struct statement *ret_sta
         got.step_ns = (int64_t)reader_u64(&reader);
         if (reader_left(&reader) > 0) {
             got.lookback_ms = reader_u64(&reader);
-            reader.bad |= got.lookback_ms == 0 || got.lookback_ms > INT64_MAX;
+            got.streams = reader_left(&reader) > 0;
+            reader.bad |= (got.lookback_ms == 0 && !got.streams) || got.lookback_ms > INT64_MAX;
         }
+        if (got.streams)
+            got.place = get_text(&reader);
+        reader.bad |= got.streams && got.language != STATEMENT_INFLUXQL;
         reader.bad |= got.language != STATEMENT_INFLUXQL && got.language != STATEMENT_PROMQL;
     }
     if (!reader_done(&reader) || consistency > QUERY_ANY || may_change > 1 ||
@@ -87,6 +94,10 @@ void statement_put_item(const struct statement_item *item, struct bytes *out)
         bytes_put_string(out, item->name.data, item->name.size);
     if (has & TEXT)
         bytes_put_string(out, item->text.data, item->text.size);
+    if (has & LONG_TEXT) {
+        bytes_put_u32(out, (uint32_t)item->text.size);
+        bytes_put(out, item->text.data, item->text.size);
+    }
 }
 
 enum err statement_get_item(struct reader *reader, struct statement_item *ret_item)
@@ -106,6 +117,10 @@ enum err statement_get_item(struct reader *reader, struct statement_item *ret_it
         item.name = get_text(reader);
     if (has & TEXT)
         item.text = get_text(reader);
+    if (has & LONG_TEXT) {
+        item.text.size = reader_u32(reader);
+        item.text.data = (const char *)reader_take(reader, item.text.size);
+    }
     if (has == 0 || reader->bad)
         return err_set(ERR_INVALID, "INFLUXQL_PART: an item of kind %u cannot be read", item.kind);
     *ret_item = item;

@@ -6,14 +6,15 @@
  *
  *     response = { result }        result = { shape }, { series }, { WARNING }, RESULT
  *     shape    = SHAPE, { TYPE }
- *     series   = SERIES, { TAG }, { COLUMN }, { a cell for each column }
+ *     series   = SERIES, { TAG }, { COLUMN }, { a cell for each column | BLOCK }
  *
  * A shape announces the tags and columns of all series of its result, and their types, so that a
  * reader can fix its schema before the first row. If there are several shapes, the last one
  * applies. Only a SELECT or a PromQL query has one, and only if the request names its language.
  *
- * A part is a byte of flags followed by complete items. docs/internals/protocol.md has the
- * encoding.
+ * A part is a byte of flags, perhaps a place, and complete items. A *place* is opaque to the
+ * client, which can send it to any node to get the parts that would have followed.
+ * docs/internals/protocol.md has the encoding.
  *
  * Owner   Texts are borrowed from the bytes that were decoded.
  * Thread  Any.
@@ -40,11 +41,14 @@ struct statement {
     struct slice params;               /* InfluxQL: JSON, or empty. */
     int64_t start_ns, end_ns, step_ns; /* PromQL. A step of 0 is an instant query. */
     uint64_t lookback_ms;              /* PromQL, from LEVEL_LOOKBACK. 0: the node's. */
+    bool streams;       /* From LEVEL_SQL: the response may have blocks and places. */
+    struct slice place; /* With `streams`: where to resume, or empty. */
 };
 
 enum statement_flags {
     STATEMENT_LAST = 1,    /* No part follows. */
     STATEMENT_CHANGES = 2, /* Nothing has run, since a statement needs `may_change`. */
+    STATEMENT_PLACE = 4,   /* A string with the place after this part precedes its items. */
 };
 
 /* These numbers are part of the protocol. Those of enum field_type lie between the first two. */
@@ -62,6 +66,7 @@ enum statement_kind {
      * that exceeds 64 bits is a float. */
     STATEMENT_TYPE = 22,
     STATEMENT_TAG_COLUMN = 23, /* Not an item: a selected tag, whose cells are strings. */
+    STATEMENT_BLOCK = 24,      /* `bits` rows, whose columns are in `text` (statement_block.h). */
 };
 
 struct statement_item {

@@ -45,6 +45,30 @@ static void set_bit(uint8_t *bits, uint32_t row)
     bits[row / 8] |= (uint8_t)(1u << row % 8);
 }
 
+static void set_bits(uint8_t *bits, uint32_t from, uint32_t to)
+{
+    for (; from < to && from % 8 != 0; from++)
+        set_bit(bits, from);
+    for (; from < to && to % 8 != 0; to--)
+        set_bit(bits, to - 1);
+    memset(bits + from / 8, 0xff, (to - from) / 8);
+}
+
+void arrow_column_set_many(struct arrow_column *column, uint32_t row, uint32_t count,
+                           const uint8_t *present, const uint8_t *values)
+{
+    uint8_t *valid = column->valid, *bools = column->values;
+
+    if (present == NULL)
+        set_bits(valid, row, row + count);
+    for (uint32_t i = 0; present != NULL && i < count; i++)
+        valid[(row + i) / 8] |= (uint8_t)((present[i] != 0) << (row + i) % 8);
+    if (column->kind != FIELD_BOOL)
+        memcpy((uint64_t *)column->values + row, values, count * sizeof(uint64_t));
+    for (uint32_t i = 0; column->kind == FIELD_BOOL && i < count; i++)
+        bools[(row + i) / 8] |= (uint8_t)((values[i * sizeof(uint64_t)] != 0) << (row + i) % 8);
+}
+
 void arrow_column_set_bool(struct arrow_column *column, uint32_t row, bool value)
 {
     set_bit(column->valid, row);
@@ -137,11 +161,12 @@ enum err arrow_column_set_text(struct arrow_column *column, uint32_t from, uint3
     }
     if (from < to && !find_entry(column, text, &entry))
         err = add_entry(column, text, &entry);
-    for (uint32_t row = from; row < to && err == ERR_OK; row++) {
-        set_bit(column->valid, row);
-        ((uint32_t *)column->values)[row] = entry;
-    }
-    return err;
+    if (err != ERR_OK)
+        return err;
+    set_bits(column->valid, from, to);
+    for (uint32_t *at = (uint32_t *)column->values + from, *end = at + (to - from); at < end; at++)
+        *at = entry;
+    return ERR_OK;
 }
 
 /* ---- Arrays -------------------------------------------------------------------------------- */

@@ -38,6 +38,16 @@ static inline void arrow_column_set(struct arrow_column *column, uint32_t row, u
     column->valid[row / 8] |= (uint8_t)(1u << row % 8);
     ((uint64_t *)column->values)[row] = bits;
 }
+/** Set `count` numbers, times or booleans from `row` on, from an unaligned array with 8 bytes for
+ * each. `present` is NULL if none is null. */
+void arrow_column_set_many(struct arrow_column *column, uint32_t row, uint32_t count,
+                           const uint8_t *present, const uint8_t *values);
+/** Set a row of a dictionary column to the text of an earlier row, which is not null. */
+static inline void arrow_column_repeat(struct arrow_column *column, uint32_t row, uint32_t earlier)
+{
+    column->valid[row / 8] |= (uint8_t)(1u << row % 8);
+    ((uint32_t *)column->values)[row] = ((uint32_t *)column->values)[earlier];
+}
 void arrow_column_set_bool(struct arrow_column *column, uint32_t row, bool value);
 /** Set the rows [from, to) of a string or dictionary column. ERR_NO_MEMORY, ERR_LIMIT. */
 MUST_CHECK enum err arrow_column_set_text(struct arrow_column *column, uint32_t from, uint32_t to,

@@ -12,6 +12,7 @@
 #include "client/lib/arrow/arrow_shape.h"
 #include "client/lib/arrow/cursor.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 
 enum {
     BATCH_ROWS = 65536,
@@ -124,7 +125,7 @@ static bool convert(const struct statement_item *cell, unsigned kind, uint64_t *
     return true;
 }
 
-static enum err set_cell(struct reading *reading, struct arrow_shape_column *column,
+static enum err set_cell(struct reading *reading, struct arrow_shape_column *column, uint32_t row,
                          const struct statement_item *cell)
 {
     struct arrow_column *data = &column->data;
@@ -136,7 +137,7 @@ static enum err set_cell(struct reading *reading, struct arrow_shape_column *col
         reading->text_size += cell->text.size;
         return column->is_tag && cell->text.size == 0
                    ? ERR_OK
-                   : arrow_column_set_text(data, reading->rows, reading->rows + 1, cell->text);
+                   : arrow_column_set_text(data, row, row + 1, cell->text);
     }
     if (cell->kind != data->kind && !convert(cell, data->kind, &bits))
         return err_set(ERR_TYPE_CONFLICT,
@@ -144,18 +145,18 @@ static enum err set_cell(struct reading *reading, struct arrow_shape_column *col
                        "rows: cast it, or multiply it by 1.0",
                        column->title);
     if (data->kind == FIELD_BOOL)
-        arrow_column_set_bool(data, reading->rows, bits != 0);
+        arrow_column_set_bool(data, row, bits != 0);
     else
-        arrow_column_set(data, reading->rows, bits);
+        arrow_column_set(data, row, bits);
     return ERR_OK;
 }
 
-static void end_row(struct reading *reading)
+static void end_rows(struct reading *reading, uint32_t count)
 {
-    DCHECK(reading->rows < reading->rows_max);
-    reading->rows++;
+    DCHECK(count <= reading->rows_max - reading->rows);
+    reading->rows += count;
     if (reading->cursor->plain_tags)
-        reading->text_size += reading->label_text.size;
+        reading->text_size += count * reading->label_text.size;
 }
 
 static enum err add_warning(struct bytes *warnings, struct slice text)
@@ -178,9 +179,9 @@ static enum err take_item(struct reading *reading, const struct statement_item *
     enum err err = arrow_shape_take(&reading->shape, item, &column);
 
     if (err == ERR_OK && item->kind <= STATEMENT_TIME) {
-        err = set_cell(reading, column, item);
+        err = set_cell(reading, column, reading->rows, item);
         if (reading->shape.cell == 0)
-            end_row(reading);
+            end_rows(reading, 1);
         return err;
     }
     if (err == ERR_OK)
@@ -234,12 +235,70 @@ static void take_numbers(struct reading *reading)
         if (++cell < count)
             continue;
         shape->cell = cell = 0;
-        end_row(reading);
+        end_rows(reading, 1);
         if (!has_space(reading))
             break;
     }
     shape->cell = cell;
     cursor->at = at;
+}
+
+/* Take `count` rows of a column of the cursor's block. A tag is looked up once for each entry. */
+static enum err take_column(struct reading *reading, const struct statement_block_column *from,
+                            struct arrow_shape_column *column, uint32_t count)
+{
+    uint32_t first = reading->cursor->block_row;
+    bool is_dictionary = from->kind == FIELD_STRING && column->data.kind == STATEMENT_TAG;
+    uint32_t seen[STATEMENT_BLOCK_ROWS_MAX]; /* For each entry, a row that has it plus 1, or 0. */
+    enum err err = ERR_OK;
+
+    if (from->kind == column->data.kind && from->kind != FIELD_STRING) {
+        arrow_column_set_many(&column->data, reading->rows, count,
+                              from->present != NULL ? from->present + first : NULL,
+                              from->values + first * sizeof(uint64_t));
+        return ERR_OK;
+    }
+    memset(seen, 0, from->entry_count * sizeof *seen);
+    for (uint32_t i = 0; i < count && from->kind != STATEMENT_NULL && err == ERR_OK; i++) {
+        uint32_t row = reading->rows + i;
+        uint32_t *earlier = is_dictionary ? &seen[statement_block_entry(from, first + i)] : NULL;
+        struct statement_item cell;
+
+        if (earlier != NULL && *earlier != 0 && statement_block_has(from, first + i)) {
+            arrow_column_repeat(&column->data, row, *earlier - 1);
+            continue;
+        }
+        cell = statement_block_cell(from, first + i);
+        err = set_cell(reading, column, row, &cell);
+        if (earlier != NULL && cell.text.size > 0)
+            *earlier = row + 1;
+    }
+    return err;
+}
+
+/* Take as many whole rows of the cursor's block as the batch has space for. */
+static enum err take_block(struct reading *reading)
+{
+    struct millrace_cursor *cursor = reading->cursor;
+    const struct arrow_shape *shape = &reading->shape;
+    uint32_t count =
+        min_u32(cursor->block.rows - cursor->block_row, reading->rows_max - reading->rows);
+    enum err err = ERR_OK;
+
+    if (shape->cell != 0 || cursor->block_column != 0)
+        return ERR_OK;
+    if (shape->cell_count != cursor->block.count)
+        return err_set(ERR_INVALID, "INFLUXQL_PART: a block of rows is out of place");
+    if (cursor->plain_tags)
+        count = (uint32_t)min_u64(count, (BATCH_BYTES - min_u64(reading->text_size, BATCH_BYTES)) /
+                                                 (reading->label_text.size + 1) +
+                                             1);
+    for (uint32_t i = 0; i < shape->cell_count && err == ERR_OK; i++)
+        err = take_column(reading, &cursor->block.columns[i], &shape->columns[shape->cells[i]],
+                          count);
+    cursor->block_row += count;
+    end_rows(reading, count);
+    return err;
 }
 
 static enum err fill_batch(struct reading *reading)
@@ -252,8 +311,12 @@ static enum err fill_batch(struct reading *reading)
     for (uint32_t i = 0; i < reading->shape.count && err == ERR_OK; i++)
         err = arrow_column_begin(&reading->shape.columns[i].data, reading->rows_max);
     while (err == ERR_OK && !reading->ended && has_space(reading)) {
-        take_numbers(reading);
-        if (has_space(reading) && (err = cursor_next(reading->cursor, &item)) == ERR_OK)
+        if (cursor_is_in_block(reading->cursor))
+            err = take_block(reading);
+        else
+            take_numbers(reading);
+        if (err == ERR_OK && has_space(reading) &&
+            (err = cursor_next(reading->cursor, &item)) == ERR_OK)
             err = take_item(reading, &item);
     }
     if (err == ERR_END)

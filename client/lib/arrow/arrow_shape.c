@@ -20,6 +20,7 @@ void arrow_shape_fini(struct arrow_shape *shape)
     }
     free(shape->columns);
     free(shape->cells);
+    statement_block_fini(&shape->block);
     *shape = (struct arrow_shape){0};
 }
 
@@ -131,6 +132,38 @@ static enum err announce(struct arrow_shape *shape, const struct statement_item 
     return err;
 }
 
+static void survey_cell(struct arrow_shape_column *column, const struct statement_item *cell)
+{
+    if (cell->kind != STATEMENT_NULL)
+        column->kinds |= BIT(cell->kind);
+    column->has_negative |= cell->kind == FIELD_INT && cell->bits > INT64_MAX;
+    column->has_huge |= cell->kind == FIELD_UINT && cell->bits > INT64_MAX;
+}
+
+static enum err survey_block(struct arrow_shape *shape, const struct statement_item *item)
+{
+    const struct statement_block *block = &shape->block;
+    enum err err = statement_block_get(item, &shape->block);
+
+    if (err == ERR_OK && (shape->cell != 0 || shape->cell_count != block->count))
+        return err_set(ERR_INVALID, "INFLUXQL_PART: a block of rows is out of place");
+    for (uint32_t i = 0; i < block->count && err == ERR_OK; i++) {
+        const struct statement_block_column *from = &block->columns[i];
+        struct arrow_shape_column *column = &shape->columns[shape->cells[i]];
+        /* Only the values of integers matter. Of other cells, the first that is not null does. */
+        bool is_integer = from->kind == FIELD_INT || from->kind == FIELD_UINT;
+
+        for (uint32_t row = 0; row < block->rows && from->kind != STATEMENT_NULL &&
+                               (is_integer || (column->kinds & BIT(from->kind)) == 0);
+             row++) {
+            struct statement_item cell = statement_block_cell(from, row);
+
+            survey_cell(column, &cell);
+        }
+    }
+    return err;
+}
+
 enum err arrow_shape_survey(struct arrow_shape *shape, const struct statement_item *item)
 {
     struct arrow_shape_column *column;
@@ -138,13 +171,12 @@ enum err arrow_shape_survey(struct arrow_shape *shape, const struct statement_it
 
     if (item->kind == STATEMENT_SHAPE || item->kind == STATEMENT_TYPE)
         return announce(shape, item);
+    if (item->kind == STATEMENT_BLOCK)
+        return survey_block(shape, item);
     err = arrow_shape_take(shape, item, &column);
-    if (err != ERR_OK || item->kind == STATEMENT_NULL || item->kind > STATEMENT_TIME)
-        return err;
-    column->kinds |= BIT(item->kind);
-    column->has_negative |= item->kind == FIELD_INT && item->bits > INT64_MAX;
-    column->has_huge |= item->kind == FIELD_UINT && item->bits > INT64_MAX;
-    return ERR_OK;
+    if (err == ERR_OK && item->kind <= STATEMENT_TIME)
+        survey_cell(column, item);
+    return err;
 }
 
 /* ---- The schema ---------------------------------------------------------------------------- */

@@ -15,6 +15,7 @@
 #ifndef CLIENT_LIB_ARROW_ARROW_SHAPE_H
 #define CLIENT_LIB_ARROW_ARROW_SHAPE_H
 
+#include "client/common/protocol/statement_block.h"
 #include "client/lib/arrow/arrow_column.h"
 
 enum { ARROW_SHAPE_COLUMNS_MAX = 8192 };
@@ -42,6 +43,8 @@ struct arrow_shape {
     uint32_t cell_count, cell_capacity;
     uint32_t cell; /* The next cell of the current row. */
     uint32_t hint; /* The column to try first. */
+
+    struct statement_block block; /* Scratch space of the survey. */
 };
 
 void arrow_shape_fini(struct arrow_shape *shape);

@@ -28,16 +28,22 @@ static enum err on_part(void *ctx, uint16_t type, const uint8_t *payload, size_t
 {
     struct fetch *fetch = ctx;
     struct millrace_cursor *cursor = fetch->cursor;
+    struct reader reader = reader_on(payload, size);
+    uint8_t flags = reader_u8(&reader);
+    struct slice place =
+        flags & STATEMENT_PLACE ? reader_slice(&reader, size) : slice_from_text("");
 
-    if (type != FRAME_INFLUXQL_PART || size == 0)
+    if (type != FRAME_INFLUXQL_PART || reader.bad)
         return err_set(ERR_INVALID, "unexpected response of type %u to INFLUXQL", type);
     cursor->session = fetch->call.session;
     cursor->server = session_server(cursor->session);
     cursor->request = fetch->call.request;
-    bytes_put(&cursor->items, payload + 1, size - 1);
-    if (cursor->items.failed)
+    bytes_put(&cursor->items, reader.at, reader_left(&reader));
+    bytes_clear(&cursor->place);
+    bytes_put(&cursor->place, place.data, place.size);
+    if (cursor->items.failed || cursor->place.failed)
         return err_set(ERR_NO_MEMORY, "no memory for the response");
-    cursor->flags = payload[0];
+    cursor->flags = flags;
     return ERR_END;
 }
 
@@ -100,8 +106,9 @@ static enum err send_statement(struct millrace_cursor *cursor, const struct stat
     bytes_fini(&bytes);
     if (request == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a query");
+    buf_unref(cursor->statement);
+    cursor->statement = request;
     err = send_frame(cursor, FRAME_INFLUXQL, request);
-    buf_unref(request);
     if (err == ERR_INVALID && strstr(err_detail(), "are not for this port") != NULL)
         return err_set(err, "the node is older than 0.4.0 and does not support statements: upgrade "
                             "it, or query with --table");
@@ -130,6 +137,7 @@ static enum err complete_statement(struct millrace *m, const struct millrace_tex
                        "a lookback requires feature level %d: upgrade the site to 0.7.0, run "
                        "millrace cluster finalize, and connect again",
                        LEVEL_LOOKBACK);
+    statement->streams = !is_promql && level >= LEVEL_SQL;
     if (level >= LEVEL_TYPED)
         return ERR_OK;
     statement->language = STATEMENT_UNTYPED;
@@ -221,6 +229,25 @@ enum millrace_code millrace_promql(struct millrace *m, const char *text, int64_t
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
+/* Whether another request may get the part that this error has cost. The node has died or hangs,
+ * the connection was lost, or the node has ended a query whose client paused for too long. */
+static bool can_resume(const struct millrace_cursor *cursor, enum err err)
+{
+    return cursor->place.size > 0 &&
+           (err == ERR_UNAVAILABLE || err == ERR_TIMEOUT || err == ERR_NOT_FOUND);
+}
+
+static enum err resume(struct millrace_cursor *cursor)
+{
+    struct statement statement;
+    enum err err = statement_get(cursor->statement->bytes, cursor->statement->size, &statement);
+
+    statement.place = bytes_slice(&cursor->place);
+    cursor->session = NULL;
+    cursor->server = 0;
+    return err == ERR_OK ? send_statement(cursor, &statement) : err;
+}
+
 enum err cursor_fetch(struct millrace_cursor *cursor)
 {
     struct bytes *items = &cursor->items;
@@ -239,6 +266,8 @@ enum err cursor_fetch(struct millrace_cursor *cursor)
     items->size -= cursor->at;
     cursor->at = 0;
     err = send_frame(cursor, FRAME_INFLUXQL_MORE, NULL);
+    if (can_resume(cursor, err))
+        err = resume(cursor);
     if (err != ERR_OK)
         return cursor_fail(cursor, err_wrap(err, "the response is incomplete"));
     if (cursor->flags & STATEMENT_LAST)
@@ -256,25 +285,51 @@ enum err cursor_check(const struct statement_item *item)
                    item->text.data);
 }
 
-enum err cursor_next(struct millrace_cursor *cursor, struct statement_item *ret_item)
+static struct statement_item next_cell(struct millrace_cursor *cursor)
+{
+    struct statement_item cell =
+        statement_block_cell(&cursor->block.columns[cursor->block_column], cursor->block_row);
+
+    if (++cursor->block_column == cursor->block.count) {
+        cursor->block_column = 0;
+        cursor->block_row++;
+    }
+    return cell;
+}
+
+static enum err next_item(struct millrace_cursor *cursor, struct statement_item *ret_item)
 {
     struct reader reader;
     enum err err = ERR_OK;
 
-    if (cursor->failed.code != ERR_OK)
-        return err_restore(&cursor->failed);
     while (err == ERR_OK && cursor->at == cursor->items.size)
         err = cursor_fetch(cursor);
     if (err != ERR_OK)
         return err;
     reader = reader_on(cursor->items.data + cursor->at, cursor->items.size - cursor->at);
     err = statement_get_item(&reader, ret_item);
+    if (err == ERR_OK && ret_item->kind == STATEMENT_BLOCK) {
+        cursor->block_row = 0;
+        err = statement_block_get(ret_item, &cursor->block);
+    }
     if (err == ERR_OK)
         err = cursor_check(ret_item);
     if (err != ERR_OK)
         return cursor_fail(cursor, err);
     cursor->at = (size_t)(reader.at - cursor->items.data);
     return ERR_OK;
+}
+
+enum err cursor_next(struct millrace_cursor *cursor, struct statement_item *ret_item)
+{
+    enum err err;
+
+    if (cursor->failed.code != ERR_OK)
+        return err_restore(&cursor->failed);
+    err = cursor_is_in_block(cursor) ? ERR_OK : next_item(cursor, ret_item);
+    if (err == ERR_OK && cursor_is_in_block(cursor))
+        *ret_item = next_cell(cursor);
+    return err;
 }
 
 enum millrace_code millrace_cursor_code(const struct millrace_cursor *cursor)
@@ -298,5 +353,8 @@ void millrace_cursor_close(struct millrace_cursor *cursor)
     (void)err_restore(&kept);
     bytes_fini(&cursor->items);
     bytes_fini(&cursor->warnings);
+    bytes_fini(&cursor->place);
+    buf_unref(cursor->statement);
+    statement_block_fini(&cursor->block);
     free(cursor);
 }

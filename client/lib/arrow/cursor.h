@@ -5,14 +5,15 @@
  *
  * The next part is requested when the reader wants it, so a slow reader holds the query back. The
  * items of the response (client/common/protocol/statement.h) are read from `items`, by the CLI or
- * by arrow_read.c. The first error ends the query for good.
+ * by arrow_read.c. If a part cannot be fetched, and the previous one had a place, the statement is
+ * sent again with that place, to any node. Every other error ends the query for good.
  *
  * Thread   The one that uses the client.
  */
 #ifndef CLIENT_LIB_ARROW_CURSOR_H
 #define CLIENT_LIB_ARROW_CURSOR_H
 
-#include "client/common/protocol/statement.h"
+#include "client/common/protocol/statement_block.h"
 #include "client/millrace_arrow.h"
 
 struct millrace_cursor {
@@ -29,9 +30,14 @@ struct millrace_cursor {
     struct session *session;
     uint64_t server, request;
     uint8_t flags;
+    struct bytes place;    /* Where the response can be resumed after that part, or empty. */
+    struct buf *statement; /* Counted: the latest request that had the statement, or NULL. */
 
     struct bytes items; /* Whole items. Those before `at` are consumed. */
     size_t at;
+    /* The block before `at`, and its next cell. It has to be consumed before the next fetch. */
+    struct statement_block block;
+    uint32_t block_row, block_column;
 
     /* The following members belong to arrow_read.c. */
     uint32_t results; /* The number of results that have begun. */
@@ -43,8 +49,14 @@ struct millrace_cursor {
  * complete. */
 MUST_CHECK enum err cursor_fetch(struct millrace_cursor *cursor);
 
-/** Consume the next item, whose strings are borrowed until the next fetch. Returns ERR_END after
- * the last item. The result of a failed statement is returned as its error. */
+static inline bool cursor_is_in_block(const struct millrace_cursor *cursor)
+{
+    return cursor->block_row < cursor->block.rows;
+}
+
+/** Consume the next item, whose strings are borrowed until the next fetch. A block is returned cell
+ * by cell. Returns ERR_END after the last item. The result of a failed statement is returned as its
+ * error. */
 MUST_CHECK enum err cursor_next(struct millrace_cursor *cursor, struct statement_item *ret_item);
 
 /** The error of an item that is the result of a failed statement; otherwise ERR_OK. */

@@ -8,12 +8,19 @@
 #include <math.h>
 #include <string.h>
 
-#include "client/common/protocol/statement.h"
+#include "client/common/protocol/statement_block.h"
 #include "node/api/ports/native_internal.h"
 #include "node/query/executor/query_task.h"
 #include "node/query/influxql/influxql.h"
 #include "node/query/promql/promql_query.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
+#include "storage/query/columns.h"
+
+enum {
+    BLOCK_ROWS_MIN = 4, /* Fewer rows are smaller and faster as cells. */
+    PART_HEAD_MAX = 4,  /* The bytes of a part's flags, and of the size of its place. */
+};
 
 /* ---- Encoding the response, in the job's thread --------------------------------------------- */
 
@@ -98,6 +105,42 @@ static void put_untyped_row(struct influxql_response *response, const struct inf
     put_row(response, cells, false);
 }
 
+/* How many rows from `first` on can be a block. Its numbers and its strings each fit the rest of
+ * the piece. The cells of a column must have one kind, and times no zone. */
+static uint32_t count_block_rows(const struct influxql_response *response,
+                                 const struct influxql_run *run, uint32_t first)
+{
+    size_t space = run->out_max - (size_t)min_u64(response->out->size, run->out_max);
+    size_t size = response->column_count * (sizeof(uint64_t) + 1), text_size = 0;
+    uint32_t rows =
+        (uint32_t)min_u64(min_u32(run->count - first, STATEMENT_BLOCK_ROWS_MAX), space / size);
+
+    for (uint32_t i = 0; i + 1 < response->column_count && run->zone == NULL; i++) {
+        const struct points *points = &run->values[run->terms[i]];
+
+        for (uint32_t row = 0; points->type == FIELD_UINT && row < rows; row++)
+            rows = points->present[first + row] > 1 ? row : rows;
+        for (uint32_t row = 0; points->type == FIELD_STRING && row < rows; row++) {
+            text_size +=
+                points->present[first + row] ? column_string_size(points->bits[first + row]) : 0;
+            rows = text_size > space ? row : rows;
+        }
+    }
+    return run->zone == NULL ? rows : 0;
+}
+
+static uint32_t put_run(struct influxql_response *response, const struct influxql_run *run,
+                        uint32_t first)
+{
+    uint32_t rows = count_block_rows(response, run, first);
+
+    if (rows < BLOCK_ROWS_MIN)
+        return first;
+    statement_block_put(run->times_ns, run->values, run->terms, response->column_count - 1, first,
+                        rows, response->out);
+    return first + rows;
+}
+
 static void put_result(struct influxql_response *response, enum err code, const char *error)
 {
     for (uint32_t i = 0; i < response->warning_count; i++)
@@ -112,6 +155,16 @@ static void put_end(struct influxql_response *response)
 {
     (void)response; /* The flag STATEMENT_LAST of the part marks the end. */
 }
+
+static const struct influxql_form block_form = {
+    .shape = put_shape,
+    .series = put_series,
+    .row = put_typed_row,
+    .run = put_run,
+    .result = put_result,
+    .end = put_end,
+    .can_retract = true,
+};
 
 static const struct influxql_form typed_form = {
     .shape = put_shape,
@@ -139,11 +192,14 @@ void native_influxql_end(struct native_conn *conn)
     conn->influxql = (struct native_influxql){0};
 }
 
-static void send_part(struct native_conn *conn, uint8_t flags, struct slice items)
+static void send_part(struct native_conn *conn, uint8_t flags, struct job_piece piece)
 {
+    struct slice items = {piece.bytes.data, piece.bytes.size - piece.place_size};
     struct bytes bytes = {0};
 
-    bytes_put_u8(&bytes, flags);
+    bytes_put_u8(&bytes, flags | (piece.place_size > 0 ? STATEMENT_PLACE : 0));
+    if (piece.place_size > 0)
+        bytes_put_string(&bytes, items.data + items.size, piece.place_size);
     bytes_put(&bytes, items.data, items.size);
     frame_conn_send_bytes(&conn->frames, FRAME_INFLUXQL_PART, conn->influxql.number, &bytes);
 }
@@ -159,14 +215,14 @@ static void pump(void *ctx)
     if (err == ERR_END)
         return;
     own->waits = false;
-    if (err == ERR_OK && piece.bytes.size >= FRAME_PAYLOAD_MAX)
+    if (err == ERR_OK && piece.bytes.size + PART_HEAD_MAX > FRAME_PAYLOAD_MAX)
         err =
             err_set(ERR_TOO_LARGE, "a row exceeds the frame size of %d bytes: select fewer fields",
                     FRAME_PAYLOAD_MAX);
     if (err == ERR_OK)
-        send_part(conn, piece.last ? STATEMENT_LAST : 0, piece.bytes);
+        send_part(conn, piece.last ? STATEMENT_LAST : 0, piece);
     else if (err == ERR_DENIED && piece.changes && !own->may_change)
-        send_part(conn, STATEMENT_LAST | STATEMENT_CHANGES, slice_from_text(""));
+        send_part(conn, STATEMENT_LAST | STATEMENT_CHANGES, (struct job_piece){.bytes = {"", 0}});
     else
         native_refuse(conn, own->number, err, 0);
     if (err == ERR_OK && !piece.last)
@@ -181,7 +237,11 @@ static enum err new_influxql(const struct statement *statement, struct job_task 
         .text = statement->text,
         .params = statement->params,
         .database = statement->database,
-        .style.form = statement->language == STATEMENT_UNTYPED ? &untyped_form : &typed_form,
+        .style.form = statement->streams                         ? &block_form
+                      : statement->language == STATEMENT_UNTYPED ? &untyped_form
+                                                                 : &typed_form,
+        .has_places = statement->streams,
+        .place = statement->place,
         .read_only = statement->may_change
                          ? NULL
                          : "the statement changes data, but the request is read-only",

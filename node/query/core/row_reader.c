@@ -465,6 +465,16 @@ static enum row_next find_rows(struct row_reader *reader, struct job_env *env)
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
+void row_reader_resume(struct row_reader *reader, struct slice key, int64_t time_ns, uint64_t given)
+{
+    CHECK(reader->begun == 0);
+    keep_key(reader, key);
+    reader->has_group = true;
+    reader->given = given;
+    for (uint32_t i = 0; i < reader->stream_count; i++)
+        reader->streams[i].time_ns = time_ns;
+}
+
 /* Leave the current run, and make sure that a pick follows it. */
 static enum err leave_run(struct row_reader *reader, struct job_env *env, enum row_next *ret_next)
 {

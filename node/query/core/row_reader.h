@@ -69,6 +69,12 @@ void row_reader_free(struct row_reader *reader, struct job_env *env); /* NULL is
  * others. */
 void row_reader_restrict(struct row_reader *reader, const struct slice *tags, uint32_t count);
 
+/** Begin after a row that an earlier reader returned, with `given` rows of its group counted
+ * against the limit. If that group has more rows, the first run is ROW_NEXT. Call it before the
+ * first read. */
+void row_reader_resume(struct row_reader *reader, struct slice key, int64_t time_ns,
+                       uint64_t given);
+
 /** Choose the columns of the runs, and the most rows in one, which is at least 1. Call it once,
  * before the first read. `columns` is copied. ERR_LIMIT, ERR_BUSY, ERR_NO_MEMORY. */
 MUST_CHECK enum err row_reader_select(struct row_reader *reader, struct job_env *env,

@@ -45,6 +45,7 @@ struct influxql {
     struct job job;
     struct influxql_request request; /* Its strings are in `buffer`, each followed by a NUL. */
     struct influxql_params *params;
+    struct influxql_place place;
     struct influxql_response response;
     uint32_t count; /* Number of statements. */
     enum phase phase;
@@ -100,12 +101,31 @@ static void drop_statement(struct influxql *query, struct job_env *env)
     query->charged = 0;
 }
 
+/* `selects` tells whether the last statement is a SELECT. Its plan decides the rest. */
+static enum err find_place(struct influxql *query, struct job_env *env, bool selects)
+{
+    enum err err;
+
+    query->with.has_places =
+        query->request.has_places && query->count == 1 && selects && !env->changes;
+    if (query->request.place.size == 0)
+        return ERR_OK;
+    if (!query->with.has_places)
+        return err_set(ERR_INVALID, "only a single SELECT can be resumed");
+    err = influxql_place_get(query->request.place, &query->place);
+    if (err != ERR_OK)
+        return err;
+    query->with.place = &query->place;
+    env->now_ns = query->place.now_ns;
+    return ERR_OK;
+}
+
 /* Parse all statements once, to find syntax errors and to gather permissions before any of them
  * runs. The trees are discarded, so that only one is in memory at a time. */
 static enum err check(struct influxql *query, struct job_env *env)
 {
     struct token token = query->start;
-    bool refused = false;
+    bool refused = false, selects = false;
     enum err err = influxql_params_new(query->request.params, &query->params);
 
     if (err == ERR_OK)
@@ -118,6 +138,7 @@ static enum err check(struct influxql *query, struct job_env *env)
     while ((err = read_statement(query, &token)) == ERR_OK) {
         query->count++;
         env->changes = env->changes || influxql_statement_changes(&query->statement);
+        selects = query->statement.kind == INFLUXQL_SELECT;
         refused = refused || query->statement.kind == INFLUXQL_REFUSED;
         drop_statement(query, env);
     }
@@ -127,8 +148,10 @@ static enum err check(struct influxql *query, struct job_env *env)
         return err_wrap(err == ERR_NO_MEMORY ? err : ERR_INVALID, "error parsing query");
     if (env->changes && query->request.read_only != NULL)
         return err_set(ERR_DENIED, "%s", query->request.read_only);
-    query->phase = READING;
-    return ERR_OK;
+    err = find_place(query, env, selects);
+    if (err == ERR_OK)
+        query->phase = READING;
+    return err;
 }
 
 /* ---- One statement ------------------------------------------------------------------------- */
@@ -382,7 +405,7 @@ size_t influxql_size_max(void)
 uint64_t influxql_bytes(const struct influxql_request *request)
 {
     return sizeof(struct influxql) + request->text.size + 1 + request->params.size + 1 +
-           request->database.size + 1 + request->policy.size + 1;
+           request->database.size + 1 + request->policy.size + 1 + request->place.size + 1;
 }
 
 enum err influxql_new(const struct influxql_request *request, struct job **ret_job)
@@ -405,6 +428,7 @@ enum err influxql_new(const struct influxql_request *request, struct job **ret_j
     buffer = keep(&query->request.text, query->buffer);
     buffer = keep(&query->request.params, buffer);
     buffer = keep(&query->request.database, buffer);
+    buffer = keep(&query->request.place, buffer);
     (void)keep(&query->request.policy, buffer);
     query->start = token_first(query->request.text);
     query->response.style = request->style;

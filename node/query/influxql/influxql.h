@@ -30,6 +30,10 @@ struct influxql_request {
     struct influxql_style style;
     /* Static: the reason why changes are refused, or NULL if they are allowed. */
     const char *read_only;
+    /* If the text is one statement that can be resumed, end each piece with its place
+     * (influxql_place.h). The form must write whole rows that do not depend on earlier ones. */
+    bool has_places;
+    struct slice place; /* With `has_places`: the place at which to resume, or empty. */
 };
 
 /** Create the job, which copies the request. ERR_INVALID, ERR_NO_MEMORY. */

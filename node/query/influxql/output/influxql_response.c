@@ -59,8 +59,11 @@ void influxql_response_cells(const struct influxql_response *response,
 uint32_t influxql_response_run(struct influxql_response *response, const struct influxql_run *run,
                                uint32_t first)
 {
-    if (response->style.form->run != NULL)
-        return response->style.form->run(response, run, first);
+    const struct influxql_form *form = response->style.form;
+    uint32_t next = form->run != NULL ? form->run(response, run, first) : first;
+
+    if (next > first)
+        return next;
     influxql_response_cells(response, run, first);
     influxql_response_row(response, run->cells);
     return first + 1;

@@ -76,7 +76,7 @@ struct influxql_form {
     bool can_retract;
     /* Called before the first series of a SELECT, and again if that restarts. It may be NULL. */
     void (*shape)(struct influxql_response *response, const struct influxql_shape *shape);
-    /* Implements influxql_response_run(). If it is NULL, `row` gets the rows one by one. */
+    /* Implements influxql_response_run(). If it is NULL or takes no row, `row` gets one. */
     uint32_t (*run)(struct influxql_response *response, const struct influxql_run *run,
                     uint32_t first);
 };
@@ -110,6 +110,13 @@ void influxql_response_fini(struct influxql_response *response);
 /** Begin a series, which is written even if no row follows. Nothing stays borrowed. */
 void influxql_response_series(struct influxql_response *response,
                               const struct influxql_series *series);
+/** Go on with a series that an earlier response began. This writes nothing. */
+static inline void influxql_response_continue(struct influxql_response *response,
+                                              uint32_t column_count)
+{
+    response->column_count = column_count;
+    response->series++;
+}
 /** Add a row, with one cell for each column. */
 static inline void influxql_response_row(struct influxql_response *response,
                                          const struct influxql_cell *cells)

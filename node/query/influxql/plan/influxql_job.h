@@ -15,6 +15,7 @@
 #include "node/query/core/job.h"
 #include "node/query/influxql/output/influxql_response.h"
 #include "node/query/influxql/parse/influxql_statement.h"
+#include "node/query/influxql/plan/influxql_place.h"
 #include "node/query/influxql/plan/influxql_site.h"
 
 /** The source, target and time range that a continuous query imposes on its SELECT INTO, whatever
@@ -33,6 +34,8 @@ struct influxql_job {
     struct job_env *env;
     const struct influxql_pin *pin; /* NULL except in a continuous query. */
     bool is_simple;                 /* Planning takes only brief steps: influxql_needs_little(). */
+    bool has_places;                /* The client can resume the response. */
+    const struct influxql_place *place; /* Where it resumes, or NULL. */
 };
 
 /** Create the job of a statement. An error is reported as that statement's. */

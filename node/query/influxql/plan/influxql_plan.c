@@ -71,7 +71,7 @@ uint32_t influxql_plan_write(const struct influxql_plan *plan, const int64_t *ti
                                .out_max = JOB_PIECE + env->slack,
                                .cells = cells};
 
-    while (first < count && !job_is_full(env))
+    for (uint32_t start = first; first < count && (first == start || !job_is_full(env));)
         first = influxql_response_run(plan->with->response, &run, first);
     return first;
 }

@@ -110,6 +110,7 @@ struct influxql_plan {
      * series is skipped. */
     const struct slice *known_tags;
     uint32_t known_tag_count;
+    bool has_places; /* Each piece of its response ends with a place (influxql_place.h). */
     struct influxql_where where;
     void **query_memory; /* Holds what the latest query points to. */
     struct arena arena;
@@ -148,8 +149,9 @@ MUST_CHECK enum err influxql_plan_query(const struct influxql_plan *plan, uint32
 const struct job_field *influxql_plan_field(const struct influxql_input *input,
                                             const struct job_table *table);
 
-/** Write rows `first` to `count` - 1 of the results of arith_formula_run(), until job_is_full().
- * `cells` is scratch space for all columns. Returns the first row that is not written yet. */
+/** Write rows `first` to `count` - 1 of the results of arith_formula_run(), until job_is_full(),
+ * but at least one. `cells` is scratch space for all columns. Returns the first row that is not
+ * written yet. */
 uint32_t influxql_plan_write(const struct influxql_plan *plan, const int64_t *times_ns,
                              const struct points *values, uint32_t first, uint32_t count,
                              struct influxql_cell *cells);

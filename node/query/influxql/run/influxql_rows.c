@@ -10,6 +10,8 @@
  * that is no number, which all values of a column must share. With a fill, a run is therefore
  * computed and written in *stretches*, in which each such input has only values or only nulls.
  *
+ * A piece of the response always ends after a row, which is then its place (influxql_place.h).
+ *
  * Memory   The reader's, and one run.
  * Thread   The job's.
  */
@@ -69,6 +71,7 @@ struct rows_job {
     bool has_series; /* This group's series has been started in the response. */
 
     struct row_run run; /* Its count is that of the rows to show. */
+    bool has_dropped;   /* It has only the reader's rows that are `kept`. */
     /* The rows of the current stretch are `first` to `next` - 1, and so many have been written. */
     uint32_t first, next, written;
     const struct points *values; /* The results of the formula for that stretch. */
@@ -136,6 +139,26 @@ static bool reads_by_series(const struct rows_job *job)
            clauses->series_offset == 0;
 }
 
+/* Where the current table is in the order of the response, relative to the place of a resumed
+ * one. */
+static int compare_with_place(const struct rows_job *job)
+{
+    const struct influxql_place *place = job->plan->with->place;
+    int order = place != NULL ? slice_compare(slice_from_text(job->table->name), place->table) : 0;
+
+    return place == NULL ? 1 : job->plan->clauses->descending ? -order : order;
+}
+
+static void resume(struct rows_job *job)
+{
+    const struct influxql_job *with = job->plan->with;
+
+    job->rows = min_u64(with->place->rows, job->end);
+    job->has_series = true;
+    row_reader_resume(job->reader, with->place->key, with->place->time_ns, job->rows);
+    influxql_response_continue(with->response, job->plan->term_count + 1);
+}
+
 static enum err begin_table(struct rows_job *job, struct job_env *env)
 {
     const struct influxql_plan *plan = job->plan;
@@ -148,7 +171,7 @@ static enum err begin_table(struct rows_job *job, struct job_env *env)
         at = plan->table_count - 1 - at;
     job->table = plan->tables[at];
     list_fields(job);
-    if (job->field_count == 0)
+    if (job->field_count == 0 || compare_with_place(job) < 0)
         return ERR_OK;
     err = influxql_plan_query(plan, at, &query);
     if (err != ERR_OK)
@@ -166,11 +189,15 @@ static enum err begin_table(struct rows_job *job, struct job_env *env)
                                 &job->reader);
     if (err == ERR_OK)
         err = row_reader_select(job->reader, env, job->columns, plan->input_count, job->rows_max);
-    if (err != ERR_OK)
+    if (err != ERR_OK) {
         end_table(job, env);
-    else if (plan->known_tags != NULL)
+        return err;
+    }
+    if (plan->known_tags != NULL)
         row_reader_restrict(job->reader, plan->known_tags, plan->known_tag_count);
-    return err;
+    if (compare_with_place(job) == 0)
+        resume(job);
+    return ERR_OK;
 }
 
 /* ---- Groups -------------------------------------------------------------------------------- */
@@ -279,7 +306,8 @@ static void drop_empty_rows(struct rows_job *job)
     const uint8_t *kept = job->kept;
     uint32_t count = run->count;
 
-    if (keeps_empty_rows(job) || mark_kept(job))
+    job->has_dropped = !keeps_empty_rows(job) && !mark_kept(job);
+    if (!job->has_dropped)
         return;
     for (uint32_t i = 0; i < job->plan->input_count; i++) {
         const struct points points = run->columns[i];
@@ -308,8 +336,6 @@ static void take_run(struct rows_job *job)
         job->first = job->next;
         job->rows += job->run.count;
     }
-    if (job->next < job->run.count && !job->has_series)
-        write_series(job);
     if (job->rows >= job->end)
         row_reader_skip_group(job->reader);
 }
@@ -412,6 +438,40 @@ static enum err compute_stretch(struct rows_job *job, struct job_memory *memory)
     return err;
 }
 
+/* The row of the reader's run that has become this row of the job's. */
+static uint32_t row_before_dropping(const struct rows_job *job, uint32_t row)
+{
+    for (uint32_t at = 0; job->has_dropped && at <= row; at++)
+        row += !job->kept[at];
+    return row;
+}
+
+static void write_place(const struct rows_job *job, struct job_env *env)
+{
+    uint32_t row = job->first + job->written - 1;
+    struct order_key key = row_reader_series(job->reader, row_before_dropping(job, row));
+    size_t size = env->out.size;
+
+    influxql_place_put(&(struct influxql_place){.now_ns = env->now_ns,
+                                                .shape = influxql_place_shape(job->plan),
+                                                .table = slice_from_text(job->table->name),
+                                                .key = {key.data, key.size},
+                                                .time_ns = job->run.times_ns[row],
+                                                .rows = job->rows - (job->run.count - 1 - row)},
+                       &env->out);
+    env->place_size = env->out.size - size;
+}
+
+static void write_rows(struct rows_job *job, struct job_env *env)
+{
+    if (!job->has_series)
+        write_series(job);
+    job->written = influxql_plan_write(job->plan, job->run.times_ns + job->first, job->values,
+                                       job->written, job->next - job->first, job->cells);
+    if (job->plan->has_places && job_is_full(env))
+        write_place(job, env);
+}
+
 /* Read the next run. *rows is increased by its size. */
 static enum err read_run(struct rows_job *job, struct job_env *env, uint64_t *rows,
                          enum job_next *next)
@@ -452,8 +512,7 @@ static enum err read_table(struct rows_job *job, struct job_env *env, enum job_n
     while (err == ERR_OK && job->reader != NULL && *next == JOB_MORE && !job_is_full(env) &&
            cells + rows * plan->formula.count < STEP_CELLS) {
         if (job->first + job->written < job->next) {
-            job->written = influxql_plan_write(plan, job->run.times_ns + job->first, job->values,
-                                               job->written, job->next - job->first, job->cells);
+            write_rows(job, env);
             continue;
         }
         err = job->next < job->run.count ? compute_stretch(job, &env->memory)

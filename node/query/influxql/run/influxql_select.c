@@ -127,6 +127,23 @@ static bool is_export(const struct select *select)
            (plan->input_count == 0 || plan->inputs[0].transform_count == 0);
 }
 
+/* A response that is resumed has its shape already, and must keep it. */
+static enum err begin_response(struct select *select)
+{
+    struct influxql_plan *plan = &select->plan;
+    const struct influxql_place *place = plan->with->place;
+
+    plan->has_places = plan->with->has_places && is_export(select) && influxql_place_suffices(plan);
+    if (place == NULL)
+        announce_shape(plan);
+    else if (!plan->has_places || place->shape != influxql_place_shape(plan))
+        return err_set(
+            ERR_INVALID,
+            "the response was interrupted, and cannot be resumed because its columns have "
+            "changed meanwhile: run the statement again, and name the columns instead of *");
+    return ERR_OK;
+}
+
 static enum err end_plan(struct select *select)
 {
     struct influxql_plan *plan = &select->plan;
@@ -143,7 +160,7 @@ static enum err end_plan(struct select *select)
     if (err == ERR_OK)
         err = influxql_plan_merge_tables(plan);
     if (err == ERR_OK)
-        announce_shape(plan);
+        err = begin_response(select);
     if (err != ERR_OK || plan->term_count == 0 || plan->table_count == 0)
         return err;
     if (is_export(select))

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "client/lib/arrow/cursor.h"
+#include "storage/codec/column_string.h"
 
 static struct millrace_cursor *cursor;
 static struct ArrowArrayStream stream;
@@ -97,6 +98,75 @@ Test(arrow_read, numbers_get_the_narrowest_type_that_holds_them)
     cr_assert_eq(next_batch(), 0);
     cr_assert(((const double *)batch.children[0]->buffers[1])[0] == 1.0);
     cr_assert_eq(millrace_cursor_stream(cursor, &(struct ArrowArrayStream){0}), MILLRACE_END);
+}
+
+enum { BLOCK_ROWS = 1001 };
+
+static bool bit_of(const void *bits, int64_t row)
+{
+    return ((const uint8_t *)bits)[row / 8] >> row % 8 & 1;
+}
+
+/* Row n of a block has the integer n, null in every 7th row, n % 2 and one of the tags "", "a",
+ * "ab". */
+static void put_block(void)
+{
+    static uint64_t bits[3][BLOCK_ROWS];
+    static uint8_t present[2][BLOCK_ROWS];
+
+    for (uint32_t row = 0; row < BLOCK_ROWS; row++) {
+        bits[0][row] = row;
+        bits[1][row] = row % 2;
+        bits[2][row] = column_string_make(0, row % 3);
+        present[0][row] = row % 7 != 0;
+        present[1][row] = 1;
+    }
+    statement_block_put((const int64_t *)bits[0],
+                        (struct points[]){{FIELD_INT, bits[0], present[0], NULL},
+                                          {FIELD_BOOL, bits[1], present[1], NULL},
+                                          {FIELD_STRING, bits[2], present[1], "ab"}},
+                        (uint32_t[]){0, 0, 1, 2}, 4, 0, BLOCK_ROWS, &cursor->items);
+}
+
+static bool has_block_row(struct ArrowArray *const *columns, int64_t row, int64_t n)
+{
+    const int32_t *starts = columns[4]->dictionary->buffers[1];
+    int32_t entry = ((const int32_t *)columns[4]->buffers[1])[row];
+
+    return ((const int64_t *)columns[0]->buffers[1])[row] == n &&
+           bit_of(columns[1]->buffers[0], row) == (n % 7 != 0) &&
+           (n % 7 == 0 || (((const int64_t *)columns[1]->buffers[1])[row] == n &&
+                           ((const double *)columns[2]->buffers[1])[row] == (double)n)) &&
+           bit_of(columns[3]->buffers[1], row) == n % 2 &&
+           bit_of(columns[4]->buffers[0], row) == (n % 3 != 0) &&
+           (n % 3 == 0 || starts[entry + 1] - starts[entry] == n % 3);
+}
+
+Test(arrow_read, blocks_are_converted_and_divided_among_batches)
+{
+    static const char *const names[] = {"time", "i", "f", "b", "tag"};
+    static const unsigned types[] = {STATEMENT_TIME, FIELD_INT, FIELD_FLOAT, FIELD_BOOL,
+                                     STATEMENT_TAG_COLUMN};
+    int64_t rows = 0;
+
+    cell(STATEMENT_SHAPE, 0);
+    for (int i = 0; i < 5; i++)
+        put(STATEMENT_TYPE, types[i], names[i], "");
+    put(STATEMENT_SERIES, 0, "t", "");
+    for (int i = 0; i < 5; i++)
+        put(STATEMENT_COLUMN, 0, names[i], "");
+    for (int i = 0; i < 70; i++)
+        put_block();
+    cell(STATEMENT_RESULT, 0);
+    expect_schema("time:tsn:UTC i:l f:g b:b tag:i ");
+    while (next_batch() == 0 && batch.release != NULL) {
+        cr_assert(rows > 0 || batch.length == 65536);
+        for (int64_t row = 0; row < batch.length; row++) {
+            if (!has_block_row(batch.children, row, rows++ % BLOCK_ROWS))
+                cr_assert_fail("row %d", (int)rows - 1);
+        }
+    }
+    cr_assert_eq(rows, 70 * BLOCK_ROWS);
 }
 
 static void pass_the_survey(void)

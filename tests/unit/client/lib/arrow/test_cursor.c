@@ -46,6 +46,8 @@ enum err io_call(struct io *io, struct call *call, uint32_t count)
     if (script->err != ERR_OK)
         return err_set(script++->err, "scripted");
     bytes_put_u8(&part, script->flags);
+    if (script->flags & STATEMENT_PLACE)
+        bytes_put_string(&part, "places", (size_t)script->value);
     if (script->value != 0)
         statement_put_item(&(struct statement_item){.kind = FIELD_INT, .bits = script->value},
                            &part);
@@ -148,6 +150,26 @@ Test(cursor, an_error_between_parts_is_final)
     }
     cr_assert(calls == 3 && sent[2].call.type == FRAME_CANCEL);
     cr_assert_eq(millrace_cursor_code(cursor), MILLRACE_TIMEOUT);
+}
+
+Test(cursor, it_resumes_at_any_node_if_the_last_part_had_a_place)
+{
+    static const struct part parts[] = {{STATEMENT_PLACE, .value = 1},
+                                        {.err = ERR_UNAVAILABLE},
+                                        {STATEMENT_PLACE, .value = 2},
+                                        {.err = ERR_TIMEOUT},
+                                        {.value = 3},
+                                        {.err = ERR_UNAVAILABLE}};
+
+    fake_io.site_level = LEVEL_SQL;
+    cr_assert_eq(start(parts), MILLRACE_OK);
+    cr_assert(sent[0].statement.streams && sent[0].statement.place.size == 0);
+    for (uint64_t value = 1; value <= 3; value++)
+        cr_assert_eq(next_value(), value);
+    cr_assert(sent[2].call.server == 0 && sent[2].statement.place.size == 1);
+    cr_assert(sent[4].call.over == NULL && sent[4].statement.place.size == 2);
+    cr_assert_eq(next_error(cursor), ERR_UNAVAILABLE);
+    cr_assert(calls == 7 && sent[6].call.type == FRAME_CANCEL);
 }
 
 Test(cursor, another_query_cancels_it_at_the_node_but_its_rows_stay_readable)

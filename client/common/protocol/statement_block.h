@@ -1,0 +1,70 @@
+/*
+ * statement_block.h - rows of a response as columns, which both sides copy instead of coding cells.
+ *
+ *     block    = { column }                     the text of an item STATEMENT_BLOCK
+ *     column   = u8 0                           all cells are null
+ *              | u8 kind, nulls, u64 for each row
+ *              | u8 FIELD_STRING, nulls, u16 entry for each row, u16 entries, u32 end of each, text
+ *     nulls    = u8 0 | u8 1, u8 for each row, which is 0 for a null
+ *
+ * A block stands for the cells of its rows. Its times are in UTC. Rows with equal strings may share
+ * an entry, so a tag is sent once for each series of a block.
+ *
+ * Owner   A decoded block borrows from its item.
+ * Thread  Any.
+ */
+#ifndef CLIENT_COMMON_PROTOCOL_STATEMENT_BLOCK_H
+#define CLIENT_COMMON_PROTOCOL_STATEMENT_BLOCK_H
+
+#include "client/common/protocol/statement.h"
+#include "storage/query/points.h"
+
+enum { STATEMENT_BLOCK_ROWS_MAX = 1024, STATEMENT_BLOCK_COLUMNS_MAX = 8192 };
+
+/** Append an item with the rows `first` to first + rows - 1, of which there are 1 to
+ * STATEMENT_BLOCK_ROWS_MAX. Its columns are the times and values[terms[i]], whose presence codes
+ * are 0 or 1 in those rows. A NaN becomes null. */
+void statement_block_put(const int64_t *times_ns, const struct points *values,
+                         const uint32_t *terms, uint32_t term_count, uint32_t first, uint32_t rows,
+                         struct bytes *out);
+
+/** A validated column. Its arrays are not aligned. */
+struct statement_block_column {
+    unsigned kind;          /* That of its cells, or STATEMENT_NULL if it has only nulls. */
+    const uint8_t *present; /* NULL if no cell is null. */
+    const uint8_t *values;  /* The numbers, or the entries of strings. */
+    const uint8_t *ends;
+    const char *text;
+    uint32_t entry_count;
+};
+
+/** A zeroed struct has no rows. */
+struct statement_block {
+    uint32_t rows, count, capacity;
+    struct statement_block_column *columns; /* Owned. */
+};
+
+void statement_block_fini(struct statement_block *block);
+/** Decode an untrusted item into a block. ERR_INVALID or ERR_NO_MEMORY leave it without rows. */
+MUST_CHECK enum err statement_block_get(const struct statement_item *item,
+                                        struct statement_block *block);
+
+static inline bool statement_block_has(const struct statement_block_column *column, uint32_t row)
+{
+    return column->kind != STATEMENT_NULL && (column->present == NULL || column->present[row] != 0);
+}
+
+/** The entry of a row in a column of strings. It is below `entry_count` unless the cell is null. */
+static inline uint32_t statement_block_entry(const struct statement_block_column *column,
+                                             uint32_t row)
+{
+    uint16_t entry;
+
+    memcpy(&entry, column->values + row * sizeof entry, sizeof entry);
+    return entry;
+}
+
+struct statement_item statement_block_cell(const struct statement_block_column *column,
+                                           uint32_t row);
+
+#endif
