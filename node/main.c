@@ -20,6 +20,7 @@
 #include "node/rules/schedule/ruler.h"
 #include "node/settings/change.h"
 #include "node/settings/options.h"
+#include "node/site/settings/site_settings_check.h"
 #include "node/worker/memory.h"
 #include "node/worker/memory_watch.h"
 #include "node/write/mqtt/mqtt_login.h"
@@ -47,11 +48,13 @@ static const char usage[] =
     "\n"
     "  --set SECTION.KEY=VALUE   override a setting (repeatable)\n"
     "  --rejoin                  fetch all data from the other nodes after a disk or log loss\n"
+    "  --skip-documents          ignore the site's stored settings and rule files, except for\n"
+    "                            access.required and tls.mode; for undoing a harmful one\n"
     "  --check                   validate the configuration and its rule files, and exit\n"
     "  --print-config            print the effective settings, with units, ranges and defaults\n"
     "  --version, --help\n"
     "\n"
-    "Precedence: command line > environment (MILLRACE_SECTION_KEY) > file > default.\n"
+    "Precedence: stored > command line > environment (MILLRACE_SECTION_KEY) > file > default.\n"
     "SIGTERM shuts the node down gracefully, after transferring leadership to other nodes.\n"
     "SIGHUP reloads the configuration: log_level, mqtt.rules, rules.* and the rule files take\n"
     "effect, and other changes are only logged.\n"
@@ -73,6 +76,7 @@ struct arguments {
     const char *sets[SETS_MAX];
     size_t set_count;
     bool rejoin;
+    bool skip_documents;
     bool check;
     bool print;
 };
@@ -96,6 +100,7 @@ static int parse(int argc, char **argv, struct arguments *arguments)
         {"version", no_argument, NULL, 'v'},
         {"help", no_argument, NULL, 'h'},
         {"rejoin", no_argument, NULL, 'r'},
+        {"skip-documents", no_argument, NULL, 'S'},
         {NULL, 0, NULL, 0},
     };
     int option;
@@ -115,6 +120,9 @@ static int parse(int argc, char **argv, struct arguments *arguments)
             break;
         case 'r':
             arguments->rejoin = true;
+            break;
+        case 'S':
+            arguments->skip_documents = true;
             break;
         case 'e':
             arguments->old = optarg;
@@ -200,7 +208,7 @@ static bool wait_for_end(struct service *service, struct node *node,
 }
 
 /* Run the node until it stops. *ret_again: it has to start again. */
-static int run_once(struct service *service, const struct options *options,
+static int run_once(struct service *service, struct options *options,
                     const struct arguments *arguments, bool rejoin, bool *ret_again)
 {
     static struct node *node; /* Static, since a failed start leaves it until the process ends. */
@@ -228,13 +236,13 @@ static int run_once(struct service *service, const struct options *options,
         service_stops(service);
     /* systemd does not start it again after this code: a duplicate must not wait for its chance. */
     code = atomic_load(&node->barred) ? EXIT_USAGE : EXIT_SUCCESS;
+    *options = node->options; /* A restart in this process keeps what was reloaded. */
     node_stop(node);
     log_info("stopped");
     return code;
 }
 
-static int run(struct service *service, const struct options *options,
-               const struct arguments *arguments)
+static int run(struct service *service, struct options *options, const struct arguments *arguments)
 {
     char threads[16];
     bool rejoin = arguments->rejoin;
@@ -275,7 +283,7 @@ static int explain(const struct arguments *arguments, const struct options *to)
         fprintf(stderr, "millraced: %s\n", err_detail());
         return EXIT_USAGE;
     }
-    return codes[change_print(&from, to, stdout)];
+    return codes[site_settings_check_change(&from, to, stdout)];
 }
 
 int main(int argc, char **argv)
@@ -309,9 +317,7 @@ int main(int argc, char **argv)
         return EXIT_SUCCESS;
     }
     log_line_set_level(options.log_level);
-    if (ruler_load(&options) != ERR_OK) /* Storing rows matters more. */
-        log_error("rules: this node has none until the error is corrected and it is reloaded: %s",
-                  err_detail());
+    options.node.skips_documents = arguments.skip_documents;
     service = service_open();
     code = run(service, &options, &arguments);
     service_close(service);

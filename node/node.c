@@ -12,7 +12,6 @@
 #include "node/api/ports/keys.h"
 #include "node/cluster/health/clock_watch.h"
 #include "node/cluster/health/disk_watch.h"
-#include "node/cluster/health/peer_settings.h"
 #include "node/cluster/health/site_reports.h"
 #include "node/cluster/meta/meta.h"
 #include "node/cluster/repair/recovery.h"
@@ -23,9 +22,9 @@
 #include "node/cluster/repair/state/rejoin.h"
 #include "node/cluster/replica/replica.h"
 #include "node/cluster/shard/shard.h"
-#include "node/rules/schedule/ruler.h"
 #include "node/settings/change.h"
 #include "node/site/authority/authority.h"
+#include "node/site/settings/site_settings.h"
 #include "node/worker/compactor.h"
 #include "node/worker/query_pool.h"
 #include "node/worker_peers.h"
@@ -203,7 +202,6 @@ static enum err hold_to_charter(struct node *node)
     charter.site = has_map ? map.site : recovery_restored_site(node);
     err = fixed_settings_file_hold(node->options.node.data_dir, &log, &charter);
     node->site_id = charter.site;
-    peer_settings_set_own(&node->options);
     if (err == ERR_OK)
         err = has_map ? worker_peers_load_map(node, &map) : worker_peers_recall_site(node);
     if (err == ERR_OK && !has_map)
@@ -378,11 +376,11 @@ enum err node_start(const struct options *options, bool rejoin, struct node **re
     if (err == ERR_OK)
         err = next_epoch(node);
     if (err == ERR_OK)
-        err = mqtt_rules_use(node, options->mqtt.rules);
-    if (err == ERR_OK)
         err = allocate(node);
     if (err == ERR_OK)
         err = open_all(node, rejoin);
+    if (err == ERR_OK)
+        err = site_settings_open(node);
     node->descriptors.phase = DESCRIPTORS_RUNNING;
     if (err == ERR_OK)
         err = segment_remover_start();
@@ -422,24 +420,17 @@ static void take_over(void *arg, const char *path, enum change change)
 
 void node_reload(struct node *node, const struct options *options)
 {
-    struct err_note rules;
+    static struct options before;
+    bool has_valid_rules;
 
-    /* A script may publish as soon as the log says that the rules are reloaded. */
-    err_save(&rules, mqtt_rules_use(node, options->mqtt.rules));
-    /* Workers read node->options, so only what they do not read may change in it. */
-    if (change_each(&node->options, options, take_over, NULL) == 0)
+    before = node->options;
+    /* A script may publish as soon as the log says that mqtt.rules are reloaded. */
+    has_valid_rules = site_settings_reload(node, options);
+    if (change_each(&before, options, take_over, NULL) == 0)
         log_info("configuration reloaded; no setting has changed");
-    if (rules.code == ERR_OK)
-        memcpy(node->options.mqtt.rules, options->mqtt.rules, sizeof options->mqtt.rules);
-    else
-        log_error("the previous mqtt.rules stay in force: %s", rules.detail);
-    if (ruler_load(options) == ERR_OK)
-        node->options.rules = options->rules;
-    else
-        log_error("rules: the previous ones stay in force: %s", err_detail());
-    node->options.log_level = options->log_level;
+    if (has_valid_rules)
+        site_settings_reload_rules(node);
     log_line_set_level(options->log_level);
-    peer_settings_set_own(&node->options);
     keys_reload(node);
 }
 
@@ -485,6 +476,7 @@ void node_stop(struct node *node)
     log_writer_stop(node->writer);
     for (uint32_t i = 0; i < node->worker_count; i++)
         worker_fini(&node->workers[i]);
+    site_settings_close(node);
     segment_remover_stop();
     if (log_finish(node->log) != ERR_OK)
         log_warn("could not record the end of the log; the next start will scan for it: %s",

@@ -17,6 +17,7 @@
 #include "node/cluster/replica/replica.h"
 #include "node/cluster/routing/peer.h"
 #include "node/cluster/routing/router.h"
+#include "node/site/settings/site_settings.h"
 #include "node/worker/memory.h"
 #include "node/worker/spill.h"
 #include "node/worker_peers.h"
@@ -112,6 +113,8 @@ static void link_frame(void *ctx, uint64_t from, const struct frame_header *head
         peer_respond(worker, from, FRAME_SCRUB_OK, header->request, &response, true);
     } else if (header->type == FRAME_TASKS) {
         status_share_receive(from, payload);
+    } else if (header->type == FRAME_POLICY) {
+        site_settings_receive(worker, payload);
     } else {
         peer_dispatch(worker, from, header, payload);
     }
@@ -125,6 +128,7 @@ static void link_up(void *ctx, uint64_t server)
         return;
     if (worker->number == 0)
         log_info("link to node %llu is up", (unsigned long long)server);
+    site_settings_link_up(worker, server); /* First, so that a lagging peer serves nothing. */
     founding_links_changed(worker);
     history_exchange_link_up(worker, server);
     clock_watch_tick(worker, true);

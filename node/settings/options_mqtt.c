@@ -102,11 +102,19 @@ enum err options_mqtt_add_broker(struct options_mqtt *mqtt)
     return ERR_OK;
 }
 
+bool options_mqtt_same_broker(const struct options_broker *a, const struct options_broker *b)
+{
+    /* This is exact, because each broker is zeroed first and no key is read twice. */
+    return memcmp((const char *)a, (const char *)b, sizeof *a) == 0;
+}
+
 bool options_mqtt_same_brokers(const struct options_mqtt *a, const struct options_mqtt *b)
 {
-    /* memcmp() is exact here, because each broker is zeroed first and no key is read twice. */
-    return a->broker_count == b->broker_count &&
-           memcmp(a->brokers, b->brokers, a->broker_count * sizeof *a->brokers) == 0;
+    bool is_same = a->broker_count == b->broker_count;
+
+    for (uint32_t i = 0; is_same && i < a->broker_count; i++)
+        is_same = options_mqtt_same_broker(&a->brokers[i], &b->brokers[i]);
+    return is_same;
 }
 
 /* ---- Printing ------------------------------------------------------------------------------ */

@@ -20,6 +20,7 @@ MUST_CHECK enum err options_mqtt_add_topic(struct options_broker *broker, struct
 /** Validate mqtt->brokers[mqtt->broker_count], parse its URL, and count it. Errors: ERR_INVALID. */
 MUST_CHECK enum err options_mqtt_add_broker(struct options_mqtt *mqtt);
 
+bool options_mqtt_same_broker(const struct options_broker *a, const struct options_broker *b);
 bool options_mqtt_same_brokers(const struct options_mqtt *a, const struct options_mqtt *b);
 
 /** Write mqtt.brokers and mqtt.rules with their comments, as options_print() does. */

@@ -338,6 +338,10 @@ bool stored_settings_is_default(const struct options *options, uint32_t key)
 
     if (setting == NULL)
         return is_brokers(key) ? options->mqtt.broker_count == 0 : options->mqtt.rules[0] == '\0';
+    if (stored_settings_policy_bit(key) == STORED_ACCESS)
+        return !options->access.required_locally;
+    if (stored_settings_policy_bit(key) == STORED_TLS)
+        return !options->tls.demand_locally;
     if (setting->offset == offsetof(struct options, mqtt.packet_bytes))
         return has_default_packets(options);
     setting_format(setting, options, text, sizeof text);

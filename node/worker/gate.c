@@ -50,6 +50,9 @@ bool gate_allows(const struct worker *worker, const struct access_key *key, unsi
 enum err gate_check(const struct worker *worker, const struct access_key *key, unsigned roles,
                     struct slice database)
 {
+    if (key->kind != ACCESS_TRUSTED && worker->settings != NULL &&
+        worker->settings->unavailable != NULL)
+        return err_set(ERR_UNAVAILABLE, "%s", worker->settings->unavailable);
     if (gate_allows(worker, key, roles, database))
         return ERR_OK;
     if (!worker->access_current && key->kind != ACCESS_NOBODY)

@@ -5,7 +5,8 @@
  *
  * LAG       A node that starts, rejoins or has no leader may lack the newest clients and
  *           permissions. It then returns ERR_UNAVAILABLE instead of denying access, because writers
- *           drop rows that are denied.
+ *           drop rows that are denied. While it cannot be as strict as the site (live_settings.h),
+ *           all clients but those of the admin socket get that error.
  * POLICIES  A permission for a database also covers its retention policies, but no other database
  *           whose name has the same prefix.
  * SEATS     A connection counts toward the limits of at most one client. That client's allowance is

@@ -41,7 +41,7 @@ struct saved_map;
 struct scrub;
 struct scrub_list;
 struct site_reports;
-struct site_settings;
+struct settings_keeper;
 struct tls;
 struct restart_history;
 
@@ -118,10 +118,10 @@ struct node {
     struct saved_map *saved_map;
     struct site_reports *reporting;
     struct mqtt_rules *mqtt_rules;
-    struct site_settings *site_settings; /* Applies the stored documents. */
-    struct live_state *live;             /* The result: node/worker/live_settings.h. */
-    struct tls *tls;                     /* Our certificate; NULL: the ports do without TLS. */
-    struct authority *authority;         /* The keys of a managed site; NULL: it is not managed. */
+    struct settings_keeper *settings_keeper; /* Applies the stored documents. */
+    struct live_state *live;                 /* The result: node/worker/live_settings.h. */
+    struct tls *tls;                         /* Our certificate; NULL: the ports do without TLS. */
+    struct authority *authority; /* The keys of a managed site; NULL: it is not managed. */
 
     /* ---- What workers tell everybody ---- */
 

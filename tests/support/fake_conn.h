@@ -34,9 +34,17 @@ enum err listener_open(struct listener *listener, uv_loop_t *loop, const char *h
 
 bool listener_close(struct listener *listener, void (*closed)(struct listener *listener))
 {
-    (void)closed;
+    if (!listener->open)
+        return false;
     listener->open = false;
-    return false;
+    fake_listener = NULL;
+    closed(listener);
+    return true;
+}
+
+bool listener_discard(struct listener *listener, void (*closed)(struct listener *listener))
+{
+    return listener_close(listener, closed);
 }
 
 void conn_init(struct conn *conn, uv_loop_t *loop, const struct conn_events *events)
@@ -61,6 +69,11 @@ enum err conn_accept(struct conn *conn, struct listener *listener)
 const struct identity *conn_identity(const struct conn *conn)
 {
     return fake_peer_of(conn)->identity;
+}
+
+bool conn_is_encrypted(const struct conn *conn)
+{
+    return fake_peer_of(conn)->identity != NULL;
 }
 
 struct sockaddr_storage conn_remote(const struct conn *conn)

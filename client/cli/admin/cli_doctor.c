@@ -392,6 +392,25 @@ static void check_node(struct doctor *doctor, const json_t *node, const json_t *
         report(doctor, RESULT_OK, "node", "%s is ready, release %s", name, version);
 }
 
+static void check_documents(struct doctor *doctor, const json_t *node)
+{
+    const json_t *documents = json_object_get(node, "documents"), *each;
+    size_t at;
+
+    json_array_foreach(json_object_get(documents, "errors"), at, each)
+    {
+        report(doctor, RESULT_FAIL, "settings", "%s has not applied the stored %s: %s",
+               string(node, "name"), string(each, "document"), string(each, "error"));
+    }
+    json_array_foreach(json_object_get(documents, "ignored"), at, each)
+    {
+        if (json_is_string(each))
+            report(doctor, RESULT_WARN, "settings",
+                   "%s ignores its own %s, since the site stores another: remove it there",
+                   string(node, "name"), json_string_value(each));
+    }
+}
+
 /* These are warnings, since settings differ during every rolling restart that changes them. */
 static void check_settings(struct doctor *doctor, const json_t *nodes)
 {
@@ -402,6 +421,8 @@ static void check_settings(struct doctor *doctor, const json_t *nodes)
     {
         report(doctor, RESULT_WARN, "settings", "%s", string(difference, "detail"));
     }
+    for (at = 0; at < json_array_size(nodes); at++)
+        check_documents(doctor, json_array_get(nodes, at));
 }
 
 /* `node` is the status of this machine's node, or NULL if none has responded. */

@@ -274,6 +274,24 @@ static void note_settings(struct cli_table *table, const json_t *nodes)
     }
 }
 
+static void note_documents(struct cli_table *table, const json_t *node)
+{
+    const json_t *documents = json_object_get(node, "documents"), *each;
+    size_t at;
+
+    json_array_foreach(json_object_get(documents, "errors"), at, each)
+    {
+        cli_table_note(table, "      stored %s not applied: %s\n", cli_json_shown(each, "document"),
+                       cli_json_shown(each, "error"));
+    }
+    json_array_foreach(json_object_get(documents, "ignored"), at, each)
+    {
+        if (json_is_string(each))
+            cli_table_note(table, "      ignores its own %s: the site stores another\n",
+                           json_string_value(each));
+    }
+}
+
 static void note_unsynchronized(struct cli_table *table, const json_t *nodes)
 {
     const json_t *node;
@@ -400,6 +418,7 @@ static bool print_nodes(struct cli_table *table, const json_t *nodes, const json
         note_rollups(table, node);
         note_dropped(table, node);
         note_rules(table, node);
+        note_documents(table, node);
         note_disk(table, json_object_get(node, "disk"));
         note_write_budget(table, json_object_get(node, "write_budget"));
         if (json_is_true(json_object_get(node, "lacks_descriptors")))
@@ -557,6 +576,11 @@ static bool is_healthy(const json_t *nodes, const json_t *unreachable)
         if (!find_led(nodes, cli_json_integer(shard, "shard")))
             healthy = false;
     }
+    for (at = 0; at < json_array_size(nodes); at++) {
+        const json_t *documents = json_object_get(json_array_get(nodes, at), "documents");
+
+        healthy &= json_array_size(json_object_get(documents, "errors")) == 0;
+    }
     return healthy;
 }
 
@@ -566,7 +590,7 @@ static void print_title(const json_t *nodes, size_t away)
 {
     char title[512];
     int64_t level = INT64_MAX, supported = INT64_MAX;
-    const json_t *node;
+    const json_t *first = json_array_get(nodes, 0), *node;
     size_t at;
 
     json_array_foreach(nodes, at, node)
@@ -579,8 +603,9 @@ static void print_title(const json_t *nodes, size_t away)
     }
     /* A node of the first release reports neither. */
     snprintf(title, sizeof title, "cluster %s, %zu nodes, level %" PRId64 "%s\n\n",
-             cli_json_shown(json_array_get(nodes, 0), "cluster"), json_array_size(nodes) + away,
-             level > LEVEL_FIRST ? level : LEVEL_FIRST,
+             cli_json_shown(first,
+                            json_object_get(first, "site_name") != NULL ? "site_name" : "cluster"),
+             json_array_size(nodes) + away, level > LEVEL_FIRST ? level : LEVEL_FIRST,
              away == 0 && supported > level ? " (to end the upgrade: millrace cluster finalize)"
                                             : "");
     cli_table_print_lines(title);

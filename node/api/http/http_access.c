@@ -79,3 +79,35 @@ bool http_access_is_stranger(const struct http_conn *conn)
 {
     return conn->server->handlers.judge != NULL && conn->seat == NULL;
 }
+
+void http_access_note_write(struct http_conn *conn)
+{
+    enum { NOTE_MS = 1000 };
+    const struct http_handlers *handlers = &conn->server->handlers;
+    struct access_key key = conn->request.key;
+    uint64_t now_ms = uv_now(conn->server->loop);
+
+    if (handlers->writes == NULL || now_ms < conn->note_ms)
+        return;
+    conn->note_ms = now_ms + NOTE_MS;
+    if (key.kind == ACCESS_NOBODY)
+        find_key(conn, &key);
+    handlers->writes(handlers->ctx, &conn->conn, &key);
+}
+
+bool http_access_check_again(struct http_conn *conn)
+{
+    const struct http_handlers *handlers = &conn->server->handlers;
+    struct http_request *request = &conn->request;
+
+    if (conn->seat != NULL)
+        handlers->leave(conn->seat);
+    conn->seat = NULL;
+    conn->known_ms = uv_now(conn->server->loop);
+    if (handlers->judge == NULL || request->route == NULL || request->route->roles == 0)
+        return true;
+    if (request->key.kind == ACCESS_NOBODY)
+        find_key(conn, &request->key);
+    return handlers->judge(handlers->ctx, &request->key, request->route->roles,
+                           (struct slice){"", 0}, &conn->seat) == ERR_OK;
+}

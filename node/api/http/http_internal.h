@@ -288,6 +288,7 @@ struct http_conn {
     uint64_t since_ms;
     uint64_t known_ms;      /* When it was accepted, or last had a seat. */
     struct allowance *seat; /* Of the client that it is counted for; NULL: none. */
+    uint64_t note_ms;       /* From when on the handler `writes` is called again. */
     struct prompt_writer writer;
     struct http_request request;
     struct http_write write;
@@ -380,6 +381,10 @@ void http_access_header(struct http_request *request);
 bool http_access_allows(struct http_conn *conn, unsigned roles, struct slice database);
 /** Whether identity is required, and no client has claimed the connection. */
 bool http_access_is_stranger(const struct http_conn *conn);
+/** The request is a write: tell the handler `writes`, if that is due. */
+void http_access_note_write(struct http_conn *conn);
+/** Keys were not needed until now, or the reverse. False: the request in flight lacks one. */
+bool http_access_check_again(struct http_conn *conn);
 
 /* ---- http_cors.c --------------------------------------------------------------------------- */
 

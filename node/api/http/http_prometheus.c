@@ -177,6 +177,7 @@ static void write_begin(struct http_conn *conn)
                     " or " MESSAGE_2 "; send line protocol to /write");
         return;
     }
+    http_access_note_write(conn);
     options.allowance = conn->seat;
     options.writer = &conn->writer;
     err = is_influxdb_path(conn->request.url) ? http_database_read(conn, database)

@@ -170,6 +170,23 @@ enum err http_server_new(uv_loop_t *loop, const struct http_options *options,
     return ERR_OK;
 }
 
+void http_server_update(struct http_server *server, const struct http_options *options,
+                        const struct http_handlers *handlers)
+{
+    bool closes_plain = options->tls_demand && !server->options.tls_demand;
+    bool changes_access = handlers->judge != server->handlers.judge;
+
+    server->options = *options;
+    server->handlers = *handlers;
+    server->listener.tls_demand = options->tls_demand;
+    for (struct http_conn *conn = server->conns, *next; conn != NULL; conn = next) {
+        next = conn->next;
+        if (conn->sm.now != HTTP_CLOSING && ((closes_plain && !conn_is_encrypted(&conn->conn)) ||
+                                             (changes_access && !http_access_check_again(conn))))
+            http_conn_close(conn);
+    }
+}
+
 void http_server_drain(struct http_server *server)
 {
     server->draining = true;

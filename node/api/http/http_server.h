@@ -34,6 +34,7 @@
 #include "node/write/ingest/ingest.h"
 #include "storage/base/bytes.h"
 
+struct conn;
 struct http_server;
 
 struct http_options {
@@ -67,6 +68,9 @@ struct http_handlers {
                       struct slice database, struct allowance **seat);
     /* Gives the seat back, when the connection ends. */
     void (*leave)(struct allowance *seat);
+    /* A client writes, and has shown this key, even if none is needed. It is called at most once a
+     * second for a connection. May be NULL. */
+    void (*writes)(void *ctx, const struct conn *conn, const struct access_key *key);
     void (*metrics)(void *ctx, struct bytes *out);
     /* Write the status as JSON, with what this client may see. */
     void (*status)(void *ctx, const struct access_key *key, struct bytes *json);
@@ -89,6 +93,11 @@ struct http_handlers {
 MUST_CHECK enum err http_server_new(uv_loop_t *loop, const struct http_options *options,
                                     const struct http_handlers *handlers,
                                     struct http_server **ret_server);
+
+/** Replace both structs, except for the address. If TLS or a key is newly needed, the connections
+ * that lack TLS, and the requests in flight that lack a key, are closed. */
+void http_server_update(struct http_server *server, const struct http_options *options,
+                        const struct http_handlers *handlers);
 
 /** Let requests that are held ask again (http_site.h), with the next turn of the loop. */
 void http_server_wake(struct http_server *server);

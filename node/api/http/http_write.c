@@ -106,6 +106,8 @@ static enum err begin(struct http_conn *conn)
         return err;
     options.v3 = conn->write.dialect == HTTP_V3;
     options.allowance = conn->seat;
+    if (err == ERR_OK)
+        http_access_note_write(conn);
     options.all_or_nothing = conn->write.whole;
     return handlers->begin_lines(handlers->ingest, &options, done_cb, conn, &conn->write.ingest);
 }

@@ -13,6 +13,7 @@
 #include "node/query/executor/query_task.h"
 #include "node/worker/gate.h"
 #include "node/worker/names_budget.h"
+#include "node/worker/open_writers.h"
 #include "node/worker/quota_status.h"
 #include "node/write/decode/decode_lines.h"
 #include "node/write/decode/decode_remote_write.h"
@@ -20,6 +21,7 @@
 struct http_port {
     struct part part;
     struct worker *worker;
+    bool admin;
     struct http_server *server; /* Frees itself when it is closed. */
 };
 
@@ -49,6 +51,11 @@ static enum err http_check_access(void *ctx, const struct access_key *key, unsig
     return err != ERR_OK ? err : gate_check(ctx, key, roles, database);
 }
 
+static void http_writes(void *ctx, const struct conn *conn, const struct access_key *key)
+{
+    open_writers_note(ctx, "http", conn, key);
+}
+
 static void http_metrics(void *ctx, struct bytes *out)
 {
     status_metrics(ctx, out);
@@ -59,7 +66,7 @@ static void http_status(void *ctx, const struct access_key *key, struct bytes *j
     static const struct access_key trusted = {.kind = ACCESS_TRUSTED};
     const struct worker *worker = ctx;
 
-    status_json(ctx, worker->node->options.access.required ? key : &trusted, json);
+    status_json(ctx, worker_options(worker)->access.required ? key : &trusted, json);
 }
 
 static uint32_t http_wait_s(void *ctx)
@@ -78,29 +85,35 @@ static const struct http_site site = {
     .task_free = query_task_free,
 };
 
-static enum err start_server(struct worker *worker, bool admin, struct http_server **ret_server)
+static struct http_options options_for(struct worker *worker, bool admin)
 {
     const struct options *options = &worker->node->options;
-    struct http_options http = {
+
+    return (struct http_options){
         .host = admin ? options->listen.admin_host : options->listen.host,
         .port = admin ? options->listen.admin_port : options->listen.http_port,
         .reuse_port = !admin,
         .admin = admin,
         .tls = worker->node->tls,
-        .tls_demand = options->tls.demand,
+        .tls_demand = worker_options(worker)->tls.demand,
         .body_bytes = options->limits.body_bytes,
         .idle_ms = options->limits.idle_ms,
         .connections_max = node_connections_max(worker->node),
         .connections = &worker->node->connections,
         .version = MILLRACE_VERSION_TEXT,
-        .plain_tables = options->prometheus.plain_tables,
-        .lookback_ms = options->prometheus.lookback_ms,
+        .plain_tables = worker_plain_tables(worker),
+        .lookback_ms = worker_options(worker)->prometheus.lookback_ms,
     };
-    struct http_handlers handlers = {
+}
+
+static struct http_handlers handlers_for(struct worker *worker, bool admin)
+{
+    return (struct http_handlers){
         .ctx = worker,
         .ready = http_ready,
-        .judge = options->access.required ? http_check_access : NULL,
+        .judge = worker_options(worker)->access.required ? http_check_access : NULL,
         .leave = allowance_leave,
+        .writes = http_writes,
         .metrics = http_metrics,
         .status = http_status,
         .wait_s = http_wait_s,
@@ -111,8 +124,6 @@ static enum err start_server(struct worker *worker, bool admin, struct http_serv
         .ingest_input = ingest_input,
         .ingest_abandon = ingest_abandon,
     };
-
-    return http_server_new(&worker->loop, &http, &handlers, ret_server);
 }
 
 /* ---- Life cycle ------------------------------------------------------------------------------ */
@@ -125,6 +136,15 @@ static struct http_port *port_of(struct part *part)
 static void wake(struct part *part)
 {
     http_server_wake(port_of(part)->server);
+}
+
+static void reconfigure(struct part *part)
+{
+    struct http_port *port = port_of(part);
+    struct http_options options = options_for(port->worker, port->admin);
+    struct http_handlers handlers = handlers_for(port->worker, port->admin);
+
+    http_server_update(port->server, &options, &handlers);
 }
 
 static void drain(struct part *part)
@@ -160,19 +180,24 @@ static void free_port(struct part *part)
 static enum err open_port(struct worker *worker, bool admin)
 {
     static const struct part_ops data_ops = {.wake = wake,
+                                             .reconfigure = reconfigure,
                                              .drain = drain,
                                              .has_clients = has_clients,
                                              .close = close_port,
                                              .free = free_port};
     /* The admin port is not drained, so that operators can watch the shutdown. */
-    static const struct part_ops admin_ops = {.close = close_port, .free = free_port};
+    static const struct part_ops admin_ops = {
+        .reconfigure = reconfigure, .close = close_port, .free = free_port};
+    struct http_options options = options_for(worker, admin);
+    struct http_handlers handlers = handlers_for(worker, admin);
     struct http_port *port = calloc(1, sizeof *port);
     enum err err;
 
     if (port == NULL)
         return err_set(ERR_NO_MEMORY, "an HTTP port");
     port->worker = worker;
-    err = start_server(worker, admin, &port->server);
+    port->admin = admin;
+    err = http_server_new(&worker->loop, &options, &handlers, &port->server);
     if (err != ERR_OK) {
         free(port);
         return err;

@@ -9,6 +9,7 @@
 #include "node/query/executor/database_list.h"
 #include "node/worker/gate.h"
 #include "node/worker/memory.h"
+#include "node/worker/open_writers.h"
 #include "node/write/decode/decode_lines.h"
 #include "storage/base/check.h"
 
@@ -122,7 +123,7 @@ static enum err check_access(const struct line_queue *queue, struct allowance **
     const char *database = queue->options->database;
     enum err err;
 
-    if (!worker->node->options.access.required)
+    if (!worker_options(worker)->access.required)
         return ERR_OK;
     err =
         gate_check(worker, &queue->key, ACCESS_WRITER, (struct slice){database, strlen(database)});
@@ -157,6 +158,9 @@ static void try_piece(struct line_piece *piece)
     enum err err = check_access(queue, &options.allowance);
 
     DCHECK(piece->request == NULL);
+    if (err == ERR_OK && open_writers_is_due(queue->worker, &queue->note_ms))
+        open_writers_note(queue->worker, line_source_transport(queue->transport), NULL,
+                          &queue->key);
     if (err == ERR_OK)
         err = database_list_resolve(
             queue->worker, (struct slice){options.database, strlen(options.database)}, &storage);

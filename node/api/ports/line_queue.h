@@ -31,6 +31,7 @@ struct line_queue {
     const struct options_lines *options; /* Borrowed from the node. */
     struct networks allowed;
     struct access_key key;
+    uint64_t note_ms; /* For open_writers_is_due(). */
     /* Called when a piece that has an owner has ended. `err` is ERR_OK even if some lines were
      * invalid, or else says why the piece was dropped. It is not called from inside
      * line_queue_add(). */

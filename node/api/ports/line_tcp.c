@@ -321,7 +321,7 @@ static bool admits(struct line_conn *conn)
         return false;
     if (atomic_load(&node->connections) > max || atomic_load(&conn_count) > (max + 1) / 2)
         err = err_set(ERR_BUSY, "this port may use half of limits.connections; raise the limit");
-    else if (node->options.access.required)
+    else if (worker_options(queue->worker)->access.required)
         err = gate_seat(queue->worker, &queue->key, &conn->seat);
     if (err != ERR_OK)
         line_source_log(&conn->source, "connection rejected: %s", err_detail());

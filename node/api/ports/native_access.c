@@ -13,6 +13,7 @@
 #include "node/api/ports/native_internal.h"
 #include "node/api/ports/native_lease.h"
 #include "node/worker/gate.h"
+#include "node/worker/open_writers.h"
 #include "storage/block/keyed_rows.h"
 #include "storage/block/mark_request.h"
 #include "storage/block/removal.h"
@@ -64,6 +65,13 @@ static enum err take_seat(struct native_conn *conn)
     return err;
 }
 
+static struct access_key key_of(const struct native_conn *conn)
+{
+    return conn->admin || !worker_options(conn->server->worker)->access.required
+               ? (struct access_key){.kind = ACCESS_TRUSTED}
+               : conn->credential;
+}
+
 enum err native_access_greet(struct native_conn *conn)
 {
     const struct identity *identity = conn_identity(&conn->frames.conn);
@@ -77,13 +85,9 @@ enum err native_access_greet(struct native_conn *conn)
         conn->since_ms = worker_now_ms();
     (void)snprintf(conn->name, sizeof conn->name, "%.*s", (int)ACCESS_NAME_MAX,
                    named ? identity->uri + identity->name_at : "");
-    conn->key = (struct access_key){0};
-    if (conn->admin || !worker->node->options.access.required) {
-        conn->key.kind = ACCESS_TRUSTED;
-    } else if (named) {
-        conn->key.kind = ACCESS_CERTIFICATE;
-        memcpy(conn->key.name, conn->name, sizeof conn->name);
-    }
+    conn->credential = (struct access_key){.kind = named ? ACCESS_CERTIFICATE : ACCESS_NOBODY};
+    memcpy(conn->credential.name, conn->name, sizeof conn->name);
+    conn->key = key_of(conn);
     err = take_seat(conn);
     /* A client of level 1 has no token to show, and one that is early had better try another
      * node. */
@@ -109,8 +113,8 @@ enum err native_access_token(struct native_conn *conn, const struct buf *payload
                    ? ERR_OK
                    : gate_check(worker, &key, ACCESS_ANY, no_database);
     memcpy(conn->name, client->name, sizeof conn->name);
-    if (!trusted)
-        conn->key = key;
+    conn->credential = key;
+    conn->key = key_of(conn);
     return take_seat(conn);
 }
 
@@ -122,6 +126,15 @@ static enum err check_type(const struct native_conn *conn, uint16_t type)
                                        : native_access_judge(conn, needs[i].roles, no_database);
     }
     return native_access_judge(conn, ACCESS_ADMIN, no_database);
+}
+
+static void note_writer(struct native_conn *conn, uint16_t type)
+{
+    const struct worker *worker = conn->server->worker;
+
+    if ((type == FRAME_WRITE || type == FRAME_WRITE_VIA || type == FRAME_ROW) && !conn->admin &&
+        open_writers_is_due(worker, &conn->note_ms))
+        open_writers_note(worker, "native", &conn->frames.conn, &conn->credential);
 }
 
 bool native_access_wants(void *frames, const struct frame_header *header)
@@ -139,6 +152,8 @@ bool native_access_wants(void *frames, const struct frame_header *header)
         err = take_seat(conn);
     if (err == ERR_OK)
         err = check_type(conn, header->type);
+    if (err == ERR_OK)
+        note_writer(conn, header->type);
     if (err != ERR_OK)
         native_refuse(conn, header->request, err, err == ERR_DENIED ? 0 : NATIVE_RETRY_MS);
     return err == ERR_OK;
@@ -286,6 +301,37 @@ bool native_access_allows(struct native_conn *conn, const struct frame_header *h
         native_refuse(conn, header->request, err,
                       err == ERR_DENIED || err == ERR_INVALID ? 0 : NATIVE_RETRY_MS);
     return err == ERR_OK;
+}
+
+/* A client that has shown a credential keeps its connection when that becomes necessary. */
+static void follow_access(struct native_conn *conn)
+{
+    struct access_key key = key_of(conn);
+
+    if (key.kind == conn->key.kind)
+        return;
+    conn->key = key;
+    if (take_seat(conn) != ERR_OK)
+        frame_conn_close(&conn->frames, err_detail());
+    else if (is_stranger(conn))
+        frame_conn_close(&conn->frames, "the site now requires authentication");
+}
+
+void native_access_reconfigure(struct native_server *server)
+{
+    struct listener *listener = &server->clients.listener;
+    bool demand = worker_options(server->worker)->tls.demand;
+    bool closes_plain = demand && !listener->tls_demand;
+
+    listener->tls_demand = demand;
+    for (struct native_conn *conn = server->conns; conn != NULL; conn = conn->next) {
+        if (conn->admin || conn->frames.conn.closing)
+            continue;
+        if (closes_plain && !conn_is_encrypted(&conn->frames.conn))
+            frame_conn_close(&conn->frames, "the site now demands TLS");
+        else if (conn->greeted)
+            follow_access(conn);
+    }
 }
 
 void native_access_tick(struct native_server *server, uint64_t now_ms)

@@ -259,8 +259,8 @@ static int64_t floor_ms(int64_t time_ns)
 static enum err new_promql(const struct native_conn *conn, const struct statement *statement,
                            struct job_task *with)
 {
-    const struct options *options = &conn->server->worker->node->options;
-    struct promql_query query = {.scope.plain_tables = options->prometheus.plain_tables,
+    const struct options *options = worker_options(conn->server->worker);
+    struct promql_query query = {.scope.plain_tables = worker_plain_tables(conn->server->worker),
                                  .text = statement->text,
                                  .start_ms = floor_ms(statement->start_ns),
                                  .end_ms = floor_ms(statement->end_ns),

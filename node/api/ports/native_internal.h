@@ -51,9 +51,11 @@ struct native_conn {
     uint64_t since_ms;              /* When it was accepted, or last seen to be no stranger's. */
     bool admin; /* It came over the admin socket, so whoever uses it may do everything. */
     bool greeted;
-    bool uplink;            /* Its client reaches no other node, so its writes are forwarded. */
-    struct access_key key;  /* Who uses it. Set with the HELLO. */
-    struct allowance *seat; /* Of the client that it is counted for; NULL: none. */
+    bool uplink;           /* Its client reaches no other node, so its writes are forwarded. */
+    struct access_key key; /* Who uses it. Set with the HELLO. */
+    struct access_key credential;   /* What it has shown, even where nothing is required. */
+    uint64_t note_ms;               /* For open_writers_is_due(). */
+    struct allowance *seat;         /* Of the client that it is counted for; NULL: none. */
     char name[ACCESS_NAME_MAX + 1]; /* Of its client, even where none is required; "": none. */
     uint32_t level;                 /* What the client speaks (client/common/protocol/level.h). */
     /* Number of requests that are not answered. The struct is freed after the last one. */
@@ -156,6 +158,8 @@ MUST_CHECK enum err native_access_sign_mark(const struct native_conn *conn,
 /** Replace `out` with the payload as a service call of this client. ERR_NO_MEMORY. */
 MUST_CHECK enum err native_access_sign_call(const struct native_conn *conn,
                                             const struct buf *payload, struct bytes *out);
+/** Follow access.required and tls.mode, and close the connections that no longer qualify. */
+void native_access_reconfigure(struct native_server *server);
 /** Close the connections of strangers that have had their time. */
 void native_access_tick(struct native_server *server, uint64_t now_ms);
 /** Make the producer of an entry the client's own, so that no other can use up its numbers, and

@@ -751,6 +751,11 @@ static void tick(struct part *part, uint64_t now_ms)
     walk_conns(server, now_ms);
 }
 
+static void reconfigure(struct part *part)
+{
+    native_access_reconfigure(CONTAINER_OF(part, struct native_server, part));
+}
+
 static void stop_listening(struct part *part)
 {
     struct native_server *server = CONTAINER_OF(part, struct native_server, part);
@@ -787,10 +792,11 @@ enum err native_open(struct worker *worker)
 {
     static const struct part_ops ops = {.flush = flush,
                                         .tick = tick,
+                                        .reconfigure = reconfigure,
                                         .drain = stop_listening,
                                         .close = close_server,
                                         .free = free_server};
-    const struct options *options = &worker->node->options;
+    const struct options *options = worker_options(worker);
     struct native_server *server = calloc(1, sizeof *server);
     enum err err;
 

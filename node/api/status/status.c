@@ -267,6 +267,8 @@ static enum err check_ready(const struct node *node)
 
     if (atomic_load_explicit(&node->stopping, memory_order_relaxed))
         return err_set(ERR_UNAVAILABLE, "the node is shutting down");
+    if (live_settings_check_available(node) != ERR_OK)
+        return ERR_UNAVAILABLE;
     if (log_writer_is_short(node->writer))
         return err_set(ERR_DISK_FULL, "the log disk is full");
     if (trust_refused(node, false) >

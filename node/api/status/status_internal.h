@@ -47,7 +47,7 @@ struct status_written {
 struct status_written status_written(void);
 
 /** The TLS mode, our certificate, the time used and all problems. The caller owns the result. */
-json_t *status_tls_json(const struct node *node);
+json_t *status_tls_json(const struct worker *worker);
 /** Append the same as metrics. A node without a certificate has none. */
 void status_tls_metrics(const struct node *node, struct bytes *out);
 
@@ -55,13 +55,17 @@ void status_tls_metrics(const struct node *node, struct bytes *out);
 json_t *status_settings_json(const struct node *node);
 void status_settings_metrics(const struct node *node, struct bytes *out);
 
+/** The member "documents" of the status. The caller owns the result. */
+json_t *status_documents_json(const struct worker *worker, bool is_admin);
+void status_documents_metrics(const struct node *node, struct bytes *out);
+
 /** The member "quotas" of the status. The caller owns the result. */
 json_t *status_quotas_json(const struct node *node, bool is_admin);
 void status_quotas_metrics(const struct node *node, struct bytes *out);
 
 /** The member "mqtt" of the status, which is null if MQTT is off. The caller owns the result. */
-json_t *status_mqtt_json(const struct node *node, bool is_admin);
-void status_mqtt_metrics(const struct node *node, struct bytes *out);
+json_t *status_mqtt_json(const struct worker *worker, bool is_admin);
+void status_mqtt_metrics(const struct worker *worker, struct bytes *out);
 
 /** On worker 0, every 100 ms: poll the shards for their uplinks, if it is time. */
 void status_uplinks_tick(struct worker *worker, uint64_t now_ms);

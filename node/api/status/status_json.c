@@ -400,7 +400,7 @@ static json_t *node_json(struct worker *worker, const struct site_view *view)
     (void)json_object_set_new(root, "level", json_number(node_level(node)));
     (void)json_object_set_new(root, "speaks", json_number(LEVEL));
     (void)json_object_set_new(root, "default_retention_ms",
-                              json_number(node->options.databases.retention_ms));
+                              json_number(worker_options(worker)->databases.retention_ms));
     add_meta(node, root);
     (void)json_object_set_new(root, "connections_max", json_number(node_connections_max(node)));
     (void)json_object_set_new(root, "lacks_descriptors",
@@ -408,7 +408,7 @@ static json_t *node_json(struct worker *worker, const struct site_view *view)
     (void)json_object_set_new(root, "clock", clock_json(node));
     (void)json_object_set_new(root, "disk", disk_json(node));
     (void)json_object_set_new(root, "write_budget", write_budget_json(node));
-    (void)json_object_set_new(root, "tls", status_tls_json(node));
+    (void)json_object_set_new(root, "tls", status_tls_json(worker));
     (void)json_object_set_new(root, "nodes", nodes_json(worker));
     (void)json_object_set_new(root, "shards", shards);
     (void)json_object_set_new(root, "site", view == NULL ? json_null() : status_site_json(view));
@@ -446,10 +446,14 @@ static void put_status(struct worker *worker, const struct message_topology *old
 {
     struct node *node = worker->node;
     struct site_view *view = status_site_view(&node->members, &node->reports, worker_now_ms());
+    const char *name = worker_options(worker)->site.name;
     json_t *root = node_json(worker, view);
     char *text;
 
-    (void)json_object_set_new(root, "mqtt", status_mqtt_json(node, with_messages));
+    (void)json_object_set_new(root, "mqtt", status_mqtt_json(worker, with_messages));
+    (void)json_object_set_new(root, "documents", status_documents_json(worker, with_messages));
+    (void)json_object_set_new(root, "site_name",
+                              status_text_json(name[0] != '\0' ? name : node->options.cluster.id));
     (void)json_object_set_new(root, "quotas", status_quotas_json(node, with_messages));
     add_tasks(worker, key, root);
     if (view != NULL && old_topology != NULL)

@@ -301,7 +301,8 @@ void status_metrics(struct worker *worker, struct bytes *out)
     status_quotas_metrics(node, out);
     put_memory(out);
     line_source_metrics(out);
-    status_mqtt_metrics(node, out);
+    status_mqtt_metrics(worker, out);
+    status_documents_metrics(worker->node, out);
     status_rollups_metrics(node, out);
     status_rules_metrics(out);
     status_uplinks_metrics(node, out);

@@ -53,7 +53,7 @@ static json_t *counts_json(const struct mqtt_counts *counts)
 /* The user's rules, and the others that have matched a message. */
 static json_t *rules_json(const struct node *node)
 {
-    /* Pairs with the release in node_reload(). */
+    /* Pairs with the release in mqtt_rules_use(). */
     const struct payload_rules *rules = mqtt_rules_current(node);
     json_t *list = json_array();
 
@@ -131,7 +131,7 @@ static json_t *trouble_json(const struct mqtt_trouble *trouble, bool is_admin)
 /* Add what `millrace mqtt status` and `replay` need to explain and repair losses. */
 static json_t *add_losses(json_t *json, const struct node *node, bool is_admin)
 {
-    /* Pairs with the release in node_reload(). */
+    /* Pairs with the release in mqtt_rules_use(). */
     const struct payload_rules *rules = mqtt_rules_current(node);
     struct mqtt_trouble blocked[MQTT_TROUBLE_BLOCKED_MAX], discard = mqtt_trouble_last_discard();
     uint32_t count = mqtt_trouble_blocked(worker_now_ms(), blocked);
@@ -169,9 +169,10 @@ static void add_stalls(json_t *json, bool is_admin)
     (void)json_object_set_new(json, "stalled", list);
 }
 
-json_t *status_mqtt_json(const struct node *node, bool is_admin)
+json_t *status_mqtt_json(const struct worker *worker, bool is_admin)
 {
-    const struct options_mqtt *options = &node->options.mqtt;
+    const struct node *node = worker->node;
+    const struct options_mqtt *options = &worker_options(worker)->mqtt;
     struct mqtt_counts total = mqtt_stats_get(NULL);
     json_t *brokers, *json;
 
@@ -179,7 +180,7 @@ json_t *status_mqtt_json(const struct node *node, bool is_admin)
         return json_null();
     brokers = json_array();
     for (uint32_t i = 0; i < options->broker_count; i++)
-        (void)json_array_append_new(brokers, broker_json(&node->options, i));
+        (void)json_array_append_new(brokers, broker_json(worker_options(worker), i));
     json = json_pack("{s:i, s:o, s:i, s:o, s:o, s:o, s:o}", "port", (int)options->port, "database",
                      text_json(options->database), "connections", (int)mqtt_port_connections(),
                      "counts", counts_json(&total), "rules", rules_json(node), "brokers", brokers,
@@ -218,7 +219,7 @@ static void put_brokers(const struct options_mqtt *options, struct bytes *out)
     }
 }
 
-void status_mqtt_metrics(const struct node *node, struct bytes *out)
+void status_mqtt_metrics(const struct worker *worker, struct bytes *out)
 {
     struct mqtt_counts total = mqtt_stats_get(NULL);
     struct mqtt_trouble blocked[MQTT_TROUBLE_BLOCKED_MAX];
@@ -265,5 +266,5 @@ void status_mqtt_metrics(const struct node *node, struct bytes *out)
     metric_put_gauge(out, "millrace_mqtt_stalled_edge_nodes",
                      "Sparkplug edge nodes whose values are lost for lack of a birth",
                      stalls.count);
-    put_brokers(&node->options.mqtt, out);
+    put_brokers(&worker_options(worker)->mqtt, out);
 }

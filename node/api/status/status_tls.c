@@ -93,8 +93,9 @@ static json_t *problem_json(const struct problem *problem)
                            "run millrace cluster confirm-clock");
 }
 
-json_t *status_tls_json(const struct node *node)
+json_t *status_tls_json(const struct worker *worker)
 {
+    const struct node *node = worker->node;
     struct problems problems;
     struct tls_keys *keys;
     json_t *list, *json;
@@ -106,11 +107,12 @@ json_t *status_tls_json(const struct node *node)
     for (uint32_t i = 0; i < problems.count; i++)
         (void)json_array_append_new(list, problem_json(&problems.list[i]));
     keys = tls_take(node->tls);
-    json = json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:o}", "mode",
-                     node->options.tls.demand ? "demand" : "accept", "identity", keys->own.uri,
-                     "serial", keys->serial, "begins_unix_s", (json_int_t)keys->period.begins_s,
-                     "expires_unix_s", (json_int_t)keys->expires_s, "time_unix_s",
-                     (json_int_t)tls_time_now().unix_s, "problems", list);
+    json =
+        json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:o}", "mode",
+                  worker_options(worker)->tls.demand ? "demand" : "accept", "identity",
+                  keys->own.uri, "serial", keys->serial, "begins_unix_s",
+                  (json_int_t)keys->period.begins_s, "expires_unix_s", (json_int_t)keys->expires_s,
+                  "time_unix_s", (json_int_t)tls_time_now().unix_s, "problems", list);
     tls_keys_unref(keys);
     return json;
 }

@@ -2,6 +2,7 @@
 
 #include "client/common/protocol/level.h"
 #include "node/cluster/health/peer_reports.h"
+#include "replication/link/link_security.h"
 
 static _Atomic uint32_t own[SHARED_SETTINGS];
 static atomic_bool is_due;
@@ -89,4 +90,13 @@ uint32_t peer_settings_outliers(const struct node *node, uint32_t setting,
             ret_servers[found++] = ret_servers[at];
     }
     return found;
+}
+
+uint64_t peer_settings_without_tls(const struct node *node)
+{
+    MEMBERS_EACH (slot, server, &node->members) {
+        if (value_of(&node->members, slot, server, SHARED_TLS) == LINK_TLS_OFF)
+            return server;
+    }
+    return 0;
 }

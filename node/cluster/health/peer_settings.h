@@ -2,7 +2,7 @@
  * peer_settings.h - tells each node whether its peers have the same shared settings
  * (node/settings/shared_settings.h).
  *
- * FRAME_SETTINGS is a u32 for each setting. It is sent when a link comes up, and after a reload.
+ * FRAME_SETTINGS is a u32 for each setting. It is sent when a link comes up, and after a change.
  *
  * Errors   It has no response. Values that are missing count as unknown, and extra ones are
  *          ignored. All values of a peer that is disconnected or below LEVEL_SETTINGS are unknown
@@ -16,7 +16,7 @@
 #include "node/settings/shared_settings.h"
 #include "node/worker/worker.h"
 
-/** Take this node's values, at the start and after each reload. */
+/** Take this node's values, at the start and after each change. */
 void peer_settings_set_own(const struct options *options);
 /** Every 100 ms: send them if that is due. Only worker 0 does anything. */
 void peer_settings_tick(struct worker *worker);
@@ -28,5 +28,7 @@ void peer_settings_receive(struct worker *worker, uint64_t from, const struct fr
  * their number. */
 uint32_t peer_settings_outliers(const struct node *node, uint32_t setting,
                                 uint64_t ret_servers[MEMBERS_MAX]);
+/** A node that is known to have no certificate; 0: there is none. */
+uint64_t peer_settings_without_tls(const struct node *node);
 
 #endif

@@ -120,7 +120,7 @@ static bool is_for_dead_letters(const struct meta *meta, const struct message_de
 
 static enum err check_database(const struct meta *meta, struct slice database)
 {
-    const struct options *options = &meta->replica->worker->node->options;
+    const struct options *options = worker_options(meta->replica->worker);
     const struct schema_database *known = schema_map_database(&meta->state.map, database);
 
     if (known != NULL && known->dropped)

@@ -98,6 +98,9 @@ void meta_tick(struct meta *meta, uint64_t now_ms);
 /** Verify both copies of the saved state, for the scrub. Any thread. ERR_CORRUPT; ERR_NOT_FOUND:
  * nothing was saved yet; ERR_IO. */
 MUST_CHECK enum err meta_verify(const struct disk *disk, const char *dir);
+/** Read the saved state into an empty one, without repairing a copy. So another process may be
+ * using the directory. The errors of meta_verify(); ERR_VERSION. */
+MUST_CHECK enum err meta_peek(const char *dir, struct meta_state *ret_state);
 /** Save the current state, since the saved one is damaged. Any thread. */
 void meta_save_again(struct meta *meta);
 

@@ -210,7 +210,7 @@ static void respond_list(struct meta *meta, struct order_request *request, bool 
 
 static enum err propose(struct meta *meta, struct message_database *message, uint64_t *ret_index)
 {
-    const struct options *options = &meta->replica->worker->node->options;
+    const struct options *options = worker_options(meta->replica->worker);
     const struct schema_database *known = schema_map_database(&meta->state.map, message->name);
     struct bytes bytes = {0};
     enum err err;
@@ -241,7 +241,7 @@ enum err meta_create_default(struct meta *meta, struct slice name)
 enum err meta_create_dead_letters(struct meta *meta, struct slice name)
 {
     const struct schema_map *map = &meta->state.map;
-    const struct options *options = &meta->replica->worker->node->options;
+    const struct options *options = worker_options(meta->replica->worker);
     struct message_database message = {.op = DATABASE_CREATE,
                                        .name = name,
                                        .sets_retention = true,

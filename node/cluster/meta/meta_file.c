@@ -291,6 +291,22 @@ enum err meta_load(const struct node *node, struct meta_state *ret_state)
     return err;
 }
 
+enum err meta_peek(const char *dir, struct meta_state *ret_state)
+{
+    char path[OPTIONS_PATH_MAX + sizeof "/" META_FILE];
+    uint8_t *bytes;
+    size_t size;
+    enum err err;
+
+    (void)snprintf(path, sizeof path, "%s/" META_FILE, dir);
+    err = disk_read_all(disk_system(), path, META_FILE_MAX, &bytes, &size);
+    if (err != ERR_OK)
+        return err;
+    err = meta_decode(bytes, size, ret_state);
+    free(bytes);
+    return err;
+}
+
 enum err meta_verify(const struct disk *disk, const char *dir)
 {
     return twin_verify(disk, dir, META_FILE, META_FILE_MAX, meta_check);

@@ -116,8 +116,9 @@ static bool follow_rule_files(struct replica *replica, const struct group_state 
                               uint64_t now_ms)
 {
     const struct node *node = replica->worker->node;
-    uint64_t pause_ms =
-        node->options.mqtt.broker_count > 0 ? RULES_WITH_BROKERS_MS : LEADERSHIP_REBALANCE_MS;
+    uint64_t pause_ms = worker_options(replica->worker)->mqtt.broker_count > 0
+                            ? RULES_WITH_BROKERS_MS
+                            : LEADERSHIP_REBALANCE_MS;
     struct group_state among = *state;
     uint64_t server;
 
@@ -147,7 +148,7 @@ void replica_balance(struct replica *replica, const struct group_state *state, u
     if (is_meta && is_among(node, replica->tasks.invalid_rule_files, state->server) &&
         follow_rule_files(replica, state, now_ms))
         return;
-    if (is_meta && node->options.mqtt.broker_count > 0) {
+    if (is_meta && worker_options(replica->worker)->mqtt.broker_count > 0) {
         follow_brokers(replica, state, now_ms);
         return;
     }

@@ -75,8 +75,9 @@ enum err shard_admits_from(void *ctx, struct slice name, int64_t oldest_ns, int6
     if (oldest_ns < now_ns - (int64_t)SCHEMA_RETENTION_MIN_NS) {
         /* One that is unknown here has just been created by its first write. */
         database = schema_map_database(&shard->worker->schema, name);
-        retention_ns = database != NULL ? database->retention_ns
-                                        : node->options.databases.retention_ms * NS_PER_MS;
+        retention_ns = database != NULL
+                           ? database->retention_ns
+                           : worker_options(shard->worker)->databases.retention_ms * NS_PER_MS;
     }
     if (retention_ns > 0 && oldest_ns < now_ns - (int64_t)retention_ns) {
         if (database == NULL || !shard->worker->access_current || is_unheard)

@@ -237,7 +237,7 @@ static enum err find_named(struct worker *worker, const struct policy_request *r
     if (!policy_find(influxql_site_policies(&site), request->database, request->policy,
                      ret_storage))
         return ERR_NOT_FOUND;
-    if (!worker->node->options.access.required)
+    if (!worker_options(worker)->access.required)
         return ERR_OK;
     err = gate_check(worker, request->key, ACCESS_WRITER, policy_storage_name(ret_storage));
     return err == ERR_DENIED ? ERR_NOT_FOUND : err;

@@ -389,7 +389,7 @@ static enum err authorize_command(const struct worker *worker, const struct acce
     const struct schema_database *known = schema_map_database(&worker->schema, command->database);
     /* A writer may create a database only if its first row would create it anyway. */
     bool as_a_write = command->change != NULL && command->change->op == DATABASE_CREATE &&
-                      worker->node->options.databases.auto_create && worker->access_current &&
+                      worker_options(worker)->databases.auto_create && worker->access_current &&
                       (known == NULL || !known->dropped);
 
     if (command->frame == FRAME_RULES)
@@ -853,7 +853,7 @@ enum err query_task_new(void *ctx, const struct job_task *with, struct query_tas
     worker->requests++;
     metric_add(METRIC_QUERY_OPEN, 1);
     PROBE(query_taken, with->bytes);
-    if (!worker->node->options.access.required)
+    if (!worker_options(worker)->access.required)
         task->with.key.kind = ACCESS_TRUSTED;
     task->env.schema = &task->schema;
     sm_init(&task->sm, states, STATES, STEPPING);

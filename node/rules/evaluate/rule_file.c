@@ -397,6 +397,7 @@ enum err rule_file_read(struct rule_set *set, const char *path, struct slice tex
 struct load {
     struct rule_set *set;
     const struct rule_set *previous; /* NULL: there is none. */
+    const struct documents *stored;  /* Likewise. */
     uint64_t items_max;
     size_t text_bytes; /* Of the groups and rules in `set`. */
 };
@@ -500,17 +501,21 @@ static enum err keep_previous(struct load *load, const char *path)
     return reserve(load, span, path) == ERR_OK ? copy_groups(load->set, span, path) : ERR_OK;
 }
 
-/* Read a file into `own`, and count it in the load if it is valid and fits. */
-static enum err read_alone(struct load *load, const char *path, struct rule_set *own)
+/* Read a file into `own`, and count it in the load if it is valid and fits. `stored` is NULL for a
+ * file on the disk. */
+static enum err read_alone(struct load *load, const char *path, const struct document *stored,
+                           struct rule_set *own)
 {
     struct rule_set *set = load->set;
     uint8_t *bytes = NULL;
     struct slice text = {0};
-    enum err err = disk_read_all(disk_system(), path, RULE_FILE_BYTES_MAX, &bytes, &text.size);
+    enum err err = stored != NULL ? ERR_OK
+                                  : disk_read_all(disk_system(), path, RULE_FILE_BYTES_MAX, &bytes,
+                                                  &text.size);
 
     if (err != ERR_OK)
         return err_wrap(err, "rules.files");
-    text.data = (const char *)bytes;
+    text = stored != NULL ? document_body(stored) : (struct slice){(const char *)bytes, text.size};
     own->items_max = load->items_max;
     err = rule_file_read(own, path, text);
     if (err == ERR_OK)
@@ -523,24 +528,58 @@ static enum err read_alone(struct load *load, const char *path, struct rule_set 
     return err;
 }
 
-static enum err load_file(struct load *load, const char *path)
+static enum err load_one(struct load *load, const char *path, const struct document *stored)
 {
     struct rule_set *set = load->set, *own = NULL;
     uint64_t hash = key_hash(path, strlen(path));
     enum err err;
 
-    if (rule_set_find(set, RULE_KEY_FILE, hash) != RULE_NONE) /* Two globs match it. */
-        return ERR_OK;
     err = rule_set_note(set, RULE_KEY_FILE, hash, set->group_count);
     if (err != ERR_OK || (err = rule_set_new(&set->options, &own)) != ERR_OK)
         return err;
-    if (read_alone(load, path, own) == ERR_OK) {
+    if (read_alone(load, path, stored, own) == ERR_OK) {
         err = copy_groups(set, span_from(own, 0), path);
     } else {
         note_error(set);
         err = keep_previous(load, path);
     }
     rule_set_unref(own);
+    return err;
+}
+
+static bool is_replaced(const struct load *load, const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    char name[DOCUMENT_NAME_MAX + 2];
+
+    (void)snprintf(name, sizeof name, RULE_FILE_DOCUMENTS "%s", slash != NULL ? slash + 1 : path);
+    return load->stored != NULL && documents_find(load->stored, slice_from_text(name)) != NULL;
+}
+
+static enum err load_file(struct load *load, const char *path)
+{
+    struct rule_set *set = load->set;
+    uint64_t hash = key_hash(path, strlen(path));
+
+    if (rule_set_find(set, RULE_KEY_FILE, hash) != RULE_NONE) /* Two globs match it. */
+        return ERR_OK;
+    bytes_put(&set->files, path, strlen(path) + 1);
+    if (!is_replaced(load, path))
+        return load_one(load, path, NULL);
+    bytes_put(&set->replaced_files, path, strlen(path) + 1);
+    return rule_set_note(set, RULE_KEY_FILE, hash, set->group_count);
+}
+
+static enum err load_stored(struct load *load)
+{
+    uint32_t count = 0;
+    const struct document *first =
+        load->stored != NULL ? documents_with_prefix(load->stored, RULE_FILE_DOCUMENTS, &count)
+                             : NULL;
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < count && err == ERR_OK; i++)
+        err = load_one(load, first[i].name, &first[i]);
     return err;
 }
 
@@ -584,11 +623,31 @@ static enum err load_glob(struct load *load, struct slice entry)
     return err;
 }
 
-enum err rule_file_load(const struct options_rules *options, uint64_t memory_bytes,
-                        const struct rule_set *previous, struct rule_set **ret_set)
+static uint64_t items_max_of(uint64_t memory_bytes)
 {
-    struct load load = {.previous = previous,
-                        .items_max = memory_bytes / MEMORY_SHARE / ITEM_BYTES};
+    return memory_bytes / MEMORY_SHARE / ITEM_BYTES;
+}
+
+enum err rule_file_check(const char *path, struct slice text, uint64_t memory_bytes)
+{
+    static const struct options_rules options = {.interval_ms = 60000};
+    struct rule_set *set;
+    enum err err = rule_set_new(&options, &set);
+
+    if (err != ERR_OK)
+        return err;
+    set->items_max = items_max_of(memory_bytes);
+    err = rule_file_read(set, path, text);
+    rule_set_unref(set);
+    return err;
+}
+
+enum err rule_file_load(const struct options_rules *options, const struct documents *stored,
+                        uint64_t memory_bytes, const struct rule_set *previous,
+                        struct rule_set **ret_set)
+{
+    struct load load = {
+        .previous = previous, .stored = stored, .items_max = items_max_of(memory_bytes)};
     const char *list = options->files;
     struct slice entry;
     enum err err = rule_set_new(options, &load.set);
@@ -599,7 +658,10 @@ enum err rule_file_load(const struct options_rules *options, uint64_t memory_byt
     load.set->memory.limit = UINT64_MAX;
     while (err == ERR_OK && rule_set_next_entry(&list, &entry))
         err = load_glob(&load, entry);
-    if (err == ERR_OK && load.set->errors.failed)
+    if (err == ERR_OK)
+        err = load_stored(&load);
+    if (err == ERR_OK &&
+        (load.set->errors.failed || load.set->files.failed || load.set->replaced_files.failed))
         err = err_set(ERR_NO_MEMORY, "no memory for rules");
     if (err == ERR_OK)
         *ret_set = load.set;

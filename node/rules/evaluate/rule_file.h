@@ -10,7 +10,10 @@
 #ifndef NODE_RULES_EVALUATE_RULE_FILE_H
 #define NODE_RULES_EVALUATE_RULE_FILE_H
 
+#include "client/common/protocol/documents.h"
 #include "node/rules/evaluate/rule_set.h"
+
+#define RULE_FILE_DOCUMENTS "rules/"
 
 enum { RULE_FILE_BYTES_MAX = 4 << 20 };
 
@@ -18,8 +21,14 @@ enum { RULE_FILE_BYTES_MAX = 4 << 20 };
  * which the set can only be released. */
 MUST_CHECK enum err rule_file_read(struct rule_set *set, const char *path, struct slice text);
 
+/** Validate one file, as rule_file_load() would. */
+MUST_CHECK enum err rule_file_check(const char *path, struct slice text, uint64_t memory_bytes);
+
 /**
  * Create the set of all rules.files. A glob may match nothing, but a plain path must exist.
+ *
+ * The documents rules/NAME of `stored`, which may be NULL, are rule files too. Each replaces the
+ * files with the base name NAME, and its rules have the same IDs as theirs.
  *
  * A file that is invalid, unreadable or too large for the set does not affect the others. It adds
  * to the set's `errors`, and keeps the rules that it has in `previous`, which may be NULL. Reading
@@ -27,7 +36,8 @@ MUST_CHECK enum err rule_file_read(struct rule_set *set, const char *path, struc
  *
  * Errors   ERR_INVALID, about a setting; ERR_NO_MEMORY.
  */
-MUST_CHECK enum err rule_file_load(const struct options_rules *options, uint64_t memory_bytes,
+MUST_CHECK enum err rule_file_load(const struct options_rules *options,
+                                   const struct documents *stored, uint64_t memory_bytes,
                                    const struct rule_set *previous, struct rule_set **ret_set);
 
 #endif

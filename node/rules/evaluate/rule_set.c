@@ -123,6 +123,8 @@ void rule_set_unref(struct rule_set *set)
     arena_fini(&set->arena);
     bytes_fini(&set->warnings);
     bytes_fini(&set->errors);
+    bytes_fini(&set->files);
+    bytes_fini(&set->replaced_files);
     block_arena_fini(&set->key_arena);
     free(set->numbers);
     free(set->groups);

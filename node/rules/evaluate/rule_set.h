@@ -66,6 +66,9 @@ struct rule_set {
     uint32_t digest;       /* A hash of the contents of all valid files. */
     struct bytes warnings; /* A line for each template that cannot be expanded. */
     struct bytes errors;   /* For each file that was not loaded, its error and a NUL. */
+    /* The paths that rules.files matches, and those of them that a stored file replaces. Each ends
+     * with a NUL. */
+    struct bytes files, replaced_files;
     uint32_t failed_files; /* Their number; `errors` has only the first ones. */
     uint64_t items_max;    /* YAML values that one file may have; 0: any number. */
     struct job_memory memory;

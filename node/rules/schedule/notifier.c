@@ -8,6 +8,7 @@
 #include "node/cluster/routing/router.h"
 #include "node/rules/evaluate/rule_json.h"
 #include "node/rules/schedule/notifier_http.h"
+#include "node/settings/secret_tls.h"
 #include "node/worker/worker.h"
 #include "storage/base/backoff.h"
 #include "storage/base/check.h"
@@ -25,7 +26,7 @@ struct notifier {
     struct rule_table *table;
     uint8_t bit; /* Its bit in `unsent` and `sending` of each rule. */
     struct notifier_url url;
-    struct tls *tls; /* Owned; NULL: the URL is http://. */
+    struct secret_tls tls; /* Empty if the URL is http://. */
     struct ruler_receiver status;
     uint64_t next_ms, pause_ms;
     uint64_t resume_id;  /* The rule that was sent last. The next batch begins after it, */
@@ -285,7 +286,7 @@ static void resolved(struct resolve *resolve, enum err err, const struct sockadd
     }
     notifier->is_connected = true;
     conn_init(&notifier->conn, &notifier->worker->loop, &events);
-    err = conn_encrypt(&notifier->conn, notifier->tls);
+    err = conn_encrypt(&notifier->conn, notifier->tls.tls);
     fail(notifier, err == ERR_OK ? conn_connect(&notifier->conn, address, connected) : err);
 }
 
@@ -296,6 +297,11 @@ static bool has_unsent(const struct notifier *notifier)
             return true;
     }
     return notifier->resume.size > 0;
+}
+
+bool notifier_is_idle(const struct notifier *notifier)
+{
+    return !notifier->is_resolving && !notifier->is_connected && !notifier->is_confirming;
 }
 
 void notifier_tick(struct notifier *notifier, bool is_active, uint64_t now_ms)
@@ -310,8 +316,7 @@ void notifier_tick(struct notifier *notifier, bool is_active, uint64_t now_ms)
         fail(notifier,
              err_set(ERR_TIMEOUT, "no response within alertmanager.timeout (%" PRIu32 " ms)",
                      notifier->options->timeout_ms));
-    if (notifier->is_resolving || notifier->is_connected || notifier->is_confirming ||
-        now_ms < notifier->next_ms || !has_unsent(notifier))
+    if (!notifier_is_idle(notifier) || now_ms < notifier->next_ms || !has_unsent(notifier))
         return;
     DCHECK(!notifier->is_open);
     notifier->is_open = notifier->is_resolving = true;
@@ -363,7 +368,7 @@ static enum err prepare(struct notifier *notifier, struct slice url)
     if (err == ERR_OK && (tls.files.cert == NULL) != (tls.files.key == NULL))
         err = err_set(ERR_INVALID, "set both tls_cert and tls_key, or neither");
     if (err == ERR_OK && notifier->url.tls)
-        err = tls_new(&tls, &notifier->tls);
+        err = secret_tls_open(&notifier->tls, &tls);
     return err == ERR_OK ? ERR_OK : err_wrap(err, "alertmanager");
 }
 
@@ -393,9 +398,30 @@ enum err notifier_open(const struct options_alertmanager *options, struct worker
     return err;
 }
 
+enum err notifier_check(const struct options_alertmanager *options)
+{
+    bool is_basic = options->user[0] != '\0';
+    const char *list = options->urls;
+    struct notifier_url parsed;
+    struct slice url;
+
+    for (uint32_t count = 0; rule_set_next_entry(&list, &url); count++) {
+        if (count == RULE_RECEIVERS_MAX)
+            return err_set(ERR_INVALID, "alertmanager.urls: more than %d URLs", RULE_RECEIVERS_MAX);
+        if (notifier_http_url(url, &parsed) != ERR_OK)
+            return err_wrap(ERR_INVALID, "alertmanager.urls");
+    }
+    if (is_basic != (options->password_file[0] != '\0') ||
+        (is_basic && options->token_file[0] != '\0'))
+        return err_set(ERR_INVALID, "alertmanager: set either user and password, or token");
+    if ((options->tls_cert[0] == '\0') != (options->tls_key[0] == '\0'))
+        return err_set(ERR_INVALID, "alertmanager: set both tls_cert and tls_key, or neither");
+    return ERR_OK;
+}
+
 void notifier_free(struct notifier *notifier)
 {
     bytes_fini(&notifier->resume);
-    tls_free(notifier->tls);
+    secret_tls_close(&notifier->tls);
     free(notifier);
 }

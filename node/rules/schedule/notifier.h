@@ -29,7 +29,11 @@ struct worker;
 MUST_CHECK enum err notifier_open(const struct options_alertmanager *options, struct worker *worker,
                                   struct rule_table *table,
                                   struct notifier *notifiers[RULE_RECEIVERS_MAX], uint32_t *count);
-/** Free a notifier, either before its first tick or after the worker has exited. */
+/** Validate the settings without reading any file. ERR_INVALID. */
+MUST_CHECK enum err notifier_check(const struct options_alertmanager *options);
+/** Whether a notifier has no request, and nothing of its last one is left in the loop. */
+bool notifier_is_idle(const struct notifier *notifier);
+/** Free a notifier that is idle, or whose worker has exited. */
 void notifier_free(struct notifier *notifier);
 
 /** Start a request if one is due. Cancel one that has timed out, or that this node may no longer

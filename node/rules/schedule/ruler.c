@@ -18,6 +18,7 @@
 enum {
     MEMORY_SHARE = 32,
     STATE_BYTES_MAX = 256 << 20,
+    CHECK_AGAIN_MS = 1000, /* For settings of Alertmanagers that cannot be used. */
     CLAIM_PAUSE_MS = 200,
     CLAIM_PAUSE_MS_MAX = 10000, /* Each claim is a write to every group. */
 };
@@ -44,6 +45,9 @@ struct ruler {
 
     struct notifier *notifiers[RULE_RECEIVERS_MAX]; /* Owned. */
     uint32_t notifier_count;
+    struct options_alertmanager alertmanager; /* The settings of those notifiers. */
+    uint64_t check_ms;                        /* When to check newer settings; 0: there are none. */
+    bool is_switching; /* They are usable, and wait for the notifiers to become idle. */
 };
 
 /* ---- Loading ------------------------------------------------------------------------------- */
@@ -64,10 +68,10 @@ static void put_warnings(const struct rule_set *set, FILE *out)
     }
 }
 
-enum err ruler_load(const struct options *options)
+enum err ruler_load(const struct options *options, const struct documents *stored)
 {
     struct rule_set *previous = ruler_status_take_set(), *set;
-    enum err err = rule_file_load(&options->rules, options->memory.limit, previous, &set);
+    enum err err = rule_file_load(&options->rules, stored, options->memory.limit, previous, &set);
 
     rule_set_unref(previous);
     if (err != ERR_OK) {
@@ -78,19 +82,37 @@ enum err ruler_load(const struct options *options)
     for (const char *error = NULL; (error = rule_set_next_error(set, error)) != NULL;)
         log_error("rules: a file was not loaded, and keeps the rules that it had, if any: %s",
                   error);
-    if (options->rules.files[0] != '\0')
+    if (options->rules.files[0] != '\0' || set->group_count > 0)
         log_info("rules: loaded %" PRIu32 " rules in %" PRIu32 " groups", set->rule_count,
                  set->group_count);
     ruler_status_put_set(set);
     return ERR_OK;
 }
 
-enum err ruler_check(const struct options *options, FILE *out)
+enum err ruler_check_settings(const struct options_rules *options)
+{
+    struct rule_set *set = NULL;
+    enum err err = rule_set_new(options, &set);
+
+    rule_set_unref(set);
+    return err;
+}
+
+static enum err try_notifiers(const struct options_alertmanager *options)
 {
     struct notifier *notifiers[RULE_RECEIVERS_MAX];
-    struct rule_set *set;
     uint32_t count = 0;
-    enum err err = rule_file_load(&options->rules, options->memory.limit, NULL, &set);
+    enum err err = notifier_open(options, NULL, NULL, notifiers, &count);
+
+    while (count > 0)
+        notifier_free(notifiers[--count]);
+    return err;
+}
+
+enum err ruler_check(const struct options *options, FILE *out)
+{
+    struct rule_set *set;
+    enum err err = rule_file_load(&options->rules, NULL, options->memory.limit, NULL, &set);
 
     if (err != ERR_OK)
         return err;
@@ -102,11 +124,7 @@ enum err ruler_check(const struct options *options, FILE *out)
             (void)fprintf(out, "error: %s\n", error);
     }
     rule_set_unref(set);
-    if (err == ERR_OK)
-        err = notifier_open(&options->alertmanager, NULL, NULL, notifiers, &count);
-    while (count > 0)
-        notifier_free(notifiers[--count]);
-    return err;
+    return err == ERR_OK ? try_notifiers(&options->alertmanager) : err;
 }
 
 /* ---- Evaluating ---------------------------------------------------------------------------- */
@@ -190,8 +208,8 @@ static enum err get_fence(struct ruler *ruler, struct job_fence *fence)
 /* Start jobs for the rules that are due. Rules that cannot start fail at once. */
 static void evaluate(struct ruler *ruler)
 {
-    const struct options *options = &ruler->worker->node->options;
-    struct rule_request request = {.plain_tables = options->prometheus.plain_tables,
+    const struct options *options = worker_options(ruler->worker);
+    struct rule_request request = {.plain_tables = worker_plain_tables(ruler->worker),
                                    .lookback_ms = options->prometheus.lookback_ms};
     int64_t now_ms = now_ms_of(ruler);
     struct job_fence fence = {0};
@@ -329,6 +347,77 @@ static void publish(const struct ruler *ruler)
     ruler_status_publish(&status);
 }
 
+/* ---- Alertmanagers ------------------------------------------------------------------------- */
+
+static bool is_same(const struct options_alertmanager *a, const struct options_alertmanager *b)
+{
+    return memcmp((const char *)a, (const char *)b, sizeof *a) == 0;
+}
+
+static void free_notifiers(struct ruler *ruler)
+{
+    while (ruler->notifier_count > 0)
+        notifier_free(ruler->notifiers[--ruler->notifier_count]);
+    memset(&ruler->alertmanager, 0, sizeof ruler->alertmanager);
+}
+
+/* Replace idle notifiers by those of the present settings. After an error there are none. */
+static enum err open_notifiers(struct ruler *ruler)
+{
+    struct rule_table *table = &ruler->table;
+    enum err err;
+
+    free_notifiers(ruler);
+    memcpy(&ruler->alertmanager, &worker_options(ruler->worker)->alertmanager,
+           sizeof ruler->alertmanager);
+    table->resend_ms = ruler->alertmanager.resend_ms;
+    err = notifier_open(&ruler->alertmanager, ruler->worker, table, ruler->notifiers,
+                        &ruler->notifier_count);
+    if (err != ERR_OK)
+        free_notifiers(ruler);
+    for (uint32_t i = 0; table->set != NULL && i < table->set->rule_count; i++)
+        table->rules[i].unsent |= table->rules[i].firing > 0 ? UINT8_MAX : 0;
+    return err;
+}
+
+static void note_outcome(struct ruler *ruler, enum err err, uint64_t now_ms)
+{
+    live_settings_report(ruler->worker->node, 0, LIVE_ALERTMANAGER, err);
+    ruler->check_ms = err == ERR_OK ? 0 : now_ms + CHECK_AGAIN_MS;
+}
+
+static void tick_notifiers(struct ruler *ruler, uint64_t now_ms)
+{
+    bool are_idle = true;
+
+    if (ruler->check_ms != 0 && now_ms >= ruler->check_ms) {
+        note_outcome(ruler, try_notifiers(&worker_options(ruler->worker)->alertmanager), now_ms);
+        ruler->is_switching = ruler->check_ms == 0;
+    }
+    for (uint32_t i = 0; i < ruler->notifier_count; i++) {
+        notifier_tick(ruler->notifiers[i], ruler->is_active && !ruler->is_switching, now_ms);
+        are_idle &= notifier_is_idle(ruler->notifiers[i]);
+    }
+    if (ruler->is_switching && are_idle) {
+        ruler->is_switching = false;
+        note_outcome(ruler, open_notifiers(ruler), now_ms);
+    }
+}
+
+static void reconfigure(struct part *part)
+{
+    struct ruler *ruler = CONTAINER_OF(part, struct ruler, part);
+    uint64_t now_ms = worker_now_ms();
+
+    ruler->is_switching = false;
+    if (is_same(&ruler->alertmanager, &worker_options(ruler->worker)->alertmanager)) {
+        note_outcome(ruler, ERR_OK, now_ms);
+        return;
+    }
+    ruler->check_ms = now_ms;
+    tick_notifiers(ruler, now_ms);
+}
+
 /* ---- Life cycle ---------------------------------------------------------------------------- */
 
 static void tick(struct part *part, uint64_t now_ms)
@@ -336,8 +425,7 @@ static void tick(struct part *part, uint64_t now_ms)
     struct ruler *ruler = CONTAINER_OF(part, struct ruler, part);
 
     advance(ruler);
-    for (uint32_t i = 0; i < ruler->notifier_count; i++)
-        notifier_tick(ruler->notifiers[i], ruler->is_active, now_ms);
+    tick_notifiers(ruler, now_ms);
     publish(ruler);
 }
 
@@ -354,17 +442,18 @@ static void free_ruler(struct part *part)
 {
     struct ruler *ruler = CONTAINER_OF(part, struct ruler, part);
 
-    while (ruler->notifier_count > 0)
-        notifier_free(ruler->notifiers[--ruler->notifier_count]);
+    free_notifiers(ruler);
     rule_table_fini(&ruler->table);
     free(ruler);
 }
 
 enum err ruler_open(struct worker *worker)
 {
-    static const struct part_ops ops = {
-        .tick = tick, .drain = stop, .cancel = stop, .free = free_ruler};
-    const struct options_alertmanager *options = &worker->node->options.alertmanager;
+    static const struct part_ops ops = {.tick = tick,
+                                        .reconfigure = reconfigure,
+                                        .drain = stop,
+                                        .cancel = stop,
+                                        .free = free_ruler};
     uint64_t share = memory_limit() / MEMORY_SHARE;
     struct ruler *ruler;
     enum err err;
@@ -376,7 +465,6 @@ enum err ruler_open(struct worker *worker)
         return err_set(ERR_NO_MEMORY, "no memory to evaluate rules");
     ruler->worker = worker;
     ruler->table.site = worker->node->cluster;
-    ruler->table.resend_ms = options->resend_ms;
     ruler->table.bytes_max = share < STATE_BYTES_MAX ? (size_t)share : STATE_BYTES_MAX;
     /* A slow rule holds one of limits.queries, and the other rules and clients need some. */
     ruler->table.heavy_max =
@@ -384,7 +472,12 @@ enum err ruler_open(struct worker *worker)
     for (uint32_t i = 0; i < RULE_JOBS_MAX; i++)
         ruler->jobs[i] = (struct ruler_job){
             .run = {.done = job_done, .output_extra = ruler->table.bytes_max}, .ruler = ruler};
-    err = notifier_open(options, worker, &ruler->table, ruler->notifiers, &ruler->notifier_count);
+    err = open_notifiers(ruler);
+    /* Only a fault of the node's own settings may keep it from starting. */
+    if (!is_same(&worker_options(worker)->alertmanager, &worker->node->options.alertmanager)) {
+        note_outcome(ruler, err, worker_now_ms());
+        err = ERR_OK;
+    }
     if (err == ERR_OK)
         err = write_fence_open(&ruler->fence, worker, "rules");
     if (err != ERR_OK) {

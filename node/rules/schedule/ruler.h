@@ -12,6 +12,9 @@
  * All jobs write through one ingest, so a job that outlived its fence would write in the next
  * epoch. Whatever drops the fence therefore cancels the jobs that use it.
  *
+ * New settings for Alertmanagers replace the old ones only once their secrets can be read. All
+ * firing alerts are then sent again.
+ *
  * Thread   That of worker 0, unless noted.
  */
 #ifndef NODE_RULES_SCHEDULE_RULER_H
@@ -19,18 +22,21 @@
 
 #include "node/settings/options.h"
 
+struct documents;
 struct worker;
 
 /** Put the valid rule files into force, and log the errors and warnings of all. A file with an
  * error keeps its previous rules. ERR_INVALID, about a setting, and ERR_NO_MEMORY leave all rules
- * as they are. For the main thread. */
-MUST_CHECK enum err ruler_load(const struct options *options);
+ * as they are. `stored` has the site's documents. One thread at a time. */
+MUST_CHECK enum err ruler_load(const struct options *options, const struct documents *stored);
+/** Validate rules.*, without reading any file. ERR_INVALID, ERR_NO_MEMORY. Any thread. */
+MUST_CHECK enum err ruler_check_settings(const struct options_rules *options);
 /** Check the rule files and the settings of Alertmanagers. The first error is returned; further
  * ones and warnings go to `out`. Any thread. */
 MUST_CHECK enum err ruler_check(const struct options *options, FILE *out);
 
 /** Register the ruler as a part of the worker, if that is worker 0. The worker's query tasks must
- * be open. Fails with ERR_NO_MEMORY or an error of notifier_open(). */
+ * be open. ERR_NO_MEMORY; for the node's own settings, also the errors of notifier_open(). */
 MUST_CHECK enum err ruler_open(struct worker *worker);
 
 #endif

@@ -4,34 +4,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "node/rules/evaluate/rule_file.h"
-#include "node/settings/stored_settings.h"
+#include "node/site/settings/site_settings_check.h"
 #include "node/worker/node.h"
 #include "storage/text/quote.h"
 
 enum { SECRET_SIZE_MAX = 64 * 1024 };
 
-static enum err check_settings(struct node *node, const char *name, struct slice body)
+static enum err check_applied(struct node *node, const char *name, struct slice body)
 {
-    struct options *options = malloc(sizeof *options);
-    uint64_t keys;
-    enum err err = options == NULL ? err_set(ERR_NO_MEMORY, "no memory to check %s", name)
-                                   : stored_settings_apply(&node->options, body, node_level(node),
-                                                           options, &keys);
-
-    free(options);
-    return err;
-}
-
-static enum err check_rules(struct node *node, const char *name, struct slice body)
-{
-    struct rule_set *set = NULL;
-    enum err err = rule_set_new(&node->options.rules, &set);
-
-    if (err == ERR_OK)
-        err = rule_file_read(set, name, body);
-    rule_set_unref(set);
-    return err;
+    return site_settings_check(node, slice_from_text(name), body);
 }
 
 static enum err check_dashboard(struct node *node, const char *name, struct slice body)
@@ -67,8 +48,8 @@ static const struct kind {
     const char *name;
     enum err (*check)(struct node *node, const char *name, struct slice body);
 } kinds[] = {
-    {DOCUMENT_SETTINGS, check_settings},
-    {"rules/", check_rules},
+    {DOCUMENT_SETTINGS, check_applied},
+    {"rules/", check_applied},
     {CONFIG_KIND_DASHBOARDS, check_dashboard},
     {DOCUMENT_SECRETS, check_secret},
 };

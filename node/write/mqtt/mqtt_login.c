@@ -41,7 +41,7 @@ static const char *given(const char *text)
     return text[0] == '\0' ? NULL : text;
 }
 
-enum err mqtt_login_open(const struct options_broker *broker, struct tls **ret_tls)
+enum err mqtt_login_open(const struct options_broker *broker, struct secret_tls *ret_tls)
 {
     const struct tls_options tls = {.files = {.cert = given(broker->tls_cert),
                                               .key = given(broker->tls_key),
@@ -51,12 +51,12 @@ enum err mqtt_login_open(const struct options_broker *broker, struct tls **ret_t
     struct password password;
     enum err err = ERR_OK;
 
-    *ret_tls = NULL;
+    *ret_tls = (struct secret_tls){0};
     if (broker->password_file[0] != '\0')
         err = read_password(broker->password_file, &password);
     explicit_bzero(&password, sizeof password);
     if (err == ERR_OK && broker->tls)
-        err = tls_new(&tls, ret_tls);
+        err = secret_tls_open(ret_tls, &tls);
     return err == ERR_OK ? ERR_OK : err_wrap(err, "mqtt.brokers: %s", broker->name);
 }
 
@@ -65,10 +65,10 @@ enum err mqtt_login_check(const struct options *options)
     enum err err = ERR_OK;
 
     for (uint32_t i = 0; i < options->mqtt.broker_count && err == ERR_OK; i++) {
-        struct tls *tls;
+        struct secret_tls tls;
 
         err = mqtt_login_open(&options->mqtt.brokers[i], &tls);
-        tls_free(tls);
+        secret_tls_close(&tls);
     }
     return err;
 }

@@ -10,8 +10,8 @@
 #define NODE_WRITE_MQTT_MQTT_LOGIN_H
 
 #include "client/common/formats/mqtt_packet.h"
-#include "client/common/net/tls.h"
 #include "node/settings/options.h"
+#include "node/settings/secret_tls.h"
 
 enum {
     MQTT_LOGIN_PASSWORD_MAX = 8192, /* Bytes. Some brokers take a JSON web token. */
@@ -23,9 +23,10 @@ enum {
 void mqtt_login_client_id(const struct options *options, const struct options_broker *broker,
                           char ret_id[OPTIONS_PATH_MAX]);
 
-/** Check a broker's files. The caller owns *ret_tls, which is NULL for mqtt://. ERR_IO and
+/** Check a broker's files. The caller closes *ret_tls, which is empty for mqtt://. ERR_IO and
  * ERR_INVALID name the broker and the file. */
-MUST_CHECK enum err mqtt_login_open(const struct options_broker *broker, struct tls **ret_tls);
+MUST_CHECK enum err mqtt_login_open(const struct options_broker *broker,
+                                    struct secret_tls *ret_tls);
 /** The same for all brokers, without keeping anything. */
 MUST_CHECK enum err mqtt_login_check(const struct options *options);
 

@@ -13,6 +13,8 @@
  * LIMITS   Connections count toward limits.connections, of which a part is kept for the other
  *          ports. One without CONNECT has MQTT_PORT_CONNECT_MS. While the port is crowded, it has
  *          only the time of any unauthenticated client (client/common/protocol/access.h).
+ * CHANGES  The port opens, moves and closes with the settings. An address that cannot be had is
+ *          tried again each second. Only the sessions that a change concerns end.
  * Thread   The worker's.
  */
 #ifndef NODE_WRITE_MQTT_MQTT_PORT_H

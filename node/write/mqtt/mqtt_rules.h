@@ -1,12 +1,12 @@
 /*
  * mqtt_rules.h - the rules of the setting mqtt.rules that are in force on this node.
  *
- * A reload replaces the rules while workers are decoding messages with the old ones. Workers take
+ * A change replaces the rules while workers are decoding messages with the old ones. Workers take
  * no lock or reference for a message, so every set of rules stays valid until the node stops. A
  * text that was in force before gets its earlier set back, so only new texts take memory.
  *
  * Owner    The node owns all sets, from the first mqtt_rules_use() until mqtt_rules_close().
- * Thread   The main thread changes the rules, first before the workers start. Any thread reads.
+ * Thread   One thread at a time changes the rules, first before the workers start. Any reads.
  */
 #ifndef NODE_WRITE_MQTT_MQTT_RULES_H
 #define NODE_WRITE_MQTT_MQTT_RULES_H

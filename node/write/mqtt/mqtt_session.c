@@ -372,7 +372,7 @@ static void add_message(struct mqtt_session *session, const struct mqtt_publish 
 uint32_t mqtt_session_packet_max(const struct mqtt_session *session)
 {
     uint64_t most = memory_site_limit() / SITE_MEMORY_PARTS;
-    uint32_t size = worker_of(session)->node->options.mqtt.packet_bytes;
+    uint32_t size = worker_options(worker_of(session))->mqtt.packet_bytes;
 
     return size < most ? size : (uint32_t)most;
 }
@@ -677,12 +677,8 @@ enum err mqtt_session_open_all(struct worker *worker)
 {
     static const struct mqtt_inbox_events events = {
         .ack = acknowledge, .rebirth = request_rebirth, .progress = progress};
-    const struct options_mqtt *options = &worker->node->options.mqtt;
-    struct mqtt_sessions *all;
+    struct mqtt_sessions *all = calloc(1, sizeof *all);
 
-    if (options->port == 0 && options->broker_count == 0)
-        return ERR_OK;
-    all = calloc(1, sizeof *all);
     if (all != NULL)
         all->context = (struct mqtt_inbox_context){worker, ingest_of(worker), payload_new(),
                                                    &events, mqtt_lookups_new(worker)};
@@ -694,6 +690,24 @@ enum err mqtt_session_open_all(struct worker *worker)
     payload_limit(all->context.payload, hold_decoding, all);
     part_add(&worker->parts, &all->part, &ops);
     return ERR_OK;
+}
+
+void mqtt_session_each(struct worker *worker, const struct mqtt_session_events *events,
+                       void (*each)(struct mqtt_session *session))
+{
+    struct mqtt_sessions *all = all_of(part_find(&worker->parts, &ops));
+
+    for (struct mqtt_session *session = all->first; session != NULL; session = session->next) {
+        if (session->events == events && is_open(session))
+            each(session);
+    }
+}
+
+bool mqtt_session_set_database(struct mqtt_session *session, const char *database)
+{
+    if (mqtt_inbox_is_empty(&session->inbox))
+        session->inbox.database = database;
+    return strcmp(session->inbox.database, database) == 0;
 }
 
 void mqtt_session_init(struct mqtt_session *session, struct worker *worker,

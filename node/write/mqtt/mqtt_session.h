@@ -90,16 +90,23 @@ struct mqtt_session {
     uint32_t unreleased_count;
 };
 
-/** Register the part that drives the sessions of a worker, if mqtt.port or mqtt.brokers is set. It
- * comes after the ingest, and before the owners of sessions. Sessions end when the worker drains,
- * and are aborted when it closes; it waits for their `closed`. ERR_NO_MEMORY. */
+/** Register the part that drives the sessions of a worker. It comes after the ingest, and before
+ * the owners of sessions. Sessions end when the worker drains, and are aborted when it closes; it
+ * waits for their `closed`. ERR_NO_MEMORY. */
 MUST_CHECK enum err mqtt_session_open_all(struct worker *worker);
+/** Visit the open sessions with these events. `each` may end or abort its session. */
+void mqtt_session_each(struct worker *worker, const struct mqtt_session_events *events,
+                       void (*each)(struct mqtt_session *session));
 
 /** Set up a session and its `conn`. From now on it must be ended or aborted. `events` is static. */
 void mqtt_session_init(struct mqtt_session *session, struct worker *worker,
                        const struct mqtt_session_events *events);
 /** The connection is established: begin to read. */
 void mqtt_session_start(struct mqtt_session *session);
+
+/** Change the inbox's database, which is borrowed. False: it has messages, whose retries must go to
+ * the old one, so the owner has to end the session. */
+MUST_CHECK bool mqtt_session_set_database(struct mqtt_session *session, const char *database);
 
 /** Where to append a packet, which is sent at the end of this turn. */
 struct bytes *mqtt_session_out(struct mqtt_session *session);

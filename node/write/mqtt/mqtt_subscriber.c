@@ -6,6 +6,9 @@
 
 #include "client/common/net/resolve.h"
 #include "node/cluster/replica/replica.h"
+#include "node/settings/options_mqtt.h"
+#include "node/settings/stored_settings.h"
+#include "node/worker/open_writers.h"
 #include "node/write/mqtt/mqtt_login.h"
 #include "node/write/mqtt/mqtt_retry.h"
 #include "node/write/mqtt/mqtt_session.h"
@@ -16,6 +19,7 @@ enum {
     PING_MS = 5000,
     SILENCE_MS = 15000,
     SUBSCRIBE_AGAIN_MS = 30000,
+    FOLLOW_AGAIN_MS = 1000,
     LOG_AGAIN_MS = 60000, /* For a problem that has not changed. */
 };
 
@@ -35,8 +39,12 @@ static const struct sm_state states[STATES] = {
 
 struct broker {
     struct worker *worker;
-    const struct options_broker *options;
-    struct tls *tls; /* Owned; NULL: the URL is mqtt://. */
+    struct options_broker options;
+    struct secret_tls tls; /* Empty if the URL is mqtt://. */
+    bool has_login;        /* Its password and TLS files have been read. */
+    bool is_retired;       /* The settings no longer have it like this. */
+    struct broker *next_retired;
+    uint64_t note_ms; /* For open_writers_is_due(). */
     struct sm state;
     struct mqtt_retry retry;
     struct resolve resolve;
@@ -57,11 +65,15 @@ struct subscriber {
     struct part part;
     struct worker *worker;
     uint32_t count;
-    struct broker brokers[];
+    struct broker *brokers[OPTIONS_BROKERS_MAX]; /* Owned, in the order of the settings. */
+    struct broker *retired;                      /* Owned: those whose sessions have yet to end. */
+    uint64_t follow_ms; /* When to follow the settings again, after an error; 0: never. */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct mqtt_subscriber_status published[OPTIONS_BROKERS_MAX]; /* Under the lock. */
+
+static const struct access_key subscriber_key = {.kind = ACCESS_CERTIFICATE, .name = "mqtt"};
 
 static struct broker *broker_of(struct mqtt_session *session)
 {
@@ -84,7 +96,7 @@ static void note_problem(struct broker *broker, const char *why)
 
     mqtt_stats_printable(slice_from_text(why), text, sizeof text);
     if (strcmp(text, broker->status.problem) != 0 || now_ms >= broker->logged_ms + LOG_AGAIN_MS) {
-        log_warn("mqtt: broker %s: %s", broker->options->name, text);
+        log_warn("mqtt: broker %s: %s", broker->options.name, text);
         broker->logged_ms = now_ms;
     }
     memcpy(broker->status.problem, text, strlen(text) + 1);
@@ -144,14 +156,14 @@ static void end_for(struct broker *broker, const char *what, uint8_t reason, str
 
 static bool has_all_topics(const struct broker *broker)
 {
-    return broker->granted == (UINT64_C(1) << broker->options->topic_count) - 1;
+    return broker->granted == (UINT64_C(1) << broker->options.topic_count) - 1;
 }
 
 /* Each topic has a packet of its own, whose identifier is its position plus 1. */
 static void subscribe(struct broker *broker, uint64_t now_ms)
 {
-    for (uint32_t i = 0; i < broker->options->topic_count; i++) {
-        struct slice filter = slice_from_text(broker->options->topics[i]);
+    for (uint32_t i = 0; i < broker->options.topic_count; i++) {
+        struct slice filter = slice_from_text(broker->options.topics[i]);
 
         if (!(broker->granted >> i & 1))
             mqtt_packet_put_subscribe(mqtt_session_out(&broker->session), broker->session.version,
@@ -170,9 +182,9 @@ static enum err take_suback(struct broker *broker, const struct mqtt_packet *pac
 
     if (err != ERR_OK)
         return err;
-    if (suback.id == 0 || suback.id > broker->options->topic_count || suback.reasons.size != 1)
+    if (suback.id == 0 || suback.id > broker->options.topic_count || suback.reasons.size != 1)
         return err_set(ERR_INVALID, "the broker sent a SUBACK that matches no SUBSCRIBE");
-    topic = broker->options->topics[suback.id - 1];
+    topic = broker->options.topics[suback.id - 1];
     reason = (uint8_t)suback.reasons.data[0];
     if (reason < MQTT_FAILED)
         broker->granted |= UINT32_C(1) << (suback.id - 1);
@@ -192,8 +204,10 @@ static bool wants(struct mqtt_session *session, struct slice topic)
     struct broker *broker = broker_of(session);
 
     broker->status.messages++;
-    for (uint32_t i = 0; i < broker->options->topic_count; i++) {
-        if (mqtt_packet_filter_matches(slice_from_text(broker->options->topics[i]), topic))
+    if (open_writers_is_due(broker->worker, &broker->note_ms))
+        open_writers_note(broker->worker, "mqtt", NULL, &subscriber_key);
+    for (uint32_t i = 0; i < broker->options.topic_count; i++) {
+        if (mqtt_packet_filter_matches(slice_from_text(broker->options.topics[i]), topic))
             return true;
     }
     broker->status.unwanted++;
@@ -204,7 +218,7 @@ static void send_rebirth(struct mqtt_session *session, const struct mqtt_publish
 {
     struct broker *broker = broker_of(session);
 
-    if (broker->options->rebirth && mqtt_retry_may_request(&broker->rebirth, worker_now_ms()))
+    if (broker->options.rebirth && mqtt_retry_may_request(&broker->rebirth, worker_now_ms()))
         mqtt_packet_put_publish(mqtt_session_out(session), session->version, request);
 }
 
@@ -223,8 +237,8 @@ static void accepted(struct broker *broker, const struct mqtt_connack *connack)
         keep_alive_s > 0 && keep_alive_s * 500 < PING_MS ? keep_alive_s * 500 : PING_MS;
     broker->ping_ms = now_ms + broker->ping_every_ms;
     broker->granted = 0;
-    log_info("mqtt: broker %s: connected to %s with MQTT %s, and %s", broker->options->name,
-             broker->options->url, broker->retry.version == MQTT_V5 ? "5" : "3.1.1",
+    log_info("mqtt: broker %s: connected to %s with MQTT %s, and %s", broker->options.name,
+             broker->options.url, broker->retry.version == MQTT_V5 ? "5" : "3.1.1",
              connack->session_present ? "resumed the session" : "began a new session");
     if (mqtt_packet_number(&connack->properties, MQTT_SESSION_EXPIRY, UINT32_MAX) == 0)
         note_problem(broker, "the broker keeps no sessions: a failover loses messages");
@@ -307,7 +321,7 @@ static void connected(struct conn *conn, enum err err)
     if (err == ERR_VERSION)
         err = err_wrap(err, "the broker does not seem to use TLS on this port");
     if (err == ERR_OK)
-        err = mqtt_login_put_connect(&broker->worker->node->options, broker->options,
+        err = mqtt_login_put_connect(&broker->worker->node->options, &broker->options,
                                      broker->retry.version, mqtt_session_out(session));
     if (err != ERR_OK) {
         mqtt_session_abort(session, err_detail());
@@ -319,6 +333,20 @@ static void connected(struct conn *conn, enum err err)
     mqtt_session_start(session);
 }
 
+static const char *database_of(const struct broker *broker)
+{
+    return broker->options.database[0] != '\0' ? broker->options.database
+                                               : worker_mqtt_database(broker->worker);
+}
+
+/* Where no authentication is required, no client's limits apply either. */
+static struct access_key key_of(const struct broker *broker)
+{
+    return worker_options(broker->worker)->access.required
+               ? subscriber_key
+               : (struct access_key){.kind = ACCESS_TRUSTED};
+}
+
 static void connect_to(struct broker *broker, const struct sockaddr *address)
 {
     static const struct mqtt_session_events events = {.packet = take_packet,
@@ -326,22 +354,17 @@ static void connect_to(struct broker *broker, const struct sockaddr *address)
                                                       .rebirth = send_rebirth,
                                                       .closed = closed,
                                                       .is_subscriber = true};
-    const struct options *options = &broker->worker->node->options;
     struct mqtt_session *session = &broker->session;
 
     sm_move(&broker->state, CONNECTING);
     broker->deadline_ms = worker_now_ms() + CONNECT_MS;
     mqtt_session_init(session, broker->worker, &events);
-    session->inbox.edge.broker = broker->options;
-    session->inbox.database =
-        broker->options->database[0] != '\0' ? broker->options->database : options->mqtt.database;
-    session->inbox.key = (struct access_key){
-        .kind = options->access.required ? ACCESS_CERTIFICATE : ACCESS_TRUSTED, .name = "mqtt"};
-    if (!options->access.required) /* Then no client's limits apply either. */
-        session->inbox.key.name[0] = '\0';
-    mqtt_stats_printable(slice_from_text(broker->options->name), session->inbox.name,
+    session->inbox.edge.broker = &broker->options;
+    session->inbox.database = database_of(broker);
+    session->inbox.key = key_of(broker);
+    mqtt_stats_printable(slice_from_text(broker->options.name), session->inbox.name,
                          sizeof session->inbox.name);
-    if (conn_encrypt(&session->conn, broker->tls) != ERR_OK ||
+    if (conn_encrypt(&session->conn, broker->tls.tls) != ERR_OK ||
         conn_connect(&session->conn, address, connected) != ERR_OK)
         mqtt_session_abort(session, err_detail());
 }
@@ -363,8 +386,8 @@ static void begin_attempt(struct broker *broker)
     broker->end = MQTT_RETRY_UNREACHED;
     broker->is_leaving = false;
     broker->worker->closing++; /* The worker must outlast the lookup. */
-    resolve_start(&broker->resolve, &broker->worker->loop, broker->options->host,
-                  broker->options->port, resolved);
+    resolve_start(&broker->resolve, &broker->worker->loop, broker->options.host,
+                  broker->options.port, resolved);
 }
 
 /* ---- Time ---------------------------------------------------------------------------------- */
@@ -402,7 +425,7 @@ static void lead(struct broker *broker, uint64_t now_ms)
     } else if (broker->state.now == CONNECTED) {
         keep_alive(broker, now_ms);
     } else if (broker->state.now >= CONNECTING && now_ms > broker->deadline_ms) {
-        (void)err_set(ERR_TIMEOUT, "no response from %s within %d s", broker->options->url,
+        (void)err_set(ERR_TIMEOUT, "no response from %s within %d s", broker->options.url,
                       CONNECT_MS / 1000);
         mqtt_session_abort(&broker->session, err_detail());
     }
@@ -412,9 +435,11 @@ static void lead(struct broker *broker, uint64_t now_ms)
 static void leave(struct broker *broker, uint64_t now_ms)
 {
     if (broker->state.now == CONNECTED && !broker->is_leaving)
-        log_info("mqtt: broker %s: disconnecting, because this node %s", broker->options->name,
-                 broker->worker->phase == WORKER_RUNNING ? "is no longer the meta leader"
-                                                         : "is shutting down");
+        log_info("mqtt: broker %s: disconnecting, because %s", broker->options.name,
+                 broker->is_retired ? "its settings have changed"
+                 : broker->worker->phase == WORKER_RUNNING
+                     ? "this node is no longer the meta leader"
+                     : "this node is shutting down");
     broker->is_leaving = true;
     if (broker->state.now == WAITING) {
         sm_move(&broker->state, STANDBY);
@@ -450,28 +475,146 @@ struct mqtt_subscriber_status mqtt_subscriber_status(uint32_t at)
     return status;
 }
 
+/* ---- Following the settings ---------------------------------------------------------------- */
+
+static void free_broker(struct broker *broker)
+{
+    secret_tls_close(&broker->tls);
+    free(broker);
+}
+
+static void retire(struct subscriber *subscriber, struct broker *broker)
+{
+    broker->is_retired = true;
+    broker->next_retired = subscriber->retired;
+    subscriber->retired = broker;
+}
+
+static void end_retired(struct subscriber *subscriber, uint64_t now_ms)
+{
+    for (struct broker **link = &subscriber->retired, *broker; (broker = *link) != NULL;) {
+        leave(broker, now_ms);
+        if (broker->state.now != STANDBY) {
+            link = &broker->next_retired;
+            continue;
+        }
+        *link = broker->next_retired;
+        free_broker(broker);
+    }
+}
+
+/* A successor would take over the session, and get again what is about to be acknowledged. */
+static bool has_predecessor(const struct subscriber *subscriber, const struct broker *broker)
+{
+    const struct broker *each = subscriber->retired;
+
+    while (each != NULL && strcmp(each->options.name, broker->options.name) != 0)
+        each = each->next_retired;
+    return each != NULL;
+}
+
+/* Take the broker with these settings out of `old`, or make one. NULL: there is no memory. */
+static struct broker *find_or_make(struct worker *worker, struct broker *old[OPTIONS_BROKERS_MAX],
+                                   const struct options_broker *options)
+{
+    struct broker *broker;
+
+    for (uint32_t i = 0; i < OPTIONS_BROKERS_MAX; i++) {
+        broker = old[i];
+        if (broker != NULL && options_mqtt_same_broker(&broker->options, options)) {
+            old[i] = NULL;
+            return broker;
+        }
+    }
+    broker = calloc(1, sizeof *broker);
+    if (broker == NULL)
+        return NULL;
+    broker->worker = worker;
+    memcpy(&broker->options, options, sizeof *options);
+    broker->status.since_ms = worker_now_ms();
+    sm_init(&broker->state, states, STATES, STANDBY);
+    return broker;
+}
+
+static enum err follow_broker(struct broker *broker)
+{
+    enum err err = broker->has_login ? ERR_OK : mqtt_login_open(&broker->options, &broker->tls);
+
+    broker->has_login = err == ERR_OK;
+    if (broker->state.now < CONNECTING)
+        return err;
+    broker->session.inbox.key = key_of(broker);
+    if (!mqtt_session_set_database(&broker->session, database_of(broker))) {
+        broker->is_leaving = true; /* The next attempt follows at once. */
+        mqtt_session_end(&broker->session, MQTT_SUCCESS, NULL);
+    }
+    return err;
+}
+
+/* A broker whose settings are the same keeps its connection. Returns the last error. */
+static enum err follow_settings(struct subscriber *subscriber)
+{
+    const struct options_mqtt *options = &worker_options(subscriber->worker)->mqtt;
+    struct broker *old[OPTIONS_BROKERS_MAX] = {0};
+    struct err_note error = {.code = ERR_OK};
+
+    for (uint32_t i = 0; i < subscriber->count; i++)
+        old[i] = subscriber->brokers[i];
+    subscriber->count = 0;
+    for (uint32_t i = 0; i < options->broker_count; i++) {
+        struct broker *broker = find_or_make(subscriber->worker, old, &options->brokers[i]);
+        enum err err = broker != NULL ? follow_broker(broker)
+                                      : err_set(ERR_NO_MEMORY, "no memory for mqtt.brokers");
+
+        if (broker != NULL)
+            subscriber->brokers[subscriber->count++] = broker;
+        if (err != ERR_OK)
+            err_save(&error, err);
+    }
+    for (uint32_t i = 0; i < OPTIONS_BROKERS_MAX; i++) {
+        if (old[i] != NULL)
+            retire(subscriber, old[i]);
+    }
+    subscriber->follow_ms = error.code == ERR_OK ? 0 : worker_now_ms() + FOLLOW_AGAIN_MS;
+    return err_restore(&error);
+}
+
+/* ---- Life cycle ---------------------------------------------------------------------------- */
+
 static void tick(struct part *part, uint64_t now_ms)
 {
     struct subscriber *subscriber = CONTAINER_OF(part, struct subscriber, part);
-    struct replica_tasks *tasks = &replica_of(subscriber->worker->node, META_GROUP)->tasks;
-    bool is_active = should_subscribe(subscriber->worker);
+    struct worker *worker = subscriber->worker;
+    struct replica_tasks *tasks = &replica_of(worker->node, META_GROUP)->tasks;
+    bool is_active = should_subscribe(worker);
 
     tasks->unreachable_broker = NULL;
+    if (subscriber->follow_ms != 0 && now_ms >= subscriber->follow_ms)
+        live_settings_report(worker->node, worker->number, LIVE_BROKERS,
+                             follow_settings(subscriber));
+    end_retired(subscriber, now_ms);
     for (uint32_t i = 0; i < subscriber->count; i++) {
-        struct broker *broker = &subscriber->brokers[i];
+        struct broker *broker = subscriber->brokers[i];
+        bool may_lead = is_active && broker->has_login && !has_predecessor(subscriber, broker);
 
-        if (is_active)
+        if (may_lead)
             lead(broker, now_ms);
         else
             leave(broker, now_ms);
-        if (is_active && !broker->is_leaving &&
+        if (may_lead && !broker->is_leaving &&
             mqtt_retry_gives_up(&broker->retry, tasks->left_for_broker_ms, now_ms))
-            tasks->unreachable_broker = broker->options->name;
+            tasks->unreachable_broker = broker->options.name;
         publish(broker, i, is_active);
     }
 }
 
-/* ---- Life cycle ---------------------------------------------------------------------------- */
+static void reconfigure(struct part *part)
+{
+    struct subscriber *subscriber = CONTAINER_OF(part, struct subscriber, part);
+
+    subscriber->follow_ms = worker_now_ms();
+    tick(part, subscriber->follow_ms);
+}
 
 static void drain(struct part *part)
 {
@@ -483,7 +626,11 @@ static void free_subscriber(struct part *part)
     struct subscriber *subscriber = CONTAINER_OF(part, struct subscriber, part);
 
     for (uint32_t i = 0; i < subscriber->count; i++)
-        tls_free(subscriber->brokers[i].tls);
+        free_broker(subscriber->brokers[i]);
+    for (struct broker *broker = subscriber->retired, *next; broker != NULL; broker = next) {
+        next = broker->next_retired;
+        free_broker(broker);
+    }
     free(subscriber);
     pthread_mutex_lock(&lock);
     memset(published, 0, sizeof published);
@@ -492,30 +639,27 @@ static void free_subscriber(struct part *part)
 
 enum err mqtt_subscriber_open(struct worker *worker)
 {
-    static const struct part_ops ops = {.tick = tick, .drain = drain, .free = free_subscriber};
-    const struct options_mqtt *options = &worker->node->options.mqtt;
+    static const struct part_ops ops = {
+        .tick = tick, .reconfigure = reconfigure, .drain = drain, .free = free_subscriber};
     struct subscriber *subscriber;
-    enum err err = ERR_OK;
+    enum err err;
 
-    if (options->broker_count == 0 || worker->number != node_owner(worker->node, META_GROUP))
+    if (worker->number != node_owner(worker->node, META_GROUP))
         return ERR_OK;
-    subscriber = calloc(1, sizeof *subscriber + options->broker_count * sizeof(struct broker));
+    subscriber = calloc(1, sizeof *subscriber);
     if (subscriber == NULL)
         return err_set(ERR_NO_MEMORY, "mqtt.brokers");
     subscriber->worker = worker;
-    subscriber->count = options->broker_count;
-    for (uint32_t i = 0; i < subscriber->count && err == ERR_OK; i++) {
-        struct broker *broker = &subscriber->brokers[i];
-
-        broker->worker = worker;
-        broker->options = &options->brokers[i];
-        broker->status.since_ms = worker_now_ms();
-        sm_init(&broker->state, states, STATES, STANDBY);
-        err = mqtt_login_open(broker->options, &broker->tls);
-    }
-    if (err == ERR_OK)
-        part_add(&worker->parts, &subscriber->part, &ops);
-    else
+    err = follow_settings(subscriber);
+    /* Only a fault of the node's own settings may keep it from starting. */
+    if (err != ERR_OK &&
+        options_mqtt_same_brokers(&worker_options(worker)->mqtt, &worker->node->options.mqtt) &&
+        (worker->settings == NULL ||
+         !stored_settings_has(worker->settings->stored, "mqtt.brokers"))) {
         free_subscriber(&subscriber->part);
-    return err;
+        return err;
+    }
+    live_settings_report(worker->node, worker->number, LIVE_BROKERS, err);
+    part_add(&worker->parts, &subscriber->part, &ops);
+    return ERR_OK;
 }

@@ -14,6 +14,8 @@
  *           refused. A session may have subscriptions from an earlier configuration. Their messages
  *           are acknowledged and dropped.
  * ACCESS    With access.required, rows are written as the client "mqtt".
+ * CHANGES   A broker whose settings or secrets change is disconnected as at a handover, and then
+ *           connected anew. One whose password or TLS files cannot be read waits for them.
  * HANDOVER  A leader that gives up on a broker requests a successor in `replica_tasks`.
  * Thread    That of the meta group's worker, except for mqtt_subscriber_status().
  */
@@ -22,7 +24,8 @@
 
 #include "node/worker/worker.h"
 
-/** Register the part, after mqtt_session_open_all(). The errors of mqtt_login_open(). */
+/** Register the part, after mqtt_session_open_all(). The errors of mqtt_login_open(), unless
+ * the brokers are stored ones. */
 MUST_CHECK enum err mqtt_subscriber_open(struct worker *worker);
 
 /** One broker, as this node sees it. Counts begin when the node starts. */

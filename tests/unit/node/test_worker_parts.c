@@ -10,6 +10,8 @@
 #include "node/query/executor/rollup_runner.h"
 #include "node/query/executor/schema_lookup.h"
 #include "node/rules/schedule/ruler.h"
+#include "node/site/authority/authority.h"
+#include "node/site/config/config_service.h"
 #include "node/worker_turn.h"
 #include "node/write/ingest/ingest.h"
 #include "node/write/mqtt/mqtt_session.h"
@@ -33,6 +35,7 @@ static enum err record(const struct worker *of, const char *name)
     {                                \
         return record(of, #open);    \
     }
+FAKE(authority_open_part)
 FAKE(query_open)
 FAKE(database_list_open)
 FAKE(schema_lookup_open)
@@ -42,6 +45,7 @@ FAKE(rollup_runner_open)
 FAKE(ruler_open)
 FAKE(mqtt_session_open_all)
 FAKE(mqtt_subscriber_open)
+FAKE(config_service_open)
 PORT_TABLE(FAKE)
 
 #define NAME(open) #open " "

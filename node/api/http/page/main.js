@@ -35,8 +35,8 @@ function showState(state, trouble) {
 function showStatus(status) {
   consistency = status.ready ? 'leader' : 'any';
   clockOffset = status.clock.unix_ms - Date.now();
-  document.title = `${status.cluster} · node ${status.server} · Millrace`;
-  put('who', `site ${status.cluster} · node ${status.server} · ${status.version}`);
+  document.title = `${status.site_name} · node ${status.server} · Millrace`;
+  put('who', `site ${status.site_name} · node ${status.server} · ${status.version}`);
   showState(status.state, status.ready_detail);
   for (const part of STATUS_PARTS) showProblems(part, part(status, statusBefore));
   for (const part of pollCount++ % POLLS_PER_QUERY ? [] : QUERIED_PARTS) {

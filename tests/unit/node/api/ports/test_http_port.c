@@ -52,6 +52,13 @@ enum err http_server_new(uv_loop_t *loop, const struct http_options *options,
     return did(options->admin ? 'a' : 'h');
 }
 
+void http_server_update(struct http_server *server, const struct http_options *options,
+                        const struct http_handlers *with)
+{
+    opened[(max_align_t *)server - server_places] = *options;
+    handlers[(max_align_t *)server - server_places] = *with;
+}
+
 void http_server_wake(struct http_server *server)
 {
     (void)did(server == (struct http_server *)&server_places[0] ? 'W' : 'A');

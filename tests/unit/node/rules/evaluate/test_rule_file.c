@@ -108,11 +108,11 @@ Test(rule_file, a_glob_may_match_nothing_but_a_path_must_exist)
 {
     struct options_rules with = {.files = "/nonexistent/*.yml, /nonexistent/a.yml"};
 
-    cr_assert_eq(rule_file_load(&with, 64 << 20, NULL, &set), ERR_OK);
+    cr_assert_eq(rule_file_load(&with, NULL, 64 << 20, NULL, &set), ERR_OK);
     cr_assert_eq(set->failed_files, 1);
     cr_assert_not_null(strstr(rule_set_next_error(set, NULL), "a.yml"));
     with = (struct options_rules){.external_labels = "a=b, site"};
-    cr_assert_eq(rule_file_load(&with, 64 << 20, NULL, &set), ERR_INVALID);
+    cr_assert_eq(rule_file_load(&with, NULL, 64 << 20, NULL, &set), ERR_INVALID);
 }
 
 /* Write a.yml, b.yml and c.yml, and load them with `set` as the previous one. Returns the names of
@@ -133,7 +133,8 @@ static const char *load(const char *const texts[3], uint64_t memory_bytes)
         cr_assert(file != NULL && fputs(texts[i], file) >= 0 && fclose(file) == 0);
     }
     (void)snprintf(with.files, sizeof with.files, "%s/*.yml", folder);
-    cr_assert_eq(rule_file_load(&with, memory_bytes, previous, &set), ERR_OK, "%s", err_detail());
+    cr_assert_eq(rule_file_load(&with, NULL, memory_bytes, previous, &set), ERR_OK, "%s",
+                 err_detail());
     rule_set_unref(previous);
     for (int i = 0; i < 3; i++)
         cr_assert_eq(unlink(paths[i]), 0);
