@@ -21,9 +21,15 @@ static enum err send_request(struct millrace *m, const struct config_request *re
                         .on_answer = on_response,
                         .ctx = response};
     struct bytes payload = {0};
+    enum err err;
 
     config_wire_put_request(request, &payload);
-    return io_call_with(m->io, &call, &payload, "a request about the site's documents");
+    err = io_call_with(m->io, &call, &payload, "a request about the site's documents");
+    /* Before level 8, a node rejects the frame itself, and has no other way to say so. */
+    if (err == ERR_INVALID && strstr(err_detail(), "are not for this port") != NULL)
+        return err_set(ERR_VERSION, "a node runs a release before 0.8.0; upgrade all nodes, then "
+                                    "run millrace cluster finalize");
+    return err;
 }
 
 enum err client_config_read(struct millrace *m, const char *prefix, bool with_history,

@@ -31,6 +31,7 @@ json_t *status_rules_json(void)
                      (json_int_t)status.pending, "firing_alerts", (json_int_t)status.firing,
                      "error", status_text_json(status.error), "reload_error",
                      status_text_json(load_error), "alertmanagers", receivers);
+    (void)json_object_set_new(json, "digest", json_integer(set != NULL ? set->digest : 0));
     rule_set_unref(set);
     return json;
 }
