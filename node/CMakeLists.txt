@@ -11,7 +11,7 @@ add_folders(node_core
     query/promql/parse query/promql/series query/promql/load query/promql/eval query/promql
     rollups/state rollups/compute
     rules/template rules/evaluate rules/schedule
-    site/settings site/config
+    site/settings site/config site/invitations
     api/http api/status api/ports
     .)
 target_compile_definitions(node_core PUBLIC MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")

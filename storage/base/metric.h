@@ -42,6 +42,11 @@
       "Requests denied for lack of authentication or permission")                                  \
     X(METRIC_ACCESS_LIMITED, counter, "millrace_access_limited_total",                             \
       "Times that a client reached one of its limits")                                             \
+    X(METRIC_JOIN_ADMITTED, counter, "millrace_join_admitted_total",                               \
+      "Uses of invitations that this node has proposed as the meta leader")                        \
+    X(METRIC_JOIN_REFUSED, counter, "millrace_join_refused_total", "Requests to join refused")     \
+    X(METRIC_JOIN_LIMITED, counter, "millrace_join_limited_total",                                 \
+      "Requests to join turned away because their address had failed too often")                   \
     X(METRIC_RAFT_ELECTIONS, counter, "millrace_raft_elections_total",                             \
       "Times that this node became the leader of a shard")                                         \
     X(METRIC_INGEST_ROWS, counter, "millrace_ingest_rows_total", "Rows acknowledged")              \

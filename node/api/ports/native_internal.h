@@ -7,6 +7,7 @@
  *    native_query.c      queries
  *    native_influxql.c   InfluxQL statements
  *    native_uplink.c     uplinks of other sites, and what a client with a bound tag may request
+ *    native_join.c       requests of machines that have an invitation
  *    native_access.c     authentication, and who may send which frame
  *
  * Each worker has its own listener. Requests complete in any order. A connection with more than
@@ -107,6 +108,15 @@ MUST_CHECK enum err native_check_inflight(const struct node *node);
 void native_request_begins(struct native_conn *conn, uint32_t size);
 /** It has ended. The connection may be gone afterwards. */
 void native_request_ends(struct native_conn *conn, uint32_t size);
+/** Pass a request on to the leader of its group, and send the response. */
+void native_forward(struct native_conn *conn, const struct frame_header *header,
+                    const struct buf *payload);
+
+/* ---- native_join.c -------------------------------------------------------------------------- */
+
+/** Serve JOIN. */
+void native_join_serve(struct native_conn *conn, const struct frame_header *header,
+                       struct buf *payload);
 
 /* ---- native_topology.c ---------------------------------------------------------------------- */
 

@@ -452,6 +452,12 @@ static void serve_order(struct native_conn *conn, const struct frame_header *hea
     router_order(conn->server->worker, &order->request);
 }
 
+void native_forward(struct native_conn *conn, const struct frame_header *header,
+                    const struct buf *payload)
+{
+    serve_order(conn, header, payload, 0);
+}
+
 /* ---- Orders to this node ------------------------------------------------------------------- */
 
 /* Not through the gate, which would count a denied request. */
@@ -627,8 +633,10 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     case FRAME_CONFIG:
     case FRAME_CA:
     case FRAME_INVITE:
+        native_forward(conn, header, payload);
+        break;
     case FRAME_JOIN:
-        serve_order(conn, header, payload, 0);
+        native_join_serve(conn, header, payload);
         break;
     case FRAME_WRITE:
     case FRAME_WRITE_VIA:
