@@ -26,7 +26,7 @@ static const char usage[] =
     "millrace config list [PREFIX]            list the documents\n"
     "millrace config history [NAME]           list the changes, with their clients and times\n"
     "millrace config undo [VERSION]           revert a change (default: the last one)\n"
-    "millrace config adopt                    store the settings and rule files of this node\n"
+    "millrace config adopt [SETTING...]       store the settings and rule files of this node\n"
     "\n" CLI_SITE_HELP "  --dry-run               check a change and print it, but store nothing\n"
     "  --force                 allow a change that weakens access or TLS, overrides a node's own\n"
     "                          value, cuts off recent writers, or drops a secret that is in use\n"
@@ -36,7 +36,7 @@ static const char usage[] =
     "\n"
     "NAME is settings, rules/NAME, dashboards/NAME or secrets/NAME. A VALUE that begins with [ or "
     "{\n"
-    "is YAML. A SETTING of show and unset may be a section, such as mqtt.\n"
+    "is YAML. A SETTING may also be a section, such as mqtt.\n"
     "\n"
     "The command needs an admin socket, or an admin on a site that requires authentication. If no\n"
     "node is named, it uses " SOCKET " where it can. It also finds the socket\n"
@@ -172,6 +172,7 @@ static const struct subcommand {
     const char *operands; /* For messages. */
     const char *refused;  /* The options that do not apply. */
 } subcommands[] = {
+    {"show", cli_config_show, 0, ANY, "[SETTING...]", NOT_FOR_READS},
     {"set", cli_config_edit_set, 0, ANY, "SETTING=VALUE...", "base "},
     {"unset", cli_config_edit_unset, 1, ANY, "SETTING...", "base file "},
     {"put", cli_config_edit_put, 2, 2, "NAME FILE", "file "},
@@ -180,6 +181,7 @@ static const struct subcommand {
     {"list", cli_config_show_list, 0, 1, "[PREFIX]", NOT_FOR_READS},
     {"history", cli_config_history, 0, 1, "[NAME]", NOT_FOR_READS},
     {"undo", cli_config_history_undo, 0, 1, "[VERSION]", "base file "},
+    {"adopt", cli_config_adopt, 0, ANY, "[SETTING...]", "base file "},
 };
 
 static int run(struct cli_config *config, const char *name)

@@ -23,6 +23,7 @@
 
 /* The exit code for a change that is stored, but is not in effect on every node. */
 enum { CLI_CONFIG_INCOMPLETE = 5 };
+enum { CLI_CONFIG_NAME_SIZE = sizeof CLI_CONFIG_RULES + 255 }; /* For any file's name. */
 
 struct cli_config {
     struct millrace_options connect;
@@ -39,8 +40,9 @@ struct cli_config_plan {
     struct config_listing stored; /* Owned. */
     struct config_edit *edits;    /* Owned, with their bodies. Their names are borrowed. */
     uint32_t count, capacity;
-    bool is_undo;
-    bool wrote_settings; /* The user has not seen the text, so its line numbers are no help. */
+    const json_t *adopted; /* Borrowed: the status of the node whose files it stores, or NULL. */
+    uint64_t undone;       /* The version that it reverts; 0: it is no undo. */
+    bool wrote_settings;   /* The user has not seen the text, so its line numbers are no help. */
 };
 
 struct cli_config_planner {
@@ -86,6 +88,31 @@ json_t *cli_config_history_describe(const char *name, const struct slice *before
 /** Print such a description, with `indent` before each line. */
 void cli_config_history_print(const json_t *change, const char *indent);
 
+/* ---- cli_config_nodes.c -------------------------------------------------------------------- */
+
+/** Get the status of the connected node, or {"nodes", "unreachable"} of all. The caller owns it. */
+MUST_CHECK enum err cli_config_nodes_status(const struct cli_config *config, bool all,
+                                            json_t **ret_status);
+/** A list in the member "documents" of a node's status, borrowed; NULL: it has none. */
+json_t *cli_config_nodes_list(const json_t *node, const char *name);
+/** Check that a node's status lists its settings, and that `word` is one of them, a section or
+ * NULL. ERR_DENIED; ERR_INVALID, with a suggestion. */
+MUST_CHECK enum err cli_config_nodes_check_path(const json_t *node, const char *word);
+/** Get the name of the document that overrides a rule file. It may be invalid. */
+void cli_config_nodes_rule_name(const char *path, char name[CLI_CONFIG_NAME_SIZE]);
+/** Whether two nodes have loaded the same rule files. */
+bool cli_config_nodes_same_rules(const json_t *node, const json_t *other);
+/** Wait until the nodes have applied the "version" of a report. Add their results as "nodes", and
+ * print them unless the output is JSON. */
+int cli_config_nodes_wait(const struct cli_config *config, const struct cli_config_plan *plan,
+                          json_t *report);
+
+/* ---- cli_config_risk.c --------------------------------------------------------------------- */
+
+/** Refuse a change that needs --force because of a node, given the outcome of its dry run. */
+int cli_config_risk_check(const struct cli_config *config, const struct cli_config_plan *plan,
+                          const struct config_outcome *trial);
+
 /* ---- cli_config_show.c --------------------------------------------------------------------- */
 
 /** As documents_find(). If it returns NULL, err_detail() says so, and suggests a similar name. */
@@ -93,12 +120,14 @@ const struct document *cli_config_show_find(const struct documents *documents, c
 
 /* ---- The subcommands ----------------------------------------------------------------------- */
 
+int cli_config_adopt(struct cli_config *config);
 int cli_config_edit_set(struct cli_config *config);
 int cli_config_edit_unset(struct cli_config *config);
 int cli_config_edit_put(struct cli_config *config);
 int cli_config_edit_drop(struct cli_config *config);
 int cli_config_history(struct cli_config *config);
 int cli_config_history_undo(struct cli_config *config);
+int cli_config_show(struct cli_config *config);
 int cli_config_show_get(struct cli_config *config);
 int cli_config_show_list(struct cli_config *config);
 

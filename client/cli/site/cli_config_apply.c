@@ -104,43 +104,70 @@ static json_t *describe(const struct cli_config_plan *plan)
 
 /* ---- Committing ---------------------------------------------------------------------------- */
 
-static int send_plan(const struct cli_config *config, const struct cli_config_plan *plan,
-                     unsigned flags, struct config_outcome *ret_outcome)
+static int refused(const struct cli_config_plan *plan, enum err err)
 {
-    enum err err = client_config_change(config->m, plan->edits, plan->count,
-                                        flags | (config->force ? CONFIG_FORCE : 0u) |
-                                            (plan->is_undo ? CONFIG_UNDO : 0u),
-                                        ret_outcome);
     const char *place = strstr(err_detail(), DOCUMENT_SETTINGS ":");
 
-    if (err == ERR_OK)
-        return CLI_OK;
-    if (err == ERR_TIMEOUT && (flags & CONFIG_DRY_RUN) == 0)
-        (void)err_wrap(err, "the change may have been stored, and it is safe to repeat");
     if (err == ERR_INVALID && plan->wrote_settings && place != NULL && strchr(place, ' ') != NULL)
         return cli_error("config", CLI_FAILED, "%s", strchr(place, ' ') + 1);
     return cli_config_failed(err);
+}
+
+static unsigned flags_of(const struct cli_config *config, const struct cli_config_plan *plan)
+{
+    return (config->force ? CONFIG_FORCE : 0u) | (plan->undone != 0 ? CONFIG_UNDO : 0u);
+}
+
+static int check(const struct cli_config *config, const struct cli_config_plan *plan,
+                 struct config_outcome *ret_outcome)
+{
+    struct bytes response = {0};
+    enum err err = client_config_try(config->m, plan->edits, plan->count, flags_of(config, plan),
+                                     &response, ret_outcome);
+    int code = err == ERR_OK ? CLI_OK : refused(plan, err);
+
+    if (code == CLI_OK && ret_outcome->result == CONFIG_CHANGED)
+        code = cli_config_risk_check(config, plan, ret_outcome);
+    ret_outcome->settings = (struct slice){0};
+    bytes_fini(&response);
+    return code;
+}
+
+static int commit(const struct cli_config *config, const struct cli_config_plan *plan,
+                  struct config_outcome *ret_outcome)
+{
+    enum err err = client_config_change(config->m, plan->edits, plan->count, flags_of(config, plan),
+                                        ret_outcome);
+
+    if (err == ERR_TIMEOUT && plan->undone != 0)
+        return cli_error("config", CLI_UNREACHABLE,
+                         "the change may or may not be stored; repeat it as undo %" PRIu64 ": %s",
+                         plan->undone, err_detail());
+    if (err == ERR_TIMEOUT)
+        return cli_error("config", CLI_UNREACHABLE,
+                         "the change may or may not be stored, and is safe to repeat: %s",
+                         err_detail());
+    if (err != ERR_OK)
+        return refused(plan, err);
+    /* The dry run found a difference, so this is the response to the library's retry. */
+    if (ret_outcome->result == CONFIG_UNCHANGED)
+        ret_outcome->result = CONFIG_CHANGED;
+    return CLI_OK;
 }
 
 static int attempt(struct cli_config *config, const struct cli_config_planner *planner,
                    struct cli_config_plan *plan, struct config_outcome *ret_outcome)
 {
     int code = cli_config_read(config, planner->prefix, planner->needs_history, &plan->stored);
-    enum err err = code == CLI_OK ? planner->plan(config, planner->ctx, plan) : ERR_OK;
+    enum err err;
 
-    if (err != ERR_OK)
-        return cli_config_failed(err);
-    if (code == CLI_OK)
-        code = send_plan(config, plan, CONFIG_DRY_RUN, ret_outcome);
-    if (code != CLI_OK || ret_outcome->result != CONFIG_CHANGED)
+    if (code != CLI_OK)
         return code;
-    if (config->dry_run)
+    err = planner->plan(config, planner->ctx, plan);
+    code = err == ERR_OK ? check(config, plan, ret_outcome) : cli_config_failed(err);
+    if (code != CLI_OK || ret_outcome->result != CONFIG_CHANGED || config->dry_run)
         return code;
-    code = send_plan(config, plan, 0, ret_outcome);
-    /* The library has retried, and the first attempt was committed. */
-    if (code == CLI_OK && ret_outcome->result == CONFIG_UNCHANGED)
-        ret_outcome->result = CONFIG_CHANGED;
-    return code;
+    return commit(config, plan, ret_outcome);
 }
 
 /* ---- Reporting ----------------------------------------------------------------------------- */
@@ -161,6 +188,10 @@ static int report(const struct cli_config *config, const struct cli_config_plan 
         printf("changed: stored as version %" PRIu64 "\n", outcome->version);
     else if (!config->json)
         puts(changed ? "would change: this was a dry run" : "unchanged");
+    (void)fflush(stdout);
+    /* A repeated command waits too, since its first run may not have seen the results. */
+    if (!config->dry_run)
+        code = cli_config_nodes_wait(config, plan, result);
     if (config->json)
         cli_json_print(result);
     json_decref(result);

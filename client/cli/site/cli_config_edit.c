@@ -7,6 +7,22 @@
 #include "client/cli/site/cli_config_settings.h"
 #include "storage/text/quote.h"
 
+static const char *file_name(const char *file)
+{
+    return strcmp(file, "-") == 0 ? "standard input" : file;
+}
+
+/* A failed export leaves an empty file, which must not replace what is stored. */
+static enum err load_file(const char *file, struct bytes *text)
+{
+    enum err err = cli_config_load(file, text);
+
+    if (err == ERR_OK && text->size == 0)
+        return err_set(ERR_INVALID, "%s is empty; unset and drop remove what is stored",
+                       file_name(file));
+    return err == ERR_OK ? ERR_OK : err_wrap(err, "%s", file_name(file));
+}
+
 /* ---- Settings ------------------------------------------------------------------------------ */
 
 static enum err plan_set(const struct cli_config *config, void *given, struct cli_config_plan *plan)
@@ -26,16 +42,13 @@ static enum err plan_set(const struct cli_config *config, void *given, struct cl
 /* `path` is NULL for a file with sections. */
 static enum err take_file(const char *file, const char *path, json_t *given)
 {
-    const char *name = strcmp(file, "-") == 0 ? "standard input" : file;
     struct bytes text = {0};
-    enum err err = cli_config_load(file, &text);
+    enum err err = load_file(file, &text);
 
-    if (err != ERR_OK)
-        err = err_wrap(err, "%s", name);
-    else if (path != NULL)
-        err = cli_config_settings_add(given, path, name, bytes_text(&text));
-    else
-        err = cli_config_settings_read(given, name, bytes_text(&text));
+    if (err == ERR_OK && path != NULL)
+        err = cli_config_settings_add(given, path, file_name(file), bytes_text(&text));
+    else if (err == ERR_OK)
+        err = cli_config_settings_read(given, file_name(file), bytes_text(&text));
     bytes_fini(&text);
     return err;
 }
@@ -77,23 +90,40 @@ int cli_config_edit_set(struct cli_config *config)
     return code;
 }
 
+/* Return whether the map had the setting, or one of the section. */
+static bool remove_settings(json_t *map, const char *word)
+{
+    size_t count = json_object_size(map);
+    const char *path;
+    json_t *value;
+    void *next;
+
+    json_object_foreach_safe(map, next, path, value)
+    {
+        if (cli_config_settings_selects(word, path))
+            (void)json_object_del(map, path);
+    }
+    return json_object_size(map) < count;
+}
+
+/* A stored setting can be removed even if the nodes do not know it. Any other may be a typo. */
 static enum err plan_unset(const struct cli_config *config, void *ctx, struct cli_config_plan *plan)
 {
-    json_t *map = json_object(), *value;
+    json_t *map = json_object(), *node = NULL;
     enum err err = cli_config_apply_stored(plan, map);
-    const char *path;
-    void *next;
 
     (void)ctx;
     for (int i = 0; i < config->count && err == ERR_OK; i++) {
-        json_object_foreach_safe(map, next, path, value)
-        {
-            if (cli_config_settings_selects(config->words[i], path))
-                (void)json_object_del(map, path);
-        }
+        if (remove_settings(map, config->words[i]))
+            continue;
+        if (node == NULL)
+            err = cli_config_nodes_status(config, false, &node);
+        if (err == ERR_OK)
+            err = cli_config_nodes_check_path(node, config->words[i]);
     }
     if (err == ERR_OK)
         err = cli_config_apply_settings(plan, map);
+    json_decref(node);
     json_decref(map);
     return err;
 }
@@ -144,8 +174,8 @@ int cli_config_edit_put(struct cli_config *config)
 
     if (err == ERR_OK && text_starts_with(name, DOCUMENT_SECRETS))
         err = load_secret(file, &text);
-    else if (err == ERR_OK && (err = cli_config_load(file, &text)) != ERR_OK)
-        err = err_wrap(err, "%s", strcmp(file, "-") == 0 ? "standard input" : file);
+    else if (err == ERR_OK)
+        err = load_file(file, &text);
     body = bytes_text(&text);
     code = err == ERR_OK ? cli_config_apply(config, &planner) : cli_config_failed(err);
     if (text.data != NULL)

@@ -229,7 +229,7 @@ static enum err plan_undo(const struct cli_config *config, void *ctx, struct cli
     uint64_t *version = ctx;
     enum err err = *version == 0 ? pick_last(&plan->stored, version) : ERR_OK;
 
-    plan->is_undo = true;
+    plan->undone = *version;
     if (err == ERR_END) {
         cli_error("config", 0, "note: %s", err_detail());
         return ERR_OK;

@@ -58,7 +58,7 @@ static enum err add_members(json_t *map, const struct yaml_tree *tree,
 
     for (uint32_t i = 0; i < mapping->count && err == ERR_OK; i += 2) {
         const struct yaml_node *key = mapping->items[i], *value = mapping->items[i + 1];
-        char path[PATH_SIZE];
+        char path[PATH_SIZE] = "";
 
         if (make_path(section, key->text, path) != ERR_OK)
             return yaml_tree_locate(tree, key, ERR_INVALID);
