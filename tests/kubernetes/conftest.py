@@ -1,12 +1,12 @@
 """One control plane for all tests. The logs of the pods are shown if a test fails."""
 import pytest
 
-import lab
+import plane
 
 
 @pytest.fixture(scope="session")
 def kubelet(tmp_path_factory):
-    return lab.start(tmp_path_factory.mktemp("lab"))
+    return plane.start(tmp_path_factory.mktemp("lab"))
 
 
 @pytest.hookimpl(hookwrapper=True)

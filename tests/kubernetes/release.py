@@ -9,7 +9,7 @@ import ssl
 import threading
 import time
 
-import lab
+import plane
 from harness import ROOT, TIMEOUT, millrace, must, run, wait_success, wait_until
 
 CHART = ROOT / "node/package/helm"
@@ -20,7 +20,7 @@ class Release:
 
     def __init__(self, name, kubelet, folder):
         self.name, self.kubelet, self.folder, self.tls = name, kubelet, folder, folder / f"{name}-tls"
-        self.listeners = [lab.forward(name, port) for port in (7400, 7401, 1883)]
+        self.listeners = [plane.forward(name, port) for port in (7400, 7401, 1883)]
 
     def close(self):
         for listener in self.listeners:
@@ -29,7 +29,7 @@ class Release:
 
     def make_secret(self, *options):
         secret = must(run(CHART / "make-secret.sh", *options, self.name, cwd=self.folder))
-        lab.kubectl("apply", "--server-side", "-f", "-", data=secret)
+        plane.kubectl("apply", "--server-side", "-f", "-", data=secret)
 
     def helm(self, verb, *options):
         return run("helm", verb, self.name, CHART, "--wait", "--timeout", f"{TIMEOUT}s", *options, timeout=2 * TIMEOUT)
@@ -63,7 +63,7 @@ class Release:
 
     def pods(self):
         """The nodes' pods that are not being deleted, by name."""
-        found = lab.api(f"pods?labelSelector=app.kubernetes.io/instance={self.name},app.kubernetes.io/component=node")
+        found = plane.api(f"pods?labelSelector=app.kubernetes.io/instance={self.name},app.kubernetes.io/component=node")
         return {pod["metadata"]["name"]: pod for pod in found["items"] if "deletionTimestamp" not in pod["metadata"]}
 
     def address(self, ordinal):
@@ -74,7 +74,7 @@ class Release:
         def is_ready():
             ready = {pod["status"]["podIP"] for pod in self.pods().values() for condition in pod["status"].get(
                 "conditions", []) if (condition["type"], condition["status"]) == ("Ready", "True")}
-            return len(ready) == count and ready == set(lab.endpoints(self.name, 7401))
+            return len(ready) == count and ready == set(plane.endpoints(self.name, 7401))
 
         wait_until(is_ready, f"not {count} ready pods", pause_max=0.5)
 
@@ -84,8 +84,8 @@ class Release:
         return json.loads(wait_success(lambda: self.run("cluster", "wait", "--json", "--timeout", "60s")))
 
     def lose_volumes(self, *ordinals):
-        lab.kubectl("delete", "pvc", "--wait=false", *(f"data-{self.name}-{ordinal}" for ordinal in ordinals))
-        lab.kubectl("delete", "pod", *(f"{self.name}-{ordinal}" for ordinal in ordinals))
+        plane.kubectl("delete", "pvc", "--wait=false", *(f"data-{self.name}-{ordinal}" for ordinal in ordinals))
+        plane.kubectl("delete", "pod", *(f"{self.name}-{ordinal}" for ordinal in ordinals))
 
     def column(self, statement):
         """The last column of a result."""

@@ -8,7 +8,7 @@ import urllib.error
 
 import pytest
 
-import lab
+import plane
 from harness import ROOT, TIMEOUT, millrace, must, output_of, run, spawn, wait_until
 from harness.mqtt import Client
 from release import Ledger, Release, repeating
@@ -106,20 +106,20 @@ def test_clients_need_tls_and_credentials(site):
 
 def test_new_values_restart_one_node_at_a_time_and_start_the_gateway(site):
     before, ready = {pod["metadata"]["uid"] for pod in site.pods().values()}, []
-    with repeating(lambda: ready.append(len(lab.endpoints("plant", 7401))), 0.2):
+    with repeating(lambda: ready.append(len(plane.endpoints("plant", 7401))), 0.2):
         follow_manual(site, "plant.yaml")
     assert min(ready) == 2 and not before & {pod["metadata"]["uid"] for pod in site.pods().values()}
     site.wait_ready(3)
     wait_until(lambda: "RoomIsHot" in site.request("/api/v1/rules")[1], "the rule is not loaded")
 
-    gateways = wait_until(lambda: len(found := lab.endpoints("plant-gateway", 5683)) == 2 and found, "two gateways")
+    gateways = wait_until(lambda: len(found := plane.endpoints("plant-gateway", 5683)) == 2 and found, "two gateways")
     for number, address in enumerate(gateways):
         post_coap(address, f"inside/{number}")
     assert site.column("SELECT last(temp) FROM inside GROUP BY *") == ["3"] * 2
 
 
 def test_all_pods_are_killed_at_once(site):
-    lab.kubectl("delete", "pod", "--force", "--grace-period=0", *site.pods())
+    plane.kubectl("delete", "pod", "--force", "--grace-period=0", *site.pods())
     site.settle(3)
 
 
@@ -131,8 +131,8 @@ def test_a_node_rejoins_without_its_volume(site):
 def test_the_budget_refuses_a_second_eviction(site):
     def evict(name):
         try:
-            lab.api(f"pods/{name}/eviction", "POST", {"apiVersion": "policy/v1", "kind": "Eviction",
-                                                      "metadata": {"name": name}})
+            plane.api(f"pods/{name}/eviction", "POST", {"apiVersion": "policy/v1", "kind": "Eviction",
+                                                        "metadata": {"name": name}})
         except urllib.error.HTTPError as error:
             return error.code
         return 201
@@ -205,12 +205,12 @@ def test_two_empty_founders_wait_for_the_third(site):
 
 
 def test_all_rows_survive_scaling_to_zero(site):
-    lab.kubectl("scale", "statefulset", "plant", "--replicas=0")
-    lab.kubectl("wait", "--for=delete", f"--timeout={TIMEOUT}s", "pod/plant-1", "pod/plant-2", "pod/plant-3")
-    lab.kubectl("scale", "statefulset", "plant", "--replicas=3")
+    plane.kubectl("scale", "statefulset", "plant", "--replicas=0")
+    plane.kubectl("wait", "--for=delete", f"--timeout={TIMEOUT}s", "pod/plant-1", "pod/plant-2", "pod/plant-3")
+    plane.kubectl("scale", "statefulset", "plant", "--replicas=3")
     site.settle(3)
 
-    lab.kubectl("delete", "pvc", "data-plant-4")
+    plane.kubectl("delete", "pvc", "data-plant-4")
     assert "conflict" in site.scale(4).stderr  # The field now belongs to kubectl.
     must(site.helm("upgrade", "--reuse-values", "--set", "replicas=4", "--force-conflicts"))
     assert ids(site.settle(4)) == [1, 2, 3, 204]
