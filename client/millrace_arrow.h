@@ -91,6 +91,8 @@ struct millrace_text_options {
     /* PromQL: the maximum age of a series' newest sample. The default is the node's setting
      * prometheus.lookback. */
     uint64_t lookback_ms;
+    /* If 1, a text that would change anything fails with MILLRACE_DENIED before any of it runs. */
+    uint32_t read_only;
 };
 
 /** Return the highest feature level that the site has reported to this client, which nodes do when

@@ -17,6 +17,10 @@
 /* The options of release 0.6.0. Padding may precede the next member on a 32-bit machine. */
 #define OPTIONS_SIZE_MIN (offsetof(struct millrace_text_options, plain_tags) + sizeof(uint32_t))
 
+/* Whether the caller's release has this member. */
+#define HAS_OPTION(options, member) \
+    ((options)->size >= offsetof(struct millrace_text_options, member) + sizeof((options)->member))
+
 /* ---- Frames -------------------------------------------------------------------------------- */
 
 struct fetch {
@@ -130,7 +134,7 @@ static enum err complete_statement(struct millrace *m, const struct millrace_tex
     free(checked);
     statement->database = slice_from_text(m->database);
     statement->params = slice_from_text(options->params != NULL ? options->params : "");
-    if (is_promql && options->size >= sizeof *options)
+    if (is_promql && HAS_OPTION(options, lookback_ms))
         statement->lookback_ms = options->lookback_ms;
     if (statement->lookback_ms != 0 && level < LEVEL_LOOKBACK)
         return err_set(ERR_VERSION,
@@ -166,6 +170,9 @@ static enum err start(struct millrace_cursor *cursor, const struct millrace_text
     err = complete_statement(m, options, statement);
     if (err == ERR_OK)
         err = send_statement(cursor, statement);
+    if (err == ERR_OK && (cursor->flags & STATEMENT_CHANGES) != 0 &&
+        HAS_OPTION(options, read_only) && options->read_only != 0)
+        return err_set(ERR_DENIED, "the statement changes data, but the query is read-only");
     cursor->changes = statement->may_change = (cursor->flags & STATEMENT_CHANGES) != 0;
     if (err == ERR_OK && cursor->changes)
         err = send_statement(cursor, statement);

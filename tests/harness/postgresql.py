@@ -1,0 +1,111 @@
+"""A PostgreSQL server that loads the extension from the build folder. It listens on a Unix socket only."""
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+from typing import Any, Optional
+
+from .programs import BIN, SANITIZERS, cannot_run, output_of, spawn
+from .waiting import TIMEOUT, wait_until
+
+TREE = BIN.parent / "postgresql"
+CRASH = re.compile(r"terminated by signal|exited with exit code 99|Sanitizer|runtime error:|TRAP:")
+
+
+class Session:
+    """A connection in autocommit mode. Calling it runs SQL, and returns the rows."""
+
+    def __init__(self, connection: Any) -> None:
+        self.connection, self.cursor = connection, connection.cursor()
+        connection.autocommit = True
+        connection.set_client_encoding("UTF8")
+
+    def __call__(self, text: str, *parameters: Any) -> list[Any]:
+        self.cursor.execute(text, parameters or None)
+        return self.cursor.fetchall() if self.cursor.description else []
+
+    def value(self, text: str, *parameters: Any) -> Any:
+        (value,), = self(text, *parameters)
+        return value
+
+    def error(self, text: str, *parameters: Any) -> str:
+        """The whole report of a statement that has to fail, but must leave the session usable."""
+        try:
+            rows = self(text, *parameters)
+        except self.connection.Error as error:
+            assert self.value("SELECT 1") == 1
+            return str(error.pgerror)
+        raise AssertionError(f"{text} returned {rows[:5]}")
+
+    def plan(self, text: str) -> str:
+        return "\n".join(line for line, in self(f"EXPLAIN (ANALYZE, VERBOSE, COSTS OFF, TIMING OFF) {text}"))
+
+    def warnings(self) -> str:
+        """The warnings since the last call."""
+        text = "".join(self.connection.notices)
+        self.connection.notices.clear()
+        return text
+
+    def process(self) -> pathlib.Path:
+        return pathlib.Path(f"/proc/{self.connection.get_backend_pid()}")
+
+
+class Postgresql:
+    """As a context manager it stops itself, and checks that no backend has crashed."""
+
+    def __init__(self, environment: Optional[dict[str, str]] = None) -> None:
+        modules = sorted(TREE.glob("usr/lib/postgresql/*/lib/millrace.so"))
+        programs = pathlib.Path("/", modules[-1].relative_to(TREE)).parents[1] / "bin" if modules else TREE
+        if not (programs / "postgres").exists():
+            cannot_run("it needs PostgreSQL and its headers: run tests/support/install_deps.sh test")
+        self.sessions: list[Session] = []
+        # PostgreSQL does not run as root, and its account can enter neither pytest's folders nor every checkout.
+        self.dir = pathlib.Path(tempfile.mkdtemp(prefix="millrace-sql."))
+        account: dict[str, Any] = {"user": "postgres", "group": "postgres"} if os.geteuid() == 0 else {}
+        if account:
+            shutil.chown(self.dir, **account)
+        shutil.copytree(TREE, self.dir / "extension")
+        output_of(programs / "initdb", "--no-sync", "--encoding=UTF8", "--locale=C.UTF-8", "--username=postgres",
+                  "--auth=trust", self.dir / "data", cwd=self.dir, **account)
+        # The runtime of AddressSanitizer must be the first library. PostgreSQL frees nothing when it exits.
+        runtimes = re.findall(r"=> (\S*/libasan\S*)", output_of("ldd", modules[-1]))
+        environment = {"LD_PRELOAD": " ".join(runtimes),
+                       "ASAN_OPTIONS": SANITIZERS["ASAN_OPTIONS"] + ":detect_leaks=0"} | (environment or {})
+        settings = {"listen_addresses": "", "unix_socket_directories": self.dir, "fsync": "off", "jit": "off",
+                    "timezone": "UTC", "extension_destdir": self.dir / "extension"}
+        self.log = self.dir / "log"
+        with self.log.open("w") as log:
+            self.process = spawn(programs / "postgres", "-D", self.dir / "data",
+                                 *(f"--{name}={value}" for name, value in settings.items()), environment=environment,
+                                 cwd=self.dir, stdout=log, stderr=subprocess.STDOUT, **account)
+        wait_until(lambda: "ready to accept" in self.log.read_text(), self.log.read_text)
+        self.programs = programs
+
+    def connect(self, database: str = "postgres", user: str = "postgres") -> Session:
+        import psycopg2  # type: ignore[import]
+        self.sessions.append(Session(psycopg2.connect(host=str(self.dir), dbname=database, user=user)))
+        return self.sessions[-1]
+
+    def new_database(self, options: str = "") -> Session:
+        """A session in a new database that has the extension."""
+        name = f"db{len(self.sessions)}"
+        admin = self.connect()
+        admin(f"CREATE DATABASE {name} TEMPLATE template0 {options}")
+        admin.connection.close()
+        sql = self.connect(name)
+        sql("CREATE EXTENSION millrace")
+        return sql
+
+    def __enter__(self) -> "Postgresql":
+        return self
+
+    def __exit__(self, *_: Any) -> None:
+        self.process.send_signal(signal.SIGINT)  # Open sessions end too, with whatever they hold.
+        self.process.wait(TIMEOUT)
+        log = self.log.read_text(errors="replace")
+        shutil.rmtree(self.dir)
+        crash = CRASH.search(log)
+        assert not crash, log[max(crash.start() - 1000, 0):crash.start() + 5000]

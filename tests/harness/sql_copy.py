@@ -1,0 +1,162 @@
+"""Random SQL, which must give the same rows on a Millrace table `t` and on its copy in PostgreSQL.
+
+The rows have missing tags and fields, hostile and Latin-1 tag values, NULs, extreme numbers, nanoseconds, and times
+before 1970, in the future, and around the clock changes of the zones below. All sums of their floats are exact.
+"""
+import math
+import random
+from datetime import datetime, timedelta, timezone
+from typing import Any, Iterator
+
+from .postgresql import Session
+
+ZONES = ["UTC", "Europe/Berlin", "Asia/Kathmandu", "Australia/Lord_Howe", "America/St_Johns", "-3.5"]
+MOMENTS = [-3000000000, -86400, 0, 1162089060, 1711846800, 1712415600, 1729990800, 1735689600, 4102444800]
+DEVICES = ["a", "B", "b", "it's", 'x"y', "Kühler", "a\\b", "a.|/$", "' OR 1=1 --", "温度", None]
+LINES = ["l1", "l2", "Süd", None]
+STRINGS = ["", "on", "it's", "für", "a\0b"]
+
+KEYS = ["device", "line", "lower(device)", "time::date", "date_trunc('hour', time)", "date_trunc('day', time)",
+        "date_trunc('week', time)", "date_trunc('month', time)", "date_trunc('day', time, 'Asia/Kolkata')",
+        "date_trunc('day', time, 'MSK')", "date_trunc('hour', time AT TIME ZONE 'America/St_Johns')",
+        "(time AT TIME ZONE 'CET')::date", "(time AT TIME ZONE 'Europe/Berlin')::date", "extract(hour FROM time)",
+        "date_part('dow', time::timestamp)", "date_bin('8h', time, '2024-01-01 06:00+01')",
+        "date_bin('7m', time, '1800-01-01Z')", "millrace.time_bucket('90m', time, 'Europe/Berlin')",
+        "millrace.time_bucket('1d', time)", "floor(extract(epoch FROM time) / 300) * 300", "b"]
+AGGREGATES = ["count(*)", "count(1)", "count(f)", "count(s)", "count(line)", "sum(f)", "sum(i)", "sum(u)", "avg(f)",
+              "avg(i)", "avg(u)", "min(f)", "max(i)", "min(u)", "max(f) - min(f)", "max(time)", "min(time)",
+              "max(time_ns)", "max(line)", "bool_or(b)", "every(b)", "min(s)", "millrace.first(f, time)",
+              "millrace.last(s, time)", "millrace.last(u, time)", "count(*) FILTER (WHERE b)"]
+JOINS = ["device = d", "lower(device) = d", "device = d AND time > since", "time::date = since::date",
+         "device = d AND f > 0", "device = d OR line = d"]
+
+
+def make_rows(rng: random.Random, count: int) -> dict[int, dict[str, Any]]:
+    """Rows by their time. No two share a microsecond, so that the first and the last are well defined."""
+    rows = {}
+    for number in range(count):
+        ns = (rng.choice(MOMENTS) + rng.randrange(-200, 200) * 450) * 10**9 + rng.choice([-1, 1]) * number * 1001
+        fields = {"f": rng.randrange(-400, 400) / 4, "i": rng.choice([rng.randrange(-9, 9), 2**63 - 1, -2**63]),
+                  "u": rng.choice([3, 2**64 - 1]), "b": rng.random() < 0.5, "s": rng.choice(STRINGS)}
+        rows[ns] = {"device": rng.choice(DEVICES), "line": rng.choice(LINES),
+                    **{name: fields[name] for name in rng.sample(sorted(fields), rng.randrange(1, 4))}}
+    return rows
+
+
+def line_of(ns: int, row: dict[str, Any]) -> bytes:
+    """Half of the lines and strings are stored as Latin-1."""
+    encoding = "latin-1" if ns % 2 else "utf-8"
+    tags = b"".join(f",{name}=".encode() + row[name].replace(" ", "\\ ").replace("=", "\\=").encode(used)
+                    for name, used in (("device", "utf-8"), ("line", encoding)) if row[name])
+    forms = {"f": "{}", "i": "{}i", "u": "{}u", "b": "{}", "s": '"{}"'}
+    fields = ",".join(f"{name}={form.format(row[name])}" for name, form in forms.items() if name in row)
+    return b"t" + tags + f" {fields} {ns}\n".encode(encoding)
+
+
+def time_of(ns: int) -> datetime:
+    return datetime(1970, 1, 1, tzinfo=timezone.utc) + timedelta(microseconds=ns // 1000)
+
+
+def literal(text: Any) -> str:
+    return "'" + (text or "").replace("'", "''").replace("\0", "\ufffd") + "'"
+
+
+class Copy:
+    """Writes the rows to a site's database "copy", and attaches it. The Millrace table is `remote`."""
+
+    remote = "millrace_public.t"
+
+    def __init__(self, sql: Session, cluster: Any, seed: int, count: int) -> None:
+        print(f"seed {seed}")
+        self.sql, self.rng = sql, random.Random(seed)
+        rows = make_rows(self.rng, count)
+        self.times = list(rows)
+        done = cluster.run("write", "--db", "copy", "--encoding", "bytes", text=False,
+                           data=b"".join(map(line_of, rows, rows.values())))
+        assert done.returncode == 0, done.stderr
+        sql("CALL millrace.attach(%s, 'copy')", cluster.natives())
+        sql("""CREATE TABLE copy (time timestamptz, time_ns int8, device text, line text, f float8, i int8, u numeric,
+                                  b bool, s text);
+               CREATE TABLE asset (d text, since timestamptz);
+               INSERT INTO asset VALUES ('a', '2024-04-01Z'), ('a', NULL), ('it''s', NULL), (NULL, now()),
+                                        ('', '1970-01-01Z'), ('Kühler', '1970-01-01Z');
+               CREATE TABLE hall AS SELECT * FROM (VALUES ('l1', 1), ('l1', 2), ('Süd', 2)) hall(l, floor)""")
+        sql("INSERT INTO copy VALUES " + ", ".join(["%s"] * len(rows)),
+            *((time_of(ns), ns, *map(row.get, ["device", "line", *"fiub"]),
+               row["s"].replace("\0", "\ufffd") if "s" in row else None) for ns, row in rows.items()))
+        sql("ANALYZE copy, asset, hall")
+
+    def condition(self) -> str:
+        pick = self.rng.choice
+        test, ns = pick(["<", "<=", ">", ">=", "=", "<>"]), pick(self.times)
+        time, one, other, negation = time_of(ns), literal(pick(DEVICES)), literal(pick(DEVICES)), pick(["", "NOT"])
+        many = ", ".join([one, other, *(f"'x{number}'" for number in range(60))])
+        return pick([
+            f"time {test} '{time}'", f"'{time}' {test} time", f"time {test} date '{time.date()}'",
+            f"time {test} now() - interval '1 day'", f"time {test} timestamp '{time.replace(tzinfo=None)}'",
+            f"time {test} '{pick(['infinity', '-infinity', '0001-01-01', '9999-01-01'])}'", f"time_ns {test} {ns}",
+            f"time::date {test} '{time.date()}'", f"time AT TIME ZONE 'Europe/Berlin' {test} '{time.date()} 02:30'",
+            f"extract(hour FROM time) {test} 2", f"device {test} {one}", f"line {test} {literal(pick(LINES))}",
+            f"device {negation} IN ({one}, {other}{pick(['', ', NULL'])})", f"device {negation} IN ({many})",
+            f"line {negation} IN ('Süd', 'l1')", f"device = (SELECT {one})", "device ILIKE 'b%'",
+            f"device {pick(['= ANY', '<> ALL'])} ((SELECT '{{}}'::text[])::text[])",
+            f"(device = {one} OR line {test} {literal(pick(LINES))})", f"(device IS NULL OR f {test} 0 AND b)",
+            f"{pick(['device', 'line', 'f', 'i', 's', 'b', 'u'])} IS {negation} NULL",
+            f"f {test} {self.rng.randrange(-400, 400) / 4}", f"f {test} '{pick(['NaN', '-infinity', '1e-300'])}'",
+            f"i {test} {pick([3, -2, 2**63 - 1, -2**63, 2.5])}", f"i {negation} IN (1, 2, 3)",
+            f"u {test} {pick([3, 3.5, -1, 2**64 - 1, 2**64])}", f"s {test} {literal(pick(STRINGS))}",
+            f"{negation} b", f"b IS {negation} {pick(['TRUE', 'FALSE'])}", "(f > 0 OR i > 0)", "now() IS NOT NULL"])
+
+    def query(self) -> str:
+        """A query in which @ stands for the table."""
+        rng, pick = self.rng, self.rng.choice
+        where = " AND ".join(self.condition() for _ in range(rng.randrange(3))) or "true"
+        source, order, side = f"FROM @ WHERE {where}", pick(["", "DESC"]), pick(["", "LEFT", "RIGHT", "FULL"])
+        keys = ", ".join(rng.sample(KEYS, rng.randrange(1, 3)))
+        results = ", ".join(rng.sample(AGGREGATES, rng.randrange(1, 4)))
+        columns = ", ".join(rng.sample(["time", "time_ns", "device", "line", "f", "i", "u", "b", "s"], 2))
+        grouped = f"SELECT {keys}, {results} {source} GROUP BY {keys}"
+        join = JOINS[0] if side == "FULL" else pick(JOINS)
+        return pick([
+            f"SELECT {columns} {source}", f"SELECT {results} {source}", grouped, grouped, grouped,
+            f"{grouped} HAVING count(i) > 1", f"SELECT {keys} {source} GROUP BY {keys}",
+            f"SELECT DISTINCT {pick(['device', 'line, lower(device)'])} {source}",
+            f"SELECT {columns} {source} ORDER BY time {order} LIMIT 7 OFFSET 2",
+            f"SELECT count(*) FROM (SELECT {columns} {source} LIMIT 5) some_rows",
+            f"SELECT DISTINCT ON (line) line, {columns} {source} ORDER BY 1, time {order}",
+            f"SELECT since, {keys}, {results} FROM @ {side} JOIN asset ON {join} WHERE {where} GROUP BY since, {keys}",
+            f"SELECT {results} FROM asset JOIN @ ON {join} WHERE {where}",
+            f"SELECT floor, d, {results} FROM @ {side} JOIN asset ON {join} {pick(['', 'LEFT'])} JOIN hall "
+            f"ON l = line WHERE {where} GROUP BY 1, 2",
+            f"SELECT {results} {source} AND {pick(['', 'NOT'])} EXISTS (SELECT FROM asset WHERE {join})",
+            f"SELECT d, (SELECT {pick(AGGREGATES)} {source} AND device = d) FROM asset",
+            f"SELECT d, f FROM asset LEFT JOIN (SELECT * {source}) x ON device = d AND time > since",
+            f"SELECT d, x.* FROM asset, LATERAL (SELECT {columns} {source} AND device = d AND time <= since "
+            "ORDER BY time DESC LIMIT 1) x",
+            f"SELECT x.i, y.f FROM (SELECT * {source}) x JOIN @ y USING (time, line)"])
+
+    def result(self, text: str) -> list[Any]:
+        return sorted(self.sql(text), key=lambda row: repr([round(value, 6) + 0.0 if isinstance(value, float)
+                                                            else value for value in row]))
+
+    def differs(self, query: str) -> bool:
+        def close(a: Any, b: Any) -> bool:
+            return bool(a == b or (isinstance(a, float) and isinstance(b, float) and math.isclose(a, b)))
+
+        got, expected = (self.result(query.replace("@", table)) for table in (self.remote, "copy"))
+        return len(got) != len(expected) or not all(all(map(close, a, b)) for a, b in zip(got, expected))
+
+    def differences(self, count: int) -> Iterator[str]:
+        """Run random queries, with one kind of join or another disabled, and describe those that differ."""
+        for _ in range(count):
+            disabled = self.rng.sample(["hashjoin", "nestloop", "mergejoin", "memoize", "material"], 2)
+            setup = f"RESET ALL; SET timezone = '{self.rng.choice(ZONES)}'; " + "".join(
+                f"SET enable_{kind} = off; " for kind in disabled)
+            query = self.query()
+            self.sql(setup)
+            try:
+                if self.differs(query):
+                    yield setup + query
+            except self.sql.connection.DatabaseError as error:
+                yield f"{setup}{query}: {error}"
+        self.sql("RESET ALL")
