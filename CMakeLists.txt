@@ -134,9 +134,11 @@ add_subdirectory(loadgen)
 add_custom_target(programs DEPENDS
     millraced millrace_cli millrace-gateway millrace-loadgen millrace_shared millrace_static example
     example_arrow)
-if(TARGET millrace_python)
-    add_dependencies(programs millrace_python)
-endif()
+foreach(optional millrace_python millrace_postgresql)
+    if(TARGET ${optional})
+        add_dependencies(programs ${optional})
+    endif()
+endforeach()
 add_subdirectory(node/package) # Installs what the folders above have built.
 
 # Who builds only what is shipped needs no test library.

@@ -73,6 +73,7 @@ if(LIBRARY_ONLY)
 endif()
 
 include(python/python.cmake)
+include(postgresql/postgresql.cmake)
 
 # ---- YAML files and device messages, for the node, the command line program and the gateway -----
 

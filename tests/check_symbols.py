@@ -24,6 +24,7 @@ ALSO = {
     "client/lib/arrow/cursor.c": ["millrace_"],
     "client/lib/changes/changes_feed.c": ["millrace_"],
     "client/lib/changes/changes_positions.c": ["millrace_"],
+    "client/postgresql/extension.c": ["millrace_sql_", "pg_finfo_", "Pg_magic_"],
     "client/python/native/native.c": ["PyInit_"],
     "storage/base/bytes.c": ["array_", "reader_"],
     "storage/disk/file.c": ["disk_"],

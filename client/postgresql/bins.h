@@ -1,0 +1,40 @@
+/*
+ * bins.h - the proof that an expression has one value for all rows of a series within a bin.
+ *
+ * Bins are Millrace's windows: equal intervals of UTC, counted from 1970. A *bucket* is a call such
+ * as date_trunc('day', time), whose value changes only at known boundaries. An expression that uses
+ * the table only through tags and buckets is constant within bins that contain no such boundary.
+ * PostgreSQL can then evaluate it once for each bin, on the bin's first instant.
+ *
+ * The planner finds the buckets. Their arguments may be parameters, so the width is computed when
+ * the scan starts.
+ */
+#ifndef CLIENT_POSTGRESQL_BINS_H
+#define CLIENT_POSTGRESQL_BINS_H
+
+#include "client/postgresql/nanos.h"
+#include "client/postgresql/scope.h"
+
+/** Whether an expression or a list is constant within suitable bins. Appends the calls that are its
+ * buckets to `*calls`, even on failure. */
+bool bins_prove(const struct scope *scope, const void *node, List **calls);
+
+/** Whether an expression or a list is constant within a whole series. */
+bool bins_needs_only_tags(const struct scope *scope, const void *node);
+
+/** Parse the calls that bins_prove() has found, for bins_add(). */
+List *bins_parse(const struct scope *scope, List *calls);
+
+/** The boundaries that bins must respect. Zeroed, it has none. */
+struct bins {
+    int64 width_us; /* Boundaries are at multiples of it, in UTC or in a zone. 0: there are none. */
+    List *zones;    /* The pg_tz of buckets on a local clock. */
+};
+
+/** Evaluate the arguments of buckets, and add their boundaries. Returns false if they are unknown. */
+bool bins_add(struct bins *bins, List *buckets, PlanState *scan);
+
+/** Return the greatest width that respects all boundaries in a range, or 0 if there are none. */
+int64 bins_width_us(const struct bins *bins, struct range range);
+
+#endif

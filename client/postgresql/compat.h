@@ -1,0 +1,79 @@
+/*
+ * compat.h - PostgreSQL's base header, and all differences between its versions 15, 16 and 17.
+ *
+ * PostgreSQL's other headers need postgres.h first, so every file here begins with this one,
+ * directly or through its own header.
+ */
+#ifndef CLIENT_POSTGRESQL_COMPAT_H
+#define CLIENT_POSTGRESQL_COMPAT_H
+
+#include <postgres.h>
+
+#include <executor/executor.h>
+#include <miscadmin.h>
+#include <optimizer/pathnode.h>
+#include <parser/scansup.h>
+#include <utils/acl.h>
+#include <utils/datetime.h>
+
+#include <catalog/pg_foreign_server.h>
+
+#if PG_VERSION_NUM < 150001 || PG_VERSION_NUM >= 180000
+#error "The extension supports PostgreSQL 15.1 to 17."
+#endif
+
+/** Make a path that scans a foreign table. `outer` has the relations that supply parameters. */
+static inline Path *compat_scan_path(PlannerInfo *root, RelOptInfo *rel, double rows, Cost start,
+                                     Cost total, List *order, Relids outer, List *private)
+{
+#if PG_VERSION_NUM >= 170000
+    return &create_foreignscan_path(root, rel, NULL, rows, start, total, order, outer, NULL, NIL,
+                                    private)
+                ->path;
+#else
+    return &create_foreignscan_path(root, rel, NULL, rows, start, total, order, outer, NULL,
+                                    private)
+                ->path;
+#endif
+}
+
+/** Return the role whose user mapping a scan uses. Within a view, that can be the view's owner. */
+static inline Oid compat_scan_user(const ForeignScanState *node)
+{
+    const ForeignScan *plan = (const ForeignScan *)node->ss.ps.plan;
+#if PG_VERSION_NUM >= 160000
+    Oid user = plan->checkAsUser;
+#else
+    Index at = (Index)bms_singleton_member(plan->fs_relids);
+    Oid user = exec_rt_fetch(at, node->ss.ps.state)->checkAsUser;
+#endif
+
+    return OidIsValid(user) ? user : GetUserId();
+}
+
+/** Check whether the current role has USAGE on a foreign server. */
+static inline AclResult compat_server_usage(Oid server)
+{
+#if PG_VERSION_NUM >= 160000
+    return object_aclcheck(ForeignServerRelationId, server, GetUserId(), ACL_USAGE);
+#else
+    return pg_foreign_server_aclcheck(server, GetUserId(), ACL_USAGE);
+#endif
+}
+
+/** Look up an abbreviation of a time zone, in lowercase. Returns TZ or DTZ with its seconds east of
+ * UTC, DYNTZ if its offset has changed over time, or UNKNOWN_FIELD. */
+static inline int compat_zone_abbreviation(char *name, int *ret_offset)
+{
+    pg_tz *zone;
+#if PG_VERSION_NUM >= 160000
+    DateTimeErrorExtra extra;
+    int kind;
+
+    return DecodeTimezoneAbbrev(0, name, &kind, ret_offset, &zone, &extra) == 0 ? kind : DYNTZ;
+#else
+    return DecodeTimezoneAbbrev(0, name, ret_offset, &zone);
+#endif
+}
+
+#endif

@@ -1,0 +1,17 @@
+/*
+ * influxql.h - the function millrace.influxql(statement, params, server), which returns records.
+ *
+ * It can read every table that the role's token can, whatever the grants on foreign tables are. So
+ * it requires USAGE on the server, like the creation of a foreign table.
+ */
+#ifndef CLIENT_POSTGRESQL_INFLUXQL_H
+#define CLIENT_POSTGRESQL_INFLUXQL_H
+
+#include "client/postgresql/compat.h"
+
+#include <fmgr.h>
+
+/** Run a statement, and match the result's columns to the caller's definition list by name. */
+Datum influxql_records(FunctionCallInfo fcinfo);
+
+#endif

@@ -1,0 +1,101 @@
+#include "client/postgresql/plan.h"
+
+#include <optimizer/optimizer.h>
+#include <optimizer/planmain.h>
+#include <optimizer/tlist.h>
+
+#include "client/postgresql/filter.h"
+
+struct scope plan_scope(const RelOptInfo *rel)
+{
+    return (struct scope){.table = rel->fdw_private, .relation = bms_singleton_member(rel->relids)};
+}
+
+List *plan_local_clauses(const struct scope *scope, List *restrictions)
+{
+    List *local = NIL;
+    ListCell *cell;
+
+    foreach (cell, restrictions) {
+        Expr *clause = lfirst_node(RestrictInfo, cell)->clause;
+
+        if (filter_parse(scope, clause) == NULL)
+            local = lappend(local, clause);
+    }
+    return local;
+}
+
+List *plan_describe(struct shape shape, List *calls)
+{
+    return list_make2(
+        list_make4_int(shape.aggregates, shape.direction, shape.limit, shape.by_series), calls);
+}
+
+static struct shape read_shape(const List *numbers)
+{
+    return (struct shape){linitial_int(numbers), lsecond_int(numbers), lthird_int(numbers),
+                          lfourth_int(numbers)};
+}
+
+struct shape plan_shape(const ForeignScan *plan)
+{
+    return read_shape(linitial(plan->fdw_private));
+}
+
+Bitmapset *plan_columns(const ForeignScan *plan)
+{
+    const List *numbers = lsecond(plan->fdw_private);
+    Bitmapset *columns = NULL;
+    ListCell *cell;
+
+    foreach (cell, numbers)
+        columns = bms_add_member(columns, lfirst_int(cell));
+    return columns;
+}
+
+static List *list_columns(const struct scope *scope, List *expressions)
+{
+    Bitmapset *columns = scope_columns(scope, expressions);
+    List *numbers = NIL;
+
+    for (int i = -1; (i = bms_next_member(columns, i)) >= 0;)
+        numbers = lappend_int(numbers, i);
+    return numbers;
+}
+
+/* The columns of other tables are parameters, and so are not in the list. */
+static List *make_scan_list(const struct scope *scope, List *expressions)
+{
+    List *leaves = pull_var_clause((Node *)expressions, PVC_INCLUDE_AGGREGATES), *own = NIL;
+    ListCell *cell;
+
+    foreach (cell, leaves) {
+        if (IsA(lfirst(cell), Aggref) || scope_column(scope, lfirst(cell)) != NULL)
+            own = lappend(own, lfirst(cell));
+    }
+    return add_to_flat_tlist(NIL, own);
+}
+
+ForeignScan *plan_make(PlannerInfo *root, RelOptInfo *rel, Oid id, ForeignPath *path, List *targets,
+                       List *restrictions, Plan *outer)
+{
+    struct scope scope = plan_scope(rel);
+    List *shape = linitial(path->fdw_private), *calls = lsecond(path->fdw_private);
+    List *local = plan_local_clauses(&scope, restrictions), *pushed = NIL, *scan_list = NIL;
+    List *needed = list_make2(path->path.pathtarget->exprs, local);
+    ListCell *cell;
+
+    (void)root;
+    (void)id;
+    foreach (cell, restrictions) {
+        Expr *clause = lfirst_node(RestrictInfo, cell)->clause;
+
+        if (!list_member_ptr(local, clause))
+            pushed = lappend(pushed, clause);
+    }
+    if (read_shape(shape).aggregates)
+        scan_list = make_scan_list(&scope, list_make3(needed, pushed, calls));
+    return make_foreignscan(targets, local, rel->relid, calls,
+                            list_make2(shape, list_columns(&scope, needed)), scan_list, pushed,
+                            outer);
+}

@@ -1,0 +1,310 @@
+#include "client/postgresql/scan.h"
+
+#include <nodes/nodeFuncs.h>
+#include <utils/memutils.h>
+
+#include "client/postgresql/bins.h"
+#include "client/postgresql/plan.h"
+#include "client/postgresql/rows.h"
+
+/* Narrower bins would hold about one row each. */
+#define BIN_US_MIN 1000
+
+/* Old offsets such as Berlin's +00:53:28, and changes at 00:01 that lasted until 2011, force narrow
+ * bins. A range is split at the start of 1973 and 2012, so that they do not affect recent rows. */
+static const int64 SPLITS_NS[] = {94694400 * NANOS_PER_SECOND, 1325376000 * NANOS_PER_SECOND,
+                                  PG_INT64_MAX};
+
+/* A condition that the scan enforces. */
+struct condition {
+    struct filter *filter;
+    ExprState *recheck;
+    Bitmapset *columns;
+    bool is_binned; /* It is constant within bins that respect `buckets`. */
+    List *buckets;
+};
+
+struct scan {
+    PlanState *node;
+    struct scope scope;
+    struct shape shape;
+    Oid user;
+    List *conditions, *buckets;
+    List *outputs;         /* All that the tuples can hold. */
+    Bitmapset *needed;     /* The columns that PostgreSQL reads. */
+    struct source *source; /* NULL until the first start. */
+    struct rows *rows;
+
+    /* These describe the current run, and are in `run_memory`. They remain for EXPLAIN. */
+    MemoryContext run_memory;
+    List *statements;
+    List *rechecks; /* The conditions that the statements do not express exactly. */
+    bool is_running;
+    int next_statement;
+};
+
+/* ---- Preparing ---- */
+
+static List *list_aggregate_outputs(const struct scope *scope)
+{
+    List *outputs = NIL;
+    ListCell *cell;
+
+    foreach (cell, scope->scan_list) {
+        const Expr *expr = lfirst_node(TargetEntry, cell)->expr;
+        struct output *output = palloc0(sizeof *output);
+
+        output->position = foreach_current_index(cell);
+        output->column = scope_column(scope, expr);
+        if (output->column == NULL &&
+            !(IsA(expr, Aggref) && partial_parse(scope, (const Aggref *)expr, output)))
+            elog(ERROR, "the plan has an aggregate that Millrace cannot compute");
+        outputs = lappend(outputs, output);
+    }
+    return outputs;
+}
+
+static struct condition *prepare_condition(struct scan *scan, Expr *clause)
+{
+    struct condition *condition = palloc0(sizeof *condition);
+    List *calls = NIL;
+
+    condition->filter = filter_parse(&scan->scope, clause);
+    if (condition->filter == NULL)
+        elog(ERROR, "the plan has a condition that Millrace cannot evaluate");
+    condition->recheck = ExecInitQual(list_make1(clause), scan->node);
+    condition->columns = scope_columns(&scan->scope, clause);
+    condition->is_binned = bins_prove(&scan->scope, clause, &calls);
+    condition->buckets = bins_parse(&scan->scope, calls);
+    return condition;
+}
+
+void scan_begin(ForeignScanState *node, int flags)
+{
+    const ForeignScan *plan = (const ForeignScan *)node->ss.ps.plan;
+    int relation = bms_singleton_member(plan->fs_relids);
+    struct scan *scan = palloc0(sizeof *scan);
+    ListCell *cell;
+
+    (void)flags;
+    node->fdw_state = scan;
+    scan->node = &node->ss.ps;
+    scan->scope = (struct scope){
+        .table = table_describe(exec_rt_fetch((Index)relation, node->ss.ps.state)->relid),
+        .relation = relation,
+        .scan_list = plan->fdw_scan_tlist};
+    scan->shape = plan_shape(plan);
+    scan->user = compat_scan_user(node);
+    scan->needed = plan_columns(plan);
+    scan->buckets = bins_parse(&scan->scope, plan->fdw_exprs);
+    scan->outputs = scan->shape.aggregates ? list_aggregate_outputs(&scan->scope)
+                                           : partial_all_columns(scan->scope.table);
+    foreach (cell, plan->fdw_recheck_quals)
+        scan->conditions = lappend(scan->conditions, prepare_condition(scan, lfirst(cell)));
+    scan->run_memory =
+        AllocSetContextCreate(CurrentMemoryContext, "Millrace scan", ALLOCSET_DEFAULT_SIZES);
+}
+
+/* ---- Writing the statements ---- */
+
+static List *choose_outputs(const struct scan *scan)
+{
+    Bitmapset *columns = bms_copy(scan->needed);
+    List *outputs = NIL;
+    ListCell *cell;
+
+    foreach (cell, scan->rechecks)
+        columns = bms_add_members(columns, ((const struct condition *)lfirst(cell))->columns);
+    foreach (cell, scan->outputs) {
+        struct output *output = lfirst(cell);
+
+        if (output->kind != PARTIAL_NONE || bms_is_member(output->column->number, columns))
+            outputs = lappend(outputs, output);
+    }
+    return outputs;
+}
+
+/* Returns false if PostgreSQL or a recheck could tell two rows of a series and bin apart. */
+static bool find_bins(const struct scan *scan, struct bins *bins)
+{
+    ListCell *cell;
+
+    foreach (cell, scan->rechecks) {
+        const struct condition *condition = lfirst(cell);
+
+        if (!condition->is_binned || !bins_add(bins, condition->buckets, scan->node))
+            return false;
+    }
+    return bins_add(bins, scan->buckets, scan->node);
+}
+
+static void add_statement(struct scan *scan, const struct request *request)
+{
+    scan->statements = lappend(scan->statements, statement_write(scan->source, request));
+}
+
+static void add_binned(struct scan *scan, struct request request, const struct bins *bins)
+{
+    request.bin_us = bins_width_us(bins, request.range);
+    request.is_aggregated = request.bin_us == 0 || request.bin_us >= BIN_US_MIN;
+    if (!request.is_aggregated)
+        request.bin_us = 0;
+    add_statement(scan, &request);
+}
+
+/* A range is split only where its later part gets wider bins. */
+static void add_aggregating(struct scan *scan, struct request request, const struct bins *bins)
+{
+    struct range rest = request.range;
+
+    /* For InfluxQL's windows, the highest int64 means "until now". So they end one nanosecond
+     * earlier, and the last possible time is read on its own. */
+    if (bins->width_us != 0 && rest.to_ns == PG_INT64_MAX) {
+        request.range.from_ns = --rest.to_ns;
+        add_statement(scan, &request);
+    }
+    for (size_t i = 0; rest.from_ns < rest.to_ns; i++) {
+        struct range later = {SPLITS_NS[i], rest.to_ns};
+
+        if (later.from_ns <= rest.from_ns ||
+            (later.from_ns < later.to_ns &&
+             bins_width_us(bins, later) == bins_width_us(bins, rest)))
+            continue;
+        request.range = (struct range){rest.from_ns, Min(later.from_ns, rest.to_ns)};
+        add_binned(scan, request, bins);
+        rest = later;
+    }
+}
+
+static void add_statements(struct scan *scan, const struct where *where)
+{
+    struct request request = {
+        .outputs = choose_outputs(scan), .where = where, .range = where->range};
+    struct bins bins = {0};
+
+    if (scan->shape.aggregates && scan->source->has_rows && find_bins(scan, &bins)) {
+        add_aggregating(scan, request, &bins);
+        return;
+    }
+    if (!scan->shape.by_series) {
+        request.direction = scan->shape.direction;
+        request.limit = scan->rechecks == NIL ? scan->shape.limit : 0;
+    } else {
+        /* The order still matters among rows of the same microsecond. */
+        request.by_series = true;
+        request.direction = scan->shape.direction;
+        request.limit = find_bins(scan, &bins) && bins.width_us == 0 ? 1 : 0;
+    }
+    add_statement(scan, &request);
+}
+
+static void start_run(struct scan *scan)
+{
+    MemoryContext outer = MemoryContextSwitchTo(scan->node->state->es_query_cxt);
+    struct where where;
+    ListCell *cell;
+
+    if (scan->rows == NULL) {
+        scan->source = source_open(scan->scope.table, scan->user);
+        scan->rows = rows_new(scan->source);
+    }
+    scan->statements = scan->rechecks = NIL;
+    MemoryContextReset(scan->run_memory);
+    MemoryContextSwitchTo(scan->run_memory);
+    where_init(&where, scan->source, scan->node);
+    foreach (cell, scan->conditions) {
+        struct condition *condition = lfirst(cell);
+
+        if (!where_add(&where, condition->filter))
+            scan->rechecks = lappend(scan->rechecks, condition);
+    }
+    if (where.range.from_ns < where.range.to_ns)
+        add_statements(scan, &where);
+    MemoryContextSwitchTo(outer);
+    scan->next_statement = 0;
+    scan->is_running = true;
+}
+
+/* ---- Reading ---- */
+
+static bool read_tuple(struct scan *scan, TupleTableSlot *slot)
+{
+    ExecClearTuple(slot);
+    memset(slot->tts_isnull, true, (size_t)slot->tts_tupleDescriptor->natts);
+    while (!rows_next(scan->rows, slot->tts_values, slot->tts_isnull)) {
+        if (scan->next_statement == list_length(scan->statements))
+            return false;
+        rows_start(scan->rows, list_nth(scan->statements, scan->next_statement++));
+    }
+    ExecStoreVirtualTuple(slot);
+    return true;
+}
+
+static bool passes_rechecks(const struct scan *scan, TupleTableSlot *slot)
+{
+    ExprContext *context = scan->node->ps_ExprContext;
+    ListCell *cell;
+
+    context->ecxt_scantuple = slot;
+    foreach (cell, scan->rechecks) {
+        if (!ExecQual(((const struct condition *)lfirst(cell))->recheck, context))
+            return false;
+    }
+    return true;
+}
+
+TupleTableSlot *scan_next(ForeignScanState *node)
+{
+    struct scan *scan = node->fdw_state;
+    TupleTableSlot *slot = node->ss.ss_ScanTupleSlot;
+
+    if (!scan->is_running)
+        start_run(scan);
+    while (read_tuple(scan, slot) && !passes_rechecks(scan, slot)) {
+        ResetExprContext(scan->node->ps_ExprContext);
+        CHECK_FOR_INTERRUPTS();
+    }
+    return slot;
+}
+
+void scan_stop(ForeignScanState *node)
+{
+    struct scan *scan = node->fdw_state;
+
+    if (scan->rows != NULL)
+        rows_stop(scan->rows);
+    scan->is_running = false;
+}
+
+/* ---- EXPLAIN ---- */
+
+static bool has_parameter(Node *node, void *ctx)
+{
+    return node != NULL && (IsA(node, Param) || expression_tree_walker(node, has_parameter, ctx));
+}
+
+void scan_explain(ForeignScanState *node, ExplainState *state)
+{
+    const ForeignScan *plan = (const ForeignScan *)node->ss.ps.plan;
+    struct scan *scan = node->fdw_state;
+    List *texts = NIL;
+    ListCell *cell;
+
+    if (scan->rows == NULL) {
+        if (state->analyze)
+            return;
+        if (has_parameter((Node *)list_make2(plan->fdw_recheck_quals, plan->fdw_exprs), NULL)) {
+            ExplainPropertyList("InfluxQL", list_make1(pstrdup("(depends on parameters)")), state);
+            return;
+        }
+        start_run(scan);
+    }
+    foreach (cell, scan->statements)
+        texts = lappend(texts, ((const struct statement *)lfirst(cell))->text);
+    ExplainPropertyList("InfluxQL", texts != NIL ? texts : list_make1(pstrdup("(no rows)")), state);
+    if (texts != NIL && ((const struct statement *)linitial(scan->statements))->params != NULL)
+        ExplainPropertyText("Parameters",
+                            ((const struct statement *)linitial(scan->statements))->params, state);
+    if (scan->rechecks != NIL)
+        ExplainPropertyInteger("Rechecked Conditions", NULL, list_length(scan->rechecks), state);
+}

@@ -1,0 +1,28 @@
+/*
+ * scan.h - the executor's callbacks: from a plan and its parameters to statements and tuples.
+ *
+ * The plan is an offer. When a scan starts, it evaluates the operands and takes as much of the
+ * offer as it can prove to be correct:
+ *
+ *     finding                                        consequence
+ *     a condition is not expressed exactly           the scan rechecks it, and sends no limit
+ *     ... and it varies within a series or a bin     the scan reads all raw rows
+ *     the site is old, or a bucket is unknown        each raw row becomes a partial aggregate
+ */
+#ifndef CLIENT_POSTGRESQL_SCAN_H
+#define CLIENT_POSTGRESQL_SCAN_H
+
+#include "client/postgresql/compat.h"
+
+#include <commands/explain.h>
+
+void scan_begin(ForeignScanState *node, int flags);
+TupleTableSlot *scan_next(ForeignScanState *node);
+
+/** End the current statement. The next call of scan_next() starts over with new parameters. */
+void scan_stop(ForeignScanState *node);
+
+/** Show the statements that ran last, or that would run if no parameter is needed for them. */
+void scan_explain(ForeignScanState *node, ExplainState *state);
+
+#endif

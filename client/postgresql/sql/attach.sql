@@ -1,0 +1,102 @@
+-- A connection string can hold a token, so no error here quotes it.
+
+CREATE FUNCTION millrace._percent_decode(encoded text) RETURNS text
+    LANGUAGE sql STABLE
+    RETURN (SELECT convert_from(string_agg(CASE WHEN part[1] ~ '^%..' THEN decode(substr(part[1], 2), 'hex')
+                                                ELSE convert_to(part[1], 'UTF8') END, '' ORDER BY place), 'UTF8')
+            FROM regexp_matches(encoded, '%[0-9a-fA-F]{2}|.', 'g') WITH ORDINALITY parts(part, place));
+
+-- Translate addresses, a socket or a connection string into options.
+CREATE FUNCTION millrace._parse_connection(connection text) RETURNS jsonb
+    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    parts text[] := regexp_match(connection, '^millrace://([^/?]*)(?:/([^?]*))?(?:\?(.*))?$');
+    options jsonb := jsonb_build_object('nodes', millrace._percent_decode(parts[1]),
+                                        'database', millrace._percent_decode(parts[2]));
+    parameter text;
+    pair text[];
+BEGIN
+    IF parts IS NULL THEN
+        RETURN jsonb_build_object('nodes', connection);
+    END IF;
+    FOREACH parameter IN ARRAY coalesce(string_to_array(parts[3], '&'), '{}') LOOP
+        pair := coalesce(regexp_match(parameter, '^(tls-ca|tls-cert|tls-key|token)=(.+)$'),
+                         regexp_match(parameter, '^(timeout)=([0-9]+)s$'));
+        IF pair IS NULL THEN
+            RAISE EXCEPTION 'the connection string has an unknown or empty parameter'
+                USING ERRCODE = 'invalid_parameter_value',
+                      HINT = 'Valid parameters are tls-ca, tls-cert, tls-key, token, and timeout as in timeout=30s.';
+        END IF;
+        options := options || jsonb_build_object(replace(pair[1], '-', '_'), millrace._percent_decode(pair[2]));
+    END LOOP;
+    RETURN options;
+END $$;
+
+-- The OPTIONS clause that replaces the `present` options among `names` with those in `wanted`, or ''.
+CREATE FUNCTION millrace._options_clause(names text[], present text[], wanted jsonb) RETURNS text
+    LANGUAGE sql STABLE
+    RETURN (SELECT coalesce('OPTIONS (' || string_agg(
+                CASE WHEN new IS NULL THEN format('DROP %I', name)
+                     ELSE format('%s %I %L', CASE WHEN old IS NULL THEN 'ADD' ELSE 'SET' END, name, new) END, ', ')
+                || ')', '')
+            FROM unnest(names) name, LATERAL (SELECT millrace._option(present, name), wanted ->> name) value(old, new)
+            WHERE old IS DISTINCT FROM new);
+
+CREATE PROCEDURE millrace._define_server(server name, options jsonb)
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET client_min_messages = warning AS $$
+DECLARE
+    present text[] := (SELECT srvoptions FROM pg_foreign_server WHERE srvname = server);
+    clause text := millrace._options_clause('{nodes,database,tls_ca,timeout,schema}', present, options);
+BEGIN
+    IF present IS NULL THEN
+        EXECUTE format('CREATE SERVER %I FOREIGN DATA WRAPPER millrace', server);
+    ELSIF millrace._option(present, 'database') IS DISTINCT FROM options ->> 'database' THEN
+        RAISE EXCEPTION 'schema "%" already has the tables of database "%"', options ->> 'schema',
+            millrace._option(present, 'database')
+            USING ERRCODE = 'duplicate_object', HINT = 'Choose another one with schema => ''NAME''.';
+    END IF;
+    IF clause <> '' THEN
+        EXECUTE format('ALTER SERVER %I %s', server, clause);
+    END IF;
+    EXECUTE format('CREATE USER MAPPING IF NOT EXISTS FOR CURRENT_USER SERVER %I', server);
+    present := (SELECT umoptions FROM pg_user_mappings WHERE srvname = server AND usename = current_user);
+    clause := millrace._options_clause('{token,tls_cert,tls_key}', present, options);
+    IF clause <> '' THEN
+        EXECUTE format('ALTER USER MAPPING FOR CURRENT_USER SERVER %I %s', server, clause);
+    END IF;
+END $$;
+
+CREATE PROCEDURE millrace.attach(connection text, database text DEFAULT NULL, schema name DEFAULT current_schema(),
+                                 token text DEFAULT NULL)
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    options jsonb := jsonb_strip_nulls(millrace._parse_connection(connection))
+        || jsonb_strip_nulls(jsonb_build_object('database', database, 'schema', schema, 'token', nullif(token, '')));
+    server name;
+    name name;
+    hint text;
+BEGIN
+    IF NOT options ?& '{nodes,database,schema}' THEN
+        RAISE EXCEPTION 'millrace.attach needs the addresses of nodes, a database and a schema'
+            USING ERRCODE = 'null_value_not_allowed';
+    END IF;
+    server := millrace._short_name('millrace_' || schema);
+    BEGIN
+        CALL millrace._define_server(server, options);
+    EXCEPTION WHEN OTHERS THEN
+        -- The context of the original error quotes the failed statement, with its token.
+        GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
+        IF hint = '' THEN
+            RAISE EXCEPTION USING MESSAGE = SQLERRM, ERRCODE = SQLSTATE;
+        END IF;
+        RAISE EXCEPTION USING MESSAGE = SQLERRM, ERRCODE = SQLSTATE, HINT = hint;
+    END;
+    FOREACH name IN ARRAY ARRAY[schema, server] LOOP
+        IF to_regnamespace(quote_ident(name)) IS NULL THEN
+            EXECUTE format('CREATE SCHEMA %I', name);
+        END IF;
+    END LOOP;
+    CALL millrace._refresh_server(server);
+END $$;
+COMMENT ON PROCEDURE millrace.attach IS 'Make the tables of a Millrace database available as views in a schema';
+

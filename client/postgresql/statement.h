@@ -1,0 +1,51 @@
+/*
+ * statement.h - the SELECT statement that reads some outputs, and where its result has them.
+ *
+ * InfluxQL omits a row or a group that has none of the selected fields, and SQL must not. So a
+ * statement also selects row(), or on an older site all fields, unless its condition guarantees one
+ * of the selected fields.
+ *
+ * The columns of a result are the time, the tags of GROUP BY, and the selected items.
+ */
+#ifndef CLIENT_POSTGRESQL_STATEMENT_H
+#define CLIENT_POSTGRESQL_STATEMENT_H
+
+#include "client/postgresql/partial.h"
+#include "client/postgresql/where.h"
+
+/** What to read. */
+struct request {
+    List *outputs; /* Each is a struct output. */
+    const struct where *where;
+    struct range range; /* It replaces that of `where`, and is not empty. */
+
+    /* Whether Millrace aggregates, by all tags among the outputs. That needs source.has_rows. */
+    bool is_aggregated;
+    int64 bin_us; /* 0: one group for the whole range. */
+
+    /* These are for raw rows. */
+    int direction;  /* The order of time: 1, -1, or 0 for any. */
+    int limit;      /* 0: none. */
+    bool by_series; /* The direction and the limit apply within each series. */
+};
+
+/** A place in a result: the index of a selected item, or one of these. */
+enum { PLACE_NONE = -1, PLACE_TIME = -2, PLACE_GROUP = -3 };
+
+/** The places of the members of struct partial, for one output. */
+struct places {
+    int value, count, time;
+};
+
+struct statement {
+    char *text, *params; /* `params` is NULL if there are none. */
+    List *outputs;
+    struct places *places; /* One for each output. */
+    int item_count;
+    bool is_aggregated;
+};
+
+/** Write a statement in the current memory context. */
+struct statement *statement_write(const struct source *source, const struct request *request);
+
+#endif

@@ -1,0 +1,39 @@
+/*
+ * strings.h - text between Millrace, whose results are UTF-8, and a database of any encoding.
+ *
+ * Statements are written in the database's encoding, and converted when they are sent. That is
+ * safe because no server encoding has ASCII bytes within a character.
+ *
+ * Memory   Results are in the current memory context.
+ */
+#ifndef CLIENT_POSTGRESQL_STRINGS_H
+#define CLIENT_POSTGRESQL_STRINGS_H
+
+#include "client/postgresql/compat.h"
+
+/** Convert text of Millrace. A NUL, which PostgreSQL cannot store, becomes U+FFFD. Raises an error
+ * if the database's encoding lacks a character. */
+text *strings_from_utf8(const char *data, int size);
+
+/** Convert text of the database to UTF-8. The result may be the argument. */
+const char *strings_to_utf8(const char *string);
+
+/** Convert a message of the library. It never fails: what cannot be converted becomes "?". */
+char *strings_message(const char *message);
+
+/** Quote a name for InfluxQL. */
+char *strings_quote_name(const char *name);
+
+/** Join a list of strings. */
+char *strings_join(List *strings, const char *separator);
+
+/** The stored values that a text of the database can stand for. */
+enum spelling {
+    SPELLING_UNIQUE,  /* Only its own bytes. */
+    SPELLING_LATIN1,  /* Also its Latin-1 form: results show invalid UTF-8 as Latin-1. */
+    SPELLING_UNKNOWN, /* Any number: it has a replacement character, or is not UTF-8. */
+};
+
+enum spelling strings_spelling(const char *string);
+
+#endif

@@ -1,0 +1,286 @@
+#include "client/postgresql/where.h"
+
+#include <math.h>
+
+#include <catalog/pg_type.h>
+#include <common/shortest_dec.h>
+#include <utils/array.h>
+#include <utils/builtins.h>
+#include <utils/json.h>
+#include <utils/numeric.h>
+
+#include "client/postgresql/bounds.h"
+#include "client/postgresql/strings.h"
+
+/* These stay below the limits of an InfluxQL statement. */
+enum {
+    COMPARISONS_MAX = 1000,
+    FIELD_COMPARISONS_MAX = 250,
+    PATTERNS_MAX = 32,
+    PARAMS_SIZE_MAX = 60 * 1024,
+    CHAIN_MAX = 50, /* A longer list of a tag's values is sent as a pattern. */
+};
+
+/* A term is InfluxQL, or one of these two, which are compared by address. */
+static const char ALWAYS[] = "true", NEVER[] = "false";
+
+static const char *leave_out(struct where *where)
+{
+    where->is_exact = false;
+    return ALWAYS;
+}
+
+static const char *join_terms(List *terms, bool is_or)
+{
+    const char *neutral = is_or ? NEVER : ALWAYS, *decisive = is_or ? ALWAYS : NEVER;
+    List *kept = NIL;
+    ListCell *cell;
+
+    foreach (cell, terms) {
+        if (lfirst(cell) == decisive)
+            return decisive;
+        if (lfirst(cell) != neutral)
+            kept = lappend(kept, lfirst(cell));
+    }
+    if (list_length(kept) < 2)
+        return kept == NIL ? neutral : linitial(kept);
+    return psprintf("(%s)", strings_join(kept, is_or ? " OR " : " AND "));
+}
+
+static const char *join_two(const char *left, const char *right, bool is_or)
+{
+    return join_terms(list_make2((char *)left, (char *)right), is_or);
+}
+
+/* `value` is InfluxQL, or NULL if there is none for it. */
+static const char *compare(struct where *where, const struct column *column, const char *operator_,
+                           const char *value)
+{
+    const char *name = source_reference(where->source, column);
+
+    if (value == NULL || ++where->comparisons > COMPARISONS_MAX ||
+        (column->kind == COLUMN_FIELD && ++where->field_comparisons > FIELD_COMPARISONS_MAX))
+        return leave_out(where);
+    return psprintf("%s %s %s", name, operator_, value);
+}
+
+/* A missing tag is '' in InfluxQL. A missing field, or NaN, is not equal to itself. */
+static const char *is_present(struct where *where, const struct column *column)
+{
+    if (column->kind == COLUMN_TIME)
+        return ALWAYS;
+    if (column->kind == COLUMN_TAG)
+        return compare(where, column, "!=", "''");
+    return compare(where, column, "=", source_reference(where->source, column));
+}
+
+/* ---- Values ---- */
+
+/* The functions of this part return InfluxQL, or NULL if it cannot express the value. */
+
+static const char *add_param(struct where *where, const char *json)
+{
+    int number = list_length(where->params) + 1;
+    char *member = psprintf("\"p%d\":%s", number, json);
+
+    if (where->params_size + strlen(member) + 1 > PARAMS_SIZE_MAX)
+        return NULL;
+    where->params_size += strlen(member) + 1;
+    where->params = lappend(where->params, member);
+    return psprintf("$p%d", number);
+}
+
+static char *json_string(const char *string)
+{
+    StringInfoData out;
+
+    initStringInfo(&out);
+    escape_json(&out, string);
+    return out.data;
+}
+
+/* Whether exactly the stored values with these bytes are read as this text. */
+static bool is_unambiguous(struct where *where, const struct column *column, const char *string)
+{
+    enum spelling spelling = strings_spelling(string);
+
+    return spelling == SPELLING_UNIQUE ||
+           (spelling == SPELLING_LATIN1 && column->kind == COLUMN_TAG &&
+            source_is_utf8(where->source, column));
+}
+
+static const char *text_value(struct where *where, const struct column *column, const char *string)
+{
+    if (strlen(string) > PARAMS_SIZE_MAX || !is_unambiguous(where, column, string))
+        return NULL;
+    return add_param(where, json_string(string));
+}
+
+/* InfluxQL's own numbers have no exponent. A JSON number without a point would be an integer. */
+static const char *float_value(struct where *where, double value)
+{
+    const char *digits = double_to_shortest_decimal(value);
+
+    if (!isfinite(value))
+        return NULL;
+    return add_param(where, strpbrk(digits, ".e") != NULL ? digits : psprintf("%s.0", digits));
+}
+
+static const char *unsigned_value(Numeric value)
+{
+    const char *digits = numeric_normalize(value);
+
+    if (digits[strspn(digits, "0123456789")] != '\0')
+        return NULL;
+    errno = 0;
+    (void)strtou64(digits, NULL, 10);
+    return errno == 0 ? digits : NULL;
+}
+
+static const char *any_value(struct where *where, const struct filter *filter, Datum value)
+{
+    switch (filter->value_type) {
+    case TEXTOID:
+        return text_value(where, filter->column, TextDatumGetCString(value));
+    case FLOAT8OID:
+        return float_value(where, DatumGetFloat8(value));
+    case FLOAT4OID:
+        return float_value(where, DatumGetFloat4(value));
+    case NUMERICOID:
+        return unsigned_value(DatumGetNumeric(value));
+    case BOOLOID:
+        return DatumGetBool(value) ? "true" : "false";
+    default:
+        return psprintf(INT64_FORMAT, bounds_integer(value, filter->value_type));
+    }
+}
+
+/* ---- Comparisons ---- */
+
+/* For a tag, "not equal" also holds where it is missing. The caller excludes those rows. */
+static const char *compare_value(struct where *where, const struct filter *filter, Datum value)
+{
+    static const char *const operators[] = {[TEST_LT] = "<",  [TEST_LE] = "<=", [TEST_EQ] = "=",
+                                            [TEST_GE] = ">=", [TEST_GT] = ">",  [TEST_NE] = "!="};
+    const struct column *column = filter->column;
+
+    if (column->kind == COLUMN_TAG && VARSIZE_ANY_EXHDR(DatumGetTextPP(value)) == 0)
+        return filter->test == TEST_EQ ? NEVER : ALWAYS;
+    return compare(where, column, operators[filter->test], any_value(where, filter, value));
+}
+
+/* "Not equal" must not hold for a missing tag, nor for NaN, which is read as null. */
+static const char *exclude_nulls(struct where *where, const struct filter *filter, const char *term)
+{
+    const struct column *column = filter->column;
+
+    if (filter->test != TEST_NE || (column->kind != COLUMN_TAG && column->type != FLOAT8OID))
+        return term;
+    return join_two(is_present(where, column), term, false);
+}
+
+/* Millrace looks up an anchored list of literals in a set. */
+static const char *match_values(struct where *where, const struct filter *filter, List *values)
+{
+    StringInfoData pattern;
+    ListCell *cell;
+
+    initStringInfo(&pattern);
+    foreach (cell, values) {
+        const char *string = TextDatumGetCString(*(Datum *)lfirst(cell));
+
+        if ((size_t)pattern.len + strlen(string) > PARAMS_SIZE_MAX ||
+            !is_unambiguous(where, filter->column, string))
+            return leave_out(where);
+        if (string[0] != '\0' && pattern.len > 0)
+            appendStringInfoChar(&pattern, '|');
+        for (; *string != '\0'; string++)
+            appendStringInfo(&pattern, "%s%c", strchr("\\.[](){}*+?^$|", *string) ? "\\" : "",
+                             *string);
+    }
+    if (pattern.len == 0)
+        return filter->kind == FILTER_ANY ? NEVER : ALWAYS;
+    if (++where->patterns > PATTERNS_MAX)
+        return leave_out(where);
+    return compare(where, filter->column, filter->kind == FILTER_ANY ? "=~" : "!~",
+                   add_param(where, psprintf("{\"regex\":%s}",
+                                             json_string(psprintf("^(%s)$", pattern.data)))));
+}
+
+static const char *compare_list(struct where *where, const struct filter *filter, Datum array)
+{
+    ArrayIterator items = array_create_iterator(DatumGetArrayTypeP(array), 0, NULL);
+    List *values = NIL, *terms = NIL;
+    ListCell *cell;
+    Datum item;
+    bool is_null;
+
+    while (array_iterate(items, &item, &is_null)) {
+        if (is_null && filter->kind == FILTER_NONE)
+            return NEVER;
+        if (!is_null)
+            values = lappend(values, memcpy(palloc(sizeof item), &item, sizeof item));
+    }
+    if (values == NIL) /* <> ALL of an empty array is true even for null. */
+        return filter->kind == FILTER_ANY ? NEVER : ALWAYS;
+    if (filter->column->kind == COLUMN_TAG && list_length(values) > CHAIN_MAX)
+        return exclude_nulls(where, filter, match_values(where, filter, values));
+    if (list_length(values) > FIELD_COMPARISONS_MAX)
+        return leave_out(where);
+    foreach (cell, values)
+        terms = lappend(terms, (char *)compare_value(where, filter, *(Datum *)lfirst(cell)));
+    return exclude_nulls(where, filter, join_terms(terms, filter->kind == FILTER_ANY));
+}
+
+/* ---- Filters ---- */
+
+static const char *write_term(struct where *where, struct filter *filter)
+{
+    List *terms = NIL;
+    ListCell *cell;
+    Datum value;
+
+    switch (filter->kind) {
+    case FILTER_AND:
+    case FILTER_OR:
+        foreach (cell, filter->operands)
+            terms = lappend(terms, (char *)write_term(where, lfirst(cell)));
+        return join_terms(terms, filter->kind == FILTER_OR);
+    case FILTER_NULL:
+        return compare(where, filter->column, "=", "''");
+    case FILTER_PRESENT:
+        return is_present(where, filter->column);
+    case FILTER_TRUE:
+    case FILTER_FALSE:
+        return compare(where, filter->column, "=", filter->kind == FILTER_TRUE ? "true" : "false");
+    default:
+        if (!scope_evaluate(&filter->value, where->scan, &value))
+            return NEVER;
+        if (filter->kind != FILTER_COMPARE)
+            return compare_list(where, filter, value);
+        return exclude_nulls(where, filter, compare_value(where, filter, value));
+    }
+}
+
+void where_init(struct where *where, struct source *source, PlanState *scan)
+{
+    *where = (struct where){.range = NANOS_ALL_TIME, .source = source, .scan = scan};
+}
+
+bool where_add(struct where *where, struct filter *filter)
+{
+    const char *term;
+
+    if (filter->kind >= FILTER_TIME)
+        return bounds_narrow(&where->range, filter, where->scan);
+    where->is_exact = true;
+    term = write_term(where, filter);
+    if (term == NEVER) {
+        where->range.to_ns = PG_INT64_MIN;
+    } else if (term != ALWAYS) {
+        where->terms = lappend(where->terms, (char *)term);
+        if (filter->column != NULL && filter->column->kind == COLUMN_FIELD)
+            where->present = bms_add_member(where->present, filter->column->number);
+    }
+    return where->is_exact;
+}
