@@ -164,12 +164,23 @@ static json_t *status_at(const char *addresses, bool all)
     return status;
 }
 
+/* Get the admin socket of a member that runs. Returns false if there is none. */
+static bool find_socket(const struct cli_site *site, char ret_path[CLI_SITE_PATH_MAX])
+{
+    for (uint32_t node = 0; node < site->nodes; node++) {
+        if (!site->removed[node] && cli_site_pid(site, node) != 0) {
+            cli_site_socket_path(site, node, ret_path);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Return the result of millrace_status(), which the caller owns, or NULL if no node responds. Set
  * `addresses` to where it was requested last. */
 static json_t *fetch_status_from(const struct cli_site *site, bool all,
                                  char addresses[CLI_SITE_PATH_MAX])
 {
-    uint32_t node = 0;
     json_t *status;
 
     cli_site_addresses(site, true, addresses);
@@ -177,12 +188,7 @@ static json_t *fetch_status_from(const struct cli_site *site, bool all,
     if (status != NULL)
         return status;
     /* The settings may require TLS or credentials on the ports, but not on the admin socket. */
-    while (node < site->nodes && (site->removed[node] || cli_site_pid(site, node) == 0))
-        node++;
-    if (node == site->nodes)
-        return NULL;
-    cli_site_socket_path(site, node, addresses);
-    return status_at(addresses, all);
+    return find_socket(site, addresses) ? status_at(addresses, all) : NULL;
 }
 
 static json_t *fetch_status(const struct cli_site *site, bool all)
@@ -460,28 +466,43 @@ static int settle(struct cli_site *site, const struct arguments *arguments)
     return cli_site_save(site) == ERR_OK ? CLI_OK : fail();
 }
 
-/* The address is remembered, so each start repeats the warning. */
+/* Return the entry of a setting in an admin's status, or NULL. */
+static const json_t *find_setting(const json_t *status, const char *path)
+{
+    const json_t *setting;
+    size_t at;
+
+    json_array_foreach(json_object_get(json_object_get(status, "documents"), "settings"), at,
+                       setting)
+    {
+        if (strcmp(cli_json_string(setting, "path"), path) == 0)
+            return setting;
+    }
+    return NULL;
+}
+
+/* The address is remembered, so each start repeats the warning. It may also come from the stored
+ * settings, which override the option, or from settings.yaml. */
 static void warn_of_mqtt(const struct cli_site *site)
 {
-    json_t *status = site->mqtt_port != 0 ? fetch_status(site, false) : NULL;
-    const json_t *ignored = json_object_get(json_object_get(status, "documents"), "ignored");
-    const char *host = mqtt_host_of(site);
+    char path[CLI_SITE_PATH_MAX];
+    json_t *status = find_socket(site, path) ? status_at(path, false) : NULL;
+    const json_t *setting = find_setting(status, "mqtt.host");
+    const char *host = setting != NULL ? cli_json_string(setting, "value") : mqtt_host_of(site);
+    bool listens =
+        site->mqtt_port != 0 || cli_json_integer(json_object_get(status, "mqtt"), "port") != 0;
+    int size;
 
-    if (!text_starts_with(host, "127.") && strcmp(host, "::1") != 0)
+    host += *host == '"'; /* The value is YAML. */
+    size = (int)strcspn(host, "\"");
+    if (listens && !text_starts_with(host, "127.") && !(size == 3 && text_starts_with(host, "::1")))
         cli_error("local", 0,
-                  "warning: MQTT is open to the network at %s. Unless you set access.required, "
-                  "anyone who reaches it can write rows and fill the disk. To close it: millrace "
-                  "local down, then up --mqtt-host 127.0.0.1",
-                  host);
-    for (size_t at = 0; at < json_array_size(ignored); at++) {
-        const char *name = json_string_value(json_array_get(ignored, at));
-
-        if (name != NULL && (strcmp(name, "mqtt.host") == 0 || strcmp(name, "mqtt.port") == 0))
-            cli_error("local", 0,
-                      "warning: the stored %s overrides the option; to remove it: millrace config "
-                      "unset %s",
-                      name, name);
-    }
+                  "warning: MQTT is open to the network at %.*s. Unless you set access.required, "
+                  "anyone who reaches it can write rows and fill the disk. To close it: %s",
+                  size, host,
+                  strcmp(cli_json_string(setting, "source"), "stored") == 0
+                      ? "millrace config unset mqtt.host"
+                      : "millrace local down, then up --mqtt-host 127.0.0.1");
     json_decref(status);
 }
 

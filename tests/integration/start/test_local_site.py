@@ -4,7 +4,8 @@ import socket
 
 import pytest
 
-from harness import millrace, must, release_ports, reserve_ports
+from harness import millrace, must, release_ports, reserve_ports, wait_success
+from harness.mqtt import Client
 
 OTHER = "127.0.0.2"  # It reaches a port on 0.0.0.0, but not one on 127.0.0.1.
 
@@ -59,6 +60,14 @@ def test_stored_settings_need_no_socket_or_force_and_survive_a_restart(site):
     must(site.local("down"))
     must(site.local("up"))
     assert "plant" in must(site.run("config", "get", "mqtt.database"))
+    with Client(site.mqtt) as device:
+        assert device.publish("rooms/kitchen", '{"temp": 21.5}') == 0
+    assert "kitchen" in wait_success(lambda: site.run("query", "--db", "plant", "--table", "climate"))
+
+    must(site.run("config", "set", "mqtt.host=0.0.0.0"))
+    must(site.local("down"))
+    warning = site.local("up", "--mqtt-host", "127.0.0.1").stderr
+    assert is_open(site.mqtt) and "at 0.0.0.0. " in warning and "config unset mqtt.host" in warning
 
 
 def test_a_local_site_that_requires_tokens_still_obeys_its_user(site):
