@@ -17,7 +17,7 @@ import time
 import traceback
 import urllib.error
 
-from harness import BIN, output_of
+from harness import BIN, TIMEOUT, output_of
 
 BRIDGE, GATEWAY = "pods", "10.77.0.1"
 POLL_S, RESTART_S, SYNC_S = 0.25, 2, 2
@@ -40,6 +40,7 @@ class Kubelet:
     def __init__(self, api, folder):
         self.api, self.folder = api, folder
         self.down, self.pods, self.errors = set(), {}, []
+        self.newest = {}  # The latest Pod of each name.
         self.starts = []  # The name of a pod, for each process that was started.
         self.numbers = itertools.count(10)
         self.in_background(self.watch)
@@ -60,8 +61,16 @@ class Kubelet:
             for uid, pod in self.pods.items():
                 if "nodeName" in pod["spec"] and uid not in seen:
                     seen.add(uid)
-                    self.in_background(Pod(self, pod).run)
+                    self.newest[pod["metadata"]["name"]] = started = Pod(self, pod)
+                    self.in_background(started.run)
             time.sleep(POLL_S)
+
+    def exec(self, name, *command):
+        """As `kubectl exec`. Returns the output of a command that has to succeed."""
+        process = self.newest[name].execute(command, stdout=subprocess.PIPE, text=True)
+        output = process.communicate(timeout=TIMEOUT)[0]
+        assert process.returncode == 0, output
+        return output
 
     def log(self, name):
         """The file with the output of all pods that have had this name, or belong to this Job."""

@@ -116,11 +116,14 @@ class Ledger:
     def __init__(self, release):
         self.release, self.numbers = release, itertools.count(1)
         self.acknowledged, self.times = set(), []
+        self.pause = threading.Lock()  # No write is in flight while a test holds it.
 
     def write(self):
         numbers = list(itertools.islice(self.numbers, 8))
         lines = "".join(f"ledger,series={number % 16} n={number}i {1700000000 + number}\n" for number in numbers)
-        if self.release.request("/write?precision=s", lines)[0] == 204:
+        with self.pause:
+            status, _ = self.release.request("/write?precision=s", lines)
+        if status == 204:
             self.acknowledged.update(numbers)
             self.times.append(time.monotonic())
 

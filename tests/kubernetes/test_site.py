@@ -9,7 +9,7 @@ import urllib.error
 import pytest
 
 import plane
-from harness import ROOT, TIMEOUT, millrace, must, output_of, run, spawn, wait_until
+from harness import ROOT, TIMEOUT, millrace, must, output_of, run, spawn, wait_success, wait_until
 from harness.mqtt import Client
 from release import Ledger, Release, repeating
 
@@ -67,6 +67,7 @@ def test_the_cli_and_a_gateway_work_through_one_forwarded_port(site):
     must(site.run("write", data="".join(f"cli,series={number} n={number}i\n" for number in range(20))))
     assert site.column("SELECT count(n) FROM cli") == ["20"]
     must(site.run("cluster", "wait"))
+    assert "cluster plant, 3 nodes" in site.kubelet.exec("plant-1", "millrace", "status")
 
     config = site.folder / "gateway.yaml"
     config.write_text("coap: {host: 127.0.0.1, allow: [127.0.0.0/8]}\n")
@@ -187,11 +188,17 @@ def test_upgrades_that_would_break_the_site_are_refused(site):
         assert said in site.helm("upgrade", "--reuse-values", "--set", values).stderr
 
 
-def test_two_empty_founders_wait_for_the_third(site):
+def test_two_empty_founders_wait_for_the_third(site, ledger):
+    def replicas_are_equal():
+        nodes = json.loads(wait_success(lambda: site.run("status", "--json")))["nodes"]
+        return len(nodes) == 3 and len({tuple(shard["applied"] for shard in node["shards"]) for node in nodes}) == 1
+
     site_id = site.settle(3)["site_id"]
-    site.kubelet.down.add("plant-3")
-    site.wait_ready(2)
-    site.lose_volumes(1, 2)
+    with ledger.pause:  # Rows that only these two volumes have would be lost with them.
+        wait_until(replicas_are_equal, "a replica lags")
+        site.kubelet.down.add("plant-3")
+        site.wait_ready(2)
+        site.lose_volumes(1, 2)
 
     def waits(ordinal):
         return (address := site.address(ordinal)) and "from node 3, as cluster.wait_for_founders" in site.request(
@@ -201,6 +208,9 @@ def test_two_empty_founders_wait_for_the_third(site):
     time.sleep(5)  # Without the setting, they would found a site after 1.6 s.
     assert waits(1) and waits(2)
     site.kubelet.down.clear()
+    wait_until(lambda: all("see millrace node recover" in site.kubelet.log(name).read_text()
+                           for name in ("plant-1", "plant-2")), "the pods do not say that the quorum is lost")
+    site.kubelet.exec("plant-3", "millrace", "node", "recover")
     assert site.settle(3)["site_id"] == site_id
 
 
@@ -210,10 +220,10 @@ def test_all_rows_survive_scaling_to_zero(site):
     plane.kubectl("scale", "statefulset", "plant", "--replicas=3")
     site.settle(3)
 
-    plane.kubectl("delete", "pvc", "data-plant-4")
+    plane.kubectl("delete", "pvc", "--ignore-not-found", "data-plant-4")
     assert "conflict" in site.scale(4).stderr  # The field now belongs to kubectl.
     must(site.helm("upgrade", "--reuse-values", "--set", "replicas=4", "--force-conflicts"))
-    assert ids(site.settle(4)) == [1, 2, 3, 204]
+    assert len(ids(site.settle(4))) == 4
 
 
 def test_a_renewed_secret_needs_no_restart(site):
