@@ -150,12 +150,15 @@ tests:
       - {series: 'millrace_quota_used_ratio{job="millrace", site="ids", kind="series"}', values: '0x60 1x30'}
       - {series: 'millrace_setting_differs{job="millrace", site="steady", server="2"}', values: '_x60 1x30'}
       - {series: 'millrace_setting_differs{job="millrace", site="open", server="2"}', values: '1x90'}
+      - {series: 'millrace_documents_errors{job="millrace", site="steady"}', values: '0x85 1x5'}
+      - {series: 'millrace_documents_errors{job="millrace", site="stuck"}', values: '0x60 1x30'}
     promql_expr_test:
       - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
         eval_time: 90m
         exp_samples:
           - {labels: '{alertname="MillraceQuotaNear", site="ids"}', value: 1}
           - {labels: '{alertname="MillraceSettingsDiffer", site="open"}', value: 1}
+          - {labels: '{alertname="MillraceDocumentNotApplied", site="stuck"}', value: 1}
 
   - name: MQTT
     interval: 1m

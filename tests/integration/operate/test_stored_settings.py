@@ -218,3 +218,24 @@ def test_no_connected_node_serves_an_anonymous_request_once_access_is_required(m
             client.join()
     code, body = joiner.get(f"{QUERY}&p={admin}", joiner.http)
     assert not served and code == 200 and "12.5" in body and "salt" not in body
+
+
+def test_a_member_without_a_certificate_serves_nobody_once_tls_is_demanded(make_cluster, tmp_path):
+    pki = tls.Pki(tmp_path / "pki")
+    cluster = make_cluster(**SMALL)
+    first, second, third = cluster.nodes
+    for node in cluster.nodes:
+        pki.node(node.number)
+        node.configure(cluster.nodes, settings=tls.settings(pki, node, "accept"))
+    cluster.start()
+    store(first, "set", "tls.mode=demand", on=cluster.nodes)
+    must(second.run("write", "--db", "plant", data="recipe sugar=12.5\n"))
+    assert [node.get("/ping", node.http)[0] for node in cluster.nodes] == [403] * 3
+
+    assert third.stop() == 0
+    third.configure(cluster.nodes)
+    third.start()
+    wait_until(lambda: "has no certificate" in third.run("node", "status", "--json").stdout, third.tail)
+    assert third.get(QUERY, third.http)[0] == 503
+    store(first, "unset", "tls.mode", on=[first, second])
+    wait_until(lambda: "12.5" in third.get(QUERY, third.http)[1], third.tail)

@@ -140,6 +140,14 @@ groups:
           summary: "Similar {{ $labels.kind }} of site {{ $labels.site }} have reached or nearly reached their quota"
           action: "millrace status gives an example. Correct the device, or raise the quota. See 'Quotas' in the manual."
 
+      - alert: MillraceDocumentNotApplied
+        expr: millrace_documents_errors{job="millrace"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} of site {{ $labels.site }} cannot apply a stored setting or rule file"
+          action: "millrace status gives the cause and the remedy. millrace config undo reverts the last change."
+
       - alert: MillraceSettingsDiffer
         expr: max by (site, server, setting) (millrace_setting_differs{job="millrace"}) > 0
         for: 1h
