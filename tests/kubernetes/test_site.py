@@ -221,8 +221,7 @@ def test_all_rows_survive_scaling_to_zero(site):
     site.settle(3)
 
     plane.kubectl("delete", "pvc", "--ignore-not-found", "data-plant-4")
-    assert "conflict" in site.scale(4).stderr  # The field now belongs to kubectl.
-    must(site.helm("upgrade", "--reuse-values", "--set", "replicas=4", "--force-conflicts"))
+    must(site.scale(4))  # Helm can still change the field that kubectl has written.
     assert len(ids(site.settle(4))) == 4
 
 
