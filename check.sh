@@ -27,6 +27,7 @@
 #   cross        unit tests and a cluster on armhf, the codec on arm64 and riscv64 too; emulated
 #   clients      Debian's clients of InfluxDB, its Prometheus and Chromium use a site
 #   kubernetes   the Helm chart on a real control plane, which micromamba installs
+#   sql          the PostgreSQL extension: random queries, leaks, long pauses and failing nodes
 #
 # A stage that cannot run on this machine is skipped with a reason; with CI=true it fails.
 # The last line is "N passed, N failed"; the exit code is 0 only if none failed.
@@ -39,9 +40,9 @@ all="style lint unit stress fuzz sim integration long compilers package fleet-sh
 [ $# != 0 ] || set -- quick
 stages=
 for stage in "$@"; do
-    case " quick all rest $all fleet debian cross --cross clients kubernetes " in
+    case " quick all rest $all fleet debian cross --cross clients kubernetes sql " in
     *" $stage "*) ;;
-    *) echo "unknown stage $stage; choose from: quick all rest $all fleet debian cross clients kubernetes" >&2; exit 2 ;;
+    *) echo "unknown stage $stage; choose from: quick all rest $all fleet debian cross clients kubernetes sql" >&2; exit 2 ;;
     esac
     case $stage in all | rest) stage="$stage $all" ;; esac
     stages="$stages $stage"
@@ -291,6 +292,8 @@ if wanted clients && build release programs; then
     run clients-prometheus tests/clients/prometheus.py --seconds 60
     run clients-promql tests/clients/promql.py
 fi
+
+if wanted sql && build release programs; then run_pytest release sql tests/sql; fi
 
 if wanted kubernetes && can_isolate kubernetes; then
     if ! [ -x build/kubernetes/bin/helm ] && ! command -v micromamba >/dev/null; then

@@ -40,6 +40,7 @@ clang-tidy)
         -DMILLRACE_VERSION_TEXT='"0"' -DSIMD_TABLE=simd_kernels_scalar \
         -DGOLDEN_DIR='"golden"' -DTESTS_DIR='"tests"' \
         -isystem /usr/include/modbus $(pkg-config --cflags python3 | sed 's/-I/-isystem /g') \
+        -isystem "$(pg_config --includedir-server)" \
         -isystem /usr/share/include/llhttp # Where Debian 12 has that header.
     ;;
 *) echo "$linter: unknown" >&2; exit 2 ;;

@@ -31,7 +31,7 @@ struct bins {
     List *zones;    /* The pg_tz of buckets on a local clock. */
 };
 
-/** Evaluate the arguments of buckets, and add their boundaries. Returns false if they are unknown. */
+/** Evaluate the arguments of buckets, and add their boundaries if those are known. */
 bool bins_add(struct bins *bins, List *buckets, PlanState *scan);
 
 /** Return the greatest width that respects all boundaries in a range, or 0 if there are none. */

@@ -94,7 +94,7 @@ bool partial_parse(const struct scope *scope, const Aggref *call, struct output 
 
 /* ---- States ---- */
 
-/* The third element is the sum of squared deviations, which avg() does not use. It is NaN because
+/* The third element is the sum of squared deviations, which the mean does not use. It is NaN because
  * PostgreSQL reports an overflow if it becomes infinite, as it would after an infinite sum. */
 static Datum float_mean_state(const struct partial *partial)
 {
@@ -105,7 +105,7 @@ static Datum float_mean_state(const struct partial *partial)
                                            FLOAT8PASSBYVAL, TYPALIGN_DOUBLE));
 }
 
-/* sum() and avg() share this state, so it always has the count. It is what PostgreSQL's
+/* A sum and a mean share this state, so it always has the count. It is what PostgreSQL's
  * int8_avg_serialize or numeric_avg_serialize would write. */
 static Datum integer_sum_state(Oid type, const struct partial *partial)
 {

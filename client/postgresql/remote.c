@@ -48,7 +48,7 @@ struct remote *remote_new(Oid server, Oid user)
     return remote;
 }
 
-/* A failed cursor keeps its memory context until it is closed, so the client is freed here. */
+/* An error can be caught while the memory context lives on, so the client is released here. */
 static void pg_attribute_noreturn() fail(struct remote *remote, enum millrace_code code)
 {
     const char *message = pstrdup(millrace_last_error(NULL));

@@ -83,7 +83,7 @@ static struct binding bind_output(const struct rows *rows, const struct output *
     Oid type = column->kind == COLUMN_TIME ? INT8OID : column->type;
 
     if (rows->statement->is_aggregated && is_sum(output) && type != FLOAT8OID)
-        type = TEXTOID; /* exact_sum() returns digits. */
+        type = TEXTOID; /* An exact sum arrives as digits. */
     return (struct binding){.output = output,
                             .places = places,
                             .value = bind_place(rows, column, places.value, type),

@@ -10,7 +10,7 @@ case ${1:-} in
 # gcc finds dangling pointers and overflows only while it optimizes. clang warns before it generates code.
 compilers) script='
     tests/support/install_deps.sh build
-    apt-get -q -y install --no-install-recommends clang libpython3-dev
+    apt-get -q -y install --no-install-recommends clang libpython3-dev postgresql-server-dev-17
     cmake -G Ninja -B build/gcc -D WERROR=ON -D BUILD_TESTING=OFF -D CMAKE_BUILD_TYPE=RelWithDebInfo \
         -D CMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -DNDEBUG"
     ninja -C build/gcc -k 0 programs

@@ -32,6 +32,13 @@ install_kubernetes() {
         kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4 etcd coredns
 }
 
+# The server's headers come in a package for one major version, which is the distribution's own.
+case $(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release) in
+bookworm) postgresql=15 ;;
+noble) postgresql=16 ;;
+*) postgresql=17 ;;
+esac
+
 [ $# != 0 ] || set -- package test lint
 for purpose in "$@"; do
     case $purpose in
@@ -44,9 +51,11 @@ for purpose in "$@"; do
     # Only the earlier releases, which the upgrade tests build, use http-parser.
     test) more="clang clang-format libcriterion-dev python3-pytest python3-pytest-xdist
         curl git iproute2 libcoap3-bin libhttp-parser-dev man-db lld openssl tzdata
+        postgresql-$postgresql postgresql-server-dev-$postgresql python3-psycopg2
         libpython3-dev python3-numpy python3-pandas
         mosquitto mosquitto-clients python3-pymodbus python3-serial python3-serial-asyncio" ;;
-    lint) more="libpython3-dev ansible ansible-lint clang-tidy flake8 lintian mypy shellcheck systemd" ;;
+    lint) more="libpython3-dev ansible ansible-lint clang-tidy flake8 lintian mypy shellcheck systemd
+        postgresql-server-dev-$postgresql" ;;
     trees) more="git mmdebstrap" ;;
     debian) more="docker-compose git mmdebstrap qemu-user python3-yaml" ;;
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
