@@ -1,7 +1,9 @@
 #include "replication/link/link_book.h"
 
+#include <inttypes.h>
 #include <netdb.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,6 +32,7 @@ struct page {
     uint32_t news;
     uint64_t differs_until_ms; /* `difference` counts until then (clk_coarse_ms()). */
     struct link_difference difference;
+    char failure[ERR_DETAIL_MAX]; /* Of the last attempt to connect; "": there was none. */
 };
 
 struct link_book {
@@ -256,6 +259,27 @@ void link_book_reached(struct link_book *book, uint64_t server,
     if (difference != NULL)
         page->difference = *difference;
     unlock_page(page);
+}
+
+void link_book_attempted(struct link_book *book, const struct link_peer *peer, const char *why)
+{
+    struct page *page = lock_page(book, peer->server);
+
+    page->failure[0] = '\0';
+    if (why != NULL)
+        (void)snprintf(page->failure, sizeof page->failure,
+                       "no connection to node %" PRIu64 " at %s:%u: %.*s", peer->server, peer->host,
+                       peer->port, (int)(sizeof page->failure - sizeof peer->host - 64), why);
+    unlock_page(page);
+}
+
+bool link_book_failure(struct link_book *book, uint64_t server, char ret_text[ERR_DETAIL_MAX])
+{
+    struct page *page = lock_page(book, server);
+
+    memcpy(ret_text, page->failure, sizeof page->failure);
+    unlock_page(page);
+    return ret_text[0] != '\0';
 }
 
 bool link_book_differs(struct link_book *book, uint64_t server,

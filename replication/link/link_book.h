@@ -53,6 +53,10 @@ struct link_difference {
 bool link_book_differs(struct link_book *book, uint64_t server,
                        struct link_difference *ret_difference);
 
+/** Get the reason why the last attempt to connect to a peer has failed. Returns false if it has
+ * succeeded, or if there was none. */
+bool link_book_failure(struct link_book *book, uint64_t server, char ret_text[ERR_DETAIL_MAX]);
+
 /* ---- For link*.c ---------------------------------------------------------------------------- */
 
 /** The random ID of this incarnation, which is never 0. */
@@ -70,6 +74,8 @@ uint32_t link_book_news(struct link_book *book, uint64_t server);
 void link_book_reached(struct link_book *book, uint64_t server,
                        const struct sockaddr_storage *address,
                        const struct link_difference *difference);
+/** Record how an attempt to connect has ended. `why` is NULL if the link is up. */
+void link_book_attempted(struct link_book *book, const struct link_peer *peer, const char *why);
 /** Record a successful handshake of the peer, which has connected from this address. `start` is the
  * ID of its incarnation, or 0 if it has sent none. */
 void link_book_accepted(struct link_book *book, uint64_t server, uint64_t start,

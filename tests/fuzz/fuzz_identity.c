@@ -1,5 +1,6 @@
 /*
- * Certificates from anybody: an identity is a whole URI of ours, or there is none.
+ * Certificates from anybody: an identity is a whole URI of ours, or there is none. The
+ * input also goes to the decoders of a managed site's CA, its secrets and the requests about them.
  */
 #include <string.h>
 
@@ -7,6 +8,8 @@
 #include <openssl/x509.h>
 
 #include "client/common/net/identity.h"
+#include "client/common/net/site_ca.h"
+#include "client/common/protocol/ca_wire.h"
 #include "storage/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -24,11 +27,35 @@ static void check(const struct identity *identity)
     CHECK(identity->uri[identity->name_at - 1] == '/');
 }
 
+static void check_managed(struct slice input)
+{
+    static const struct site_key key;
+    struct ca_request request;
+    struct ca_response response;
+    struct site_ca_info info;
+    struct bytes out = {0};
+
+    if (site_key_decrypt(&key, slice_from_text(SITE_CA_DOCUMENT), input, &out) == ERR_OK)
+        CHECK(out.size + SITE_KEY_OVERHEAD == input.size);
+    bytes_clear(&out);
+    if (ca_wire_get_request(input, &request) == ERR_OK) {
+        ca_wire_put_request(&request, &out);
+        CHECK(slice_equal(bytes_slice(&out), input));
+    }
+    if (ca_wire_get_response(input, &response) == ERR_OK)
+        CHECK(response.pem.size < input.size);
+    if (site_ca_describe(input, &info) == ERR_OK)
+        CHECK(info.cross_count <= SITE_CA_CROSS_MAX);
+    bytes_fini(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct identity identity;
-    X509 *certificate = d2i_X509(NULL, &data, (long)size);
+    X509 *certificate;
 
+    check_managed((struct slice){(const char *)data, size});
+    certificate = d2i_X509(NULL, &data, (long)size);
     if (certificate != NULL && identity_of(certificate, &identity) == ERR_OK)
         check(&identity);
     if (certificate == NULL && identity_parse((const char *)data, size, &identity) == ERR_OK)

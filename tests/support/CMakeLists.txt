@@ -10,6 +10,10 @@ add_executable(message_writer message_writer.c)
 target_link_libraries(message_writer PRIVATE millrace_shared sanitizers warnings Threads::Threads)
 add_dependencies(programs message_writer)
 
+add_executable(found_driver found_driver.c)
+target_link_libraries(found_driver PRIVATE wire warnings)
+add_dependencies(programs found_driver)
+
 add_executable(target_driver target_driver.c)
 target_link_libraries(target_driver PRIVATE remote_http warnings)
 add_dependencies(programs target_driver)

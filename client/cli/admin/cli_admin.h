@@ -11,6 +11,7 @@
 int cli_status(int argc, char **argv);
 int cli_db(int argc, char **argv);
 int cli_cluster(int argc, char **argv);
+int cli_ca(int argc, char **argv);
 int cli_node(int argc, char **argv);
 int cli_role(int argc, char **argv);
 int cli_uplink(int argc, char **argv);

@@ -14,6 +14,7 @@ static const char usage[] =
     "millrace cluster invite [options]      let a machine join; see invite --help\n"
     "millrace cluster add ID HOST           add a node, or change its address or zone\n"
     "millrace cluster remove ID...          move the replicas off these nodes, then remove them\n"
+    "millrace cluster revoke ID             shut out a stolen node (see ca --help)\n"
     "millrace cluster set [options]         change the replication factor and how replicas move\n"
     "millrace cluster wait [options]        wait until all replicas are in place\n"
     "millrace cluster check [options]       check whether one node can be stopped safely\n"
@@ -35,16 +36,14 @@ static const char usage[] =
     "never\n"
     "  --balance on|off        set: even out replicas and leaders over nodes and zones\n"
     "  --move-rate SIZE        set: bytes per second that a node copies, or unlimited\n"
-    "  --timeout DURATION      wait: maximum time to wait (default: 2h)\n"
+    "  --timeout DURATION      wait, revoke: time limit (default: 2h, 10s)\n"
     "\n"
     "Start a new node with cluster.join: true and an empty data directory, before or after add.\n"
     "add, remove and set return at once and can be repeated; the replicas move in the background.\n"
     "add also cancels an unfinished remove. The ID of a removed node cannot be used again.\n"
     "A running member gets a new address only if its own cluster.nodes has that address.\n"
-    "\n"
     "A replica is deleted only after the replicas that stay have been verified and repaired.\n"
-    "Lowering --replicas asks for confirmation if standard input and standard error are "
-    "terminals.\n"
+    "On a terminal, lowering --replicas asks for confirmation.\n"
     "\n"
     "wait ends when no move is left and all running nodes are ready. It only warns of a node that\n"
     "is down, unless that node holds up a move or has no replica yet. Like the changes, wait\n"
@@ -144,6 +143,7 @@ static const struct verb {
     {"invite", .run = cli_invite_command},
     {"add", .run = cli_cluster_change_add},
     {"remove", .run = cli_cluster_change_remove},
+    {"revoke", .run = cli_ca_revoke},
     {"set", .run = cli_cluster_change_set},
     {"wait", .run = cli_cluster_wait},
     {"check", .run_connected = cli_cluster_check},
@@ -180,7 +180,7 @@ int cli_cluster_parse(const struct cli_option *options, int operands_max, int *a
         return code;
     if (*argc == 0)
         return cli_usage("cluster",
-                         "missing command: expected nodes, invite, add, remove, set, wait, "
+                         "missing command: expected nodes, invite, add, remove, revoke, set, wait, "
                          "check, finalize or confirm-clock");
     if (verb == NULL || strcmp((*argv)[0], verb->name) != 0)
         return cli_usage("cluster", "unknown command \"%s\"", (*argv)[0]);

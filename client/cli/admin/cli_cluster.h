@@ -2,6 +2,7 @@
  * cli_cluster.h - what the verbs of `millrace cluster` share.
  *
  *    cli_cluster.c          the help text, the choice of the verb, finalize and confirm-clock
+ *    cli_ca.c               revoke
  *    cli_cluster_change.c   add, remove and set
  *    cli_cluster_check.c    check
  *    cli_cluster_nodes.c    nodes
@@ -59,6 +60,8 @@ int cli_cluster_nodes_fetch(const char *command, struct millrace *m, json_t **re
 MUST_CHECK bool cli_cluster_nodes_print_moves(const json_t *moves);
 
 int cli_invite_command(int argc, char **argv);
+
+int cli_ca_revoke(int argc, char **argv);
 
 int cli_cluster_wait(int argc, char **argv);
 /** Wait until the site is settled and its nodes are ready. The caller owns the final `site`.

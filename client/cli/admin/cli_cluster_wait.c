@@ -111,6 +111,18 @@ static enum poll fetch_status(struct waiter *waiter, bool all, json_t **ret_stat
     return POLL_DONE;
 }
 
+/* A node that seems to be down may be running, behind a firewall or with another certificate. */
+static void add_peer_failure(struct waiter *waiter, const json_t *status)
+{
+    const json_t *failure = json_array_get(json_object_get(status, "peer_failures"), 0);
+    size_t used = strlen(waiter->reason);
+
+    if (failure != NULL)
+        (void)snprintf(waiter->reason + used, sizeof waiter->reason - used,
+                       "; node %" PRId64 " has %s", cli_json_integer(status, "server"),
+                       cli_json_string(failure, "detail"));
+}
+
 /* A node that was removed or is cut off hears of no meta leader, and would never learn more. */
 static enum poll take_site(struct waiter *waiter, const json_t *status)
 {
@@ -139,6 +151,8 @@ static enum poll check_settled(struct waiter *waiter)
 
     if (result == POLL_DONE)
         result = take_site(waiter, status);
+    if (result != POLL_DONE)
+        add_peer_failure(waiter, status);
     json_decref(status);
     return result;
 }

@@ -102,11 +102,23 @@ static void print_tls_problems(const json_t *node)
     }
 }
 
+static void print_peer_failures(const json_t *node)
+{
+    const json_t *failure;
+    size_t at;
+
+    json_array_foreach(json_object_get(node, "peer_failures"), at, failure)
+    {
+        puts(cli_json_string(failure, "detail"));
+    }
+}
+
 static void print(const json_t *node, bool json)
 {
-    static const char *const members[] = {
-        "server",    "name",    "state",       "ready_detail", "version", "level",  "speaks",
-        "caught_up", "cluster", "meta_leader", "nodes",        "tls",     "history"};
+    static const char *const members[] = {"server",  "name",         "state",  "ready_detail",
+                                          "version", "level",        "speaks", "caught_up",
+                                          "cluster", "meta_leader",  "nodes",  "tls",
+                                          "history", "peer_failures"};
     json_t *brief = json_object();
 
     if (json) {
@@ -126,6 +138,7 @@ static void print(const json_t *node, bool json)
                json_is_true(json_object_get(node, "caught_up")) ? "has all that others have"
                                                                 : "lacks what others have");
         print_tls_problems(node);
+        print_peer_failures(node);
     }
     json_decref(brief);
 }

@@ -40,6 +40,8 @@ static const char usage[] =
     "any\n"
     "nodes: each shard goes to one of them, and the site then copies it to the others.\n"
     "\n"
+    "Restore a managed site onto one node, then run millrace init there, and join the others.\n"
+    "\n"
     "The third form brings back shards of which no replica survived millrace node recover. "
     "DATA_DIR\n"
     "is that of the node that millrace status names, which must be stopped.\n"
@@ -229,6 +231,22 @@ static const char *find_fixed_settings(const struct restore *restore)
     return restore->parts[at].dir;
 }
 
+/* Nodes without keys could not connect, and only a site of one node can make new ones. */
+static enum err check_managed(const struct restore *restore)
+{
+    for (uint32_t i = 0; i < restore->part_count; i++) {
+        const struct site_map *map = &restore->parts[i].map;
+
+        if (site_map_has_keys(map) &&
+            (restore->nodes.count > 0 ? restore->nodes.count : map->node_count) > 1)
+            return err_set(ERR_INVALID,
+                           "a backup of a managed site has no keys: restore it onto one node, with "
+                           "--nodes %" PRIu64 ", run millrace init there, and join the others",
+                           restore->node);
+    }
+    return ERR_OK;
+}
+
 static enum err restore_site(struct restore *restore)
 {
     bool shares = restore->nodes.count > 0;
@@ -236,7 +254,9 @@ static enum err restore_site(struct restore *restore)
     enum err err;
 
     restore->copy.group_count = restore->parts[0].group_count;
-    err = shares ? choose_share(restore) : choose_all(restore);
+    err = check_managed(restore);
+    if (err == ERR_OK)
+        err = shares ? choose_share(restore) : choose_all(restore);
     if (err == ERR_OK)
         err = cli_target_begin(restore->to, &target);
     if (err != ERR_OK)

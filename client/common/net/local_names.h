@@ -10,8 +10,8 @@
 
 enum { LOCAL_NAMES_ADDRESSES_MAX = 32 };
 
-/** Append those of loopback, the host name, and the first addresses of the interfaces, each with a
- * comma after it. What the system does not reveal is left out. */
+/** Append those of loopback, the host name, and the first IPv4 addresses of the interfaces, each
+ * with a comma after it. What the system does not reveal is left out. */
 void local_names_put(struct bytes *out);
 
 #endif

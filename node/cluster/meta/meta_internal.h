@@ -149,7 +149,8 @@ void meta_change_site(struct meta *meta, struct order_request *request);
 void meta_site_tick(struct meta *meta, uint64_t now_ms);
 /** Whether the leader may propose a changed map now. ERR_BUSY, ERR_VERSION. */
 MUST_CHECK enum err meta_site_can_change(const struct meta *meta);
-/** As meta_service_edit_map(), after meta_site_can_change(). */
+/** As meta_service_revoke() and meta_service_edit_map(), after meta_site_can_change(). */
+MUST_CHECK enum err meta_site_revoke(struct meta *meta, uint64_t id, struct site_map *ret_map);
 MUST_CHECK enum err meta_site_edit(struct meta *meta, const struct site_change *change,
                                    struct site_map *ret_map, struct site_outcome *ret_outcome);
 /** Replace the map with the next one, which an entry holds. */

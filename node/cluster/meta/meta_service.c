@@ -86,6 +86,13 @@ enum err meta_service_edit_map(struct meta *meta, const struct site_change *chan
     return err == ERR_OK ? meta_site_edit(meta, change, ret_map, ret_outcome) : err;
 }
 
+enum err meta_service_revoke(struct meta *meta, uint64_t id, struct site_map *ret_map)
+{
+    enum err err = meta_site_can_change(meta);
+
+    return err == ERR_OK ? meta_site_revoke(meta, id, ret_map) : err;
+}
+
 /* ---- Entries ------------------------------------------------------------------------------- */
 
 static void put_piece(struct bytes *piece, struct bytes *out)

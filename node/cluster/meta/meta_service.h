@@ -59,6 +59,9 @@ MUST_CHECK enum err meta_service_edit_map(struct meta *meta, const struct site_c
                                           struct site_map *ret_map,
                                           struct site_outcome *ret_outcome);
 
+/** Likewise for site_edit_revoke(). */
+MUST_CHECK enum err meta_service_revoke(struct meta *meta, uint64_t id, struct site_map *ret_map);
+
 /** Respond without a change, once a quorum has confirmed that this node leads. ERR_NO_MEMORY. */
 MUST_CHECK enum err meta_service_confirm(struct meta *meta, struct order_request *request);
 

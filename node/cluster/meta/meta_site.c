@@ -155,6 +155,19 @@ enum err meta_site_edit(struct meta *meta, const struct site_change *change,
     return err;
 }
 
+enum err meta_site_revoke(struct meta *meta, uint64_t id, struct site_map *ret_map)
+{
+    struct planner_facts facts;
+    enum err err;
+
+    *ret_map = meta->state.site;
+    reports_facts(&node_of(meta)->reports, ret_map, worker_now_ms(), &facts);
+    err = site_edit_revoke(ret_map, facts.down, id);
+    if (err == ERR_LIMIT && awaits_reports(meta, &facts))
+        return err_set(ERR_BUSY, "not all nodes have reported to the meta leader yet; retry");
+    return err;
+}
+
 /* Sets the request's wait_index if the change was proposed. */
 static enum err change_map(struct meta *meta, const struct site_change *change,
                            struct order_request *request)

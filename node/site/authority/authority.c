@@ -13,6 +13,11 @@
 
 enum { REFRESH_MS = 5000, LINE_MS = 60000 };
 
+static enum err not_managed(const char *what)
+{
+    return err_set(ERR_INVALID, "only a site that millrace init has set up has %s", what);
+}
+
 /* ---- Documents ----------------------------------------------------------------------------- */
 
 static const struct documents *documents_of(const struct node *node)
@@ -112,6 +117,12 @@ static void refresh(struct authority *authority)
 static void changed(struct meta_service *service)
 {
     refresh(CONTAINER_OF(service, struct authority, service));
+}
+
+static enum err serve(struct meta_service *service, const struct service_call *call,
+                      struct order_request *request)
+{
+    return authority_service_serve(CONTAINER_OF(service, struct authority, service), call, request);
 }
 
 /* ---- Start and stop ------------------------------------------------------------------------ */
@@ -222,12 +233,22 @@ enum err authority_take_first_map(struct node *node)
     return ERR_OK;
 }
 
-/* A backup may have the CA only in its log, which is applied after the start. */
+/* The service of a node that is not managed. A process runs one node at a time. */
 static struct {
     struct meta_service service;
     struct node *node;
 } guard;
 
+static enum err refuse(struct meta_service *service, const struct service_call *call,
+                       struct order_request *request)
+{
+    (void)service;
+    (void)call;
+    (void)request;
+    return not_managed("its own CA, and keys to revoke");
+}
+
+/* A backup may have the CA only in its log, which is applied after the start. */
 static void stop_if_managed(struct meta_service *service)
 {
     (void)service;
@@ -244,13 +265,15 @@ enum err authority_start(struct node *node)
 
     if (authority == NULL) {
         guard.node = node;
-        guard.service.changed = stop_if_managed;
+        guard.service =
+            (struct meta_service){.frame = FRAME_CA, .serve = refuse, .changed = stop_if_managed};
         meta_service_add(node->meta, &guard.service);
         return find_ca(node) == NULL ? ERR_OK : unmanaged_error(node, false);
     }
     if (authority_found_start(authority) != ERR_OK)
         return ERR_INVALID;
-    authority->service = (struct meta_service){.changed = changed};
+    authority->service =
+        (struct meta_service){.frame = FRAME_CA, .serve = serve, .changed = changed};
     meta_service_add(node->meta, &authority->service);
     refresh(authority);
     return ERR_OK;
@@ -261,6 +284,7 @@ static void tick(struct part *part, uint64_t now_ms)
     struct authority *authority = CONTAINER_OF(part, struct authority, part);
 
     authority_found_tick(authority);
+    authority_service_tick(authority, now_ms);
     if (now_ms >= authority->refresh_ms)
         refresh(authority);
 }
@@ -339,11 +363,6 @@ bool authority_has_lost_key(const struct node *node)
 }
 
 /* ---- The site ------------------------------------------------------------------------------ */
-
-static enum err not_managed(const char *what)
-{
-    return err_set(ERR_INVALID, "only a site that millrace init has set up has %s", what);
-}
 
 const struct site_key *authority_site_key(const struct node *node)
 {

@@ -14,7 +14,6 @@
 #include "node/site/authority/authority_internal.h"
 #include "storage/base/log_line.h"
 
-#define UPLINKS        "uplinks/"
 #define UPLINK_SECRETS DOCUMENT_SECRETS "uplink-"
 
 void authority_found_update(struct authority *authority)
@@ -88,7 +87,7 @@ static enum err found(struct authority *authority)
 
     put_own_node(authority, &map);
     authority_drop_all(&edits, authority, AUTHORITY_INVITATIONS);
-    authority_drop_all(&edits, authority, UPLINKS);
+    authority_drop_all(&edits, authority, AUTHORITY_UPLINKS);
     if (err == ERR_OK)
         err = authority_commit(authority, &edits, (struct meta_change){.map = &map}, NULL);
     else

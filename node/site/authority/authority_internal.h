@@ -4,6 +4,7 @@
  *    authority.c               start and stop, and what other modules read
  *    authority_certificate.c   signs the node's certificates
  *    authority_found.c         makes the site a managed one
+ *    authority_service.c       rotates the CA, and revokes nodes
  *
  * Thread   Worker 0, or the main thread while it does not run, unless a member says otherwise.
  */
@@ -17,6 +18,7 @@
 #include "node/site/authority/authority.h"
 
 #define AUTHORITY_INVITATIONS DOCUMENT_SITE "invitation-"
+#define AUTHORITY_UPLINKS     "uplinks/"
 
 struct authority {
     struct node *node;
@@ -32,7 +34,8 @@ struct authority {
     bool is_founding;             /* keys/founder exists, and the site does not have our key yet. */
     bool has_founder_file;        /* It exists, and no job has been started to remove it. */
     struct err_note cannot_found; /* Why the last attempt has failed for good. */
-    uint64_t exposed_ms;          /* Since when the CA is known to be exposed; 0: it is not. */
+    /* The last change that has marked the CA as exposed, and when this node noticed it. */
+    uint64_t exposed_version, exposed_ms;
 
     pthread_mutex_t lock;     /* Guards the rest, which any thread reads. */
     struct buf *ca;           /* Owned. The record in use; NULL: there is none. */
@@ -68,5 +71,12 @@ MUST_CHECK enum err authority_found_start(struct authority *authority);
 void authority_found_update(struct authority *authority);
 /** Take the next step of the founding, if there is one. */
 void authority_found_tick(struct authority *authority);
+
+/** As meta_service.serve(), for FRAME_CA. */
+MUST_CHECK enum err authority_service_serve(struct authority *authority,
+                                            const struct service_call *call,
+                                            struct order_request *request);
+/** On the leader, replace the CA after a revocation. */
+void authority_service_tick(struct authority *authority, uint64_t now_ms);
 
 #endif

@@ -52,8 +52,33 @@ Test(site_map, the_golden_file_is_read_and_written_and_no_prefix_of_it_is_read)
     cr_assert_arr_eq(bytes.data + size, golden, size);
     for (size_t cut = 0; cut < size; cut++)
         cr_assert_eq(site_map_decode(golden, cut, &back), ERR_CORRUPT);
-    golden[0]++;
+    golden[0] = SITE_MAP_FORMAT_KEYS + 1;
     cr_assert_eq(site_map_decode(golden, size, &back), ERR_VERSION);
+    bytes_fini(&bytes);
+    free(golden);
+}
+
+Test(site_map, the_golden_file_with_keys_is_read_and_written_and_no_prefix_of_it_is_read)
+{
+    uint8_t former[SITE_NODE_KEY_SIZE];
+    struct bytes bytes = {0};
+    uint8_t *golden;
+    size_t size;
+
+    for (uint32_t at = 0; at < map.node_count; at++)
+        memset(map.nodes[at].key, (int)at + 1, SITE_NODE_KEY_SIZE);
+    memcpy(former, map.nodes[0].key, sizeof former);
+    site_map_drop_key(&map, 0);
+    site_map_encode(&map, &bytes);
+    cr_assert_eq(disk_read_all(disk_system(), GOLDEN_DIR "/site_map_v2.bin", 4096, &golden, &size),
+                 ERR_OK);
+    cr_assert_eq(bytes.size, size);
+    cr_assert_arr_eq(bytes.data, golden, size);
+    for (size_t cut = 0; cut < size; cut++)
+        cr_assert_eq(site_map_decode(golden, cut, &back), ERR_CORRUPT);
+    cr_assert_eq(site_map_decode(golden, size, &back), ERR_OK);
+    cr_assert(site_map_had_key(&back, former) && !site_map_node_has_key(&back.nodes[0]));
+    cr_assert_arr_eq(back.nodes[1].key, map.nodes[1].key, SITE_NODE_KEY_SIZE);
     bytes_fini(&bytes);
     free(golden);
 }
@@ -66,8 +91,9 @@ Test(site_map, the_largest_map_fits)
         node->id = 100 + map.node_count;
         memset(node->host, 'h', sizeof node->host - 1);
         memset(node->zone, 'z', sizeof node->zone - 1);
+        memset(node->key, (int)node->id, sizeof node->key);
     }
-    map.retired_count = SITE_RETIRED_MAX;
+    map.retired_count = map.former_key_count = SITE_RETIRED_MAX;
     for (map.group_count = 0; map.group_count < SITE_GROUPS_MAX; map.group_count++)
         map.groups[map.group_count] = (struct site_group){.target = UINT32_MAX, .leader = 31};
     cr_assert_eq(round_trip(), ERR_OK);

@@ -197,3 +197,49 @@ Test(site_edit, a_running_member_gets_only_the_address_that_it_gives_itself)
     facts.down = site_bit(2);
     cr_assert_eq(add_at(3, "10.0.0.9", 0), ERR_OK);
 }
+
+/* ---- Managed sites ------------------------------------------------------------------------- */
+
+static void found_managed(uint32_t count)
+{
+    found(count, 4);
+    for (uint32_t at = 0; at < count; at++)
+        map.nodes[at].key[0] = (uint8_t)(at + 1);
+}
+
+static enum err add_with_key(uint64_t id, uint8_t key)
+{
+    struct site_change change = {.verb = SITE_ADD, .node = {.id = id, .key = {key}}};
+
+    (void)snprintf(change.node.host, SITE_HOST_MAX, "10.0.1.%u", (unsigned)id);
+    return apply(change);
+}
+
+Test(site_edit, a_managed_site_takes_only_keys_that_it_never_had)
+{
+    found_managed(3);
+    EXPECT_REFUSED(add_with_key(4, 0), ERR_INVALID, "cluster invite");
+    EXPECT_REFUSED(add_with_key(4, 2), ERR_INVALID, "is or was that of a member");
+    EXPECT_REFUSED(add_with_key(3, 9), ERR_INVALID, "cannot be replaced");
+    facts.down = site_bit(2);
+    for (int turn = 0; turn < 2; turn++) {
+        cr_assert_eq(add_with_key(3, 9), ERR_OK);
+        cr_assert_eq(outcome.changed, turn == 0);
+    }
+    EXPECT_REFUSED(add_with_key(4, 3), ERR_INVALID, "is or was that of a member");
+    cr_assert_eq(add_with_key(3, 0), ERR_OK);
+    cr_assert_eq(map.nodes[2].key[0], 9, "a change of address keeps the key");
+}
+
+Test(site_edit, a_revoked_node_leaves_unless_the_others_lack_a_quorum)
+{
+    found_managed(3);
+    EXPECT_REFUSED(site_edit_revoke(&map, 0, 7), ERR_NOT_FOUND, "no node 7");
+    EXPECT_REFUSED(site_edit_revoke(&map, site_bit(0), 3), ERR_LIMIT, "recover --lost 3");
+    cr_assert_eq(site_edit_revoke(&map, site_bit(2), 3), ERR_OK);
+    facts.down = site_bit(2);
+    EXPECT_REFUSED(add_with_key(3, 0), ERR_INVALID, "has no key for node 3");
+    EXPECT_REFUSED(add_with_key(3, 3), ERR_INVALID, "is or was that of a member");
+    (void)settle();
+    cr_assert(site_map_is_retired(&map, 3));
+}

@@ -1,0 +1,243 @@
+/*
+ * cli_ca.c - `millrace ca` and `millrace cluster revoke`: the CA of a managed site, and what to do
+ * about a stolen node.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/admin/cli_admin.h"
+#include "client/cli/admin/cli_cluster.h"
+#include "client/lib/client_ca.h"
+#include "storage/base/clk.h"
+
+static const char usage[] =
+    "millrace ca show [options]     print the certificate of a managed site's CA, as PEM\n"
+    "millrace ca rotate [options]   replace the CA, and cancel all invitations\n"
+    "\n" CLI_SITE_HELP
+    "  --yes                   rotate: even if clients of the oldest CA can no longer connect\n"
+    "  --json                  print the result as a JSON object\n"
+    "\n"
+    "The old CA signs the new one, so a client keeps working for three rotations after the CA "
+    "that\n"
+    "it trusts. It also still trusts whoever has the key of that CA, until it gets the new one.\n"
+    "Every node can sign for any name, so never add this CA to the trust store of a system.\n"
+    "\n"
+    "For a stolen node, run millrace cluster revoke ID. It drops the node's key and its gateway's\n"
+    "client, and rotates the CA. It exits with 1 until every other node has applied that.\n"
+    "\n"
+    "Examples\n"
+    "  sudo millrace ca show > plant-7.crt\n"
+    "  sudo millrace ca rotate\n"
+    "\n" CLI_EXIT_HELP;
+
+#define RENEW_CLIENTS \
+    "give all clients the new CA (millrace ca show), and run sudo millrace join on each node"
+
+enum { POLL_MS = 100, REVOKE_WAIT_S = 10 };
+
+/* Send a request. The response borrows from `buffer`. Returns an exit code. */
+static int call(const char *command, struct millrace *m, const struct ca_request *request,
+                struct bytes *buffer, struct ca_response *ret_response)
+{
+    enum err err = client_ca_call(m, request, buffer, ret_response);
+
+    if (err == ERR_OK)
+        return CLI_OK;
+    return cli_error(command,
+                     err == ERR_UNAVAILABLE || err == ERR_TIMEOUT ? CLI_UNREACHABLE : CLI_FAILED,
+                     "%s", err_detail());
+}
+
+/* Print `json`, which is taken over, with the members that describe the CA. */
+static int print_json(const char *command, json_t *json, const struct ca_response *response)
+{
+    char pin[2 * CA_PIN_SIZE + 1];
+    bool is_complete;
+
+    for (size_t i = 0; i < CA_PIN_SIZE; i++)
+        (void)snprintf(pin + 2 * i, 3, "%02x", response->pin[i]);
+    is_complete =
+        json_object_update_new(json, json_pack("{s:s, s:i, s:s%}", "pin", pin, "cross_certificates",
+                                               (int)response->cross_count, "certificate",
+                                               response->pem.data, response->pem.size)) == 0 &&
+        json_dumpf(json, stdout, 0) == 0 && putchar('\n') != EOF;
+    json_decref(json);
+    return is_complete ? CLI_OK : cli_error(command, CLI_FAILED, "cannot print the result");
+}
+
+/* ---- millrace ca --------------------------------------------------------------------------- */
+
+static int confirm_drop(void)
+{
+    static const char problem[] = "clients that trust only the CA of three rotations ago could no "
+                                  "longer connect";
+    char reply[8] = "";
+
+    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+        return cli_error("ca", CLI_FAILED, "%s; give them the present CA, then pass --yes",
+                         problem);
+    fprintf(stderr, "After this, %s. Rotate the CA? [y/N] ", problem);
+    if (fgets(reply, sizeof reply, stdin) != NULL && (reply[0] == 'y' || reply[0] == 'Y'))
+        return CLI_OK;
+    return cli_error("ca", CLI_FAILED, "nothing was changed");
+}
+
+static int run_ca(struct millrace *m, bool rotates, bool yes, bool json)
+{
+    struct ca_request request = {.op = CA_SHOW};
+    struct ca_response response;
+    struct bytes buffer = {0};
+    int code = call("ca", m, &request, &buffer, &response);
+
+    if (code == CLI_OK && rotates && response.cross_count >= CA_CROSS_MAX && !yes)
+        code = confirm_drop();
+    if (code == CLI_OK && rotates) {
+        request.op = CA_ROTATE;
+        memcpy(request.pin, response.pin, sizeof request.pin);
+        code = call("ca", m, &request, &buffer, &response);
+    }
+    if (code == CLI_OK && json)
+        code = print_json("ca", json_object(), &response);
+    else if (code == CLI_OK && rotates)
+        puts("The site has a new CA, and all invitations are canceled. Clients keep working.\n"
+             "To end their trust in the old CA, " RENEW_CLIENTS ".");
+    else if (code == CLI_OK)
+        printf("%.*s", (int)response.pem.size, response.pem.data);
+    bytes_fini(&buffer);
+    return code;
+}
+
+int cli_ca(int argc, char **argv)
+{
+    struct cli_cluster_common common = {0};
+    bool yes = false;
+    const struct cli_option options[] = {CLI_CLUSTER_OPTIONS(&common), {"yes", .flag = &yes}, {0}};
+    struct millrace *m;
+    int code = cli_option_parse("ca", usage, options, &argc, &argv);
+
+    if (code != CLI_OK)
+        return code;
+    if (argc != 1 || (strcmp(argv[0], "show") != 0 && strcmp(argv[0], "rotate") != 0))
+        return cli_usage("ca", "expected show or rotate");
+    code = cli_open("ca", &common.connect, &m);
+    if (code != CLI_OK)
+        return code;
+    code = run_ca(m, strcmp(argv[0], "rotate") == 0, yes, common.json);
+    millrace_close(m);
+    return code;
+}
+
+/* ---- millrace cluster revoke --------------------------------------------------------------- */
+
+static const struct {
+    const char *member, *advice;
+} lists[CA_LISTS] = {
+    [CA_UNHEARD] = {"unheard", NULL},
+    [CA_NODES] = {"nodes", "Check that these nodes are yours"},
+    [CA_ADMINS] = {"admins", "Check that these admins are yours, and renew their tokens"},
+    [CA_SECRETS] = {"secrets", "Change these secrets, at their source and here"},
+    [CA_UPLINKS] = {"uplinks", "Invite these uplinks again, with --replace"},
+};
+
+static json_t *list_json(struct slice rest)
+{
+    json_t *names = json_array();
+
+    while (rest.size > 0) {
+        const char *comma = memmem(rest.data, rest.size, ", ", 2);
+        size_t size = comma == NULL ? rest.size : (size_t)(comma - rest.data);
+        size_t skipped = comma == NULL ? size : size + 2;
+
+        (void)json_array_append_new(names, json_stringn(rest.data, size));
+        rest = (struct slice){rest.data + skipped, rest.size - skipped};
+    }
+    return names;
+}
+
+static int print_revoked(uint64_t node, const struct ca_response *response, bool json)
+{
+    if (json) {
+        json_t *result =
+            json_pack("{s:I, s:b}", "revoked", (json_int_t)node, "rotated", !response->is_exposed);
+
+        for (enum ca_list list = 0; list < CA_LISTS; list++)
+            (void)json_object_set_new(result, lists[list].member, list_json(response->lists[list]));
+        return print_json("cluster", result, response);
+    }
+    printf("Node %" PRIu64 " is revoked, and all invitations are canceled.%s\n"
+           "Its machine has the rows and the secrets, and until now could act as an admin.\n",
+           node, response->is_exposed ? "" : " The site has a new CA.");
+    for (enum ca_list list = CA_NODES; list < CA_LISTS; list++)
+        if (response->lists[list].size > 0)
+            printf("%s: %.*s\n", lists[list].advice, (int)response->lists[list].size,
+                   response->lists[list].data);
+    puts("It can pose as the site to clients that trust an old CA, and collect their tokens.\n"
+         "So " RENEW_CLIENTS ".");
+    if (response->cross_count >= CA_CROSS_MAX)
+        puts(
+            "Clients that trust only a CA of more than three rotations ago can no longer connect.");
+    return CLI_OK;
+}
+
+static int check_complete(const struct ca_response *response)
+{
+    struct slice unheard = response->lists[CA_UNHEARD];
+
+    if (unheard.size > 0)
+        return cli_error("cluster", CLI_FAILED,
+                         "these nodes have not applied the revocation, so the revoked machine can "
+                         "still corrupt them: %.*s. Replace them, or keep them from it until they "
+                         "have caught up; then run this command again",
+                         (int)unheard.size, unheard.data);
+    if (response->is_exposed)
+        return cli_error("cluster", CLI_FAILED,
+                         "the site has not replaced its CA yet; run this command again");
+    return CLI_OK;
+}
+
+static int revoke_node(struct millrace *m, uint64_t node, int64_t wait_ns, bool json)
+{
+    const struct ca_request request = {.op = CA_REVOKE, .node = node};
+    uint64_t end_ns = clk_now_ns() + (uint64_t)wait_ns;
+    struct ca_response response;
+    struct bytes buffer = {0};
+    int code = call("cluster", m, &request, &buffer, &response);
+
+    while (code == CLI_OK && (response.is_exposed || response.lists[CA_UNHEARD].size > 0) &&
+           clk_now_ns() < end_ns) {
+        cli_sleep_ms(POLL_MS);
+        code = call("cluster", m, &request, &buffer, &response);
+    }
+    if (code == CLI_OK)
+        code = print_revoked(node, &response, json);
+    if (code == CLI_OK)
+        code = check_complete(&response);
+    bytes_fini(&buffer);
+    return code;
+}
+
+int cli_ca_revoke(int argc, char **argv)
+{
+    struct cli_cluster_common common = {0};
+    int64_t wait_ns = REVOKE_WAIT_S * NS_PER_S;
+    const struct cli_option options[] = {
+        CLI_CLUSTER_OPTIONS(&common),
+        {"timeout", .duration_ns = &wait_ns, .complaint = "expected a duration such as 10s"},
+        {0}};
+    struct millrace *m;
+    uint64_t node;
+    int code = cli_cluster_parse(options, 1, &argc, &argv);
+
+    if (code != CLI_OK)
+        return code;
+    if (argc != 1 || !cli_number(argv[0], 1, UINT16_MAX, &node))
+        return cli_usage("cluster", "revoke expects the ID of a node");
+    code = cli_open("cluster", &common.connect, &m);
+    if (code != CLI_OK)
+        return code;
+    code = revoke_node(m, node, wait_ns, common.json);
+    millrace_close(m);
+    return code;
+}
