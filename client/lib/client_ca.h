@@ -9,7 +9,7 @@
 #include "client/common/protocol/ca_wire.h"
 #include "client/millrace.h"
 
-/** The response borrows from `buffer`, whose contents are replaced. Errors are those of the site. */
+/** The response borrows from `buffer`, whose contents are replaced. Errors are the site's. */
 MUST_CHECK enum err client_ca_call(struct millrace *m, const struct ca_request *request,
                                    struct bytes *buffer, struct ca_response *ret_response);
 

@@ -21,7 +21,7 @@ class ManagedSite(Cluster):
         self.move_configuration(self.nodes[0])
 
     def move_configuration(self, node):
-        node.config = self.dir / f"etc{node.number}" / "millraced.yaml"
+        node.config = self.dir / f"etc{node.number}-{node.native}" / "millraced.yaml"
         node.config.parent.mkdir(exist_ok=True)
         node.configure([node])
 
@@ -82,7 +82,7 @@ class ManagedSite(Cluster):
 
     def new_token(self, name, role="admin"):
         self.admin("role", "set", name, role)
-        return self.admin("token", "create", name).strip()
+        return self.admin("token", "add", name).strip()
 
 
 def node_status(node):
@@ -91,7 +91,7 @@ def node_status(node):
 
 
 def wait_serving(node):
-    wait_until(lambda: node_status(node).get("state") == "ready", node.tail, pause_max=COMMAND_PAUSE)
+    wait_until(lambda: node_status(node).get("state") == "serving", node.tail, pause_max=COMMAND_PAUSE)
 
 
 def strict_context(ca):

@@ -13,6 +13,7 @@
 #include "node/cluster/membership/placement.h"
 #include "node/cluster/repair/scrub.h"
 #include "node/cluster/repair/state/rejoin.h"
+#include "node/site/authority/authority.h"
 #include "node/worker/memory.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
@@ -269,6 +270,8 @@ static enum err check_ready(const struct node *node)
         return err_set(ERR_UNAVAILABLE, "the node is shutting down");
     if (live_settings_check_available(node) != ERR_OK)
         return ERR_UNAVAILABLE;
+    if (authority_check_ready(node) != ERR_OK)
+        return ERR_UNAVAILABLE;
     if (log_writer_is_short(node->writer))
         return err_set(ERR_DISK_FULL, "the log disk is full");
     if (trust_refused(node, false) >
@@ -308,7 +311,7 @@ enum err status_ready(const struct node *node)
     if (why.code == ERR_OK)
         return ERR_OK;
     /* The likely cause comes first, since a long message is truncated. */
-    if (why.code == ERR_UNAVAILABLE && status_tls_has_problem(node))
+    if (why.code == ERR_UNAVAILABLE && !node->options.tls.managed && status_tls_has_problem(node))
         return err_set(why.code, "%s; %s", err_detail(), why.detail);
     return err_restore(&why);
 }

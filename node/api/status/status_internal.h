@@ -48,6 +48,8 @@ struct status_written status_written(void);
 
 /** The TLS mode, our certificate, the time used and all problems. The caller owns the result. */
 json_t *status_tls_json(const struct worker *worker);
+/** Why the last attempts to connect to other nodes have failed, with or without TLS. */
+json_t *status_tls_peer_failures(const struct node *node);
 /** Append the same as metrics. A node without a certificate has none. */
 void status_tls_metrics(const struct node *node, struct bytes *out);
 

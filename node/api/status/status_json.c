@@ -409,6 +409,7 @@ static json_t *node_json(struct worker *worker, const struct site_view *view)
     (void)json_object_set_new(root, "disk", disk_json(node));
     (void)json_object_set_new(root, "write_budget", write_budget_json(node));
     (void)json_object_set_new(root, "tls", status_tls_json(worker));
+    (void)json_object_set_new(root, "peer_failures", status_tls_peer_failures(node));
     (void)json_object_set_new(root, "nodes", nodes_json(worker));
     (void)json_object_set_new(root, "shards", shards);
     (void)json_object_set_new(root, "site", view == NULL ? json_null() : status_site_json(view));

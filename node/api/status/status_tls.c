@@ -3,7 +3,7 @@
  *
  * The problems, most urgent first: our own certificate is outside its validity period; a connection
  * to a peer fails over a validity period (client/common/net/tls_peers.h); changed files are not in
- * use.
+ * use. A managed node has none of those, but may lack the site's CA or that of its clients.
  *
  * Thread   Any, between keys_open() and keys_close().
  */
@@ -14,10 +14,13 @@
 #include "client/common/net/tls.h"
 #include "client/common/net/tls_peers.h"
 #include "node/api/status/status_internal.h"
+#include "node/site/authority/authority.h"
+#include "replication/link/link_book.h"
 #include "storage/base/metric.h"
 #include "storage/text/encoding.h"
 
 #define RELOAD_FAILED "reload_failed"
+#define MANAGED       "managed"
 
 struct problems {
     uint32_t count;
@@ -25,7 +28,7 @@ struct problems {
         uint64_t node; /* The owner of the certificate, or the node that rejects ours. */
         const char *reason;
         char detail[ERR_DETAIL_MAX];
-    } list[MEMBERS_MAX + 2];
+    } list[MEMBERS_MAX + 3];
 };
 
 static void add(struct problems *problems, uint64_t node, const char *reason, const char *start,
@@ -50,10 +53,12 @@ static void find_problems(const struct node *node, struct problems *problems)
                                           [TLS_PEER_NOT_YET_VALID] = "not_yet_valid",
                                           [TLS_PEER_REJECTS_OURS] = "rejects_ours"};
     struct tls_keys *keys = take_newest(node);
-    enum tls_verdict own = tls_time_check(keys->period);
+    enum tls_verdict own = keys->is_managed ? TLS_VALID : tls_time_check(keys->period);
 
     tls_keys_unref(keys);
     problems->count = 0;
+    if (authority_check(node) != ERR_OK)
+        add(problems, node->server, MANAGED, "", err_detail());
     if (own != TLS_VALID)
         add(problems, node->server,
             reasons[own == TLS_EXPIRED ? TLS_PEER_EXPIRED : TLS_PEER_NOT_YET_VALID],
@@ -81,16 +86,23 @@ bool status_tls_has_problem(const struct node *node)
     return problems.count > 0;
 }
 
+static const char *action_for(const char *reason)
+{
+    if (strcmp(reason, MANAGED) == 0)
+        return "a node gets the site's CA from its peers, and those of clients from stored secrets";
+    if (strcmp(reason, RELOAD_FAILED) == 0)
+        return "correct the files, or the clocks; the old certificate stays in use";
+    return "if the clocks are right, renew the certificate; otherwise set them and run millrace "
+           "cluster confirm-clock";
+}
+
 static json_t *problem_json(const struct problem *problem)
 {
     struct slice detail = {problem->detail, strlen(problem->detail)};
 
     return json_pack("{s:I, s:s, s:s%, s:s}", "server", (json_int_t)problem->node, "reason",
                      problem->reason, "detail", detail.data, encoding_valid(detail), "action",
-                     strcmp(problem->reason, RELOAD_FAILED) == 0
-                         ? "correct the files, or the clocks; the old certificate stays in use"
-                         : "if the clocks are right, renew the certificate; otherwise set them and "
-                           "run millrace cluster confirm-clock");
+                     action_for(problem->reason));
 }
 
 json_t *status_tls_json(const struct worker *worker)
@@ -113,8 +125,25 @@ json_t *status_tls_json(const struct worker *worker)
                   keys->own.uri, "serial", keys->serial, "begins_unix_s",
                   (json_int_t)keys->period.begins_s, "expires_unix_s", (json_int_t)keys->expires_s,
                   "time_unix_s", (json_int_t)tls_time_now().unix_s, "problems", list);
+    if (keys->is_managed)
+        (void)json_object_set_new(json, MANAGED, json_true());
     tls_keys_unref(keys);
     return json;
+}
+
+json_t *status_tls_peer_failures(const struct node *node)
+{
+    json_t *list = json_array();
+
+    MEMBERS_EACH (slot, peer, &node->members) {
+        char text[ERR_DETAIL_MAX];
+
+        if (link_book_failure(node->book, peer, text))
+            (void)json_array_append_new(list, json_pack("{s:I, s:s%}", "server", (json_int_t)peer,
+                                                        "detail", text,
+                                                        encoding_valid(slice_from_text(text))));
+    }
+    return list;
 }
 
 void status_tls_metrics(const struct node *node, struct bytes *out)
