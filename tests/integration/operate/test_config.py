@@ -7,6 +7,7 @@ import struct
 import pytest
 
 from harness import TIMEOUT, frames, must, run
+from harness.managed import ManagedSite
 from harness.tls import Pki, configure, settings
 
 RULES = "groups:\n- name: pumps\n  rules:\n  - alert: Hot\n    expr: pump_temperature > 80\n"
@@ -246,3 +247,27 @@ def test_each_node_is_checked_before_a_change_and_reports_after_it(make_cluster,
     assert "node 3 is unreachable" in refusal(first, "set", "tls.mode=demand")
     done = config(first, "set", "rules.interval=20s")
     assert done.returncode == INCOMPLETE and "node 3: unreachable" in done.stdout and "node 2: applied" in done.stdout
+
+
+def test_a_secret_is_never_shown_and_stays_while_it_is_in_use(tmp_path):
+    with ManagedSite(tmp_path / "site", shards=1) as site:
+        node = site.found()
+        assert shown(node, "access.required") == [("true", "managed", [1])]
+        assert "no longer demand TLS" in refusal(node, "set", "tls.mode=accept")
+        must(config(node, "set", "mqtt.database=a"))
+        first = change(node, "put", "secrets/am", "-", data="\ufeffhunter2\r\n")
+        assert first["changed"] and not change(node, "put", "secrets/am", "-", data="hunter2")["changed"]
+        assert change(node, "put", "secrets/am", "-", data="hunter22")["changed"]
+        assert "1 byte to 64 KiB" in refusal(node, "put", "secrets/am", "-", data="\n")
+        assert "concerns a secret" in refusal(node, "undo")
+
+        must(config(node, "set", "alertmanager.urls=http://127.0.0.1:1", "alertmanager.token={secret: am}"))
+        assert "secrets/am is in use" in refusal(node, "drop", "secrets/am")
+        names = [each["name"] for each in change(node, "list")["documents"]]
+        assert names == ["secrets/am", "settings"] and get(node, "site/ca") is None
+        assert "no known kind" in refusal(node, "drop", "site/ca", "--force")
+        assert "secrets/" not in config(node, "history").stdout
+        outputs = [first, *(change(node, word) for word in ("list", "history", "show")), node.log.read_text()]
+        assert "hunter2" not in str(outputs)
+        must(config(node, "drop", "settings", "secrets/am"))
+    assert [path for path in node.dir.rglob("*") if path.is_file() and b"hunter2" in path.read_bytes()] == []
