@@ -29,12 +29,12 @@ struct bucket {
 /* Returns the interval at whose multiples a unit can change, or 0. */
 static int64 unit_width_us(Datum unit)
 {
-    static const char *const days[] = {"day",     "dow",  "isodow",  "doy",    "week",   "month",
-                                       "quarter", "year", "isoyear", "decade", "century"};
+    static const char *const daily[] = {"day",     "dow",  "isodow",  "doy",    "week",   "month",
+                                        "quarter", "year", "isoyear", "decade", "century"};
     const char *name = TextDatumGetCString(unit);
 
-    for (size_t i = 0; i < lengthof(days); i++) {
-        if (pg_strcasecmp(name, days[i]) == 0)
+    for (size_t i = 0; i < lengthof(daily); i++) {
+        if (pg_strcasecmp(name, daily[i]) == 0)
             return USECS_PER_DAY;
     }
     if (pg_strcasecmp(name, "hour") == 0)

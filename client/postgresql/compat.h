@@ -22,6 +22,12 @@
 #error "The extension supports PostgreSQL 15.1 to 17."
 #endif
 
+/* PostgreSQL's macros cast values whose alignment they know, and use statement expressions. */
+#pragma GCC diagnostic ignored "-Wcast-align"
+#ifdef __clang__
+#pragma clang diagnostic ignored "-Wgnu-statement-expression"
+#endif
+
 /** Make a path that scans a foreign table. `outer` has the relations that supply parameters. */
 static inline Path *compat_scan_path(PlannerInfo *root, RelOptInfo *rel, double rows, Cost start,
                                      Cost total, List *order, Relids outer, List *private)

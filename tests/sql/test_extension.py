@@ -69,16 +69,17 @@ def test_timeout_ends_the_query_here_and_on_the_node(server, site):
         node.thaw()
     print(f"a timeout of 1 s ended the wait for a node after {time.monotonic() - started:.2f} s")
 
-    def held_bytes():
-        return node.status()["memory"]["budgets"]["answers"]["used"]
+    def wait_open(count):
+        wait_until(lambda: node.metric("millrace_query_open") == count, f"the node does not have {count} queries")
 
-    wait_until(lambda: held_bytes() == 0, held_bytes)
+    wait_open(0)
     open_cursor(sql)
-    wait_until(lambda: held_bytes() > 0, "the node holds nothing for an open cursor")
+    wait_open(1)
     with pytest.raises(sql.connection.OperationalError, match="statement timeout"):
         sql("SET statement_timeout = 100; SELECT pg_sleep(10)")
     sql("ROLLBACK")
-    wait_until(lambda: held_bytes() == 0, held_bytes)
+    wait_open(0)
+    assert node.metric("millrace_query_stalled_total") == 0
 
 
 def test_failures_and_rescans_leak_nothing(server, site):
@@ -139,7 +140,8 @@ def test_mean_of_a_constant_is_exact_during_writes(server, site):
 
 def test_dump_and_restore_keep_the_setup(server, site):
     sql = attach(server, site, "t,d=a n=1i 1\n")
-    sql("CREATE VIEW mine AS SELECT sum(n) FROM t; GRANT SELECT ON t TO pg_monitor; CREATE DATABASE restored")
+    sql("CREATE VIEW mine AS SELECT sum(n) FROM t; GRANT SELECT ON t TO pg_monitor")
+    sql("CREATE DATABASE restored")
     login = ["--host", server.dir, "--username", "postgres"]
     dump = output_of(server.programs / "pg_dump", *login, sql.value("SELECT current_database()"))
     output_of(server.programs / "psql", *login, "--set", "ON_ERROR_STOP=1", "restored", data=dump)
