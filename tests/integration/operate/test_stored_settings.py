@@ -1,6 +1,7 @@
 """Stored settings and rule files take effect without a restart. test_config.py has the command itself."""
 import json
 import socket
+import ssl
 import threading
 import time
 
@@ -8,6 +9,7 @@ import pytest
 
 from harness import BIN, must, run, wait_until
 from harness import mqtt, tls
+from harness.managed import ManagedSite
 from harness.mosquitto import Mosquitto, brokers_of, password_file
 from harness.ports import release_ports, reserve_ports
 from harness.rules import Receiver, active
@@ -192,7 +194,6 @@ def test_no_connected_node_serves_an_anonymous_request_once_access_is_required(m
     admin = token_for(first, "me", "admin")
     joiner = cluster.start_new_node()
     away.kill()
-    must(first.run("config", "put", "dashboards/wait", "-", data="{}"))  # Until the meta group has a leader again.
     store(first, "set", "access.required=true", on=[first, second])
     served, done = [], threading.Event()
 
@@ -239,3 +240,25 @@ def test_a_member_without_a_certificate_serves_nobody_once_tls_is_demanded(make_
     assert third.get(QUERY, third.http)[0] == 503
     store(first, "unset", "tls.mode", on=[first, second])
     wait_until(lambda: "12.5" in third.get(QUERY, third.http)[1], third.tail)
+
+
+def test_stored_secrets_reach_an_alertmanager_and_are_replaced_in_place(tmp_path):
+    pki = tls.Pki(tmp_path / "pki")
+    pki.leaf("alerts", tls.uri("client/alerts"), "subjectAltName=IP:127.0.0.1")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(pki.path("alerts.crt"), pki.path("alerts.key"))
+    with ManagedSite(tmp_path / "site", **SMALL) as site, Receiver(context) as receiver:
+        node = site.found()
+        assert {each["path"]: each["source"] for each in documents(node)["settings"]}["tls.mode"] == "managed"
+        store(node, "put", "rules/always.yml", "-", data="groups: [{name: a, rules: [{alert: Up, expr: vector(1)}]}]")
+        store(node, "put", "secrets/ca", pki.path("ca.crt"))
+        store(node, "set", f"alertmanager.urls={receiver.url}", "alertmanager.tls_ca={secret: ca}",
+              "alertmanager.token={secret: alerts}", "rules.interval=200ms")
+        assert "the secret alerts is missing" in errors(node)[0]
+        for token in ("first-sesame", "second-sesame"):
+            store(node, "put", "secrets/alerts", "-", data=token)
+            wait_until(lambda token=token: receiver.requests
+                       and receiver.requests[-1][2]["Authorization"] == f"Bearer {token}", node.tail)
+        assert not errors(node) and "sesame" not in node.log.read_text() + node.run("status", "--json").stdout
+        store(node, "set", "access.required=false", "tls.mode=accept")
+        assert node.get("/status")[0] == 200
