@@ -164,7 +164,7 @@ static const char *compare_value(struct where *where, const struct filter *filte
                                             [TEST_GE] = ">=", [TEST_GT] = ">",  [TEST_NE] = "!="};
     const struct column *column = filter->column;
 
-    if (column->kind == COLUMN_TAG && VARSIZE_ANY_EXHDR(DatumGetTextPP(value)) == 0)
+    if (column->kind == COLUMN_TAG && TextDatumGetCString(value)[0] == '\0')
         return filter->test == TEST_EQ ? NEVER : ALWAYS;
     return compare(where, column, operators[filter->test], any_value(where, filter, value));
 }
