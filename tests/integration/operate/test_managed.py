@@ -282,3 +282,13 @@ def test_a_lost_majority_is_recovered_and_revoked_and_a_disk_is_replaced(site):
     assert "t v=1 1" in rows(site.join(replace=last))
     last.start()
     assert last.wait_exit() == 2 and not (last.dir / "keys").exists()
+
+
+def test_revoke_fails_while_a_member_has_not_applied_it_and_a_key_fits_one_id(site):
+    first = site.found()
+    second, third = site.prepare_join(), site.prepare_join()
+    result = first.run("cluster", "revoke", 2, "--timeout", "100ms")
+    assert result.returncode == 1 and "3 at 127.0.0.1. Replace them" in result.stderr, result.stderr
+    shutil.rmtree(third.dir / "keys")
+    shutil.copytree(second.dir / "keys", third.dir / "keys")
+    fails_to_start(third, "is not what this node has joined with")
