@@ -157,7 +157,7 @@ static enum err take_site_key(enum err err, struct bytes *contents, struct site_
 {
     if (err == ERR_OK && contents->size != SITE_KEY_SIZE)
         err = err_set(ERR_CORRUPT, "it is not a " SITE_KEY);
-    if (err == ERR_OK)
+    else if (err == ERR_OK)
         memcpy(ret_key->bytes, contents->data, SITE_KEY_SIZE);
     site_key_wipe(contents);
     return err;
