@@ -98,7 +98,7 @@ target_link_libraries(uplink_core PUBLIC remote millrace_core yaml_files)
 # ---- The command line program -------------------------------------------------------------------
 
 # Its parts are a library for their tests.
-add_folders(millrace_cli_core cli/read cli/common cli/output cli/data cli/admin cli/site)
+add_folders(millrace_cli_core cli/read cli/common cli/output cli/data cli/admin cli/site cli/sql)
 target_link_libraries(millrace_cli_core PUBLIC millrace_core payload uplink_core PkgConfig::ZLIB)
 
 # The commands that read a node's files. The library and the other commands know nothing of storage.
@@ -108,6 +108,12 @@ target_link_libraries(millrace_cli_files PUBLIC millrace_cli_core storage PRIVAT
 add_executable(millrace_cli cli/cli_main.c)
 set_target_properties(millrace_cli PROPERTIES OUTPUT_NAME millrace)
 target_link_libraries(millrace_cli PRIVATE millrace_cli_files millrace_cli_core warnings)
+
+# `millrace sql` finds its Python program relative to itself, in a build as in an installation.
+file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/share/millrace)
+file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/cli/sql ${PROJECT_BINARY_DIR}/share/millrace/sql SYMBOLIC)
+install(DIRECTORY cli/sql DESTINATION share/millrace COMPONENT daemon
+    FILES_MATCHING PATTERN *.py PATTERN __pycache__ EXCLUDE)
 
 # ---- The gateway --------------------------------------------------------------------------------
 

@@ -21,7 +21,7 @@ shellcheck)
     ;;
 flake8) flake8 ;;
 mypy)
-    MYPYPATH=tests:docs:tests/bench:tests/fleet:tests/integration:tests/kubernetes \
+    MYPYPATH=client/cli/sql:tests:docs:tests/bench:tests/fleet:tests/integration:tests/kubernetes \
         mypy --cache-dir build/mypy --explicit-package-bases --ignore-missing-imports \
         $(files -name '*.py' ! -name 'test_*' ! -name conftest.py ! -path './client/python/millrace/*')
     mypy --cache-dir build/mypy --strict --ignore-missing-imports client/python/millrace

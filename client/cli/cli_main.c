@@ -9,6 +9,7 @@
 #include "client/cli/offline/cli_offline.h"
 #include "client/cli/read/cell.h"
 #include "client/cli/site/cli_site_commands.h"
+#include "client/cli/sql/cli_sql.h"
 
 static const struct {
     const char *name;
@@ -18,6 +19,7 @@ static const struct {
     {"status", cli_status, "show the nodes, shards and leaders of a site"},
     {"write", cli_write, "write line protocol from files or standard input"},
     {"query", cli_query, "query or plot rows, aggregates and latest values"},
+    {"sql", cli_sql, "query with SQL in psql, or serve BI tools through PostgreSQL"},
     {"tail", cli_tail, "print rows as they are written, and resume from a saved position"},
     {"export", cli_export, "export a database as line protocol, CSV or JSON"},
     {"import", cli_import, "import CSV, JSON or an export"},

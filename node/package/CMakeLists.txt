@@ -17,6 +17,8 @@ install(FILES gateway/sysusers.conf DESTINATION lib/sysusers.d RENAME millrace-g
     COMPONENT gateway)
 install(FILES sysusers.conf DESTINATION lib/sysusers.d RENAME millrace.conf COMPONENT daemon)
 install(FILES tmpfiles.conf DESTINATION lib/tmpfiles.d RENAME millrace.conf COMPONENT daemon)
+install(FILES millrace-sql-refresh.service millrace-sql-refresh.timer
+    DESTINATION lib/systemd/system COMPONENT daemon)
 install(PROGRAMS first-certs.sh DESTINATION share/millrace COMPONENT daemon)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
@@ -121,6 +123,21 @@ the results of InfluxQL and PromQL queries as pandas frames or Arrow streams.")
         ${CMAKE_CURRENT_SOURCE_DIR}/python/postinst ${CMAKE_CURRENT_SOURCE_DIR}/python/prerm)
 else()
     message(WARNING "python3-millrace is left out: run tests/support/install_deps.sh package")
+endif()
+
+# It fits one major version of PostgreSQL, so each distribution needs a build of its own.
+if(TARGET millrace_postgresql)
+    list(APPEND CPACK_COMPONENTS_ALL postgresql)
+    deb_package(postgresql postgresql-${POSTGRESQL_MAJOR}-millrace database
+        "SQL for the Millrace time-series database, as a PostgreSQL extension"
+"This foreign data wrapper reads the tables of a site, and lets it compute
+filters and aggregates. The command `millrace sql` uses it to provide a psql
+prompt, or a server for BI tools.")
+    # The last two are for `millrace sql`, without which a node needs no Python.
+    set(CPACK_DEBIAN_POSTGRESQL_PACKAGE_DEPENDS
+        "postgresql-${POSTGRESQL_MAJOR}, openssl, python3 (>= 3.11~)")
+else()
+    message(WARNING "postgresql-NN-millrace is left out: it needs PostgreSQL's server headers")
 endif()
 
 set(CPACK_DEBIAN_DAEMON_PACKAGE_CONTROL_EXTRA

@@ -1,0 +1,44 @@
+"""The part of `millrace sql` that drives PostgreSQL. cli_sql.c has checked the arguments, and is its only caller.
+
+    connection.py   the site, as the command line and the environment describe it
+    postgresql.py   the installed versions of PostgreSQL, and SQL through psql
+    private.py      the server behind the prompt
+    relay.py        its way to root's admin socket
+    serve.py        the server for BI tools
+
+It needs only the standard library.
+"""
+import os
+import signal
+import sys
+
+import private
+import serve
+from connection import Connection
+from postgresql import Failure
+
+
+def main() -> int:
+    program, action, database, timeout_ms, folder, listen, port, *psql_arguments = sys.argv[1:]
+    site = Connection.take(program, database, int(timeout_ms))
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) != signal.SIG_IGN:  # As under nohup.
+            signal.signal(number, lambda received, _: sys.exit(128 + received))
+    try:
+        if action == "psql":
+            return private.run_psql(site, folder, psql_arguments)
+        os.umask(0o022)
+        if action == "serve":
+            serve.serve(site, listen, int(port))
+        elif action == "refresh":
+            serve.refresh()
+        else:
+            serve.stop()
+        return 0
+    except (Failure, OSError) as error:
+        print(f"millrace sql: {error}", file=sys.stderr)
+        return error.code if isinstance(error, Failure) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
