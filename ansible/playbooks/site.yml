@@ -1,7 +1,7 @@
 ---
 # From bare machines to sites that run. It may be run again at any time: it changes what differs from the inventory.
 # While a host is down, it does on the others what needs no restart.
-# --tags takes a part of it: machine, node, clients, gateway, stored, observe.
+# --tags takes a part of it: machine, node, clients, gateway, stored, sql, observe.
 - name: Machines and nodes
   hosts: millrace
   become: true
@@ -61,6 +61,29 @@
   tags: stored
   roles:
     - {role: stored, when: "inventory_hostname == millrace_plan.first | default('')"}
+
+# It follows the restarts too, since it connects to the nodes with their new TLS settings.
+- name: Servers for BI tools
+  hosts: millrace
+  become: true
+  gather_facts: false
+  tags: sql
+  vars:
+    millrace_common_excuses_down: true
+  tasks:
+    - name: See whether the role has set up a server
+      ansible.builtin.stat:
+        path: /etc/millrace-sql/ansible
+        get_checksum: false
+      register: sql_note
+      ignore_unreachable: true
+      when: millrace_sql_databases | default([]) | length == 0 and millrace_state | default('') != 'absent'
+
+    - name: Set it up, or stop it
+      ansible.builtin.include_role:
+        name: sql
+        apply: {tags: sql}
+      when: millrace_sql_databases | default([]) | length > 0 or sql_note.stat.exists | default(false)
 
 - name: Prometheus
   ansible.builtin.import_playbook: observe.yml

@@ -1,11 +1,12 @@
 #!/bin/sh
-# bundle.sh RELEASE ARCH PACKAGES ARCHIVE: an archive of the Debian packages that a bare machine lacks for the packages
-# of Millrace in the folder PACKAGES, and for what the roles install.
+# bundle.sh RELEASE ARCH PACKAGES ARCHIVE [POSTGRESQL]: an archive of the Debian packages that a bare machine lacks for
+# the packages of Millrace in the folder PACKAGES, and for what the roles install. POSTGRESQL is the major version whose
+# extension counts among them.
 #
 # apt resolves this in a folder of its own, as for a machine without any package. It asks the servers that this machine
 # is set up for. The same packages give the same bytes.
 set -eu
-release=$1 arch=$2 packages=$3 archive=$4
+release=$1 arch=$2 packages=$3 archive=$4 postgresql=${5:-}
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -42,6 +43,10 @@ apt() {
 folder=$(realpath "$packages")
 set -- "$folder"/millrace_*_"$arch".deb "$folder"/millrace-gateway_*_"$arch".deb "$folder"/millrace-loadgen_*_"$arch".deb
 [ -e "$1" ] || { echo "bundle.sh: no millrace_*_$arch.deb in $packages" >&2; exit 1; }
+if [ -n "$postgresql" ]; then
+    set -- "$folder/postgresql-$postgresql-millrace"_*_"$arch".deb "$@"
+    [ -e "$1" ] || { echo "bundle.sh: no postgresql-$postgresql-millrace_*_$arch.deb in $packages" >&2; exit 1; }
+fi
 
 apt update
 # For every release that is there, since a site may go back. usr-is-merged stands for the layout of Debian 12 and later.

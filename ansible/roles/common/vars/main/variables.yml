@@ -15,9 +15,10 @@ millrace_common_public: >-
   millrace_quota_series_percent millrace_rejected_bytes millrace_rejected_retention millrace_remove_erase
   millrace_remove_fewer_copies millrace_replace millrace_replicas millrace_report millrace_restore_erase
   millrace_restore_from millrace_rule_files millrace_rules millrace_service_limits millrace_service_rejoin
-  millrace_settings millrace_site millrace_site_group millrace_state millrace_stored_documents millrace_stored_force
-  millrace_stored_secrets millrace_stored_settings millrace_tls_mode millrace_tuning_sysctl millrace_uplinks
-  millrace_verify_certificate_days millrace_version millrace_zone
+  millrace_settings millrace_site millrace_site_group millrace_sql_databases millrace_sql_listen millrace_sql_port
+  millrace_state millrace_stored_documents millrace_stored_force millrace_stored_secrets millrace_stored_settings
+  millrace_tls_mode millrace_tuning_sysctl millrace_uplinks millrace_verify_certificate_days millrace_version
+  millrace_zone
 
 # The variables that roles and playbooks set for themselves.
 millrace_common_internal: >-
@@ -44,8 +45,8 @@ millrace_common_internal: >-
   millrace_pki_names millrace_pki_own_names millrace_pki_placed millrace_pki_present millrace_pki_request
   millrace_pki_serial millrace_pki_signed millrace_pki_signed_note millrace_pki_signer millrace_pki_signer_text
   millrace_pki_trusted millrace_pki_used millrace_plan millrace_running millrace_service_file millrace_site_dir
-  millrace_site_label millrace_socket millrace_stored millrace_verify_doctor millrace_verify_faults
-  millrace_verify_machine millrace_verify_site millrace_verify_warnings
+  millrace_site_label millrace_socket millrace_sql_listed millrace_sql_served millrace_sql_versions millrace_stored
+  millrace_verify_doctor millrace_verify_faults millrace_verify_machine millrace_verify_site millrace_verify_warnings
 
 # One message for each millrace_* variable that neither the collection nor millrace_own_variables defines.
 millrace_common_unknown: >-
