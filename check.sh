@@ -27,7 +27,8 @@
 #   cross        unit tests and a cluster on armhf, the codec on arm64 and riscv64 too; emulated
 #   clients      Debian's clients of InfluxDB, its Prometheus and Chromium use a site
 #   kubernetes   the Helm chart on a real control plane, which micromamba installs
-#   sql          the PostgreSQL extension: random queries, leaks, long pauses and failing nodes
+#   sql          the PostgreSQL extension: random queries, leaks, long pauses and failing nodes;
+#                `millrace sql serve` on a real host, with Debian's drivers
 #
 # A stage that cannot run on this machine is skipped with a reason; with CI=true it fails.
 # The last line is "N passed, N failed"; the exit code is 0 only if none failed.
@@ -265,6 +266,7 @@ if wanted fuzz; then tests fuzz fuzzers fuzz; fi
 
 if wanted debian && can_isolate debian && run debian-build node/package/build.sh; then
     run debian-inspect-arm64 tests/package/inspect.sh arm64
+    run debian-postgresql $as_root tests/support/debian_13.sh postgresql
     run debian $as_root /usr/bin/python3 -B -m pytest tests/package -p no:cacheprovider \
         --junit-xml "$logs/debian.xml"
     run debian-readme $as_root tests/support/debian_13.sh readme
@@ -294,6 +296,9 @@ if wanted clients && build release programs; then
 fi
 
 if wanted sql && build release programs; then run_pytest release sql tests/sql; fi
+if wanted sql && can_isolate bi && run bi-build cmake --workflow --preset package; then
+    run bi tests/bi/run --junit-xml "$PWD/$logs/bi.xml"
+fi
 
 if wanted kubernetes && can_isolate kubernetes; then
     if ! [ -x build/kubernetes/bin/helm ] && ! command -v micromamba >/dev/null; then

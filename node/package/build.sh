@@ -5,7 +5,7 @@ set -eu
 cd "$(dirname "$0")/../.."
 umask 022 # The modes of folders go into the archives.
 
-tests/support/install_deps.sh package
+tests/support/install_deps.sh package extension
 cmake --workflow --preset package
 if grep -qsx ID=ubuntu /etc/os-release; then
     echo "Ubuntu serves each architecture from its own mirror: build for arm64 on an arm64 machine."

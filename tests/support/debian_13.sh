@@ -3,6 +3,7 @@
 #
 #   debian_13.sh compilers    gcc and clang compile the product without a warning
 #   debian_13.sh readme       ./quickstart.sh and ./check.sh pass
+#   debian_13.sh postgresql   builds postgresql-17-millrace, and copies it to build/packages/
 set -eu
 cd "$(dirname "$0")/../.."
 
@@ -17,8 +18,13 @@ compilers) script='
     CC=clang CXX=clang++ cmake -G Ninja -B build/clang -D WERROR=ON -D BUILD_TESTING=OFF
     ninja -C build/clang -k 0 programs' ;;
 readme) script='./quickstart.sh && ./check.sh' ;;
+postgresql) script='
+    tests/support/install_deps.sh package extension
+    cmake --preset package
+    cmake --build build/release --target millrace_postgresql
+    cpack --config build/release/CPackConfig.cmake -G DEB -D CPACK_COMPONENTS_ALL=postgresql' ;;
 *)
-    sed -n '2,5s/^# \{0,1\}//p' "$0" >&2
+    sed -n '2,6s/^# \{0,1\}//p' "$0" >&2
     exit 2
     ;;
 esac
@@ -40,3 +46,4 @@ cp -a /usr/local/share/javascript/uplot "$tree/usr/local/share/javascript/"
 unshare --pid --mount --kill-child sh -ec '
     mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; mount --rbind /sys "$0/sys"
     chroot "$0" env -i -C /src PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive sh -ec "$1"' "$tree" "$script"
+[ "$1" != postgresql ] || install -D -m 644 -t build/packages "$tree"/src/build/packages/postgresql-*.deb

@@ -45,6 +45,7 @@ for purpose in "$@"; do
     build) more= ;;
     quick) more="libcriterion-dev lld python3-pytest python3-pytest-xdist openssl tzdata" ;;
     package) more="dpkg-dev file libpython3-dev" ;;
+    extension) more="postgresql-server-dev-$postgresql" ;;
     arm64) more="gcc-aarch64-linux-gnu g++-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
     armhf) more="gcc-arm-linux-gnueabihf g++-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-user
         curl openssl tzdata" ;;
@@ -59,6 +60,8 @@ for purpose in "$@"; do
     trees) more="git mmdebstrap" ;;
     debian) more="docker-compose git mmdebstrap qemu-user python3-yaml" ;;
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
+    drivers) more="default-jdk-headless libpostgresql-jdbc-java odbc-postgresql postgresql-client python3-psycopg
+        python3-psycopg2 python3-pyodbc python3-sqlalchemy" ;;
     devices) more="mosquitto-clients nodejs node-mqtt openssl python3-paho-mqtt" ;;
     targets) more="influxdb victoria-metrics" ;;
     prometheus) more="prometheus prometheus-alertmanager prometheus-node-exporter python3-numpy" ;;
@@ -67,7 +70,7 @@ for purpose in "$@"; do
     browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quick, package, arm64, armhf, test, lint, trees, debian, clients, devices, python, prometheus, targets, browser, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quick, package, extension, arm64, armhf, test, lint, trees, debian, clients, drivers, devices, python, prometheus, targets, browser, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

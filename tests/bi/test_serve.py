@@ -1,0 +1,112 @@
+"""`millrace sql serve` on a host with systemd. Each test continues from the previous one."""
+import json
+import re
+
+from conftest import START
+from fleet import changes
+from harness import must, wait_until
+
+SERVE = "sudo millrace sql serve --db plant"
+REFRESH = "millrace-sql-refresh.service"
+COUNT = "SELECT count(*) FROM sensor JOIN asset USING (device)"
+
+
+def readers(served):
+    clients = json.loads(served.ssh("sudo millrace role list --json --node /run/millrace/admin.sock"))["clients"]
+    return [client for client in clients if client["name"].startswith("sql-plant-")]
+
+
+def test_repeating_changes_nothing(served):
+    started = served.as_owner("SELECT pg_postmaster_start_time()")
+    assert changes(served.fleet.play("site", "--tags", "sql")) == 0
+    printed = served.ssh(SERVE)
+    assert "Changed" not in printed and served.password not in printed
+    assert re.search(r"Port +5433\n +Database +plant\n +User +plant_reader\n", printed)
+    assert served.as_owner("SELECT pg_postmaster_start_time()") == started
+
+
+def test_clients_need_tls_and_the_password(served):
+    assert must(served.psql(COUNT)) == "5760\n"
+    assert "no encryption" in served.psql(COUNT, sslmode="disable").stderr
+    assert "password authentication failed" in served.psql(COUNT, password="mistyped").stderr
+    assert served.as_owner("SELECT left(rolpassword, 13) FROM pg_authid WHERE rolname = 'plant_reader'") == \
+        "SCRAM-SHA-256"
+
+
+def test_the_role_and_its_token_can_only_read(served):
+    for statement in ("DELETE FROM asset", "CREATE TABLE t ()", "CREATE TEMPORARY TABLE t ()", "CREATE SCHEMA s",
+                      "SELECT lo_create(0)"):
+        assert "permission denied" in served.psql(statement).stderr, statement
+    assert must(served.psql("SELECT umoptions FROM pg_user_mappings")).strip() == ""
+    reader, = readers(served)
+    assert (reader["roles"], reader["databases"], reader["tokens"]) == (["reader"], ["plant"], 1)
+    token = served.as_owner("SELECT DISTINCT substr(umoptions[1], 7) FROM pg_user_mappings")
+    logs = served.ssh("sudo sh -c 'journalctl; cat /var/log/postgresql/*'")
+    assert len(token) > 20 and token not in logs and served.password not in logs
+
+
+def test_a_second_database_has_a_role_of_its_own(served):
+    served.write(f"meter kwh=1 {START}\n", "office")
+    served.ssh("sudo millrace sql serve --db office")
+    password = served.ssh("sudo cat /etc/millrace-sql/office.password").strip()
+    assert must(served.psql("SELECT kwh FROM meter", dbname="office", user="office_reader", password=password)) == "1\n"
+    assert "permission denied for database" in served.psql("SELECT 1", dbname="office").stderr
+
+
+def test_mistakes_leave_the_server_running(served):
+    for command, message in (("millrace sql serve --db plant", "sudo"),
+                             (SERVE + "s", 'no database "plants"'),
+                             (SERVE + " --listen 198.18.5.99", "cannot listen on 198.18.5.99"),
+                             (SERVE + " --port 7400", "in use")):
+        done = served.attempt(command)
+        assert done.returncode == 1 and message in done.stderr, done
+    done = served.attempt(f"sudo sh -c 'read -r MILLRACE_TOKEN; export MILLRACE_TOKEN; {SERVE[5:]} "
+                          "--node 127.0.0.1 --tls-ca /etc/millrace/tls/ca.crt'", served.fleet.token("s5") + "\n")
+    assert done.returncode == 1 and "needs an admin" in done.stderr, done
+    assert must(served.psql(COUNT)) == "5760\n"
+
+
+def test_the_timer_adds_a_new_table(served):
+    served.write(f"valve open=true {START}\n")
+    wait_until(lambda: served.psql("SELECT open FROM valve").stdout == "t\n", "the timer has not refreshed")
+
+
+def test_a_revoked_token_fails_the_refresh_until_serve_is_repeated(served):
+    served.ssh(f"sudo millrace token drop {readers(served)[0]['name']} --node /run/millrace/admin.sock")
+    wait_until(lambda: served.attempt(f"sudo systemctl start {REFRESH}").returncode != 0, "the refresh succeeds")
+    assert REFRESH in served.ssh("systemctl --failed")
+    wait_until(lambda: "plant was not refreshed" in served.ssh(f"sudo journalctl -u {REFRESH}"), "no reason is logged")
+    assert "made a token" in served.ssh(SERVE)
+    served.ssh(f"sudo systemctl start {REFRESH}")
+    assert must(served.psql(COUNT)) == "5760\n"
+
+
+def reboot(served):
+    served.lab.crash(served.host)
+    served.lab.start(served.host)
+    served.lab.wait(served.host, "systemctl is-active -q multi-user.target millraced && "
+                    "sudo millrace node wait >/dev/null")
+
+
+def test_it_returns_after_a_power_cut(served):
+    reboot(served)
+    wait_until(lambda: served.psql(COUNT).stdout == "5760\n", lambda: served.psql(COUNT).stderr)
+    served.ssh("systemctl is-active millrace-sql-refresh.timer")
+
+
+def test_stop_lasts_and_erases_nothing(served):
+    served.fleet.sites["s5"]["millrace_sql_databases"] = []
+    assert changes(served.fleet.play("site", "--tags", "sql")) == 1
+    reboot(served)
+    served.ssh("systemctl is-system-running --wait || true")
+    assert "refused" in served.psql(COUNT).stderr
+    assert served.attempt("systemctl is-active millrace-sql-refresh.timer").returncode != 0
+    served.ssh(SERVE)
+    assert must(served.psql(COUNT)) == "5760\n"
+
+
+def test_the_port_can_change(served):
+    assert "Port       6543" in served.ssh(SERVE + " --port 6543")
+    served.port = 6543
+    assert served.as_owner(COUNT) == "5760"
+    served.ssh("sudo millrace sql refresh")
