@@ -15,6 +15,19 @@ TREE = BIN.parent / "postgresql"
 CRASH = re.compile(r"terminated by signal|exited with exit code 99|Sanitizer|runtime error:|TRAP:")
 
 
+def sanitizer_environment(module: pathlib.Path, folder: pathlib.Path) -> dict[str, str]:
+    """The variables with which an ordinary server can load a module that was built with AddressSanitizer."""
+    runtime = re.search(r"=> (\S*/libasan\S*)", output_of("ldd", module))
+    if runtime is None:
+        return {}
+    # Without this library, the runtime would start inside p11-kit's call of gettext, and corrupt its lock.
+    early = folder / "early.so"
+    output_of("cc", "-shared", "-fPIC", "-fsanitize=address", "-Wl,-z,initfirst", "-o", early, "-x", "c", "-",
+              data="int early;")
+    # PostgreSQL frees nothing when it exits.
+    return {"LD_PRELOAD": f"{runtime[1]} {early}", "ASAN_OPTIONS": SANITIZERS["ASAN_OPTIONS"] + ":detect_leaks=0"}
+
+
 class Session:
     """A connection in autocommit mode. Calling it runs SQL, and returns the rows."""
 
@@ -70,10 +83,7 @@ class Postgresql:
         shutil.copytree(TREE, self.dir / "extension")
         output_of(programs / "initdb", "--no-sync", "--encoding=UTF8", "--locale=C.UTF-8", "--username=postgres",
                   "--auth=trust", self.dir / "data", cwd=self.dir, **account)
-        # The runtime of AddressSanitizer must be the first library. PostgreSQL frees nothing when it exits.
-        runtimes = re.findall(r"=> (\S*/libasan\S*)", output_of("ldd", modules[-1]))
-        environment = {"LD_PRELOAD": " ".join(runtimes),
-                       "ASAN_OPTIONS": SANITIZERS["ASAN_OPTIONS"] + ":detect_leaks=0"} | (environment or {})
+        environment = sanitizer_environment(modules[-1], self.dir) | (environment or {})
         settings = {"listen_addresses": "", "unix_socket_directories": self.dir, "fsync": "off", "jit": "off",
                     "timezone": "UTC", "extension_destdir": self.dir / "extension"}
         self.log = self.dir / "log"
@@ -81,7 +91,11 @@ class Postgresql:
             self.process = spawn(programs / "postgres", "-D", self.dir / "data",
                                  *(f"--{name}={value}" for name, value in settings.items()), environment=environment,
                                  cwd=self.dir, stdout=log, stderr=subprocess.STDOUT, **account)
-        wait_until(lambda: "ready to accept" in self.log.read_text(), self.log.read_text)
+        try:
+            wait_until(lambda: "ready to accept" in self.log.read_text(), self.log.read_text)
+        except BaseException:
+            self.process.kill()
+            raise
         self.programs = programs
 
     def connect(self, database: str = "postgres", user: str = "postgres") -> Session:

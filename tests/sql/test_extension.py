@@ -126,7 +126,7 @@ def test_mean_of_a_constant_is_exact_during_writes(server, site):
         step = 0
         while not done.wait(0.002):
             step += 1
-            site.nodes[0].write("/write?db=plant", "".join(f"t,d=d{d} n=10i {step}\n" for d in range(8)).encode())
+            site.nodes[0].write("/write?db=plant", "".join(f"t,d=d{d} n=10i {step}\n" for d in range(8)))
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
         writer = pool.submit(write)
