@@ -36,7 +36,8 @@ CREATE TABLE plain (time timestamptz, device text, line text, temp float8, press
 CREATE TABLE asset AS SELECT 'd' || lpad(i::text, 3, '0') AS device, 'v' || i % 20 AS vendor
     FROM generate_series(0, 99) s(i);
 CREATE TABLE batch AS SELECT id, 'd' || lpad((id % 100)::text, 3, '0') AS device, began, began + interval '2h' AS ended
-    FROM (SELECT id, timestamptz '2026-01-01' + id * interval '40 minutes' AS began FROM generate_series(1, 200) s(id)) b;
+    FROM (SELECT id, timestamptz '2026-01-01' + id * interval '40 minutes' AS began
+          FROM generate_series(1, 200) s(id)) b;
 """
 RUNS_MAX, RUNS_MS = 7, 3000
 

@@ -134,6 +134,53 @@ def test_each_form_is_pushed_down(copy):
     assert not plans, "\n".join(plans)
 
 
+UNUSUAL = [
+    "SELECT count(*) FROM @ WHERE false",
+    "SELECT 1 FROM @ HAVING true",
+    "SELECT 1 FROM @ GROUP BY device",
+    "SELECT DISTINCT 1 FROM @ WHERE device = 'none'",
+    "SELECT device, count(*) FROM @ WHERE device = 'a' GROUP BY 1",
+    "SELECT device, line, sum(f) FROM @ GROUP BY ROLLUP (1, 2)",
+    "SELECT device, sum(sum(f)) OVER (ORDER BY device) FROM @ GROUP BY 1 ORDER BY avg(f) LIMIT 4",
+    "SELECT date_trunc('day', time) + '1h', generate_series(1, 2), count(*) FROM @ GROUP BY date_trunc('day', time)",
+    "SELECT CASE device WHEN 'a' THEN 1 END, count(DISTINCT line), stddev(f), avg(f) FROM @ GROUP BY 1",
+    "SELECT count(x.*), count(DISTINCT tableoid) FROM @ x",
+    "SELECT device, sum(f) FROM (SELECT * FROM @ UNION ALL SELECT * FROM @) twice GROUP BY 1",
+    "SELECT time FROM (SELECT * FROM @ UNION ALL SELECT * FROM @) twice ORDER BY 1 LIMIT 3",
+    "SELECT device FROM @ ORDER BY time DESC FETCH FIRST 3 ROWS WITH TIES",
+    "SELECT time FROM @ ORDER BY time, f LIMIT (SELECT 3)",
+    "SELECT x.device, sum(x.f), max(x.time) FROM @ x JOIN @ y USING (device) WHERE y.f > 90 GROUP BY 1",
+    "SELECT one, count(*) FROM @ LEFT JOIN (SELECT d, 1 AS one FROM asset) a ON d = device GROUP BY 1",
+    "SELECT n, sum(f) FROM @, LATERAL generate_series(1, length(device)) n GROUP BY 1",
+    "SELECT sum(f) FROM @ WHERE device NOT IN (SELECT d FROM asset WHERE d IS NOT NULL)",
+    "SELECT count(*) FROM asset WHERE d IN (SELECT device FROM @ WHERE f > 0)",
+    "SELECT (SELECT max(x.f) + count(*) FROM asset) FROM @ x GROUP BY device",
+    "SELECT d, f FROM asset JOIN @ ON d = device FOR SHARE OF asset",
+    "SELECT k.d, name, sum(f) FROM @ JOIN keyed k ON k.d = device GROUP BY k.d",
+    "SELECT count(*) FROM @ JOIN keyed ON d = device AND time < since",
+]
+
+
+def test_unusual_queries_equal_those_on_a_local_copy(copy):
+    copy.sql("CREATE TABLE keyed (d text PRIMARY KEY, name text, since timestamptz); "
+             "INSERT INTO keyed VALUES ('a', 'first', '2000-01-01Z'), ('b', 'second', now())")
+    for settings in "", "; SET enable_hashjoin = off; SET enable_seqscan = off", "; SET geqo_threshold = 2":
+        copy.sql("RESET ALL" + settings)
+        assert [query for query in UNUSUAL if copy.differs(query)] == []
+    copy.sql("RESET ALL")
+
+
+def test_foreign_table_can_be_a_partition(db):
+    sql = db.attach("t,d=a f=1 1\nt,d=a f=2 2\n")
+    sql("""CREATE TABLE whole (time timestamptz, f float8) PARTITION BY RANGE (time);
+           CREATE FOREIGN TABLE old PARTITION OF whole FOR VALUES FROM (MINVALUE) TO ('2000-01-01Z')
+               SERVER millrace_public OPTIONS (name 't');
+           CREATE TABLE new PARTITION OF whole DEFAULT; INSERT INTO whole VALUES (now(), 4);
+           SET enable_partitionwise_aggregate = on; ANALYZE whole""")
+    assert sql("SELECT sum(f) FROM whole") == [(7,)]
+    assert sql("SELECT f FROM whole WHERE f > 1 ORDER BY time LIMIT 2") == [(2,), (4,)]
+
+
 def test_generic_plan_follows_its_parameters(copy):
     copy.sql("SET plan_cache_mode = force_generic_plan")
     query = "SELECT date_trunc($1, time, $2), sum(f) FROM {} WHERE line = $3 GROUP BY 1 ORDER BY 1"
@@ -346,7 +393,7 @@ def test_canceled_and_failed_queries_free_their_clients(db):
     for _ in range(70):  # More than a session can have.
         assert "division by zero" in sql.error("SELECT 1 / f FROM t")
     assert sql(f"SELECT {', '.join(f'(SELECT f FROM t WHERE f > {n} LIMIT 1)' for n in range(70))}")
-    main, *others = sorted(sql.process().glob("task/*"), key=lambda task: task.name != sql.process().name)
+    others = [task for task in sql.process().glob("task/*") if task.name != sql.process().name]
     assert 1 <= len(others) <= 4
     for thread in others:
         blocked = int(re.search(r"SigBlk:\s*(\w+)", (thread / "status").read_text())[1], 16)
