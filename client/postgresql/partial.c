@@ -94,8 +94,8 @@ bool partial_parse(const struct scope *scope, const Aggref *call, struct output 
 
 /* ---- States ---- */
 
-/* The third element is the sum of squared deviations, which the mean does not use. It is NaN because
- * PostgreSQL reports an overflow if it becomes infinite, as it would after an infinite sum. */
+/* The third element is the sum of squared deviations, which the mean does not use. It is NaN
+ * because PostgreSQL reports an overflow if it becomes infinite, as after an infinite sum. */
 static Datum float_mean_state(const struct partial *partial)
 {
     Datum state[] = {Float8GetDatum((double)partial->count), partial->value,

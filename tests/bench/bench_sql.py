@@ -62,11 +62,11 @@ def cpu_ms(pid: int) -> float:
 def measure(sql: Session, query: str, pids: list[int]) -> list[float]:
     """The time of each process in the best run."""
     runs: list[list[float]] = []
-    while len(runs) < RUNS_MAX and sum(map(sum, runs)) < RUNS_MS:
+    while len(runs) < RUNS_MAX and sum(sum(run) for run in runs) < RUNS_MS:
         before = [cpu_ms(pid) for pid in pids]
         sql.cursor.execute(query)
         runs.append([cpu_ms(pid) - start for pid, start in zip(pids, before)])
-    return min(runs, key=sum)
+    return min(runs, key=math.fsum)
 
 
 def measure_duckdb(program: str, rows: pathlib.Path) -> list[float]:

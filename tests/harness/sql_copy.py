@@ -33,7 +33,7 @@ JOINS = ["device = d", "lower(device) = d", "device = d AND time > since", "time
 
 def make_rows(rng: random.Random, count: int) -> dict[int, dict[str, Any]]:
     """Rows by their time. No two share a microsecond, so that the first and the last are well defined."""
-    rows = {}
+    rows: dict[int, dict[str, Any]] = {}
     for number in range(count):
         ns = (rng.choice(MOMENTS) + rng.randrange(-200, 200) * 450) * 10**9 + rng.choice([-1, 1]) * number * 1001
         fields = {"f": rng.randrange(-400, 400) / 4, "i": rng.choice([rng.randrange(-9, 9), 2**63 - 1, -2**63]),
