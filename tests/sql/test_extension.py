@@ -2,12 +2,13 @@
 import concurrent.futures
 import os
 import re
+import shutil
 import threading
 import time
 
 import pytest
 
-from harness import Cluster, must, output_of, repetitions, wait_until
+from harness import Cluster, must, output_of, repetitions, tls, wait_success, wait_until
 from harness.postgresql import Postgresql
 from harness.sql_copy import Copy
 
@@ -150,3 +151,23 @@ def test_dump_and_restore_keep_the_setup(server, site):
     restored("CALL millrace.refresh()")
     assert restored("SELECT sum, (SELECT max(added) FROM t), has_table_privilege('pg_monitor', 't', 'SELECT') "
                     "FROM mine") == [(3, 5, True)]
+
+
+def test_role_logs_in_with_a_certificate(server, tmp_path):
+    pki = tls.Pki(tmp_path / "pki")
+    pki.node(1)
+    pki.leaf("sql", tls.uri("client/sql"))
+    files = server.dir / "pki"
+    files.mkdir()
+    for name in "ca.crt", "sql.crt", "sql.key":
+        shutil.copyfile(pki.path(name), files / name)  # Without its mode, so that the server's account can read it.
+    with Cluster(tmp_path / "site", nodes=1, settings="access: {required: true}\n") as site:
+        node = site.nodes[0]
+        tls.configure(node, tls.settings(pki, node, "demand"))
+        node.start()
+        wait_success(lambda: node.run("write", "--db", "plant", data="t n=1i 1\n"))
+        must(node.run("role", "set", "sql", "reader"))
+        sql, address = server.new_database(), f"millrace://{site.natives()}/plant?tls-ca={files}/ca.crt"
+        assert 'server "millrace_public"' in sql.error("CALL millrace.attach(%s)", address)
+        sql("CALL millrace.attach(%s)", f"{address}&tls-cert={files}/sql.crt&tls-key={files}/sql.key")
+        assert sql("SELECT n FROM t") == [(1,)]
