@@ -63,7 +63,9 @@ class Connection:
 
     def check(self) -> None:
         """A mistyped name would otherwise leave an empty database in PostgreSQL."""
-        names = sorted({entry["name"].partition("/")[0] for entry in self.report("db", "list")})
+        # A reader of only some databases may not run `db list`.
+        rows = json.loads(self.command("query", "--db", self.database, "--format", "json", "SHOW DATABASES"))
+        names = sorted(row["name"] for row in rows)
         if self.database.partition("/")[0] not in names:
             raise Failure(f'the site has no database "{self.database}" that you may read; '
                           + (f"choose one with --db: {', '.join(names[:20])}" if names else "write some rows first"))

@@ -25,7 +25,7 @@ class Site:
         configure(self.node, "access: {required: true}\n" + settings(self.pki, self.node, "demand"))
         self.node.start()
         self.socket = ("--node", self.node.dir / "admin.sock")
-        wait_success(lambda: millrace("role", "set", "analyst", "reader", *self.socket))
+        wait_success(lambda: millrace("role", "set", "analyst", "reader", "--db", "plant", *self.socket))
         self.token = must(millrace("token", "add", "analyst", *self.socket)).strip()
         must(millrace("write", "--db", "plant", *self.socket,
                       data="sensor,device=a temp=1.5 1\nsensor,device=b temp=2 2\n"))
