@@ -102,7 +102,7 @@ add_folders(millrace_cli_core cli/read cli/common cli/output cli/data cli/admin 
 target_link_libraries(millrace_cli_core PUBLIC millrace_core payload uplink_core PkgConfig::ZLIB)
 
 # The commands that read a node's files. The library and the other commands know nothing of storage.
-add_folders(millrace_cli_files cli/offline)
+add_folders(millrace_cli_files cli/offline cli/setup)
 target_link_libraries(millrace_cli_files PUBLIC millrace_cli_core storage PRIVATE replication)
 
 add_executable(millrace_cli cli/cli_main.c)

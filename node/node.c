@@ -9,6 +9,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "client/common/protocol/set_aside.h"
 #include "node/api/ports/keys.h"
 #include "node/cluster/health/clock_watch.h"
 #include "node/cluster/health/disk_watch.h"
@@ -46,6 +47,10 @@ static enum err lock_directory(struct node *node)
 {
     char path[4096];
 
+    (void)snprintf(path, sizeof path, "%s/" SET_ASIDE_PARTIAL, node->options.node.data_dir);
+    if (access(path, F_OK) == 0)
+        return err_set(ERR_INVALID, "%s: millrace init or join was interrupted; run it again",
+                       path);
     (void)snprintf(path, sizeof path, "%s/lock", node->options.node.data_dir);
     node->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (node->lock_fd < 0)

@@ -8,6 +8,7 @@
 #include "client/cli/data/cli_data.h"
 #include "client/cli/offline/cli_offline.h"
 #include "client/cli/read/cell.h"
+#include "client/cli/setup/cli_setup_commands.h"
 #include "client/cli/site/cli_site_commands.h"
 #include "client/cli/sql/cli_sql.h"
 
@@ -29,6 +30,7 @@ static const struct {
     {"uplink", cli_uplink, "show, verify, rewind and remove the uplinks to a center"},
     {"collect", cli_collect, "collect and store system metrics of this machine"},
     {"local", cli_local, "run a site on this machine for evaluation and testing"},
+    {"init", cli_init, "make this machine the first node of a site"},
     {"join", cli_join, "join a site with the token of an invitation"},
     {"cluster", cli_cluster, "add and remove nodes, check fault tolerance, finalize an upgrade"},
     {"config", cli_config, "store settings, rule files, dashboards and secrets for all nodes"},
@@ -70,6 +72,8 @@ static void warn_of_login(const char *command)
 
     if (cell_among(name, "local "))
         cli_option_ignore(command, names, "a local site has neither TLS nor authentication");
+    else if (cell_among(name, "init "))
+        cli_option_ignore(command, names, "this command uses the admin socket");
     else if (cell_among(name, "join "))
         cli_option_ignore(command, names, "the invitation identifies the site and this machine");
     else if (cell_among(name, "fsck restore "))

@@ -1,7 +1,8 @@
 /*
- * cli_join.h - what `millrace join` does for each kind of invitation.
+ * cli_join.h - what `millrace join` does for invitations that need neither root nor a service.
  *
- *    cli_join.c          the options, and the choice by the token's kind
+ * client/cli/setup/cli_join.c has the options, and chooses by the token's kind.
+ *
  *    cli_join_client.c   a laptop or another client: writes its client file
  *
  * Each function checks before it writes, and can be repeated after it was killed at any step. It

@@ -1,5 +1,5 @@
 /*
- * cli_site_commands.h - the commands that set up a site, and change what it stores for all nodes.
+ * cli_site_commands.h - the commands that change what a site stores for all nodes.
  *
  * Each takes its own arguments, with its name as argv[0], and returns an exit code (cli.h).
  */
@@ -7,6 +7,5 @@
 #define CLIENT_CLI_SITE_CLI_SITE_COMMANDS_H
 
 int cli_config(int argc, char **argv);
-int cli_join(int argc, char **argv);
 
 #endif

@@ -1,0 +1,357 @@
+#include "client/cli/setup/cli_directory.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "client/cli/admin/cli_device.h"
+#include "client/cli/admin/cli_json.h"
+#include "client/cli/offline/cli_part.h"
+#include "client/cli/offline/cli_target.h"
+#include "client/cli/setup/cli_running.h"
+#include "client/common/protocol/set_aside.h"
+#include "replication/restart/restart_report.h"
+#include "storage/disk/twin.h"
+
+#define MEMBER_FILE "member.json"
+#define STAGING     "joining-"
+
+enum { MEMBER_FORMAT = 1, MEMBER_FILE_MAX = 4096 };
+
+/* ---- The member ------------------------------------------------------------------------------ */
+
+static bool is_name(const char *text, size_t size)
+{
+    return memchr(text, '\0', size) != NULL && (text[0] == '\0' || invitation_is_name(text));
+}
+
+bool cli_directory_is_valid_member(const struct cli_member *member)
+{
+    return is_name(member->cluster, sizeof member->cluster) && member->cluster[0] != '\0' &&
+           is_name(member->name, sizeof member->name) &&
+           is_name(member->invitation.text, sizeof member->invitation.text) &&
+           memchr(member->node.host, '\0', sizeof member->node.host) != NULL &&
+           invitation_is_host(member->node.host) && member->node.id != 0 && member->shards != 0;
+}
+
+enum err cli_directory_save_member(const char *dir, const struct cli_member *member)
+{
+    const struct site_node *node = &member->node;
+    json_t *json = json_pack(
+        "{s:i, s:s, s:s, s:s, s:I, s:I, s:I, s:s, s:i, s:i, s:i}", "format", MEMBER_FORMAT,
+        "cluster", member->cluster, "name", member->name, "invitation", member->invitation.text,
+        "shards", (json_int_t)member->shards, "producers_max", (json_int_t)member->producers_max,
+        "id", (json_int_t)node->id, "host", node->host, "native_port", node->native_port,
+        "http_port", node->http_port, "peer_port", node->peer_port);
+    char *text = json_dumps(json, 0);
+    enum err err = text == NULL
+                       ? err_set(ERR_NO_MEMORY, "no memory for " MEMBER_FILE)
+                       : twin_save(disk_system(), cli_machine_path(dir, KEYRING_FOLDER).text,
+                                   MEMBER_FILE, text, strlen(text));
+
+    free(text);
+    json_decref(json);
+    return err;
+}
+
+static bool take_text(const json_t *json, const char *key, char *ret_text, size_t size)
+{
+    return snprintf(ret_text, size, "%s", cli_json_string(json, key)) < (int)size;
+}
+
+enum err cli_directory_parse_member(struct slice text, struct cli_member *ret_member)
+{
+    json_t *json = json_loadb(text.data, text.size, 0, NULL);
+    struct cli_member member = {
+        .node = {.id = (uint16_t)cli_json_integer(json, "id"),
+                 .native_port = (uint16_t)cli_json_integer(json, "native_port"),
+                 .http_port = (uint16_t)cli_json_integer(json, "http_port"),
+                 .peer_port = (uint16_t)cli_json_integer(json, "peer_port")},
+        .shards = (uint32_t)cli_json_integer(json, "shards"),
+        .producers_max = (uint32_t)cli_json_integer(json, "producers_max")};
+    bool is_valid =
+        cli_json_integer(json, "format") == MEMBER_FORMAT &&
+        take_text(json, "cluster", member.cluster, sizeof member.cluster) &&
+        take_text(json, "name", member.name, sizeof member.name) &&
+        take_text(json, "invitation", member.invitation.text, sizeof member.invitation.text) &&
+        take_text(json, "host", member.node.host, sizeof member.node.host) &&
+        cli_directory_is_valid_member(&member);
+
+    json_decref(json);
+    if (!is_valid)
+        return err_set(ERR_CORRUPT, "it does not describe a member");
+    *ret_member = member;
+    return ERR_OK;
+}
+
+static enum err check_member(const void *bytes, size_t size)
+{
+    return cli_directory_parse_member((struct slice){bytes, size}, &(struct cli_member){0});
+}
+
+static enum err load_member(const char *dir, struct cli_member *ret_member)
+{
+    uint8_t *bytes;
+    size_t size;
+    enum err err = twin_load(disk_system(), cli_machine_path(dir, KEYRING_FOLDER).text, MEMBER_FILE,
+                             MEMBER_FILE_MAX, check_member, &bytes, &size);
+
+    if (err != ERR_OK)
+        return err;
+    err = cli_directory_parse_member((struct slice){(const char *)bytes, size}, ret_member);
+    free(bytes);
+    return err;
+}
+
+/* ---- The survey ------------------------------------------------------------------------------ */
+
+/* Returns the descriptor that holds the node's lock, or -1. */
+static int lock(const char *dir, int flags)
+{
+    int fd = open(cli_machine_path(dir, "lock").text, flags | O_CLOEXEC, 0600);
+
+    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0) {
+        (void)close(fd);
+        errno = EWOULDBLOCK;
+        return -1;
+    }
+    return fd;
+}
+
+/* Each term of a shard begins with one entry that has no rows. */
+static void read_stopped(struct cli_part *part, struct cli_directory *directory)
+{
+    struct restart_report *report = calloc(1, sizeof *report);
+    struct bytes buffer = {0};
+
+    directory->is_restored =
+        report != NULL &&
+        restart_report_load(disk_system(), part->dir, &buffer, report) == ERR_OK &&
+        report->plan != RESTART_REPORT_NO_PLAN;
+    bytes_fini(&buffer);
+    free(report);
+    if (cli_part_find_newest_map(part) != ERR_OK || cli_part_scan(part) != ERR_OK)
+        return;
+    directory->has_rows = false;
+    for (uint32_t group = 1; group < part->group_count; group++)
+        directory->has_rows |= part->ends[group].index > part->ends[group].term;
+}
+
+static void read_running(const struct cli_machine *machine, struct cli_directory *directory)
+{
+    json_t *status = cli_running_status(machine);
+    const json_t *site = json_object_get(status, "site"),
+                 *shards = json_object_get(status, "shards");
+
+    directory->runs_managed = cli_json_flag(json_object_get(status, "tls"), "managed");
+    if (site != NULL) {
+        directory->site = strtoull(cli_json_string(site, "site_id"), NULL, 16);
+        directory->node_count = (uint32_t)json_array_size(json_object_get(site, "nodes"));
+    }
+    directory->has_rows = !cli_json_flag(status, "ready");
+    for (size_t i = 0; i < json_array_size(shards); i++)
+        directory->has_rows |= cli_json_integer(json_array_get(shards, i), "series") > 0 ||
+                               cli_json_integer(json_array_get(shards, i), "segments") > 0;
+    json_decref(status);
+}
+
+/* A log that cannot be read counts as one with rows. */
+static void read_log(const char *dir, struct cli_part *part, struct cli_directory *directory)
+{
+    enum err err = directory->has_log ? cli_part_open(dir, part) : ERR_NOT_FOUND;
+
+    directory->has_rows = err != ERR_NOT_FOUND;
+    if (err != ERR_OK)
+        return;
+    if (!directory->is_running)
+        read_stopped(part, directory);
+    directory->node = part->node;
+    directory->cluster_hash = part->cluster;
+    directory->shards = part->group_count - 1;
+}
+
+/* `map` is the newest that the log has, and becomes the first one if there is none. */
+static enum err read_keys(const char *dir, struct site_map *map, struct cli_directory *directory)
+{
+    const struct site_node *own;
+    struct keyring keyring;
+    enum err err = keyring_load(dir, &keyring);
+
+    if (err != ERR_OK)
+        return err;
+    if (map->version == 0 && keyring.first_map.size > 0)
+        err = site_map_decode(keyring.first_map.data, keyring.first_map.size, map);
+    own = site_map_node(map, directory->node);
+    directory->keys = keyring_state(dir);
+    if (own != NULL && memcmp(own->key, keyring.node_hash, sizeof own->key) == 0)
+        directory->keys = KEYRING_MEMBER;
+    directory->has_new_ca = keyring.founder.size > 0;
+    keyring_fini(&keyring);
+    if (err == ERR_OK && load_member(dir, &directory->member) != ERR_OK)
+        directory->member = (struct cli_member){0};
+    return err;
+}
+
+/* A directory that is still missing will be on the device of its parent. */
+static void find_flash(const char *dir, struct cli_directory *directory)
+{
+    struct cli_machine_path parent = cli_machine_path(dir, "");
+    struct cli_device_mount mount;
+    const char *flash = NULL;
+    char path[PATH_MAX], *slash;
+
+    while ((slash = strrchr(parent.text, '/')) != NULL && slash != parent.text) {
+        *slash = '\0';
+        if (realpath(parent.text, path) == NULL)
+            continue;
+        flash = cli_device_find_mount("", path, &mount) ? cli_device_flash("", &mount) : NULL;
+        break;
+    }
+    (void)snprintf(directory->flash, sizeof directory->flash, "%s", flash != NULL ? flash : "");
+}
+
+int cli_directory_survey(const struct cli_machine *machine, const void *input, void *result)
+{
+    const char *dir = machine->settings.data_dir;
+    struct cli_directory *directory = result;
+    struct cli_part *part;
+    enum err err;
+    int fd;
+
+    (void)input;
+    if (access(dir, R_OK | W_OK | X_OK) != 0 && errno != ENOENT)
+        return CLI_MACHINE_FAIL(machine, "the node's user cannot use %s: %s", dir, strerror(errno));
+    part = calloc(1, sizeof *part);
+    if (part == NULL)
+        return CLI_MACHINE_FAIL(machine, "out of memory");
+    fd = lock(dir, O_RDONLY);
+    directory->is_running = fd < 0 && errno == EWOULDBLOCK;
+    if (fd >= 0)
+        (void)close(fd);
+    directory->is_half_aside = cli_part_has_name(dir, SET_ASIDE_PARTIAL);
+    directory->has_log = cli_part_has_name(dir, "log");
+    find_flash(dir, directory);
+    read_log(dir, part, directory);
+    err = directory->is_half_aside ? ERR_OK : read_keys(dir, &part->map, directory);
+    directory->site = part->map.site;
+    directory->node_count = part->map.node_count;
+    free(part);
+    if (directory->is_running)
+        read_running(machine, directory);
+    if (err == ERR_CORRUPT && !machine->options.set_aside)
+        return CLI_MACHINE_FAIL(machine, "%s; --set-aside starts afresh", err_detail());
+    return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? CLI_OK : cli_machine_report(machine, err);
+}
+
+/* ---- Changes --------------------------------------------------------------------------------- */
+
+static enum err failed(const char *path)
+{
+    return err_set(ERR_IO, "%s: %s", path, strerror(errno));
+}
+
+static enum err sync_dir(const char *dir)
+{
+    return disk_system()->sync_dir(disk_system()->ctx, dir);
+}
+
+enum err cli_directory_make(const char *dir)
+{
+    if (mkdir(dir, 0700) != 0)
+        return errno == EEXIST ? ERR_OK : failed(dir);
+    return sync_dir(cli_machine_path(dir, "..").text);
+}
+
+static int is_old(const struct dirent *entry)
+{
+    const char *name = entry->d_name;
+
+    return name[0] != '.' && strcmp(name, "lock") != 0 && strcmp(name, "lost+found") != 0 &&
+           !text_starts_with(name, STAGING) && !text_starts_with(name, SET_ASIDE);
+}
+
+static enum err move_contents(const char *dir, const char *to)
+{
+    struct dirent **entries;
+    int count = scandir(dir, &entries, is_old, alphasort);
+    enum err err = ERR_OK;
+
+    if (count < 0)
+        return failed(dir);
+    for (int i = 0; i < count; i++) {
+        struct cli_machine_path from = cli_machine_path(dir, entries[i]->d_name);
+
+        if (err == ERR_OK && rename(from.text, cli_machine_path(to, entries[i]->d_name).text) != 0)
+            err = failed(from.text);
+        free(entries[i]);
+    }
+    free((void *)entries);
+    if (err == ERR_OK)
+        err = sync_dir(to);
+    return err == ERR_OK ? sync_dir(dir) : err;
+}
+
+static enum err set_aside(const char *dir)
+{
+    struct cli_machine_path partial = cli_machine_path(dir, SET_ASIDE_PARTIAL);
+    enum err err = cli_directory_make(partial.text);
+    unsigned number = 0;
+    char name[32];
+
+    do
+        (void)snprintf(name, sizeof name, SET_ASIDE "-%u", ++number);
+    while (cli_part_has_name(dir, name));
+    if (err == ERR_OK)
+        err = move_contents(dir, partial.text);
+    if (err == ERR_OK && rename(partial.text, cli_machine_path(dir, name).text) != 0)
+        err = failed(partial.text);
+    if (err != ERR_OK)
+        return err;
+    printf("The node's earlier files are now in %s/%s. Delete them once you no longer need them.\n",
+           dir, name);
+    return sync_dir(dir);
+}
+
+enum err cli_directory_set_aside(const struct cli_machine *machine)
+{
+    const char *dir = machine->settings.data_dir, *membership = machine->settings.membership_file;
+    int fd = lock(dir, O_RDWR | O_CREAT);
+    enum err err = ERR_OK;
+
+    if (fd < 0)
+        return errno == EWOULDBLOCK ? err_set(ERR_BUSY, "a node is running in %s; stop it", dir)
+                                    : failed(dir);
+    if (cli_part_has_name(dir, "log") || cli_part_has_name(dir, "epoch") ||
+        cli_part_has_name(dir, KEYRING_FOLDER) || cli_part_has_name(dir, SET_ASIDE_PARTIAL))
+        err = set_aside(dir);
+    if (err == ERR_OK && unlink(membership) != 0 && access(membership, F_OK) == 0)
+        err = err_set(ERR_IO, "cannot remove %s", membership);
+    (void)close(fd);
+    return err;
+}
+
+struct cli_machine_path cli_directory_staging(const struct cli_machine *machine,
+                                              struct invitation_id id)
+{
+    char name[sizeof STAGING + sizeof id.text];
+
+    (void)snprintf(name, sizeof name, STAGING "%s", id.text);
+    return cli_machine_path(machine->settings.data_dir, name);
+}
+
+void cli_directory_drop_stagings(const struct cli_machine *machine)
+{
+    DIR *dir = opendir(machine->settings.data_dir);
+
+    if (dir == NULL)
+        return;
+    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;)
+        if (text_starts_with(entry->d_name, STAGING))
+            cli_target_remove(cli_machine_path(machine->settings.data_dir, entry->d_name).text);
+    (void)closedir(dir);
+}

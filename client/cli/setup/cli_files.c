@@ -1,0 +1,190 @@
+#include "client/cli/setup/cli_files.h"
+
+#include <inttypes.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define WRITTEN    "# Written by millrace init or millrace join"
+#define CA_BEGIN   "# The site's CA. millrace init and millrace join replace these lines.\n"
+#define CA_END     "# End of the site's CA.\n"
+#define GATEWAY    WRITTEN " for site "
+#define GATEWAY_CA "gateway-site.crt"
+#define TOKEN_KEY  "\n  token: "
+#define WORD       "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+
+#define SAME_GROUP ((gid_t)-1)
+
+static bool consists_of(const char *text, size_t size, const char *characters)
+{
+    return memchr(text, '\0', size) != NULL && text[0] != '\0' &&
+           text[strspn(text, characters)] == '\0';
+}
+
+/* Write a file, and free its text. */
+static enum err write_text(const char *path, struct bytes *text, mode_t mode, gid_t group)
+{
+    enum err err = cli_machine_write(path, text, mode, group);
+
+    site_key_wipe(text);
+    return err;
+}
+
+/* ---- The node -------------------------------------------------------------------------------- */
+
+/* The packaged node listens on loopback, and the node's default covers only IPv4. */
+static const char *listen_host_for(const char *configured, const char *host)
+{
+    bool is_loopback = text_starts_with(host, "127.") || strcmp(host, "localhost") == 0;
+    bool is_packaged = strcmp(configured, "127.0.0.1") == 0;
+
+    if (strchr(host, ':') != NULL && (is_packaged || configured[0] == '\0'))
+        return "::";
+    return is_packaged && !is_loopback ? "0.0.0.0" : NULL;
+}
+
+enum err cli_files_format_member(const struct cli_machine_settings *settings,
+                                 const struct cli_member *member, bool is_on_flash,
+                                 struct bytes *out)
+{
+    const struct site_node *node = &member->node;
+    const char *listen_host;
+
+    if (!cli_directory_is_valid_member(member))
+        return err_set(ERR_INVALID, "the site's name or the node's address is malformed");
+    cli_machine_print(out,
+                      WRITTEN ". Do not edit it: millrace join writes it again.\n"
+                              "# It replaces the sections cluster and tls of millraced.yaml.\n"
+                              "node: {id: %" PRIu64 "}\n"
+                              "cluster:\n  id: \"%s\"\n  shards: %" PRIu32 "\n  nodes:\n"
+                              "    - {id: %" PRIu64 ", host: \"%s\", native_port: %u, "
+                              "http_port: %u, peer_port: %u}\n"
+                              "tls: {managed: true}\n",
+                      node->id, member->cluster, member->shards, node->id, node->host,
+                      node->native_port, node->http_port, node->peer_port);
+    if (member->producers_max != 0)
+        cli_machine_print(out, "storage: {producers_max: %" PRIu32 "}\n", member->producers_max);
+    listen_host = listen_host_for(settings->listen_host, node->host);
+    if (listen_host != NULL)
+        cli_machine_print(out, "listen: {host: \"%s\"}\n", listen_host);
+    if (is_on_flash && !settings->has_budget)
+        bytes_put_text(out, "log: {writes_per_day: 5GB}\n");
+    return out->failed ? err_set(ERR_NO_MEMORY, "no memory for " CLI_MACHINE_MEMBER_FILE) : ERR_OK;
+}
+
+/* ---- Clients --------------------------------------------------------------------------------- */
+
+static enum err check_ca(const struct cli_files_site *site)
+{
+    if (!consists_of(site->ca, sizeof site->ca, WORD "+/=- \n") ||
+        !text_starts_with(site->ca, "-----BEGIN CERTIFICATE-----\n") ||
+        !text_has_suffix(site->ca, "-----END CERTIFICATE-----\n"))
+        return err_set(ERR_INVALID, "the site's CA is not a certificate in PEM");
+    return ERR_OK;
+}
+
+/* After a revocation, local clients must stop trusting the former CA. */
+enum err cli_files_write_ca(const struct cli_machine *machine, const struct cli_files_site *site)
+{
+    struct cli_machine_path path = cli_machine_path(machine->folder, "tls/ca.crt");
+    struct bytes old = {0}, text = {0};
+    enum err err = check_ca(site);
+
+    if (err == ERR_OK)
+        err = cli_machine_read(path.text, &old);
+    if (err == ERR_OK) {
+        const char *all = (const char *)old.data, *begin = strstr(all, CA_BEGIN);
+        const char *end = begin != NULL ? strstr(begin, CA_END) : NULL;
+        size_t kept = end != NULL ? (size_t)(begin - all) : old.size;
+
+        cli_machine_print(&text, "%.*s%s" CA_BEGIN "%s" CA_END "%s", (int)kept, all,
+                          kept > 0 && all[kept - 1] != '\n' ? "\n" : "", site->ca,
+                          end != NULL ? end + strlen(CA_END) : "");
+        err = write_text(path.text, &text, 0644, SAME_GROUP);
+    }
+    bytes_fini(&old);
+    return err;
+}
+
+enum err cli_files_write_client(const struct cli_machine *machine)
+{
+    const struct passwd *root = machine->is_packaged ? getpwuid(0) : NULL;
+    struct cli_machine_path path = cli_machine_path(machine->folder, "client.conf");
+    struct bytes old = {0}, text = {0};
+    enum err err;
+
+    if (machine->is_packaged) {
+        const char *home = root != NULL ? root->pw_dir : "/root";
+
+        (void)mkdir(cli_machine_path(home, ".config").text, 0700);
+        path = cli_machine_path(home, ".config/millrace/client.conf");
+    }
+    err = cli_machine_read(path.text, &old);
+    if (err == ERR_OK && old.size > 0 && !text_starts_with((const char *)old.data, WRITTEN)) {
+        printf("%s is kept as it is. To administer this node, add --node %s.\n", path.text,
+               machine->settings.socket);
+    } else if (err == ERR_OK) {
+        cli_machine_print(&text, WRITTEN ".\nnode = %s\ntls-ca = %s/tls/ca.crt\n",
+                          machine->settings.socket, machine->folder);
+        err = write_text(path.text, &text, 0600, SAME_GROUP);
+    }
+    site_key_wipe(&old);
+    return err;
+}
+
+/* ---- The gateway ----------------------------------------------------------------------------- */
+
+enum err cli_files_read_gateway(const struct cli_machine *machine, const char *name,
+                                struct cli_files_gateway *ret_gateway)
+{
+    struct bytes file = {0};
+    enum err err = cli_machine_read(cli_machine_path(machine->folder, name).text, &file);
+    const char *text = err == ERR_OK ? (const char *)file.data : "";
+    const char *token = strstr(text, TOKEN_KEY);
+
+    *ret_gateway = (struct cli_files_gateway){0};
+    if (text_starts_with(text, GATEWAY) && token != NULL &&
+        strspn(token + strlen(TOKEN_KEY), WORD "_") == TOKEN_SIZE) {
+        char *origin;
+
+        ret_gateway->site = strtoull(text + strlen(GATEWAY), &origin, 16);
+        origin += strspn(origin, ", ");
+        (void)snprintf(ret_gateway->origin, sizeof ret_gateway->origin, "%.*s",
+                       (int)strcspn(origin, ".\n"), origin);
+        memcpy(ret_gateway->token, token + strlen(TOKEN_KEY), TOKEN_SIZE);
+    }
+    site_key_wipe(&file);
+    return err;
+}
+
+static enum err write_gateway_ca(const struct cli_machine *machine,
+                                 const struct cli_files_site *site)
+{
+    struct bytes text = {0};
+    enum err err = check_ca(site);
+
+    if (err == ERR_OK && !consists_of(site->nodes, sizeof site->nodes, WORD ".-_:[],"))
+        err = err_set(ERR_INVALID, "the addresses of the site's nodes are malformed");
+    if (err != ERR_OK)
+        return err;
+    bytes_put_text(&text, site->ca);
+    return write_text(cli_machine_path(machine->folder, GATEWAY_CA).text, &text, 0644, SAME_GROUP);
+}
+
+enum err cli_files_write_gateway(const struct cli_machine *machine, const char *name,
+                                 const struct cli_files_gateway *gateway,
+                                 const struct cli_files_site *site)
+{
+    struct bytes text = {0};
+    enum err err = site != NULL ? write_gateway_ca(machine, site) : ERR_OK;
+
+    if (err != ERR_OK)
+        return err;
+    cli_machine_print(&text, GATEWAY "%016" PRIx64 ", %s.\nsite:" TOKEN_KEY "%s\n", gateway->site,
+                      gateway->origin, gateway->token);
+    if (site != NULL)
+        cli_machine_print(&text, "  nodes: \"%s\"\n  tls_ca: " GATEWAY_CA "\n", site->nodes);
+    return write_text(cli_machine_path(machine->folder, name).text, &text,
+                      site != NULL ? 0640 : 0600, machine->gateway_group);
+}

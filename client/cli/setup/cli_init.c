@@ -1,0 +1,419 @@
+/*
+ * cli_init.c - `millrace init`: makes this machine the first node of a managed site.
+ *
+ * The data directory may be empty, belong to a single node with rows, come from a backup, or be
+ * that of an earlier run. The node itself founds the site, when it finds keys/founder (keyring.h).
+ */
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "client/cli/admin/cli_invite.h"
+#include "client/cli/admin/cli_json.h"
+#include "client/cli/setup/cli_running.h"
+#include "client/cli/setup/cli_setup.h"
+#include "client/cli/setup/cli_setup_commands.h"
+#include "client/common/net/site_ca.h"
+#include "client/common/net/tls_keys.h"
+#include "storage/base/types.h"
+
+#define PACKAGED_URI "spiffe://localhost/site/alone/node/1" /* node/package/first-certs.sh */
+
+static const char usage[] =
+    "millrace init --name NAME [options]   make this machine the first node of a site\n"
+    "\n"
+    "  --name NAME             the site's name: letters, digits, '-', '_' and '.'\n"
+    "  --nodes N               print a token with which the site grows to N nodes (default: 1)\n"
+    "  --host HOST             the address at which others reach this machine (default: its only\n"
+    "                          one)\n"
+    "  --shards N              the number of shards, which can never change (default: 4)\n"
+    "  --site-key FILE         after millrace restore: the copy of the old site's site.key\n"
+    "  --yes                   do not ask before converting a node that has data\n"
+    "  --force                 even if that cuts off clients that write without a token or TLS\n"
+    "  --set-aside             start afresh, and move the node's files into a subfolder\n"
+    "  --config FILE           the node's configuration (default: /etc/millrace/millraced.yaml)\n"
+    "  --no-start              do not use systemd; with another --config, root is not needed\n"
+    "  --timeout DURATION      how long to wait while nothing advances (default: 1m)\n"
+    "\n"
+    "The site requires TLS and authentication, and makes its own certificates. The command starts\n"
+    "the node, and the gateway if that is installed. It never deletes rows. If it is interrupted,\n"
+    "run it again. A repeat with --nodes cancels the earlier token.\n"
+    "\n"
+    "Examples\n"
+    "  sudo millrace init --name plant-7 --nodes 3\n"
+    "  sudo millrace init --name plant-7b --site-key /mnt/safe/site.key\n"
+    "\n" CLI_EXIT_HELP;
+
+struct init {
+    struct cli_setup setup;
+    const char *name, *site_key_path;
+    uint64_t nodes, shards;
+    bool yes, force, sets_aside;
+    struct site_key site_key; /* From `site_key_path`. */
+};
+
+struct made_keys {
+    bool are_new; /* A running node does not have them yet. */
+    struct cli_files_site site;
+};
+
+/* ---- Checks ---------------------------------------------------------------------------------- */
+
+static bool has_own_certificate(const struct cli_machine_settings *settings)
+{
+    const struct tls_files files = {settings->tls_cert, settings->tls_key, settings->tls_ca,
+                                    .deny = NULL};
+    struct tls_keys *keys;
+    bool is_own;
+
+    if (settings->tls_cert[0] == '\0')
+        return false;
+    if (tls_keys_load(&files, &keys) != ERR_OK)
+        return access(settings->tls_cert, F_OK) == 0;
+    is_own = strcmp(keys->own.uri, PACKAGED_URI) != 0;
+    tls_keys_unref(keys);
+    return is_own;
+}
+
+static int check_writers(const struct cli_machine *machine, const json_t *writers)
+{
+    for (size_t i = 0; i < json_array_size(writers); i++) {
+        const json_t *writer = json_array_get(writers, i);
+        const char *client = cli_json_string(writer, "client");
+
+        cli_error("init", 0,
+                  "this cuts off %s%s%s, which wrote over %s without %s, %" PRId64 " s ago", client,
+                  client[0] != '\0' ? " at " : "", cli_json_string(writer, "source"),
+                  cli_json_string(writer, "protocol"),
+                  cli_json_flag(writer, "anonymous") ? "a token" : "TLS",
+                  cli_json_integer(writer, "age_s"));
+    }
+    if (json_array_size(writers) == 0)
+        return CLI_OK;
+    return CLI_MACHINE_FAIL(machine,
+                            "nothing was changed; give each a token (millrace token add NAME "
+                            "--role writer --node %s), and then add --force",
+                            machine->settings.socket);
+}
+
+/* The result says whether the node keeps track of who writes without a token. */
+static int check_clients(const struct cli_machine *machine, const void *input, void *result)
+{
+    const struct init *init = input;
+    json_t *status;
+    const json_t *writers;
+    int code;
+
+    if (!machine->has_member_file && has_own_certificate(&machine->settings))
+        return CLI_MACHINE_FAIL(
+            machine,
+            "%s is not the package's certificate, and clients that trust its CA "
+            "would be cut off; to give it up, remove the section tls from %s",
+            machine->settings.tls_cert, machine->config);
+    if (init->sets_aside || !init->setup.directory.is_running)
+        return CLI_OK;
+    status = cli_running_status(machine);
+    writers = json_object_get(json_object_get(status, "documents"), "open_writers");
+    *(bool *)result = writers != NULL;
+    code = init->force ? CLI_OK : check_writers(machine, writers);
+    json_decref(status);
+    return code;
+}
+
+static int confirm(const struct init *init, bool knows_writers)
+{
+    const struct cli_setup *setup = &init->setup;
+    char reply[8] = "";
+
+    fprintf(stderr,
+            "%s has data, which is kept. This cannot be undone: it finalizes any upgrade, and all\n"
+            "clients then need a token, and the new CA in %s/tls/ca.crt.\n",
+            setup->machine.settings.data_dir, setup->machine.folder);
+    if (!knows_writers)
+        fputs("The node cannot tell who writes without a token, since it is stopped or runs an "
+              "older release.\n",
+              stderr);
+    if (setup->directory.is_restored || setup->machine.has_member_file)
+        fputs(
+            "Without --site-key, a managed site that was restored loses its CA and its secrets.\n",
+            stderr);
+    if (init->yes)
+        return CLI_OK;
+    if (!isatty(STDIN_FILENO))
+        return CLI_MACHINE_FAIL(&setup->machine, "nothing was changed; add --yes to continue");
+    fputs("Continue? [y/N] ", stderr);
+    if (fgets(reply, sizeof reply, stdin) != NULL && (reply[0] == 'y' || reply[0] == 'Y'))
+        return CLI_OK;
+    return CLI_MACHINE_FAIL(&setup->machine, "nothing was changed");
+}
+
+static int check_alone(const struct init *init)
+{
+    const struct cli_machine *machine = &init->setup.machine;
+    const struct cli_directory *directory = &init->setup.directory;
+
+    if (init->sets_aside)
+        return CLI_OK;
+    if (machine->has_member_file && !directory->has_log && directory->keys == KEYRING_NONE)
+        return CLI_MACHINE_FAIL(machine,
+                                "this machine belongs to a site, but %s is empty. Mount its disk, "
+                                "or join with a token of millrace cluster invite --replace ID. To "
+                                "found a new site, add --set-aside",
+                                machine->settings.data_dir);
+    if (directory->is_restored)
+        return CLI_OK;
+    if (directory->node_count > 1 || (machine->settings.lists_others && !machine->has_member_file))
+        return CLI_MACHINE_FAIL(machine,
+                                "this node belongs to a site of several nodes, which cannot become "
+                                "managed. Restore a backup onto one node, or add --set-aside to "
+                                "found a new site");
+    return CLI_OK;
+}
+
+/* ---- Founding -------------------------------------------------------------------------------- */
+
+/* The log has only the hash of cluster.id, so a site with data keeps the one that it has. */
+static int keep_identity(struct init *init)
+{
+    const struct cli_setup *setup = &init->setup;
+    const struct cli_directory *directory = &setup->directory;
+    const char *known[] = {setup->member.name, directory->member.cluster,
+                           setup->machine.settings.cluster};
+    struct cli_member *member = &init->setup.member;
+
+    if (init->shards != 0 && init->shards != directory->shards)
+        return CLI_MACHINE_FAIL(&setup->machine, "the data has %" PRIu32 " shards; omit --shards",
+                                directory->shards);
+    member->node.id = directory->node;
+    member->shards = directory->shards;
+    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
+        if (key_hash(known[i], strlen(known[i])) == directory->cluster_hash) {
+            memcpy(member->cluster, known[i], sizeof member->cluster);
+            return CLI_OK;
+        }
+    }
+    return CLI_MACHINE_FAIL(&setup->machine,
+                            "the data in %s is of a site with another name. After a restore, "
+                            "--name must be what --cluster was",
+                            setup->machine.settings.data_dir);
+}
+
+static int choose_member(struct init *init)
+{
+    struct cli_setup *setup = &init->setup;
+    const struct cli_machine *machine = &setup->machine;
+    struct cli_member *member = &setup->member;
+    bool keeps_data = !init->sets_aside && setup->directory.node != 0;
+    int code;
+
+    if (init->name == NULL)
+        return cli_usage("init", "expected --name NAME");
+    if (!init->sets_aside && !keeps_data && setup->directory.has_rows)
+        return CLI_MACHINE_FAIL(machine, "cannot read the log in %s; run millrace fsck on it",
+                                machine->settings.data_dir);
+    if (init->site_key_path != NULL && !keeps_data)
+        return CLI_MACHINE_FAIL(machine, "--site-key needs data; first run millrace restore");
+    *member = (struct cli_member){.node = machine->settings.node,
+                                  .shards = init->shards != 0 ? (uint32_t)init->shards
+                                                              : machine->settings.shards};
+    (void)snprintf(member->name, sizeof member->name, "%s", init->name);
+    memcpy(member->cluster, member->name, sizeof member->cluster);
+    code = keeps_data ? keep_identity(init) : CLI_OK;
+    return code == CLI_OK ? cli_machine_choose_host(machine, member->node.host) : code;
+}
+
+static bool has_site_key(const char *dir, const struct site_key *key)
+{
+    struct keyring keyring;
+    bool has;
+
+    if (keyring_load(dir, &keyring) != ERR_OK)
+        return false;
+    has = keyring.founder.size == 0 && memcmp(&keyring.site_key, key, sizeof *key) == 0;
+    keyring_fini(&keyring);
+    return has;
+}
+
+static enum err read_ca(const char *dir, struct cli_files_site *site)
+{
+    struct keyring keyring;
+    struct bytes pem = {0};
+    enum err err = keyring_load(dir, &keyring);
+
+    if (err != ERR_OK)
+        return err;
+    if (keyring.founder.size > 0)
+        err = site_ca_put_pem(bytes_slice(&keyring.founder), &pem);
+    (void)snprintf(site->ca, sizeof site->ca, "%.*s", (int)pem.size, bytes_text(&pem).data);
+    bytes_fini(&pem);
+    keyring_fini(&keyring);
+    return err;
+}
+
+/* site.key marks the folder as complete, so member.json comes before it. */
+static int make_keys(const struct cli_machine *machine, const void *input, void *result)
+{
+    const struct init *init = input;
+    const char *dir = machine->settings.data_dir;
+    struct made_keys *made = result;
+    uint8_t hash[KEY_PAIR_HASH_SIZE];
+    enum err err = cli_directory_make(dir);
+
+    made->are_new = init->site_key_path == NULL || !has_site_key(dir, &init->site_key);
+    if (err == ERR_OK && init->sets_aside)
+        err = cli_directory_set_aside(machine);
+    if (err == ERR_OK)
+        err = keyring_node_key(dir, hash);
+    if (err == ERR_OK)
+        err = cli_directory_save_member(dir, &init->setup.member);
+    if (err == ERR_OK)
+        err = keyring_found(dir, init->name, init->site_key_path != NULL ? &init->site_key : NULL);
+    return cli_machine_report(machine, err == ERR_OK ? read_ca(dir, &made->site) : err);
+}
+
+static int found(struct init *init)
+{
+    static struct made_keys made; /* It is large. */
+    struct cli_setup *setup = &init->setup;
+    const struct cli_machine *machine = &setup->machine;
+    bool knows_writers = false;
+    int code = check_alone(init);
+
+    if (code == CLI_OK)
+        code = choose_member(init);
+    if (code == CLI_OK && init->site_key_path != NULL)
+        code = cli_machine_report(machine,
+                                  keyring_read_site_key(init->site_key_path, &init->site_key));
+    if (code == CLI_OK)
+        code = cli_machine_run(machine, check_clients, init, &knows_writers, sizeof knows_writers);
+    if (code == CLI_OK)
+        code = cli_setup_check(setup, init->sets_aside);
+    if (code == CLI_OK && !init->sets_aside && setup->directory.node != 0 &&
+        init->site_key_path == NULL)
+        code = confirm(init, knows_writers);
+    if (code == CLI_OK && init->sets_aside)
+        code = cli_setup_disable(setup);
+    else if (code == CLI_OK && setup->directory.runs_managed) /* It must not found meanwhile. */
+        code = cli_machine_systemctl(machine, "stop", CLI_MACHINE_NODE_UNIT);
+    if (code == CLI_OK)
+        code = cli_machine_run(machine, make_keys, init, &made, sizeof made);
+    setup->has_new_keys = made.are_new;
+    setup->site = made.site;
+    return code;
+}
+
+/* Until the node has accepted a restored site's key, the operator may give another one. */
+static bool has_founded(const struct init *init)
+{
+    const struct cli_directory *directory = &init->setup.directory;
+
+    return !init->sets_aside &&
+           (directory->keys == KEYRING_MEMBER ||
+            (directory->keys == KEYRING_FOUNDER && directory->has_new_ca &&
+             init->setup.machine.has_member_file && init->site_key_path == NULL));
+}
+
+static int resume(struct init *init)
+{
+    const struct cli_member *member = &init->setup.directory.member;
+
+    if (member->cluster[0] != '\0' &&
+        (member->name[0] == '\0' || (init->name != NULL && strcmp(init->name, member->name) != 0) ||
+         (init->shards != 0 && init->shards != member->shards)))
+        return CLI_MACHINE_FAIL(&init->setup.machine,
+                                "this machine is already node %" PRIu64 " of %.63s, with %" PRIu32
+                                " shards. To found a new site, add --set-aside",
+                                member->node.id, member->name[0] ? member->name : member->cluster,
+                                member->shards);
+    return cli_setup_resume(&init->setup);
+}
+
+/* ---- The result ------------------------------------------------------------------------------ */
+
+static int invite_nodes(const struct cli_machine *machine, uint32_t count)
+{
+    const struct invitation invitation = {INVITATION_NODE, .period_ns = INVITATION_PERIOD_DEFAULT,
+                                          .uses_max = count, .from_init = true};
+    struct cli_invite_made made;
+    struct millrace *m;
+    int code = cli_running_connect(machine, &m);
+
+    if (code != CLI_OK)
+        return code;
+    code = cli_invite_create("init", m, &invitation, NULL, &made);
+    if (code == CLI_OK)
+        printf("On %" PRIu32 " more machine%s, run within 24 hours:\n  sudo millrace join %s\n",
+               count, count == 1 ? "" : "s", made.token);
+    millrace_close(m);
+    return code;
+}
+
+static int announce(const struct cli_machine *machine, const void *input, void *result)
+{
+    const struct init *init = input;
+    const struct cli_member *member = &init->setup.member;
+    const struct site_node *node = &member->node;
+    json_t *status;
+    size_t count;
+    int code = cli_running_wait_ready(machine, &status);
+
+    (void)result;
+    if (code != CLI_OK)
+        return code;
+    count = json_array_size(json_object_get(json_object_get(status, "site"), "nodes"));
+    json_decref(status);
+    printf(
+        "Node %" PRIu64 " of %s is serving at %s, with TLS and authentication. Open TCP ports %u, "
+        "%u and %u.\nKeep a copy of %s/" KEYRING_FOLDER "/site.key: backups do not contain it.\n",
+        node->id, member->name, node->host, node->native_port, node->http_port, node->peer_port,
+        machine->settings.data_dir);
+    if (init->nodes > count)
+        return invite_nodes(machine, (uint32_t)(init->nodes - count));
+    if (count == 1)
+        puts("This node has the only copy of the data. To add nodes, run sudo millrace cluster "
+             "invite.");
+    return CLI_OK;
+}
+
+static int run(struct init *init, const struct cli_machine_options *options)
+{
+    struct cli_setup *setup = &init->setup;
+    int code = cli_setup_open(setup, "init", options);
+
+    init->sets_aside = options->set_aside || setup->directory.is_half_aside;
+    if (code == CLI_OK)
+        code = has_founded(init) ? resume(init) : found(init);
+    if (code == CLI_OK)
+        code = cli_setup_activate(setup);
+    if (setup->is_serving)
+        code = cli_machine_run(&setup->machine, announce, init, NULL, 0);
+    return code;
+}
+
+int cli_init(int argc, char **argv)
+{
+    static struct init init; /* It is large. */
+    struct cli_machine_options machine = {.timeout_ms = CLI_MACHINE_TIMEOUT_MS};
+    const struct cli_option options[] = {
+        CLI_MACHINE_OPTIONS(&machine),
+        {"name", .text = &init.name},
+        {"nodes", .number = &init.nodes, .min = 1, .max = SITE_NODES_MAX},
+        {"shards", .number = &init.shards, .min = 1, .max = SITE_GROUPS_MAX - 1},
+        {"site-key", .text = &init.site_key_path},
+        {"yes", .flag = &init.yes},
+        {"force", .flag = &init.force},
+        {0},
+    };
+    int code = cli_option_parse("init", usage, options, &argc, &argv);
+
+    if (code != CLI_OK)
+        return code;
+    if (argc > 0)
+        return cli_usage("init", "unexpected argument %s; the site's name follows --name", argv[0]);
+    if (init.name != NULL && (init.name[0] == '\0' || strlen(init.name) >= SITE_HOST_MAX ||
+                              !invitation_is_name(init.name)))
+        return cli_usage("init", "--name expects at most %d letters, digits, '-', '_' and '.'",
+                         SITE_HOST_MAX - 1);
+    code = run(&init, &machine);
+    explicit_bzero(&init.site_key, sizeof init.site_key);
+    return code;
+}

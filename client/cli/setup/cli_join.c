@@ -1,0 +1,74 @@
+/*
+ * cli_join.c - `millrace join`: uses an invitation, and configures this machine for its site.
+ */
+#include "client/cli/site/cli_join.h"
+
+#include "client/cli/setup/cli_setup.h"
+#include "client/cli/setup/cli_setup_commands.h"
+
+static const char usage[] =
+    "millrace join TOKEN [options]      use an invitation from millrace init or cluster invite\n"
+    "millrace join - [options]          the same, with the token on standard input\n"
+    "millrace join [options]            on a node: write its files again, and start its services\n"
+    "\n"
+    "  --host HOST             node: the address at which others reach it (default: the one from\n"
+    "                          which it reaches the site); on a member, its new address\n"
+    "  --set-aside             node: join even if it has rows or another site, and move its files\n"
+    "                          into a subfolder\n"
+    "  --config FILE           node or gateway: its configuration (default: in /etc/millrace);\n"
+    "                          client: the file to write (default: $MILLRACE_CONFIG, or\n"
+    "                          ~/.config/millrace/client.conf)\n"
+    "  --no-start              do not use systemd; with another --config, root is not needed\n"
+    "  --timeout DURATION      how long to wait while nothing advances (default: 1m)\n"
+    "\n"
+    "The token says whether this machine becomes a node, a gateway or a client. The first two "
+    "need\n"
+    "sudo. The command verifies the site before it sends the token's secret, and never deletes\n"
+    "rows. If it is interrupted, run it again.\n"
+    "\n"
+    "Shells and sudo record their arguments. Without TOKEN, a machine that is no node prompts.\n"
+    "\n"
+    "Examples\n"
+    "  sudo millrace join mrj_cwABBN...\n"
+    "  millrace join - --config plant-8.conf <token.txt\n"
+    "  sudo millrace join --host 10.0.1.7\n"
+    "\n" CLI_EXIT_HELP;
+
+static int join_by_kind(const struct invitation_token *token,
+                        const struct cli_machine_options *options)
+{
+    if (invitation_is_for_node(token->kind))
+        return cli_join_node(token, options);
+    if (cli_option_given("host set-aside ") != NULL)
+        return cli_usage("join", "--%s is for a node, but this invitation is of the kind %s",
+                         cli_option_given("host set-aside "), invitation_kind_name(token->kind));
+    switch (token->kind) {
+    case INVITATION_GATEWAY:
+        return cli_join_gateway(token, options);
+    case INVITATION_CLIENT:
+        return cli_join_client(token, options->config, options->timeout_ms);
+    default:
+        return cli_error("join", CLI_FAILED, "this release cannot use an invitation of the kind %s",
+                         invitation_kind_name(token->kind));
+    }
+}
+
+int cli_join(int argc, char **argv)
+{
+    struct cli_machine_options machine = {.timeout_ms = CLI_MACHINE_TIMEOUT_MS};
+    const struct cli_option options[] = {CLI_MACHINE_OPTIONS(&machine), {0}};
+    struct invitation_token token;
+    int code = cli_option_parse("join", usage, options, &argc, &argv);
+
+    if (code != CLI_OK)
+        return code;
+    if (argc > 1)
+        return cli_usage("join", "too many arguments; put a token with line breaks in quotes");
+    if (argc == 0 && !machine.set_aside && cli_join_node_is_member(&machine))
+        return cli_join_node(NULL, &machine);
+    if (cli_redeem_read_token(argc > 0 ? argv[0] : NULL, &token) != ERR_OK)
+        return cli_error("join", CLI_FAILED, "%s", err_detail());
+    code = join_by_kind(&token, &machine);
+    explicit_bzero(&token, sizeof token);
+    return code;
+}

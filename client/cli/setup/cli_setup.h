@@ -1,0 +1,52 @@
+/*
+ * cli_setup.h - the sequence that `millrace init` and `millrace join` share on a node's machine.
+ *
+ *    survey --> checks --> keys --> member.yaml --> start --> CA and gateway --> wait
+ *               '-- the command's own --'  '--------- cli_setup_activate() ---------'
+ *
+ * Until the keys are in place, the node is what it was. From then on, any repeat of the command
+ * finds them, and completes the rest. Neither command deletes rows.
+ *
+ * Errors   A function that returns an exit code has printed the reason.
+ * Thread   The main thread of root (cli_machine.h).
+ */
+#ifndef CLIENT_CLI_SETUP_CLI_SETUP_H
+#define CLIENT_CLI_SETUP_CLI_SETUP_H
+
+#include "client/cli/setup/cli_files.h"
+
+struct cli_setup {
+    struct cli_machine machine;
+    struct cli_directory directory; /* As the command has found it. */
+    struct cli_member member;       /* What the node is to be. */
+    struct cli_files_site site;     /* Its CA may be known before the node runs. */
+    bool has_new_keys;              /* A running node must restart. */
+    bool is_serving;                /* cli_setup_activate() has seen the node serve. */
+};
+
+/** Open the machine, and survey its data directory. */
+int cli_setup_open(struct cli_setup *setup, const char *command,
+                   const struct cli_machine_options *options);
+/** The last checks before a node gets new keys. */
+int cli_setup_check(const struct cli_setup *setup, bool sets_aside);
+/** Stop the node, and keep it from starting until cli_setup_activate(). */
+int cli_setup_disable(const struct cli_setup *setup);
+/** Take the member from the directory, with the address of --host. */
+int cli_setup_resume(struct cli_setup *setup);
+/** Write the files, start the services, and wait until the node serves. With --no-start, do that
+ * as far as possible, and say what is left. */
+int cli_setup_activate(struct cli_setup *setup);
+
+/** Enable the gateway, and have it read its files. */
+int cli_setup_start_gateway(const struct cli_machine *machine);
+
+/* ---- The kinds of `millrace join` that set up a machine -------------------------------------- */
+
+/** For a node, an arbiter or a replacement. Without a token, write a member's files again. */
+int cli_join_node(const struct invitation_token *token, const struct cli_machine_options *options);
+/** Whether this machine has a member's file or its keys. It needs no privileges. */
+bool cli_join_node_is_member(const struct cli_machine_options *options);
+int cli_join_gateway(const struct invitation_token *token,
+                     const struct cli_machine_options *options);
+
+#endif
