@@ -9,7 +9,8 @@
  *     uplinks: [...]                                                              uplink_config.h
  *     metrics: {...}                                                             gateway_scrape.h
  *
- * Each protocol reads its own sections, with yaml_config.h.
+ * Each protocol reads its own sections, with yaml_config.h. `millrace init` and `millrace join`
+ * write gateway-site.yaml into the same folder. It replaces the site's addresses and credentials.
  *
  * Thread   Any. A configuration never changes once it is read.
  */

@@ -72,6 +72,15 @@ void local_site_read(struct yaml_value section, struct local_site *ret_site)
         yaml_config_duration(yaml_config_get(section, "drain"), 0, 60 * NS_PER_S, 20 * NS_PER_S);
 }
 
+void local_site_read_joined(struct yaml_value section, struct local_site *site)
+{
+    yaml_config_keys(section, "nodes, tls_ca, token");
+    site->nodes = local_site_nodes(yaml_config_need(section, "nodes"));
+    site->login.tls_ca = yaml_config_path(yaml_config_need(section, "tls_ca"), NULL);
+    site->login.token = yaml_config_text(yaml_config_need(section, "token"), NULL);
+    site->login.tls_cert = site->login.tls_key = ""; /* Not those of client.conf either. */
+}
+
 struct local_site *local_site_copy(const struct local_site *site)
 {
     struct local_site draft = *site, *copy;

@@ -23,6 +23,10 @@ struct local_site {
 /** Read the section, which may be absent. Errors are kept in its yaml_config. */
 void local_site_read(struct yaml_value section, struct local_site *ret_site);
 
+/** Replace the addresses and credentials by those in the section `site` of gateway-site.yaml. Only
+ * that file, which others cannot read, may have the token itself. */
+void local_site_read_joined(struct yaml_value section, struct local_site *site);
+
 /** A copy with its own texts, which free() releases. NULL: there is no memory. */
 struct local_site *local_site_copy(const struct local_site *site);
 
