@@ -10,7 +10,9 @@
 static const char usage[] =
     "millrace token add NAME                create and print a new token for the client\n"
     "millrace token drop NAME               revoke the client's token (the older one of two)\n"
-    "\n" CLI_SITE_HELP "\n"
+    "\n"
+    "  --role ROLE[,...]       add: first create the client with these roles, if it is "
+    "missing\n" CLI_SITE_HELP "\n"
     "A client can have two tokens. To rotate a token, add a new one, deploy it, and drop the old\n"
     "one. A token has the permissions of its client, which millrace role set grants and\n"
     "restricts. A token is printed only once; the site stores only its hash.\n"
@@ -18,9 +20,38 @@ static const char usage[] =
     "Examples\n"
     "  millrace role set telegraf writer --db plant\n"
     "  millrace token add telegraf\n"
+    "  millrace token add meter-7 --role writer\n"
     "\n" CLI_EXIT_HELP;
 
-static int add_or_drop(const struct millrace_options *connect, const char *name, bool adds)
+/* Setting the roles of an existing client would lift its restrictions. */
+static int create_client(struct millrace *m, struct slice name, uint8_t roles)
+{
+    const struct access_order set = {.op = ACCESS_SET, .name = name, .roles = roles};
+    struct bytes list = {0};
+    enum millrace_code got = client_access(m, &(struct access_order){.op = ACCESS_LIST}, &list);
+    struct reader reader = reader_on(list.data, list.size);
+    struct access_info info;
+    bool exists = false;
+    int code = CLI_OK;
+
+    for (uint32_t count = reader_u32(&reader); count > 0 && !exists && code == CLI_OK; count--) {
+        if (access_get_info(&reader, &info) != ERR_OK)
+            code = cli_error("token", CLI_FAILED, "%s", err_detail());
+        exists = code == CLI_OK && slice_equal(info.name, name);
+    }
+    bytes_fini(&list);
+    if (exists && info.roles != roles)
+        return cli_error("token", CLI_FAILED,
+                         "the client exists with other roles; omit --role, or change them with "
+                         "millrace role set");
+    if (got == MILLRACE_OK && code == CLI_OK && !exists)
+        got = client_access(m, &set, &list);
+    bytes_fini(&list);
+    return got == MILLRACE_OK ? code : cli_failed("token", m, got);
+}
+
+static int add_or_drop(const struct millrace_options *connect, const char *name, bool adds,
+                       uint8_t roles)
 {
     const struct access_order drop = {.op = ACCESS_DROP_TOKEN, .name = {name, strlen(name)}};
     char token[CLIENT_ACCESS_TOKEN];
@@ -31,6 +62,10 @@ static int add_or_drop(const struct millrace_options *connect, const char *name,
 
     if (code != CLI_OK)
         return code;
+    if (roles != 0 && (code = create_client(m, drop.name, roles)) != CLI_OK) {
+        millrace_close(m);
+        return code;
+    }
     got = adds ? client_access_token(m, name, token) : client_access(m, &drop, &answer);
     if (got != MILLRACE_OK)
         code = cli_failed("token", m, got);
@@ -44,10 +79,13 @@ static int add_or_drop(const struct millrace_options *connect, const char *name,
 int cli_token(int argc, char **argv)
 {
     struct millrace_options connect = {.timeout_ms = 10000};
+    const char *role = NULL;
+    uint8_t roles;
     bool adds;
     const struct cli_option options[] = {
         CLI_SITE_OPTIONS(&connect, "a token has the permissions of its client; restrict them with "
                                    "millrace role set NAME ROLE --db DB"),
+        {"role", .text = &role},
         {0},
     };
     int code = cli_option_parse("token", usage, options, &argc, &argv);
@@ -57,5 +95,8 @@ int cli_token(int argc, char **argv)
     adds = argc > 0 && strcmp(argv[0], "add") == 0;
     if (argc != 2 || (!adds && strcmp(argv[0], "drop") != 0))
         return cli_usage("token", "expected add NAME or drop NAME");
-    return add_or_drop(&connect, argv[1], adds);
+    roles = role != NULL ? cli_role_parse(role) : 0;
+    if (role != NULL && (!adds || roles == 0))
+        return cli_usage("token", "--role is for add, and expects roles such as reader,writer");
+    return add_or_drop(&connect, argv[1], adds, roles);
 }
