@@ -30,7 +30,11 @@ SOURCE_FOLDERS = ["ansible", "client", "loadgen", "node", "replication", "storag
 PART = re.compile(r"(<!-- reference: (\S+) -->\n).*?(<!-- end of reference -->)", re.DOTALL)
 LINK = re.compile(r"\]\(([^)#\s]*)#?([^)\s]*)\)")
 QUOTED = re.compile(r"`([a-z_]+(?:\.[a-z_]+)?)`")
-FILES = ("c", "h", "py", "sh", "md", "yaml", "log")  # After a dot these are files, not settings.
+# After a dot these are files, not settings.
+FILES = ("c", "h", "py", "sh", "md", "yaml", "yml", "log", "key")
+# These are valid although `millraced --print-config` lacks them: two settings of the gateway, whose section `site` has
+# the name of a node's, and one that can only be stored.
+OTHER_SETTINGS = {"site.buffer", "site.drain", "alertmanager.password"}
 COLUMNS = 120  # Of a page.
 
 
@@ -159,7 +163,7 @@ def unknown_names(text: str, reference: Reference, others: str) -> typing.Iterat
     sections = {path.split(".")[0] for path in reference.settings if "." in path}
     for name in QUOTED.findall(text):
         section, _, key = name.partition(".")
-        if key and section in sections and key not in FILES and name not in reference.settings:
+        if key and section in sections and key not in FILES and name not in reference.settings | OTHER_SETTINGS:
             yield f"there is no setting {name}"
         if (name.startswith("millrace_") and name not in reference.metrics
                 and name not in others):
@@ -188,8 +192,9 @@ def faults_of(page: pathlib.Path, reference: Reference, others: str) -> typing.I
 
 
 def check(root: pathlib.Path, reference: Reference) -> list[str]:
-    sources = [*root.glob("client/millrace*.h"), *root.glob("ansible/roles/*/meta/*.yml")]
-    # Functions of the library and variables of the playbooks begin as metrics do.
+    sources = [*root.glob("client/millrace*.h"), *root.glob("ansible/roles/*/meta/*.yml"),
+               *root.glob("client/postgresql/*.cmake")]
+    # Functions of the library, targets of CMake and variables of the playbooks begin as metrics do.
     others = "".join(path.read_text() for path in sources)
     # The gateway has metrics of its own, most of them only while it has devices or uplinks.
     for path in root.glob("client/gateway/gateway_metrics.c"):
@@ -204,13 +209,15 @@ def check(root: pathlib.Path, reference: Reference) -> list[str]:
 
 
 def self_test() -> int:
-    reference = Reference({"settings": "a table"}, {"log.bytes_max"}, {"millrace_ready"})
+    reference = Reference({"settings": "a table"}, {"log.bytes_max", "site.name"}, {"millrace_ready"})
     good = ("<!-- reference: settings -->\n\na table\n<!-- end of reference -->\n"
             "# By hand\n`log.bytes_max`, `log.h`, `fault.name`, `millrace_ready`, [a](#by-hand)\n")
     cases = [("a good page", good, None),
              ("a stale part", good.replace("a table", "a tablet"), "stale"),
              ("no part", "nothing", "no page has the reference of settings"),
              ("a setting", f"{good}`log.bytes`", "no setting log.bytes"),
+             ("files and the gateway", f"{good}`site.key`, `site.yml`, `site.drain`", None),
+             ("a setting beside them", f"{good}`site.title`", "no setting site.title"),
              ("a metric", f"{good}`millrace_steady`", "no metric millrace_steady"),
              ("a link", f"{good}[gone](b.md)", "links to b.md"),
              ("a heading", f"{good}[gone](#by-foot)", "links to #by-foot")]
