@@ -83,68 +83,6 @@ static int fail(void)
     return cli_error("local", CLI_FAILED, "%s", err_detail());
 }
 
-/* ---- The current state ---- */
-
-static const char *mqtt_host_of(const struct cli_site *site)
-{
-    return site->mqtt_host[0] != '\0' ? site->mqtt_host : "127.0.0.1";
-}
-
-static void print_json(const struct cli_site *site, const char *addresses)
-{
-    json_t *nodes = json_array();
-    json_t *json;
-    char *text;
-
-    for (uint32_t i = 0; i < site->nodes; i++) {
-        int port = (int)cli_site_port(site, i);
-        pid_t pid = cli_site_pid(site, i);
-
-        json_array_append_new(nodes, json_pack("{s:i, s:i, s:b, s:i, s:i, s:i, s:i, s:i, s:b, s:i}",
-                                               "node", (int)i, "server", (int)i + 1, "running",
-                                               pid != 0, "pid", (int)pid, "native_port", port,
-                                               "http_port", port + 1, "peer_port", port + 2,
-                                               "admin_port", port + 3, "removed", site->removed[i],
-                                               "mqtt_port", (int)cli_site_mqtt_port(site, i)));
-    }
-    json = json_pack("{s:o, s:s, s:s, s:i, s:o}", "dir",
-                     cli_print_json_text(site->dir, strlen(site->dir)), "address", addresses,
-                     "mqtt_host", mqtt_host_of(site), "shards", (int)site->shards, "nodes", nodes);
-    text = json_dumps(json, JSON_COMPACT);
-    puts(text ? text : "{}");
-    free(text);
-    json_decref(json);
-}
-
-static void print_status(const struct cli_site *site, bool json)
-{
-    char addresses[CLI_SITE_PATH_MAX];
-
-    cli_site_addresses(site, false, addresses);
-    if (json) {
-        print_json(site, addresses);
-        return;
-    }
-    for (uint32_t i = 0; i < site->nodes; i++) {
-        unsigned port = cli_site_port(site, i);
-        pid_t pid = cli_site_pid(site, i);
-
-        if (site->removed[i])
-            printf("node %u  removed", (unsigned)i);
-        else if (pid)
-            printf("node %u  running, pid %-8d native 127.0.0.1:%u  http 127.0.0.1:%u  admin "
-                   "127.0.0.1:%u",
-                   (unsigned)i, (int)pid, port, port + 1, port + 3);
-        else
-            printf("node %u  stopped", (unsigned)i);
-        if (!site->removed[i] && pid && site->mqtt_port != 0)
-            printf(strchr(site->mqtt_host, ':') != NULL ? "  mqtt [%s]:%u" : "  mqtt %s:%u",
-                   mqtt_host_of(site), cli_site_mqtt_port(site, i));
-        putchar('\n');
-    }
-    printf("--node %s\n", addresses);
-}
-
 /* ---- Querying the nodes ---- */
 
 static json_t *status_at(const char *addresses, bool all)
@@ -211,6 +149,109 @@ static void note_removed(struct cli_site *site, const json_t *status)
     }
     if (changed && cli_site_save(site) != ERR_OK)
         cli_error("local", 0, "warning: %s", err_detail());
+}
+
+/* ---- The current state ---- */
+
+/* Return the entry of a setting in an admin's status, or NULL. */
+static const json_t *find_setting(const json_t *status, const char *path)
+{
+    const json_t *setting;
+    size_t at;
+
+    json_array_foreach(json_object_get(json_object_get(status, "documents"), "settings"), at,
+                       setting)
+    {
+        if (strcmp(cli_json_string(setting, "path"), path) == 0)
+            return setting;
+    }
+    return NULL;
+}
+
+/* Where the nodes accept MQTT. The host comes from the stored settings, else from --mqtt-host, else
+ * from settings.yaml. */
+struct mqtt_address {
+    char host[INET6_ADDRSTRLEN];
+    bool is_stored, has_port;
+};
+
+/* Query a node. If none responds, the result follows from the options. */
+static struct mqtt_address fetch_mqtt(const struct cli_site *site)
+{
+    char path[CLI_SITE_PATH_MAX];
+    json_t *status = find_socket(site, path) ? status_at(path, false) : NULL;
+    const json_t *setting = find_setting(status, "mqtt.host");
+    const char *host = setting != NULL ? cli_json_string(setting, "value") : site->mqtt_host;
+    struct mqtt_address mqtt = {
+        .host = "127.0.0.1",
+        .is_stored = strcmp(cli_json_string(setting, "source"), "stored") == 0,
+        .has_port =
+            site->mqtt_port != 0 || cli_json_integer(json_object_get(status, "mqtt"), "port") != 0,
+    };
+    int size;
+
+    host += *host == '"'; /* The value is YAML. */
+    size = (int)strcspn(host, "\"");
+    if (size > 0)
+        snprintf(mqtt.host, sizeof mqtt.host, "%.*s", size, host);
+    json_decref(status);
+    return mqtt;
+}
+
+static void print_json(const struct cli_site *site, const char *addresses, const char *mqtt_host)
+{
+    json_t *nodes = json_array();
+    json_t *json;
+    char *text;
+
+    for (uint32_t i = 0; i < site->nodes; i++) {
+        int port = (int)cli_site_port(site, i);
+        pid_t pid = cli_site_pid(site, i);
+
+        json_array_append_new(nodes, json_pack("{s:i, s:i, s:b, s:i, s:i, s:i, s:i, s:i, s:b, s:i}",
+                                               "node", (int)i, "server", (int)i + 1, "running",
+                                               pid != 0, "pid", (int)pid, "native_port", port,
+                                               "http_port", port + 1, "peer_port", port + 2,
+                                               "admin_port", port + 3, "removed", site->removed[i],
+                                               "mqtt_port", (int)cli_site_mqtt_port(site, i)));
+    }
+    json = json_pack("{s:o, s:s, s:s, s:i, s:o}", "dir",
+                     cli_print_json_text(site->dir, strlen(site->dir)), "address", addresses,
+                     "mqtt_host", mqtt_host, "shards", (int)site->shards, "nodes", nodes);
+    text = json_dumps(json, JSON_COMPACT);
+    puts(text ? text : "{}");
+    free(text);
+    json_decref(json);
+}
+
+static void print_status(const struct cli_site *site, bool json)
+{
+    const struct mqtt_address mqtt = fetch_mqtt(site);
+    char addresses[CLI_SITE_PATH_MAX];
+
+    cli_site_addresses(site, false, addresses);
+    if (json) {
+        print_json(site, addresses, mqtt.host);
+        return;
+    }
+    for (uint32_t i = 0; i < site->nodes; i++) {
+        unsigned port = cli_site_port(site, i);
+        pid_t pid = cli_site_pid(site, i);
+
+        if (site->removed[i])
+            printf("node %u  removed", (unsigned)i);
+        else if (pid)
+            printf("node %u  running, pid %-8d native 127.0.0.1:%u  http 127.0.0.1:%u  admin "
+                   "127.0.0.1:%u",
+                   (unsigned)i, (int)pid, port, port + 1, port + 3);
+        else
+            printf("node %u  stopped", (unsigned)i);
+        if (!site->removed[i] && pid && site->mqtt_port != 0)
+            printf(strchr(mqtt.host, ':') != NULL ? "  mqtt [%s]:%u" : "  mqtt %s:%u", mqtt.host,
+                   cli_site_mqtt_port(site, i));
+        putchar('\n');
+    }
+    printf("--node %s\n", addresses);
 }
 
 static void refresh(struct cli_site *site)
@@ -466,44 +507,18 @@ static int settle(struct cli_site *site, const struct arguments *arguments)
     return cli_site_save(site) == ERR_OK ? CLI_OK : fail();
 }
 
-/* Return the entry of a setting in an admin's status, or NULL. */
-static const json_t *find_setting(const json_t *status, const char *path)
-{
-    const json_t *setting;
-    size_t at;
-
-    json_array_foreach(json_object_get(json_object_get(status, "documents"), "settings"), at,
-                       setting)
-    {
-        if (strcmp(cli_json_string(setting, "path"), path) == 0)
-            return setting;
-    }
-    return NULL;
-}
-
-/* The address is remembered, so each start repeats the warning. It may also come from the stored
- * settings, which override the option, or from settings.yaml. */
+/* The address is remembered, so each start repeats the warning. */
 static void warn_of_mqtt(const struct cli_site *site)
 {
-    char path[CLI_SITE_PATH_MAX];
-    json_t *status = find_socket(site, path) ? status_at(path, false) : NULL;
-    const json_t *setting = find_setting(status, "mqtt.host");
-    const char *host = setting != NULL ? cli_json_string(setting, "value") : mqtt_host_of(site);
-    bool listens =
-        site->mqtt_port != 0 || cli_json_integer(json_object_get(status, "mqtt"), "port") != 0;
-    int size;
+    const struct mqtt_address mqtt = fetch_mqtt(site);
 
-    host += *host == '"'; /* The value is YAML. */
-    size = (int)strcspn(host, "\"");
-    if (listens && !text_starts_with(host, "127.") && !(size == 3 && text_starts_with(host, "::1")))
+    if (mqtt.has_port && !text_starts_with(mqtt.host, "127.") && strcmp(mqtt.host, "::1") != 0)
         cli_error("local", 0,
-                  "warning: MQTT is open to the network at %.*s. Unless you set access.required, "
+                  "warning: MQTT is open to the network at %s. Unless you set access.required, "
                   "anyone who reaches it can write rows and fill the disk. To close it: %s",
-                  size, host,
-                  strcmp(cli_json_string(setting, "source"), "stored") == 0
-                      ? "millrace config unset mqtt.host"
-                      : "millrace local down, then up --mqtt-host 127.0.0.1");
-    json_decref(status);
+                  mqtt.host,
+                  mqtt.is_stored ? "millrace config unset mqtt.host"
+                                 : "millrace local down, then up --mqtt-host 127.0.0.1");
 }
 
 static int up(struct cli_site *site, const struct arguments *arguments)

@@ -65,6 +65,8 @@ def test_stored_settings_need_no_socket_or_force_and_survive_a_restart(site):
     assert "kitchen" in wait_success(lambda: site.run("query", "--db", "plant", "--table", "climate"))
 
     must(site.run("config", "set", "mqtt.host=0.0.0.0"))
+    assert f"mqtt 0.0.0.0:{site.mqtt}" in must(site.local("status"))
+    assert json.loads(must(site.local("status", "--json")))["mqtt_host"] == "0.0.0.0"
     must(site.local("down"))
     warning = site.local("up", "--mqtt-host", "127.0.0.1").stderr
     assert is_open(site.mqtt) and "at 0.0.0.0. " in warning and "config unset mqtt.host" in warning
