@@ -1,9 +1,17 @@
 """What a node in a pod relies on. `./check.sh kubernetes` tests the chart itself."""
 import json
 import os
+import re
 
-from harness import BIN, must, run, wait_until
+from harness import BIN, ROOT, must, run, wait_until
 from harness.tls import Pki, configure, settings
+
+
+def test_the_chart_and_its_manual_have_the_version_of_the_project():
+    version, = re.findall(r"^project\(millrace VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text(), re.MULTILINE)
+    chart = (ROOT / "node/package/helm/Chart.yaml").read_text()
+    assert re.findall(r"^(?:version|appVersion): (.*)", chart, re.MULTILINE) == [version, version]
+    assert set(re.findall(r"/millrace:(\S+)", (ROOT / "docs/start/kubernetes.md").read_text())) == {version}
 
 
 def test_a_host_keeps_its_id_until_it_is_removed(make_cluster):
@@ -34,6 +42,17 @@ def test_the_default_of_workers_follows_the_affinity_mask(tmp_path):
     core = min(os.sched_getaffinity(0))
     printed = must(run("taskset", "-c", core, BIN / "millraced", "--dev", tmp_path, "--print-config"))
     assert "\nworkers: 1\n" in printed
+
+
+def test_rows_survive_crashes_between_which_the_number_of_workers_changes(make_cluster):
+    node = make_cluster(nodes=1, shards=4).nodes[0]
+    for starts, workers in enumerate((5, 1, 3), 1):
+        node.start("--set", f"workers={workers}")
+        node.wait_ready()
+        node.write("/write", "".join(f"room,series={series} n=1i {starts}\n" for series in range(50)))
+        counted = must(node.run("query", "SELECT count(n) FROM room", "--format", "csv"))
+        assert (node.status()["workers"], counted.split(",")[-1]) == (workers, f"{50 * starts}\n")
+        node.kill()
 
 
 def test_the_status_of_an_idle_node_shows_a_renewed_certificate(make_cluster, tmp_path):
