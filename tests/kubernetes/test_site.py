@@ -184,7 +184,7 @@ def test_a_scale_down_removes_no_pod_while_another_node_is_down(site):
 
 def test_upgrades_that_would_break_the_site_are_refused(site):
     for values, said in (("founders=1", "founders cannot change"), ("insecure=true", "insecure cannot change"),
-                         ("replicas=2", "lower than founders")):
+                         ("replicas=2", "lower than founders"), ("storage.size=20Gi", "storage cannot change")):
         assert said in site.helm("upgrade", "--reuse-values", "--set", values).stderr
 
 
@@ -223,6 +223,15 @@ def test_all_rows_survive_scaling_to_zero(site):
     plane.kubectl("delete", "pvc", "--ignore-not-found", "data-plant-4")
     must(site.scale(4))  # Helm can still change the field that kubectl has written.
     assert len(ids(site.settle(4))) == 4
+
+
+def test_an_upgrade_removes_the_nodes_that_kubectl_has_added(site):
+    count = len(site.pods())
+    plane.kubectl("delete", "pvc", "--ignore-not-found", f"data-plant-{count + 1}")
+    plane.kubectl("scale", "statefulset", "plant", f"--replicas={count + 1}")
+    site.settle(count + 1)
+    assert f"delete pvc data-plant-{count + 1}\n" in must(site.helm("upgrade", "--reuse-values", "--force-conflicts"))
+    assert len(ids(site.settle(count))) == count
 
 
 def test_a_renewed_secret_needs_no_restart(site):

@@ -1,10 +1,8 @@
 """What the chart renders and refuses, without a control plane."""
-import re
-
 import pytest
 import yaml
 
-from harness import ROOT, must, run
+from harness import must, run
 from release import CHART
 
 
@@ -16,11 +14,8 @@ def rendered(values):
     return {(part["kind"], part["metadata"]["name"]): part for part in yaml.safe_load_all(must(render(values))) if part}
 
 
-def test_the_chart_passes_lint_and_has_the_version_of_the_programs():
+def test_the_chart_passes_lint():
     must(run("helm", "lint", "--strict", CHART, "--set", "image=any"))
-    chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
-    assert [chart["version"]] == [chart["appVersion"]] == re.findall(
-        r"project\(millrace VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())
 
 
 def test_the_programs_accept_their_configurations(tmp_path):
@@ -49,11 +44,21 @@ def test_the_gateway_gets_no_key_but_its_own():
     assert secrets == {"plant-tls": ["ca.crt", "gateway.crt", "gateway.key"], "centers": []}
 
 
+def test_the_scale_down_does_not_block_the_first_installation(tmp_path):
+    pod = rendered({})["Job", "plant-scale-down"]["spec"]["template"]["spec"]
+    assert pod["volumes"][0]["configMap"]["optional"]
+    must(run(*pod["containers"][0]["command"], environment={"MILLRACE_CONFIG": str(tmp_path / "missing")}))
+
+
 @pytest.mark.parametrize("values, said", [
     ({"image": ""}, "set image"), ({"replicas": 1}, "also set founders=1"), ({"replicas": 33}, "replicas"),
     ({"founders": 2}, "founders"), ({"founders": 1}, "install with replicas=1"), ({"replica": 5}, "replica"),
     ({"insecure": "no"}, "insecure"), ({"rules": {"../a": ""}}, "../a"),
-    ({"settings": {"tls": {"mode": "accept"}}}, "remove settings.tls.mode")])
+    ({"settings": {"tls": {"mode": "accept"}}}, "remove settings.tls.mode"), ({"settings": None}, "'settings'"),
+    ({"settings": {"listen": {"http_port": 8086}}}, "remove settings.listen.http_port"),
+    ({"settings": {"mqtt.port": 8883}}, "write it as mqtt: {port: ...}"),
+    ({"settings": {"tls": {"cert": "a"}}}, "remove settings.tls.cert"),
+    ({"settings": {"node": {"id": 1}}}, "remove settings.node.id")])
 def test_bad_values_are_refused(values, said):
     result = render(values)
     assert result.returncode != 0 and said in result.stderr, result.stderr

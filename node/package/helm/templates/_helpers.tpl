@@ -56,6 +56,13 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
+{{/* The number of pods that may be members before an upgrade, or 0 if `lookup` finds nothing. After
+     kubectl scale, the StatefulSet can have fewer pods than the release, or more. */}}
+{{- define "millrace.replicasBefore" -}}
+{{- max (lookup "v1" "ConfigMap" .Release.Namespace .Release.Name | dig "data" "replicas" 0 | int)
+    (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "replicas" 0 | int) }}
+{{- end }}
+
 {{/* millraced.yaml. start.sh adds what differs between the pods. */}}
 {{- define "millrace.config" -}}
 {{- $nodes := list }}
@@ -71,7 +78,10 @@ securityContext:
 {{- if .Values.rules }}
 {{- $_ := set $own "rules" (dict "files" (list "/etc/millrace-rules/*")) }}
 {{- end }}
-{{- range $section, $settings := $own }}
+{{- /* The Services, the scripts and the pods' variables depend on these settings too. */}}
+{{- $fixed := dict "node" (dict "id" "") "tls" (dict "cert" "" "key" "")
+    "listen" (dict "native_port" "" "http_port" "" "peer_port" "" "admin_socket" "") }}
+{{- range $section, $settings := mergeOverwrite $fixed (deepCopy $own) }}
 {{- range $key, $_ := $settings }}
 {{- if hasKey (get $.Values.settings $section | default dict) $key }}
 {{- fail (printf "remove settings.%s.%s: the chart sets it" $section $key) }}

@@ -8,6 +8,7 @@ data:
   replicas: {{ .Values.replicas | quote }}
   founders: {{ .Values.founders | quote }}
   insecure: {{ .Values.insecure | quote }}
+  storage: {{ toJson .Values.storage | quote }}
   millraced.yaml: |
     {{- include "millrace.config" . | nindent 4 }}
   # With this file, the CLI in a node's pod is an admin.

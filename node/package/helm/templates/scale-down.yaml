@@ -2,10 +2,13 @@
        does the upgrade, and all pods stay.
 
        The Job needs a quorum, so an upgrade that is known to remove no pod goes without it: that
-       upgrade may be what repairs the site. A rollback may start from any number of pods. */}}
+       upgrade may be what repairs the site. A rollback may start from any number of pods.
+
+       A tool that uses helm template runs the Job before the first installation too. The ConfigMap
+       is missing then, and there is nothing to remove. */}}
 {{- $replicas := int .Values.replicas }}
-{{- $installed := (lookup "v1" "ConfigMap" .Release.Namespace .Release.Name).data }}
-{{- $mayShrink := or (not $installed) (gt (int $installed.replicas) $replicas) }}
+{{- $before := include "millrace.replicasBefore" . | int }}
+{{- $mayShrink := or (eq $before 0) (gt $before $replicas) }}
 {{- $labels := include "millrace.labels" (list . "scale-down") }}
 {{- if lt $replicas 32 }}
 apiVersion: batch/v1
@@ -30,7 +33,9 @@ spec:
           command:
             - sh
             - -c
-            - millrace cluster remove --hosts {{ if lt $replicas 3 }}--fewer-copies {{ end }}"$@" && millrace cluster wait
+            - |
+              [ -e "$MILLRACE_CONFIG" ] || exit 0
+              millrace cluster remove --hosts {{ if lt $replicas 3 }}--fewer-copies {{ end }}"$@" && millrace cluster wait
             - scale-down
             {{- range untilStep (add1 $replicas | int) 33 1 }}
             - {{ include "millrace.host" (list $ .) }}
@@ -44,7 +49,7 @@ spec:
             - {name: tls, mountPath: /etc/millrace-tls}
             {{- end }}
       volumes:
-        - {name: config, configMap: {name: {{ .Release.Name | quote }}}}
+        - {name: config, configMap: {name: {{ .Release.Name | quote }}, optional: true}}
         {{- if not .Values.insecure }}
         - {{ include "millrace.clientVolume" (list . "admin") | indent 10 | trim }}
         {{- end }}
