@@ -26,6 +26,7 @@
 #                the container image; both commands of the README on Debian 13
 #   cross        unit tests and a cluster on armhf, the codec on arm64 and riscv64 too; emulated
 #   clients      Debian's clients of InfluxDB, its Prometheus and Chromium use a site
+#   extra        the cluster tests that are marked as extra, for which CI has no time
 #   kubernetes   the Helm chart on a real control plane, which micromamba installs
 #   sql          the PostgreSQL extension: random queries, leaks, long pauses and failing nodes;
 #                `millrace sql serve` on a real host, with Debian's drivers
@@ -41,9 +42,9 @@ all="style lint unit stress fuzz sim integration long compilers package fleet-sh
 [ $# != 0 ] || set -- quick
 stages=
 for stage in "$@"; do
-    case " quick all rest $all fleet debian cross --cross clients kubernetes sql " in
+    case " quick all rest $all fleet debian cross --cross clients extra kubernetes sql " in
     *" $stage "*) ;;
-    *) echo "unknown stage $stage; choose from: quick all rest $all fleet debian cross clients kubernetes sql" >&2; exit 2 ;;
+    *) echo "unknown stage $stage; choose from: quick all rest $all fleet debian cross clients extra kubernetes sql" >&2; exit 2 ;;
     esac
     case $stage in all | rest) stage="$stage $all" ;; esac
     stages="$stages $stage"
@@ -159,7 +160,7 @@ run_pytest() {
 }
 
 cluster_tests() {
-    build "$1" programs && run_pytest "$1" "$1-integration" tests/integration -m "not long"
+    build "$1" programs && run_pytest "$1" "$1-integration" tests/integration -m "not long and not extra"
 }
 
 # The unit tests compile while the clusters wait.
@@ -294,6 +295,8 @@ if wanted clients && build release programs; then
     run clients-prometheus tests/clients/prometheus.py --seconds 60
     run clients-promql tests/clients/promql.py
 fi
+
+if wanted extra && build release programs; then run_pytest release extra tests/integration -m extra; fi
 
 if wanted sql && build release programs; then run_pytest release sql tests/sql; fi
 if wanted sql && can_isolate bi && run bi-build cmake --workflow --preset package; then

@@ -65,7 +65,7 @@ jobs:
       - run: tests/support/install_deps.sh package test
       - run: cmake --preset release && cmake --build --preset release --target programs
       - run: for release in 0.1.0 0.4.0 0.6.0; do tests/support/old_release.sh "$release"; done
-      - run: tests/support/repeat.py --rounds 5 tests/integration -m "not long" -n 4 | tee "$GITHUB_STEP_SUMMARY"
+      - run: tests/support/repeat.py --rounds 5 tests/integration -m "not long and not extra" -n 4 | tee "$GITHUB_STEP_SUMMARY"
         shell: bash # With pipefail.
       - if: failure()
         uses: actions/upload-artifact@v4
