@@ -4,8 +4,8 @@
  *    keys/member.json     which member this is (struct cli_member), beside its keys (keyring.h)
  *    joining-ID/          the keys and the joiner's token for invitation ID, until the site has
  *                         admitted the node. So a refusal leaves the rest as it is.
- *    set-aside.partial/   the old contents while they are moved; no node starts meanwhile
- *    set-aside-N/         the old contents afterward. Nothing deletes them.
+ *    former.partial/      the old contents while they are moved; no node starts meanwhile
+ *    former-N/            the old contents afterward. Nothing deletes them.
  *
  * The directory may be a mount point, so all of these are inside it.
  *

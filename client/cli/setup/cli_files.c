@@ -107,10 +107,11 @@ enum err cli_files_write_ca(const struct cli_machine *machine, const struct cli_
     return err;
 }
 
-enum err cli_files_write_client(const struct cli_machine *machine)
+enum err cli_files_write_client(const struct cli_machine *machine, bool explains)
 {
     const struct passwd *root = machine->is_packaged ? getpwuid(0) : NULL;
     struct cli_machine_path path = cli_machine_path(machine->folder, "client.conf");
+    struct cli_machine_path ca = cli_machine_path(machine->folder, "tls/ca.crt");
     struct bytes old = {0}, text = {0};
     enum err err;
 
@@ -122,11 +123,13 @@ enum err cli_files_write_client(const struct cli_machine *machine)
     }
     err = cli_machine_read(path.text, &old);
     if (err == ERR_OK && old.size > 0 && !text_starts_with((const char *)old.data, WRITTEN)) {
-        printf("%s is kept as it is. To administer this node, add --node %s.\n", path.text,
-               machine->settings.socket);
+        if (explains)
+            printf("%s is kept as it is. To administer this node, add --node %s.\n", path.text,
+                   machine->settings.socket);
     } else if (err == ERR_OK) {
-        cli_machine_print(&text, WRITTEN ".\nnode = %s\ntls-ca = %s/tls/ca.crt\n",
-                          machine->settings.socket, machine->folder);
+        cli_machine_print(&text, WRITTEN ".\nnode = %s\n", machine->settings.socket);
+        if (access(ca.text, F_OK) == 0)
+            cli_machine_print(&text, "tls-ca = %s\n", ca.text);
         err = write_text(path.text, &text, 0600, SAME_GROUP);
     }
     site_key_wipe(&old);

@@ -34,8 +34,8 @@ MUST_CHECK enum err cli_files_format_member(const struct cli_machine_settings *s
 /** Put the site's CA into tls/ca.crt, in place of any that an earlier call has put there. */
 MUST_CHECK enum err cli_files_write_ca(const struct cli_machine *machine,
                                        const struct cli_files_site *site);
-/** Write the client file, unless there is one of another origin. */
-MUST_CHECK enum err cli_files_write_client(const struct cli_machine *machine);
+/** Write the client file, unless there is one of another origin, which it says if `explains`. */
+MUST_CHECK enum err cli_files_write_client(const struct cli_machine *machine, bool explains);
 
 /** What the first line of a gateway's file says, and its token. */
 struct cli_files_gateway {

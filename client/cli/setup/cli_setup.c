@@ -218,21 +218,23 @@ static int set_up_gateway(const struct cli_setup *setup)
 
 /* ---- The sequence ---------------------------------------------------------------------------- */
 
-static int write_files(const struct cli_setup *setup, bool *ret_needs_restart)
+static int write_client_files(const struct cli_setup *setup, bool is_last)
 {
     const struct cli_machine *machine = &setup->machine;
     enum err err = setup->site.ca[0] != '\0' ? cli_files_write_ca(machine, &setup->site) : ERR_OK;
-    int code = cli_machine_report(machine, err == ERR_OK ? cli_files_write_client(machine) : err);
 
-    return code == CLI_OK ? write_member(setup, ret_needs_restart) : code;
+    return cli_machine_report(machine,
+                              err == ERR_OK ? cli_files_write_client(machine, is_last) : err);
 }
 
 int cli_setup_activate(struct cli_setup *setup)
 {
     const struct cli_machine *machine = &setup->machine;
     bool needs_restart = false;
-    int code = write_files(setup, &needs_restart);
+    int code = write_client_files(setup, false);
 
+    if (code == CLI_OK)
+        code = write_member(setup, &needs_restart);
     if (code == CLI_OK && machine->options.no_start && needs_restart) {
         printf("Node %" PRIu64 " of %s is configured. %s millraced --config %s, and then run this "
                "command again to finish.\n",
@@ -249,7 +251,7 @@ int cli_setup_activate(struct cli_setup *setup)
         code = cli_machine_run(machine, complete_site, &setup->member, &setup->site,
                                sizeof setup->site);
     if (code == CLI_OK)
-        code = cli_machine_report(machine, cli_files_write_ca(machine, &setup->site));
+        code = write_client_files(setup, true);
     if (code == CLI_OK && machine->has_gateway)
         code = set_up_gateway(setup);
     setup->is_serving = code == CLI_OK;

@@ -3,12 +3,12 @@
  * the files of an earlier node.
  *
  * The files move one at a time, and a node would take the rest for a directory that has lost data.
- * So none starts while SET_ASIDE_PARTIAL exists. That folder is then renamed to set-aside-N.
+ * So none starts while SET_ASIDE_PARTIAL exists. That folder is then renamed to former-N.
  */
 #ifndef CLIENT_COMMON_PROTOCOL_SET_ASIDE_H
 #define CLIENT_COMMON_PROTOCOL_SET_ASIDE_H
 
-#define SET_ASIDE         "set-aside"
+#define SET_ASIDE         "former"
 #define SET_ASIDE_PARTIAL SET_ASIDE ".partial"
 
 #endif
