@@ -36,6 +36,7 @@ def signed_by(issuer):
 # Name: the variables of the site, and a part of the error, or None if all checks pass.
 CASES = {
     "plain": ({}, None),
+    "managed": (look(is_managed=True), "belongs to a site that millrace init has made"),
     "ubuntu": (look(system="ubuntu 24.04"), None),
     "old_ubuntu": (look(system="ubuntu 22.04"), "needs Debian 12, Ubuntu 24.04 or later"),
     "other_system": (look(system="fedora 40"), "needs Debian 12, Ubuntu 24.04 or later"),

@@ -70,6 +70,7 @@ site:
 
 DATA = "/var/lib/millrace"
 CONFIG = "/etc/millrace/millraced.yaml"
+MEMBER = "/etc/millrace/member.yaml"
 FIREWALL = "/etc/nftables-millrace.conf"
 SOCKET = "/run/millrace/admin.sock"
 ADMIN_PORT = 7403
@@ -129,6 +130,7 @@ def look_at_machine(controller_time: int, data_device: str) -> dict[str, Any]:
         "device_keys_of_0_7": sorted(set(DEVICE_KEYS_OF_0_7.findall(read(CONFIG)))),
         "names_mqtt": bool(re.search(r"^mqtt\b", read(CONFIG), re.M)),
         "has_data": os.path.isdir(DATA) and bool(set(os.listdir(DATA)) - {"lost+found"}),
+        "is_managed": os.path.exists(MEMBER),
         "restart_noted": os.path.exists("/run/millrace/restart"),
         "lead_s": int(time.time()) - controller_time,
         "addresses": output("hostname", "--all-ip-addresses").split(),
