@@ -116,7 +116,7 @@ def test_reference_of_the_library_names_every_public_function():
 
 
 def test_three_nodes_run_with_the_configuration_of_the_manual(tmp_path):
-    config = block("docs/start/installation.md", "yaml")
+    config = block("docs/operate/own-ca.md", "yaml")
     assert config.startswith("node: {id: 1,")
     pki = Pki(tmp_path)
     for n in "123":
