@@ -1,11 +1,11 @@
 """python3 -m millrace.parquet, read by DuckDB and pyarrow. $MILLRACE_WEED or the PATH has SeaweedFS's `weed`."""
 import contextlib
+import ctypes
 import json
 import os
 import random
 import re
 import shutil
-import struct
 import subprocess
 import sys
 import time
@@ -155,11 +155,26 @@ def test_values_are_exact(db, lake):
     assert "written: 0, removed: 0" in lake.export("--verify")
 
 
-def test_nan_is_not_a_missing_value():
-    """The package writes NaN as a missing value, but other clients can store it."""
-    part = _parquet_export.Part(b"t", 2, [(b"time", 1, 2, b"\1\1", bytes(24), b""),
-                                          (b"v", 3, 1, b"\1\0", struct.pack("3d", float("nan"), 0, 0), b"")])
-    assert str(part.array(*part.columns).to_pylist()) == "[nan, None]"
+def write_nan(address, time_ns):
+    """The package writes NaN as a missing value, but the C library stores it."""
+    class Value(ctypes.Structure):
+        _fields_ = [("name", ctypes.c_char_p), ("type", ctypes.c_int), ("number", ctypes.c_double * 2)]
+
+    library, client, series = ctypes.CDLL(BIN.parent / "lib/libmillrace.so"), ctypes.c_void_p(), ctypes.c_uint32()
+    value = Value(b"v", 1, (float("nan"),))
+    assert library.millrace_connect(address.encode(), ctypes.byref(client)) == 0
+    assert library.millrace_series(client, b"t", None, ctypes.c_size_t(0), ctypes.byref(series)) == 0
+    assert library.millrace_write(client, series, ctypes.c_int64(time_ns), ctypes.byref(value), ctypes.c_size_t(1)) == 0
+    assert library.millrace_flush(client, int(TIMEOUT * 1000)) == 0
+    library.millrace_close(client)
+
+
+def test_nan_and_nul_are_exported_once(address, db, lake):
+    write_nan(address, 1)
+    db.write_lines("t,site=a\0b v=2 2\nt,site=a v=3 3")
+    assert "values written: 3" in lake.export()
+    assert str(lake.rows("site_tag, v")) == str([(None, float("nan")), ("a\0b", 2.0), ("a", 3.0)])
+    assert "written: 0, removed: 0" in lake.export("--verify")
 
 
 def test_readers_decode_any_name(db, lake):
@@ -226,6 +241,7 @@ def test_retention_never_takes_rows_from_a_file(site, db, lake):
     lake.export("--verify")
     db.write_lines(f"t,site=a v=4 {now // DAY * DAY + (now + DAY // 2) % DAY}")
     assert "is kept as it is" in lake.export(code=3)
+    assert "deleted: 2" in lake.export("--verify", code=3)  # The feed has passed that row, but the file still lacks it.
     db.write_lines(f"t,site=a v=5 {now - 9 * DAY}")
     assert "is kept as it is" in lake.export(code=3)
     assert lake.rows("v") == [(1,), (2,), (3,)]
@@ -248,6 +264,16 @@ def test_restore_and_new_database_need_a_rebuild(tmp_path):
         lake.export("--rebuild")
         assert lake.rows("v") == [(1,)]
 
+        new.nodes[0].write("/write?db=plant", "t,site=a v=4 4")
+        lake.export()
+        new.nodes[0].stop()
+        shutil.rmtree(new.nodes[0].dir)
+        must(cli("restore", "--id", 1, "--cluster", new.name, "--nodes", 1, tmp_path / "backup", new.nodes[0].dir))
+        new.start()  # The same backup gives the same generation again.
+        assert "restored" in lake.export("--verify", code=1) and lake.rows("v") == [(1,), (4,)]
+        lake.export("--rebuild")
+        assert lake.rows("v") == [(1,)] and new.run("tail", "--list", "--db", "plant").stdout.count("parquet-") == 1
+
         with millrace.connect(lake.nodes, database="plant", timeout=TIMEOUT) as db:
             db.query("DROP DATABASE plant")
             assert "does not exist" in lake.export(code=1)
@@ -257,6 +283,50 @@ def test_restore_and_new_database_need_a_rebuild(tmp_path):
             assert "--rebuild" in lake.export("--verify", code=1) and lake.rows("v") == [(1,)]
         lake.export("--rebuild")
         assert lake.rows("v, v_field") == [(None, "text")]
+
+
+def test_interrupted_first_export_notices_a_new_database(db, lake):
+    db.write_lines("t,site=a v=1 1")
+    script = "import os; from millrace import _native, parquet; _native.commit = lambda _: os._exit(9); parquet.main()"
+    assert subprocess.run([sys.executable, "-c", script, *lake.command()[3:]], timeout=4 * TIMEOUT).returncode == 9
+    db.query(f"DROP DATABASE {lake.database}; CREATE DATABASE {lake.database}")
+    assert "--rebuild" in lake.export(code=1) and lake.rows("v") == [(1,)]
+
+
+def test_every_outlasts_outages(tmp_path):
+    with Cluster(tmp_path / "site", nodes=1, shards=1) as site:
+        lake, node = Lake(f"{site.start().natives()}/plant", tmp_path / "lake"), site.nodes[0]
+        node.write("/write?db=plant", "t,site=a v=1 1")
+        node.stop()
+        with lake.running() as process:
+            assert "trying again" in process.stderr.readline()
+            site.start()
+            assert "values written: 1" in process.stdout.readline()
+            node.kill()
+            site.start()
+            node.write("/write?db=plant", "t,site=a v=2 2")
+            assert "values written: 2" in process.stdout.readline()
+        assert lake.rows("v") == [(1,), (2,)]
+
+
+@pytest.mark.parametrize("days", [-30, 30])
+def test_clock_of_the_exporter_neither_removes_nor_freezes_files(site, db, lake, monkeypatch, days):
+    now = time.time_ns()
+    db.write_lines(f"t,site=a v=1 {now - 9 * DAY}\nt,site=a v=2 {now}")
+    lake.export()
+    must(site.run("db", "alter", lake.database, "--yes", "--retention", "3d"))
+    wait_until(lambda: len(db.query("SELECT v FROM t")) == 1, "the old row has expired")
+    db.write_lines(f"t,site=a v=3 {now}")
+    monkeypatch.setattr(time, "time_ns", lambda: now + days * DAY)
+    target = Target(lake.name, None, None)
+    target.take_over()
+    assert not _parquet_export.Pass(db, target).run(verify=True).warnings and lake.rows("v") == [(1,), (3,)]
+
+
+def test_typos_are_named(db, lake):
+    db.write_lines("t,plant=a v=1 1")
+    output = lake.export("--table", "t", "--table", "u")
+    assert 'table "u" has no rows' in output and 'no table has the tag "site"' in output
 
 
 def test_second_exporter_is_refused_or_takes_over(db, any_lake):

@@ -41,8 +41,9 @@ def test_longer_retention_does_not_release_a_day():
 
 
 @pytest.mark.parametrize("arguments", [
-    "s3://key:hunter2@bucket", "s3://bucket/a?key=hunter2", "gs://hunter2", "out --token hunter2", "out --token=hunter2",
-    "out --node millrace://h?token=hunter2", "s3://b --s3-endpoint http://a:hunter2@h", "out --every nan"])
+    "s3://key:hunter2@bucket", "s3://bucket/a?key=hunter2", "gs://hunter2", "out --token hunter2",
+    "out --token=hunter2", "out --node millrace://h?token=hunter2", "s3://b --s3-endpoint http://a:hunter2@h",
+    "out --every nan", "out --every 60 --rebuild"])
 def test_wrong_arguments_do_not_show_secrets(arguments, capsys):
     with pytest.raises(SystemExit, match="2"):
         parquet._parse(["--db", "plant", *arguments.split()])

@@ -7,14 +7,17 @@ A file may be the last copy of its rows. It loses values only if the site has th
 from, and retention cannot be the cause. Memory grows with the number of marked partitions, but not with their rows.
 """
 import dataclasses
+import json
 import os
+import secrets
 import time
 from collections.abc import Callable
 
 from . import _native
 from ._client import Client
+from ._errors import UnavailableError
 from ._parquet_file import Counts, Footer, Part, RawColumn, Writer, read_footer
-from ._parquet_layout import DAY_NS, Column, ExportError, Partition, State, digest
+from ._parquet_layout import DAY_NS, HOUR_NS, STRING, TAG, Column, ExportError, Partition, State, digest
 from ._parquet_target import STATE, Target
 
 _TIME_MIN, _TIME_MAX = -2**63, 2**63 - 1
@@ -28,6 +31,7 @@ class Report:
     removed: int = 0
     values: int = 0
     warnings: list[str] = dataclasses.field(default_factory=list)  # Each is about rows that the files lack.
+    notes: list[str] = dataclasses.field(default_factory=list)  # These do not affect the exit code.
 
 
 def claim(target: Target, wanted: State, rebuild: bool) -> None:
@@ -50,7 +54,7 @@ def claim(target: Target, wanted: State, rebuild: bool) -> None:
     target.take_over()
     state = load()
     if state is None or rebuild:
-        target.write(STATE, dataclasses.replace(state or wanted, generation=None).encode())
+        target.write(STATE, dataclasses.replace(state or wanted, position=None, is_complete=False).encode())
 
 
 def read_retention(client: Client, database: str) -> tuple[int, int]:
@@ -65,6 +69,16 @@ def read_retention(client: Client, database: str) -> tuple[int, int]:
     return found
 
 
+def read_clock(client: Client) -> int:
+    """Return the site's time, which retention follows. A wrong time would remove files, or freeze them for good."""
+    clock = json.loads(client._call(_native.status))["clock"]
+    now_ns = int(clock["unix_ms"]) * 10**6
+    if (clock["retention_waits"] or not clock["trusted"]) and abs(now_ns - time.time_ns()) > HOUR_NS:
+        raise UnavailableError("the site is not sure of its time, which differs from this machine's: correct the "
+                               "clocks, and see `millrace status`")
+    return now_ns
+
+
 class Pass:
     """Use it once, on a target that is claimed, with a client of its own. After any exception, a new pass is safe."""
 
@@ -75,29 +89,37 @@ class Pass:
         self._state = State.decode(self._saved)
         self._tag = os.fsencode(self._state.tag)
         # A copy of the target must not move the position of the original.
-        self._position = "parquet-" + digest(os.fsencode(f"{self._state.id} {target.location}"))
-        self._generation = self._state.generation
+        self._prefix = "parquet-" + digest(os.fsencode(f"{self._state.id} {target.location}"))
         self._report = Report()
+        self._kept: set[Partition] = set()  # Retention has forbidden their update.
 
     def run(self, verify: bool) -> Report:
-        is_first = self._generation is None
+        is_first = not self._state.is_complete
         self._note_retention()
-        feed = self._start_feed() if is_first else self._resume_feed()
+        feed = self._start_feed() if self._state.position is None else self._resume_feed()
         changed = self._read_feed(feed)
         self._save_state()
         for partition in sorted(changed):
-            if not self._update(partition):
-                self._report.warnings.append(f"{self._state.path(partition)} is kept as it is, because retention may "
-                                             "have removed some of its rows from the site. It may lack late rows")
+            self._update(partition, has_news=True)
         if verify or is_first:
             for table in sorted(self._state.tables):
                 self._verify(table, changed, compare=not is_first)
-        self._state.generation = self._generation
-        self._save_state()
+            self._add_notes()
         self._target.check_owner()
         if _native.commit(feed) and not is_first:
             self._report.warnings.append("retention has removed rows before they were exported: export more often")
+        self._state.is_complete = True
+        self._save_state()
         return self._report
+
+    def _add_notes(self) -> None:
+        tables, notes = self._state.tables, self._report.notes
+        notes += [f'table "{name}" has no rows: check --table' for name in self._state.only
+                  if os.fsencode(name) not in tables]
+        if self._tag and tables and all(Column(self._tag, TAG, STRING) not in own.columns for own in tables.values()):
+            notes.append(f'no table has the tag "{self._state.tag}": check --partition-by')
+        if self._kept:
+            notes.append(f"files that keep rows which may have expired or been deleted: {len(self._kept)}")
 
     def _save_state(self) -> None:
         if (data := self._state.encode()) != self._saved:
@@ -106,14 +128,21 @@ class Pass:
 
     def _note_retention(self) -> None:
         self._retention = read_retention(self._client, self._state.database)
-        self._state.note_retention(time.time_ns(), *self._retention)
+        if any(self._retention):
+            self._state.note_retention(read_clock(self._client), *self._retention)
 
     # ---- The feed -----------------------------------------------------------------------------------------------
 
     def _start_feed(self) -> object:
-        if self._position in self._client._call(_native.positions):
-            self._client._call(_native.drop_position, self._position)
-        feed, _, self._generation = self._client._call(_native.open_feed, self._position)
+        """Create a position whose name no earlier backup has.
+
+        Two restores of one backup have the same generation, so only the missing name reveals the second.
+        """
+        for name in self._client._call(_native.positions):
+            if name.startswith(self._prefix):
+                self._client._call(_native.drop_position, name)
+        self._state.position = f"{self._prefix}-{secrets.token_hex(4)}"
+        feed, _, self._state.generation = self._client._call(_native.open_feed, self._state.position)
         return feed
 
     def _resume_feed(self) -> object:
@@ -121,15 +150,18 @@ class Pass:
 
         Opening creates a missing position, which would hide the loss from the next run, so the list comes first.
         """
-        if self._position in self._client._call(_native.positions):
-            feed, is_new, generation = self._client._call(_native.open_feed, self._position)
-            if generation != self._generation:
+        position = self._state.position or ""
+        if not position.startswith(self._prefix):
+            raise ExportError(f"the target was moved or copied since the last export. {_REMEDY}")
+        if position in self._client._call(_native.positions):
+            feed, is_new, generation = self._client._call(_native.open_feed, position)
+            if generation != self._state.generation:
                 raise ExportError(f"the site was restored or recovered since the last export. {_REMEDY}")
             if not is_new:
                 return feed
-            self._client._call(_native.drop_position, self._position)
-        raise ExportError(f'database "{self._state.database}" has no position "{self._position}": it was dropped or '
-                          f"restored, its default policy has changed, or the target has moved. {_REMEDY}")
+            self._client._call(_native.drop_position, position)
+        raise ExportError(f'database "{self._state.database}" has no position "{position}": it was dropped or '
+                          f"restored, or its default policy has changed. {_REMEDY}")
 
     def _read_feed(self, feed: object) -> set[Partition]:
         only = set(map(os.fsencode, self._state.only))
@@ -148,17 +180,14 @@ class Pass:
 
     # ---- Files --------------------------------------------------------------------------------------------------
 
-    def _scan(self, table: bytes, partition: Partition | None, on_part: Callable[[Part], None]) -> None:
+    def _scan(self, table: bytes, on_part: Callable[[Part], None], day: int | None = None, tag: bytes = b"",
+              value: bytes = b"") -> None:
         def deliver(_: bytes, rows: int, columns: list[RawColumn]) -> None:
             if rows:
                 on_part(Part(table, rows, columns))
 
-        if partition is None:
-            self._client._call(_native.scan, table, b"", b"", 0, 0, deliver)
-        else:
-            start = partition.day * DAY_NS
-            self._client._call(_native.scan, table, self._tag, partition.value, max(start, _TIME_MIN),
-                               min(start + DAY_NS, _TIME_MAX), deliver)
+        times = (0, 0) if day is None else (max(day * DAY_NS, _TIME_MIN), min((day + 1) * DAY_NS, _TIME_MAX))
+        self._client._call(_native.scan, table, tag, value, *times, deliver)
 
     def _footer(self, path: str) -> Footer | None:
         """Return None if there is no such file."""
@@ -176,18 +205,20 @@ class Pass:
         names = self._state.tables[partition.table].columns
         unknown: set[Column] = set()
         counts = {partition: Counts()}
+        # A tag value may have a NUL byte, but a condition may not. Such rows are picked from those of the whole day.
+        where = () if b"\0" in partition.value else (self._tag, partition.value)
 
         def add(part: Part) -> None:
             unknown.update(part.columns.keys() - names.keys())
             if not unknown:
-                writer.add(part)
+                writer.add(part, None if where else part.has_tag(self._tag, partition.value))
                 part.count_into(counts, self._tag)
 
         while True:
             with self._target.stage() as stream:
                 writer = Writer(stream, partition, names)
                 try:
-                    self._scan(partition.table, partition, add)
+                    self._scan(partition.table, add, partition.day, *where)
                     writer.finish(counts[partition])
                 finally:
                     writer.close()
@@ -198,7 +229,17 @@ class Pass:
             unknown.clear()
             counts[partition].clear()
 
-    def _update(self, partition: Partition) -> bool:
+    def _update(self, partition: Partition, has_news: bool) -> None:
+        """Update a file, or report it as kept. With `has_news`, the site has values that it may lack."""
+        if partition in self._kept or self._replace(partition):
+            return
+        self._kept.add(partition)
+        if has_news:
+            self._report.warnings.append(
+                f"{self._state.path(partition)} is kept as it is, because retention may have removed some of its rows "
+                "from the site. It may lack later rows: to get those, move it away and export with --verify")
+
+    def _replace(self, partition: Partition) -> bool:
         """Make a partition's file match the site. Returns False if retention forbids that."""
         path = self._state.path(partition)
         old = self._footer(path)
@@ -209,8 +250,8 @@ class Pass:
             shrinks = bool(old and old.counts - counts)
             if shrinks:  # The cause may have arisen during the scan.
                 self._resume_feed()
+            if shrinks or old and self._retention[0]:
                 self._note_retention()
-            self._state.note_retention(time.time_ns(), *self._retention)
             if old and self._state.must_keep(partition.day, shrinks):
                 return False
             if counts:
@@ -229,7 +270,7 @@ class Pass:
         in_site: dict[Partition, Counts] = {}
         in_files: dict[Partition, Counts] = {}
         if compare:
-            self._scan(table, None, lambda part: part.count_into(in_site, self._tag))
+            self._scan(table, lambda part: part.count_into(in_site, self._tag))
         done_paths = set() if compare else {self._state.path(other) for other in done if other.table == table}
         for path in set(self._target.files(self._state.tables[table].folder)) - done_paths:
             footer = self._footer(path)
@@ -237,4 +278,4 @@ class Pass:
                 in_files[footer.partition] = footer.counts
         for partition in sorted(in_site.keys() | in_files.keys()):
             if in_site.get(partition) != in_files.get(partition):
-                self._update(partition)
+                self._update(partition, bool(in_site.get(partition, Counts()) - in_files.get(partition, Counts())))

@@ -62,6 +62,12 @@ class Part:
         except pa.ArrowInvalid:  # Some text is not UTF-8.
             return pa.array([None if raw is None else to_text(raw) for raw in stored.to_pylist()], pa.string())
 
+    def has_tag(self, tag: bytes, value: bytes) -> Any:
+        """Return a mask of the rows with this value, which is not empty."""
+        if (column := Column(tag, TAG, STRING)) not in self.columns:
+            return pa.repeat(False, self.rows)
+        return pc.equal(self._stored(column), pa.scalar(value, pa.large_binary()))
+
     def count_into(self, counts: dict[Partition, Counts], tag: bytes) -> None:
         """Add the values of the fields to the counts of their partitions."""
         values = pa.repeat(pa.scalar(0, pa.int32()), self.rows)
@@ -105,18 +111,19 @@ class Writer:
         self._batches: list[Any] = []
         self._bytes = 0
 
-    def add(self, part: Part) -> None:
+    def add(self, part: Part, mask: Any = None) -> None:
         missing = {column.type for column in self._columns if column not in part.columns}
         nulls = {type_: pa.nulls(part.rows, _TYPES[type_]) for type_ in missing}
         arrays = [_floor_divide(part.times, 1000).cast(_TIMES[0].type), part.times]
         arrays += [part.array(column) if column in part.columns else nulls[column.type] for column in self._columns]
-        self._batches.append(pa.record_batch(arrays, schema=self._schema))
+        batch = pa.record_batch(arrays, schema=self._schema)
+        self._batches.append(batch if mask is None else batch.filter(mask))
         self._bytes += self._batches[-1].get_total_buffer_size()
         if self._bytes >= _ROW_GROUP_BYTES:
             self._flush()
 
     def _flush(self) -> None:
-        if self._batches:
+        if any(self._batches):
             self._writer.write_table(pa.Table.from_batches(self._batches))
         self._batches, self._bytes = [], 0
 

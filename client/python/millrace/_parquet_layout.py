@@ -114,7 +114,9 @@ class State:
     tag: str  # The partition tag, or empty.
     only: list[str]  # The tables to export, or empty for all.
     id: str = dataclasses.field(default_factory=lambda: secrets.token_hex(16))
-    generation: int | None = None  # The site's; None until the first pass, or a rebuild, is complete.
+    position: str | None = None  # The feed's. It is None before the first pass, and after --rebuild.
+    generation: int = 0  # The site's, when that position was created.
+    is_complete: bool = False  # Whether a pass has committed that position.
     expired_day: int | None = None  # Retention by age has reached this day and all before it.
     size_limited_day: int | None = None  # The last day on which the database had a size limit.
     tables: dict[bytes, Table] = dataclasses.field(default_factory=dict)
@@ -153,7 +155,7 @@ class State:
     def note_retention(self, now_ns: int, retention_ns: int, retention_bytes: int) -> None:
         """Both days only advance, because a longer retention does not bring rows back.
 
-        The site's clock may be ahead of this machine's, so a day counts as reached an hour early.
+        The clocks of nodes differ, so a day counts as reached an hour early.
         """
         if retention_ns:
             day = (now_ns + HOUR_NS - retention_ns) // DAY_NS

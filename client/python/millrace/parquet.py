@@ -5,7 +5,8 @@ import re
 import signal
 import sys
 import time
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from typing import TYPE_CHECKING, TypeVar
 
 from . import Client, Error, TimedOutError, UnavailableError, connect
 from ._parquet_layout import ExportError, State
@@ -13,6 +14,7 @@ from ._parquet_layout import ExportError, State
 if TYPE_CHECKING:
     from ._parquet_target import Target
 
+_T = TypeVar("_T")
 _PYARROW = 17  # The first release that can add to a footer after the rows are written.
 _VERIFY_SECONDS = 24 * 3600
 _EPILOG = """Credentials come from the environment: MILLRACE_TOKEN or client.conf, and AWS_ACCESS_KEY_ID with
@@ -60,6 +62,9 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
         parser.error("--s3-endpoint must be http://HOST[:PORT] or https://HOST[:PORT], without credentials")
     if options.every is not None and not 0 < options.every <= _VERIFY_SECONDS:
         parser.error(f"--every must be more than 0 and at most {_VERIFY_SECONDS} seconds")
+    if options.rebuild and options.every is not None:
+        parser.error("with --every, each restart would rebuild, and erase the rows that a restored site lacks: run "
+                     "--rebuild once by itself")
     return options
 
 
@@ -84,34 +89,52 @@ def _run_pass(options: argparse.Namespace, target: "Target", verify: bool) -> in
 
     with _connect(options) as client:
         report = Pass(client, target).run(verify)
-    for warning in report.warnings:
-        _say(warning)
+    for text in report.warnings + report.notes:
+        _say(text)
     if report.written or report.removed or options.every is None:
         print(f"files written: {report.written}, removed: {report.removed}; values written: {report.values}",
               flush=True)
     return 3 if report.warnings else 0
 
 
+def _persist(options: argparse.Namespace, work: Callable[[], _T]) -> _T:
+    """With --every, repeat the work until the site and the storage are available."""
+    while True:
+        try:
+            return work()
+        except (Error, OSError) as error:
+            # A position that is out of sequence is opened again, which either succeeds or names the cause.
+            may_pass = (not isinstance(error, Error) or isinstance(error, UnavailableError | TimedOutError)
+                        or error.code == "sequence")
+            if options.every is None or not may_pass:
+                raise
+            _say(f"{error}; trying again in {options.every:g} s")
+        time.sleep(options.every)
+
+
+def _check_database(options: argparse.Namespace) -> None:
+    from ._parquet_export import read_retention
+
+    with _connect(options) as client:
+        read_retention(client, options.db)
+
+
 def _export(options: argparse.Namespace) -> int:
-    from ._parquet_export import claim, read_retention
+    from ._parquet_export import claim
     from ._parquet_target import Target
 
-    with _connect(options) as client:  # A mistyped database must not end up in the state of a new target.
-        read_retention(client, options.db)
+    # A mistyped database must not end up in the state of a new target.
+    _persist(options, lambda: _check_database(options))
     target = Target(options.target, options.s3_endpoint, options.s3_region)
-    claim(target, State(options.db, options.partition_by, sorted(set(options.table))), options.rebuild)
-    if options.every is None:
-        return _run_pass(options, target, options.verify)
+    wanted = State(options.db, options.partition_by, sorted(set(options.table)))
+    _persist(options, lambda: claim(target, wanted, options.rebuild))
     verified = -math.inf
     while True:
         verify = options.verify and time.monotonic() - verified >= _VERIFY_SECONDS
-        try:
-            _run_pass(options, target, verify)
-            verified = time.monotonic() if verify else verified
-        except (Error, OSError) as error:
-            if isinstance(error, Error) and not isinstance(error, UnavailableError | TimedOutError):
-                raise
-            _say(f"{error}; trying again in {options.every:g} s")
+        code = _persist(options, lambda: _run_pass(options, target, verify))
+        if options.every is None:
+            return code
+        verified = time.monotonic() if verify else verified
         time.sleep(options.every)
 
 

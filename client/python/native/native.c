@@ -275,6 +275,7 @@ static PyMethodDef methods[] = {
     {"export", native_result_export, METH_O, NULL},
     {"scan", native_parts_scan, METH_VARARGS, NULL},
     {"databases", native_parts_databases, METH_O, NULL},
+    {"status", native_parts_status, METH_O, NULL},
     {"open_feed", native_parts_open_feed, METH_VARARGS, NULL},
     {"catch_up", native_parts_catch_up, METH_VARARGS, NULL},
     {"commit", native_parts_commit, METH_O, NULL},

@@ -158,6 +158,25 @@ PyObject *native_parts_databases(PyObject *module, PyObject *capsule)
     return list;
 }
 
+PyObject *native_parts_status(PyObject *module, PyObject *capsule)
+{
+    struct native_client *client = native_client_of(capsule);
+    enum millrace_code code;
+    PyThreadState *state;
+    PyObject *text = NULL;
+    char *json = NULL;
+
+    (void)module;
+    if (client == NULL)
+        return NULL;
+    state = native_begin(client);
+    code = millrace_status(client->m, 0, &json);
+    if (native_end(client, state, code, millrace_last_error(client->m), 0))
+        text = PyBytes_FromString(json);
+    free(json);
+    return text;
+}
+
 /* ---- Feeds --------------------------------------------------------------------------------- */
 
 /* The context of a feed's capsule is a reference to the capsule of its client. */
