@@ -140,6 +140,9 @@ static enum err check_extensions(const struct influxql_plan *plan, const struct 
 {
     enum err err = ERR_OK;
 
+    /* A number fills a column of strings with empty ones. */
+    if (input->aggregate == INFLUXQL_AGG_EXACT_SUM && plan->clauses->fill == INFLUXQL_FILL_NUMBER)
+        return invalid("exact_sum() returns strings, which a number cannot fill: use fill(null)");
     if (influxql_call_is_extension(input))
         err = check_level(plan, call->text);
     else if (call->first->cast == INFLUXQL_CAST_ROW)

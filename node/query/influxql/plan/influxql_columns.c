@@ -102,8 +102,9 @@ static unsigned key_type(const struct influxql_keys *keys, const char *name)
 static bool may_be_tag(const struct influxql_keys *keys, const struct influxql_expr *expr)
 {
     /* A function's first argument is always a field. Only top() and bottom() have further names
-     * after it. */
-    bool skips = expr->kind == INFLUXQL_CALL && influxql_call_arith(expr) == ARITH_OP_END;
+     * after it. But time_in_state() has to recognize a tag, in order to refuse it. */
+    bool skips = expr->kind == INFLUXQL_CALL && influxql_call_arith(expr) == ARITH_OP_END &&
+                 strcmp(expr->text, "time_in_state") != 0;
 
     if (influxql_check_is_wild(expr))
         return expr->cast != INFLUXQL_CAST_FIELD;
@@ -351,10 +352,16 @@ static enum err check_cast(const struct planner *planner, const struct influxql_
                    call->text);
 }
 
-static enum err check_state(const struct influxql_expr *call, const struct influxql_input *input)
+static enum err check_state(const struct planner *planner, const struct influxql_expr *call,
+                            const struct influxql_input *input)
 {
     unsigned type = input->weights.state.type;
 
+    /* Each value of a tag is a series of its own, so no value would ever end another. */
+    if (type != 0 && input->type == 0 && call->first->cast != INFLUXQL_CAST_FIELD &&
+        (call->first->cast == INFLUXQL_CAST_TAG || key_type(planner->keys, input->name) != 0))
+        return err_set(ERR_INVALID, "time_in_state(): %.100s is a tag: store the state as a field",
+                       input->name);
     if (type == 0 || input->type == 0 || type == input->type ||
         (field_type_is_number(type) && field_type_is_number(input->type)))
         return ERR_OK;
@@ -379,7 +386,7 @@ static enum err read_call(const struct planner *planner, const struct influxql_e
         call = call->first;
     if (input->transform_count > 0 && !influxql_call_takes(call->text, influxql_call_type(input)))
         return unsupported(call, input);
-    err = check_state(inner, input);
+    err = check_state(planner, inner, input);
     return err == ERR_OK ? check_cast(planner, inner, input) : err;
 }
 

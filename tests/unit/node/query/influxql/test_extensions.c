@@ -419,7 +419,7 @@ Test(extensions, a_value_holds_through_local_days_fills_and_subqueries)
 
 Test(extensions, what_cannot_be_right_is_refused)
 {
-    query_rig_write(rig, "db", slice_from_text("t v=1,i=1i,s=\"a\" 1\n"));
+    query_rig_write(rig, "db", slice_from_text("t,mode=on v=1,i=1i,s=\"a\" 1\n"));
     query_rig_write(rig, "other", slice_from_text("t v=1 1\n"));
     expect("SELECT time_weighted_mean(v) FROM (SELECT v FROM t)", "must read a table");
     expect("SELECT time_weighted_mean(v) FROM t WHERE time < 5 OR time > 9", "single time range");
@@ -430,6 +430,9 @@ Test(extensions, what_cannot_be_right_is_refused)
     expect("SELECT time_weighted_mean(v, 5) FROM t", "must be a positive duration");
     expect("SELECT time_in_state(s, a) FROM t", "in single quotes");
     expect("SELECT time_in_state(s, 1) FROM t", "so it is never 1");
+    expect("SELECT time_in_state(mode, 'on') FROM t", "mode is a tag");
+    expect("SELECT time_in_state(mode::tag, 'on') FROM t", "mode is a tag");
+    expect("SELECT exact_sum(i) FROM t GROUP BY time(1h) fill(0)", "a number cannot fill");
     expect("SELECT time_in_state(*, 1) FROM t", "expected field argument");
     expect("SELECT first_time(v) FROM db..t, other..t", "query each by itself");
     expect("CREATE CONTINUOUS QUERY q ON db BEGIN SELECT time_weighted_mean(v) INTO u FROM t GROUP "
