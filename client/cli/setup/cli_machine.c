@@ -263,13 +263,14 @@ static int wait_for(const struct cli_machine *machine, pid_t child)
 /* Root's client file and variables are not meant for this site. */
 static int become_user(const struct cli_machine *machine, pid_t parent)
 {
-    static const char *const variables[] = {"MILLRACE_CONFIG", "MILLRACE_TOKEN", "MILLRACE_TLS_CA",
+    static const char *const variables[] = {"MILLRACE_TOKEN", "MILLRACE_TLS_CA",
                                             "MILLRACE_TLS_CERT", "MILLRACE_TLS_KEY"};
 
     (void)close(machine->lock_fd);
     (void)umask(077);
     for (size_t i = 0; i < sizeof variables / sizeof *variables; i++)
-        (void)setenv(variables[i], "", 1);
+        (void)unsetenv(variables[i]);
+    (void)setenv("MILLRACE_CONFIG", "", 1);
     if (machine->user != geteuid() &&
         (setgroups(0, NULL) != 0 || setgid(machine->group) != 0 || setuid(machine->user) != 0 ||
          prctl(PR_SET_DUMPABLE, 0) != 0 || chdir("/") != 0))
