@@ -220,11 +220,19 @@ static enum err check_delete(const struct native_conn *conn, struct buf *payload
 static enum err judge_database(const struct native_conn *conn, const struct buf *payload)
 {
     struct message_database message;
+    const bool is_list = message_get_database(payload->bytes, payload->size, &message) == ERR_OK &&
+                         message.op == DATABASE_LIST;
+    enum err err;
 
-    if (message_get_database(payload->bytes, payload->size, &message) == ERR_OK &&
-        message.op == DATABASE_LIST && native_access_limits(conn) == NULL)
+    if (is_list && native_access_limits(conn) == NULL)
         return ERR_OK;
-    return native_access_judge(conn, ACCESS_ADMIN, no_database);
+    err = native_access_judge(conn, ACCESS_ADMIN, no_database);
+    if (is_list && err == ERR_DENIED)
+        return err_set(
+            ERR_DENIED,
+            "client %s is limited to some databases; the query SHOW DATABASES lists them",
+            conn->name);
+    return err;
 }
 
 static enum err judge_mark(const struct native_conn *conn, const struct buf *payload)
