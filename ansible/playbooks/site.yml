@@ -71,19 +71,12 @@
   vars:
     millrace_common_excuses_down: true
   tasks:
-    - name: See whether the role has set up a server
-      ansible.builtin.stat:
-        path: /etc/millrace-sql/ansible
-        get_checksum: false
-      register: sql_note
-      ignore_unreachable: true
-      when: millrace_sql_databases | default([]) | length == 0 and millrace_state | default('') != 'absent'
-
+    # An inventory without the variable costs no connection to a host.
     - name: Set it up, or stop it
       ansible.builtin.include_role:
         name: sql
         apply: {tags: sql}
-      when: millrace_sql_databases | default([]) | length > 0 or sql_note.stat.exists | default(false)
+      when: millrace_sql_databases is defined
 
 - name: Prometheus
   ansible.builtin.import_playbook: observe.yml

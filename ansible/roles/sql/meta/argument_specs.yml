@@ -14,7 +14,7 @@ argument_specs:
         description: >-
           The databases to serve from this host, each of which is created if it is missing. A name has up to 48 letters,
           digits, dots, hyphens and underscores. If the list is empty, a server that the role has set up is stopped, and
-          keeps its data. A database that is only removed from the list is still served.
+          keeps its data. Removing a database from the list, or removing the variable, does not stop serving it.
       millrace_sql_listen:
         type: str
         default: 0.0.0.0
