@@ -31,6 +31,7 @@ def test_clients_need_tls_and_the_password(served):
     assert "password authentication failed" in served.psql(COUNT, password="mistyped").stderr
     assert served.as_owner("SELECT left(rolpassword, 13) FROM pg_authid WHERE rolname = 'plant_reader'") == \
         "SCRAM-SHA-256"
+    assert "CA:FALSE" in served.ssh("openssl x509 -in /etc/millrace-sql/server.crt -noout -ext basicConstraints")
 
 
 def test_the_role_and_its_token_can_only_read(served):

@@ -41,6 +41,10 @@ class Connection:
         return self.nodes.startswith("/")
 
     @property
+    def timeout(self) -> str:
+        return f"{math.ceil(self.timeout_ms / 1000)}s" if self.timeout_ms else ""
+
+    @property
     def name(self) -> str:
         """The database's name in PostgreSQL. It is safe in a path, and short enough to be part of other names."""
         if re.fullmatch(r"(?!pg_|pg$|postgres$|template[01]$)\w[\w.-]{0,47}", self.database, re.ASCII):
@@ -61,21 +65,26 @@ class Connection:
     def report(self, *arguments: str) -> Any:
         return json.loads(self.command(*arguments, "--json"))
 
+    def query(self, statement: str) -> Any:
+        timeout = ("--timeout", self.timeout) if self.timeout else ()
+        return json.loads(self.command("query", "--db", self.database, "--format", "json", *timeout, statement))
+
     def check(self) -> None:
         """A mistyped name would otherwise leave an empty database in PostgreSQL."""
         # A reader of only some databases may not run `db list`.
-        rows = json.loads(self.command("query", "--db", self.database, "--format", "json", "SHOW DATABASES"))
-        names = sorted(row["name"] for row in rows)
+        names = sorted(row["name"] for row in self.query("SHOW DATABASES"))
         if self.database.partition("/")[0] not in names:
             raise Failure(f'the site has no database "{self.database}" that you may read; '
                           + (f"choose one with --db: {', '.join(names[:20])}" if names else "write some rows first"))
+        if "/" in self.database:
+            self.query("SHOW RETENTION POLICIES")  # It fails if the policy does not exist.
 
     def attach(self, server: Server) -> None:
         """Make the database `name` of the server read through this connection, and refresh its tables."""
         text, token = self.nodes, ""
         if not self.is_socket:
             parameters = {"tls-ca": self.tls_ca, "tls-cert": self.tls_cert, "tls-key": self.tls_key,
-                          "timeout": self.timeout_ms and f"{math.ceil(self.timeout_ms / 1000)}s"}
+                          "timeout": self.timeout}
             query = "&".join(f"{name}={urllib.parse.quote(os.fsencode(str(value)))}"
                              for name, value in parameters.items() if value)
             text, token = f"millrace://{self.nodes}{query and '?'}{query}", self.token

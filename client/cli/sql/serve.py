@@ -139,7 +139,7 @@ def is_address(host: str) -> bool:
 
 
 def make_certificate(host: str) -> None:
-    """It is self-signed, so a BI tool trusts it as its own CA."""
+    """It is self-signed, and clients add it to their trusted roots. So it must not be able to sign for other names."""
     certificate = ETC / "server.crt"
     if certificate.exists():
         if "does match" not in run("openssl", "x509", "-in", certificate, "-noout",
@@ -151,7 +151,8 @@ def make_certificate(host: str) -> None:
     write(ETC / "server.key", key.encode(), 0o640, postgresql.server_user().pw_gid)
     write(certificate, run(
         "openssl", "req", "-config", "/dev/null", "-new", "-x509", "-days", 3650, "-key", ETC / "server.key",
-        "-subj", f"/O=Millrace SQL/CN={host[:64]}", "-addext", "basicConstraints=critical,CA:TRUE,pathlen:0",
+        "-subj", f"/O=Millrace SQL/CN={host[:64]}", "-addext", "basicConstraints=critical,CA:FALSE",
+        "-addext", "extendedKeyUsage=serverAuth",
         "-addext", "subjectAltName=" + ",".join(f"{'IP' if is_address(name) else 'DNS'}:{name}" for name in names)
     ).encode())
 
@@ -228,7 +229,7 @@ def enroll(admin: Connection, reader: Connection, server: Server, client: str) -
     database = admin.database.partition("/")[0]
     known = next((entry for entry in admin.report("role", "list")["clients"] if entry["name"] == client), None)
     if not known or (known["roles"], known["databases"]) != (["reader"], [database]):
-        admin.command("role", "set", client, "reader", "--db", re.sub(r"[,\\]", r"\\\g<0>", database))
+        admin.command("role", "set", client, "reader", "--db", database)
         changes.append(f"made {client} a reader of the site")
     reader = dataclasses.replace(reader, token=server.sql(admin.name, """
         SELECT option_value FROM pg_user_mappings, pg_options_to_table(umoptions)
@@ -266,7 +267,8 @@ def make_role(server: Server, role: str, password_file: pathlib.Path) -> None:
                         f"WHERE rolname = {literal(role)}")
     salt = re.match(r"=SCRAM-SHA-256\$4096:(.*?)\$", stored)
     if not salt or stored[1:] != scram_verifier(password, base64.b64decode(salt[1])):
-        server.sql("template1", f"{'ALTER' if stored else 'CREATE'} ROLE {identifier(role)} LOGIN "
+        # Only CREATE USER implies LOGIN, so a role that the operator has shut out stays so.
+        server.sql("template1", f"{'ALTER' if stored else 'CREATE'} USER {identifier(role)} "
                    f"PASSWORD {literal(scram_verifier(password, secrets.token_bytes(16)))}")
         changes.append(f"set the password of {role}")
 
@@ -359,7 +361,10 @@ if they do not, see: systemctl status millrace-sql-refresh""")
 def refresh() -> None:
     """A database that fails does not hold up the others."""
     server, failures = existing(), []
-    for name in server.sql("template1", "SELECT datname FROM pg_database WHERE NOT datistemplate").splitlines():
+    if os.geteuid() not in (0, postgresql.server_user().pw_uid):
+        raise Failure("refresh changes the server's tables; run it with sudo")
+    names = server.sql("template1", "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate")
+    for name in names.splitlines():
         try:
             server.sql(name, "SELECT 'CALL millrace.refresh()' FROM pg_foreign_server "
                        "WHERE srvname = 'millrace_public' \\gexec")

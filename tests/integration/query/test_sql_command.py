@@ -150,6 +150,7 @@ def test_a_cluster_of_another_major_version_is_left_alone(site):
 def test_mistakes_are_explained(site):
     for arguments, code, message in (
             ((*site.socket, "--db", "plnat"), 1, r'no database "plnat".*--db: .*plant'),
+            ((*site.socket, "--db", "plant/tpyo"), 1, "not found: plant/tpyo"),
             ((*site.network, "--tls-ca", site.pki.path("ca.crt")), 1, "denied"),
             ((*site.socket, "--dir", site.folder), 1, "has other files"),
             ((*site.socket, "--dir", site.folder / ("x" * 80)), 1, "cannot hold a socket"),
@@ -157,6 +158,25 @@ def test_mistakes_are_explained(site):
             ((*site.socket, "--port", "5433"), 2, "belong to millrace sql serve")):
         done = site.sql(*arguments)
         assert done.returncode == code and re.search(message, done.stderr), done
+    assert not list(site.state.glob("*tpyo*"))
+
+
+def test_a_reader_of_one_database_learns_how_to_list_it(site):
+    login = (*site.network, *site.pki.flags("analyst"))
+    assert "limited to some databases; the query SHOW DATABASES" in millrace("db", "list", *login).stderr
+    assert "plant" in must(millrace("query", *login, "SHOW DATABASES"))
+
+
+def test_the_reader_of_serve_gets_a_database_of_any_name(site):
+    """The rest of `serve` needs systemd. The server here has no token yet."""
+    database = "Süd, 'a\\b'"
+    must(millrace("write", "--db", database, *site.socket, data="sensor temp=1 1\n"))
+    must(run("/usr/bin/python3", "-Bc", """if True:
+        import sys, types, connection, serve
+        admin = connection.Connection(sys.argv[1], sys.argv[2], 30000, sys.argv[3], sys.argv[4], "", "", "")
+        server = types.SimpleNamespace(sql=lambda *_: "")
+        serve.enroll(admin, serve.network_connection(admin), server, "bi").check()""",
+             BIN / "millrace", database, site.socket[1], site.pki.path("ca.crt"), cwd=ROOT / "client/cli/sql"))
 
 
 def test_without_the_extension_it_names_the_package(site):
