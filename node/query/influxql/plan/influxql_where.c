@@ -13,9 +13,10 @@
 
 struct range {
     int64_t from_ns, to_ns;
+    bool has_end;
 };
 
-static const struct range ALL_TIME = {INT64_MIN, INT64_MAX};
+static const struct range ALL_TIME = {INT64_MIN, INT64_MAX, false};
 
 bool influxql_where_compares_time(const struct influxql_expr *expr)
 {
@@ -56,7 +57,8 @@ static enum err range_of(const struct influxql_job *with, const struct time_zone
     *ret_range = ALL_TIME;
     if (op == INFLUXQL_EQUAL || !upper)
         ret_range->from_ns = at_ns + (strict && at_ns < INT64_MAX);
-    if (op == INFLUXQL_EQUAL || upper)
+    ret_range->has_end = op == INFLUXQL_EQUAL || upper;
+    if (ret_range->has_end)
         ret_range->to_ns = at_ns + (!strict && at_ns < INT64_MAX);
     return ERR_OK;
 }
@@ -64,7 +66,7 @@ static enum err range_of(const struct influxql_job *with, const struct time_zone
 static struct range intersect(struct range a, struct range b)
 {
     return (struct range){a.from_ns > b.from_ns ? a.from_ns : b.from_ns,
-                          a.to_ns < b.to_ns ? a.to_ns : b.to_ns};
+                          a.to_ns < b.to_ns ? a.to_ns : b.to_ns, a.has_end || b.has_end};
 }
 
 /* The smallest range that contains both. An empty range is ignored. */
@@ -73,7 +75,7 @@ static struct range enclose(struct range a, struct range b)
     if (a.from_ns >= a.to_ns || b.from_ns >= b.to_ns)
         return a.from_ns >= a.to_ns ? b : a;
     return (struct range){a.from_ns < b.from_ns ? a.from_ns : b.from_ns,
-                          a.to_ns > b.to_ns ? a.to_ns : b.to_ns};
+                          a.to_ns > b.to_ns ? a.to_ns : b.to_ns, a.has_end && b.has_end};
 }
 
 static enum err check_operand(const struct influxql_expr *expr)
@@ -232,6 +234,7 @@ enum err influxql_where_split(const struct influxql_job *with,
                                     "was deleted: send one DELETE for each time range");
     *ret_where = (struct influxql_where){.from_ns = split.bounds.from_ns,
                                          .to_ns = split.bounds.to_ns,
+                                         .has_end = split.bounds.has_end,
                                          .times = times,
                                          .rest = rest,
                                          .filters_time = filters_time,

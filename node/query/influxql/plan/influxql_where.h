@@ -25,6 +25,7 @@ struct influxql_where {
     int64_t from_ns; /* Inclusive. INT64_MIN means no bound. */
     /* Exclusive. INT64_MAX means no bound. If it is at most from_ns, no row matches. */
     int64_t to_ns;
+    bool has_end; /* The condition has an upper bound, even if that excludes no time. */
     /* These two consist of AND, OR, comparisons and booleans in the statement's tree. NULL means
      * true. */
     const struct influxql_expr *times; /* Which times within the bounds can match at all. */

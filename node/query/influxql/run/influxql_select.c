@@ -36,6 +36,11 @@ static enum err load_zone(struct influxql_plan *plan, const char *name)
     return influxql_plan_zone(name, &plan->arena, &plan->windows.zone);
 }
 
+static bool has_end(const struct influxql_where *where)
+{
+    return where != NULL && (where->has_end || has_end(where->outer));
+}
+
 /* Set the plan's time range. A subquery stays within what the outer SELECT reads. With windows, an
  * open end means now. */
 static void set_times(struct influxql_plan *plan)
@@ -59,7 +64,7 @@ static void set_times(struct influxql_plan *plan)
         plan->from_ns = from_ns > plan->from_ns ? from_ns : plan->from_ns;
         plan->to_ns = to_ns < plan->to_ns ? to_ns : plan->to_ns;
     }
-    if (plan->to_ns == INT64_MAX && plan->windows.every_ns > 0)
+    if (plan->to_ns == INT64_MAX && plan->windows.every_ns > 0 && !has_end(&plan->where))
         plan->to_ns = plan->with->env->now_ns + 1;
 }
 
