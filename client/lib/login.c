@@ -170,6 +170,16 @@ static enum err take_nodes(struct login *login, const char *nodes)
     return err;
 }
 
+/* A caller that leaves nothing open must not depend on the file, which could be invalid. */
+static bool is_complete(const char *const own[LOGIN_NAMES], const char *nodes)
+{
+    for (size_t i = 0; i < LOGIN_NAMES; i++) {
+        if (i != LOGIN_NODE && own[i] == NULL)
+            return false;
+    }
+    return nodes != NULL && !url_is_meant(nodes);
+}
+
 enum err login_init_at(struct login *login, const struct millrace_login *given, const char *nodes)
 {
     const char *own[LOGIN_NAMES] = {0};
@@ -187,7 +197,7 @@ enum err login_init_at(struct login *login, const struct millrace_login *given, 
     }
     for (size_t i = 0; i < LOGIN_NAMES; i++)
         login->values[i] = getenv(names[i].variable);
-    err = take_file(login);
+    err = is_complete(own, nodes) ? ERR_OK : take_file(login);
     if (err == ERR_OK)
         err = take_nodes(login, nodes);
     if (err == ERR_OK && login->url.texts[URL_TOKEN_FILE] != NULL && own[LOGIN_TOKEN] == NULL)
