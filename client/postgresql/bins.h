@@ -4,7 +4,7 @@
  * Bins are Millrace's windows: equal intervals of UTC, counted from 1970. A *bucket* is a call such
  * as date_trunc('day', time), whose value changes only at known boundaries. An expression that uses
  * the table only through tags and buckets is constant within bins that contain no such boundary.
- * PostgreSQL can then evaluate it once for each bin, on the bin's first instant.
+ * PostgreSQL can then evaluate it once for each bin, on its first instant within the scan's range.
  *
  * The planner finds the buckets. Their arguments may be parameters, so the width is computed when
  * the scan starts.

@@ -13,6 +13,7 @@ struct binding {
     const struct output *output;
     struct places places;
     struct cells value, count, time;
+    int64 from_ns; /* That of the statement. */
 };
 
 struct rows {
@@ -88,7 +89,8 @@ static struct binding bind_output(const struct rows *rows, const struct output *
                             .places = places,
                             .value = bind_place(rows, column, places.value, type),
                             .count = bind_place(rows, column, places.count, INT8OID),
-                            .time = bind_place(rows, column, places.time, INT8OID)};
+                            .time = bind_place(rows, column, places.time, INT8OID),
+                            .from_ns = rows->statement->from_ns};
 }
 
 static bool next_batch(struct rows *rows)
@@ -124,7 +126,9 @@ static Datum read_value(const struct binding *binding, int64 row)
 
     if (column->kind != COLUMN_TIME)
         return cells_value(&binding->value, row);
-    ns = cells_integer(&binding->value, row);
+    /* The first bin can start before the range, and even before a clock change that its width does
+     * not respect. Its buckets must be evaluated within the range. */
+    ns = Max(cells_integer(&binding->value, row), binding->from_ns);
     return Int64GetDatum(column->type == INT8OID ? ns : nanos_to_timestamp(ns));
 }
 

@@ -157,12 +157,6 @@ static void add_aggregating(struct scan *scan, struct request request, const str
 {
     struct range rest = request.range;
 
-    /* For InfluxQL's windows, the highest int64 means "until now". So they end one nanosecond
-     * earlier, and the last possible time is read on its own. */
-    if (bins->width_us != 0 && rest.to_ns == PG_INT64_MAX) {
-        request.range.from_ns = --rest.to_ns;
-        add_statement(scan, &request);
-    }
     for (size_t i = 0; rest.from_ns < rest.to_ns; i++) {
         struct range later = {SPLITS_NS[i], rest.to_ns};
 

@@ -173,6 +173,7 @@ struct statement *statement_write(const struct source *source, const struct requ
     ListCell *cell;
 
     statement->outputs = request->outputs;
+    statement->from_ns = request->range.from_ns;
     statement->is_aggregated = request->is_aggregated;
     statement->places = palloc((size_t)list_length(request->outputs) * sizeof *statement->places);
     foreach (cell, request->outputs)

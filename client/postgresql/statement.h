@@ -42,6 +42,7 @@ struct statement {
     List *outputs;
     struct places *places; /* One for each output. */
     int item_count;
+    int64 from_ns; /* The start of the request's range. */
     bool is_aggregated;
 };
 

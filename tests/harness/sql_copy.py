@@ -10,7 +10,7 @@ from typing import Any, Iterator
 
 from .postgresql import Session
 
-ZONES = ["UTC", "Europe/Berlin", "Asia/Kathmandu", "Australia/Lord_Howe", "America/St_Johns", "-3.5"]
+ZONES = ["UTC", "Europe/Berlin", "Asia/Kathmandu", "Australia/Lord_Howe", "America/St_Johns", "Atlantic/Azores", "-3.5"]
 MOMENTS = [-3000000000, -86400, 0, 1162089060, 1711846800, 1712415600, 1729990800, 1735689600, 4102444800]
 DEVICES = ["a", "B", "b", "it's", 'x"y', "Kühler", "a\\b", "a.|/$", "' OR 1=1 --", "温度", None]
 LINES = ["l1", "l2", "Süd", None]
@@ -22,6 +22,7 @@ KEYS = ["device", "line", "lower(device)", "time::date", "date_trunc('hour', tim
         "(time AT TIME ZONE 'CET')::date", "(time AT TIME ZONE 'Europe/Berlin')::date", "extract(hour FROM time)",
         "date_part('dow', time::timestamp)", "date_bin('8h', time, '2024-01-01 06:00+01')",
         "date_bin('7m', time, '1800-01-01Z')", "millrace.time_bucket('90m', time, 'Europe/Berlin')",
+        "millrace.time_bucket('20m', time, 'Australia/Lord_Howe')",
         "millrace.time_bucket('1d', time)", "floor(extract(epoch FROM time) / 300) * 300", "b"]
 AGGREGATES = ["count(*)", "count(1)", "count(f)", "count(s)", "count(line)", "sum(f)", "sum(i)", "sum(u)", "avg(f)",
               "avg(i)", "avg(u)", "min(f)", "max(i)", "min(u)", "max(f) - min(f)", "max(time)", "min(time)",
@@ -96,6 +97,7 @@ class Copy:
             f"time {test} now() - interval '1 day'", f"time {test} timestamp '{time.replace(tzinfo=None)}'",
             f"time {test} '{pick(['infinity', '-infinity', '0001-01-01', '9999-01-01'])}'", f"time_ns {test} {ns}",
             f"time::date {test} '{time.date()}'", f"time AT TIME ZONE 'Europe/Berlin' {test} '{time.date()} 02:30'",
+            f"time >= '{time}' AND time < '{time + timedelta(days=2)}'",
             f"extract(hour FROM time) {test} 2", f"device {test} {one}", f"line {test} {literal(pick(LINES))}",
             f"device {negation} IN ({one}, {other}{pick(['', ', NULL'])})", f"device {negation} IN ({many})",
             f"line {negation} IN ('Süd', 'l1')", f"device = (SELECT {one})", "device ILIKE 'b%'",

@@ -7,9 +7,14 @@ COMMENT ON FUNCTION millrace.influxql IS 'Run one InfluxQL statement that change
 CREATE FUNCTION millrace.time_bucket(width interval, ts timestamptz, origin timestamptz DEFAULT '2000-01-03 00:00Z')
     RETURNS timestamptz LANGUAGE sql IMMUTABLE PARALLEL SAFE
     RETURN date_bin(width, ts, origin);
+-- When clocks go back, an hour repeats, and AT TIME ZONE would move its first rows into the buckets of the second. So a
+-- short bucket is measured from the row's own hour, which date_trunc keeps apart.
 CREATE FUNCTION millrace.time_bucket(width interval, ts timestamptz, timezone text)
-    RETURNS timestamptz LANGUAGE sql IMMUTABLE PARALLEL SAFE
-    RETURN date_bin(width, ts AT TIME ZONE timezone, timestamp '2000-01-03') AT TIME ZONE timezone;
+    RETURNS timestamptz LANGUAGE sql STABLE PARALLEL SAFE
+    RETURN CASE WHEN width <= interval '1h'
+        THEN date_trunc('hour', ts, timezone) + (date_bin(width, ts AT TIME ZONE timezone, timestamp '2000-01-03')
+                                                 - date_trunc('hour', ts AT TIME ZONE timezone))
+        ELSE date_bin(width, ts AT TIME ZONE timezone, timestamp '2000-01-03') AT TIME ZONE timezone END;
 
 CREATE FUNCTION millrace._first_add(bytea, anyelement, timestamptz) RETURNS bytea
     LANGUAGE c IMMUTABLE PARALLEL SAFE AS 'MODULE_PATHNAME', 'millrace_sql_first_add';

@@ -33,10 +33,18 @@ BEGIN
     IF unknown IS NOT NULL THEN
         RAISE EXCEPTION '% has no tag "%"', relation, unknown USING ERRCODE = 'undefined_column';
     END IF;
+    IF EXISTS (SELECT FROM jsonb_each(matching) pair WHERE jsonb_typeof(pair.value) IN ('array', 'object')) THEN
+        RAISE EXCEPTION 'millrace.held can match only one value of each tag' USING ERRCODE = 'invalid_parameter_value',
+            HINT = 'Call it for each value, or filter its column "tags".';
+    END IF;
+    -- least() and greatest() would ignore a null, and the value from before the range would seem to hold on.
+    IF since IS NULL OR until IS NULL THEN
+        RETURN;
+    END IF;
     -- An empty array has no type of its own, and a table without tags is one series.
     pairs := format('jsonb_strip_nulls(jsonb_object(%L::text[], ARRAY[%s]::text[]))', tag_names, keys);
     RETURN QUERY EXECUTE format($query$
-        SELECT tags, began, ended, extract(epoch FROM ended - began)::float8, %7$s, reading::text
+        SELECT tags, began, ended, (extract(epoch FROM ended) - extract(epoch FROM began))::float8, %7$s, reading::text
         FROM (SELECT tags, reading, greatest(stamp, $1) AS began,
                      least(lead(stamp) OVER (PARTITION BY tags ORDER BY place), stamp + $3, $2) AS ended
               FROM ((SELECT DISTINCT ON (%8$s) %5$s, %3$I, %4$I, %2$I FROM %1$s t

@@ -16,8 +16,9 @@ SEED = int(os.environ.get("MILLRACE_SEED", 1))
 
 @pytest.fixture(scope="module")
 def server():
-    # If the extension took anything from its environment, this would break every connection.
-    with Postgresql({"MILLRACE_TLS_CA": "/nonexistent", "MILLRACE_TOKEN": "wrong"}) as server:
+    # If the extension took anything from its environment or a client file, this would break every connection.
+    environment = {"MILLRACE_TLS_CA": "/nonexistent", "MILLRACE_TOKEN": "wrong", "MILLRACE_CONFIG": "/nonexistent"}
+    with Postgresql(environment) as server:
         yield server
 
 
@@ -109,6 +110,7 @@ FORMS = {
     "SELECT count(*), avg(i), sum(u) FROM @": 'count(row()), exact_sum("i"::field), count("i"::field), exact_sum',
     "SELECT millrace.last(f, time) FROM @": 'last("f"::field), last_time("f"::field)',
     "SELECT millrace.time_bucket('5m', time), avg(f) FROM @ GROUP BY 1": "GROUP BY time(300s) fill(none)",
+    f"SELECT millrace.time_bucket('5m', time, 'Europe/Berlin'), avg(f) FROM @ WHERE {RECENT} GROUP BY 1": "time(300s)",
     "SELECT date_trunc('day', time), max(f) FROM @ GROUP BY 1": "time(86400s)",
     "SELECT date_trunc('day', time, 'Europe/Berlin'), max(f) FROM @ GROUP BY 1": "time(8s)...time(3600s)",
     f"SELECT (time AT TIME ZONE 'Asia/Kathmandu')::date, min(f) FROM @ WHERE {RECENT} GROUP BY 1": "time(900s)",
@@ -158,6 +160,10 @@ UNUSUAL = [
     "SELECT d, f FROM asset JOIN @ ON d = device FOR SHARE OF asset",
     "SELECT k.d, name, sum(f) FROM @ JOIN keyed k ON k.d = device GROUP BY k.d",
     "SELECT count(*) FROM @ JOIN keyed ON d = device AND time < since",
+    "SELECT count(*) FROM @ WHERE device = 'none' GROUP BY now()",
+    "SELECT count(*) FROM (SELECT FROM @ GROUP BY device, random()) groups",
+    "SELECT DISTINCT device, count(*) OVER () FROM @",
+    "SELECT d, (SELECT count(*) FROM @ WHERE d IS NULL) FROM asset",
 ]
 
 
@@ -200,6 +206,17 @@ def test_analyze_finds_the_rows_and_the_tags(db):
     sql("SET default_statistics_target = 1; ANALYZE millrace_public.t")
     assert sql.value("SELECT reltuples FROM pg_class WHERE oid = 'millrace_public.t'::regclass") == 1000
     assert sql.value("SELECT n_distinct FROM pg_stats WHERE tablename = 't' AND attname = 'd'") == 7
+
+
+def test_range_may_start_just_after_a_clock_change(db):
+    """The clocks changed at 01:00 UTC, which is within the first bin."""
+    sql = db.attach("t f=1 1711848600\n")
+    source = "FROM t WHERE time >= '2024-03-31 01:15Z' AND time < '2024-04-05Z'"
+    sql("SET timezone = 'Atlantic/Azores'")
+    assert sql(f"SELECT time::date::text, count(*) {source} GROUP BY 1") == [("2024-03-31", 1)]
+    assert sql(f"SELECT count(*) {source} AND time::date = '2024-03-31'") == [(1,)]
+    assert sql(f"SELECT date_bin('2h', time AT TIME ZONE 'Europe/Berlin', '2024-01-01')::text, count(*) {source} "
+               "GROUP BY 1") == [("2024-03-31 02:00:00", 1)]
 
 
 def test_infinities_and_the_ends_of_time_are_aggregated(db):
@@ -316,6 +333,29 @@ def test_held_starts_before_the_range_and_ends_at_the_maximum_age(db):
     assert sql(query, "t", "f", '{"d": "b"}', None) == [("b", 4, 100)]
     assert sql(query, "plain", "on", None, None) == [(None, 1, 100)]
     assert 'has no tag "e"' in sql.error(query, "t", "f", '{"e": "b"}', None)
+    assert "only one value" in sql.error(query, "t", "f", '{"d": ["a", "b"]}', None)
+    assert sql("SELECT FROM millrace.held('t', 'f', NULL, to_timestamp(100), NULL, '1d')") == []
+    assert sql("SELECT value, seconds FROM millrace.held('t', 'f', NULL, '-infinity', 'infinity')") == [
+        (1, 110), (2, 90), (3, math.inf), (4, math.inf)]
+
+
+def test_short_buckets_keep_a_repeated_hour_apart(db):
+    """Both rows are from 02:20 in Berlin."""
+    sql = db.attach("t f=1 1729988400\nt f=2 1729992000\n")
+    query = "SELECT to_char(millrace.time_bucket(%s, time, 'Europe/Berlin'), 'HH24:MI'), sum(f) FROM t GROUP BY 1"
+    assert sorted(sql(query, "15m")) == [("00:15", 1), ("01:15", 2)]
+    assert sorted(sql(query, "1h")) == [("00:00", 1), ("01:00", 2)]
+    assert sql(query, "1d") == [("22:00", 3)]
+
+
+def test_windows_end_at_the_highest_time_if_that_is_their_bound(db):
+    sql = db.attach("t f=1 1\nt f=2 4102444800\n")
+    select, end = "SELECT sum(f) AS f FROM t {} GROUP BY time(1d) fill(none)", 2**63 - 1
+    for statement, total in [(select.format(""), 1), (select.format(f"WHERE time < {end}"), 3),
+                             (select.format(f"WHERE time >= 0 AND time <= {end - 1}") + " ORDER BY time DESC", 3),
+                             (select.format(f"WHERE time < {end} OR time > 5"), 1),
+                             (f"SELECT f FROM ({select.format('')}) WHERE time <= {end}", 3)]:
+        assert sql.value("SELECT sum(f) FROM millrace.influxql(%s) AS (f float8)", statement) == total, statement
 
 
 def test_examples_of_the_manual_print_what_it_shows(db):
