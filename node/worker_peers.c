@@ -124,6 +124,7 @@ enum err worker_peers_load_map(struct node *node, const struct site_map *map)
     }
     (void)members_set_map(&node->members, map);
     node->saved_map->digest = map_file_digest(map);
+    authority_map_saved(node, map);
     return ERR_OK;
 }
 
@@ -159,6 +160,7 @@ void worker_peers_save_map(struct node *node)
             return;
         }
         node->saved_map->digest = digest;
+        authority_map_saved(node, &map);
     }
     node->saved_map->version = map.version;
 }

@@ -289,9 +289,15 @@ enum err keyring_join(const char *data_dir, const struct site_key *key, struct s
     return err == ERR_OK ? save_site_key(data_dir, key) : err;
 }
 
+enum err keyring_drop_first_map(const char *data_dir)
+{
+    return erase(data_dir, FIRST_MAP);
+}
+
+/* site.key goes first: it is the only file that is worth something to whoever finds the disk. */
 enum err keyring_erase(const char *data_dir)
 {
-    static const char *const names[] = {FOUNDER, NODE_KEY, FIRST_MAP, SITE_KEY};
+    static const char *const names[] = {SITE_KEY, FOUNDER, FIRST_MAP, NODE_KEY};
     enum err err = ERR_OK;
 
     for (size_t i = 0; i < sizeof names / sizeof *names && err == ERR_OK; i++)

@@ -59,6 +59,9 @@ MUST_CHECK enum err keyring_end_founding(const char *data_dir);
 MUST_CHECK enum err keyring_join(const char *data_dir, const struct site_key *key,
                                  struct slice map);
 
+/** Remove first.map, if it exists. */
+MUST_CHECK enum err keyring_drop_first_map(const char *data_dir);
+
 /** Read an operator's copy of site.key. */
 MUST_CHECK enum err keyring_read_site_key(const char *path, struct site_key *ret_key);
 

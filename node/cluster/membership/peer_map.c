@@ -21,6 +21,16 @@ static bool descends_from(const struct site_map *later, const struct site_map *e
     return true;
 }
 
+/* Whether `later` lists a key that `earlier` has dropped. A revoked node stays in the map until its
+ * replicas have moved, so its id does not show that. */
+static bool revives_key(const struct site_map *later, const struct site_map *earlier)
+{
+    for (uint32_t at = 0; at < later->node_count; at++)
+        if (site_map_had_key(earlier, later->nodes[at].key))
+            return true;
+    return false;
+}
+
 enum err peer_map_compare(const struct peer_map_own *own, const struct site_map *theirs,
                           enum peer_map_verdict *ret_verdict)
 {
@@ -39,7 +49,7 @@ enum err peer_map_compare(const struct peer_map_own *own, const struct site_map 
         *ret_verdict = PEER_MAP_RETIRED;
     else if (theirs->version <= ours->version)
         *ret_verdict = PEER_MAP_STALE;
-    else if (ours->version != 0 && !descends_from(theirs, ours))
+    else if (ours->version != 0 && (!descends_from(theirs, ours) || revives_key(theirs, ours)))
         *ret_verdict = PEER_MAP_DIVERGED;
     else
         *ret_verdict = PEER_MAP_TAKE;

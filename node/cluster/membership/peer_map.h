@@ -3,7 +3,8 @@
  *
  * The meta group numbers the maps, but a peer may run on a stale data directory, or have been cut
  * off by a recovery, and count versions of its own. A higher version is therefore not enough: the
- * peer's map must also account for every node in ours, and revive none that was retired.
+ * peer's map must also account for every node in ours, and revive no node that was retired and no
+ * key that was dropped.
  *
  * Thread   Any. The functions are pure.
  */

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/common/net/tls_time.h"
 #include "node/cluster/repair/state/map_file.h"
 #include "node/site/authority/authority_internal.h"
 #include "storage/base/log_line.h"
@@ -108,6 +109,7 @@ static enum err publish_secrets(struct authority *authority)
 static void refresh(struct authority *authority)
 {
     authority->refresh_ms = worker_now_ms() + REFRESH_MS;
+    authority->is_clock_confirmed = tls_time_is_confirmed();
     authority_found_update(authority);
     if (publish_secrets(authority) != ERR_OK || authority_certificate_refresh(authority) != ERR_OK)
         log_every(LINE_MS, LOG_ERROR, "failed to renew the node's certificate, and will retry: %s",
@@ -145,6 +147,26 @@ enum err authority_removed_error(const struct node *node)
                    node->server);
 }
 
+/* A restore drops all keys from the map. If the operator has put the old keys/ back, it may hold
+ * the last copy of site.key, and must not be erased. */
+static enum err check_not_restored(const struct node *node, const struct site_map *map)
+{
+    if (site_map_has_keys(map) || !site_map_had_key(map, node->authority->keyring.node_hash))
+        return ERR_OK;
+    return err_set(ERR_INVALID,
+                   "%s/" KEYRING_FOLDER " is from before the restore; move it elsewhere, and run "
+                   "millrace init --site-key with the site.key in it",
+                   node->options.node.data_dir);
+}
+
+static enum err check_members_not_restored(const struct node *node)
+{
+    enum err err = check_not_restored(node, members_lock(&node->members));
+
+    members_unlock(&node->members);
+    return err;
+}
+
 /* A node may have been killed between saving the map that removes it and erasing its keys. */
 static enum err check_not_removed(struct node *node, const uint8_t *key)
 {
@@ -157,6 +179,8 @@ static enum err check_not_removed(struct node *node, const uint8_t *key)
     if (key != NULL ? !site_map_had_key(&map, key)
                     : !site_map_has_keys(&map) || (own != NULL && site_map_node_has_key(own)))
         return ERR_OK;
+    if (check_not_restored(node, &map) != ERR_OK)
+        return ERR_INVALID;
     if (key != NULL && keyring_erase(node->options.node.data_dir) != ERR_OK)
         log_warn("failed to erase the node's keys: %s", err_detail());
     atomic_store(&node->barred, true);
@@ -233,6 +257,23 @@ enum err authority_take_first_map(struct node *node)
     return ERR_OK;
 }
 
+/* A node that loses its map falls back on first.map, and would trust that key again. */
+void authority_map_saved(const struct node *node, const struct site_map *map)
+{
+    struct slice bytes = node->authority == NULL ? (struct slice){0}
+                                                 : bytes_slice(&node->authority->keyring.first_map);
+    struct site_map first;
+    bool has_former_key = false;
+
+    if (bytes.size == 0 || site_map_decode(bytes.data, bytes.size, &first) != ERR_OK)
+        return;
+    for (uint32_t at = 0; at < first.node_count; at++)
+        has_former_key |= site_map_had_key(map, first.nodes[at].key);
+    if (has_former_key && keyring_drop_first_map(node->options.node.data_dir) != ERR_OK)
+        log_warn("failed to remove " KEYRING_FOLDER "/first.map, which has a former key: %s",
+                 err_detail());
+}
+
 /* The service of a node that is not managed. A process runs one node at a time. */
 static struct {
     struct meta_service service;
@@ -270,7 +311,7 @@ enum err authority_start(struct node *node)
         meta_service_add(node->meta, &guard.service);
         return find_ca(node) == NULL ? ERR_OK : unmanaged_error(node, false);
     }
-    if (authority_found_start(authority) != ERR_OK)
+    if (check_members_not_restored(node) != ERR_OK || authority_found_start(authority) != ERR_OK)
         return ERR_INVALID;
     authority->service =
         (struct meta_service){.frame = FRAME_CA, .serve = serve, .changed = changed};
@@ -285,7 +326,7 @@ static void tick(struct part *part, uint64_t now_ms)
 
     authority_found_tick(authority);
     authority_service_tick(authority, now_ms);
-    if (now_ms >= authority->refresh_ms)
+    if (now_ms >= authority->refresh_ms || authority->is_clock_confirmed != tls_time_is_confirmed())
         refresh(authority);
 }
 
@@ -304,7 +345,8 @@ void authority_close(struct node *node)
 
     if (authority == NULL)
         return;
-    if (authority_has_lost_key(node) && keyring_erase(node->options.node.data_dir) != ERR_OK)
+    if (authority_has_lost_key(node) && check_members_not_restored(node) == ERR_OK &&
+        keyring_erase(node->options.node.data_dir) != ERR_OK)
         log_warn("failed to erase the node's keys: %s", err_detail());
     free_secrets(authority->secrets, authority->secret_count);
     buf_unref(authority->ca);

@@ -44,6 +44,9 @@ MUST_CHECK enum err authority_check_ready(const struct node *node);
 /** As authority_check_ready(); also ERR_INVALID: tls.client_ca is not completely in effect. */
 MUST_CHECK enum err authority_check(const struct node *node);
 
+/** This map is on disk. Remove keys/first.map if it has a key that this one has dropped. Blocks on
+ * the disk; one thread at a time. */
+void authority_map_saved(const struct node *node, const struct site_map *map);
 /** Whether the site map has dropped this node's key. */
 bool authority_has_lost_key(const struct node *node);
 /** ERR_INVALID, with what to do about a node that is no longer a member. */

@@ -32,6 +32,12 @@ static enum err check_ca(const struct authority *authority, struct slice ca)
         return err_set(ERR_UNAVAILABLE, "%s", authority->cannot_found.detail);
     if (authority->is_founding)
         return err_set(ERR_UNAVAILABLE, "this node is founding the managed site");
+    if (ca.size == 0 && members_version(&authority->node->members) == 0)
+        return err_set(ERR_UNAVAILABLE,
+                       "this node has lost the site map, and so trusts no peer; stop it, run "
+                       "millrace cluster invite --replace %" PRIu64
+                       " on another node, and millrace join here",
+                       authority->node->server);
     if (ca.size == 0)
         return err_set(ERR_UNAVAILABLE, "this node has not received the site's CA yet");
     if ((used != NULL && slice_equal(ca, (struct slice){(const char *)used->bytes, used->size})) ||
@@ -98,7 +104,7 @@ static void gather(const struct authority *authority, struct inputs *inputs)
         return;
     inputs->ca = authority_stored_ca(authority);
     gather_client_cas(authority, inputs);
-    if (authority->lifetime_ms != 0 && tls_time_is_confirmed()) {
+    if (authority->lifetime_ms != 0 && authority->is_clock_confirmed) {
         inputs->begins_s = now_s - now_s % DAY_S - EARLY_S;
         inputs->ends_s = inputs->begins_s + (int64_t)(authority->lifetime_ms / 1000) - 1;
     }

@@ -4,7 +4,8 @@
  *    raise the level --> one entry: the node's key and address, and the CA --> remove the file
  *
  * The site may be new, have rows, or come from a backup. A backup holds invitations and uplinks
- * that the original site may still use, so the same entry drops them.
+ * that the original site may still use, so the same entry drops them. It also drops the records of
+ * revocations, since a restored site gives out the ids of retired nodes again.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -88,6 +89,7 @@ static enum err found(struct authority *authority)
     put_own_node(authority, &map);
     authority_drop_all(&edits, authority, AUTHORITY_INVITATIONS);
     authority_drop_all(&edits, authority, AUTHORITY_UPLINKS);
+    authority_drop_all(&edits, authority, AUTHORITY_REVOKED);
     if (err == ERR_OK)
         err = authority_commit(authority, &edits, (struct meta_change){.map = &map}, NULL);
     else

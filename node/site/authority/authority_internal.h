@@ -18,6 +18,7 @@
 #include "node/site/authority/authority.h"
 
 #define AUTHORITY_INVITATIONS DOCUMENT_SITE "invitation-"
+#define AUTHORITY_REVOKED     DOCUMENT_SITE "revoked-"
 #define AUTHORITY_UPLINKS     "uplinks/"
 
 struct authority {
@@ -28,8 +29,9 @@ struct authority {
 
     char names[OPTIONS_PATH_MAX], client_ca[OPTIONS_PATH_MAX];
     uint64_t lifetime_ms;
-    struct bytes inputs; /* All that the certificates in use were made from. */
-    uint64_t refresh_ms; /* When to check those inputs again (worker_now_ms()). */
+    struct bytes inputs;     /* All that the certificates in use were made from. */
+    uint64_t refresh_ms;     /* When to check those inputs again (worker_now_ms()). */
+    bool is_clock_confirmed; /* At the last check. */
 
     bool is_founding;             /* keys/founder exists, and the site does not have our key yet. */
     bool has_founder_file;        /* It exists, and no job has been started to remove it. */

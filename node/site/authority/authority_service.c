@@ -195,7 +195,7 @@ static enum err revoke_node(struct authority *authority, struct slice client, ui
     struct reader version;
     enum err err;
 
-    (void)snprintf(name, sizeof name, DOCUMENT_SITE "revoked-%" PRIu64, id);
+    (void)snprintf(name, sizeof name, AUTHORITY_REVOKED "%" PRIu64, id);
     record = find(authority, name);
     if (node != NULL ? site_map_node_has_key(node) : !site_map_is_retired(known, id)) {
         err = meta_service_revoke(authority->node->meta, id, &map);

@@ -48,6 +48,19 @@ Test(peer_map, is_taken_if_it_is_newer_and_accounts_for_every_node)
     cr_assert_eq(compare(99, "1239", ""), PEER_MAP_DIVERGED, "it revives node 9");
 }
 
+Test(peer_map, is_not_taken_if_it_revives_a_revoked_key)
+{
+    have(5, "123", "");
+    ours.nodes[2].key[0] = 3;
+    theirs = ours;
+    theirs.version = 99;
+    cr_assert_eq(compare_theirs(), PEER_MAP_TAKE);
+    site_map_drop_key(&ours, 2);
+    cr_assert_eq(compare_theirs(), PEER_MAP_DIVERGED);
+    site_map_drop_key(&theirs, 2);
+    cr_assert_eq(compare_theirs(), PEER_MAP_TAKE);
+}
+
 Test(peer_map, need_not_account_for_nodes_once_it_forgets_retired_ones)
 {
     have(5, "123", "9");
