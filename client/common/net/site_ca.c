@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -331,11 +332,21 @@ static bool add_names(X509 *certificate, const struct site_ca_request *request)
     return done;
 }
 
+/* The date is passed as text, because OpenSSL may have a 32-bit time_t although ours has 64. */
+static bool set_date(ASN1_TIME *date, int64_t unix_s)
+{
+    char text[sizeof "YYYYMMDDHHMMSSZ"];
+    struct tm parts;
+
+    return gmtime_r(&(time_t){unix_s}, &parts) != NULL &&
+           strftime(text, sizeof text, "%Y%m%d%H%M%SZ", &parts) > 0 &&
+           ASN1_TIME_set_string_X509(date, text) == 1;
+}
+
 static bool describe_node(X509 *certificate, const struct site_ca_request *request)
 {
-    if (request->ends_s != 0 &&
-        (ASN1_TIME_set(X509_getm_notBefore(certificate), (time_t)request->begins_s) == NULL ||
-         ASN1_TIME_set(X509_getm_notAfter(certificate), (time_t)request->ends_s) == NULL))
+    if (request->ends_s != 0 && (!set_date(X509_getm_notBefore(certificate), request->begins_s) ||
+                                 !set_date(X509_getm_notAfter(certificate), request->ends_s)))
         return false;
     return add_extension(certificate, NULL, NID_basic_constraints, "critical,CA:FALSE") &&
            add_extension(certificate, NULL, NID_key_usage, "critical,digitalSignature") &&

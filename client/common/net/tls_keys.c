@@ -301,9 +301,21 @@ static enum err check_peer(const struct tls_keys *keys, enum tls_side side, X509
     return ERR_OK;
 }
 
-/* OpenSSL calls this in place of its own check. */
-static int verify_cb(X509_STORE_CTX *chain, void *keys)
+/* Every node has the key of its site's CA, so that CA must not vouch for a client, even if one of
+ * the clients' CAs has signed it in turn. */
+static enum err check_client_cas(STACK_OF(X509) * certificates)
 {
+    for (int i = 0; i < sk_X509_num(certificates); i++)
+        if (site_ca_is_one(sk_X509_value(certificates, i)))
+            return err_set(ERR_INVALID, "the CA of a managed site cannot vouch for clients, since "
+                                        "every node has its key");
+    return ERR_OK;
+}
+
+/* OpenSSL calls this in place of its own check. */
+static int verify_cb(X509_STORE_CTX *chain, void *arg)
+{
+    const struct tls_keys *keys = arg;
     const SSL *session = X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx());
     X509 *certificate = X509_STORE_CTX_get0_cert(chain);
     struct tls_period period = {0};
@@ -311,7 +323,9 @@ static int verify_cb(X509_STORE_CTX *chain, void *keys)
 
     if (!is_managed_peer(keys, session) && !verify_chain(chain, &period))
         return 0;
-    if (check_peer(keys, side_of(session), certificate) != ERR_OK) {
+    if (check_peer(keys, side_of(session), certificate) != ERR_OK ||
+        (keys->is_managed && !is_with_node(side_of(session)) &&
+         check_client_cas(X509_STORE_CTX_get0_chain(chain)) != ERR_OK)) {
         X509_STORE_CTX_set_error(chain, X509_V_ERR_APPLICATION_VERIFICATION);
         return 0;
     }
@@ -583,12 +597,9 @@ static void free_all(STACK_OF(X509) * all)
 enum err tls_keys_check_client_cas(struct slice pem)
 {
     STACK_OF(X509) *all = read_all(pem);
-    enum err err =
-        sk_X509_num(all) > 0 ? ERR_OK : err_set(ERR_INVALID, "it has no PEM certificate");
+    enum err err = sk_X509_num(all) > 0 ? check_client_cas(all)
+                                        : err_set(ERR_INVALID, "it has no PEM certificate");
 
-    for (int i = 0; i < sk_X509_num(all); i++)
-        if (site_ca_is_one(sk_X509_value(all, i)))
-            err = err_set(ERR_INVALID, "it is the CA of a managed site, whose key every node has");
     free_all(all);
     return err;
 }
