@@ -48,14 +48,15 @@ class ManagedSite(Cluster):
         self.save_ca()
         return node
 
-    def prepare_join(self, replace=None):
+    def prepare_join(self, replace=None, arbiter=False):
         """Write what `millrace join` writes, for a new node or for the new machine of a stopped one."""
         self.blocks.append(reserve_ports(10))
         number = replace.number if replace else max(node.number for node in self.nodes + self.retired) + 1
         node = Node(self, number, self.blocks[-1])
         node.dir = self.dir / f"node{number}-{node.native}"
         node.dir.mkdir()
-        token = self.cluster_command("invite", *(["--replace", number] if replace else []))["token"]
+        options = ["--replace", number] if replace else ["--arbiter"] if arbiter else []
+        token = self.cluster_command("invite", *options)["token"]
         result = run(BIN / "join_driver", token, f"mrt_{secrets.token_hex(13)}", node.dir, node.native)
         assert result.returncode == 0 and json.loads(result.stdout)["node"] == number, result
         self.move_configuration(node)
@@ -64,8 +65,8 @@ class ManagedSite(Cluster):
         self.retired += [replace] if replace else []
         return node
 
-    def join(self, replace=None):
-        node = self.prepare_join(replace)
+    def join(self, replace=None, arbiter=False):
+        node = self.prepare_join(replace, arbiter)
         node.start()
         wait_serving(node)
         return node

@@ -4,7 +4,6 @@
  *
  *    join_driver TOKEN OWN_TOKEN                  a client, a gateway or an uplink
  *    join_driver TOKEN OWN_TOKEN DATA_DIR PORT    a node, whose three ports begin at PORT
- *    join_driver --found DATA_DIR                 prepares the first node of a managed site
  *    join_driver --own-gateway OWN_TOKEN NODE     the gateway of a node, at $MILLRACE_NODE
  *    join_driver --uplink NAME DATABASE           prints a token for an uplink, with --replace
  */
@@ -74,8 +73,6 @@ int main(int argc, char **argv)
     struct millrace *m;
     int code;
 
-    if (argc == 3 && strcmp(argv[1], "--found") == 0)
-        return keyring_found(argv[2], "test", NULL) == ERR_OK ? CLI_OK : CLI_FAILED;
     if (argc == 3)
         return join(argv[1], argv[2], NULL, 0);
     if (argc == 5)

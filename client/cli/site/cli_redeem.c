@@ -102,7 +102,7 @@ static void erase(struct bytes *bytes)
     bytes_fini(bytes);
 }
 
-static enum err greet(struct redemption *redemption, struct pinned_conn *conn)
+static enum err shake_hands(struct redemption *redemption, struct pinned_conn *conn)
 {
     /* libmillrace's own name would make the node send topologies that were not requested. */
     struct message_hello hello = {.version = PROTOCOL_VERSION,
@@ -125,7 +125,6 @@ static enum err greet(struct redemption *redemption, struct pinned_conn *conn)
     if (level_id_of(response.agent) != redemption->token->site.id % AGENT_ID_MAX + 1)
         return err_set(ERR_DENIED, "it belongs to another site of the same name, or the site was "
                                    "reinstalled; get a new invitation");
-    redemption->result->era = level_era_of(response.agent);
     return ERR_OK;
 }
 
@@ -166,7 +165,7 @@ static enum err attempt(struct redemption *redemption, const struct invitation_a
     redemption->has_sent = false;
     if (err != ERR_OK)
         return err;
-    err = greet(redemption, &conn);
+    err = shake_hands(redemption, &conn);
     if (err == ERR_OK)
         err = send_join(redemption, &conn);
     pinned_conn_close(&conn);

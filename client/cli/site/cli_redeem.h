@@ -35,7 +35,6 @@ struct cli_redeemed {
     struct join_response response;
     struct identity node;           /* The node that has responded. */
     char local_host[SITE_HOST_MAX]; /* This machine's IP address on that connection. */
-    uint32_t era;                   /* The site's recovery generation. */
 };
 
 /**

@@ -72,8 +72,8 @@ static bool has_pending_use(const struct invitation *invitation)
     return false;
 }
 
-/* Make room for a record by dropping the oldest tombstone. ERR_LIMIT. */
-static enum err make_room(const struct invitations *invitations, struct invitation_change *change)
+/* Make space for a record by dropping the oldest tombstone. ERR_LIMIT. */
+static enum err make_space(const struct invitations *invitations, struct invitation_change *change)
 {
     const struct document *oldest = NULL;
     struct invitation other;
@@ -120,7 +120,7 @@ static enum err store(struct invitations *invitations, const struct invitation *
                       struct order_request *order)
 {
     struct invitation_change change = {0};
-    enum err err = make_room(invitations, &change);
+    enum err err = make_space(invitations, &change);
 
     if (err != ERR_OK)
         return err;

@@ -16,6 +16,8 @@ import pytest
 from harness import BIN, TIMEOUT, millrace, must, run, wait_until
 from harness.clocks import DAY, Clocks
 from harness.frames import ERROR, crc32c, exchange, frame, hello, read_frame
+from harness.managed import ManagedSite, node_status
+from harness.programs import wait_success
 from harness.tls import Pki, configure, settings, uri
 
 INVITE, JOIN, JOIN_OK = 174, 176, 177
@@ -279,6 +281,7 @@ def test_invitations_need_tls_and_a_known_admin(make_cluster):
     refused(driver("--uplink", "ship-7", "fleet", node=node), "access.required")
 
 
+@pytest.mark.extra
 def test_no_clock_revives_or_extends_an_invitation(make_cluster):
     cluster = secure(make_cluster(nodes=1, shards=1))
     node, clocks = cluster.nodes[0], Clocks(cluster)
@@ -295,6 +298,7 @@ def test_no_clock_revives_or_extends_an_invitation(make_cluster):
         refused(driver(token, own_token()), "has expired")
 
 
+@pytest.mark.extra
 def test_a_full_list_forgets_its_oldest_tombstone_and_no_open_invitation(make_cluster):
     cluster = secure(make_cluster(nodes=1, shards=1))
     node = cluster.nodes[0]
@@ -323,66 +327,84 @@ def test_a_full_list_forgets_its_oldest_tombstone_and_no_open_invitation(make_cl
     refused(node.run("cluster", "invite", "--gateway"), "256 invitations are open")
 
 
+@pytest.mark.extra
+@pytest.mark.parametrize("presented, trusted", [(["sub"], ["ca"]), ([], ["sub"]), (["sub", "ca"], ["ca", "sub"])])
+def test_a_client_joins_a_center_whose_ca_has_an_intermediate(make_cluster, tmp_path, presented, trusted):
+    cluster = make_cluster(nodes=1, shards=1, workers=1)
+    node, pki, config = cluster.nodes[0], Pki(cluster.dir / "pki"), tmp_path / "client.conf"
+    pki.leaf("sub", "", "basicConstraints=critical,CA:TRUE", "keyUsage=keyCertSign", "extendedKeyUsage=",
+             "subjectAltName=")
+    pki.node(1, ca="sub")
+    for file, names in ("node1", ["node1", *presented]), ("ca", trusted):
+        pki.path(f"{file}.crt").write_text("".join(pki.path(f"{name}.crt").read_text() for name in names))
+    configure(node, "access: {required: true}\n" + settings(pki, node, "accept"))
+    node.start()
+    cluster.wait_ready()
+    must(as_client(config, "join", invite(node, "--client", "me", "--role", "reader")))
+    must(as_client(config, "db", "list"))
+
+
+@pytest.mark.extra
+def test_a_join_is_admitted_once_although_the_meta_leader_is_killed(make_cluster):
+    cluster = secure(make_cluster(nodes=3, shards=1))
+    for node in cluster.nodes:
+        node.start()
+    for delay_s in (0.02, 0.05, 0.1, 0.2):
+        cluster.wait_ready()
+        token, own = wait_success(lambda: cluster.nodes[0].run("cluster", "invite", "--gateway")).strip(), own_token()
+        leader = cluster.node(wait_until(lambda: node_status(cluster.nodes[0])["meta_leader"], "there is no leader"))
+        killer = threading.Timer(delay_s, leader.kill)
+        killer.start()
+        name = json.loads(must(driver(token, own)))["client"]
+        killer.join()
+        leader.start()
+        wait_serving(leader)
+        assert listed(leader, token)["joined"] == [{"client": name}]
+
+
 # ---- Nodes ----
-
-def make_member(node, number):
-    """Give the node a folder of its own, since member.yaml lies beside its configuration."""
-    folder = node.cluster.dir / f"etc{node.native}"
-    folder.mkdir(exist_ok=True)
-    node.config = folder / "millraced.yaml"
-    node.configure([node])
-    (folder / "member.yaml").write_text(
-        f"node: {{id: {number}}}\ntls: {{managed: true}}\ncluster: {{id: test, shards: {node.cluster.shards}, nodes: "
-        f"[{{id: {number}, host: 127.0.0.1, native_port: {node.native}, http_port: {node.http}, "
-        f"peer_port: {node.peer}}}]}}\n")
-
 
 def join_node(node, token, own, port=None):
     node.dir.mkdir(exist_ok=True)
     return driver(token, own, node.dir, port or node.native)
 
 
-def start_member(node, joined):
-    make_member(node, json.loads(must(joined))["node"])
-    node.start()
-    wait_serving(node)
+def test_a_node_joins_a_managed_site_once_and_with_a_key_of_its_own(make_cluster, tmp_path):
+    second, third = make_cluster(nodes=3, shards=1, workers=1).nodes[1:]
+    with ManagedSite(tmp_path / "site", shards=1) as site:
+        first = site.found()
+        refused(first.run("cluster", "invite", "--arbiter"), "first add the second")
+        refused(first.run("cluster", "invite", "--replace", "1"), "cannot be replaced")
+
+        token, own = invite(first), own_token()
+        assert "too old" in send_join(first, body_of(token)[2:18], NODE, level=7)
+        refused(join_node(second, token, own, port=first.native), "--replace 1")
+        shutil.copytree(first.dir / "keys", third.dir / "keys")
+        refused(join_node(third, token, own), "already has the key")
+        shutil.rmtree(third.dir)
+        assert json.loads(must(join_node(second, token, own))) == {
+            "repeat": 0, "cluster": "test", "host": "127.0.0.1", "client": "", "database": "", "node": 2, "shards": 1}
+        assert listed(first, token)["joined"] == [{"node": 2, "pending": True}]
+        refused(join_node(second, token, own_token()), "is used up")
+        refused(join_node(third, token, own), "another key")
+        assert json.loads(must(join_node(second, token, own)))["repeat"] == 1
+        site.move_configuration(second)
+        site.write_member_file(second)
+        second.start()
+        wait_until(lambda: not listed(first, token)["joined"][0]["pending"], "node 2 may still repeat its request")
+        refused(join_node(second, token, own), "has connected")
 
 
-def test_nodes_an_arbiter_and_a_replacement_join_a_managed_site(make_cluster, tmp_path):
-    first, second, third = make_cluster(nodes=3, shards=1).nodes
-    first.dir.mkdir()
-    must(driver("--found", first.dir))
-    make_member(first, 1)
-    first.start()
-    wait_until(lambda: first.run("node", "wait").returncode == 0, first.tail)
-    must(first.run("write", "-", data="pump v=7i 1700000000000000000\n"))
-    refused(first.run("cluster", "invite", "--arbiter"), "first add the second")
-    refused(first.run("cluster", "invite", "--replace", "1"), "cannot be replaced")
-
-    token, own = invite(first), own_token()
-    assert "too old" in send_join(first, body_of(token)[2:18], NODE, level=7)
-    refused(join_node(second, token, own, port=first.native), "--replace 1")
-    shutil.copytree(first.dir / "keys", third.dir / "keys")
-    refused(join_node(third, token, own), "already has the key")
-    shutil.rmtree(third.dir)
-    assert json.loads(must(join_node(second, token, own))) == {
-        "repeat": 0, "cluster": "test", "host": "127.0.0.1", "client": "", "database": "", "node": 2, "shards": 1}
-    assert listed(first, token)["joined"] == [{"node": 2, "pending": True}]
-    refused(join_node(second, token, own_token()), "is used up")
-    refused(join_node(third, token, own), "another key")
-    start_member(second, join_node(second, token, own))
-    wait_until(lambda: not listed(first, token)["joined"][0]["pending"], "node 2 may still repeat its request")
-    refused(join_node(second, token, own), "has connected")
-
-    start_member(third, join_node(third, invite(second, "--arbiter"), own_token()))
-    must(first.run("cluster", "wait"))
-    refused(first.run("cluster", "invite", "--replace", "2"), "cannot be replaced")
-    second.kill()
-    shutil.rmtree(second.dir)
-    token = wait_until(lambda: first.run("cluster", "invite", "--replace", "2").stdout.strip(), first.tail)
-    start_member(second, join_node(second, token, own_token()))
-    wait_until(lambda: second.run("node", "wait").returncode == 0, second.tail)
-
-    config = tmp_path / "client.conf"
-    must(as_client(config, "join", invite(second, "--client", "me", "--role", "reader")))
-    assert "7" in must(as_client(config, "query", "--table", "pump", "--format", "csv")).split(",")[-1]
+@pytest.mark.extra
+def test_an_arbiter_and_a_replacement_join_a_managed_site(tmp_path):
+    with ManagedSite(tmp_path, shards=1) as site:
+        first = site.found()
+        must(first.run("write", "-", data="pump v=7i 1700000000000000000\n"))
+        second = site.join()
+        site.join(arbiter=True)
+        site.admin("cluster", "wait")
+        refused(first.run("cluster", "invite", "--replace", "2"), "cannot be replaced")
+        second.kill()
+        second, config = site.join(replace=second), tmp_path / "client.conf"
+        must(as_client(config, "join", invite(second, "--client", "me", "--role", "reader")))
+        assert "7" in must(as_client(config, "query", "--table", "pump", "--format", "csv")).split(",")[-1]

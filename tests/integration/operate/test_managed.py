@@ -2,15 +2,18 @@
 import json
 import os
 import pathlib
+import re
+import secrets
 import shutil
 import socket
 import ssl
+import time
 
 import pytest
 
 from harness.clocks import DAY, YEAR, Clocks
 from harness.managed import ManagedSite, node_status, strict_context, wait_serving
-from harness.programs import BIN, run, wait_success
+from harness.programs import BIN, ROOT, run, wait_success
 from harness.waiting import TIMEOUT, wait_until
 
 OLD_BIN = os.environ.get("MILLRACE_LEVEL_7_BIN")
@@ -44,6 +47,26 @@ def curl(node, ca, *arguments):
                f"https://127.0.0.1:{node.http}/query?q=SHOW+DATABASES").stdout
 
 
+def example(site, node, words, **variables):
+    """Run the example on the manual's page that has these words, on this node. Returns its output."""
+    page = (ROOT / "docs/operate/managed-tls.md").read_text()
+    code, = (code for code in re.findall(r"^```sh\n(.*?)^```$", page, re.DOTALL | re.MULTILINE) if words in code)
+    code = code.replace("sudo ", "").replace("10.0.0.1:7401", f"127.0.0.1:{node.http}")
+    result = run("bash", "-euc", f"cd '{site.dir}'\n{code}", environment={
+        "PATH": f"{BIN.resolve()}:{os.environ['PATH']}", "MILLRACE_NODE": str(node.dir / "admin.sock"),
+        "no_proxy": "*", **variables})
+    assert result.returncode == 0, result.stderr
+    return result.stdout
+
+
+def join_as_client(site, token):
+    return run(BIN / "millrace", "join", token, "--config", site.dir / f"{secrets.token_hex(4)}.conf")
+
+
+def invitations(site):
+    return json.loads(site.admin("cluster", "invite", "--list", "--json"))["invitations"]
+
+
 def write(node, line):
     wait_success(lambda: node.run("write", "-", data=line + "\n"))
 
@@ -61,6 +84,7 @@ def fails_to_start(node, message, code=1):
 def openssl(*arguments):
     result = run("openssl", *arguments)
     assert result.returncode == 0, result.stderr
+    return result.stdout
 
 
 def issue(directory, name, *extensions, issuer=None):
@@ -89,7 +113,7 @@ def test_a_node_with_rows_becomes_managed_and_never_opens_or_founds_otherwise(tm
         assert status["tls"]["managed"] and status["tls"]["mode"] == "demand" and status["tls"]["problems"] == []
         wait_until(lambda: not list(node.dir.glob("keys/founder*")), "the founder's file stays")
         token = site.new_token("me")
-        assert curl(node, site.ca) == "401" and curl(node, site.ca, "-H", f"Authorization: Bearer {token}") == "200"
+        assert curl(node, site.ca) == "401" and '"default"' in example(site, node, "ca show", TOKEN=token)
         assert "cluster invite" in node.run("cluster", "add", 2, "127.0.0.2").stderr
         assert node.stop() == 0
 
@@ -112,8 +136,11 @@ def test_clients_keep_their_ca_for_three_rotations(site):
     node = site.found()
     first, token = site.ca.read_text(), site.new_token("me")
     assert certificate(node.native, first)["notAfter"] == "Dec 31 23:59:59 9999 GMT"
+    invitation = site.admin("cluster", "invite", "--client", "late", "--role", "reader")
     for _ in range(3):
         site.admin("ca", "rotate")
+    assert "CA was rotated" in join_as_client(site, invitation).stderr and invitations(site) == []
+    assert join_as_client(site, site.admin("cluster", "invite", "--client", "late", "--role", "reader")).returncode == 0
     newest = site.admin("ca", "show")
     assert newest != first and certificate(node.http, first) and certificate(node.http, newest, "localhost")
     assert curl(node, site.ca, "-H", f"Authorization: Bearer {token}") == "200"
@@ -126,69 +153,133 @@ def test_clients_keep_their_ca_for_three_rotations(site):
     assert certificate(node.http, newest) and not certificate(node.http, first)
 
 
-def test_stored_settings_change_names_dates_and_the_cas_of_clients(site):
-    node = site.found()
+def test_stored_settings_add_names_and_dates_but_no_date_of_a_wrong_clock(site):
+    clocks = Clocks(site)
+    node = site.found(environment=clocks.environment(site.nodes[0]))
     ca = site.ca.read_text()
-    assert not certificate(node.http, ca, "plant.example")
-    assert "neither a DNS name" in node.run("config", "set", "tls.names=a/b").stderr
-    site.admin("config", "set", "tls.names=plant.example,192.0.2.7", "tls.lifetime=30d")
-    wait_until(lambda: certificate(node.http, ca, "plant.example"), node.tail)
-    assert certificate(node.native, ca, "192.0.2.7")
-    site.admin("cluster", "confirm-clock")
-    dated = wait_until(lambda: "9999" not in (found := certificate(node.http, ca))["notAfter"] and found, node.tail)
-    assert ssl.cert_time_to_seconds(dated["notAfter"]) - ssl.cert_time_to_seconds(dated["notBefore"]) == 30 * DAY - 1
-    assert "9999" in certificate(node.native, ca)["notAfter"]
 
+    def is_dated():
+        return "9999" not in wait_until(lambda: certificate(node.http, ca), node.tail)["notAfter"]
+
+    assert not certificate(node.http, ca, "plant-7.example.com")
+    assert "neither a DNS name" in node.run("config", "set", "tls.names=a/b").stderr
+    example(site, node, "tls.lifetime")
+    assert wait_until(lambda: certificate(node.native, ca, "plant-7.example.com"), node.tail) and not is_dated()
+    site.admin("cluster", "confirm-clock")
+    wait_until(is_dated, node.tail)
+    dated = certificate(node.http, ca, "plant-7.example.com")
+    assert ssl.cert_time_to_seconds(dated["notAfter"]) - ssl.cert_time_to_seconds(dated["notBefore"]) == 90 * DAY - 1
+    assert "9999" in certificate(node.native, ca)["notAfter"]
+    clocks.set(node, 10 * YEAR)
+    wait_until(lambda: not is_dated(), node.tail)
+    site.admin("config", "set", "tls.names=192.0.2.7")
+    assert wait_until(lambda: certificate(node.http, ca, "192.0.2.7"), node.tail) and not is_dated()
+
+
+def test_only_a_stored_ca_vouches_for_clients_and_never_that_of_the_site(site):
+    node = site.prepare()
+    assert run(BIN / "found_driver", "--ca-key", node.dir, site.dir / "ca.key").returncode == 0
+    site.found()
     site.admin("role", "set", "me", "admin")
-    issue(site.dir, "company")
-    me, as_node = issue_leaf(site.dir, "me", "client/me", "company"), issue_leaf(site.dir, "n", "node/1", "company")
-    assert curl(node, site.ca, *me) == "401"
-    site.admin("config", "put", "secrets/company", site.dir / "company.crt")
+    issue(site.dir, "company-ca")
+    me = issue_leaf(site.dir, "me", "client/me", "company-ca")
+    as_node = issue_leaf(site.dir, "node", "node/1", "company-ca")
+    from_site = issue_leaf(site.dir, "minted", "client/me", "ca")
+    assert curl(node, site.ca, *me) == curl(node, site.ca, *from_site) == "401"
+
+    example(site, node, "tls.client_ca")
+    wait_until(lambda: curl(node, site.ca, *me) == "200", node.tail)
+    assert curl(node, site.ca, *as_node) == curl(node, site.ca, *from_site) == "000"
+    with from_site[1].open("a") as chain:  # The company signs the site's CA, so that its browsers trust the site.
+        chain.write(openssl("x509", "-in", site.ca, "-CA", site.dir / "company-ca.crt", "-CAkey",
+                            site.dir / "company-ca.key"))
+    assert curl(node, site.ca, *from_site) == "000"
+
     site.admin("config", "put", "secrets/own", site.ca)
     node.run("config", "set", "tls.client_ca=company,own")
-    wait_until(lambda: curl(node, site.ca, *me) == "200", node.tail)
-    assert curl(node, site.ca, *as_node) == "000"
-    assert "own is not in use" in node_status(node)["tls"]["problems"][0]["detail"]
+    assert "own is not in use" in wait_until(lambda: node_status(node)["tls"]["problems"], node.tail)[0]["detail"]
+    assert curl(node, site.ca, *me) == "200" and curl(node, site.ca, *from_site) == "000"
 
 
-def test_a_revoked_node_is_no_peer_and_no_clock_keeps_the_others_apart(site):
+def copy_of(node, name):
+    assert node.stop() == 0
+    copy = shutil.copytree(node.dir, node.dir.with_name(name), ignore=shutil.ignore_patterns("admin.sock"))
+    node.start()
+    wait_serving(node)
+    return copy
+
+
+@pytest.mark.extra
+def test_a_revoked_node_erases_its_keys_and_the_site_gets_one_new_ca(site):
+    first = site.found()
+    second, third = site.prepare_join(), site.prepare_join()
+    second.start()
+    third.start()
+    site.admin("cluster", "wait")
+    write(first, "t v=1 1")
+    site.admin("role", "set", "me", "admin")
+
+    said = example(site, first, "cluster revoke")
+    assert "has a new CA" in said and "renew their tokens: me" in said
+    result = json.loads(site.admin("cluster", "revoke", 3, "--json"))
+    assert result["rotated"] and result["unheard"] == [] and len(result["nodes"]) == 2
+    assert result["certificate"] != site.ca.read_text() and result["cross_certificates"] == 1
+    assert third.wait_exit() == 2 and not (third.dir / "keys").exists()
+    site.retired.append(site.nodes.pop())
+    fails_to_start(third, "was removed from the site", code=2)
+    assert "t v=1 1" in rows(second)
+
+
+@pytest.mark.extra
+def test_the_meta_leader_is_revoked_and_no_clock_keeps_the_others_apart(site):
     first = site.found()
     second, third = site.join(), site.join()
     site.admin("cluster", "wait")
     write(first, "t v=1 1")
-    old_ca, token = site.ca.read_text(), site.new_token("me")
-    assert third.stop() == 0
-    stolen = shutil.copytree(third.dir, site.dir / "stolen", ignore=shutil.ignore_patterns("admin.sock"))
-    third.start()
-    wait_serving(third)
+    token, stolen = site.new_token("me"), copy_of(first, "stolen")
+    wait_until(lambda: node_status(second)["meta_leader"] == 1, second.tail)
 
-    result = json.loads(site.admin("cluster", "revoke", 3, "--json", "--timeout", "1m"))
+    result = json.loads(wait_success(lambda: second.run("cluster", "revoke", 1, "--json", "--timeout", "1m")))
     assert result["rotated"] and result["unheard"] == [] and result["admins"] == ["me"]
-    assert result["certificate"] != old_ca and len(result["nodes"]) == 2
-    assert third.wait_exit() == 2 and not (third.dir / "keys").exists()
-    site.retired.append(site.nodes.pop())
-    fails_to_start(third, "was removed from the site", code=2)
-    assert json.loads(site.admin("cluster", "revoke", 3, "--json"))["pin"] == result["pin"]
-    site.wait_retired(third)
-
-    # The copy of its disk has a key that the site no longer knows.
-    shutil.rmtree(third.dir)
-    shutil.copytree(stolen, third.dir)
-    third.start()
-    assert third.wait_exit() == 2 and not (third.dir / "keys").exists()
+    assert first.wait_exit() == 2 and not (first.dir / "keys").exists()
+    site.retired.append(site.nodes.pop(0))
+    site.wait_retired(first)
+    shutil.rmtree(first.dir)
+    shutil.copytree(stolen, first.dir)
+    first.start()
+    assert first.wait_exit() == 2 and not (first.dir / "keys").exists()
 
     clocks = Clocks(site)
-    assert first.stop() == 0 and second.stop() == 0
-    clocks.set(first, 10 * YEAR)
-    clocks.set(second, 30 * DAY - int(os.path.getmtime(stolen)))
-    clocks.start(first, second)
-    wait_serving(first)
+    assert second.stop() == 0 and third.stop() == 0
+    clocks.set(second, 10 * YEAR)
+    clocks.set(third, 30 * DAY - time.time())
+    clocks.start(second, third)
     wait_serving(second)
-    wait_success(lambda: client(second, site.ca, token, "write", "-", data="t v=2 2\n"))
-    assert "t v=1 1" in rows(second) and "t v=2 2" in rows(first)
-    assert node_status(first)["tls"]["problems"] == node_status(second)["tls"]["problems"] == []
+    wait_serving(third)
+    wait_success(lambda: client(third, site.ca, token, "write", "-", data="t v=2 2\n"))
+    assert "t v=1 1" in rows(third) and "t v=2 2" in rows(second)
+    assert node_status(second)["tls"]["problems"] == node_status(third)["tls"]["problems"] == []
 
 
+@pytest.mark.extra
+def test_an_arbiter_applies_a_revocation_and_a_node_without_its_map_trusts_no_former_key(site):
+    first = site.found()
+    second, arbiter = site.join(), site.join(arbiter=True)
+    site.admin("cluster", "wait")
+    write(first, "t v=1 1")
+    second.kill()
+    site.retired.append(site.nodes.pop(1))
+    result = json.loads(wait_success(lambda: first.run("cluster", "revoke", 2, "--json")))
+    assert result["rotated"] and result["unheard"] == [] and "t v=1 1" in rows(first)
+    wait_until(lambda: not list(arbiter.dir.glob("keys/first.map*")), arbiter.tail)
+    assert arbiter.stop() == 0
+    arbiter.dir.rename(site.dir / "lost")
+    shutil.copytree(site.dir / "lost/keys", arbiter.dir / "keys")
+    arbiter.start()
+    wait_until(lambda: "invite --replace 3" in node_status(arbiter).get("ready_detail", ""), arbiter.tail)
+
+
+@pytest.mark.extra
 def test_status_and_wait_say_why_a_node_does_not_connect(site):
     first = site.found()
     second = site.prepare_join()
@@ -216,6 +307,7 @@ def restore(directory, backup):
     return site
 
 
+@pytest.mark.extra
 def test_a_backup_has_no_key_and_is_founded_again_with_or_without_site_key(site):
     node = site.found()
     site.join()
@@ -250,6 +342,21 @@ def test_a_backup_has_no_key_and_is_founded_again_with_or_without_site_key(site)
         same.join()
 
 
+def test_a_restored_site_keeps_old_keys_that_are_put_back_and_forgets_its_revocations(site):
+    node = site.found()
+    site.prepare_join()
+    site.admin("cluster", "revoke", 2)
+    ca, backup = site.admin("ca", "show"), site.dir / "backup"
+    assert node.stop() == 0 and run(BIN / "millrace", "backup", node.dir, backup).returncode == 0
+    with restore(site.dir / "restored", backup) as restored:
+        keys = shutil.copytree(node.dir / "keys", restored.nodes[0].dir / "keys")
+        restored.write_member_file(restored.nodes[0])
+        fails_to_start(restored.nodes[0], "is from before the restore")
+        restored.found(keys.rename(site.dir / "old-keys") / "site.key")
+        assert restored.ca.read_text() == ca and restored.nodes[0].stop() == 0
+        assert b"site/revoked-2" not in (restored.nodes[0].dir / "meta.mrc").read_bytes()
+
+
 def saved_state(node):
     assert node.stop() == 0
     state = (node.dir / "meta.mrc").read_bytes()
@@ -258,6 +365,7 @@ def saved_state(node):
     return state
 
 
+@pytest.mark.extra
 def test_a_lost_majority_is_recovered_and_revoked_and_a_disk_is_replaced(site):
     first = site.found()
     second = site.join()
@@ -284,11 +392,28 @@ def test_a_lost_majority_is_recovered_and_revoked_and_a_disk_is_replaced(site):
     assert last.wait_exit() == 2 and not (last.dir / "keys").exists()
 
 
-def test_revoke_fails_while_a_member_has_not_applied_it_and_a_key_fits_one_id(site):
+def test_a_key_fits_one_id_until_revoke_ends_it_with_its_gateway_and_all_invitations(site):
     first = site.found()
     second, third = site.prepare_join(), site.prepare_join()
-    result = first.run("cluster", "revoke", 2, "--timeout", "100ms")
-    assert result.returncode == 1 and "3 at 127.0.0.1. Replace them" in result.stderr, result.stderr
     shutil.rmtree(third.dir / "keys")
     shutil.copytree(second.dir / "keys", third.dir / "keys")
     fails_to_start(third, "is not what this node has joined with")
+    wait_until(lambda: (first.dir / "sitemap").read_bytes().count(b"127.0.0.1") == 3, "the map is not saved")
+    shutil.copy(first.dir / "sitemap", third.dir)
+    third.start()
+    gateway = f"mrt_{secrets.token_hex(13)}"
+    assert run(BIN / "join_driver", "--own-gateway", gateway, 2,
+               environment={"MILLRACE_NODE": str(first.dir / "admin.sock")}).returncode == 0
+    invitation = site.admin("cluster", "invite", "--client", "heir", "--role", "admin")
+    assert curl(first, site.ca, "-H", f"Authorization: Bearer {gateway}") == "200"
+    for node in first, third:  # Each has tried to connect to the other.
+        wait_until(lambda node=node: "does not have the key that node 3 presents" in node.run("node", "status").stdout,
+                   node.tail)
+
+    result = first.run("cluster", "revoke", 2, "--timeout", "100ms")
+    assert result.returncode == 1 and "3 at 127.0.0.1. Replace them" in result.stderr, result.stderr
+    assert curl(first, site.ca, "-H", f"Authorization: Bearer {gateway}") == "401"
+    assert join_as_client(site, invitation).returncode == 1 and invitations(site) == []
+    assert "gateway-2" not in (listed := site.admin("role", "list")) and "heir" not in listed
+    assert third.wait_exit() == 2 and not (third.dir / "keys").exists()
+    site.retired.append(site.nodes.pop())
