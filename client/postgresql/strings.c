@@ -25,7 +25,7 @@ text *strings_from_utf8(const char *data, int size)
 {
     const char *converted;
 
-    if (size == 0)
+    if (size <= 0)
         return cstring_to_text("");
     if (memchr(data, '\0', (size_t)size) != NULL)
         data = replace_nuls(data, &size);
