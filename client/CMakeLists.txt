@@ -83,6 +83,9 @@ target_link_libraries(yaml_files PUBLIC base PRIVATE PkgConfig::YAML)
 add_folders(payload common/payload)
 target_link_libraries(payload PUBLIC yaml_files wire base PRIVATE m)
 
+add_folders(uplink_document common/uplink)
+target_link_libraries(uplink_document PUBLIC yaml_files wire base)
+
 # ---- The targets of uplinks, for the command line program and the gateway -----------------------
 
 add_folders(remote uplink/target)
@@ -93,7 +96,7 @@ target_link_libraries(remote_http PUBLIC remote PRIVATE PkgConfig::CURL PkgConfi
 
 # Their configuration, positions, verification and sender.
 add_folders(uplink_core uplink uplink/send)
-target_link_libraries(uplink_core PUBLIC remote millrace_core yaml_files)
+target_link_libraries(uplink_core PUBLIC remote millrace_core uplink_document yaml_files)
 
 # ---- The command line program -------------------------------------------------------------------
 

@@ -1,25 +1,5 @@
 #include "client/gateway/gateway_config.h"
 
-#include <limits.h>
-#include <stdio.h>
-#include <string.h>
-#include <unistd.h>
-
-static void read_joined_site(struct gateway_config *config, const char *beside)
-{
-    const char *slash = strrchr(beside, '/');
-    struct yaml_value root;
-    char path[PATH_MAX];
-
-    (void)snprintf(path, sizeof path, "%.*sgateway-site.yaml",
-                   slash == NULL ? 0 : (int)(slash + 1 - beside), beside);
-    if (access(path, F_OK) != 0)
-        return;
-    root = yaml_config_parse(config->yaml, path, yaml_config_load(config->yaml, path));
-    yaml_config_keys(root, "site");
-    local_site_read_joined(yaml_config_need(root, "site"), &config->site);
-}
-
 static void read_sections(struct gateway_config *config, struct yaml_value root)
 {
     yaml_config_keys(root, "log_level, site, modbus, profiles, coap, uplinks, metrics");
@@ -48,7 +28,7 @@ static enum err read_config(struct gateway_config *config, const char *path,
                              text != NULL ? *text : yaml_config_load(config->yaml, path));
     read_sections(config, root);
     if (text == NULL)
-        read_joined_site(config, path);
+        local_site_load_joined(config->yaml, path, &config->site);
     err = yaml_config_error(config->yaml);
     if (err == ERR_OK)
         err = gateway_coap_config_rules(&config->coap, yaml_config_get(root, "coap"));

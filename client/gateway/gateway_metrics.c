@@ -91,12 +91,31 @@ static void put_coap_losses(const struct gateway_coap *coap, struct bytes *out)
                gateway_coap_loss(coap, GATEWAY_COAP_DISCARDED));
 }
 
+static void put_uplink(struct bytes *out, bool is_first, const char *name, bool sending)
+{
+    if (is_first)
+        put_family(out, "uplink_sending", "1 while this gateway runs the uplink");
+    put_sample(out, "uplink_sending", &(struct label){"uplink", name}, 1, sending);
+}
+
+static void put_uplinks(const struct gateway_parts *parts, struct bytes *out)
+{
+    char stored[UPLINK_NAME_MAX + 1];
+    const char *name;
+    uint32_t own = 0;
+    bool sending;
+
+    for (; (name = gateway_uplinks_name(parts->uplinks, own, &sending)) != NULL; own++)
+        put_uplink(out, own == 0, name, sending);
+    for (uint32_t i = 0; gateway_stored_name(parts->stored, i, stored, &sending); i++)
+        put_uplink(out, own + i == 0, stored, sending);
+}
+
 void gateway_metrics_write(const struct gateway_parts *parts, struct bytes *out)
 {
     struct gateway_writer_counts rows = gateway_writer_counts(parts->writer);
     const char *name;
     uint64_t count;
-    bool sending;
 
     put_single(out, "reload_failed", "1 if the last reload kept the old configuration",
                parts->reload_failed);
@@ -117,9 +136,5 @@ void gateway_metrics_write(const struct gateway_parts *parts, struct bytes *out)
     }
     if (parts->coap != NULL)
         put_coap_losses(parts->coap, out);
-    for (uint32_t i = 0; (name = gateway_uplinks_name(parts->uplinks, i, &sending)) != NULL; i++) {
-        if (i == 0)
-            put_family(out, "uplink_sending", "1 while this gateway runs the uplink");
-        put_sample(out, "uplink_sending", &(struct label){"uplink", name}, 1, sending);
-    }
+    put_uplinks(parts, out);
 }

@@ -68,10 +68,14 @@ static enum err apply(struct gateway_run *run, const struct gateway_config *conf
     if (err == ERR_OK)
         err = gateway_modbus_change(parts->modbus, &config->buses, &config->site);
     if (err == ERR_OK) {
+        gateway_stored_stop(parts->stored);
+        parts->stored = NULL;
         gateway_uplinks_stop(parts->uplinks);
         parts->uplinks = NULL;
         err = gateway_uplinks_start(&config->uplinks, &config->site, &parts->uplinks);
     }
+    if (err == ERR_OK)
+        err = gateway_stored_start(&config->site, parts->uplinks, &parts->stored);
     pthread_mutex_unlock(&run->mutex);
     return err;
 }
@@ -93,6 +97,7 @@ static uint64_t stop_parts(struct gateway_run *run)
     gateway_modbus_free(parts.modbus);
     gateway_coap_stop(parts.coap);
     dropped = gateway_writer_free(parts.writer);
+    gateway_stored_stop(parts.stored);
     gateway_uplinks_stop(parts.uplinks);
     run->scrape = NULL;
     run->parts = (struct gateway_parts){0};
@@ -189,4 +194,5 @@ void gateway_run_log(struct gateway_run *run)
     gateway_modbus_log(run->parts.modbus);
     gateway_coap_log(run->parts.coap);
     gateway_uplinks_log(run->parts.uplinks);
+    gateway_stored_log(run->parts.stored);
 }

@@ -10,7 +10,7 @@
  * harmless. A gateway that cannot reach the target offers its lease to the others now and then,
  * and so does one that cannot read the site.
  *
- * Thread   The main thread, except gateway_uplink_state().
+ * Thread   The one that starts it, except gateway_uplink_state().
  */
 #ifndef CLIENT_GATEWAY_GATEWAY_UPLINK_H
 #define CLIENT_GATEWAY_GATEWAY_UPLINK_H

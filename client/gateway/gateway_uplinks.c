@@ -15,12 +15,14 @@
 enum { LOOK_MS = 500, REPORT_TIMEOUT_MS = 2000 };
 
 static_assert((int)UPLINKS_MAX <= (int)GATEWAY_LEASES_MAX, "each uplink has a lease");
+static_assert(UPLINKS_MAX <= 64, "each uplink has a bit");
 
 struct entry {
     struct gateway_uplink *uplink; /* Owned; NULL if it was not started. */
     char lease[GATEWAY_LEASE_NAME_MAX + 1];
     char label[sizeof "uplink=" + UPLINK_NAME_MAX];
     char target[MARK_TEXT_MAX + 1];
+    atomic_bool clashes; /* Relaxed. A stored uplink has the same name. */
     /* For the reporter alone. */
     uint64_t due_ms;
     struct gateway_uplink_state reported;
@@ -92,6 +94,8 @@ static void report_if_due(struct gateway_uplinks *uplinks, uint32_t at)
         entry->due_ms = 0;
         return;
     }
+    if (atomic_load_explicit(&entry->clashes, memory_order_relaxed))
+        (void)snprintf(state.error, sizeof state.error, GATEWAY_UPLINKS_CLASH);
     if (clk_coarse_ms() < entry->due_ms && strcmp(state.error, entry->reported.error) == 0 &&
         strcmp(state.notice, entry->reported.notice) == 0)
         return;
@@ -129,6 +133,13 @@ static void run_reports(void *arg)
          at = (at + 1) % uplinks->configs->count)
         report_if_due(uplinks, at);
     (void)millrace_close(uplinks->client);
+}
+
+void gateway_uplinks_set_clashes(struct gateway_uplinks *uplinks, uint64_t clashes)
+{
+    for (uint32_t i = 0; uplinks != NULL && i < uplinks->configs->count; i++)
+        atomic_store_explicit(&uplinks->entries[i].clashes, (clashes >> i & 1) != 0,
+                              memory_order_relaxed);
 }
 
 void gateway_uplinks_log(struct gateway_uplinks *uplinks)

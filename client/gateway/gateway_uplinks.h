@@ -4,13 +4,17 @@
  * A sender may block on its target for a long time, so one more thread sends the reports that
  * `millrace uplink status` and /metrics show. They are not written to the log.
  *
- * Thread   The main thread.
+ * Thread   The one that starts them.
  */
 #ifndef CLIENT_GATEWAY_GATEWAY_UPLINKS_H
 #define CLIENT_GATEWAY_GATEWAY_UPLINKS_H
 
 #include "client/uplink/local_site.h"
 #include "client/uplink/uplink_config.h"
+
+#define GATEWAY_UPLINKS_CLASH                                                              \
+    "gateway.yaml has an uplink of the same name, which runs in place of the stored one: " \
+    "remove it there, or drop the stored one with millrace config drop"
 
 struct gateway_uplinks;
 
@@ -24,6 +28,9 @@ MUST_CHECK enum err gateway_uplinks_start(const struct uplink_configs *configs,
                                           struct gateway_uplinks **ret_uplinks);
 /** Save their positions, release their leases, and free. NULL is allowed, as below. */
 void gateway_uplinks_stop(struct gateway_uplinks *uplinks);
+
+/** Have the uplinks whose bits are set report a clash of names. Any thread may call it. */
+void gateway_uplinks_set_clashes(struct gateway_uplinks *uplinks, uint64_t clashes);
 
 /** Log a line of counters for each. */
 void gateway_uplinks_log(struct gateway_uplinks *uplinks);

@@ -47,6 +47,30 @@ enum err client_config_read(struct millrace *m, const char *prefix, bool with_hi
     return err;
 }
 
+enum err client_config_uplinks(struct millrace *m, struct config_listing *ret_listing)
+{
+    struct bytes response = {0};
+    enum err err = send_request(m, &(struct config_request){.op = CONFIG_UPLINKS}, &response);
+
+    if (err == ERR_OK)
+        err = config_wire_get_listing(bytes_text(&response), ret_listing);
+    if (response.data != NULL)
+        explicit_bzero(response.data, response.size);
+    bytes_fini(&response);
+    return err;
+}
+
+enum err client_config_has_gateway(struct millrace *m, bool *ret_runs)
+{
+    struct bytes response = {0};
+    enum err err = send_request(m, &(struct config_request){.op = CONFIG_GATEWAY}, &response);
+
+    if (err == ERR_OK)
+        *ret_runs = response.size > 0 && response.data[0] == 1;
+    bytes_fini(&response);
+    return err;
+}
+
 static enum err send_change(struct millrace *m, struct config_edit *edits, uint32_t count,
                             unsigned flags, struct bytes *response,
                             struct config_outcome *ret_outcome)

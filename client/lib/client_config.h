@@ -18,6 +18,13 @@
 MUST_CHECK enum err client_config_read(struct millrace *m, const char *prefix, bool with_history,
                                        struct config_listing *ret_listing);
 
+/** For a gateway: get the stored uplinks and their tokens. On success, the caller frees the listing
+ * with config_wire_erase_listing(). */
+MUST_CHECK enum err client_config_uplinks(struct millrace *m, struct config_listing *ret_listing);
+
+/** Find out whether a gateway is polling for stored uplinks. */
+MUST_CHECK enum err client_config_has_gateway(struct millrace *m, bool *ret_runs);
+
 /** Put and drop documents, all or none. `flags` are of enum config_flag. A conflict is an outcome,
  * not an error. */
 MUST_CHECK enum err client_config_change(struct millrace *m, struct config_edit *edits,

@@ -1,7 +1,9 @@
 #include "client/uplink/local_site.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "client/common/net/tls.h"
 #include "client/lib/io.h"
@@ -72,8 +74,20 @@ void local_site_read(struct yaml_value section, struct local_site *ret_site)
         yaml_config_duration(yaml_config_get(section, "drain"), 0, 60 * NS_PER_S, 20 * NS_PER_S);
 }
 
-void local_site_read_joined(struct yaml_value section, struct local_site *site)
+void local_site_load_joined(struct yaml_config *yaml, const char *beside, struct local_site *site)
 {
+    const char *slash = strrchr(beside, '/');
+    struct yaml_value root, section;
+    char path[PATH_MAX];
+
+    (void)snprintf(path, sizeof path, "%.*sgateway-site.yaml",
+                   slash == NULL ? 0 : (int)(slash + 1 - beside), beside);
+    site->has_joined = access(path, F_OK) == 0;
+    if (!site->has_joined)
+        return;
+    root = yaml_config_parse(yaml, path, yaml_config_load(yaml, path));
+    yaml_config_keys(root, "site");
+    section = yaml_config_need(root, "site");
     yaml_config_keys(section, "nodes, tls_ca, token");
     site->nodes = local_site_nodes(yaml_config_need(section, "nodes"));
     site->login.tls_ca = yaml_config_path(yaml_config_need(section, "tls_ca"), NULL);

@@ -18,14 +18,15 @@ struct local_site {
     struct millrace_login login; /* For millrace_open_as(). */
     size_t buffer_bytes;         /* For the rows of one database that are not stored yet. */
     int64_t drain_ns;            /* For how long those are retried at shutdown. */
+    bool has_joined; /* It has gateway-site.yaml, so its client may get the stored uplinks. */
 };
 
 /** Read the section, which may be absent. Errors are kept in its yaml_config. */
 void local_site_read(struct yaml_value section, struct local_site *ret_site);
 
-/** Replace the addresses and credentials by those in the section `site` of gateway-site.yaml. Only
- * that file, which others cannot read, may have the token itself. */
-void local_site_read_joined(struct yaml_value section, struct local_site *site);
+/** Replace the addresses and credentials by those in gateway-site.yaml, if the folder of the file
+ * `beside` has one. Only that file, which others cannot read, may have the token itself. */
+void local_site_load_joined(struct yaml_config *yaml, const char *beside, struct local_site *site);
 
 /** A copy with its own texts, which free() releases. NULL: there is no memory. */
 struct local_site *local_site_copy(const struct local_site *site);

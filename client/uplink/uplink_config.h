@@ -13,12 +13,10 @@
 #ifndef CLIENT_UPLINK_UPLINK_CONFIG_H
 #define CLIENT_UPLINK_UPLINK_CONFIG_H
 
-#include "client/common/yaml/yaml_config.h"
+#include "client/common/uplink/uplink_keys.h"
 #include "client/uplink/target/target.h"
 
 #define UPLINK_CONFIG_PATH "/etc/millrace/gateway.yaml"
-
-enum { UPLINKS_MAX = 64, UPLINK_NAME_MAX = 64, UPLINK_TABLES_MAX = 4096 };
 
 /** One uplink. All of its memory belongs to the YAML document that it was read from. */
 struct uplink_config {
@@ -30,12 +28,16 @@ struct uplink_config {
     int64_t every_ns;     /* The length of a round. */
     bool forwards_deletes;
     bool forwards_pruning; /* Also forward deletes that have only an upper time bound. */
+    uint64_t invitation;   /* A hash of the ID of a stored uplink's invitation; otherwise 0. */
 };
 
 struct uplink_configs {
     struct uplink_config *all;
     uint32_t count;
 };
+
+/** Set the members that these keys determine. */
+void uplink_config_take_keys(struct uplink_config *config, const struct uplink_keys *keys);
 
 /** Read the section, which may be absent. Errors are recorded in its YAML document. */
 void uplink_config_read(struct yaml_value section, struct uplink_configs *ret_configs);

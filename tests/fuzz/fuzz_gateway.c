@@ -1,9 +1,10 @@
 /*
  * Fuzzes the gateway's configuration and its polls. The input is a configuration, a NUL, and the
  * responses of the devices. Each device is polled. Its requests must stay within the limits of the
- * protocol, and its rows must be valid.
+ * protocol, and its rows must be valid. The configuration is also read as a stored uplink.
  */
 #include "client/common/formats/line_write.h"
+#include "client/common/uplink/uplink_document.h"
 #include "client/gateway/gateway_config.h"
 #include "client/gateway/gateway_poll.h"
 #include "storage/base/check.h"
@@ -69,6 +70,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     log_line_set_level(LOG_ERROR);
     text.size = strnlen(text.data, size);
+    if (uplink_document_check(UPLINK_DOCUMENT_PREFIX "fuzz", text) == ERR_OK)
+        return 0;
     if (gateway_config_parse(&config, "fuzz", text) != ERR_OK)
         return 0;
     responses = reader_on(text.data + text.size, size - text.size);

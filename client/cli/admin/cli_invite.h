@@ -35,6 +35,10 @@ struct cli_invite_made {
 int cli_invite_create(const char *command, struct millrace *m, const struct invitation *invitation,
                       const struct invitation_site *hosts, struct cli_invite_made *ret_made);
 
+/** Print the token of a new invitation, and how to use it. */
+void cli_invite_command_print(const char *command, const struct invitation *invitation,
+                              const struct cli_invite_made *made, bool json);
+
 /** Give the gateway on a node's machine the client gateway-ID, with this token in place of any
  * earlier one. */
 int cli_invite_own_gateway(const char *command, struct millrace *m, uint64_t node,

@@ -129,7 +129,8 @@ static int take_options(struct arguments *arguments, const char *operand)
 /* ---- Running --------------------------------------------------------------------------------- */
 
 /* Only the token goes to standard output, so that a script can capture it. */
-static void print_token(const struct invitation *invitation, const struct cli_invite_made *made)
+static void print_token(const char *command, const struct invitation *invitation,
+                        const struct cli_invite_made *made)
 {
     static const struct amount_unit units[] = {{"day", 86400}, {"hour", 3600}, {"minute", 60}};
     int64_t count = invitation->period_ns / NS_PER_S;
@@ -144,14 +145,27 @@ static void print_token(const struct invitation *invitation, const struct cli_in
     }
     if (text_starts_with(host, "127.") || strcmp(host, "::1") == 0 ||
         strcmp(host, "localhost") == 0)
-        (void)cli_error("cluster", 0, "warning: other machines cannot reach %s; see --host", host);
+        (void)cli_error(command, 0, "warning: other machines cannot reach %s; see --host", host);
     fprintf(stderr,
             "Invitation %s admits %" PRIu32 " %s%s within %" PRId64 " %s%s. Run %smillrace join "
-            "with this token:\n",
+            "%swith this token:\n",
             made->id.text, invitation->uses_max, invitation_kind_name(invitation->kind),
             invitation->uses_max == 1 ? "" : "s", count, unit, count == 1 ? "" : "s",
-            invitation->kind == INVITATION_CLIENT ? "" : "sudo ");
+            invitation->kind == INVITATION_CLIENT ? "" : "sudo ",
+            invitation->kind == INVITATION_UPLINK ? "--db DB " : "");
     puts(made->token);
+}
+
+void cli_invite_command_print(const char *command, const struct invitation *invitation,
+                              const struct cli_invite_made *made, bool json)
+{
+    if (json)
+        printf("{\"id\": \"%s\", \"kind\": \"%s\", \"uses\": %" PRIu32
+               ", \"expires_in_s\": %" PRId64 ", \"token\": \"%s\"}\n",
+               made->id.text, invitation_kind_name(invitation->kind), invitation->uses_max,
+               invitation->period_ns / NS_PER_S, made->token);
+    else
+        print_token(command, invitation, made);
 }
 
 static int create(struct millrace *m, const struct arguments *arguments)
@@ -160,13 +174,8 @@ static int create(struct millrace *m, const struct arguments *arguments)
     struct cli_invite_made made;
     int code = cli_invite_create("cluster", m, invitation, &arguments->hosts, &made);
 
-    if (code == CLI_OK && arguments->common.json)
-        printf("{\"id\": \"%s\", \"kind\": \"%s\", \"uses\": %" PRIu32
-               ", \"expires_in_s\": %" PRId64 ", \"token\": \"%s\"}\n",
-               made.id.text, invitation_kind_name(invitation->kind), invitation->uses_max,
-               invitation->period_ns / NS_PER_S, made.token);
-    else if (code == CLI_OK)
-        print_token(invitation, &made);
+    if (code == CLI_OK)
+        cli_invite_command_print("cluster", invitation, &made, arguments->common.json);
     return code;
 }
 

@@ -1,7 +1,7 @@
 /*
  * cli_uplink.c - `millrace uplink`: show the uplinks of a site, rewind one, or remove one.
  *
- * All of it works on the marks in the shards, so it needs neither a gateway nor its configuration.
+ * Most of it works on the marks in the shards, so it needs neither a gateway nor its configuration.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -22,9 +22,11 @@
 #include "storage/base/clk.h"
 
 static const char usage[] =
+    "millrace uplink invite NAME --into DB         at a center: invite a site; has a --help\n"
     "millrace uplink status [NAME]                 show lag, backlog, refusals and errors\n"
     "millrace uplink verify NAME                   compare the site with its center; has a --help\n"
     "millrace uplink resend NAME --from T --to T   send the rows of a time range again\n"
+    "millrace uplink remove NAME                   remove a stored uplink and its position\n"
     "millrace uplink forget NAME                   remove the uplink's position from the site\n"
     "millrace uplink accept ID                     at a center: let a refused source send\n"
     "millrace uplink dismiss ID                    at a center: stop reporting a source that is "
@@ -37,10 +39,12 @@ static const char usage[] =
     "                          because this site lost history\n"
     "  --shared                with accept: let all installations with that tag send\n"
     "  --json                  print JSON\n" CLI_SITE_HELP "\n"
-    "Uplinks are configured in millrace-gateway. Remove an uplink there before you forget it:\n"
-    "otherwise it starts over and sends everything again. status exits with 1 if an uplink has\n"
-    "no sender, cannot send, or has skipped deletes. At a center it also lists the sources, which\n"
-    "are the uplinks of other sites, and exits with 1 if one of them is refused.\n"
+    "millrace join stores an uplink in the site. Others are listed in gateway.yaml. Remove such\n"
+    "an uplink there before you forget it: otherwise it starts over and sends everything again.\n"
+    "\n"
+    "status exits with 1 if an uplink has no sender, cannot send, or has skipped deletes. At a\n"
+    "center it also lists the sources, which are the uplinks of other sites, and exits with 1 if\n"
+    "one of them is refused.\n"
     "\n"
     "Examples\n"
     "  millrace uplink status\n"
@@ -77,28 +81,19 @@ static enum err list_shard(struct millrace *m, const struct mark_request *reques
     return err == ERR_OK && list->failed ? err_set(ERR_NO_MEMORY, "the list of uplinks") : err;
 }
 
-/* The status of the uplinks that the command names. If it names none, also that of the sources. */
-static enum err find(const struct command *command, json_t **ret_uplinks, json_t **ret_sources)
+enum err cli_uplink_list(struct millrace *m, struct slice storage, json_t **ret_uplinks)
 {
-    struct mark_request request = {.op = MARK_LIST, .mark.key.kind = MARK_UPLINK};
-    uint32_t shards = io_shards(command->m->io);
+    struct mark_request request = {.op = MARK_LIST,
+                                   .mark.key = {.database = storage, .kind = MARK_UPLINK}};
+    uint32_t shards = io_shards(m->io);
     struct bytes *lists = calloc(shards, sizeof *lists);
-    struct policy_storage storage;
     json_t *uplinks = NULL;
     enum err err = ERR_OK;
 
     if (lists == NULL)
         return err_set(ERR_NO_MEMORY, "the list of uplinks");
-    if (command->connect.database != NULL)
-        err = client_policy_resolve(command->m, command->connect.database, &storage);
-    if (command->connect.database != NULL && err == ERR_OK)
-        request.mark.key.database = policy_storage_name(&storage);
     for (; request.shard < shards && err == ERR_OK; request.shard++)
-        err = list_shard(command->m, &request, &lists[request.shard]);
-    /* The backlog matters most during an outage, when the meta group may have no leader. */
-    if (err == ERR_OK && command->name == NULL &&
-        cli_uplink_sources_find(command->m, request.mark.key.database, ret_sources) != ERR_OK)
-        (void)cli_error("uplink", CLI_FAILED, "cannot list the sources: %s", err_detail());
+        err = list_shard(m, &request, &lists[request.shard]);
     if (err == ERR_OK)
         uplinks = mark_status_json(lists, shards, clk_wall_ns());
     for (uint32_t i = 0; i < shards; i++)
@@ -106,6 +101,32 @@ static enum err find(const struct command *command, json_t **ret_uplinks, json_t
     free(lists);
     if (uplinks == NULL)
         return err == ERR_OK ? err_set(ERR_NO_MEMORY, "the list of uplinks") : err;
+    *ret_uplinks = uplinks;
+    return ERR_OK;
+}
+
+/* The status of the uplinks that the command names. If it names none, also that of the sources. */
+static enum err find(const struct command *command, json_t **ret_uplinks, json_t **ret_sources)
+{
+    struct policy_storage storage;
+    struct slice database = {0};
+    json_t *uplinks = NULL;
+    enum err err = ERR_OK;
+
+    if (command->connect.database != NULL)
+        err = client_policy_resolve(command->m, command->connect.database, &storage);
+    if (command->connect.database != NULL && err == ERR_OK)
+        database = policy_storage_name(&storage);
+    if (err == ERR_OK)
+        err = cli_uplink_list(command->m, database, &uplinks);
+    if (err != ERR_OK)
+        return err;
+    /* The backlog matters most during an outage, when the meta group may have no leader. */
+    if (command->name == NULL &&
+        cli_uplink_sources_find(command->m, database, ret_sources) != ERR_OK)
+        (void)cli_error("uplink", CLI_FAILED, "cannot list the sources: %s", err_detail());
+    else if (cli_uplink_stored_add(command->m, database, uplinks) != ERR_OK)
+        (void)cli_error("uplink", CLI_FAILED, "cannot list the stored uplinks: %s", err_detail());
     for (size_t i = json_array_size(uplinks); command->name != NULL && i-- > 0;)
         if (strcmp(cli_json_string(json_array_get(uplinks, i), "name"), command->name) != 0)
             (void)json_array_remove(uplinks, i);
@@ -150,7 +171,11 @@ static void put_notes(struct cli_table *table, const json_t *uplink)
     const json_t *expires = json_object_get(uplink, "expires_s");
     int64_t expires_s = json_integer_value(expires);
 
-    if (cli_json_string(uplink, "sender")[0] == '\0')
+    if (cli_json_string(uplink, "sender")[0] == '\0' && cli_json_flag(uplink, "stored"))
+        cli_table_note(table,
+                       "  no gateway is sending: start millrace-gateway and read its log, or "
+                       "run millrace uplink remove if the uplink is no longer needed\n");
+    else if (cli_json_string(uplink, "sender")[0] == '\0')
         cli_table_note(table, "  no gateway is sending: start millrace-gateway, or forget the "
                               "uplink if it is no longer needed\n");
     if (cli_json_string(uplink, "error")[0] != '\0')
@@ -195,12 +220,12 @@ static void put_row(struct cli_table *table, const json_t *uplink)
 /* A drop removes the marks of an uplink, so only the node remembers what it had not sent. */
 static void print_dropped(const struct command *command)
 {
-    char *text = NULL, note[2 * ERR_DETAIL_MAX];
-    json_t *reader, *node = millrace_status(command->m, 0, &text) == MILLRACE_OK
-                                ? json_loads(text, 0, NULL)
-                                : NULL;
+    char note[2 * ERR_DETAIL_MAX];
+    json_t *reader, *node = NULL;
     size_t at;
 
+    if (cli_uplink_stored_site(command->m, &node) != ERR_OK)
+        return;
     json_array_foreach(json_object_get(node, "dropped_unread"), at, reader)
     {
         if (strcmp(cli_json_string(reader, "kind"), "uplink") != 0)
@@ -212,7 +237,6 @@ static void print_dropped(const struct command *command)
         cli_table_print_lines(note);
     }
     json_decref(node);
-    free(text);
 }
 
 /* `sources` is NULL if they were not requested, or could not be listed. */
@@ -349,6 +373,11 @@ static int run(struct command *command, const char *verb)
         millrace_close(command->m);
         return code;
     }
+    if (strcmp(verb, "remove") == 0) {
+        code = cli_uplink_stored_remove(command->m, command->name, command->json);
+        millrace_close(command->m);
+        return code;
+    }
     err = find(command, &uplinks, &sources);
     if (err != ERR_OK)
         code = fail(command, err);
@@ -384,7 +413,8 @@ static int read_range(struct command *command, const char *from, const char *to,
 
 static bool is_verb(const char *word)
 {
-    static const char *const verbs[] = {"status", "resend", "forget", "accept", "dismiss"};
+    static const char *const verbs[] = {"status", "resend", "remove",
+                                        "forget", "accept", "dismiss"};
 
     for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++) {
         if (strcmp(word, verbs[i]) == 0)
@@ -393,16 +423,14 @@ static bool is_verb(const char *word)
     return false;
 }
 
-/* It has options of its own, so this is decided before they are parsed. */
-static bool is_verify(int argc, char **argv)
+/* Some verbs have options of their own, so this is decided before they are parsed. */
+static const char *find_verb(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "verify") == 0)
-            return true;
-        if (is_verb(argv[i]))
-            break;
+        if (strcmp(argv[i], "verify") == 0 || strcmp(argv[i], "invite") == 0 || is_verb(argv[i]))
+            return argv[i];
     }
-    return false;
+    return "";
 }
 
 int cli_uplink(int argc, char **argv)
@@ -423,7 +451,9 @@ int cli_uplink(int argc, char **argv)
     };
     int code;
 
-    if (is_verify(argc, argv))
+    if (strcmp(find_verb(argc, argv), "invite") == 0)
+        return cli_uplink_invite(argc, argv);
+    if (strcmp(find_verb(argc, argv), "verify") == 0)
         return cli_uplink_verify(argc, argv);
     code = cli_option_parse("uplink", usage, options, &argc, &argv);
     if (code != CLI_OK)
@@ -431,8 +461,9 @@ int cli_uplink(int argc, char **argv)
     verb = argc > 0 ? argv[0] : "";
     command.name = argc == 2 ? argv[1] : NULL;
     if (!is_verb(verb) || (strcmp(verb, "status") == 0 ? argc > 2 : argc != 2))
-        return cli_usage("uplink", "expected status, verify NAME, resend NAME or forget NAME; or "
-                                   "at a center, accept ID or dismiss ID");
+        return cli_usage("uplink",
+                         "expected status, verify NAME, resend NAME or forget NAME; or "
+                         "remove NAME; or at a center, invite NAME, accept ID or dismiss ID");
     if (command.shared && strcmp(verb, "accept") != 0)
         return cli_usage("uplink", "--shared does not apply to %s", verb);
     if (strcmp(verb, "resend") == 0)

@@ -21,6 +21,7 @@
 #include "client/lib/mark_call.h"
 #include "client/uplink/target/target_site.h"
 #include "client/uplink/uplink_record.h"
+#include "client/uplink/uplink_stored.h"
 #include "client/uplink/uplink_verify.h"
 #include "storage/base/clk.h"
 #include "storage/block/tombstone.h"
@@ -37,6 +38,7 @@ static const char usage[] =
     "                          rows that only the center has; asks for confirmation\n"
     "  --yes                   with --exact: do not ask\n"
     "  --json                  print JSON\n" CLI_SITE_HELP "\n"
+    "For a stored uplink, run it with sudo on a machine that has a gateway.\n"
     "Only digests cross the link. Rows below the retention cutoff of either end are ignored.\n"
     "An hour with changes that are not sent yet is pending, and does not count as a difference.\n"
     "The exit code is 1 if any hour differs, also with --repair: verify again once it is sent.\n"
@@ -66,6 +68,7 @@ struct verification {
     const char *path;
     bool repair, exact, yes, json;
 
+    struct yaml_config *yaml; /* Owned: the memory of `config`. */
     struct uplink_config config;
     struct policy_storage storage;
     struct uplink_verify verify;
@@ -524,6 +527,30 @@ static int check(struct verification *v, const char *from, const char *to)
     return code;
 }
 
+/* As in the gateway, an uplink of the file takes precedence over a stored one. */
+static int load(struct verification *v, const char *name)
+{
+    struct err_note in_file;
+    enum err err;
+
+    if ((v->yaml = yaml_config_new()) == NULL)
+        return cli_error("uplink", CLI_FAILED, "out of memory");
+    err = uplink_config_load(v->yaml, v->path, name, &v->config);
+    err_save(&in_file, err);
+    if (err == ERR_NOT_FOUND)
+        err = uplink_stored_fetch(v->yaml, v->path, name, &v->config);
+    if (err == ERR_OK)
+        return CLI_OK;
+    if (err == ERR_NOT_FOUND || in_file.code != ERR_NOT_FOUND)
+        return cli_error("uplink", CLI_FAILED,
+                         "%s; --config names the gateway's configuration, and a stored uplink "
+                         "needs a machine that has a gateway",
+                         in_file.detail);
+    return cli_error("uplink", CLI_FAILED,
+                     "cannot get the stored uplink as the gateway, which needs sudo: %s",
+                     err_detail());
+}
+
 int cli_uplink_verify(int argc, char **argv)
 {
     struct verification v = {.path = UPLINK_CONFIG_PATH};
@@ -539,7 +566,6 @@ int cli_uplink_verify(int argc, char **argv)
         {"json", .flag = &v.json},
         {0},
     };
-    struct yaml_config *yaml;
     int code = cli_option_parse("uplink", usage, options, &argc, &argv);
 
     v.verify = (struct uplink_verify){.config = &v.config,
@@ -554,13 +580,10 @@ int cli_uplink_verify(int argc, char **argv)
         code = check(&v, from, to);
     if (code != CLI_OK)
         return code;
-    if ((yaml = yaml_config_new()) == NULL)
-        return cli_error("uplink", CLI_FAILED, "out of memory");
-    if (uplink_config_load(yaml, v.path, argv[1], &v.config) == ERR_OK)
+    code = load(&v, argv[1]);
+    if (code == CLI_OK)
         code = run(&v);
-    else
-        code = cli_error("uplink", CLI_FAILED, "%s; --config names the gateway's configuration",
-                         err_detail());
-    yaml_config_free(yaml);
+    uplink_stored_erase(&v.config);
+    yaml_config_free(v.yaml);
     return code;
 }

@@ -5,10 +5,12 @@
 
 #include "client/cli/setup/cli_setup.h"
 #include "client/cli/setup/cli_setup_commands.h"
+#include "client/cli/site/cli_join_uplink.h"
 
 static const char usage[] =
     "millrace join TOKEN [options]      use an invitation from millrace init or cluster invite\n"
     "millrace join - [options]          the same, with the token on standard input\n"
+    "millrace join TOKEN --db DB        send DB to the center that ran millrace uplink invite\n"
     "millrace join [options]            on a node: write its files again, and start its services\n"
     "\n"
     "  --host HOST             node: the address at which others reach it (default: the one from\n"
@@ -18,6 +20,8 @@ static const char usage[] =
     "  --config FILE           node or gateway: its configuration (default: in /etc/millrace);\n"
     "                          client: the file to write (default: $MILLRACE_CONFIG, or\n"
     "                          ~/.config/millrace/client.conf)\n"
+    "  --name NAME             uplink: its name (default: the center's)\n"
+    "  --node HOST:PORT[,...]  uplink: the nodes of this site, as for other commands\n"
     "  --no-start              do not use systemd; with another --config, root is not needed\n"
     "  --timeout DURATION      how long to wait while nothing advances (default: 1m)\n"
     "\n"
@@ -31,12 +35,20 @@ static const char usage[] =
     "Examples\n"
     "  sudo millrace join mrj_cwABBN...\n"
     "  millrace join - --config plant-8.conf <token.txt\n"
+    "  sudo millrace join mrj_cwAFBN... --db plant\n"
     "  sudo millrace join --host 10.0.1.7\n"
     "\n" CLI_EXIT_HELP;
 
 static int join_by_kind(const struct invitation_token *token,
-                        const struct cli_machine_options *options)
+                        const struct cli_machine_options *options,
+                        const struct cli_join_uplink_options *uplink)
 {
+    const char *stray =
+        cli_option_given(token->kind == INVITATION_UPLINK ? "config no-start " : "db name node ");
+
+    if (stray != NULL)
+        return cli_usage("join", "--%s does not apply to an invitation of the kind %s", stray,
+                         invitation_kind_name(token->kind));
     if (invitation_is_for_node(token->kind))
         return cli_join_node(token, options);
     if (cli_option_given("host set-aside ") != NULL)
@@ -47,6 +59,8 @@ static int join_by_kind(const struct invitation_token *token,
         return cli_join_gateway(token, options);
     case INVITATION_CLIENT:
         return cli_join_client(token, options->config, options->timeout_ms);
+    case INVITATION_UPLINK:
+        return cli_join_uplink(token, uplink, options->timeout_ms);
     default:
         return cli_error("join", CLI_FAILED, "this release cannot use an invitation of the kind %s",
                          invitation_kind_name(token->kind));
@@ -56,7 +70,13 @@ static int join_by_kind(const struct invitation_token *token,
 int cli_join(int argc, char **argv)
 {
     struct cli_machine_options machine = {.timeout_ms = CLI_MACHINE_TIMEOUT_MS};
-    const struct cli_option options[] = {CLI_MACHINE_OPTIONS(&machine), {0}};
+    struct cli_join_uplink_options uplink = {0};
+    const struct cli_option options[] = {
+        CLI_MACHINE_OPTIONS(&machine),
+        CLI_CONNECT_OPTIONS(&uplink.connect),
+        {"name", .text = &uplink.name},
+        {0},
+    };
     struct invitation_token token;
     int code = cli_option_parse("join", usage, options, &argc, &argv);
 
@@ -64,11 +84,12 @@ int cli_join(int argc, char **argv)
         return code;
     if (argc > 1)
         return cli_usage("join", "too many arguments; put a token with line breaks in quotes");
-    if (argc == 0 && !machine.set_aside && cli_join_node_is_member(&machine))
+    if (argc == 0 && !machine.set_aside && cli_option_given("db name node ") == NULL &&
+        cli_join_node_is_member(&machine))
         return cli_join_node(NULL, &machine);
     if (cli_redeem_read_token(argc > 0 ? argv[0] : NULL, &token) != ERR_OK)
         return cli_error("join", CLI_FAILED, "%s", err_detail());
-    code = join_by_kind(&token, &machine);
+    code = join_by_kind(&token, &machine, &uplink);
     explicit_bzero(&token, sizeof token);
     return code;
 }

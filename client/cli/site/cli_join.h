@@ -4,6 +4,7 @@
  * client/cli/setup/cli_join.c has the options, and chooses by the token's kind.
  *
  *    cli_join_client.c   a laptop or another client: writes its client file
+ *    cli_join_uplink.h   a site that a center has invited: stores the uplink
  *
  * Each function checks before it writes, and can be repeated after it was killed at any step. It
  * returns an exit code.

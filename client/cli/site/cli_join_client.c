@@ -8,23 +8,21 @@
  * The first line of FILE and FILE.joining names the site and the invitation. It is a comment, so
  * older programs can read the file.
  */
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "client/cli/common/cli.h"
 #include "client/cli/site/cli_join.h"
+#include "client/cli/site/cli_private_file.h"
 #include "client/common/net/token.h"
 
 enum { SUFFIX_MAX = 32, TEXT_MAX = PATH_MAX + 1024 };
 
 struct joiner {
     const struct invitation_token *token;
-    char dir[PATH_MAX]; /* Absolute, since the file names the CA by its path. */
+    /* They are absolute, since the file names the CA by its path. */
     char path[PATH_MAX], pending[PATH_MAX + SUFFIX_MAX], ca[PATH_MAX + SUFFIX_MAX];
     char heading[96];
     size_t site_size; /* The bytes of `heading` that name the site. */
@@ -33,35 +31,20 @@ struct joiner {
     struct cli_redeemed redeemed;
 };
 
-static enum err failed(const char *path)
-{
-    return err_set(ERR_INVALID, "%s: %s", path, strerror(errno));
-}
-
 /* ---- Files ----------------------------------------------------------------------------------- */
-
-static enum err make_parents(char *path)
-{
-    for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        if (mkdir(path, 0700) != 0 && errno != EEXIST)
-            return failed(path);
-        *slash = '/';
-    }
-    return ERR_OK;
-}
 
 static enum err choose_paths(struct joiner *joiner, const char *config)
 {
     const char *home = getenv("HOME");
+    char dir[PATH_MAX];
     int size;
 
     if (config == NULL)
         config = getenv("MILLRACE_CONFIG");
     if (config != NULL && config[0] == '/')
         size = snprintf(joiner->path, PATH_MAX, "%s", config);
-    else if (config != NULL && config[0] != '\0' && getcwd(joiner->dir, PATH_MAX) != NULL)
-        size = snprintf(joiner->path, PATH_MAX, "%s/%s", joiner->dir, config);
+    else if (config != NULL && config[0] != '\0' && getcwd(dir, PATH_MAX) != NULL)
+        size = snprintf(joiner->path, PATH_MAX, "%s/%s", dir, config);
     else if (config == NULL && home != NULL && home[0] == '/')
         size = snprintf(joiner->path, PATH_MAX, "%s/.config/millrace/client.conf", home);
     else
@@ -70,50 +53,7 @@ static enum err choose_paths(struct joiner *joiner, const char *config)
         return err_set(ERR_INVALID, "the path of the client file is too long, or has a line break");
     (void)snprintf(joiner->pending, sizeof joiner->pending, "%s.joining", joiner->path);
     (void)snprintf(joiner->ca, sizeof joiner->ca, "%s.ca.crt", joiner->path);
-    memcpy(joiner->dir, joiner->path, sizeof joiner->dir);
-    strrchr(joiner->dir, '/')[1] = '\0';
     return ERR_OK;
-}
-
-/* Read the start of a file. ERR_NOT_FOUND. */
-static enum err read_file(const char *path, char ret_text[TEXT_MAX])
-{
-    FILE *file = fopen(path, "re");
-    enum err err;
-
-    ret_text[0] = '\0';
-    if (file == NULL)
-        return errno == ENOENT ? ERR_NOT_FOUND : failed(path);
-    ret_text[fread(ret_text, 1, TEXT_MAX - 1, file)] = '\0';
-    err = ferror(file) ? failed(path) : ERR_OK;
-    (void)fclose(file);
-    return err;
-}
-
-/* Replace a file atomically and durably. Only its owner can read it. */
-static enum err write_file(const struct joiner *joiner, const char *path, const char *text)
-{
-    char temporary[PATH_MAX + 2 * SUFFIX_MAX];
-    ssize_t size = (ssize_t)strlen(text);
-    enum err err = ERR_OK;
-    int fd;
-
-    (void)snprintf(temporary, sizeof temporary, "%s.XXXXXX", path);
-    fd = mkostemp(temporary, O_CLOEXEC);
-    if (fd < 0)
-        return failed(path);
-    errno = ENOSPC; /* A short write does not set it. */
-    if (write(fd, text, (size_t)size) != size || fsync(fd) != 0 || rename(temporary, path) != 0) {
-        err = failed(path);
-        (void)unlink(temporary);
-    }
-    (void)close(fd);
-    fd = open(joiner->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (err == ERR_OK && (fd < 0 || fsync(fd) != 0))
-        err = failed(joiner->dir);
-    if (fd >= 0)
-        (void)close(fd);
-    return err;
 }
 
 /* ---- Joining --------------------------------------------------------------------------------- */
@@ -134,7 +74,7 @@ static bool take_token(struct joiner *joiner, const char *text)
 static enum err prepare_token(struct joiner *joiner)
 {
     char text[TEXT_MAX];
-    enum err err = read_file(joiner->path, text);
+    enum err err = cli_private_file_read(joiner->path, text, sizeof text);
 
     if (err != ERR_OK && err != ERR_NOT_FOUND)
         return err;
@@ -144,26 +84,25 @@ static enum err prepare_token(struct joiner *joiner)
                        "second one with --config FILE, or remove %s",
                        joiner->path);
     if (take_token(joiner, text) ||
-        (read_file(joiner->pending, text) == ERR_OK && take_token(joiner, text)))
+        (cli_private_file_read(joiner->pending, text, sizeof text) == ERR_OK &&
+         take_token(joiner, text)))
         return ERR_OK;
-    err = make_parents(joiner->dir);
-    if (err == ERR_OK)
-        err = token_make(joiner->request.token);
+    err = token_make(joiner->request.token);
     (void)snprintf(text, sizeof text, "%stoken = %s\n", joiner->heading, joiner->request.token);
     joiner->made_token = true;
-    return err == ERR_OK ? write_file(joiner, joiner->pending, text) : err;
+    return err == ERR_OK ? cli_private_file_write(joiner->pending, text) : err;
 }
 
 static enum err save(const struct joiner *joiner)
 {
     char nodes[CLI_REDEEM_NODES_MAX], text[TEXT_MAX];
-    enum err err = write_file(joiner, joiner->ca, joiner->redeemed.response.ca);
+    enum err err = cli_private_file_write(joiner->ca, joiner->redeemed.response.ca);
 
     cli_redeem_format_nodes(joiner->token, nodes);
     (void)snprintf(text, sizeof text, "%snode = %s\ntls-ca = %s\ntoken = %s\n", joiner->heading,
                    nodes, joiner->ca, joiner->request.token);
     if (err == ERR_OK)
-        err = write_file(joiner, joiner->path, text);
+        err = cli_private_file_write(joiner->path, text);
     if (err != ERR_OK)
         return err_wrap(err, "the site has admitted this client; to finish, run the same command "
                              "again after fixing this");

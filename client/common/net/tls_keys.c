@@ -298,6 +298,10 @@ static enum err check_peer(const struct tls_keys *keys, enum tls_side side, X509
     if (keys->own.uri[0] != '\0' && !identity_same_site(&identity, &keys->own))
         return err_set(ERR_INVALID, "%s belongs to a different site than %s", identity.uri,
                        keys->own.uri);
+    if (keys->expected.uri[0] != '\0' && !identity_same_site(&identity, &keys->expected))
+        return err_set(ERR_INVALID, "%s is not a node of %.*s", identity.uri,
+                       (int)(keys->expected.site_at + keys->expected.site_size),
+                       keys->expected.uri);
     return ERR_OK;
 }
 
@@ -654,6 +658,43 @@ enum err tls_keys_make(const struct tls_managed *managed, struct tls_keys **ret_
         err = use_chain(keys, managed);
     if (err == ERR_OK && managed->client_cas.size > 0)
         err = use_client_cas(keys, managed->client_cas);
+    if (err == ERR_OK)
+        *ret_keys = keys;
+    else
+        tls_keys_unref(keys);
+    return err;
+}
+
+/* ---- Clients of one site ------------------------------------------------------------------- */
+
+static enum err expect_site(struct tls_keys *keys, const char *site)
+{
+    char node[IDENTITY_URI_MAX + 1];
+    int size = snprintf(node, sizeof node, "%s/node/1", site);
+
+    if (size >= (int)sizeof node || identity_parse(node, (size_t)size, &keys->expected) != ERR_OK)
+        return err_set(ERR_INVALID, "expected a site as spiffe://DOMAIN/site/SITE, not \"%s\"",
+                       quote(slice_from_text(site)).text);
+    return ERR_OK;
+}
+
+enum err tls_keys_trust(const char *ca, const char *site, struct tls_keys **ret_keys)
+{
+    struct tls_keys *keys = new_keys();
+    STACK_OF(X509) * all;
+    enum err err;
+
+    if (keys == NULL)
+        return err_set(ERR_NO_MEMORY, "TLS");
+    all = read_all(slice_from_text(ca));
+    err = sk_X509_num(all) > 0 ? set_up(keys->context, keys)
+                               : err_set(ERR_INVALID, "the CA is not a PEM certificate");
+    for (int i = 0; err == ERR_OK && i < sk_X509_num(all); i++)
+        if (X509_STORE_add_cert(SSL_CTX_get_cert_store(keys->context), sk_X509_value(all, i)) != 1)
+            err = err_set(ERR_NO_MEMORY, "TLS");
+    free_all(all);
+    if (err == ERR_OK)
+        err = expect_site(keys, site);
     if (err == ERR_OK)
         *ret_keys = keys;
     else

@@ -68,6 +68,7 @@ struct tls_keys {
     char *denied; /* Owned: serial numbers and SPIFFE IDs, each with a '\n' before and after it. */
     char *host;   /* Owned; NULL: the keys are for a site. */
     bool host_is_address;
+    struct identity expected; /* Unless its URI is "": the other side must be of the same site. */
     bool is_managed;
     bool serves_clients;   /* Managed keys only: the site's CA has signed them. */
     bool has_client_cas;   /* Managed keys only. */
@@ -84,6 +85,10 @@ struct tls_managed {
 
 /** Read and check the files. ERR_INVALID and ERR_IO name the file. */
 MUST_CHECK enum err tls_keys_load(const struct tls_files *files, struct tls_keys **ret_keys);
+
+/** Make the keys of a client that trusts the CAs in the PEM text `ca`, and only for the nodes of
+ * one site, "spiffe://DOMAIN/site/SITE". ERR_INVALID, ERR_NO_MEMORY. */
+MUST_CHECK enum err tls_keys_trust(const char *ca, const char *site, struct tls_keys **ret_keys);
 
 /** Make the keys of a managed node. ERR_INVALID, ERR_NO_MEMORY. */
 MUST_CHECK enum err tls_keys_make(const struct tls_managed *managed, struct tls_keys **ret_keys);

@@ -51,8 +51,8 @@ enum err config_wire_get_request(struct slice bytes, struct config_request *ret)
     request.flags = reader_u8(&reader);
     request.prefix = reader_slice(&reader, DOCUMENT_NAME_MAX);
     request.count = reader_u32(&reader);
-    if ((request.op != CONFIG_READ && request.op != CONFIG_CHANGE) ||
-        request.flags > CONFIG_FLAGS || request.count > DOCUMENTS_COUNT_MAX)
+    if (request.op < CONFIG_READ || request.op > CONFIG_GATEWAY || request.flags > CONFIG_FLAGS ||
+        request.count > DOCUMENTS_COUNT_MAX)
         return malformed();
     request.edits = calloc(request.count + 1, sizeof *request.edits);
     if (request.edits == NULL)
@@ -111,4 +111,15 @@ enum err config_wire_get_listing(struct slice bytes, struct config_listing *ret)
     if (err == ERR_OK)
         *ret = listing;
     return err;
+}
+
+void config_wire_erase_listing(struct config_listing *listing)
+{
+    uint32_t count;
+    const struct document *secrets =
+        documents_with_prefix(&listing->documents, DOCUMENT_SECRETS, &count);
+
+    for (uint32_t i = 0; i < count; i++)
+        explicit_bzero(secrets[i].body->bytes, secrets[i].body->size);
+    documents_fini(&listing->documents);
 }

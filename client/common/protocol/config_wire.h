@@ -4,6 +4,8 @@
  *
  *    CONFIG_READ     a prefix --> a listing: the documents whose names begin with it
  *    CONFIG_CHANGE   edits    --> an outcome
+ *    CONFIG_UPLINKS           --> for a gateway, a listing: the uplinks, and their tokens
+ *    CONFIG_GATEWAY           --> a u8: 1 if a gateway has recently requested that
  *
  * RETRIES  An edit names the version of the document that it replaces. If the document has another
  *          version, the whole change is a conflict, so neither a concurrent editor nor a delayed
@@ -18,7 +20,9 @@
 #include "client/common/protocol/documents.h"
 
 /* The numbers of all enums here are sent. */
-enum config_op { CONFIG_READ = 1, CONFIG_CHANGE = 2 };
+enum config_op { CONFIG_READ = 1, CONFIG_CHANGE = 2, CONFIG_UPLINKS = 3, CONFIG_GATEWAY = 4 };
+
+enum { CONFIG_GATEWAY_SEEN_MS = 5000 }; /* A gateway counts as running for this long. */
 
 enum config_flag {
     CONFIG_HISTORY = 1, /* CONFIG_READ: add the revisions of those documents. */
@@ -58,7 +62,7 @@ struct config_outcome {
 };
 
 struct config_listing {
-    struct documents documents; /* Owned. The bodies of secrets are empty. */
+    struct documents documents; /* Owned. Only CONFIG_UPLINKS has the bodies of secrets. */
     /* The last change that `undo` does not pick or pass unasked: an undo, or a change of secrets,
      * which have no history. 0: there is none, or the history was not requested. */
     uint64_t barrier;
@@ -77,5 +81,7 @@ MUST_CHECK enum err config_wire_get_outcome(struct slice bytes, struct config_ou
 void config_wire_put_listing(const struct config_listing *listing, struct bytes *out);
 /** On success, the caller frees `ret->documents`. ERR_CORRUPT, ERR_NO_MEMORY. */
 MUST_CHECK enum err config_wire_get_listing(struct slice bytes, struct config_listing *ret);
+/** Overwrite the secrets of a listing, and free its documents. */
+void config_wire_erase_listing(struct config_listing *listing);
 
 #endif

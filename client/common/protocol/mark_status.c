@@ -25,6 +25,11 @@ struct sums {
     uint32_t count, capacity;
 };
 
+static struct sum empty_sum(struct mark_key key)
+{
+    return (struct sum){.key = key, .backlog = {.oldest_ns = INT64_MAX, .expires_ms = MARK_NEVER}};
+}
+
 /* Find or insert the sum for a key. Returns NULL if there is no memory. */
 static struct sum *sum_of(struct sums *sums, const struct mark_key *key)
 {
@@ -37,8 +42,7 @@ static struct sum *sum_of(struct sums *sums, const struct mark_key *key)
     if (!ARRAY_GROW(sums->items, sums->capacity, sums->count, 4))
         return NULL;
     memmove(sums->items + at + 1, sums->items + at, (sums->count++ - at) * sizeof *sums->items);
-    sums->items[at] =
-        (struct sum){.key = *key, .backlog = {.oldest_ns = INT64_MAX, .expires_ms = MARK_NEVER}};
+    sums->items[at] = empty_sum(*key);
     return &sums->items[at];
 }
 
@@ -192,6 +196,13 @@ json_t *mark_status_json(const struct bytes *lists, uint32_t shards, int64_t now
         return array;
     json_decref(array);
     return NULL;
+}
+
+json_t *mark_status_unstarted(struct mark_key key, uint32_t shards)
+{
+    struct sum sum = empty_sum(key);
+
+    return sum_json(&sum, shards, 0);
 }
 
 /* ---- Metrics ------------------------------------------------------------------------------- */

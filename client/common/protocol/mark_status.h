@@ -22,6 +22,9 @@
  */
 json_t *mark_status_json(const struct bytes *lists, uint32_t shards, int64_t now_ns);
 
+/** Build such an object for an uplink that has neither marks nor a sender. NULL: no memory. */
+json_t *mark_status_unstarted(struct mark_key key, uint32_t shards);
+
 /** Append the metrics of such an array, in the Prometheus text format. */
 void mark_status_metrics(const json_t *uplinks, struct bytes *out);
 

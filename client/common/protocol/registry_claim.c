@@ -183,6 +183,18 @@ enum err registry_claim_decide(struct registry *registry, const struct registry_
     return ERR_OK;
 }
 
+void registry_claim_settle(struct registry *registry, const struct registry_source *source)
+{
+    if (source->state != REGISTRY_ACTIVE || source->takeover != source->nonce)
+        return;
+    for (uint32_t i = 0; i < registry->count; i++) {
+        struct registry_source *rival = &registry->entries[i].source;
+
+        if (same_tag(rival, source) && !has_tag(rival))
+            rival->state = REGISTRY_SUPERSEDED;
+    }
+}
+
 /* ---- What an admin decides ----------------------------------------------------------------- */
 
 static void activate(struct registry_source *source, uint64_t index)

@@ -36,6 +36,10 @@ MUST_CHECK enum err registry_claim_decide(struct registry *registry,
                                           const struct registry_request *request, bool is_cycle,
                                           struct registry_source *ret_source);
 
+/** Call this with the outcome of a claim. If that has just taken its tag over, the conflicts among
+ * its predecessors are moot, so they are dismissed. One that tries again is reported again. */
+void registry_claim_settle(struct registry *registry, const struct registry_source *source);
+
 /**
  * Apply a REGISTRY_ACCEPT, REGISTRY_SHARE or REGISTRY_DISMISS. `index` must differ between all
  * calls.

@@ -199,18 +199,24 @@ static enum err review_tag(struct uplink_identity *identity)
 
 /* ---- The chain ----------------------------------------------------------------------------- */
 
-static enum err refusal(const struct registry_source *source)
+static enum err refusal(const struct uplink_config *config, const struct registry_source *source)
 {
+    const char *rival = source->state == REGISTRY_CLONE ? "a clone or a later state of this site"
+                                                        : "another installation";
+
     if (source->state == REGISTRY_CYCLE)
         return err_set(ERR_INVALID,
                        "it closes a cycle of uplinks, in which rows would circulate: remove one of "
                        "them, and then its source with millrace uplink dismiss at its center");
+    if (config->invitation != 0)
+        return err_set(ERR_DENIED,
+                       "%s sends with the tag %s: to choose this one, run millrace uplink invite "
+                       "--replace at the center, and join again",
+                       rival, quote(source->tag).text);
     return err_set(ERR_DENIED,
                    "%s sends with the tag %s: give each site its own tag, or choose this one at "
                    "the center with millrace uplink accept %016" PRIx64,
-                   source->state == REGISTRY_CLONE ? "a clone or a later state of this site"
-                                                   : "another installation",
-                   quote(source->tag).text, source->id);
+                   rival, quote(source->tag).text, source->id);
 }
 
 /* Send the current claim to the center. *ret_source borrows from `response`, and its token is 0 if
@@ -231,7 +237,7 @@ static enum err present(struct uplink_identity *identity, bool insists, struct b
                    .table = slice_from_text(identity->table),
                    .field = slice_from_text(identity->field),
                    .hops = bytes_text(&identity->hops),
-                   .installation = identity->view.installation,
+                   .installation = identity->view.installation ^ identity->config->invitation,
                    .origin = identity->view.incarnation,
                    .counter = record->counter,
                    .nonce = record->nonce,
@@ -324,8 +330,8 @@ static enum err advance_once(struct uplink_identity *identity)
     if (err == ERR_OK) {
         identity->advanced.hops = key_hash(identity->hops.data, identity->hops.size);
         identity->center_ns = source.seen_ns;
-        err =
-            source.state != REGISTRY_ACTIVE ? refusal(&source) : take_acceptance(identity, &source);
+        err = source.state != REGISTRY_ACTIVE ? refusal(identity->config, &source)
+                                              : take_acceptance(identity, &source);
     }
     bytes_fini(&response);
     return err;

@@ -20,6 +20,9 @@
  *          disturb the one that is accepted.
  * Chain    The chain also advances after each delete, and every few rounds while rows flow. A copy
  *          of either end that is older than the last advance is recognized.
+ * Invited  A stored uplink mixes its invitation into the installation that it presents. The copy of
+ *          a site that uses a new invitation is thus new to the center: it supersedes the others,
+ *          and is guarded, since it may be the one that has lost history.
  * Levels   A site below LEVEL_REGISTRY keeps its record only in this structure, and has no chain.
  *          There is also no chain with a center below that level, or with a target that takes line
  *          protocol.

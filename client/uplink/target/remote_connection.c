@@ -455,6 +455,16 @@ static enum err try_address(struct remote_connection *conn, const struct session
                    session_why(conn->session));
 }
 
+/* A stored uplink has no files to correct. The remedy comes first, since a report is cut short. */
+static enum err add_remedy(enum err err)
+{
+    if (err == ERR_DENIED)
+        return err_wrap(err, "run millrace uplink invite --replace at the center, and join again");
+    if (err == ERR_UNAVAILABLE)
+        return err_wrap(err, "check the network, or join again if the center has a new CA");
+    return err;
+}
+
 enum err remote_connection_connect(struct remote_connection *conn,
                                    struct remote_connection_site *ret_site)
 {
@@ -470,7 +480,7 @@ enum err remote_connection_connect(struct remote_connection *conn,
             break;
     }
     if (err != ERR_OK)
-        return err;
+        return conn->target->options.center != NULL ? add_remedy(err) : err;
     conn->open = true;
     pace_restart(conn->pace);
     *ret_site = conn->site;
@@ -506,8 +516,13 @@ static enum err open_tls(struct remote_connection *conn, const struct target_opt
     struct login login = {.values = {[LOGIN_TLS_CA] = options->tls_ca,
                                      [LOGIN_TLS_CERT] = options->tls_cert,
                                      [LOGIN_TLS_KEY] = options->tls_key}};
+    struct tls_keys *keys;
+    enum err err;
 
-    return login_tls(&login, &conn->tls);
+    if (options->center == NULL)
+        return login_tls(&login, &conn->tls);
+    err = tls_keys_trust(options->center_ca, options->center, &keys);
+    return err == ERR_OK ? tls_new_with(keys, &conn->tls) : err;
 }
 
 static enum err open_loop(struct remote_connection *conn)
@@ -530,6 +545,7 @@ static void free_parts(struct remote_connection *conn)
     if (conn->session != NULL)
         session_free(conn->session);
     tls_free(conn->tls);
+    explicit_bzero(conn->token, sizeof conn->token);
     free(conn);
 }
 

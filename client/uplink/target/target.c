@@ -14,16 +14,17 @@
 #define BACKOFF_FIRST_NS UINT64_C(500000000)
 #define BACKOFF_MAX_NS   UINT64_C(60000000000)
 
-enum { TEXTS = 10 };
+enum { TEXTS = 13 };
 
 /* ---- Creating and freeing ------------------------------------------------------------------- */
 
 static const char **text_at(struct target_options *options, size_t at)
 {
-    const char **texts[TEXTS] = {&options->name,      &options->database, &options->to,
-                                 &options->into,      &options->tag,      &options->tls_ca,
-                                 &options->tls_cert,  &options->tls_key,  &options->user,
-                                 &options->token_file};
+    const char **texts[TEXTS] = {&options->name,       &options->database, &options->to,
+                                 &options->into,       &options->tag,      &options->tls_ca,
+                                 &options->tls_cert,   &options->tls_key,  &options->user,
+                                 &options->token_file, &options->center,   &options->center_ca,
+                                 &options->token};
 
     return texts[at];
 }
@@ -63,8 +64,19 @@ void target_free(struct target *target)
         return;
     options = target->options;
     target->ops->free(target);
+    if (options.token != NULL)
+        explicit_bzero((void *)(uintptr_t)options.token, strlen(options.token));
     for (size_t i = 0; i < TEXTS; i++)
         free((void *)(uintptr_t)*text_at(&options, i));
+}
+
+static enum err copy_token(const char *token, char ret_token[TARGET_TOKEN_SIZE])
+{
+    if (token == NULL || strlen(token) >= TARGET_TOKEN_SIZE)
+        return err_set(ERR_INVALID, "its secret is missing, or is no token; get a new invitation "
+                                    "with millrace uplink invite --replace at the center");
+    memcpy(ret_token, token, strlen(token) + 1);
+    return ERR_OK;
 }
 
 enum err target_read_token(const struct target_options *options, char ret_token[TARGET_TOKEN_SIZE])
@@ -75,6 +87,8 @@ enum err target_read_token(const struct target_options *options, char ret_token[
     bool valid;
 
     ret_token[0] = '\0';
+    if (options->center != NULL)
+        return copy_token(options->token, ret_token);
     if (file == NULL)
         return path == NULL ? ERR_OK : err_set(ERR_IO, "token_file %s: %s", path, strerror(errno));
     size = fread(ret_token, 1, TARGET_TOKEN_SIZE, file);

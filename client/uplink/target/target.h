@@ -77,10 +77,13 @@ struct target_options {
     const char *tag;      /* "NAME=VALUE" for each series; NULL for the bound tag, if any. */
     /* If NULL, a site is reached without TLS, and an https URL trusts the system's authorities. */
     const char *tls_ca;
-    const char *tls_cert;      /* A client certificate, which requires tls_key. */
-    const char *tls_key;       /* Like tls_ca and tls_cert, the path of a PEM file. */
-    const char *token_file;    /* Read again for each connection. */
-    const char *user;          /* For HTTP basic authentication, with token_file as the password. */
+    const char *tls_cert;   /* A client certificate, which requires tls_key. */
+    const char *tls_key;    /* Like tls_ca and tls_cert, the path of a PEM file. */
+    const char *token_file; /* Read again for each connection. */
+    const char *user;       /* For HTTP basic authentication, with token_file as the password. */
+    /* A stored uplink has these in place of files: the SPIFFE ID of the center's site, its CA as
+     * PEM text, and the token, which is NULL if its secret is missing. */
+    const char *center, *center_ca, *token;
     uint64_t bytes_per_second; /* A cap on the bytes sent; 0 for none. */
     uint64_t timeout_ns;       /* A call fails after this long without progress; 0 for 30 s. */
     void (*on_refusal)(void *ctx, const struct target_refusal *refusal);

@@ -213,6 +213,8 @@ static enum err change(struct meta *meta, uint64_t index, const struct registry_
         return err;
     }
     err = registry_claim_decide(registry, message, is_cycle, &source);
+    if (err == ERR_OK && meta->state.level >= LEVEL_DOCUMENTS)
+        registry_claim_settle(registry, &source);
     if (err != ERR_OK || out == NULL)
         return err;
     put_source(meta, source, out);

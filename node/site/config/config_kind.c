@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/uplink/uplink_document.h"
+#include "node/cluster/meta/meta_service.h"
 #include "node/site/settings/site_settings_check.h"
 #include "node/worker/node.h"
 #include "storage/text/quote.h"
@@ -43,14 +45,27 @@ static enum err check_secret(struct node *node, const char *name, struct slice b
     return ERR_OK;
 }
 
+static enum err check_uplink(struct node *node, const char *name, struct slice body)
+{
+    const struct documents *stored = &meta_state(node->meta)->documents;
+    uint32_t count;
+
+    if (!node->options.tls.managed)
+        return err_set(ERR_INVALID, "only a site that millrace init has made can store uplinks; "
+                                    "list this one in gateway.yaml instead");
+    (void)documents_with_prefix(stored, UPLINK_DOCUMENT_PREFIX, &count);
+    if (count >= UPLINKS_MAX && documents_find(stored, slice_from_text(name)) == NULL)
+        return err_set(ERR_LIMIT, "a site stores at most %d uplinks", UPLINKS_MAX);
+    return uplink_document_check(name, body);
+}
+
 /* A kind that ends with a slash is a prefix of names. A new kind needs only its row. */
 static const struct kind {
     const char *name;
     enum err (*check)(struct node *node, const char *name, struct slice body);
 } kinds[] = {
-    {DOCUMENT_SETTINGS, check_applied},
-    {"rules/", check_applied},
-    {CONFIG_KIND_DASHBOARDS, check_dashboard},
+    {DOCUMENT_SETTINGS, check_applied},        {"rules/", check_applied},
+    {CONFIG_KIND_DASHBOARDS, check_dashboard}, {UPLINK_DOCUMENT_PREFIX, check_uplink},
     {DOCUMENT_SECRETS, check_secret},
 };
 

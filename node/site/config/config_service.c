@@ -4,11 +4,13 @@
 
 #include "node/site/config/config_change.h"
 #include "node/site/config/config_kind.h"
+#include "node/site/config/config_uplinks.h"
 
 struct config_service {
     struct part part;
     struct meta_service service;
     struct node *node;
+    uint64_t gateway_until_ms; /* Until then, a gateway counts as running. */
 };
 
 static bool may_read(const struct service_call *call, struct slice name)
@@ -58,22 +60,43 @@ static enum err put_listing(const struct documents *all, const struct service_ca
     return ERR_OK;
 }
 
-/* A reader that lists everything gets what it may read. */
+/* A reader that lists everything gets what it may read. config_uplinks_list() checks its caller. */
 static enum err check_permission(const struct service_call *call,
                                  const struct config_request *config)
 {
-    if (call->is_privileged || (config->op == CONFIG_READ && config->flags == 0 &&
-                                (config->prefix.size == 0 || may_read(call, config->prefix))))
+    if (call->is_privileged || config->op == CONFIG_UPLINKS ||
+        (config->op == CONFIG_READ && config->flags == 0 &&
+         (config->prefix.size == 0 || may_read(call, config->prefix))))
         return ERR_OK;
     return err_set(ERR_DENIED,
                    "this needs a node's admin socket (sudo, or --node /PATH/admin.sock), or an "
                    "admin on a site that requires authentication");
 }
 
+static enum err put_response(struct config_service *service, const struct service_call *call,
+                             const struct config_request *read, struct bytes *out)
+{
+    const struct documents *all = &meta_state(service->node->meta)->documents;
+    enum err err;
+
+    if (read->op == CONFIG_READ)
+        return put_listing(all, call, read, out);
+    if (read->op == CONFIG_GATEWAY) {
+        bytes_clear(out);
+        bytes_put_u8(out, worker_now_ms() < service->gateway_until_ms);
+        return ERR_OK;
+    }
+    err = config_uplinks_list(service->node, all, call->client, out);
+    if (err == ERR_OK)
+        service->gateway_until_ms = worker_now_ms() + CONFIG_GATEWAY_SEEN_MS;
+    return err;
+}
+
 static enum err serve(struct meta_service *service, const struct service_call *call,
                       struct order_request *request)
 {
-    struct node *node = CONTAINER_OF(service, struct config_service, service)->node;
+    struct config_service *own = CONTAINER_OF(service, struct config_service, service);
+    struct node *node = own->node;
     struct config_request config;
     enum err err = config_wire_get_request(call->payload, &config);
 
@@ -83,7 +106,7 @@ static enum err serve(struct meta_service *service, const struct service_call *c
     if (err == ERR_OK && config.op == CONFIG_CHANGE) {
         err = config_change_serve(node, call->client, &config, request);
     } else if (err == ERR_OK) {
-        err = put_listing(&meta_state(node->meta)->documents, call, &config, &request->answer);
+        err = put_response(own, call, &config, &request->answer);
         if (err == ERR_OK)
             err = meta_service_confirm(node->meta, request);
     }

@@ -126,3 +126,20 @@ Test(registry_claim, a_cycle_cannot_be_accepted_and_ends_by_itself)
     cr_assert_eq(resolve(REGISTRY_ACCEPT, outcome.id), ERR_INVALID);
     cr_assert(repeat(&request.source, false) == REGISTRY_ACTIVE && outcome.hops.size == 16);
 }
+
+Test(registry_claim, a_takeover_settles_old_conflicts_but_a_later_claim_does_not)
+{
+    struct registry_source ship = site(1, "site=7"), fresh = site(2, "site=7"), clone;
+    uint64_t id;
+
+    cr_assert_eq(advance(&ship), REGISTRY_ACTIVE);
+    clone = ship;
+    cr_assert(advance(&ship) == REGISTRY_ACTIVE && advance(&clone) == REGISTRY_CLONE);
+    id = outcome.id;
+    cr_assert_eq(advance(&fresh), REGISTRY_ACTIVE);
+    registry_claim_settle(&registry, &outcome);
+    cr_assert_eq(registry_find_source(&registry, id)->state, REGISTRY_SUPERSEDED);
+    cr_assert(advance(&clone) == REGISTRY_REFUSED && advance(&fresh) == REGISTRY_ACTIVE);
+    registry_claim_settle(&registry, &outcome);
+    cr_assert_eq(registry_find_source(&registry, id)->state, REGISTRY_REFUSED);
+}

@@ -1,0 +1,275 @@
+#include "client/gateway/gateway_stored.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/gateway/gateway_uplink.h"
+#include "client/lib/client_config.h"
+#include "client/uplink/uplink_stored.h"
+#include "storage/base/clk.h"
+#include "storage/base/log_line.h"
+#include "storage/base/thread.h"
+
+enum {
+    REQUEST_MS = 2000,
+    QUIET_MS = 10000, /* Elections are routine, so shorter failures are not logged. */
+    REPEAT_LOG_MS = 600000,
+};
+
+struct gateway_stored {
+    const struct local_site *site;
+    struct gateway_uplinks *own;
+    struct thread thread;
+
+    pthread_mutex_t mutex; /* Guards the members of this paragraph. */
+    pthread_cond_t wake;
+    bool stopping;
+    struct gateway_uplinks *running; /* Owned; may be NULL. Only the thread changes it. */
+
+    /* For the thread alone. `running` borrows the configurations. */
+    struct millrace *client; /* Owned; NULL while it is not connected. */
+    uint64_t responded_ms;
+    uint64_t digest; /* Of the listing that is in effect. */
+    struct uplink_configs configs;
+    struct uplink_config all[UPLINKS_MAX];
+    struct yaml_config *memory[UPLINKS_MAX]; /* Owned: that of each configuration. */
+};
+
+/* ---- The set of uplinks -------------------------------------------------------------------- */
+
+static struct gateway_uplinks *swap_running(struct gateway_stored *stored,
+                                            struct gateway_uplinks *next)
+{
+    struct gateway_uplinks *previous;
+
+    pthread_mutex_lock(&stored->mutex);
+    previous = stored->running;
+    stored->running = next;
+    pthread_mutex_unlock(&stored->mutex);
+    return previous;
+}
+
+static void stop_set(struct gateway_stored *stored)
+{
+    gateway_uplinks_stop(swap_running(stored, NULL));
+    for (uint32_t i = 0; i < stored->configs.count; i++) {
+        uplink_stored_erase(&stored->all[i]);
+        yaml_config_free(stored->memory[i]);
+    }
+    stored->configs.count = 0;
+}
+
+/* Returns the names that the file has too, as a bit for each of its uplinks. */
+static uint64_t clashes_of(struct gateway_stored *stored, const char *name)
+{
+    const char *own;
+    bool sending;
+
+    for (uint32_t at = 0; (own = gateway_uplinks_name(stored->own, at, &sending)) != NULL; at++)
+        if (strcmp(own, name) == 0)
+            return UINT64_C(1) << at;
+    return 0;
+}
+
+static enum err add_uplink(struct gateway_stored *stored, const struct documents *listing,
+                           const struct document *document)
+{
+    struct uplink_config config = {0};
+    struct yaml_config *yaml;
+    enum err err;
+
+    if (stored->configs.count == UPLINKS_MAX)
+        return err_set(ERR_LIMIT, "a gateway runs at most %d stored uplinks", UPLINKS_MAX);
+    yaml = yaml_config_new();
+    if (yaml == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for an uplink");
+    err = uplink_stored_read(yaml, listing, document, &config);
+    if (err == ERR_OK)
+        err = gateway_uplink_check(&config);
+    if (err != ERR_OK) {
+        uplink_stored_erase(&config);
+        yaml_config_free(yaml);
+        return err;
+    }
+    stored->all[stored->configs.count] = config;
+    stored->memory[stored->configs.count++] = yaml;
+    return ERR_OK;
+}
+
+static enum err start_set(struct gateway_stored *stored, const struct documents *listing)
+{
+    uint32_t count;
+    const struct document *all = documents_with_prefix(listing, UPLINK_DOCUMENT_PREFIX, &count);
+    struct gateway_uplinks *running = NULL;
+    uint64_t clashes = 0;
+    enum err err;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const char *name = all[i].name + strlen(UPLINK_DOCUMENT_PREFIX);
+        uint64_t clash = clashes_of(stored, name);
+
+        clashes |= clash;
+        err = clash != 0 ? err_set(ERR_INVALID, GATEWAY_UPLINKS_CLASH)
+                         : add_uplink(stored, listing, &all[i]);
+        if (err == ERR_NO_MEMORY)
+            return err;
+        if (err != ERR_OK)
+            log_error("uplink=%s is stored, but cannot run: %s", name, err_detail());
+    }
+    gateway_uplinks_set_clashes(stored->own, clashes);
+    err = gateway_uplinks_start(&stored->configs, stored->site, &running);
+    (void)swap_running(stored, running);
+    return err;
+}
+
+/* ---- Polling ------------------------------------------------------------------------------- */
+
+/* The contents count too, since a site that was restored or reinstalled reuses versions. */
+static uint64_t digest_of(const struct documents *listing)
+{
+    uint64_t digest = 0;
+
+    for (const struct document *at = listing->items; at < listing->items + listing->count; at++) {
+        uint64_t words[] = {digest, at->version, key_hash(at->name, strlen(at->name)),
+                            key_hash(at->body->bytes, at->body->size)};
+
+        digest = key_hash(words, sizeof words) | 1;
+    }
+    return digest;
+}
+
+static enum err follow(struct gateway_stored *stored, const struct documents *listing)
+{
+    uint64_t digest = digest_of(listing);
+    enum err err;
+
+    if (digest == stored->digest)
+        return ERR_OK;
+    stop_set(stored);
+    err = start_set(stored, listing);
+    /* The digest of a listing is odd or 0, so the next poll retries after an error. */
+    stored->digest = err == ERR_OK ? digest : 2;
+    if (err == ERR_OK)
+        log_info("the site's stored uplinks have changed; this gateway now has %u",
+                 stored->configs.count);
+    return err;
+}
+
+static enum err poll_site(struct gateway_stored *stored)
+{
+    struct millrace_options options = {.nodes = stored->site->nodes, .timeout_ms = REQUEST_MS};
+    struct config_listing listing;
+    enum err err = ERR_OK;
+
+    if (stored->client == NULL)
+        err = (enum err)millrace_open_as(&options, &stored->site->login, &stored->client);
+    if (err == ERR_OK)
+        err = client_config_uplinks(stored->client, &listing);
+    if (err != ERR_OK)
+        return err;
+    err = follow(stored, &listing.documents);
+    config_wire_erase_listing(&listing);
+    return err;
+}
+
+static bool pause_polls(struct gateway_stored *stored)
+{
+    bool stopping;
+
+    pthread_mutex_lock(&stored->mutex);
+    if (!stored->stopping)
+        thread_wait(&stored->wake, &stored->mutex, UPLINK_DOCUMENT_POLL_MS);
+    stopping = stored->stopping;
+    pthread_mutex_unlock(&stored->mutex);
+    return !stopping;
+}
+
+static void run(void *arg)
+{
+    struct gateway_stored *stored = arg;
+
+    stored->responded_ms = clk_coarse_ms();
+    do {
+        if (poll_site(stored) == ERR_OK) {
+            stored->responded_ms = clk_coarse_ms();
+            continue;
+        }
+        if (clk_coarse_ms() - stored->responded_ms > QUIET_MS)
+            log_every(REPEAT_LOG_MS, LOG_WARN, "cannot follow the site's stored uplinks: %s",
+                      err_detail());
+        (void)millrace_close(stored->client); /* A restored site needs a new client. */
+        stored->client = NULL;
+    } while (pause_polls(stored));
+    stop_set(stored);
+    gateway_uplinks_set_clashes(stored->own, 0);
+    (void)millrace_close(stored->client);
+}
+
+/* ---- Callers ------------------------------------------------------------------------------- */
+
+static void free_stored(struct gateway_stored *stored)
+{
+    pthread_cond_destroy(&stored->wake);
+    pthread_mutex_destroy(&stored->mutex);
+    free(stored);
+}
+
+enum err gateway_stored_start(const struct local_site *site, struct gateway_uplinks *own,
+                              struct gateway_stored **ret_stored)
+{
+    struct gateway_stored *stored;
+    enum err err;
+
+    if (!site->has_joined)
+        return ERR_OK;
+    stored = calloc(1, sizeof *stored);
+    if (stored == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for stored uplinks");
+    stored->site = site;
+    stored->own = own;
+    stored->configs.all = stored->all;
+    pthread_mutex_init(&stored->mutex, NULL);
+    thread_cond_init(&stored->wake);
+    err = thread_start(&stored->thread, "uplink-stored", 0, run, stored);
+    if (err == ERR_OK)
+        *ret_stored = stored;
+    else
+        free_stored(stored);
+    return err;
+}
+
+void gateway_stored_stop(struct gateway_stored *stored)
+{
+    if (stored == NULL)
+        return;
+    pthread_mutex_lock(&stored->mutex);
+    stored->stopping = true;
+    pthread_cond_signal(&stored->wake);
+    pthread_mutex_unlock(&stored->mutex);
+    thread_join(&stored->thread);
+    free_stored(stored);
+}
+
+void gateway_stored_log(struct gateway_stored *stored)
+{
+    if (stored == NULL)
+        return;
+    pthread_mutex_lock(&stored->mutex);
+    gateway_uplinks_log(stored->running);
+    pthread_mutex_unlock(&stored->mutex);
+}
+
+bool gateway_stored_name(struct gateway_stored *stored, uint32_t at,
+                         char ret_name[UPLINK_NAME_MAX + 1], bool *ret_sending)
+{
+    const char *name;
+
+    if (stored == NULL)
+        return false;
+    pthread_mutex_lock(&stored->mutex);
+    name = gateway_uplinks_name(stored->running, at, ret_sending);
+    if (name != NULL)
+        (void)snprintf(ret_name, UPLINK_NAME_MAX + 1, "%s", name);
+    pthread_mutex_unlock(&stored->mutex);
+    return name != NULL;
+}

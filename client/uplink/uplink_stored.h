@@ -1,0 +1,29 @@
+/*
+ * uplink_stored.h - turns the site's stored uplinks (uplink_document.h) into configurations.
+ *
+ * Memory   A configuration belongs to the YAML document that it is read with, and borrows nothing
+ *          from the listing.
+ * Thread   That of the YAML document.
+ */
+#ifndef CLIENT_UPLINK_UPLINK_STORED_H
+#define CLIENT_UPLINK_UPLINK_STORED_H
+
+#include "client/common/uplink/uplink_document.h"
+#include "client/uplink/uplink_config.h"
+
+/** Read one uplink of a gateway's listing. If its token is missing, it fails when it connects.
+ * Errors: those of uplink_document_parse(). */
+MUST_CHECK enum err uplink_stored_read(struct yaml_config *yaml, const struct documents *listing,
+                                       const struct document *uplink,
+                                       struct uplink_config *ret_config);
+
+/** Get an uplink from its site, with the credentials of the gateway whose configuration is `path`.
+ * Errors: ERR_NOT_FOUND if that gateway has not joined a site, or the site lacks the uplink; those
+ * of the files and of the site. */
+MUST_CHECK enum err uplink_stored_fetch(struct yaml_config *yaml, const char *path,
+                                        const char *name, struct uplink_config *ret_config);
+
+/** Overwrite the token of a configuration from these functions, before its memory is freed. */
+void uplink_stored_erase(const struct uplink_config *config);
+
+#endif

@@ -1,0 +1,100 @@
+"""Stored uplinks through kills, new CAs and reinstallations. They run on loopback, and need no host."""
+import contextlib
+import re
+import subprocess
+
+import pytest
+
+from harness import BIN, must
+from harness.programs import spawn
+from harness.stored_uplink import Managed, ManagedCenter, clusters, refusal, site_with_center
+from harness.uplink import Center, End
+
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture(name="new_cluster")
+def make_clusters(tmp_path_factory):
+    with clusters(tmp_path_factory) as new_cluster:
+        yield new_cluster
+
+
+@pytest.fixture(name="site")
+def make_site(new_cluster):
+    return site_with_center(new_cluster)
+
+
+def test_join_checks_first_and_survives_kills(site):
+    center, token = site.center, site.invitation()
+    assert "--db" in refusal(site.run("join", token))
+    assert "is the center" in refusal(center.join(token, database="fleet"))
+    assert "no database plnat" in refusal(site.join(token, database="plnat"))
+    assert "no gateway runs" in refusal(site.join(token, "--timeout", "1s"))
+    assert " 0/1" in center.admin("cluster", "invite", "--list")
+    with site.own:
+        for milliseconds in range(0, 200, 4):
+            process = spawn(BIN / "millrace", "join", token, "--db", "plant", environment=site.environment)
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(milliseconds / 1000)
+            process.kill()
+            process.wait()
+            if "uplinks/hq" in site.admin("config", "list"):
+                break
+        assert "Uplink hq is sending" in must(site.join(token))
+        center.wait_rows("pump v=1 1")
+        assert center.states() == ["active"] and not list(site.cluster.dir.glob(".config/millrace/*.joining"))
+        assert "--replace" in refusal(center.run("uplink", "invite", "plant-7", "--into", "typo"))
+        assert "typo" not in center.admin("db", "list")
+
+        # This refusal comes after JOIN, so the repeat has to present the same token.
+        site.admin("db", "create", "other")
+        second = center.admin("uplink", "invite", "annex", "--into", "fleet").strip()
+        assert "another --name" in refusal(site.join(second, database="other"))
+        assert "tag site=annex" in must(site.join(second, "--name", "annex", database="other"))
+
+
+def test_an_uplink_outlives_new_cas_and_a_center_that_is_rolled_back(site, tmp_path):
+    center = site.center
+    with site.own:
+        site.connect()
+        site.wait_equal()
+    center.snapshot(tmp_path / "snapshot")
+    site.write("pump v=2 2")
+    with site.own:
+        site.wait_equal()
+    center.roll_back(tmp_path / "snapshot")
+    for end in site, center:
+        end.admin("ca", "rotate")
+    with site.own:
+        center.wait_rows("pump v=1 1", "pump v=2 2")
+    assert center.states() == ["active"]
+
+
+def test_a_reinstalled_center_needs_a_new_invitation_and_gets_everything(site, new_cluster):
+    with site.own:
+        site.connect()
+        site.wait_equal()
+        old, site.center = site.center, ManagedCenter(new_cluster())
+        site.edit(lambda text: text.replace(old.cluster.natives(), site.center.cluster.natives()))
+        site.wait_failing("join again if the center has a new CA")
+        must(site.join(site.invitation()))
+        site.wait_equal()
+        assert "every: 200ms" in site.admin("config", "get", "uplinks/hq")
+
+
+def test_a_reinstalled_site_replaces_the_old_one_at_a_center_with_its_own_ca(new_cluster):
+    open_center = End(new_cluster(), "fleet")
+    open_center.start()
+    assert re.search("authentication|TLS", refusal(open_center.run("uplink", "invite", "x", "--into", "fleet")))
+    center = Center(new_cluster(), tls=True)  # Nothing founds it, so it is not managed.
+    old, new = Managed(new_cluster(), center), Managed(new_cluster(), center)
+    old.write("pump v=1 1\npump v=2 2")
+    new.write("pump v=0 2\npump v=3 3")
+    with old.own, new.own:
+        old.connect()
+        old.wait_equal()
+        new.connect("--replace")
+        ManagedCenter.wait_rows(center, "pump v=1 1", "pump v=2 2", "pump v=3 3")
+        old.write("pump v=4 4")
+        old.wait_failing("invite --replace")
+    assert ManagedCenter.states(center) == ["active", "superseded"]
