@@ -248,6 +248,25 @@ void stored_settings_enforce(unsigned policy, struct options *options)
     options->tls.demand |= (policy & STORED_TLS) != 0;
 }
 
+void stored_settings_put_report(const struct stored_settings_report *report, struct bytes *out)
+{
+    bytes_put_u32(out, report->generation);
+    bytes_put_u64(out, report->version);
+    bytes_put_u32(out, report->policy);
+}
+
+bool stored_settings_get_report(struct slice bytes, struct stored_settings_report *ret_report)
+{
+    struct reader reader = reader_on(bytes.data, bytes.size);
+    struct stored_settings_report report = {.generation = reader_u32(&reader)};
+
+    report.version = reader_u64(&reader);
+    report.policy = reader_u32(&reader) & (STORED_ACCESS | STORED_TLS);
+    if (!reader.bad)
+        *ret_report = report;
+    return !reader.bad;
+}
+
 /* ---- Values -------------------------------------------------------------------------------- */
 
 /* The name of the secret that a setting's path stands for, or NULL. */

@@ -23,6 +23,13 @@
 /** The bits of a policy. They are sent to peers. */
 enum { STORED_ACCESS = 1, STORED_TLS = 2 };
 
+/** The payload of FRAME_POLICY: what a node's documents demand. */
+struct stored_settings_report {
+    uint32_t generation; /* The node's recovery generation. */
+    uint64_t version;    /* Of its documents. */
+    unsigned policy;
+};
+
 /** The number of keys, which is at most 64. */
 uint32_t stored_settings_count(void);
 /** The path of a key in the document, such as "mqtt.port". Static. */
@@ -50,6 +57,11 @@ unsigned stored_settings_policy(struct slice text, bool is_managed);
 unsigned stored_settings_policy_bit(uint32_t key);
 /** Make the options at least as strict as a policy. */
 void stored_settings_enforce(unsigned policy, struct options *options);
+void stored_settings_put_report(const struct stored_settings_report *report, struct bytes *out);
+/** Decode untrusted bytes. The bits and fields of later releases are ignored. False: they are cut
+ * off. */
+MUST_CHECK bool stored_settings_get_report(struct slice bytes,
+                                           struct stored_settings_report *ret_report);
 
 /** Append the value of a key as one line of YAML, without the passwords of URLs. */
 void stored_settings_format(const struct options *options, uint32_t key, struct bytes *out);

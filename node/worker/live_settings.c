@@ -127,6 +127,21 @@ enum err live_settings_check_available(const struct node *node)
     return why != NULL ? err_set(ERR_UNAVAILABLE, "%s", why) : ERR_OK;
 }
 
+enum err live_settings_check_routes(const struct worker *worker)
+{
+    const struct live_settings *settings = worker->settings;
+
+    if (settings == NULL)
+        return ERR_OK;
+    if (!worker->access_current && (!worker->was_current || settings->stores_mqtt_routes))
+        return err_set(ERR_UNAVAILABLE,
+                       "this node has not yet caught up with the site's settings; see millrace "
+                       "status");
+    if (atomic_load_explicit(&worker->node->live->newest, memory_order_relaxed) != settings)
+        return err_set(ERR_BUSY, "the settings are changing");
+    return ERR_OK;
+}
+
 void live_settings_follow(struct worker *worker)
 {
     struct live_state *live = worker->node->live;

@@ -21,6 +21,7 @@
 #include "storage/base/bytes.h"
 
 struct node;
+struct payload_rules;
 struct worker;
 
 struct live_settings {
@@ -36,6 +37,8 @@ struct live_settings {
     /* Why clients get ERR_UNAVAILABLE, or NULL. Static. It implies access.required. */
     const char *unavailable;
     const char *mqtt_database, *plain_tables; /* Those settings, valid until the node stops. */
+    const struct payload_rules *mqtt_rules;   /* Likewise; NULL: there are none. */
+    bool stores_mqtt_routes;                  /* The document gives mqtt.rules or mqtt.database. */
     struct options options;
 };
 
@@ -66,6 +69,11 @@ struct live_settings *live_settings_take(const struct node *node);
 
 /** ERR_UNAVAILABLE: the newest snapshot keeps clients out. */
 MUST_CHECK enum err live_settings_check_available(const struct node *node);
+
+/** Whether a worker's mqtt.rules and mqtt.database are the site's. ERR_BUSY: it is about to follow
+ * a newer snapshot. ERR_UNAVAILABLE: the node may have missed a change, because it has not caught
+ * up since its start, or because the site stores them and the meta group has no leader. */
+MUST_CHECK enum err live_settings_check_routes(const struct worker *worker);
 
 /** Switch a worker to the newest snapshot, and run the reconfigure hooks, unless it has that. */
 void live_settings_follow(struct worker *worker);

@@ -1,6 +1,6 @@
 /*
  * Configuration files from anybody. What is accepted is printed, and that has to be accepted with
- * the same result. The same text is also read as the site's stored settings.
+ * the same result. The same text is also read as the site's stored settings, and as FRAME_POLICY.
  */
 #include <stddef.h>
 #include <stdint.h>
@@ -42,6 +42,23 @@ static void read_as_stored(struct slice text)
     (void)stored_settings_ignored(&effective, &own);
 }
 
+static void read_as_report(struct slice bytes)
+{
+    struct stored_settings_report report, again;
+    struct bytes out = {0};
+
+    if (!stored_settings_get_report(bytes, &report))
+        return;
+    CHECK((report.policy & ~(unsigned)(STORED_ACCESS | STORED_TLS)) == 0);
+    stored_settings_put_report(&report, &out);
+    CHECK(out.size <= bytes.size);
+    CHECK(stored_settings_get_report(bytes_text(&out), &again));
+    CHECK(again.generation == report.generation);
+    CHECK(again.version == report.version);
+    CHECK(again.policy == report.policy);
+    bytes_fini(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct options options, again;
@@ -49,6 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char *text, *text_again;
 
     read_as_stored((struct slice){(const char *)data, size});
+    read_as_report((struct slice){(const char *)data, size});
     if (options_parse(&options, "fuzz", (const char *)data, size) != ERR_OK)
         return 0;
     text = print(&options, &text_size);

@@ -147,6 +147,7 @@ static void op_save(void *meta)
 static void set_current(struct worker *worker, void *yes)
 {
     worker->access_current = yes != NULL;
+    worker->was_current |= worker->access_current;
     if (worker->access_current && worker->counted_unsure) {
         worker->counted_unsure = false;
         atomic_fetch_sub(&worker->node->workers_unsure, 1);

@@ -19,12 +19,6 @@
 #include "node/write/mqtt/mqtt_rules.h"
 #include "storage/base/log_line.h"
 
-struct policy_report {
-    uint32_t generation;
-    uint64_t version;
-    unsigned policy;
-};
-
 struct settings_keeper {
     struct node *node;
     struct meta_service service;
@@ -43,7 +37,7 @@ struct settings_keeper {
     struct documents documents; /* A copy without the history; empty with --skip-documents. */
     unsigned policy;            /* That of the meta group's documents. */
     struct buf *usable;         /* Owned: the last `settings` that was applied; may be NULL. */
-    struct policy_report heard; /* The newest that any peer has sent. */
+    struct stored_settings_report heard; /* The newest that any peer has sent. */
     uint64_t rules_wanted, rules_loaded; /* Digests of the stored rule files and of rules.*. */
 };
 
@@ -155,7 +149,7 @@ static enum err apply_or_skip(struct settings_keeper *keeper, struct live_settin
     return ERR_OK;
 }
 
-static bool is_newer(struct policy_report report, uint32_t generation, uint64_t version)
+static bool is_newer(struct stored_settings_report report, uint32_t generation, uint64_t version)
 {
     return report.generation != generation ? report.generation > generation
                                            : report.version > version;
@@ -236,6 +230,9 @@ static enum err publish(struct settings_keeper *keeper)
     peer_settings_set_own(&snapshot->options);
     /* A lack of memory for these rules must not keep a stricter policy from the workers. */
     err = mqtt_rules_use(node, snapshot->options.mqtt.rules);
+    snapshot->mqtt_rules = mqtt_rules_current(node);
+    snapshot->stores_mqtt_routes = stored_settings_has(snapshot->stored, "mqtt.rules") ||
+                                   stored_settings_has(snapshot->stored, "mqtt.database");
     return live_settings_publish(node, snapshot) == ERR_OK ? err : ERR_NO_MEMORY;
 }
 
@@ -403,14 +400,14 @@ bool site_settings_reload(struct node *node, const struct options *options)
 static struct buf *make_report(const struct worker *worker)
 {
     const struct live_settings *snapshot = worker->settings;
+    struct stored_settings_report report = {trust_generation(worker->node), snapshot->version,
+                                            snapshot->policy};
     struct bytes bytes = {0};
     struct buf *payload;
 
     if (snapshot->policy == 0)
         return NULL;
-    bytes_put_u32(&bytes, trust_generation(worker->node));
-    bytes_put_u64(&bytes, snapshot->version);
-    bytes_put_u32(&bytes, snapshot->policy);
+    stored_settings_put_report(&report, &bytes);
     payload = buf_from(&bytes);
     bytes_fini(&bytes);
     return payload;
@@ -430,14 +427,12 @@ void site_settings_link_up(struct worker *worker, uint64_t peer)
 void site_settings_receive(struct worker *worker, const struct buf *payload)
 {
     struct settings_keeper *keeper = worker->node->settings_keeper;
-    struct reader reader = reader_on(payload->bytes, payload->size);
-    struct policy_report report;
+    struct stored_settings_report report;
 
-    report.generation = reader_u32(&reader);
-    report.version = reader_u64(&reader);
-    report.policy = reader_u32(&reader) & (STORED_ACCESS | STORED_TLS);
+    if (!stored_settings_get_report(text_of(payload), &report))
+        return;
     pthread_mutex_lock(&keeper->lock);
-    if (!reader.bad && is_newer(report, keeper->heard.generation, keeper->heard.version)) {
+    if (is_newer(report, keeper->heard.generation, keeper->heard.version)) {
         unsigned missed = missed_policy(keeper);
 
         keeper->heard = report;

@@ -9,12 +9,9 @@
  *           and reports that, but still enforces the site's access.required and tls.mode.
  * LAGGING   A node that was away does not know that the site has become stricter. So peers send
  *           FRAME_POLICY first on each link, and after each change, if their documents demand
- *           anything:
- *
- *               u32 recovery generation, u64 version of the documents, u32 policy
- *
- *           A node with older documents enforces that policy until it has caught up. If that newly
- *           requires authentication, it may lack the tokens, and responds with ERR_UNAVAILABLE.
+ *           anything. A node with older documents enforces that policy until it has caught up. If
+ *           that newly requires authentication, it may lack the tokens, and responds with
+ *           ERR_UNAVAILABLE.
  * Owner     The node, from site_settings_open() until site_settings_close().
  * Thread    The main thread, or the worker that is passed.
  */

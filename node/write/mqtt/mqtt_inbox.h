@@ -15,6 +15,8 @@
  *           budget or can never succeed, the message is counted as discarded, and blocks nothing.
  * TIES      A row must not replace another reading with the same timestamp. If that requires a
  *           lookup of its series (mqtt_lookup.h), later messages wait.
+ * SETTINGS  A message gets its rules and its database together, before it is first decoded. It
+ *           waits while the node may have missed a change, since an old rule could ignore it.
  * RETRIES   After a transient failure, the inbox waits for its runs, and starts again at `first`.
  *           Messages keep their arrival time and their rules, so their rows replace themselves.
  * FAILURE   The inbox fails after MQTT_INBOX_GIVE_UP_MS without progress, or at once if it lacks a
@@ -68,6 +70,7 @@ struct mqtt_inbox {
     struct access_key key;      /* The client whose permissions and rate limits apply. */
     char name[MQTT_SOURCE_MAX]; /* The source's name, for rejections and the log. */
     struct slice client;        /* Owned: see mqtt_inbox_set_client(). */
+    bool follows_database;      /* `database` is mqtt.database, and the inbox sets it. */
     bool from_broker;           /* A retained message is old, so its rows need timestamps. */
     bool is_will;               /* It has arrived at `next_ns`, and no client waits for it. */
     int64_t next_ns;            /* The first timestamp after those of all its messages. */
@@ -76,6 +79,7 @@ struct mqtt_inbox {
 
     /* The rest is private. Messages are numbered from 0, and `finished` is `first` above. */
     uint64_t placed, stamped, end;
+    uint64_t routed;          /* The first message that has no rules yet. */
     uint64_t base, text_base; /* The number and the text position at which the arrays start. */
     struct bytes messages;    /* Owned: an array of struct mqtt_message. */
     struct bytes text;        /* Owned: the topic and the payload of each. */

@@ -703,13 +703,6 @@ void mqtt_session_each(struct worker *worker, const struct mqtt_session_events *
     }
 }
 
-bool mqtt_session_set_database(struct mqtt_session *session, const char *database)
-{
-    if (mqtt_inbox_is_empty(&session->inbox))
-        session->inbox.database = database;
-    return strcmp(session->inbox.database, database) == 0;
-}
-
 void mqtt_session_init(struct mqtt_session *session, struct worker *worker,
                        const struct mqtt_session_events *events)
 {

@@ -104,10 +104,6 @@ void mqtt_session_init(struct mqtt_session *session, struct worker *worker,
 /** The connection is established: begin to read. */
 void mqtt_session_start(struct mqtt_session *session);
 
-/** Change the inbox's database, which is borrowed. False: it has messages, whose retries must go to
- * the old one, so the owner has to end the session. */
-MUST_CHECK bool mqtt_session_set_database(struct mqtt_session *session, const char *database);
-
 /** Where to append a packet, which is sent at the end of this turn. */
 struct bytes *mqtt_session_out(struct mqtt_session *session);
 

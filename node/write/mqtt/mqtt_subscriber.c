@@ -333,12 +333,6 @@ static void connected(struct conn *conn, enum err err)
     mqtt_session_start(session);
 }
 
-static const char *database_of(const struct broker *broker)
-{
-    return broker->options.database[0] != '\0' ? broker->options.database
-                                               : worker_mqtt_database(broker->worker);
-}
-
 /* Where no authentication is required, no client's limits apply either. */
 static struct access_key key_of(const struct broker *broker)
 {
@@ -360,7 +354,9 @@ static void connect_to(struct broker *broker, const struct sockaddr *address)
     broker->deadline_ms = worker_now_ms() + CONNECT_MS;
     mqtt_session_init(session, broker->worker, &events);
     session->inbox.edge.broker = &broker->options;
-    session->inbox.database = database_of(broker);
+    session->inbox.follows_database = broker->options.database[0] == '\0';
+    session->inbox.database = session->inbox.follows_database ? worker_mqtt_database(broker->worker)
+                                                              : broker->options.database;
     session->inbox.key = key_of(broker);
     mqtt_stats_printable(slice_from_text(broker->options.name), session->inbox.name,
                          sizeof session->inbox.name);
@@ -541,13 +537,8 @@ static enum err follow_broker(struct broker *broker)
     enum err err = broker->has_login ? ERR_OK : mqtt_login_open(&broker->options, &broker->tls);
 
     broker->has_login = err == ERR_OK;
-    if (broker->state.now < CONNECTING)
-        return err;
-    broker->session.inbox.key = key_of(broker);
-    if (!mqtt_session_set_database(&broker->session, database_of(broker))) {
-        broker->is_leaving = true; /* The next attempt follows at once. */
-        mqtt_session_end(&broker->session, MQTT_SUCCESS, NULL);
-    }
+    if (broker->state.now >= CONNECTING)
+        broker->session.inbox.key = key_of(broker);
     return err;
 }
 

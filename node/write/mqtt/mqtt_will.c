@@ -27,6 +27,7 @@ struct mqtt_will {
     struct attempt *attempt;     /* Owned; NULL: the will is waiting. */
     struct sparkplug *sparkplug; /* Owned, until the first attempt; may be NULL. */
     const char *database;        /* Borrowed from the settings. */
+    bool follows_database;
     struct mqtt_roster_entry entry;
     struct access_key key;
     char name[MQTT_SOURCE_MAX];
@@ -126,6 +127,7 @@ void mqtt_will_schedule(struct mqtt_wills *wills, struct mqtt_will *will, struct
     will->sparkplug = inbox->sparkplug;
     inbox->sparkplug = NULL;
     will->database = inbox->database;
+    will->follows_database = inbox->follows_database;
     will->key = inbox->key;
     memcpy(will->name, inbox->name, sizeof will->name);
     will->heard_ms = now_ms > heard_ms + SILENCE_MS_MAX ? now_ms - SILENCE_MS_MAX : heard_ms;
@@ -171,6 +173,7 @@ static void begin_attempt(struct mqtt_wills *wills, struct mqtt_will *will)
     wills->storing++;
     *will->attempt = (struct attempt){.inbox = {.context = &wills->context,
                                                 .database = will->database,
+                                                .follows_database = will->follows_database,
                                                 .key = will->key,
                                                 .next_ns = will->time_ns,
                                                 .is_will = true,

@@ -1,4 +1,5 @@
 """Stored settings and rule files take effect without a restart. test_config.py has the command itself."""
+import concurrent.futures
 import json
 import socket
 import ssl
@@ -48,6 +49,10 @@ def count(node, table, database="default"):
     return series[0]["values"][0][1] if series else 0
 
 
+def route_to(name):
+    return f"mqtt.database={name}", f"mqtt.rules=[{{topic: oven, table: {name}}}]"
+
+
 def is_open(port):
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) == 0
@@ -86,6 +91,52 @@ def test_the_mqtt_port_opens_moves_and_closes_and_a_port_in_use_is_retried(make_
     wait_until(lambda: not errors(node), node.tail)
     store(node, "unset", "mqtt.port")
     assert not is_open(port + 1)
+
+
+def test_a_device_stays_connected_and_no_message_gets_half_of_a_change(make_cluster, port):
+    node = make_cluster(nodes=1, **SMALL).start().nodes[0]
+    store(node, "set", f"mqtt.port={port}", *route_to("a"))
+    reasons, done = [], threading.Event()
+
+    def publish(device):
+        while not done.wait(0.001):
+            reasons.extend(device.publish_all([("oven", '{"t": 1}')] * 20))
+
+    with mqtt.Client(port) as device, concurrent.futures.ThreadPoolExecutor() as pool:
+        publisher = pool.submit(publish, device)
+        try:
+            for name in "bab":
+                store(node, "set", *route_to(name))
+        finally:
+            done.set()
+        publisher.result()
+    assert set(reasons) == {0} and count(node, "a", "a") + count(node, "b", "b") == len(reasons)
+
+
+def test_a_node_that_was_away_applies_no_old_rule_to_a_message(make_cluster, port):
+    cluster = make_cluster(**SMALL)
+    first, second, away = cluster.nodes
+    away.configure(cluster.nodes, settings=f"mqtt: {{port: {port}, rules: [{{topic: oven, ignore: true}}]}}\n")
+    cluster.start()
+    away.kill()
+    store(first, "set", *route_to("plant"))
+    first.freeze()
+    second.freeze()
+    try:
+        away.start()
+        wait_until(lambda: is_open(port), away.tail)
+        with mqtt.Client(port) as device:
+            device.start([("oven", '{"t": 1}')])
+            wait_until(lambda: "has not yet caught up with the site's settings" in away.log.read_text(), away.tail)
+            first.thaw()
+            second.thaw()
+            # The message is not acknowledged if the election takes too long.
+            response = device.read()
+    finally:
+        first.thaw()
+        second.thaw()
+    if response.kind == mqtt.PUBACK:
+        wait_until(lambda: count(away, "plant", "plant") == 1, away.tail)
 
 
 def test_a_broker_waits_for_its_secret_and_changes_lose_no_message(make_cluster, tmp_path):
