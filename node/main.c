@@ -51,7 +51,7 @@ static const char usage[] =
     "  --skip-documents          ignore the site's stored settings and rule files, except for\n"
     "                            access.required and tls.mode; for undoing a harmful one\n"
     "  --check                   validate the configuration and its rule files, and exit\n"
-    "  --print-config            print the effective settings, with units, ranges and defaults\n"
+    "  --print-config            print the node's own settings, with units, ranges and defaults\n"
     "  --version, --help\n"
     "\n"
     "Precedence: stored > command line > environment (MILLRACE_SECTION_KEY) > file > default.\n"

@@ -67,6 +67,7 @@ static void review_rule_files(struct review *review, const json_t *node)
 {
     const struct cli_config_plan *plan = review->plan;
     const json_t *files = cli_config_nodes_list(node, "rule_files");
+    const json_t *digests = cli_config_nodes_list(node, "rule_file_digests");
 
     if (plan->adopted != NULL && cli_config_nodes_same_rules(plan->adopted, node))
         return;
@@ -79,7 +80,8 @@ static void review_rule_files(struct review *review, const json_t *node)
             const struct document_edit *edit = &plan->edits[i].edit;
 
             if (edit->drop || !slice_is(edit->name, name) ||
-                documents_find(&plan->stored.documents, edit->name) != NULL)
+                documents_find(&plan->stored.documents, edit->name) != NULL ||
+                json_integer_value(json_array_get(digests, at)) == documents_digest(edit->body))
                 continue;
             cli_error("config", 0, "this overrides node %" PRId64 "'s own rule file %s",
                       cli_json_integer(node, "server"), path);

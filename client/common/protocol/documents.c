@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/types.h"
+
 enum {
     EDITS_MAX = 2 * DOCUMENTS_COUNT_MAX,
     /* What a revision counts beside its body. The structure's size differs between machines. */
@@ -83,6 +85,17 @@ uint64_t documents_size(const struct documents *documents)
     for (uint32_t i = 0; i < documents->count; i++)
         size += documents->items[i].body->size;
     return size;
+}
+
+uint32_t documents_digest(struct slice text)
+{
+    static const char mark[] = "\xef\xbb\xbf";
+
+    if (slice_starts_with(text, mark))
+        text = (struct slice){text.data + strlen(mark), text.size - strlen(mark)};
+    while (text.size > 0 && (text.data[text.size - 1] == '\n' || text.data[text.size - 1] == '\r'))
+        text.size--;
+    return (uint32_t)key_hash(text.data, text.size) | 1;
 }
 
 /* ---- Checking ------------------------------------------------------------------------------ */

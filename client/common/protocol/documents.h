@@ -89,6 +89,10 @@ const struct document *documents_with_prefix(const struct documents *documents, 
 /** The bytes that the documents and their history take. */
 uint64_t documents_size(const struct documents *documents);
 
+/** A hash for comparing a text with a file on another machine; never 0. It ignores a byte order
+ * mark and the final line ends, which editors and Ansible add or remove. */
+uint32_t documents_digest(struct slice text);
+
 /** A name is a word, or two with a slash between them. A word has ASCII letters, digits, '.', '_'
  * and '-', and begins with a letter or a digit, so it is a safe file name. ERR_INVALID. */
 MUST_CHECK enum err documents_check_name(struct slice name);

@@ -58,7 +58,10 @@ static const char *source_of(const struct live_settings *settings, uint32_t key,
         return "file";
     if (settings->stored >> key & 1)
         return "stored";
-    return is_own ? "file" : (settings->policy & bit) != 0 ? "managed" : "default";
+    if (is_own || (settings->policy & bit) == 0)
+        return is_own ? "file" : "default";
+    /* The policy also holds while the node skips the document. */
+    return settings->options.tls.managed ? "managed" : "stored";
 }
 
 static json_t *settings_json(const struct live_settings *settings)
@@ -78,6 +81,16 @@ static json_t *settings_json(const struct live_settings *settings)
                             own[0] != '\0' ? status_text_json(own) : json_null()));
         bytes_fini(&value);
     }
+    return list;
+}
+
+static json_t *rule_digests_json(const struct rule_set *set)
+{
+    struct reader reader = reader_on(set->file_digests.data, set->file_digests.size);
+    json_t *list = json_array();
+
+    while (reader_left(&reader) > 0)
+        (void)json_array_append_new(list, json_integer(reader_u32(&reader)));
     return list;
 }
 
@@ -114,6 +127,8 @@ json_t *status_documents_json(const struct worker *worker, bool is_admin)
         (void)json_object_set_new(json, "settings", settings_json(settings));
         (void)json_object_set_new(json, "rule_files",
                                   add_texts(json_array(), set != NULL ? &set->files : &none));
+        (void)json_object_set_new(json, "rule_file_digests",
+                                  set != NULL ? rule_digests_json(set) : json_array());
         (void)json_object_set_new(json, "open_writers", writers_json());
     }
     rule_set_unref(set);

@@ -400,6 +400,7 @@ struct load {
     const struct documents *stored;  /* Likewise. */
     uint64_t items_max;
     size_t text_bytes; /* Of the groups and rules in `set`. */
+    uint32_t digest;   /* Of the text that was read last. */
 };
 
 /* The groups of one file in a set. */
@@ -516,6 +517,7 @@ static enum err read_alone(struct load *load, const char *path, const struct doc
     if (err != ERR_OK)
         return err_wrap(err, "rules.files");
     text = stored != NULL ? document_body(stored) : (struct slice){(const char *)bytes, text.size};
+    load->digest = documents_digest(text);
     own->items_max = load->items_max;
     err = rule_file_read(own, path, text);
     if (err == ERR_OK)
@@ -560,14 +562,20 @@ static enum err load_file(struct load *load, const char *path)
 {
     struct rule_set *set = load->set;
     uint64_t hash = key_hash(path, strlen(path));
+    enum err err;
 
     if (rule_set_find(set, RULE_KEY_FILE, hash) != RULE_NONE) /* Two globs match it. */
         return ERR_OK;
+    load->digest = 0;
+    if (is_replaced(load, path)) {
+        bytes_put(&set->replaced_files, path, strlen(path) + 1);
+        err = rule_set_note(set, RULE_KEY_FILE, hash, set->group_count);
+    } else {
+        err = load_one(load, path, NULL);
+    }
     bytes_put(&set->files, path, strlen(path) + 1);
-    if (!is_replaced(load, path))
-        return load_one(load, path, NULL);
-    bytes_put(&set->replaced_files, path, strlen(path) + 1);
-    return rule_set_note(set, RULE_KEY_FILE, hash, set->group_count);
+    bytes_put_u32(&set->file_digests, load->digest);
+    return err;
 }
 
 static enum err load_stored(struct load *load)
@@ -660,8 +668,8 @@ enum err rule_file_load(const struct options_rules *options, const struct docume
         err = load_glob(&load, entry);
     if (err == ERR_OK)
         err = load_stored(&load);
-    if (err == ERR_OK &&
-        (load.set->errors.failed || load.set->files.failed || load.set->replaced_files.failed))
+    if (err == ERR_OK && (load.set->errors.failed || load.set->files.failed ||
+                          load.set->file_digests.failed || load.set->replaced_files.failed))
         err = err_set(ERR_NO_MEMORY, "no memory for rules");
     if (err == ERR_OK)
         *ret_set = load.set;

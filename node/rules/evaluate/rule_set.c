@@ -124,6 +124,7 @@ void rule_set_unref(struct rule_set *set)
     bytes_fini(&set->warnings);
     bytes_fini(&set->errors);
     bytes_fini(&set->files);
+    bytes_fini(&set->file_digests);
     bytes_fini(&set->replaced_files);
     block_arena_fini(&set->key_arena);
     free(set->numbers);

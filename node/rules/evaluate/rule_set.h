@@ -69,6 +69,8 @@ struct rule_set {
     /* The paths that rules.files matches, and those of them that a stored file replaces. Each ends
      * with a NUL. */
     struct bytes files, replaced_files;
+    /* For each of `files`, a u32: documents_digest() of its text, or 0 if that was not read. */
+    struct bytes file_digests;
     uint32_t failed_files; /* Their number; `errors` has only the first ones. */
     uint64_t items_max;    /* YAML values that one file may have; 0: any number. */
     struct job_memory memory;

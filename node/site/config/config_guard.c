@@ -4,7 +4,7 @@
 
 #include "client/common/yaml/yaml_tree.h"
 #include "node/settings/stored_settings.h"
-#include "node/worker/node.h"
+#include "node/worker/worker.h"
 
 static const struct slice settings_name = {DOCUMENT_SETTINGS, sizeof DOCUMENT_SETTINGS - 1};
 
@@ -118,6 +118,8 @@ enum err config_guard_explain(const struct node *node, const struct documents *s
 {
     const struct document_edit *edit = find_edit(change, settings_name);
     unsigned gained = policy_after(node, stored, change) & ~policy_after(node, stored, NULL);
+    /* A reload changes node->options on the main thread. */
+    const struct options *present = worker_options(&node->workers[0]);
     struct options *options;
     uint64_t keys = 0;
     enum err err;
@@ -129,7 +131,7 @@ enum err config_guard_explain(const struct node *node, const struct documents *s
     options = malloc(sizeof *options);
     err = options == NULL
               ? err_set(ERR_NO_MEMORY, "no memory to check the settings")
-              : stored_settings_apply(&node->options, edit->body, node_level(node), options, &keys);
+              : stored_settings_apply(present, edit->body, node_level(node), options, &keys);
     for (uint32_t key = 0; key < stored_settings_count() && err == ERR_OK; key++) {
         if ((keys >> key & 1) == 0)
             continue;

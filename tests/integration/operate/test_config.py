@@ -231,6 +231,8 @@ def test_each_node_is_checked_before_a_change_and_reports_after_it(make_cluster,
         message = refusal(first, *arguments.split())
         assert "node 3's own databases.retention: 60d" in message and "node 2" not in message
     assert "node 3's own rule file" in message
+    message = refusal(first, "put", "rules/pumps.yml", "-", data=RULES.strip())
+    assert "node 3's own rule file" in message and "node 1" not in message and "node 2" not in message
 
     assert change(second, "adopt", "mqtt")["changed"] and get(first, "settings") == "mqtt:\n  database: plant\n"
     adopted = change(first, "adopt", "--force")
