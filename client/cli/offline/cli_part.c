@@ -10,6 +10,7 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/offline/cli_damage.h"
 #include "client/cli/offline/cli_fsck.h"
+#include "client/common/protocol/documents.h"
 #include "replication/log/log.h"
 #include "replication/log/log_format.h"
 #include "storage/base/crc32c.h"
@@ -54,6 +55,34 @@ enum err cli_part_get_map(const void *bytes, size_t size, struct site_map *ret_m
     return map.size == 0 ? ERR_OK : site_map_decode(map.data, map.size, ret_map);
 }
 
+static bool mentions(const struct buf *text, const char *word)
+{
+    return memmem(text->bytes, text->size, word, strlen(word)) != NULL;
+}
+
+/* `bytes` have a valid map, which the documents follow. */
+static bool stores_servers(const void *bytes, size_t size)
+{
+    struct reader reader = reader_on(bytes, size);
+    struct documents documents;
+    const struct document *settings;
+    bool found;
+
+    (void)reader_u64(&reader); /* The magic number and the checksum. */
+    if (reader_u32(&reader) <= META_VERSION_7)
+        return false;
+    (void)reader_u64(&reader); /* The log index. */
+    (void)reader_u32(&reader); /* The feature level. */
+    (void)reader_slice(&reader, SITE_MAP_SIZE_MAX);
+    if (documents_get(reader_slice(&reader, META_FILE_MAX), &documents) != ERR_OK)
+        return false;
+    settings = documents_find(&documents, slice_from_text(DOCUMENT_SETTINGS));
+    found = settings != NULL &&
+            (mentions(settings->body, "brokers") || mentions(settings->body, "alertmanager"));
+    documents_fini(&documents);
+    return found;
+}
+
 static enum err load_map(const struct disk *disk, struct cli_part *part)
 {
     uint8_t *bytes;
@@ -64,6 +93,7 @@ static enum err load_map(const struct disk *disk, struct cli_part *part)
     if (err != ERR_OK)
         return err == ERR_NOT_FOUND ? ERR_OK : err; /* The log has everything. */
     err = cli_part_get_map(bytes, size, &part->map);
+    part->stores_servers = err == ERR_OK && stores_servers(bytes, size);
     free(bytes);
     return err;
 }

@@ -247,6 +247,20 @@ static enum err check_managed(const struct restore *restore)
     return ERR_OK;
 }
 
+/* A copy that has the original's client_id would take its messages from the broker. */
+static void warn_of_servers(const struct restore *restore)
+{
+    bool stores_servers = false;
+
+    for (uint32_t i = 0; i < restore->part_count; i++)
+        stores_servers |= restore->parts[i].stores_servers;
+    if (stores_servers)
+        cli_error("restore", 0,
+                  "warning: the new site will connect to the brokers and Alertmanagers in the "
+                  "stored settings. If the old site keeps running, first start the nodes with "
+                  "--skip-documents, and run millrace config unset mqtt.brokers alertmanager");
+}
+
 static enum err restore_site(struct restore *restore)
 {
     bool shares = restore->nodes.count > 0;
@@ -261,6 +275,7 @@ static enum err restore_site(struct restore *restore)
         err = cli_target_begin(restore->to, &target);
     if (err != ERR_OK)
         return err;
+    warn_of_servers(restore);
     err = cli_copy_run(&restore->copy, find_fixed_settings(restore), target.partial);
     if (err == ERR_OK && shares)
         err = leave_command(restore, target.partial);

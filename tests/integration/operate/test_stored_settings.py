@@ -14,6 +14,7 @@ from harness.managed import ManagedSite
 from harness.mosquitto import Mosquitto, brokers_of, password_file
 from harness.ports import release_ports, reserve_ports
 from harness.rules import Receiver, active
+from harness.waiting import past_elections
 
 SMALL = {"shards": 1, "workers": 2}
 QUERY = "/query?db=plant&q=SELECT+*+FROM+recipe"
@@ -173,6 +174,26 @@ def test_a_broker_waits_for_its_secret_and_changes_lose_no_message(make_cluster,
         assert node.status()["mqtt"] is None
 
 
+def test_a_restored_site_has_the_documents_and_can_be_kept_from_the_brokers(make_cluster, tmp_path, port):
+    node = make_cluster(nodes=1, **SMALL).start().nodes[0]
+    hall = {"name": "hall", "url": f"mqtt://127.0.0.1:{port}", "topics": ["#"], "client_id": "plant"}
+    store(node, "set", f"mqtt.brokers={json.dumps([hall])}", "access.required=true")
+    must(node.run("backup", node.dir, tmp_path / "backup"))
+    assert node.stop() == 0
+    node.dir.rename(tmp_path / "old")
+    node.cluster.name = "copy"
+    node.configure([node])
+    restored = run(BIN / "millrace", "restore", "--id", 1, "--cluster", "copy", tmp_path / "backup", node.dir)
+    assert restored.returncode == 0 and "--skip-documents" in restored.stderr
+
+    node.start("--skip-documents")
+    node.wait_ready()
+    assert json.loads(node.run("status", "--json").stdout)["nodes"][0]["mqtt"] is None
+    assert {each["path"]: each["source"] for each in documents(node)["settings"]}["access.required"] == "stored"
+    store(node, "unset", "mqtt.brokers", "alertmanager")
+    assert must(node.run("config", "get", "settings")) == "access:\n  required: true\n"
+
+
 def test_a_stored_rule_file_replaces_its_namesake_and_keeps_the_alert(make_cluster, tmp_path):
     (tmp_path / "plant.yml").write_text(HOT % 100)
     settings = f"rules: {{files: ['{tmp_path}/*.yml'], interval: 200ms}}\n"
@@ -256,6 +277,12 @@ def test_no_connected_node_serves_an_anonymous_request_once_access_is_required(m
             except OSError:
                 pass
 
+    def is_denied(node):
+        try:
+            return node.get(QUERY, node.http)[0] == 401
+        except OSError:  # It does not listen yet, or has closed the request in flight on learning of the change.
+            return False
+
     clients = [threading.Thread(target=try_anonymously, args=(node,)) for node in (away, joiner)]
     for client in clients:
         client.start()
@@ -263,12 +290,12 @@ def test_no_connected_node_serves_an_anonymous_request_once_access_is_required(m
         away.start()
         cluster.add_node(node=joiner)
         for node in cluster.nodes:
-            wait_until(lambda node=node: node.get(QUERY, node.http)[0] == 401, node.tail)
+            wait_until(lambda node=node: is_denied(node), node.tail)
     finally:
         done.set()
         for client in clients:
             client.join()
-    code, body = joiner.get(f"{QUERY}&p={admin}", joiner.http)
+    code, body = past_elections(lambda: joiner.get(f"{QUERY}&p={admin}", joiner.http))
     assert not served and code == 200 and "12.5" in body and "salt" not in body
 
 
