@@ -69,22 +69,32 @@ def flatten(settings: dict[str, Any]) -> Iterator[tuple[str, Any]]:
 
 
 def steps(params: dict[str, Any]) -> Iterator[Step]:
-    """A secret is stored before the settings that use it, and dropped after them. No value is an argument."""
+    """Secrets are stored before the settings that use them, and rule files after the settings that name their database.
+
+    No value is an argument.
+    """
     if misplaced := [name for name in params["documents"] if name.startswith("secrets/")]:
         raise ValueError(f"{misplaced[0]} belongs among the secrets, which are kept out of logs")
     if unquoted := [name for name, text in params["secrets"].items() if not isinstance(text, (str, type(None)))]:
         raise ValueError(f"the secret {unquoted[0]} is not a string: put it in quotes")
     documents = {f"secrets/{name}": text for name, text in params["secrets"].items()} | params["documents"]
     settings = dict(flatten(params["settings"]))
-    for name, value in documents.items():
-        if value is not None:
-            yield ["put", "--", name, "-"], text_of(value)
+    puts = {name: (["put", "--", name, "-"], text_of(value)) for name, value in documents.items() if value is not None}
+    yield from (step for name, step in puts.items() if not name.startswith("rules/"))
     if unset := [path for path, value in settings.items() if value is None]:
         yield ["unset", "--", *unset], ""
     if values := {path: value for path, value in settings.items() if value is not None}:
         yield ["set", "--file", "-"], text_of(values)
+    yield from (step for name, step in puts.items() if name.startswith("rules/"))
     if dropped := [name for name, value in documents.items() if value is None]:
         yield ["drop", "--", *dropped], ""
+
+
+def subjects_of(step: Step) -> set[str]:
+    """A node reports the problems of all settings and secrets together, and those of all rule files."""
+    subcommand, *operands = step[0]
+    names = ["settings"] if subcommand in ("set", "unset") else [name for name in operands if name[0] != "-"]
+    return {name.split("/")[0].replace("secrets", "settings") for name in names}
 
 
 def run_step(step: Step, params: dict[str, Any], check_mode: bool, result: dict[str, Any]) -> None:
@@ -101,12 +111,15 @@ def run_step(step: Step, params: dict[str, Any], check_mode: bool, result: dict[
     result["changes"] += report["changes"]
     if done.returncode == INCOMPLETE and "nodes" not in report:
         raise ValueError(done.stderr.strip())
+    # A later step may correct what an earlier one finds, such as a port in use, so only the last report counts.
+    problems: list[str] = []
+    result["problems"].update(dict.fromkeys(subjects_of(step), problems))
     for node in report.get("nodes", []):
         if node["state"] == "unreachable":
             result["down"].add(node["server"])
         elif node["state"] != "applied":
-            raise ValueError(f"the change is stored, but node {node['server']} has not applied it: "
-                             f"{'; '.join(node['errors']) or node['state']}")
+            problems.append(f"the change is stored, but node {node['server']} has not applied it: "
+                            f"{'; '.join(node['errors']) or node['state']}")
 
 
 def main() -> None:
@@ -116,12 +129,14 @@ def main() -> None:
                             "force": {"type": "bool", "default": False},
                             "socket": {"type": "path", "default": "/run/millrace/admin.sock"}},
                            supports_check_mode=True)
-    result: dict[str, Any] = {"changed": False, "changes": [], "down": set()}
+    result: dict[str, Any] = {"changed": False, "changes": [], "down": set(), "problems": {}}
     if module.check_mode and not os.path.exists(module.params["socket"]):  # The same run would start the node.
         module.exit_json(changed=True, changes=[])
     try:
         for step in steps(module.params):
             run_step(step, module.params, module.check_mode, result)
+        if problems := {text for texts in result.pop("problems").values() for text in texts}:
+            raise ValueError("\n".join(sorted(problems)))
     except (OSError, ValueError) as error:
         module.fail_json(msg=str(error), changed=result["changed"], changes=result["changes"])
     for server in sorted(result.pop("down")):

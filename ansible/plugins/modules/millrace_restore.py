@@ -120,9 +120,12 @@ def start_isolated(settings: dict[str, Any], data: pathlib.Path) -> None:
         overrides = [f"node.data_dir={data}", f"listen.admin_socket={socket}", "listen.host=0.0.0.0",
                      "listen.admin_host=0.0.0.0", "tls.cert=", "tls.key=", "tls.ca=", "tls.deny=", "tls.mode=accept",
                      "log_level=error"]
+        # A backup has stored rules too. Releases before 0.8.0 have neither those nor the option.
+        usage = subprocess.run(["millraced", "--help"], capture_output=True, text=True, check=False).stdout
+        skip = ["--skip-documents"] if "--skip-documents" in usage else []
         with open(log, "wb") as output, subprocess.Popen(
                 ["unshare", "--net", "choom", "-n", "1000", "--", "setpriv", "--pdeathsig", "KILL", "millraced",
-                 "--config", str(config), *(f"--set={override}" for override in overrides)],
+                 "--config", str(config), *skip, *(f"--set={override}" for override in overrides)],
                 stdin=subprocess.DEVNULL, stdout=output, stderr=output, umask=0o077) as node:
             deadline, started = time.monotonic() + START_SECONDS_MAX, False
             while not started and node.poll() is None and time.monotonic() < deadline:

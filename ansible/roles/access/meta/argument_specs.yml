@@ -13,7 +13,7 @@ argument_specs:
         default: []
         description: >-
           The clients of the site. A reader C(prometheus) is added where the inventory has that group. Unless they are
-          listed, the writers C(mqtt) and C(gateway) are added for C(millrace_mqtt_brokers) and for the gateway, and
+          listed, the writers C(mqtt) and C(gateway) are added for MQTT brokers and for the gateway, and
           C(uplink-NAME) for each site whose C(millrace_uplinks) name this one as their center.
         options:
           name:

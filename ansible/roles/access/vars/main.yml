@@ -9,7 +9,9 @@ millrace_access_devices: >-
   {%- set gateways = hosts | map(attribute='millrace_gateway', default=false) | select | list -%}
   {%- set has_uplinks = hosts | map(attribute='millrace_uplinks', default=false) | select | list
                         or gateways | selectattr('uplinks', 'defined') | list -%}
-  {{ ([{'name': 'mqtt', 'roles': ['writer'], 'token': false}] if millrace_mqtt_brokers | default([]) else [])
+  {%- set stored = millrace_stored_settings | default({}) -%}
+  {%- set brokers = millrace_mqtt_brokers | default([]) or stored['mqtt.brokers'] | default(stored.mqtt.brokers) | default([]) -%}
+  {{ ([{'name': 'mqtt', 'roles': ['writer'], 'token': false}] if brokers else [])
      + ([{'name': 'gateway', 'roles': ['reader', 'writer'] if has_uplinks else ['writer']}]
         if has_uplinks or gateways else []) }}
 # A client for each site whose uplinks name this site as their center, with the databases and policies that they fill.
