@@ -338,14 +338,19 @@ def test_a_backup_has_no_key_and_is_founded_again_with_or_without_site_key(site)
         assert same.nodes[0].stop() == 0
         restored = same.found(site_key)
         assert "t v=1 1" in client(restored, site.ca, token, "export").stdout
-        assert "hall" in same.admin("config", "list") and b"site/invitation-" not in saved_state(restored)
+        assert "hall" in same.admin("config", "list") and invitations(same) == []
         same.join()
+
+
+def has_revocation(node):
+    return b"site/revoked-2" in (node.dir / "meta.mrc").read_bytes()
 
 
 def test_a_restored_site_keeps_old_keys_that_are_put_back_and_forgets_its_revocations(site):
     node = site.found()
     site.prepare_join()
     site.admin("cluster", "revoke", 2)
+    wait_until(lambda: has_revocation(node), "the revocation is not saved")
     ca, backup = site.admin("ca", "show"), site.dir / "backup"
     assert node.stop() == 0 and run(BIN / "millrace", "backup", node.dir, backup).returncode == 0
     with restore(site.dir / "restored", backup) as restored:
@@ -353,16 +358,8 @@ def test_a_restored_site_keeps_old_keys_that_are_put_back_and_forgets_its_revoca
         restored.write_member_file(restored.nodes[0])
         fails_to_start(restored.nodes[0], "is from before the restore")
         restored.found(keys.rename(site.dir / "old-keys") / "site.key")
-        assert restored.ca.read_text() == ca and restored.nodes[0].stop() == 0
-        assert b"site/revoked-2" not in (restored.nodes[0].dir / "meta.mrc").read_bytes()
-
-
-def saved_state(node):
-    assert node.stop() == 0
-    state = (node.dir / "meta.mrc").read_bytes()
-    node.start()
-    wait_serving(node)
-    return state
+        assert restored.ca.read_text() == ca
+        wait_until(lambda: not has_revocation(restored.nodes[0]), "the restored site keeps the revocation")
 
 
 @pytest.mark.extra
