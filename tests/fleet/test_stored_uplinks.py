@@ -1,6 +1,7 @@
 """Stored uplinks through kills, new CAs and reinstallations. They run on loopback, and need no host."""
 import contextlib
 import re
+import shutil
 import subprocess
 
 import pytest
@@ -98,3 +99,28 @@ def test_a_reinstalled_site_replaces_the_old_one_at_a_center_with_its_own_ca(new
         old.write("pump v=4 4")
         old.wait_failing("invite --replace")
     assert ManagedCenter.states(center) == ["active", "superseded"]
+
+
+def test_of_two_running_copies_the_second_is_refused_until_replace_chooses_it(site, new_cluster):
+    center = site.center
+    with site.own:
+        site.connect()
+        site.wait_equal()
+    clone = Managed(new_cluster(), center)
+    site.snapshot(site.cluster.dir / "image")
+    clone.roll_back(site.cluster.dir / "image")
+    shutil.copytree(site.config.parent, clone.config.parent, dirs_exist_ok=True)
+    joined = clone.config.with_name("gateway-site.yaml")
+    joined.write_text(joined.read_text().replace(site.cluster.natives(), clone.cluster.natives()))
+    site.write("pump v=2 2")
+    clone.write("pump v=20 2\npump v=30 3")
+    with site.own:
+        site.wait_equal()
+        with clone.own:
+            clone.wait_failing("a clone")
+            assert center.states() == ["active", "clone"] and center.run("uplink", "status").returncode == 1
+            must(clone.join(clone.invitation("--replace")))
+            center.wait_rows("pump v=1 1", "pump v=2 2", "pump v=30 3")
+            site.write("pump v=4 4")
+            site.wait_failing("invite --replace")
+    assert center.states() == ["active", "superseded", "superseded"]
