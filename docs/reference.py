@@ -134,6 +134,7 @@ def commands_text(programs: pathlib.Path) -> str:
                       "\n".join(["## millrace connection options\n", "```text", *shared, "```\n"]),
                       *(section(f"millrace {name}", "millrace", name) for name in names),
                       section("millrace cluster invite", "millrace", "cluster", "invite"),
+                      section("millrace uplink invite", "millrace", "uplink", "invite"),
                       section("millrace uplink verify", "millrace", "uplink", "verify"),
                       section("millraced", "millraced"),
                       section("millrace-gateway", "millrace-gateway"),
