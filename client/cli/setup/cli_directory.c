@@ -153,6 +153,8 @@ static void read_running(const struct cli_machine *machine, struct cli_directory
         directory->site = strtoull(cli_json_string(site, "site_id"), NULL, 16);
         directory->node_count = (uint32_t)json_array_size(json_object_get(site, "nodes"));
     }
+    if (directory->runs_managed && cli_json_flag(status, "ready"))
+        directory->keys = KEYRING_MEMBER;
     directory->has_rows = !cli_json_flag(status, "ready");
     for (size_t i = 0; i < json_array_size(shards); i++)
         directory->has_rows |= cli_json_integer(json_array_get(shards, i), "series") > 0 ||
@@ -182,6 +184,8 @@ static enum err read_keys(const char *dir, struct site_map *map, struct cli_dire
     struct keyring keyring;
     enum err err = keyring_load(dir, &keyring);
 
+    if (err != ERR_OK && directory->is_running) /* The node may just have removed keys/founder. */
+        err = keyring_load(dir, &keyring);
     if (err != ERR_OK)
         return err;
     if (map->version == 0 && keyring.first_map.size > 0)
@@ -192,8 +196,6 @@ static enum err read_keys(const char *dir, struct site_map *map, struct cli_dire
         directory->keys = KEYRING_MEMBER;
     directory->has_new_ca = keyring.founder.size > 0;
     keyring_fini(&keyring);
-    if (err == ERR_OK && load_member(dir, &directory->member) != ERR_OK)
-        directory->member = (struct cli_member){0};
     return err;
 }
 
@@ -237,12 +239,18 @@ int cli_directory_survey(const struct cli_machine *machine, const void *input, v
     directory->has_log = cli_part_has_name(dir, "log");
     find_flash(dir, directory);
     read_log(dir, part, directory);
-    err = directory->is_half_aside ? ERR_OK : read_keys(dir, &part->map, directory);
-    directory->site = part->map.site;
-    directory->node_count = part->map.node_count;
-    free(part);
     if (directory->is_running)
         read_running(machine, directory);
+    err = directory->is_half_aside || directory->keys == KEYRING_MEMBER
+              ? ERR_OK
+              : read_keys(dir, &part->map, directory);
+    if (directory->keys != KEYRING_NONE && load_member(dir, &directory->member) != ERR_OK)
+        directory->member = (struct cli_member){0};
+    if (directory->site == 0) {
+        directory->site = part->map.site;
+        directory->node_count = part->map.node_count;
+    }
+    free(part);
     if (err == ERR_CORRUPT && !machine->options.set_aside)
         return CLI_MACHINE_FAIL(machine, "%s; --set-aside starts afresh", err_detail());
     return err == ERR_NOT_FOUND || err == ERR_CORRUPT ? CLI_OK : cli_machine_report(machine, err);
