@@ -3,7 +3,7 @@
 set -eu
 
 packages="systemd-container mmdebstrap iproute2 openssh-client ansible python3-cryptography
-    python3-pytest prometheus"
+    python3-pytest prometheus mosquitto-clients"
 
 missing=
 for package in $packages; do
