@@ -66,6 +66,7 @@ def test_three_machines_become_a_site_and_one_is_replaced(machines):
     assert ROW in must(c.sudo("export")) and len(a.members()) == 3
 
 
+@pytest.mark.extra
 def test_an_arbiter_joins_and_a_member_moves(machines):
     a, b, c = machines.add(), machines.add(), machines.add()
     b.complete("join", token_in(a.complete("init", "--name", "p", "--nodes", 2)))
@@ -113,6 +114,7 @@ def test_join_sets_rows_aside_only_when_told(machines):
     assert ROW in must(old.run("export"))
 
 
+@pytest.mark.extra
 @pytest.mark.parametrize("has_run_init", [False, True])
 def test_join_sets_a_node_without_rows_aside_unasked(machines, has_run_init):
     a, b = machines.add(), machines.add()
@@ -169,6 +171,7 @@ def assert_gateway_stores_a_message(machine, node):
             gateway.kill()
 
 
+@pytest.mark.extra
 def test_a_restored_site_keeps_its_ca_with_the_site_key(machines, tmp_path):
     a, b, other = machines.add(), machines.add(), machines.add()
     a.complete("init", "--name", "p")
@@ -188,6 +191,7 @@ def test_a_restored_site_keeps_its_ca_with_the_site_key(machines, tmp_path):
     assert ROW in must(b.sudo("export"))
 
 
+@pytest.mark.extra
 def test_a_node_that_cannot_reach_the_site_names_the_ports(machines):
     a, b = machines.add(), machines.add()
     token = token_in(a.complete("init", "--name", "p", "--nodes", 2))

@@ -1,7 +1,7 @@
 """`millrace init`, `millrace join` and the meta leader are killed at a write to a file or a socket, and the command is
 repeated. Each machine must then be one member, and have every acknowledged row.
 
-By default, each test kills at one random point. KILL_STRIDE=1 kills at every point, as `./check.sh setup` does.
+CI kills at one random point. `./check.sh extra` kills at every point, or at every Nth with KILL_STRIDE=N.
 """
 import itertools
 import os
@@ -16,6 +16,8 @@ from harness import ENVIRONMENT, ROOT, must, wait_success
 from harness.machines import Machines, token_in
 
 ROW = "pump,id=7 pressure=4.25 1700000000000000000\n"
+EVERYWHERE = pytest.param(int(os.environ.get("KILL_STRIDE", 1)), id="everywhere", marks=pytest.mark.extra)
+ONCE = pytest.param(0, id="once")
 
 
 class Trigger:
@@ -45,9 +47,9 @@ def build_library(tmp_path_factory):
     return library
 
 
-def sweep(trial, library, folder, usual_points):
-    """Run a trial for each point, until one ends before its point."""
-    stride, seed = int(os.environ.get("KILL_STRIDE", 0)), int(os.environ.get("SEED", random.randrange(1 << 32)))
+def sweep(trial, library, folder, stride, usual_points=0):
+    """Run a trial at each `stride`th point, until one ends before its point. With a stride of 0, run only one."""
+    seed = int(os.environ.get("SEED", random.randrange(1 << 32)))
     print(f"SEED={seed}")
     chance = random.Random(seed)
     for point in itertools.count(chance.randint(1, stride), stride) if stride else [chance.randint(1, usual_points)]:
@@ -81,7 +83,8 @@ def write_alone(machine):
     machine.kill()
 
 
-def test_init_is_killed_on_a_node_with_rows(library, tmp_path):
+@pytest.mark.parametrize("stride", [ONCE, EVERYWHERE])
+def test_init_is_killed_on_a_node_with_rows(library, tmp_path, stride):
     def trial(machines, trigger, point):
         a = machines.add()
         write_alone(a)
@@ -93,10 +96,11 @@ def test_init_is_killed_on_a_node_with_rows(library, tmp_path):
         assert must(a.sudo("ca", "show")) in (a.etc / "tls/ca.crt").read_text()
         return has_fired
 
-    sweep(trial, library, tmp_path, 70)
+    sweep(trial, library, tmp_path, stride, 110)
 
 
-def test_join_is_killed_on_a_node_with_rows(library, tmp_path):
+@pytest.mark.parametrize("stride", [ONCE, EVERYWHERE])
+def test_join_is_killed_on_a_node_with_rows(library, tmp_path, stride):
     def trial(machines, trigger, point):
         a, b = machines.add(), machines.add()
         command = ("join", token_in(a.complete("init", "--name", "p", "--nodes", 2)), "--set-aside")
@@ -110,10 +114,11 @@ def test_join_is_killed_on_a_node_with_rows(library, tmp_path):
         assert not list(b.dir.glob("joining-*"))
         return has_fired
 
-    sweep(trial, library, tmp_path, 80)
+    sweep(trial, library, tmp_path, stride, 120)
 
 
-def test_the_meta_leader_is_killed_during_join(library, tmp_path):
+@pytest.mark.parametrize("stride", [EVERYWHERE])
+def test_the_meta_leader_is_killed_during_join(library, tmp_path, stride):
     def trial(machines, trigger, point):
         a, b = machines.add(), machines.add()
         must(a.set_up("init", "--name", "p"))
@@ -133,4 +138,4 @@ def test_the_meta_leader_is_killed_during_join(library, tmp_path):
         assert len(a.members()) == 2 and ROW in must(b.sudo("export"))
         return has_fired
 
-    sweep(trial, library, tmp_path, 40)
+    sweep(trial, library, tmp_path, stride)
