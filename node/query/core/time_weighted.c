@@ -338,7 +338,8 @@ static enum err write_window(struct time_weighted *job, const struct group *grou
         struct summary_result result = {
             .window.start_ns = job->starts_ns[window],
             .call = i,
-            .value = {FIELD_FLOAT, float_to_bits(result_of(job->task.rules[i], &cells[i]))}};
+            .value = {.type = FIELD_FLOAT,
+                      .bits = float_to_bits(result_of(job->task.rules[i], &cells[i]))}};
 
         err = collect_result_add(&job->result, &result);
     }
