@@ -12,6 +12,7 @@
 #include "node/rules/schedule/ruler.h"
 #include "node/site/authority/authority.h"
 #include "node/site/config/config_service.h"
+#include "node/site/invitations/invitations.h"
 #include "node/worker_turn.h"
 #include "node/write/ingest/ingest.h"
 #include "node/write/mqtt/mqtt_session.h"
@@ -46,6 +47,7 @@ FAKE(ruler_open)
 FAKE(mqtt_session_open_all)
 FAKE(mqtt_subscriber_open)
 FAKE(config_service_open)
+FAKE(invitations_open)
 PORT_TABLE(FAKE)
 
 #define NAME(open) #open " "

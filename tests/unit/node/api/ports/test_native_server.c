@@ -160,6 +160,14 @@ void native_copy_serve(struct native_conn *conn, uint64_t request, const struct 
     native_refuse(conn, request, err_set(ERR_INVALID, "no copies"), 0);
 }
 
+/* And invitations: tests/integration/operate/test_invitations.py has them. */
+void native_join_serve(struct native_conn *conn, const struct frame_header *header,
+                       struct buf *payload)
+{
+    (void)payload;
+    native_refuse(conn, header->request, err_set(ERR_INVALID, "no invitations"), 0);
+}
+
 void status_json_for(struct worker *worker, const struct message_topology *old_topology,
                      const struct access_key *key, struct bytes *out)
 {
