@@ -3,14 +3,18 @@
 #include <access/genam.h>
 #include <access/htup_details.h>
 #include <access/table.h>
+#include <catalog/pg_type.h>
 #include <foreign/foreign.h>
 #include <funcapi.h>
+#include <storage/lmgr.h>
+#include <utils/array.h>
 #include <utils/builtins.h>
 #include <utils/jsonb.h>
 #include <utils/lsyscache.h>
 #include <utils/memutils.h>
 
 #include "client/postgresql/cells.h"
+#include "client/postgresql/source.h"
 #include "client/postgresql/strings.h"
 
 enum { ARGUMENT_STATEMENT, ARGUMENT_PARAMS, ARGUMENT_SERVER };
@@ -40,6 +44,13 @@ static Oid find_only_server(Oid wrapper)
 }
 
 /* The options of another wrapper's server have not passed this wrapper's validator. */
+static void check_wrapper(const ForeignServer *server)
+{
+    if (server->fdwid != get_foreign_data_wrapper_oid("millrace", false))
+        ereport(ERROR, errcode(ERRCODE_WRONG_OBJECT_TYPE),
+                errmsg("\"%s\" is not a Millrace server", server->servername));
+}
+
 static Oid choose_server(FunctionCallInfo fcinfo)
 {
     Oid wrapper = get_foreign_data_wrapper_oid("millrace", false);
@@ -49,9 +60,7 @@ static Oid choose_server(FunctionCallInfo fcinfo)
             : GetForeignServerByName(NameStr(*PG_GETARG_NAME(ARGUMENT_SERVER)), false);
     AclResult usage = compat_server_usage(server->serverid);
 
-    if (server->fdwid != wrapper)
-        ereport(ERROR, errcode(ERRCODE_WRONG_OBJECT_TYPE),
-                errmsg("\"%s\" is not a Millrace server", server->servername));
+    check_wrapper(server);
     if (usage != ACLCHECK_OK)
         aclcheck_error(usage, OBJECT_FOREIGN_SERVER, server->servername);
     return server->serverid;
@@ -138,4 +147,27 @@ Datum influxql_records(FunctionCallInfo fcinfo)
     }
     remote_stop(remote);
     return 0;
+}
+
+/* ---- Tags ---- */
+
+Datum influxql_tags(FunctionCallInfo fcinfo)
+{
+    Oid id = PG_GETARG_OID(0), user = GetUserId();
+    ArrayBuildState *names = initArrayResult(TEXTOID, CurrentMemoryContext, false);
+    List *tags;
+    ListCell *cell;
+
+    LockRelationOid(id, AccessShareLock);
+    if (get_rel_relkind(id) != RELKIND_FOREIGN_TABLE)
+        ereport(ERROR, errcode(ERRCODE_WRONG_OBJECT_TYPE), errmsg("expected a foreign table"));
+    check_wrapper(GetForeignServer(GetForeignTable(id)->serverid));
+    if (pg_class_aclcheck(id, user, ACL_SELECT) != ACLCHECK_OK &&
+        pg_attribute_aclcheck_all(id, user, ACL_SELECT, ACLMASK_ANY) != ACLCHECK_OK)
+        aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FOREIGN_TABLE, get_rel_name(id));
+    tags = source_list_tags(source_open(table_describe(id), user));
+    foreach (cell, tags)
+        accumArrayResult(names, CStringGetTextDatum(lfirst(cell)), false, TEXTOID,
+                         CurrentMemoryContext);
+    return makeArrayResult(names, CurrentMemoryContext);
 }

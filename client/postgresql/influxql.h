@@ -14,4 +14,8 @@
 /** Run a statement, and match the result's columns to the caller's definition list by name. */
 Datum influxql_records(FunctionCallInfo fcinfo);
 
+/** The function millrace._site_tags(regclass): the names of the tags that a foreign table has in
+ * Millrace now. It requires only the right to read that table. */
+Datum influxql_tags(FunctionCallInfo fcinfo);
+
 #endif

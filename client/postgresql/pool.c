@@ -46,7 +46,11 @@ void pool_fail(Oid server, enum millrace_code code, const char *message)
 
     CHECK_FOR_INTERRUPTS();
     ereport(ERROR, errcode(sql_state(code)),
-            errmsg("server \"%s\": %s", GetForeignServer(server)->servername, copy));
+            errmsg("server \"%s\": %s", GetForeignServer(server)->servername, copy),
+            strstr(copy, "port requires TLS") != NULL
+                ? errhint("Attach 'millrace://HOST:PORT?tls-ca=FILE', with a copy of the site's "
+                          "CA certificate that the PostgreSQL server can read.")
+                : 0);
 }
 
 /* ---- Closing ---- */

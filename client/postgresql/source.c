@@ -1,5 +1,6 @@
 #include "client/postgresql/source.h"
 
+#include <catalog/pg_type.h>
 #include <utils/builtins.h>
 #include <utils/lsyscache.h>
 
@@ -8,10 +9,10 @@
 
 enum { LEVEL_ROWS = 8 };
 
-/* The columns of SHOW FIELD KEYS. */
+/* The columns of SHOW FIELD KEYS. SHOW TAG KEYS has the first two. */
 enum { KEYS_TABLE, KEYS_NAME, KEYS_TYPE };
 
-/* The list covers all retention policies, so a field can occur with several types. */
+/* A field that is listed with several types counts as changed only if none of them matches. */
 static void note_field(struct source *source, char *name, Oid type, Bitmapset **matching)
 {
     for (int i = 1; i <= source->table->column_count; i++) {
@@ -24,6 +25,74 @@ static void note_field(struct source *source, char *name, Oid type, Bitmapset **
     source->fields = lappend(source->fields, name);
 }
 
+/* Returns the prefix of a table's name that keeps SHOW from covering all retention policies. */
+static const char *find_policy(struct remote *remote)
+{
+    const char *prefix = "";
+
+    remote_start(remote, "SHOW RETENTION POLICIES", NULL);
+    while (remote_next(remote)) {
+        struct cells names = cells_bind(remote, cells_find(remote, "name", 0, INT_MAX));
+        struct cells defaults = cells_bind(remote, cells_find(remote, "default", 0, INT_MAX));
+
+        for (int64 row = 0; row < remote->batch.length && defaults.type == BOOLOID; row++) {
+            if (!cells_is_null(&defaults, row) && DatumGetBool(cells_value(&defaults, row)))
+                prefix = psprintf("%s.", strings_quote_name(cells_string(&names, row)));
+        }
+    }
+    return prefix;
+}
+
+List *source_list_tags(const struct source *source)
+{
+    struct remote *remote = source->remote;
+    List *tags = NIL;
+
+    remote_start(remote, psprintf("SHOW TAG KEYS FROM %s", source->qualified_name), NULL);
+    while (remote_next(remote)) {
+        struct cells names = cells_bind(remote, KEYS_NAME);
+
+        for (int64 row = 0; row < remote->batch.length; row++)
+            tags = lappend(tags, cells_string(&names, row));
+    }
+    return tags;
+}
+
+static bool has_name(List *names, const char *name)
+{
+    ListCell *cell;
+
+    foreach (cell, names) {
+        if (strcmp(lfirst(cell), name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A table can have a tag and a field of the same name, so the fields alone prove nothing. */
+static void compare_kinds(struct source *source, const Bitmapset *matching)
+{
+    List *tags = NIL;
+    bool has_listed = false;
+
+    for (int i = 1; i <= source->table->column_count; i++) {
+        const struct column *column = &source->table->columns[i];
+        bool is_tag = column->kind == COLUMN_TAG;
+
+        if (is_tag ? !has_name(source->fields, column->name)
+                   : column->kind != COLUMN_FIELD || bms_is_member(i, matching) ||
+                         bms_is_member(i, source->changed))
+            continue;
+        if (!has_listed)
+            tags = source_list_tags(source);
+        has_listed = true;
+        if (has_name(tags, column->name) != is_tag)
+            source->miscast = bms_add_member(source->miscast, i);
+        else if (!is_tag)
+            source->absent = bms_add_member(source->absent, i);
+    }
+}
+
 struct source *source_open(const struct table *table, Oid user)
 {
     struct source *source = palloc0(sizeof *source);
@@ -33,8 +102,8 @@ struct source *source_open(const struct table *table, Oid user)
     source->table = table;
     source->remote = remote;
     source->memory = CurrentMemoryContext;
-    remote_start(remote, psprintf("SHOW FIELD KEYS FROM %s", strings_quote_name(table->name)),
-                 NULL);
+    source->qualified_name = psprintf("%s%s", find_policy(remote), strings_quote_name(table->name));
+    remote_start(remote, psprintf("SHOW FIELD KEYS FROM %s", source->qualified_name), NULL);
     while (remote_next(remote)) {
         struct cells names = cells_bind(remote, KEYS_NAME), types = cells_bind(remote, KEYS_TYPE);
 
@@ -48,25 +117,56 @@ struct source *source_open(const struct table *table, Oid user)
                 errhint("If it was dropped, drop the foreign table too."));
     source->changed = bms_del_members(source->changed, matching);
     source->has_rows = remote->level >= LEVEL_ROWS;
+    compare_kinds(source, matching);
     return source;
+}
+
+static const char *local_name(const struct table *table)
+{
+    return quote_qualified_identifier(get_namespace_name(get_rel_namespace(table->id)),
+                                      get_rel_name(table->id));
 }
 
 void source_fail_type(const struct source *source, const struct column *column)
 {
-    Oid id = source->table->id;
-
     ereport(ERROR, errcode(ERRCODE_FDW_INVALID_DATA_TYPE),
             errmsg("\"%s\" of table \"%s\" is not of type %s in Millrace", column->name,
                    source->table->name, format_type_be(column->type)),
             errhint("Run DROP FOREIGN TABLE %s CASCADE, and then CALL millrace.refresh().",
-                    quote_qualified_identifier(get_namespace_name(get_rel_namespace(id)),
-                                               get_rel_name(id))));
+                    local_name(source->table)));
 }
 
-char *source_reference(const struct source *source, const struct column *column)
+static void pg_attribute_noreturn()
+    fail_kind(const struct table *table, const struct column *column)
+{
+    const char *declared = column->kind == COLUMN_TAG ? "tag" : "field";
+    const char *actual = column->kind == COLUMN_TAG ? "field" : "tag";
+
+    ereport(ERROR, errcode(ERRCODE_FDW_INVALID_DATA_TYPE),
+            errmsg("\"%s\" of table \"%s\" is a %s in Millrace, not a %s", column->name,
+                   table->name, actual, declared),
+            errhint("Run DROP FOREIGN TABLE %s CASCADE, and then CALL millrace.refresh(). In a "
+                    "definition of your own, give the column OPTIONS (kind '%s').",
+                    local_name(table), actual));
+}
+
+void source_check(struct source *source, const struct column *column)
 {
     if (bms_is_member(column->number, source->changed))
         source_fail_type(source, column);
+    if (bms_is_member(column->number, source->miscast))
+        fail_kind(source->table, column);
+    /* This is no error, because a field also vanishes when its last rows expire. */
+    if (bms_is_member(column->number, source->absent))
+        ereport(WARNING, errcode(ERRCODE_FDW_COLUMN_NAME_NOT_FOUND),
+                errmsg("table \"%s\" has no field \"%s\" in Millrace, so the column is null",
+                       source->table->name, column->name));
+    source->absent = bms_del_member(source->absent, column->number);
+}
+
+char *source_reference(struct source *source, const struct column *column)
+{
+    source_check(source, column);
     return psprintf("%s::%s", strings_quote_name(column->name),
                     column->kind == COLUMN_TAG ? "tag" : "field");
 }

@@ -2,7 +2,9 @@
  * source.h - a table as its site has it now, for the duration of one scan and its rescans.
  *
  * InfluxQL returns no rows, and no error, for a table that was dropped or a condition of the wrong
- * type. So a scan first lists the table's fields, and compares them with the foreign table.
+ * type, and nulls for a tag that is read as a field or the reverse. So a scan first lists the
+ * table's fields, and compares them with the foreign table. It lists the tags too if the fields
+ * leave the kind of a column in doubt.
  */
 #ifndef CLIENT_POSTGRESQL_SOURCE_H
 #define CLIENT_POSTGRESQL_SOURCE_H
@@ -20,16 +22,25 @@ struct source {
 
     /* The other members are private. The sets hold attribute numbers. */
     MemoryContext memory;
-    Bitmapset *changed;        /* Fields that have another type at the site. */
-    Bitmapset *probed, *mixed; /* Tags that were searched for invalid UTF-8; those that have it. */
+    const char *qualified_name; /* The table in InfluxQL, with the policy that scans read. */
+    Bitmapset *changed;         /* Fields that have another type at the site. */
+    Bitmapset *miscast;         /* Tags that are fields at the site, and the reverse. */
+    Bitmapset *absent;          /* Fields that the site lacks, until a warning has named them. */
+    Bitmapset *probed, *mixed;  /* Tags that were searched for invalid UTF-8; those that have it. */
 };
 
 /** Connect with a role's user mapping. The source ends with the current memory context. Raises an
  * error if the site does not have the table. */
 struct source *source_open(const struct table *table, Oid user);
 
-/** Return the InfluxQL for a tag or field. Raises an error if a field's type has changed. */
-char *source_reference(const struct source *source, const struct column *column);
+/** Return the names of the tags that the table has now, in the policy that scans read. */
+List *source_list_tags(const struct source *source);
+
+/** Raise an error if a column has another kind or type at the site, and warn if it has no field. */
+void source_check(struct source *source, const struct column *column);
+
+/** Return the InfluxQL for a tag or field, after source_check(). */
+char *source_reference(struct source *source, const struct column *column);
 
 /** Raise the error for a field whose type has changed. */
 void source_fail_type(const struct source *source, const struct column *column)

@@ -7,7 +7,7 @@
 enum { GROUP_TAGS_MAX = 32 }; /* InfluxQL's limit; "*" may stand for more. */
 
 struct draft {
-    const struct source *source;
+    struct source *source;
     const struct request *request;
     List *items, *tags; /* Strings: the SELECT list, and the tags of GROUP BY. */
     bool has_every_row; /* An item has a value in every row or group. */
@@ -51,6 +51,7 @@ static int place_column(struct draft *draft, const struct column *column)
         return PLACE_TIME;
     if (column->kind == COLUMN_FIELD || is_merged(draft->request))
         return add_item(draft, NULL, column);
+    source_check(draft->source, column);
     (void)add_unique(&draft->tags, strings_quote_name(column->name));
     return PLACE_GROUP;
 }
@@ -166,7 +167,7 @@ static char *write_text(const struct draft *draft)
     return out.data;
 }
 
-struct statement *statement_write(const struct source *source, const struct request *request)
+struct statement *statement_write(struct source *source, const struct request *request)
 {
     struct statement *statement = palloc0(sizeof *statement);
     struct draft draft = {.source = source, .request = request};

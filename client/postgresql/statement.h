@@ -47,6 +47,6 @@ struct statement {
 };
 
 /** Write a statement in the current memory context. */
-struct statement *statement_write(const struct source *source, const struct request *request);
+struct statement *statement_write(struct source *source, const struct request *request);
 
 #endif

@@ -21,8 +21,11 @@ BEGIN
     END IF;
     FOREACH parameter IN ARRAY coalesce(string_to_array(parts[3], '&'), '{}') LOOP
         pair := coalesce(regexp_match(parameter, '^(tls-ca|tls-cert|tls-key|token)=(.+)$'),
-                         regexp_match(parameter, '^(timeout)=([0-9]+)s$'));
-        IF pair IS NULL THEN
+                         regexp_match(parameter, '^(timeout)=([0-9]+)s?$'));
+        IF pair IS NULL AND parameter LIKE 'timeout=%' THEN
+            RAISE EXCEPTION 'the timeout of the connection string must be whole seconds, as in timeout=30s'
+                USING ERRCODE = 'invalid_parameter_value';
+        ELSIF pair IS NULL THEN
             RAISE EXCEPTION 'the connection string has an unknown or empty parameter'
                 USING ERRCODE = 'invalid_parameter_value',
                       HINT = 'Valid parameters are tls-ca, tls-cert, tls-key, token, and timeout as in timeout=30s.';
@@ -83,20 +86,20 @@ BEGIN
     server := millrace._short_name('millrace_' || schema);
     BEGIN
         CALL millrace._define_server(server, options);
+        FOREACH name IN ARRAY ARRAY[schema, server] LOOP
+            IF to_regnamespace(quote_ident(name)) IS NULL THEN
+                EXECUTE format('CREATE SCHEMA %I', name);
+            END IF;
+        END LOOP;
+        CALL millrace._refresh_server(server);
     EXCEPTION WHEN OTHERS THEN
-        -- The context of the original error quotes the failed statement, with its token.
+        -- The context of the original error quotes internal statements, and one of them has the token.
         GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
         IF hint = '' THEN
             RAISE EXCEPTION USING MESSAGE = SQLERRM, ERRCODE = SQLSTATE;
         END IF;
         RAISE EXCEPTION USING MESSAGE = SQLERRM, ERRCODE = SQLSTATE, HINT = hint;
     END;
-    FOREACH name IN ARRAY ARRAY[schema, server] LOOP
-        IF to_regnamespace(quote_ident(name)) IS NULL THEN
-            EXECUTE format('CREATE SCHEMA %I', name);
-        END IF;
-    END LOOP;
-    CALL millrace._refresh_server(server);
 END $$;
 COMMENT ON PROCEDURE millrace.attach IS 'Make the tables of a Millrace database available as views in a schema';
 

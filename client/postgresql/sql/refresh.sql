@@ -82,6 +82,13 @@ DECLARE
     omitted text[];
     c record;
 BEGIN
+    FOR c IN WITH site AS (SELECT * FROM jsonb_to_recordset(columns) site(kind text, name text))
+             SELECT name, site.kind, gone.kind AS former
+             FROM (SELECT kind, name FROM millrace._columns(relation) WHERE kind <> 'time' EXCEPT TABLE site) gone
+             JOIN site USING (name) ORDER BY 1 LOOP
+        RAISE WARNING '% "%" of % has become a %', c.former, c.name, qualified_name, c.kind
+            USING HINT = format('Run DROP FOREIGN TABLE %s CASCADE, and refresh again.', qualified_name);
+    END LOOP;
     FOR c IN SELECT site.*, have.type AS present
              FROM jsonb_to_recordset(columns) site(kind text, name text, type regtype, is_readable bool)
              LEFT JOIN millrace._columns(relation) have USING (kind, name)
@@ -148,12 +155,17 @@ BEGIN
     FOR t IN SELECT site.*, have.local
              FROM (SELECT table_name, jsonb_agg(c) AS columns FROM millrace._site_columns(server) c
                    GROUP BY 1 HAVING bool_or(kind = 'field')) site
-             LEFT JOIN (SELECT relname AS local,
+             FULL JOIN (SELECT relname AS local,
                                coalesce(millrace._option(ftoptions, 'name'), relname::text COLLATE "default") AS name
                         FROM pg_foreign_table JOIN pg_class ON oid = ftrelid
                         WHERE ftserver = id AND relnamespace = quote_ident(server)::regnamespace) have
                  ON have.name = table_name
              ORDER BY table_name COLLATE "C" LOOP
+        IF t.table_name IS NULL THEN
+            RAISE WARNING 'the table of % no longer exists in Millrace', format('%I.%I', server, t.local)
+                USING HINT = 'If it was dropped, drop the foreign table too.';
+            CONTINUE;
+        END IF;
         local := coalesce(t.local, millrace._short_name(t.table_name));
         WHILE t.local IS NULL AND to_regclass(format('%I.%I', server, local)) IS NOT NULL LOOP
             local := millrace._short_name(local || '_table');

@@ -282,6 +282,29 @@ def test_dropped_table_and_changed_type_are_errors(db):
     assert sql("SELECT f FROM t") == [("text",)]
 
 
+def test_tag_that_becomes_a_field_or_the_reverse_is_an_error(db):
+    sql = db.attach('t,d=a f=1,s="x" 1\ngone f=1 1\n')
+    db.influxql("DROP MEASUREMENT t; DROP MEASUREMENT gone")
+    db.write('t,s=x d="a",f=2 1\n')
+    for column, kind in ("d", "field"), ("s", "tag"):
+        for query in "SELECT @ FROM t", "SELECT count(*) FROM t WHERE @ = 'a'", "SELECT @, sum(f) FROM t GROUP BY 1":
+            assert f"is a {kind} in Millrace" in sql.error(query.replace("@", column))
+    sql("CALL millrace.refresh()")
+    warnings = sql.warnings()
+    assert all(text in warnings for text in ["has become a field", "has become a tag", "gone no longer exists"])
+    sql("CREATE FOREIGN TABLE own (s text, f float8, typo float8) SERVER millrace_public OPTIONS (name 't')")
+    assert "OPTIONS (kind 'tag')" in sql.error("TABLE own")
+    sql.warnings()
+    assert sql("SELECT f, typo FROM own") == [(2, None)] and sql.warnings().count('no field "typo"') == 1
+
+
+def test_field_of_another_policy_does_not_hide_that_a_column_is_a_tag(db):
+    sql = db.attach('t d="a",f=1 1\n')
+    db.influxql(f"CREATE RETENTION POLICY two ON {db.name} DURATION INF REPLICATION 1 DEFAULT")
+    db.write("t,d=b f=2 1\n")
+    assert "is a tag in Millrace" in sql.error("SELECT d FROM t") and sql("SELECT f FROM t") == [(2,)]
+
+
 def test_wrong_definitions_are_errors(db):
     sql = db.attach('t,d=a f=1,s="x" 1\n')
     for columns, message in [("f int4", "cannot have the type integer"), ("f text", "is not of type text"),
@@ -327,16 +350,47 @@ def test_influxql_returns_records_and_changes_nothing(db):
 def test_held_starts_before_the_range_and_ends_at_the_maximum_age(db):
     sql = db.attach("t,d=a f=1 0\nt,d=a g=0 105\nt,d=a f=2 110\nt,d=a f=3 200\nt,d=b f=4 90\nplain on=true 100\n")
     query = ("SELECT tags ->> 'd', value, seconds FROM millrace.held(%s, %s, %s, to_timestamp(100), to_timestamp(200), "
-             "%s::interval)")
-    assert sql(query, "t", "f", None, None) == [("a", 1, 10), ("a", 2, 90), ("b", 4, 100)]
-    assert sql(query, "t", "f", "{}", timedelta(seconds=30)) == [("a", 2, 30), ("b", 4, 20)]
-    assert sql(query, "t", "f", '{"d": "b"}', None) == [("b", 4, 100)]
-    assert sql(query, "plain", "on", None, None) == [(None, 1, 100)]
-    assert 'has no tag "e"' in sql.error(query, "t", "f", '{"e": "b"}', None)
-    assert "only one value" in sql.error(query, "t", "f", '{"d": ["a", "b"]}', None)
+             "%s::interval, per => %s)")
+
+    def held(table, field, matching, max_age):
+        return sql(query, table, field, matching, max_age, ["d"] if table == "t" else None)
+    assert held("t", "f", None, None) == [("a", 1, 10), ("a", 2, 90), ("b", 4, 100)]
+    assert held("t", "f", "{}", timedelta(seconds=30)) == [("a", 2, 30), ("b", 4, 20)]
+    assert held("t", "f", '{"d": "b"}', None) == [("b", 4, 100)]
+    assert held("plain", "on", None, None) == [(None, 1, 100)]
+    assert 'has no tag "e"' in sql.error(query, "t", "f", '{"e": "b"}', None, None)
+    assert "only one value" in sql.error(query, "t", "f", '{"d": ["a", "b"]}', None, None)
     assert sql("SELECT FROM millrace.held('t', 'f', NULL, to_timestamp(100), NULL, '1d')") == []
-    assert sql("SELECT value, seconds FROM millrace.held('t', 'f', NULL, '-infinity', 'infinity')") == [
+    assert sql("SELECT value, seconds FROM millrace.held('t', 'f', NULL, '-infinity', 'infinity', NULL, '{d}')") == [
         (1, 110), (2, 90), (3, math.inf), (4, math.inf)]
+
+
+def test_held_never_guesses_how_the_series_of_a_thing_relate(db):
+    sql = db.attach("t,d=a,fw=1 f=100 0\nt,d=a,fw=2 f=20 50\nt,d=a,fw=1 f=30 150\n"
+                    "m,d=a,phase=1 f=1 0\nm,d=a,phase=2 f=5 0\nlate,d=a f=10 0\n")
+
+    def held(table, tags=""):
+        return (f"""SELECT tags, value, seconds FROM millrace.held('{table}', 'f', '{{"d": "a"}}', """
+                f"to_timestamp(100), to_timestamp(200) {tags})")
+    assert "the tags {fw}" in sql.error(held("t")) and "the tags {phase}" in sql.error(held("m"))
+    assert sql(held("t", ", across => '{fw}'")) == [({"d": "a"}, 20, 50), ({"d": "a"}, 30, 50)]
+    assert sql(held("m", ", per => '{phase}'")) == [({"d": "a", "phase": "1"}, 1, 100),
+                                                    ({"d": "a", "phase": "2"}, 5, 100)]
+    assert "two values" in sql.error(held("m", ", across => '{phase}'"))
+    assert "cannot also be" in sql.error(held("m", ", across => '{d}'"))
+    assert 'has no tag "e"' in sql.error(held("m", ", per => '{e}'"))
+    db.write("late,d=a,new=x f=90 50\n")
+    assert 'lacks the tag "new"' in sql.error(held("late"))
+    assert sql(held("late", ", across => '{new}'")) == [({"d": "a"}, 90, 100)]
+    sql("CALL millrace.refresh()")
+    assert sql(held("late", ", across => '{new}'")) == [({"d": "a"}, 90, 100)]
+    assert [row[1] for row in sql(held("late", ", per => '{new}'"))] == [10, 90]
+
+
+def test_gap_filling_of_the_manual_joins_on_equal_steps(db):
+    sql = db.attach("pump,device=p1 temp=1 1\n")
+    recipe = re.search(r"### Gap filling.*?```sql run\n(.*?)```", (ROOT / "docs/query/sql.md").read_text(), re.DOTALL)
+    assert "Nested Loop" not in sql.plan(recipe[1])
 
 
 def test_short_buckets_keep_a_repeated_hour_apart(db):
@@ -399,6 +453,9 @@ def test_roles_need_a_mapping_and_a_token_for_the_database(server, make_cluster)
         sql("DROP USER MAPPING FOR guest SERVER millrace_public")
     sql("CREATE USER MAPPING FOR guest SERVER millrace_public OPTIONS (token %s)", tokens["plant"])
     assert guest("SELECT f FROM t") == [(1,)]
+    assert guest("SELECT value FROM millrace.held('t', 'f', NULL, '-infinity', 'infinity')") == [(1,)]
+    sql("REVOKE SELECT ON millrace_public.t FROM guest")
+    assert "permission denied" in guest.error("SELECT millrace._site_tags('millrace_public.t')")
     assert "permission denied for foreign server" in guest.error(
         "SELECT * FROM millrace.influxql('SHOW MEASUREMENTS') AS (name text)")
     assert "permission denied" in guest.error("SELECT millrace._selected('', 1, now())")
@@ -408,6 +465,7 @@ def test_roles_need_a_mapping_and_a_token_for_the_database(server, make_cluster)
                                 (f"millrace://{site.natives()}?tls-ca=ca.crt", "only superusers"),
                                 (f"millrace://{site.natives()}?tls-key=my.key", "only superusers"),
                                 (f"millrace://{site.natives()}?token-file=token", "unknown or empty parameter"),
+                                (f"millrace://{site.natives()}?timeout=1m", "whole seconds"),
                                 (f"{site.natives()}?token-file=token", "expected HOST:PORT"),
                                 (tokens["plant"], "a token belongs in")]:
         reports.append(guest.error("CALL millrace.attach(%s, 'plant', 'own', %s)", connection, tokens["plant"]))
@@ -418,7 +476,8 @@ def test_roles_need_a_mapping_and_a_token_for_the_database(server, make_cluster)
 def test_unreachable_site_is_an_error(server):
     port = reserve_ports(1)
     sql = server.new_database()
-    assert f"127.0.0.1:{port}" in sql.error(f"CALL millrace.attach('127.0.0.1:{port}', 'plant')")
+    report = sql.error(f"CALL millrace.attach('millrace://127.0.0.1:{port}?timeout=20', 'plant')")
+    assert f"127.0.0.1:{port}" in report and "_refresh_server" not in report
     release_ports(port)
     assert sql("SELECT FROM pg_foreign_server") == []
 
