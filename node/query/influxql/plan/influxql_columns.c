@@ -370,6 +370,19 @@ static enum err check_state(const struct planner *planner, const struct influxql
                    influxql_tree_show(call->first->next).text);
 }
 
+/* A filter removes the rows that end a value, which would then seem to hold on. */
+static enum err check_filter(const struct influxql_plan *plan, const struct influxql_expr *call)
+{
+    for (uint32_t i = 0; i < plan->table_count; i++) {
+        if (influxql_where_has_field(plan->where.rest, plan->tables[i]))
+            return err_set(ERR_INVALID,
+                           "%s() cannot have a condition on a field, which would hide the rows "
+                           "that end a value: keep only time and tags in WHERE",
+                           call->text);
+    }
+    return ERR_OK;
+}
+
 static enum err read_call(const struct planner *planner, const struct influxql_expr *call,
                           struct influxql_input *input)
 {
@@ -387,6 +400,8 @@ static enum err read_call(const struct planner *planner, const struct influxql_e
     if (input->transform_count > 0 && !influxql_call_takes(call->text, influxql_call_type(input)))
         return unsupported(call, input);
     err = check_state(planner, inner, input);
+    if (err == ERR_OK && input->weights.on)
+        err = check_filter(planner->plan, inner);
     return err == ERR_OK ? check_cast(planner, inner, input) : err;
 }
 

@@ -320,6 +320,7 @@ static void compare_all(void)
     (void)snprintf(selected, sizeof selected, "count(row()), first_time(%s), last_time(%s)", x, x);
     compare(selected, 3);
 
+    trial.filters = false; /* The weighted functions refuse a condition on a field. */
     find_held();
     trial.model = model_weighted;
     if (trial.max_age > 0)
@@ -426,6 +427,12 @@ Test(extensions, what_cannot_be_right_is_refused)
     expect(
         "SELECT max(m) FROM (SELECT time_weighted_mean(v) AS m FROM t) WHERE time < 5 OR time > 9",
         "single time range");
+    expect("SELECT time_in_state(s, 'a') FROM t WHERE s = 'a'", "condition on a field");
+    expect("SELECT time_weighted_mean(v) FROM t WHERE v > 0", "condition on a field");
+    expect("SELECT time_weighted_mean(*) FROM /t/ WHERE mode = 'on' OR i > 0",
+           "condition on a field");
+    expect("SELECT max(m) FROM (SELECT time_weighted_mean(v) AS m FROM t WHERE s = 'a')",
+           "condition on a field");
     expect("SELECT time_weighted_mean(s) FROM t", "s is a string field");
     expect("SELECT time_weighted_mean(v, 5) FROM t", "must be a positive duration");
     expect("SELECT time_in_state(s, a) FROM t", "in single quotes");
