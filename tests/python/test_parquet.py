@@ -50,9 +50,9 @@ class Lake:
         return done.stdout + done.stderr
 
     @contextlib.contextmanager
-    def running(self):
-        with subprocess.Popen(self.command("--every", "0.05"), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                              text=True) as process:
+    def running(self, *options):
+        with subprocess.Popen(self.command("--every", "0.05", *options), stdout=subprocess.PIPE,
+                              stderr=subprocess.PIPE, text=True) as process:
             try:
                 yield process
             finally:
@@ -325,8 +325,60 @@ def test_clock_of_the_exporter_neither_removes_nor_freezes_files(site, db, lake,
 
 def test_typos_are_named(db, lake):
     db.write_lines("t,plant=a v=1 1")
-    output = lake.export("--table", "t", "--table", "u")
+    output = lake.export("--table", "t", "--table", "u", code=1)
     assert 'table "u" has no rows' in output and 'no table has the tag "site"' in output
+    assert db._call(millrace._native.positions) == []
+    assert "written: 1" in lake.export("--partition-by", "plant")
+
+
+def test_verify_finds_damage_in_any_page(db, lake):
+    db.write_lines("t,site=a v=1 1")
+    lake.export()
+    file, = lake.folder.rglob("*.parquet")
+    good, column = file.read_bytes(), pq.read_metadata(file).row_group(0).column(0)
+    for at in 4, column.data_page_offset + column.total_compressed_size - 1:
+        file.write_bytes(good[:at] + bytes([good[at] ^ 0xff]) + good[at + 1:])
+        assert "is corrupt" in lake.export("--verify", code=1)
+
+
+def test_positions_of_deleted_targets_are_named(db, lake):
+    db.write_lines("t,site=a v=1 1")
+    for number in range(12):
+        db._call(millrace._native.open_feed, f"parquet-{number}")
+    assert re.search("--drop NAME.*parquet-11", lake.export(code=1))
+
+
+def test_limited_readers_whose_tokens_and_names_change(tmp_path):
+    def admin(*arguments, **options):
+        return must(cli(*arguments, "--node", node.dir / "admin.sock", **options))
+
+    with Cluster(tmp_path / "site", nodes=1, shards=1) as site:
+        lake, node = Lake(f"{site.start().natives()}/plant", tmp_path / "lake"), site.nodes[0]
+        admin("write", "--db", "plant", data="t,site=a v=1\n")
+        admin("db", "alter", "plant", "--yes", "--retention", "30d")
+        tokens = {}
+        for name in "old", "new":
+            admin("role", "set", name, "reader", "--db", "plant")
+            tokens[name] = admin("token", "add", name)
+        admin("config", "set", "access.required=true", "--force")
+        file = tmp_path / "token"
+        file.write_text(tokens["old"])
+        with lake.running("--token-file", file) as process:
+            assert "values written: 1" in process.stdout.readline()
+            file.write_text("")
+            assert "trying again" in process.stderr.readline()
+            file.write_text(tokens["old"])
+            admin("write", "--db", "plant", data="t,site=b v=2\n")
+            assert "written: 1" in process.stdout.readline()
+        file.write_text(tokens["new"])
+        admin("write", "--db", "plant", data="t,site=c v=3\n")
+        assert "pass --rebuild" in lake.export("--token-file", file, code=1)
+        assert "--drop parquet-" in lake.export("--token-file", file, "--rebuild")
+        admin("delete", "--db", "plant", "--table", "t", "--where", "site=a", "--yes")
+        assert "cannot see size limits" in lake.export("--token-file", file, "--verify")
+        assert lake.rows("v") == [(1,), (2,), (3,)]
+        admin("db", "alter", "plant", "--yes", "--retention", "47h")
+        assert "less than two days" in lake.export("--token-file", file, code=1)
 
 
 def test_second_exporter_is_refused_or_takes_over(db, any_lake):

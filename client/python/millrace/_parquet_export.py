@@ -9,18 +9,21 @@ from, and retention cannot be the cause. Memory grows with the number of marked 
 import dataclasses
 import json
 import os
+import re
 import secrets
 import time
 from collections.abc import Callable
 
 from . import _native
 from ._client import Client
-from ._errors import UnavailableError
+from ._errors import DeniedError, LimitError, UnavailableError
 from ._parquet_file import Counts, Footer, Part, RawColumn, Writer, read_footer
 from ._parquet_layout import DAY_NS, HOUR_NS, STRING, TAG, Column, ExportError, Partition, State, digest
 from ._parquet_target import STATE, Target
 
 _TIME_MIN, _TIME_MAX = -2**63, 2**63 - 1
+_UNKNOWN_SIZE = -1  # The database may have a size limit, so it is treated as if it had one.
+_UNITS_NS = {"h": HOUR_NS, "m": 60 * 10**9, "s": 10**9}
 _REMEDY = ("The files may hold rows that the site has lost. Export to a new target to keep them, or pass --rebuild "
            "once to make them match the site")
 
@@ -44,6 +47,8 @@ def claim(target: Target, wanted: State, rebuild: bool) -> None:
             return None
         state = State.decode(data)
         if (state.database, state.tag, state.only) != (wanted.database, wanted.tag, wanted.only):
+            if state.position is None and not target.files():  # Nothing was exported, as after a typo.
+                return None
             options = [f"--db {state.database}", *[f"--table {table}" for table in state.only]]
             options += [f"--partition-by {state.tag}"] if state.tag else []
             raise ExportError(f"{target.location} was exported with {' '.join(options)}: use the same options, or a "
@@ -57,10 +62,24 @@ def claim(target: Target, wanted: State, rebuild: bool) -> None:
         target.write(STATE, dataclasses.replace(state or wanted, position=None, is_complete=False).encode())
 
 
+def _query_retention(client: Client, database: str) -> tuple[int, int] | None:
+    """A client that is limited to some databases may not list them, and InfluxQL tells it only the age."""
+    owner, _, policy = database.partition("/")
+    quoted = owner.replace("\\", "\\\\").replace('"', '\\"')  # ON takes no parameter.
+    for name, duration, *_, is_default in client.query(f'SHOW RETENTION POLICIES ON "{quoted}"'):
+        if name == policy if policy else is_default:
+            parts = re.findall(r"([\d.]+)([a-zµ]+)", duration)
+            return sum(int(float(count) * _UNITS_NS.get(unit, 1)) for count, unit in parts), _UNKNOWN_SIZE
+    return None
+
+
 def read_retention(client: Client, database: str) -> tuple[int, int]:
     """Return the limits of age and size. A default policy is listed under the name of its database."""
-    limits = {os.fsdecode(name): (age, size) for name, age, size in client._call(_native.databases)}
-    found = limits.get(database) or limits.get(database.rpartition("/")[0])
+    try:
+        limits = {os.fsdecode(name): (age, size) for name, age, size in client._call(_native.databases)}
+        found = limits.get(database) or limits.get(database.rpartition("/")[0])
+    except DeniedError:
+        found = _query_retention(client, database)
     if found is None:
         raise ExportError(f'database "{database}" does not exist, or this client may not read it: check --db')
     if 0 < found[0] < 2 * DAY_NS:
@@ -98,6 +117,9 @@ class Pass:
         self._note_retention()
         feed = self._start_feed() if self._state.position is None else self._resume_feed()
         changed = self._read_feed(feed)
+        if is_first and (typos := self._find_typos()) and not self._target.files():
+            self._abandon()
+            raise ExportError("; ".join(typos))
         self._save_state()
         for partition in sorted(changed):
             self._update(partition, has_news=True)
@@ -106,18 +128,32 @@ class Pass:
                 self._verify(table, changed, compare=not is_first)
             self._add_notes()
         self._target.check_owner()
-        if _native.commit(feed) and not is_first:
+        if self._commit(feed) and not is_first:
             self._report.warnings.append("retention has removed rows before they were exported: export more often")
         self._state.is_complete = True
         self._save_state()
         return self._report
 
-    def _add_notes(self) -> None:
-        tables, notes = self._state.tables, self._report.notes
-        notes += [f'table "{name}" has no rows: check --table' for name in self._state.only
-                  if os.fsencode(name) not in tables]
+    def _find_typos(self) -> list[str]:
+        tables = self._state.tables
+        typos = [f'table "{name}" has no rows: check --table' for name in self._state.only
+                 if os.fsencode(name) not in tables]
         if self._tag and tables and all(Column(self._tag, TAG, STRING) not in own.columns for own in tables.values()):
-            notes.append(f'no table has the tag "{self._state.tag}": check --partition-by')
+            typos.append(f'no table has the tag "{self._state.tag}": check --partition-by')
+        return typos
+
+    def _abandon(self) -> None:
+        """Leave a target without files free for other options."""
+        position, self._state.position, self._state.tables = self._state.position or "", None, {}
+        self._save_state()
+        self._client._call(_native.drop_position, position)
+
+    def _add_notes(self) -> None:
+        notes = self._report.notes
+        notes += self._find_typos()
+        if self._kept and self._retention[1] == _UNKNOWN_SIZE:
+            notes.append("this client cannot see size limits, so deletes do not reach the files: that takes a reader "
+                         "of all databases, and a new target")
         if self._kept:
             notes.append(f"files that keep rows which may have expired or been deleted: {len(self._kept)}")
 
@@ -138,12 +174,32 @@ class Pass:
 
         Two restores of one backup have the same generation, so only the missing name reveals the second.
         """
-        for name in self._client._call(_native.positions):
+        names = self._client._call(_native.positions)
+        drop = f"millrace tail --db {self._state.database} --drop"
+        for name in names:
             if name.startswith(self._prefix):
-                self._client._call(_native.drop_position, name)
+                try:
+                    self._client._call(_native.drop_position, name)
+                except DeniedError:
+                    self._report.notes.append(f"the target's former position belongs to another client: have that "
+                                              f"client or an admin run `{drop} {name}`")
         self._state.position = f"{self._prefix}-{secrets.token_hex(4)}"
-        feed, _, self._state.generation = self._client._call(_native.open_feed, self._state.position)
+        try:
+            feed, _, self._state.generation = self._client._call(_native.open_feed, self._state.position)
+        except LimitError as error:
+            raise ExportError(f"{error}. A deleted target leaves its position behind: run `{drop} NAME` for those "
+                              f"that no {STATE} names. The positions are: {', '.join(names)}") from None
         return feed
+
+    def _commit(self, feed: object) -> bool:
+        """Return whether retention has overtaken the feed."""
+        try:
+            return bool(_native.commit(feed))
+        except DeniedError as error:
+            if "belongs to client" not in str(error):
+                raise
+            raise ExportError(f"another client has exported to this target: use its credentials, or pass --rebuild "
+                              f"once to continue as this one. The site says: {error}") from None
 
     def _resume_feed(self) -> object:
         """Open the position, if the site still has the history that the files were made from.
@@ -189,12 +245,12 @@ class Pass:
         times = (0, 0) if day is None else (max(day * DAY_NS, _TIME_MIN), min((day + 1) * DAY_NS, _TIME_MAX))
         self._client._call(_native.scan, table, tag, value, *times, deliver)
 
-    def _footer(self, path: str) -> Footer | None:
+    def _footer(self, path: str, check_rows: bool = False) -> Footer | None:
         """Return None if there is no such file."""
         if (file := self._target.open(path)) is None:
             return None
         with file:
-            footer = read_footer(file)
+            footer = read_footer(file, check_rows)
         if footer is None:
             raise ExportError(f"{self._target.location}/{path} is corrupt, or another program has written it: move it "
                               "away, and export with --verify")
@@ -273,7 +329,7 @@ class Pass:
             self._scan(table, lambda part: part.count_into(in_site, self._tag))
         done_paths = set() if compare else {self._state.path(other) for other in done if other.table == table}
         for path in set(self._target.files(self._state.tables[table].folder)) - done_paths:
-            footer = self._footer(path)
+            footer = self._footer(path, check_rows=compare)
             if footer and footer.partition.table == table and self._state.path(footer.partition) == path:
                 in_files[footer.partition] = footer.counts
         for partition in sorted(in_site.keys() | in_files.keys()):

@@ -89,12 +89,20 @@ class Footer(NamedTuple):
     counts: Counts
 
 
-def read_footer(file: Any) -> Footer | None:
-    """Return None if the file is corrupt, or not one of an export."""
+def read_footer(file: Any, check_rows: bool) -> Footer | None:
+    """Return None if the file is corrupt, or not one of an export. With `check_rows`, read all of it to find out."""
     try:
-        table, value, day, counts = json.loads((pq.read_metadata(file).metadata or {})[_FOOTER_KEY])
+        reader = pq.ParquetFile(file, page_checksum_verification=True)
+        table, value, day, counts = json.loads((reader.metadata.metadata or {})[_FOOTER_KEY])
+        for group in range(reader.num_row_groups if check_rows else 0):
+            if len(reader.read_row_group(group, use_threads=False)) != reader.metadata.row_group(group).num_rows:
+                return None
         return Footer(Partition(from_json_text(table), from_json_text(value), day), +Counts(dict(enumerate(counts))))
     except (ValueError, KeyError, TypeError, AttributeError):
+        return None
+    except OSError as error:  # pyarrow raises it both for corrupt pages and for failures of the storage.
+        if error.errno is not None or "AWS Error" in str(error):
+            raise
         return None
 
 
@@ -107,7 +115,7 @@ class Writer:
         self._schema = pa.schema(_TIMES + [pa.field(names[column], _TYPES[column.type]) for column in self._columns])
         self._writer = pq.ParquetWriter(
             stream, self._schema, compression="zstd", use_dictionary=list(names.values()), store_schema=False,
-            column_encoding={field.name: "DELTA_BINARY_PACKED" for field in _TIMES})
+            column_encoding={field.name: "DELTA_BINARY_PACKED" for field in _TIMES}, write_page_checksum=True)
         self._batches: list[Any] = []
         self._bytes = 0
 

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, TypeVar
 
-from . import Client, Error, TimedOutError, UnavailableError, connect
+from . import Client, DeniedError, Error, TimedOutError, UnavailableError, connect
 from ._parquet_layout import ExportError, State
 
 if TYPE_CHECKING:
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 _T = TypeVar("_T")
 _PYARROW = 17  # The first release that can add to a footer after the rows are written.
 _VERIFY_SECONDS = 24 * 3600
+_CREDENTIALS = re.compile(r"token-file|tls|certificate|\.(crt|key|pem)\b", re.IGNORECASE)
 _EPILOG = """Credentials come from the environment: MILLRACE_TOKEN or client.conf, and AWS_ACCESS_KEY_ID with
 AWS_SECRET_ACCESS_KEY or another source of the AWS SDK. Exit codes: 0 up to date, 1 failed, 2 wrong usage,
 3 retention has kept rows out of the files, 4 another exporter uses the target."""
@@ -38,7 +39,7 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
     add("--partition-by", metavar="TAG", default="", help="write separate files for each value of this tag")
     add("--every", metavar="SECONDS", type=float, help="keep running, and pause so long between passes")
     add("--verify", action="store_true",
-        help="also apply deletes and replace missing files, which reads all rows; with --every, once a day")
+        help="also apply deletes, replace missing files and detect corrupt ones; with --every, once a day")
     add("--rebuild", action="store_true", help="make the files match a database that was restored or created again")
     add("--node", help="addresses or a connection string; default: $MILLRACE_NODE or client.conf")
     add("--token-file", metavar="FILE", help="a file with the token for the site")
@@ -97,15 +98,19 @@ def _run_pass(options: argparse.Namespace, target: "Target", verify: bool) -> in
     return 3 if report.warnings else 0
 
 
-def _persist(options: argparse.Namespace, work: Callable[[], _T]) -> _T:
-    """With --every, repeat the work until the site and the storage are available."""
+def _persist(options: argparse.Namespace, work: Callable[[], _T], has_logged_in: bool = True) -> _T:
+    """With --every, repeat the work until the site and the storage are available.
+
+    Credentials that have worked once may fail for a moment while they are renewed.
+    """
     while True:
         try:
             return work()
         except (Error, OSError) as error:
             # A position that is out of sequence is opened again, which either succeeds or names the cause.
             may_pass = (not isinstance(error, Error) or isinstance(error, UnavailableError | TimedOutError)
-                        or error.code == "sequence")
+                        or error.code == "sequence"
+                        or has_logged_in and (isinstance(error, DeniedError) or _CREDENTIALS.search(str(error))))
             if options.every is None or not may_pass:
                 raise
             _say(f"{error}; trying again in {options.every:g} s")
@@ -124,7 +129,7 @@ def _export(options: argparse.Namespace) -> int:
     from ._parquet_target import Target
 
     # A mistyped database must not end up in the state of a new target.
-    _persist(options, lambda: _check_database(options))
+    _persist(options, lambda: _check_database(options), has_logged_in=False)
     target = Target(options.target, options.s3_endpoint, options.s3_region)
     wanted = State(options.db, options.partition_by, sorted(set(options.table)))
     _persist(options, lambda: claim(target, wanted, options.rebuild))
