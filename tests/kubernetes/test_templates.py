@@ -36,6 +36,12 @@ def test_the_service_follows_the_mqtt_port():
         assert [entry["port"] for entry in service["spec"]["ports"]] == expected
 
 
+def test_coap_has_a_service_even_with_its_defaults():
+    for coap, port in ({}, 5683), ({"port": 5700}, 5700):
+        service = rendered({"gateway": {"config": {"coap": coap}}})["Service", "plant-gateway"]
+        assert service["spec"]["ports"][0]["port"] == port
+
+
 def test_the_gateway_gets_no_key_but_its_own():
     parts = rendered({"secret": "brokers", "gateway": {"config": {"log_level": "info"}, "secret": "centers"}})
     volumes = parts["Deployment", "plant-gateway"]["spec"]["template"]["spec"]["volumes"]
@@ -53,7 +59,7 @@ def test_the_scale_down_does_not_block_the_first_installation(tmp_path):
 @pytest.mark.parametrize("values, said", [
     ({"image": ""}, "set image"), ({"replicas": 1}, "also set founders=1"), ({"replicas": 33}, "replicas"),
     ({"founders": 2}, "founders"), ({"founders": 1}, "install with replicas=1"), ({"replica": 5}, "replica"),
-    ({"insecure": "no"}, "insecure"), ({"rules": {"../a": ""}}, "../a"),
+    ({"insecure": "no"}, "insecure"), ({"rules": {"../a": ""}}, "../a"), ({"storage": {"size": "10GB"}}, "size"),
     ({"settings": {"tls": {"mode": "accept"}}}, "remove settings.tls.mode"), ({"settings": None}, "'settings'"),
     ({"settings": {"listen": {"http_port": 8086}}}, "remove settings.listen.http_port"),
     ({"settings": {"mqtt.port": 8883}}, "write it as mqtt: {port: ...}"),
@@ -70,7 +76,7 @@ def test_a_name_that_is_too_long_for_a_host_is_refused():
 
 @pytest.mark.parametrize("arguments, said", [
     ("", "-n NAMESPACE"), ("Plant", "a name consists"), ("-p 0 plant", "positive"), ("-g 99 plant", "room for 500"),
-    ("-a nonsense plant", "nonsense")])
+    ("-a nonsense plant", "nonsense"), ("-a 10.0.0.9 plant", "as IP:10.0.0.9")])
 def test_make_secret_prints_no_secret_for_bad_arguments(arguments, said, tmp_path):
     result = run(CHART / "make-secret.sh", *arguments.split(), cwd=tmp_path)
     assert (result.returncode, result.stdout) == (2, "") and said in result.stderr, result.stderr

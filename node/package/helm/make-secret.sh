@@ -27,7 +27,12 @@ namespace='' names=DNS:localhost,IP:127.0.0.1 days=3650 pods=9 times=5
 while getopts n:a:d:p:g: option; do
     case $option in
     n) namespace=$OPTARG ;;
-    a) names=$names,$OPTARG ;;
+    a)
+        case $OPTARG in
+        DNS:?* | IP:?*) names=$names,$OPTARG ;;
+        *) fail "-a $OPTARG: write a name as DNS:db.example.com, and an address as IP:10.0.0.9" ;;
+        esac
+        ;;
     d) days=$OPTARG ;;
     p) pods=$OPTARG ;;
     g) times=$OPTARG ;;

@@ -59,7 +59,7 @@ spec:
         {{- with .Values.gateway.secret }}
         - {name: secret, secret: {secretName: {{ quote . }}, defaultMode: 0440}}
         {{- end }}
-{{- with .Values.gateway.config.coap }}
+{{- if hasKey .Values.gateway.config "coap" }}
 ---
 apiVersion: v1
 kind: Service
@@ -74,6 +74,6 @@ spec:
   sessionAffinity: ClientIP # A gateway recognizes only the retransmissions of its own requests.
   selector: {{ $labels }}
   ports:
-    - {name: coap, protocol: UDP, port: {{ .port | default 5683 }}}
+    - {name: coap, protocol: UDP, port: {{ (.Values.gateway.config.coap).port | default 5683 }}}
 {{- end }}
 {{- end }}
