@@ -172,7 +172,7 @@ static const json_t *find_setting(const json_t *status, const char *path)
  * from settings.yaml. */
 struct mqtt_address {
     char host[INET6_ADDRSTRLEN];
-    bool is_stored, has_port;
+    bool is_stored, has_port, is_port_stored;
 };
 
 /* Query a node. If none responds, the result follows from the options. */
@@ -185,6 +185,8 @@ static struct mqtt_address fetch_mqtt(const struct cli_site *site)
     struct mqtt_address mqtt = {
         .host = "127.0.0.1",
         .is_stored = strcmp(cli_json_string(setting, "source"), "stored") == 0,
+        .is_port_stored =
+            strcmp(cli_json_string(find_setting(status, "mqtt.port"), "source"), "stored") == 0,
         .has_port =
             site->mqtt_port != 0 || cli_json_integer(json_object_get(status, "mqtt"), "port") != 0,
     };
@@ -316,6 +318,40 @@ static int find_exited(const struct cli_site *site, const bool running[CLI_SITE_
     return responded || !any_runs ? exited : -1;
 }
 
+static long count_lines(const char *path)
+{
+    FILE *file = fopen(path, "re");
+    long count = 0;
+
+    if (file == NULL)
+        return 0;
+    for (int byte; (byte = getc(file)) != EOF;)
+        count += byte == '\n';
+    fclose(file);
+    return count;
+}
+
+/* A node names a line of its generated file, which ends with a copy of settings.yaml. If the log
+ * ends with an error in that copy, print it for the file that the user edits, and return true. */
+static bool show_settings_error(const struct cli_site *site, uint32_t node, const char *log)
+{
+    char config[CLI_SITE_PATH_MAX], settings[CLI_SITE_PATH_MAX], *rest;
+    const char *last = log, *at;
+    long line;
+
+    while ((at = strchr(last, '\n')) != NULL && at[1] != '\0')
+        last = at + 1;
+    cli_site_path(site, node, "millraced.yaml", config);
+    at = strstr(last, config);
+    if (at == NULL || at[strlen(config)] != ':')
+        return false;
+    snprintf(settings, sizeof settings, "%.900s/settings.yaml", site->dir);
+    line = strtol(at + strlen(config) + 1, &rest, 10) - count_lines(config) + count_lines(settings);
+    if (line > 0)
+        fprintf(stderr, "%s:%ld%s", settings, line, rest);
+    return line > 0;
+}
+
 static void show_log_tail(const struct cli_site *site, uint32_t node)
 {
     char path[CLI_SITE_PATH_MAX], text[LOG_TAIL + 1];
@@ -331,7 +367,8 @@ static void show_log_tail(const struct cli_site *site, uint32_t node)
         fclose(file);
     }
     text[size] = '\0';
-    fprintf(stderr, "--- the end of %s\n%s", path, text);
+    if (!show_settings_error(site, node, text))
+        fprintf(stderr, "--- the end of %s\n%s", path, text);
 }
 
 /* Wait until the `running` nodes are ready. If a node ends meanwhile, print the end of its log. */
@@ -512,6 +549,15 @@ static void warn_of_mqtt(const struct cli_site *site)
 {
     const struct mqtt_address mqtt = fetch_mqtt(site);
 
+    if (mqtt.is_stored && site->mqtt_host[0] != '\0' && strcmp(mqtt.host, site->mqtt_host) != 0)
+        cli_error("local", 0,
+                  "warning: the stored mqtt.host %s overrides --mqtt-host %s. To use the option: "
+                  "millrace config unset mqtt.host",
+                  mqtt.host, site->mqtt_host);
+    if (mqtt.is_port_stored && site->mqtt_port != 0)
+        cli_error("local", 0,
+                  "warning: the stored mqtt.port overrides --mqtt-port. To use the option: "
+                  "millrace config unset mqtt.port");
     if (mqtt.has_port && !text_starts_with(mqtt.host, "127.") && strcmp(mqtt.host, "::1") != 0)
         cli_error("local", 0,
                   "warning: MQTT is open to the network at %s. Unless you set access.required, "

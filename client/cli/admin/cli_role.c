@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/cli/admin/cli_admin.h"
+#include "client/cli/admin/cli_site_socket.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/output/cli_print.h"
 #include "client/lib/client_access.h"
@@ -209,7 +210,7 @@ static int run(const struct arguments *arguments, const struct access_order *ord
     struct bytes answer = {0};
     enum millrace_code got;
     struct millrace *m;
-    int code = cli_open("role", &arguments->connect, &m);
+    int code = cli_site_socket_open("role", &arguments->connect, &m);
 
     if (code != CLI_OK)
         return code;

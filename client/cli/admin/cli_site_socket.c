@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/lib/login.h"
+
 enum { PROC_PATH_SIZE = 64, ADDRESS_SIZE = 32, DEFAULT_PORT = 7400 };
 
 void cli_site_socket_path(const struct cli_site *site, uint32_t node, char out[CLI_SITE_PATH_MAX])
@@ -104,4 +106,27 @@ bool cli_site_socket_find(const char *addresses, char ret_path[CLI_SITE_PATH_MAX
     }
     closedir(processes);
     return found;
+}
+
+static void suggest(const char *nodes)
+{
+    char path[CLI_SITE_PATH_MAX];
+    struct login login;
+
+    if (login_init_at(&login, NULL, nodes) != ERR_OK)
+        return;
+    if (cli_site_socket_find(login.values[LOGIN_NODE], path))
+        fprintf(stderr, "The admin socket of this local site needs no token: --node %s\n", path);
+    login_fini(&login);
+}
+
+int cli_site_socket_open(const char *command, const struct millrace_options *options,
+                         struct millrace **ret)
+{
+    enum millrace_code got = millrace_open_as(options, NULL, ret);
+    int code = got == MILLRACE_OK ? CLI_OK : cli_failed(command, NULL, got);
+
+    if (got == MILLRACE_DENIED)
+        suggest(options->nodes);
+    return code;
 }

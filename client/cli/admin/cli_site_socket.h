@@ -15,6 +15,7 @@
 #define CLIENT_CLI_ADMIN_CLI_SITE_SOCKET_H
 
 #include "client/cli/admin/cli_site.h"
+#include "client/cli/common/cli.h"
 
 /** Get the path of a node's admin socket. */
 void cli_site_socket_path(const struct cli_site *site, uint32_t node, char out[CLI_SITE_PATH_MAX]);
@@ -22,5 +23,9 @@ void cli_site_socket_path(const struct cli_site *site, uint32_t node, char out[C
 /** Find the socket of a running local node that has one of these addresses, which are separated by
  * commas. NULL stands for the default address. Returns false if there is no such node. */
 bool cli_site_socket_find(const char *addresses, char ret_path[CLI_SITE_PATH_MAX]);
+
+/** As cli_open(), but if a local site denies the login, also name its admin socket. */
+int cli_site_socket_open(const char *command, const struct millrace_options *options,
+                         struct millrace **ret);
 
 #endif

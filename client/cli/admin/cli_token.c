@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/cli/admin/cli_admin.h"
+#include "client/cli/admin/cli_site_socket.h"
 #include "client/cli/common/cli.h"
 #include "client/lib/client_access.h"
 
@@ -58,7 +59,7 @@ static int add_or_drop(const struct millrace_options *connect, const char *name,
     struct bytes answer = {0};
     enum millrace_code got;
     struct millrace *m;
-    int code = cli_open("token", connect, &m);
+    int code = cli_site_socket_open("token", connect, &m);
 
     if (code != CLI_OK)
         return code;

@@ -12,7 +12,8 @@ static enum err propose(struct meta *meta, struct order_request *request,
 
     if (err == ERR_OK && meta->state.level < LEVEL_ACCESS)
         err = err_set(ERR_VERSION, "access control is not available at feature level 1: complete "
-                                   "the upgrade with millrace cluster finalize");
+                                   "the upgrade with millrace cluster finalize. On a site that "
+                                   "was just created, try again in a moment");
     if (err == ERR_OK && order->tag.size > 0 && meta->state.level < LEVEL_UPLINKS)
         err = err_set(ERR_VERSION,
                       "a bound tag requires feature level %d: run millrace cluster finalize",

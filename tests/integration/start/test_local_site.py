@@ -70,6 +70,15 @@ def test_stored_settings_need_no_socket_or_force_and_survive_a_restart(site):
     must(site.local("down"))
     warning = site.local("up", "--mqtt-host", "127.0.0.1").stderr
     assert is_open(site.mqtt) and "at 0.0.0.0. " in warning and "config unset mqtt.host" in warning
+    must(site.run("config", "set", "mqtt.host=127.0.0.3"))
+    assert "127.0.0.3 overrides --mqtt-host 127.0.0.1" in site.local("up").stderr
+
+
+def test_an_error_in_the_settings_names_the_file_that_the_user_edits(site):
+    site.folder.mkdir()
+    (site.folder / "settings.yaml").write_text("# A typo follows.\nmqtt: {databse: x}")
+    said = site.create().stderr
+    assert "settings.yaml:2: unknown setting mqtt.databse" in said and "millraced.yaml" not in said
 
 
 def test_a_local_site_that_requires_tokens_still_obeys_its_user(site):
@@ -77,5 +86,7 @@ def test_a_local_site_that_requires_tokens_still_obeys_its_user(site):
     (site.folder / "settings.yaml").write_text("access: {required: true}\n")
     must(site.create())
     must(site.run("config", "set", "databases.retention=90d"))
+    for command in ("role", "set", "device", "writer"), ("token", "add", "device"):
+        assert f"--node {site.folder}/node0/data/admin.sock" in site.run(*command).stderr
     assert site.run("config", "list", "--token", "x" * 30).returncode != 0
     assert len(json.loads(must(site.local("add", "--json")))["nodes"]) == 2
