@@ -27,19 +27,35 @@ uint8_t admit_client_roles(const struct invitation *invitation)
     return invitation->kind == INVITATION_UPLINK ? ACCESS_WRITER : invitation->roles;
 }
 
+/* A mistyped name would end the tokens of an unrelated client, perhaps of the only admin. */
+static bool is_own_uplink(const struct access_client *client)
+{
+    char tag[sizeof "site=" + ACCESS_NAME_MAX];
+
+    (void)snprintf(tag, sizeof tag, "site=%s", client->name);
+    return (client->roles & ACCESS_ADMIN) == 0 && strcmp(client->tag, tag) == 0;
+}
+
 enum err admit_client_check(const struct invitations *invitations,
                             const struct invitation *invitation)
 {
     const struct documents *documents = &invitations_state(invitations)->documents;
     char name[ACCESS_NAME_MAX + 1];
+    const struct access_client *existing;
     uint32_t marks;
 
     name_client(invitation, name);
+    existing = find_client(invitations, name);
     if (invitation->kind == INVITATION_UPLINK &&
         !worker_options(invitations->worker)->access.required)
         return err_set(ERR_INVALID, "a center needs authentication to tell its sites apart; set "
                                     "access.required to true");
-    if (!invitation->replaces && find_client(invitations, name) != NULL)
+    if (invitation->kind == INVITATION_UPLINK && existing != NULL && !is_own_uplink(existing))
+        return err_set(ERR_INVALID,
+                       "the client %s exists, but is no uplink with the tag site=%s; choose "
+                       "another name, or first remove it with millrace role drop",
+                       name, name);
+    if (!invitation->replaces && existing != NULL)
         return err_set(ERR_INVALID,
                        "the client %s exists; invite it with --replace, which ends its tokens, or "
                        "choose another name",

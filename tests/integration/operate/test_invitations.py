@@ -218,8 +218,11 @@ def test_a_name_is_taken_over_only_with_replace_and_only_when_the_token_is_used(
     def read_as(secret):
         return millrace("db", "list", "--node", center.natives(), "--token", secret)
 
-    token, new = must(driver("--uplink", "ship-7", "fleet", node=node)).strip(), own_token()
+    refused(driver("--uplink", "ship-7", "fleet", node=node), "is no uplink")
     must(read_as(old))
+    must(node.run("role", "set", "ship-7", "writer", "--tag", "site=ship-7", "--connections", "9"))
+    token, new = must(driver("--uplink", "ship-7", "fleet", node=node)).strip(), own_token()
+    refused(read_as(old), "bound to a tag")
     assert json.loads(must(driver(token, new)))["database"] == "fleet"
     wait_until(lambda: "does not recognize" in read_as(old).stderr, "the old token is still valid")
     refused(read_as(new), "bound to a tag")
