@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from harness import BIN, must
-from harness.programs import spawn
+from harness.programs import millrace, spawn
 from harness.stored_uplink import Managed, ManagedCenter, clusters, refusal, site_with_center
 from harness.uplink import Center, End
 
@@ -94,6 +94,10 @@ def test_a_reinstalled_site_replaces_the_old_one_at_a_center_with_its_own_ca(new
     with old.own, new.own:
         old.connect()
         old.wait_equal()
+        document = old.admin("config", "get", "uplinks/hq")
+        old.edit(lambda text: re.sub(r"/site/[\w-]+", "/site/other", text))
+        old.wait_failing("is not a node of")
+        old.edit(lambda _: document)
         new.connect("--replace")
         ManagedCenter.wait_rows(center, "pump v=1 1", "pump v=2 2", "pump v=3 3")
         old.write("pump v=4 4")
@@ -119,8 +123,68 @@ def test_of_two_running_copies_the_second_is_refused_until_replace_chooses_it(si
         with clone.own:
             clone.wait_failing("a clone")
             assert center.states() == ["active", "clone"] and center.run("uplink", "status").returncode == 1
+            assert "invite --replace" in center.run("uplink", "status").stdout
             must(clone.join(clone.invitation("--replace")))
             center.wait_rows("pump v=1 1", "pump v=2 2", "pump v=30 3")
             site.write("pump v=4 4")
             site.wait_failing("invite --replace")
     assert center.states() == ["active", "superseded", "superseded"]
+
+
+def restore(end, name, keeps_key=True):
+    """Back up a site, and restore it at the same address under a new name, as the manual does."""
+    cluster, node = end.cluster, end.node
+    backup, former = cluster.dir / f"backup-{name}", cluster.dir / f"former-{name}"
+    assert node.stop() == 0
+    must(millrace("backup", node.dir, backup))
+    node.dir.rename(former)
+    must(millrace("restore", "--id", 1, "--cluster", name, "--nodes", 1, backup, node.dir))
+    cluster.name = name
+    cluster.found(former / "keys/site.key" if keeps_key else None)
+
+
+def test_a_restored_center_keeps_its_uplinks_and_a_new_invitation_adds_no_second_one(site):
+    center = site.center
+    with site.own:
+        site.connect()
+        site.wait_equal()
+    restore(center, "hq-b")
+    site.write("pump v=2 2")
+    with site.own:
+        center.wait_rows("pump v=1 1", "pump v=2 2")
+        restore(center, "hq-c", keeps_key=False)
+        site.write("pump v=3 3")
+        site.wait_failing("join again if the center has a new CA")
+        assert "Uplink hq is sending" in must(site.join(site.invitation("--replace")))
+        center.wait_rows("pump v=1 1", "pump v=2 2", "pump v=3 3")
+        assert "hq-c" not in site.admin("config", "list")
+
+
+def test_a_restored_site_says_that_its_uplink_needs_a_new_invitation(site):
+    with site.own:
+        site.connect()
+        site.wait_equal()
+        site.wait_sent()
+    restore(site, "plant-7b")
+    shown = site.run("uplink", "status")
+    assert shown.returncode == 1 and "invite --replace" in shown.stdout
+    assert "dropping uplinks/hq" in site.node.log.read_text()
+    site.write("pump v=2 2")
+    with site.own:
+        must(site.join(site.invitation("--replace")))
+        site.center.wait_rows("pump v=1 1", "pump v=2 2")
+        site.admin("uplink", "status")
+
+
+def test_replace_takes_over_no_client_but_the_uplink_of_that_name(new_cluster):
+    center = ManagedCenter(new_cluster())
+    early = center.admin("uplink", "invite", "boss", "--into", "fleet", "--replace").strip()
+    for name, *rights in ("boss", "admin"), ("meter", "writer"), ("ship", "writer", "--tag", "site=boat"):
+        center.admin("role", "set", name, *rights)
+        for options in [], ["--replace"]:
+            said = refusal(center.run("uplink", "invite", name, "--into", "fleet", *options))
+            assert "is no uplink" in said and "--replace" not in said
+    site = Managed(new_cluster(), center)
+    with site.own:
+        assert "is no uplink" in refusal(site.join(early))
+    assert "site=boss" not in center.admin("role", "list")

@@ -90,9 +90,10 @@ static void put_notes(struct cli_table *table, const json_t *source)
                        "with millrace uplink dismiss\n");
     else if (json_is_true(json_object_get(source, "conflict")))
         cli_table_note(table,
-                       "  another installation sends with this tag, so this one is refused: choose "
-                       "it with millrace uplink accept %s, or stop it or give it its own tag, and "
-                       "run millrace uplink dismiss %s\n",
+                       "  another installation sends with this tag, so this one is refused. To "
+                       "choose it, run millrace uplink invite --replace and join again there, or "
+                       "millrace uplink accept %s if its uplink is in gateway.yaml. Otherwise stop "
+                       "it or give it its own tag, and run millrace uplink dismiss %s\n",
                        id, id);
     if (json_is_object(renamed))
         cli_table_note(table,

@@ -112,6 +112,17 @@ static enum err add_one(struct millrace *m, const struct document *document, str
                : err_set(ERR_NO_MEMORY, "the list of uplinks");
 }
 
+/* Only an admin of a managed site can tell that an uplink is not stored. */
+static enum err list_stored(struct millrace *m, json_t *uplinks, struct config_listing *listing)
+{
+    enum err err = client_config_read(m, UPLINK_DOCUMENT_PREFIX, false, listing);
+
+    for (size_t i = 0; err == ERR_OK && i < json_array_size(uplinks); i++)
+        if (json_object_set_new(json_array_get(uplinks, i), "stored", json_false()) != 0)
+            err = err_set(ERR_NO_MEMORY, "the list of uplinks");
+    return err;
+}
+
 enum err cli_uplink_stored_add(struct millrace *m, struct slice storage, json_t *uplinks)
 {
     struct config_listing listing = {0};
@@ -119,7 +130,7 @@ enum err cli_uplink_stored_add(struct millrace *m, struct slice storage, json_t 
     enum err err = cli_uplink_stored_site(m, &status);
 
     if (err == ERR_OK && cli_json_flag(json_object_get(status, "tls"), "managed"))
-        err = client_config_read(m, UPLINK_DOCUMENT_PREFIX, false, &listing);
+        err = list_stored(m, uplinks, &listing);
     for (uint32_t i = 0; err == ERR_OK && i < listing.documents.count; i++)
         err = add_one(m, &listing.documents.items[i], storage, uplinks);
     documents_fini(&listing.documents);

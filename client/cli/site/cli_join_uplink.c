@@ -8,6 +8,7 @@
 #include "client/cli/admin/cli_uplink.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/site/cli_private_file.h"
+#include "client/common/net/site_ca.h"
 #include "client/common/net/token.h"
 #include "client/common/uplink/uplink_document.h"
 #include "client/common/yaml/yaml_flow.h"
@@ -157,6 +158,30 @@ static enum err choose_name(struct joiner *joiner, const char *name, const char 
     return err;
 }
 
+/* A center that was restored has a new name. A second uplink to it would compete with the stored
+ * one, whose token the join has just ended, so the stored one keeps its name. */
+static enum err choose_default_name(struct joiner *joiner, const struct join_response *response)
+{
+    const struct documents *all = &joiner->stored.documents;
+    const struct uplink_document *old = &joiner->uplink;
+    char tag[sizeof "site=" + ACCESS_NAME_MAX];
+
+    (void)snprintf(tag, sizeof tag, "site=%s", response->client);
+    for (const struct document *at = all->items; at < all->items + all->count; at++) {
+        if (parse(joiner, at->name, document_body(at)) != ERR_OK ||
+            strcmp(old->keys.database, joiner->database) != 0 || old->keys.into == NULL ||
+            strcmp(old->keys.into, response->database) != 0 || old->keys.tag == NULL ||
+            strcmp(old->keys.tag, tag) != 0)
+            continue;
+        /* Any other CA may also sign for another center. */
+        if (strcmp(old->to, joiner->to) == 0 ||
+            (strcmp(old->ca, response->ca) == 0 &&
+             strstr(old->center, "//" SITE_CA_DOMAIN "/") != NULL))
+            return choose_name(joiner, at->name + strlen(UPLINK_DOCUMENT_PREFIX), response->ca);
+    }
+    return choose_name(joiner, response->cluster_id, response->ca);
+}
+
 /* ---- Joining ------------------------------------------------------------------------------- */
 
 static enum err redeem(struct joiner *joiner)
@@ -299,7 +324,7 @@ static enum err join(struct joiner *joiner)
     if (err == ERR_OK)
         err = redeem(joiner);
     if (err == ERR_OK && joiner->chosen_name == NULL)
-        err = choose_name(joiner, response->cluster_id, response->ca);
+        err = choose_default_name(joiner, response);
     return err == ERR_OK ? store(joiner) : err;
 }
 

@@ -79,6 +79,18 @@ static enum err choose_ca(const struct authority *authority, struct bytes *made,
     return err;
 }
 
+static void warn_of_uplinks(const struct authority *authority)
+{
+    uint32_t count;
+    const struct document *uplinks = documents_with_prefix(
+        &meta_state(authority->node->meta)->documents, AUTHORITY_UPLINKS, &count);
+
+    for (uint32_t i = 0; i < count; i++)
+        log_warn("dropping %s, which the original site may still run; to send again, run millrace "
+                 "uplink invite --replace at the center, and join",
+                 uplinks[i].name);
+}
+
 static enum err found(struct authority *authority)
 {
     struct site_map map = meta_state(authority->node->meta)->site;
@@ -94,6 +106,8 @@ static enum err found(struct authority *authority)
         err = authority_commit(authority, &edits, (struct meta_change){.map = &map}, NULL);
     else
         free(edits.list);
+    if (err == ERR_OK)
+        warn_of_uplinks(authority);
     bytes_fini(&made);
     return err;
 }

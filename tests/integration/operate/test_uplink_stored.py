@@ -52,8 +52,8 @@ def test_only_a_gateway_gets_a_token_and_status_names_remedies(site):
         assert "only the client of a gateway" in refusal(
             site.run("uplink", "verify", "hq", "--config", as_admin / "gateway.yaml"))
 
-        site.edit(lambda text: text.replace("/site/hq", "/site/other"))
-        site.wait_failing("is not a node of spiffe://millrace/site/other")
+        site.edit(lambda text: text.replace("//millrace/", "//other/"))
+        site.wait_failing("is not a node of spiffe://other/site/hq")
         site.edit(lambda _: document.replace("uplink-hq", "uplink-none"))
         site.wait_failing("its secret is missing")
     site.edit(lambda _: document, "idle")
