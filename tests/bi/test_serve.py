@@ -2,6 +2,8 @@
 import json
 import re
 
+import pytest
+
 from conftest import START
 from fleet import changes
 from harness import must, wait_until
@@ -58,13 +60,52 @@ def test_mistakes_leave_the_server_running(served):
     for command, message in (("millrace sql serve --db plant", "sudo"),
                              (SERVE + "s", 'no database "plants"'),
                              (SERVE + " --listen 198.18.5.99", "cannot listen on 198.18.5.99"),
-                             (SERVE + " --port 7400", "in use")):
+                             (SERVE + " --port 7400", "in use"),
+                             (SERVE + " --port 5432", "in use by the PostgreSQL cluster"),
+                             ("millrace sql --db plant -c SELECT --tls-ca /etc/millrace/tls/ca.crt", "with sudo")):
         done = served.attempt(command)
         assert done.returncode == 1 and message in done.stderr, done
     done = served.attempt(f"sudo sh -c 'read -r MILLRACE_TOKEN; export MILLRACE_TOKEN; {SERVE[5:]} "
                           "--node 127.0.0.1 --tls-ca /etc/millrace/tls/ca.crt'", served.fleet.token("s5") + "\n")
     assert done.returncode == 1 and "needs an admin" in done.stderr, done
     assert must(served.psql(COUNT)) == "5760\n"
+
+
+@pytest.mark.parametrize("name, edit, message", [
+    ("pg_hba.conf", "sed -i '1i hostssl all all 10.0.0.0/99 scram-sha-256'", "line 1: invalid CIDR mask"),
+    ("pg_hba.conf", "sed -i /^local/d", "local all postgres peer"),
+    ("server.key", "openssl genpkey -algorithm ed25519 -out", "Install a matching pair"),
+    ("server.key", "chmod 644", "chmod 640")])
+def test_a_file_that_would_break_the_server_is_refused(served, name, edit, message):
+    path = f"/etc/millrace-sql/{name}"
+    served.ssh(f"sudo cp -p {path} {path}.good && sudo {edit} {path}")
+    done = served.attempt(SERVE + " --port 6000")
+    served.ssh(f"sudo mv {path}.good {path}")
+    assert done.returncode == 1 and message in done.stderr, done
+    assert must(served.psql(COUNT)) == "5760\n"
+
+
+def test_a_failed_start_is_rolled_back(served):
+    obstacle = "/run/postgresql/.s.PGSQL.6000.lock"
+    served.ssh(f"sudo mkdir {obstacle}")
+    done = served.attempt(SERVE + " --port 6000")
+    served.ssh(f"sudo rmdir {obstacle}")
+    assert done.returncode == 1 and "It runs as before" in done.stderr, done
+    assert must(served.psql(COUNT)) == "5760\n"
+
+
+def test_the_jdbc_url_names_the_certificate(served):
+    assert "/plant?sslmode=verify-full&sslrootcert=/etc/millrace-sql/server.crt\n" in served.ssh(SERVE)
+
+
+def test_the_printed_remedies_work(served):
+    served.as_owner("ALTER ROLE plant_reader NOLOGIN")
+    served.ssh(served.attempt(SERVE).stderr.splitlines()[-1])
+    assert must(served.psql(COUNT)) == "5760\n"
+    served.ssh("sudo millrace db drop office --yes --node /run/millrace/admin.sock")
+    wait_until(lambda: served.attempt("sudo millrace sql refresh").returncode != 0, "the refresh succeeds")
+    served.ssh(served.attempt("sudo millrace sql refresh").stderr.splitlines()[-1])
+    served.ssh("sudo millrace sql refresh")
 
 
 def test_the_timer_adds_a_new_table(served):
@@ -102,6 +143,7 @@ def test_stop_lasts_and_erases_nothing(served):
     served.ssh("systemctl is-system-running --wait || true")
     assert "refused" in served.psql(COUNT).stderr
     assert served.attempt("systemctl is-active millrace-sql-refresh.timer").returncode != 0
+    assert "repeat `sudo millrace sql serve --db " in served.attempt("sudo millrace sql refresh").stderr
     served.ssh(SERVE)
     assert must(served.psql(COUNT)) == "5760\n"
 

@@ -11,6 +11,7 @@ from typing import Any
 from postgresql import Failure, Server, attempt, literal
 
 VARIABLES = ("MILLRACE_NODE", "MILLRACE_TLS_CA", "MILLRACE_TLS_CERT", "MILLRACE_TLS_KEY", "MILLRACE_TOKEN")
+UNTRUSTED = "TLS: its certificate"  # The library says this of a node that it cannot verify.
 
 
 def digest(data: bytes) -> str:
@@ -58,8 +59,13 @@ class Connection:
                        env={**os.environ, "MILLRACE_CONFIG": "", **dict(zip(VARIABLES, values))})
         # `status` also fails while a node is down, but then still prints its report.
         if done.returncode != 0 and not (arguments[0] == "status" and done.stdout):
-            raise Failure(re.sub(r"^millrace \w+: |\n?see millrace \w+ --help$", "", done.stderr.strip()),
-                          done.returncode if done.returncode > 0 else 1)
+            message = re.sub(r"^millrace \w+: |\n?see millrace \w+ --help$", "", done.stderr.strip())
+            if "authentication required" in message:
+                message += "\nOn a node, run this with sudo. Otherwise, set $MILLRACE_TOKEN to a token of the site."
+            elif UNTRUSTED in message:  # The node was found, so advice on naming nodes would mislead.
+                message = message.partition("\n")[0] + (
+                    "\nIf the site's CA has changed, pass the present one (millrace ca show) as --tls-ca.")
+            raise Failure(message, done.returncode if done.returncode > 0 else 1)
         return done.stdout
 
     def report(self, *arguments: str) -> Any:

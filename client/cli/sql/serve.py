@@ -7,6 +7,9 @@
 
 The first three are written only if they are missing, so the operator can replace them. Each step first looks at what is
 there, so a repetition completes an interrupted run. The server never gets the caller's own credentials.
+
+PostgreSQL ignores an invalid file when it reloads, and then fails at its next start. So the operator's files and the
+port are checked first, and a running server that does not start with new settings gets its old ones back.
 """
 import base64
 import dataclasses
@@ -18,11 +21,13 @@ import os
 import pathlib
 import re
 import secrets
+import shlex
 import socket
+import ssl
 import time
 
 import postgresql
-from connection import Connection, digest
+from connection import UNTRUSTED, Connection, digest
 from postgresql import Failure, Server, as_server, attempt, identifier, literal, run, warn
 
 CLUSTER = "millrace"
@@ -30,6 +35,7 @@ ETC = pathlib.Path("/etc/millrace-sql")
 NODE_CA = "/etc/millrace/tls/ca.crt"
 TIMER = "millrace-sql-refresh.timer"
 TOKEN_WAIT_S = 10  # A new token reaches all nodes within a second.
+RELOAD_WAIT_S = 2  # A reload is only a signal.
 
 HBA = """\
 local    all  postgres       peer
@@ -71,10 +77,15 @@ def require_root(action: str) -> None:
 
 # ---- The cluster ----
 
+def clusters() -> list[list[str]]:
+    """The version, name, port and status of each cluster on this machine."""
+    lines = run("pg_lsclusters", "--no-header").splitlines() if os.path.exists("/usr/bin/pg_lsclusters") else []
+    return [line.split()[:4] for line in lines]
+
+
 def find() -> Server | None:
     """pg_upgradecluster keeps the old cluster, so the newest is the one in use."""
-    lines = run("pg_lsclusters", "--no-header").splitlines() if os.path.exists("/usr/bin/pg_lsclusters") else []
-    found = [(int(words[0]), int(words[2])) for words in map(str.split, lines) if words[1] == CLUSTER]
+    found = [(int(version), int(port)) for version, name, port, _ in clusters() if name == CLUSTER]
     return Server(max(found)[0], "/var/run/postgresql", max(found)[1]) if found else None
 
 
@@ -90,6 +101,19 @@ def unit_of(server: Server) -> str:
 
 def is_active(unit: str) -> bool:
     return attempt("systemctl", "is-active", unit).returncode == 0
+
+
+def owner_command(server: Server, statement: str) -> str:
+    """A command for the operator to copy."""
+    return f"sudo -u postgres psql -p {server.port} -c {shlex.quote(statement)}"
+
+
+def how_to_start() -> str:
+    """Each served database has a password file, which bears its name unless Connection.name has changed that."""
+    names = [path.stem for path in ETC.glob("*.password")]
+    if len(names) == 1 and not names[0].startswith("db_"):
+        return f"To start it again, repeat `sudo millrace sql serve --db {names[0]}`."
+    return "To start it again, repeat `sudo millrace sql serve --db NAME` for any one of its databases."
 
 
 def configured(server: Server) -> dict[str, str]:
@@ -130,6 +154,66 @@ def check_address(listen: str, port: int) -> None:
                       "address of this machine, or 0.0.0.0 for all; --port takes a free port") from None
 
 
+def check_port(server: Server | None, port: int) -> None:
+    """Clusters share the folder of their Unix sockets, so two cannot have one port even on different addresses."""
+    own = (str(server.version), CLUSTER) if server else None
+    is_new = not server or port != server.port
+    for version, name, used, status in clusters():
+        if (version, name) != own and used == str(port) and (is_new or status.startswith("online")):
+            raise Failure(f"port {port} is in use by the PostgreSQL cluster {version}/{name}; choose another with "
+                          "--port. Nothing was changed")
+
+
+def check_key() -> None:
+    """Apply PostgreSQL's rules to a certificate and key that the operator may have replaced."""
+    certificate, key = ETC / "server.crt", ETC / "server.key"
+    if not certificate.exists():
+        return
+    try:
+        ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password="")
+    except OSError as error:
+        raise Failure(f"{key} is not the unencrypted PEM key of {certificate}: {error}. Install a matching pair, or "
+                      "remove both to get a new one, and run this again. Nothing was changed") from None
+    status = key.stat()
+    forbidden = {0: 0o037, postgresql.server_user().pw_uid: 0o077}.get(status.st_uid)
+    if forbidden is None or status.st_mode & forbidden or attempt(
+            "test", "-r", key, "-a", "-r", certificate, **as_server()).returncode != 0:
+        raise Failure("PostgreSQL does not accept the owner or mode of its key or certificate. Nothing was changed. "
+                      f"Run this again after:\n  sudo chown root:postgres {key} && sudo chmod 640 {key} && "
+                      f"sudo chmod 644 {certificate}")
+
+
+def check_hba(server: Server) -> None:
+    """The running server parses the file as it is now, without applying it."""
+    path = ETC / "pg_hba.conf"
+    if not path.exists() or not runs_with(server, {"hba_file": str(path)}):
+        return
+    faults = server.sql("template1", """
+        SELECT format('line %s: %s', line_number, coalesce(error, 'invalid rule')) FROM pg_hba_file_rules
+        WHERE error IS NOT NULL OR type IS NULL ORDER BY line_number""")
+    if not faults and server.sql("template1", """
+            SELECT auth_method FROM pg_hba_file_rules
+            WHERE type = 'local' AND database && '{all,template1}' AND user_name && '{all,postgres}'
+            ORDER BY line_number LIMIT 1""") not in ("peer", "trust"):
+        faults = "serve and refresh need `local all postgres peer` as the first rule"
+    if faults:
+        raise Failure(f"{path}: {faults}\nThe server keeps its old rules, but a restart would fail or lock you out. "
+                      "Correct the file, and run this again. Nothing was changed")
+
+
+def check_running(server: Server) -> None:
+    """A server whose rules cannot be checked is not restarted. The operator may just have undone a lock-out."""
+    if not runs_with(server, {"port": str(server.port)}):
+        attempt("systemctl", "reload", unit_of(server))
+        time.sleep(RELOAD_WAIT_S)
+        try:
+            server.sql("template1", "SELECT")
+        except Failure as failure:
+            raise Failure(f"{failure}\n{ETC}/pg_hba.conf must be valid, and begin with `local all postgres peer`. If "
+                          "it is and does, run sudo millrace sql stop, and then this again") from None
+    check_hba(server)
+
+
 def is_address(host: str) -> bool:
     try:
         ipaddress.ip_address(host)
@@ -165,11 +249,20 @@ def runs_with(server: Server, settings: dict[str, str]) -> bool:
         return False
 
 
-def start(server: Server, listen: str) -> None:
+def restart(server: Server, settings: dict[str, str]) -> bool:
+    run("systemctl", "daemon-reload")
+    attempt("systemctl", "reset-failed", unit_of(server))  # Otherwise systemd limits the rate of starts.
+    attempt("systemctl", "restart", unit_of(server))
+    return runs_with(server, settings)
+
+
+def start(server: Server, listen: str, running: Server | None) -> None:
+    """`running` is the server as it runs now, if it does."""
     settings = {"listen_addresses": listen, "port": str(server.port), "hba_file": f"{ETC}/pg_hba.conf", "ssl": "on",
                 "ssl_cert_file": f"{ETC}/server.crt", "ssl_key_file": f"{ETC}/server.key", "jit": "off"}
     if not (ETC / "pg_hba.conf").exists():
         write(ETC / "pg_hba.conf", HBA.encode())
+    old = {name: running.sql("template1", f"SHOW {name}") for name in settings} if running else {}
     configure(server, settings)
     unit = unit_of(server)
     write(pathlib.Path(f"/etc/systemd/system/{unit}.d/millrace.conf"), DROP_IN.encode())
@@ -177,12 +270,17 @@ def start(server: Server, listen: str) -> None:
     if runs_with(server, settings):
         run("systemctl", "reload", unit)  # The operator may have replaced the certificate.
         return
-    run("systemctl", "daemon-reload")
-    attempt("systemctl", "restart", unit)
-    if not runs_with(server, settings):
+    if not restart(server, settings):
         log = f"/var/log/postgresql/postgresql-{server.version}-{CLUSTER}.log"
-        raise Failure(f"{unit} did not start with the settings in its postgresql.conf. {log} ends with:\n"
-                      + attempt("tail", "-n", 8, log, **as_server()).stdout.rstrip())
+        reason = attempt("tail", "-n", 8, log, **as_server()).stdout.rstrip()
+        outcome = "It is down. Correct the cause, and run this again."
+        if running:
+            configure(running, old)
+            if restart(running, old):
+                outcome = f"It runs as before, on {old['listen_addresses']}, port {running.port}."
+        elif is_active(unit):
+            outcome = f"It runs, but check that {ETC}/pg_hba.conf begins with `local all postgres peer`."
+        raise Failure(f"{unit} did not start on {listen}, port {server.port}. {log} ends with:\n{reason}\n{outcome}")
     changes.append(f"started {unit}")
 
 
@@ -222,6 +320,18 @@ def is_accepted(reader: Connection) -> bool:
             raise
         return False
     return True
+
+
+def check_network(reader: Connection) -> None:
+    """The general advice for an unreachable site does not help if the CA file is out of date."""
+    try:
+        is_accepted(reader)
+    except Failure as failure:
+        if reader.tls_ca != NODE_CA or UNTRUSTED not in str(failure):
+            raise
+        reason = str(failure).partition("\n")[0]
+        raise Failure(f"{reason}\nIf the site's CA was rotated, {NODE_CA} is out of date. Run sudo millrace join to "
+                      "renew it, and then this again.", failure.code) from None
 
 
 def enroll(admin: Connection, reader: Connection, server: Server, client: str) -> Connection:
@@ -271,6 +381,9 @@ def make_role(server: Server, role: str, password_file: pathlib.Path) -> None:
         server.sql("template1", f"{'ALTER' if stored else 'CREATE'} USER {identifier(role)} "
                    f"PASSWORD {literal(scram_verifier(password, secrets.token_bytes(16)))}")
         changes.append(f"set the password of {role}")
+    if server.sql("template1", f"SELECT rolcanlogin FROM pg_roles WHERE rolname = {literal(role)}") != "t":
+        warn(f"{role} may not log in, so the settings below do not work until you run:\n  "
+             + owner_command(server, f"ALTER ROLE {identifier(role)} LOGIN"))
 
 
 def grant(server: Server, reader: Connection, role: str) -> None:
@@ -296,9 +409,14 @@ def prepare(listen: str, port: int, version: int) -> tuple[Server, str]:
     """Create and start the cluster. Returns it, and the host name for its clients."""
     server = find()
     before = configured(server).get("listen_addresses", "localhost") if server else "localhost"
+    running = dataclasses.replace(server) if server and is_active(unit_of(server)) else None
+    check_port(server, port or (server.port if server else 0))
     if listen or port:
-        keeps_port = server and port in (0, server.port) and is_active(unit_of(server))
+        keeps_port = running and port in (0, running.port)
         check_address(listen or before, 0 if keeps_port else port or (server.port if server else 0))
+    check_key()
+    if running:
+        check_running(running)
     listen = listen or before
     if not server:
         run("pg_createcluster", "--locale=C.UTF-8", "--encoding=UTF8", version, CLUSTER)
@@ -307,7 +425,7 @@ def prepare(listen: str, port: int, version: int) -> tuple[Server, str]:
     server.port = port or server.port
     host = socket.gethostname() if listen in ("0.0.0.0", "::", "*") else listen.partition(",")[0]
     make_certificate(host)
-    start(server, listen)
+    start(server, listen, running)
     return server, host
 
 
@@ -325,7 +443,7 @@ def serve(admin: Connection, listen: str, port: int) -> None:
         raise Failure(f"{failure}\nserve creates a reader, so it needs an admin socket or an admin's credentials. "
                       "It does not store them.", failure.code) from None
     reader = network_connection(admin)
-    is_accepted(reader)  # Fail before any change if the nodes cannot be reached this way.
+    check_network(reader)  # Fail before any change if the nodes cannot be reached this way.
     ETC.mkdir(exist_ok=True)
     with open(ETC / "lock", "w", encoding="ascii", opener=lambda name, flags: os.open(name, flags, 0o600)) as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -343,6 +461,7 @@ def serve(admin: Connection, listen: str, port: int) -> None:
         if not is_active(TIMER):
             changes.append(f"started {TIMER}")
         run("systemctl", "enable", "--now", TIMER)
+    url = f"jdbc:postgresql://{f'[{host}]' if ':' in host else host}:{server.port}/{admin.name}"
     print("".join(f"Changed: {change}\n" for change in changes) + f"""
 Settings for the PostgreSQL connector of a BI tool:
 
@@ -352,10 +471,23 @@ Settings for the PostgreSQL connector of a BI tool:
   User       {role}
   Password   the content of {password_file}
   SSL mode   verify-full, with a copy of {ETC}/server.crt as the root certificate
-  JDBC URL   jdbc:postgresql://{f'[{host}]' if ':' in host else host}:{server.port}/{admin.name}?sslmode=verify-full
+  JDBC URL   {url}?sslmode=verify-full&sslrootcert={ETC}/server.crt
+             (on another machine, sslrootcert is the path of the copy)
 
 The server reads the site as the client {client}. New tables and fields appear within a minute;
 if they do not, see: systemctl status millrace-sql-refresh""")
+
+
+def remedy(server: Server, name: str, reason: str) -> str:
+    """What makes the next refresh of this database succeed."""
+    if "database not found" in reason:
+        return ("The site no longer has this database. To remove it here too, with your own tables in it, run:\n  "
+                + owner_command(server, f"DROP DATABASE {identifier(name)}"))
+    if UNTRUSTED in reason:
+        return ("If the site's CA was rotated, run sudo millrace join on a node; on another machine, repeat "
+                "millrace sql serve with the present CA (millrace ca show) as --tls-ca.")
+    return ("Check that the site is up. If its addresses have changed, or the token was revoked, repeat "
+            "millrace sql serve for this database.")
 
 
 def refresh() -> None:
@@ -363,16 +495,17 @@ def refresh() -> None:
     server, failures = existing(), []
     if os.geteuid() not in (0, postgresql.server_user().pw_uid):
         raise Failure("refresh changes the server's tables; run it with sudo")
+    if not is_active(unit_of(server)) and not runs_with(server, {"port": str(server.port)}):
+        raise Failure(f"the cluster {server.version}/{CLUSTER} is stopped. {how_to_start()}")
     names = server.sql("template1", "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate")
     for name in names.splitlines():
         try:
             server.sql(name, "SELECT 'CALL millrace.refresh()' FROM pg_foreign_server "
                        "WHERE srvname = 'millrace_public' \\gexec")
         except Failure as failure:
-            failures.append(f"{name} was not refreshed: {failure}")
+            failures.append(f"{name} was not refreshed: {failure}\n{remedy(server, name, str(failure))}")
     if failures:
-        raise Failure("\n".join(failures) + "\nIf the site's addresses or CA have changed, or the token was revoked, "
-                      "run millrace sql serve again.")
+        raise Failure("\n".join(failures))
 
 
 def stop() -> None:
@@ -383,4 +516,4 @@ def stop() -> None:
     attempt("systemctl", "reset-failed", "millrace-sql-refresh.service")
     set_start_mode(server, "manual")
     print(f"The cluster {server.version}/{CLUSTER} is stopped, and stays so after a reboot. It keeps its tables, roles "
-          "and tokens.\n`millrace sql serve` starts it again.")
+          f"and tokens.\n{how_to_start()}")
