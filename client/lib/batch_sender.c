@@ -323,14 +323,16 @@ enum err batch_sender_refused(struct io *io, struct batch_sender *sender, uint64
     enum err code = error->code < ERR_COUNT ? (enum err)error->code : ERR_INVALID;
     enum sender_answer answer = sender_answer_of(code, error->retry_ms);
     const struct session_address *node;
+    char port[sizeof ":65535"] = "";
     uint64_t retry_ns;
 
     if (!batch)
         return ERR_OK; /* This answers an earlier sending. */
     node = session_address(sender->session);
-    code =
-        err_set(code, "node %s:%u, shard %u: %s: %.*s", node->host, (unsigned)node->port,
-                (unsigned)sender->shard, err_name(code), (int)error->text.size, error->text.data);
+    if (!session_address_is_path(node))
+        (void)snprintf(port, sizeof port, ":%u", (unsigned)node->port);
+    code = err_set(code, "node %s%s, shard %u: %s: %.*s", node->host, port, (unsigned)sender->shard,
+                   err_name(code), (int)error->text.size, error->text.data);
     batch->request = 0;
     if (answer == SENDER_REFUSED && split_off(io, batch, code, error)) {
         sender_answered(&sender->sender, &batch->item, SENDER_LATER, io->now_ns);

@@ -168,8 +168,11 @@ static enum err take_error(struct io *io, struct call *call, const struct sessio
 
     if (err != ERR_OK)
         return err;
-    err = err_set(error.code < ERR_COUNT ? (enum err)error.code : ERR_INVALID, "node %s:%u: %.*s",
-                  node->host, (unsigned)node->port, (int)error.text.size, error.text.data);
+    err = err_set(error.code < ERR_COUNT ? (enum err)error.code : ERR_INVALID, "%.*s",
+                  (int)error.text.size, error.text.data);
+    err = session_address_is_path(node)
+              ? err_wrap(err, "node %s", node->host)
+              : err_wrap(err, "node %s:%u", node->host, (unsigned)node->port);
     if (sender_answer_of(error.code, error.retry_ms) != SENDER_REFUSED)
         restart(io, call, err, error.retry_ms, error.code == ERR_NOT_LEADER ? error.leader : 0);
     else

@@ -87,7 +87,8 @@ enum err options_mqtt_add_broker(struct options_mqtt *mqtt)
     /* The error does not quote the URL, which may contain a password. */
     if (!parse_url(broker))
         return err_set(ERR_INVALID, "url: expected mqtt://HOST[:PORT] or mqtts://HOST[:PORT]; "
-                                    "credentials go into user and password_file");
+                                    "credentials go into user and password_file, or in stored "
+                                    "settings into user and password: {secret: NAME}");
     if ((broker->tls_cert[0] == '\0') != (broker->tls_key[0] == '\0'))
         return err_set(ERR_INVALID, "tls_cert and tls_key must be set together");
     if (!broker->tls && (broker->tls_ca[0] != '\0' || broker->tls_cert[0] != '\0'))

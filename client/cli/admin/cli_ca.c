@@ -9,6 +9,7 @@
 
 #include "client/cli/admin/cli_admin.h"
 #include "client/cli/admin/cli_cluster.h"
+#include "client/cli/admin/cli_json.h"
 #include "client/lib/client_ca.h"
 #include "storage/base/clk.h"
 
@@ -26,6 +27,7 @@ static const char usage[] =
     "\n"
     "For a stolen node, run millrace cluster revoke ID. It drops the node's key and its gateway's\n"
     "client, and rotates the CA. It exits with 1 until every other node has applied that.\n"
+    "A node refuses to revoke itself.\n"
     "\n"
     "Examples\n"
     "  sudo millrace ca show > plant-7.crt\n"
@@ -197,6 +199,29 @@ static int check_complete(const struct ca_response *response)
     return CLI_OK;
 }
 
+/* A revoked node exits, so it could not report what is left to do. Nor is a stolen one at hand, so
+ * its own ID is most likely a slip. */
+static int check_other_node(struct millrace *m, uint64_t node)
+{
+    char *text;
+    enum millrace_code result = millrace_status(m, 0, &text);
+    json_t *status;
+    bool is_same;
+
+    if (result != MILLRACE_OK)
+        return cli_failed("cluster", m, result);
+    status = json_loads(text, 0, NULL);
+    is_same = cli_json_integer(status, "server") == (int64_t)node;
+    json_decref(status);
+    free(text);
+    if (!is_same)
+        return CLI_OK;
+    return cli_error("cluster", CLI_FAILED,
+                     "node %" PRIu64 " serves this command, and cannot revoke itself; nothing was "
+                     "changed. Run it on another node, or name only other nodes in --node",
+                     node);
+}
+
 static int revoke_node(struct millrace *m, uint64_t node, int64_t wait_ns, bool json)
 {
     const struct ca_request request = {.op = CA_REVOKE, .node = node};
@@ -237,7 +262,9 @@ int cli_ca_revoke(int argc, char **argv)
     code = cli_open("cluster", &common.connect, &m);
     if (code != CLI_OK)
         return code;
-    code = revoke_node(m, node, wait_ns, common.json);
+    code = check_other_node(m, node);
+    if (code == CLI_OK)
+        code = revoke_node(m, node, wait_ns, common.json);
     millrace_close(m);
     return code;
 }

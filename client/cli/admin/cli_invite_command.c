@@ -1,6 +1,9 @@
 /*
  * cli_invite_command.c - `millrace cluster invite`: creates, lists and cancels invitations.
  */
+#include <stdlib.h>
+#include <string.h>
+
 #include "client/cli/admin/cli_admin.h"
 #include "client/cli/admin/cli_cluster.h"
 #include "client/cli/admin/cli_invite.h"
@@ -168,12 +171,34 @@ void cli_invite_command_print(const char *command, const struct invitation *invi
         print_token(command, invitation, made);
 }
 
+/* A database may be created later, so a missing one is no error. */
+static void note_missing_databases(struct millrace *m, const struct cli_list *names)
+{
+    struct millrace_database *databases;
+    size_t count;
+
+    if (names->count == 0 || millrace_databases(m, &databases, &count) != MILLRACE_OK)
+        return;
+    for (size_t i = 0; i < names->count; i++) {
+        size_t at = 0;
+
+        while (at < count && strcmp(databases[at].name, names->items[i]) != 0)
+            at++;
+        if (at == count)
+            cli_error("cluster", 0, "the database %s does not exist yet; see millrace db list",
+                      names->items[i]);
+    }
+    free(databases);
+}
+
 static int create(struct millrace *m, const struct arguments *arguments)
 {
     const struct invitation *invitation = &arguments->invitation;
     struct cli_invite_made made;
     int code = cli_invite_create("cluster", m, invitation, &arguments->hosts, &made);
 
+    if (code == CLI_OK)
+        note_missing_databases(m, &arguments->databases);
     if (code == CLI_OK)
         cli_invite_command_print("cluster", invitation, &made, arguments->common.json);
     return code;

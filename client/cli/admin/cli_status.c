@@ -23,8 +23,8 @@ static const char usage[] =
     "headers dominate. A line below the table gives the bytes that each node writes per day,\n"
     "once it has run for a minute. millrace cluster nodes shows zones, placement and moves.\n"
     "\n"
-    "The exit code is 1 if a node is unreachable or cannot apply a stored setting, or if a shard\n"
-    "has no leader.\n"
+    "The exit code is 1 if a node is unreachable or cannot use a stored setting or the site's CA,\n"
+    "or if a shard has no leader, or lacks replicas because no node has space for them.\n"
     "\n"
     "Examples\n"
     "  millrace status\n"
@@ -566,10 +566,41 @@ static void print_moves(const json_t *nodes)
     cli_table_print_lines(text);
 }
 
+/* Count the shards that lack replicas because no node has the disk space for them. */
+static int64_t count_short_of_space(const json_t *site)
+{
+    return cli_json_flag(site, "lacks_space") ? cli_json_integer(site, "under_replicated") : 0;
+}
+
+static void print_space(const json_t *nodes)
+{
+    const json_t *site = json_object_get(json_array_get(nodes, 0), "site");
+    int64_t count = count_short_of_space(site);
+    char text[512];
+
+    if (count == 0)
+        return;
+    snprintf(text, sizeof text, "\nwarning: %" PRId64 " %s too few replicas, since %s\n", count,
+             count == 1 ? "shard has" : "shards have", cli_json_string(site, "waits_for"));
+    cli_table_print_lines(text);
+}
+
+/* Whether a node uses all that the site stores for it: settings, its CA, and those of clients. */
+static bool uses_documents(const json_t *node)
+{
+    const json_t *problems = json_object_get(json_object_get(node, "tls"), "problems");
+
+    for (size_t at = 0; at < json_array_size(problems); at++)
+        if (strcmp(cli_json_string(json_array_get(problems, at), "reason"), "managed") == 0)
+            return false;
+    return json_array_size(json_object_get(json_object_get(node, "documents"), "errors")) == 0;
+}
+
 static bool is_healthy(const json_t *nodes, const json_t *unreachable)
 {
     const json_t *shards = json_object_get(json_array_get(nodes, 0), "shards"), *shard;
-    bool healthy = json_array_size(unreachable) == 0;
+    bool healthy = json_array_size(unreachable) == 0 &&
+                   count_short_of_space(json_object_get(json_array_get(nodes, 0), "site")) == 0;
     size_t at;
 
     json_array_foreach(shards, at, shard)
@@ -577,11 +608,8 @@ static bool is_healthy(const json_t *nodes, const json_t *unreachable)
         if (!find_led(nodes, cli_json_integer(shard, "shard")))
             healthy = false;
     }
-    for (at = 0; at < json_array_size(nodes); at++) {
-        const json_t *documents = json_object_get(json_array_get(nodes, at), "documents");
-
-        healthy &= json_array_size(json_object_get(documents, "errors")) == 0;
-    }
+    for (at = 0; at < json_array_size(nodes); at++)
+        healthy &= uses_documents(json_array_get(nodes, at));
     return healthy;
 }
 
@@ -630,6 +658,7 @@ static int print_site(const char *text, bool as_json)
         if (!print_nodes(&table, nodes, unreachable) || !print_shards(&table, nodes))
             code = cli_error("status", CLI_FAILED, "out of memory for the tables");
         print_moves(nodes);
+        print_space(nodes);
     }
     json_decref(site);
     return code;

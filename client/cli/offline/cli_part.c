@@ -60,13 +60,10 @@ static bool mentions(const struct buf *text, const char *word)
     return memmem(text->bytes, text->size, word, strlen(word)) != NULL;
 }
 
-/* `bytes` have a valid map, which the documents follow. */
-static bool stores_servers(const void *bytes, size_t size)
+/* The documents follow the map. Returns false if the format has none, or they cannot be read. */
+static bool get_documents(const void *bytes, size_t size, struct documents *ret_documents)
 {
     struct reader reader = reader_on(bytes, size);
-    struct documents documents;
-    const struct document *settings;
-    bool found;
 
     (void)reader_u64(&reader); /* The magic number and the checksum. */
     if (reader_u32(&reader) <= META_VERSION_7)
@@ -74,7 +71,16 @@ static bool stores_servers(const void *bytes, size_t size)
     (void)reader_u64(&reader); /* The log index. */
     (void)reader_u32(&reader); /* The feature level. */
     (void)reader_slice(&reader, SITE_MAP_SIZE_MAX);
-    if (documents_get(reader_slice(&reader, META_FILE_MAX), &documents) != ERR_OK)
+    return documents_get(reader_slice(&reader, META_FILE_MAX), ret_documents) == ERR_OK;
+}
+
+static bool stores_servers(const void *bytes, size_t size)
+{
+    struct documents documents;
+    const struct document *settings;
+    bool found;
+
+    if (!get_documents(bytes, size, &documents))
         return false;
     settings = documents_find(&documents, slice_from_text(DOCUMENT_SETTINGS));
     found = settings != NULL &&
@@ -185,6 +191,79 @@ bool cli_part_is_foreign(const struct cli_part *part, const json_t *status)
     (void)snprintf(own, sizeof own, "%016" PRIx64, part->map.site);
     return (name != NULL && key_hash(name, strlen(name)) != part->cluster) ||
            (id != NULL && part->map.version != 0 && strcmp(id, own) != 0);
+}
+
+/* ---- Documents ------------------------------------------------------------------------------- */
+
+struct body_search {
+    const char *name;
+    void (*each)(void *arg, struct slice body);
+    void *arg;
+};
+
+static enum err find_saved_body(const char *dir, const struct body_search *search)
+{
+    struct dry_disk dry;
+    struct documents documents;
+    uint8_t *bytes;
+    size_t size;
+    enum err err = twin_load(dry_disk_init(&dry, disk_system()), dir, META_FILE, META_FILE_MAX,
+                             cli_part_check_meta, &bytes, &size);
+
+    if (err != ERR_OK)
+        return err == ERR_NOT_FOUND ? ERR_OK : err;
+    if (get_documents(bytes, size, &documents)) {
+        const struct document *found = documents_find(&documents, slice_from_text(search->name));
+
+        if (found != NULL)
+            search->each(search->arg, document_body(found));
+        documents_fini(&documents);
+    }
+    free(bytes);
+    return ERR_OK;
+}
+
+static enum err find_logged_body(void *arg, const struct log_record *record)
+{
+    const struct body_search *search = arg;
+    struct entry_header header;
+    struct documents_change change;
+    struct document_edit *edits;
+    struct reader reader;
+    enum err err;
+
+    if (record->group != 0 || record->kind != LOG_ENTRY || record->payload == NULL ||
+        entry_check(record->payload->bytes, record->payload->size, &header) != ERR_OK ||
+        header.kind != ENTRY_DOCUMENTS)
+        return ERR_OK;
+    reader =
+        reader_on(record->payload->bytes + sizeof header, record->payload->size - sizeof header);
+    err = documents_get_change(&reader, &change, &edits);
+    if (err != ERR_OK)
+        return err;
+    for (uint32_t i = 0; i < change.count; i++)
+        if (!edits[i].drop && slice_is(edits[i].name, search->name))
+            search->each(search->arg, edits[i].body);
+    free(edits);
+    return ERR_OK;
+}
+
+enum err cli_part_each_body(const char *dir, const char *name,
+                            void (*each)(void *arg, struct slice body), void *arg)
+{
+    struct body_search search = {name, each, arg};
+    struct cli_part *part = malloc(sizeof *part);
+    enum err err;
+
+    if (part == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory to read %s", dir);
+    err = cli_part_open(dir, part);
+    if (err == ERR_OK)
+        err = find_saved_body(dir, &search);
+    if (err == ERR_OK)
+        err = read_log(part, find_logged_body, &search);
+    free(part);
+    return err;
 }
 
 /* ---- The groups ---------------------------------------------------------------------------- */

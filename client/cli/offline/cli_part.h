@@ -43,6 +43,11 @@ MUST_CHECK enum err cli_part_scan(struct cli_part *part);
 bool cli_part_votes(const struct cli_part *part, uint32_t group);
 /** Whether a node's status is of another site than the part, by its name or its ID. */
 bool cli_part_is_foreign(const struct cli_part *part, const json_t *status);
+/** Call `each` with every body that a document has in meta.mrc or in the log, which is ahead of
+ * that file. One of them is the present one. Errors as cli_part_open() and log_check(). */
+MUST_CHECK enum err cli_part_each_body(const char *dir, const char *name,
+                                       void (*each)(void *arg, struct slice body), void *arg);
+
 /** Whether a directory has a file or directory of this name. */
 bool cli_part_has_name(const char *dir, const char *name);
 

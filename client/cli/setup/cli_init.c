@@ -9,6 +9,7 @@
 
 #include "client/cli/admin/cli_invite.h"
 #include "client/cli/admin/cli_json.h"
+#include "client/cli/offline/cli_part.h"
 #include "client/cli/setup/cli_running.h"
 #include "client/cli/setup/cli_setup.h"
 #include "client/cli/setup/cli_setup_commands.h"
@@ -117,6 +118,37 @@ static int check_clients(const struct cli_machine *machine, const void *input, v
     code = init->force ? CLI_OK : check_writers(machine, writers);
     json_decref(status);
     return code;
+}
+
+struct key_trial {
+    const struct site_key *key;
+    bool has_ca, may_fit;
+};
+
+static void try_key(void *arg, struct slice ca)
+{
+    struct key_trial *trial = arg;
+
+    trial->has_ca = true;
+    trial->may_fit |= site_ca_check_key(trial->key, ca) != ERR_DENIED;
+}
+
+/* Refuse a key that decrypts none of the CAs on disk. In doubt, the node decides once it runs. */
+static int check_site_key(const struct cli_machine *machine, const void *input, void *result)
+{
+    const struct init *init = input;
+    struct key_trial trial = {.key = &init->site_key};
+    enum err err =
+        cli_part_each_body(machine->settings.data_dir, SITE_CA_DOCUMENT, try_key, &trial);
+
+    (void)result;
+    if (err != ERR_OK || !trial.has_ca || trial.may_fit)
+        return CLI_OK;
+    return CLI_MACHINE_FAIL(
+        machine,
+        "the key in %s is not that of the restored site, so nothing was changed; "
+        "run millrace init again, with the right --site-key or with none",
+        init->site_key_path);
 }
 
 static int confirm(const struct init *init, bool knows_writers)
@@ -283,6 +315,8 @@ static int found(struct init *init)
     if (code == CLI_OK && init->site_key_path != NULL)
         code = cli_machine_report(machine,
                                   keyring_read_site_key(init->site_key_path, &init->site_key));
+    if (code == CLI_OK && init->site_key_path != NULL)
+        code = cli_machine_run(machine, check_site_key, init, NULL, 0);
     if (code == CLI_OK)
         code = cli_machine_run(machine, check_clients, init, &knows_writers, sizeof knows_writers);
     if (code == CLI_OK)

@@ -14,6 +14,7 @@
 #include "client/cli/offline/cli_target.h"
 #include "client/cli/setup/cli_running.h"
 #include "client/cli/setup/cli_setup.h"
+#include "client/common/net/site_ca.h"
 #include "storage/disk/file.h"
 
 #define TOKEN_FILE "token"
@@ -156,12 +157,26 @@ static int enter(struct cli_setup *setup, const struct invitation_token *token)
     return code == CLI_OK ? cli_machine_run(machine, install_keys, &setup->member, NULL, 0) : code;
 }
 
+/* A restored site has the ID of the original, and may have its CA, so only the name tells them
+ * apart. A member that has lost its name gets an error of its own later. */
+static bool is_of_site(const struct cli_directory *directory, const struct invitation_site *site)
+{
+    char uri[sizeof "spiffe://" SITE_CA_DOMAIN "/site/" + SITE_HOST_MAX];
+    uint8_t hash[TOKEN_HASH_SIZE];
+
+    (void)snprintf(uri, sizeof uri, "spiffe://" SITE_CA_DOMAIN "/site/%s",
+                   directory->member.cluster);
+    return directory->site == site->id &&
+           (directory->member.cluster[0] == '\0' || token_hash(uri, strlen(uri), hash) != ERR_OK ||
+            memcmp(hash, site->name_hash, sizeof site->name_hash) == 0);
+}
+
 /* A member spends nothing of another token for its own site, unless it is to start afresh. */
 static bool has_joined(const struct cli_setup *setup, const struct invitation_token *token)
 {
     const struct cli_directory *directory = &setup->directory;
 
-    return directory->keys == KEYRING_MEMBER && directory->site == token->site.id &&
+    return directory->keys == KEYRING_MEMBER && is_of_site(directory, &token->site) &&
            (strcmp(directory->member.invitation.text, cli_redeem_id(token).text) == 0 ||
             (token->kind == INVITATION_NODE && !setup->machine.options.set_aside));
 }

@@ -181,6 +181,11 @@ static void show_progress(const struct cli_machine *machine, const json_t *statu
         cli_error(machine->command, 0, "%s", reason_of(status));
 }
 
+static bool is_ready(const json_t *status)
+{
+    return cli_json_flag(status, "ready") && members_of(status) != NULL;
+}
+
 static int wait_until(const struct cli_machine *machine, bool (*is_done)(const json_t *status),
                       json_t **ret_status)
 {
@@ -201,6 +206,11 @@ static int wait_until(const struct cli_machine *machine, bool (*is_done)(const j
         }
         if (strstr(reason_of(status), "--site-key") != NULL) /* It is wrong, and stays so. */
             code = CLI_MACHINE_FAIL(machine, "%s", reason_of(status));
+        else if (is_ready(status) && cli_json_flag(json_object_get(status, "site"), "lacks_space"))
+            code = CLI_MACHINE_FAIL(machine,
+                                    "%s. This node is a member, and the site copies the missing "
+                                    "replicas once there is space; run this command again to check",
+                                    reason_of(status));
         else if (now_ns - advanced_ns > (uint64_t)machine->options.timeout_ms * NS_PER_MS)
             code = time_out(machine, status);
         else if (now_ns - shown_ns > (uint64_t)PROGRESS_MS * NS_PER_MS) {
@@ -211,11 +221,6 @@ static int wait_until(const struct cli_machine *machine, bool (*is_done)(const j
         if (code != CLI_OK)
             return code;
     }
-}
-
-static bool is_ready(const json_t *status)
-{
-    return cli_json_flag(status, "ready") && members_of(status) != NULL;
 }
 
 int cli_running_wait_ready(const struct cli_machine *machine, json_t **ret_status)

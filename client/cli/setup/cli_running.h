@@ -3,7 +3,8 @@
  * running node.
  *
  * WAITS    A wait ends with an error once nothing has advanced for --timeout. It then names the
- *          node's own reason, failures of TLS, and the ports that cannot be reached.
+ *          node's own reason, failures of TLS, and the ports that cannot be reached. A wrong
+ *          site.key or a lack of disk space ends it at once.
  * Errors   A function that returns an exit code has printed the reason.
  * Thread   The main thread of a step (cli_machine.h).
  */

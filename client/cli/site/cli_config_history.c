@@ -110,6 +110,18 @@ static json_t *revision_json(const struct documents *documents, uint32_t at)
     return change;
 }
 
+/* Secrets have no revisions, since those would keep the old values. */
+static void note_secrets(const struct documents *documents)
+{
+    uint32_t count;
+    const struct document *secrets = documents_with_prefix(documents, DOCUMENT_SECRETS, &count);
+
+    (void)fflush(stdout);
+    for (uint32_t i = 0; i < count; i++)
+        cli_error("config", 0, "%s last changed in version %" PRIu64 "; secrets have no history",
+                  secrets[i].name, secrets[i].version);
+}
+
 int cli_config_history(struct cli_config *config)
 {
     struct config_listing listing;
@@ -136,6 +148,8 @@ int cli_config_history(struct cli_config *config)
     result = json_pack("{s:o}", "changes", changes);
     if (config->json)
         cli_json_print(result);
+    else
+        note_secrets(&listing.documents);
     json_decref(result);
     documents_fini(&listing.documents);
     return CLI_OK;

@@ -76,6 +76,9 @@ static enum err decode(const uint8_t *line, size_t size, struct bytes *contents)
 
     while (size > 0 && isspace(line[size - 1]))
         size--;
+    for (size_t i = 0; i < size; i++)
+        if (!isxdigit(line[i]))
+            return err_set(ERR_CORRUPT, "it is not a line of hexadecimal digits");
     if (size % 2 != 0 || size / 2 < SUM_SIZE)
         return err_set(ERR_CORRUPT, "it is cut off");
     if (bytes_add(contents, size / 2) == NULL)
@@ -83,9 +86,7 @@ static enum err decode(const uint8_t *line, size_t size, struct bytes *contents)
     for (size_t i = 0; i < size; i += 2) {
         int high = OPENSSL_hexchar2int(line[i]), low = OPENSSL_hexchar2int(line[i + 1]);
 
-        if (high < 0 || low < 0)
-            return err_set(ERR_CORRUPT, "it is not a line of hexadecimal digits");
-        contents->data[i / 2] = (uint8_t)(high << 4 | low);
+        contents->data[i / 2] = (uint8_t)(high * 16 + low);
     }
     contents->size -= SUM_SIZE;
     memcpy(&sum, contents->data + contents->size, SUM_SIZE);

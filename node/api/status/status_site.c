@@ -7,9 +7,10 @@
 #include <string.h>
 
 #include "node/cluster/membership/placement.h"
+#include "node/cluster/membership/planner_space.h"
 #include "storage/base/metric.h"
 
-enum { META = 0, FIRST_SHARD = 1, GROUP_NAME_SIZE = 24 };
+enum { META = 0, FIRST_SHARD = 1, GROUP_NAME_SIZE = 24, MEBIBYTE = 1 << 20 };
 
 struct site_view *status_site_view(const struct members *members, const struct reports *reports,
                                    uint64_t now_ms)
@@ -116,6 +117,31 @@ static bool has_nothing_to_balance(const struct site_view *view, char *ret_text)
                site_map_first_id(&view->map, view->facts.down & ~site_map_sets(&view->map).dead));
 }
 
+/* Name the node that has the most free space of those that could take the replica. Always returns
+ * false. */
+static bool explain_space(const struct site_view *view, uint32_t g, char *ret_text)
+{
+    const struct site_map *map = &view->map;
+    struct site_sets sets = site_map_sets(map);
+    uint32_t unfit = sets.arbiters | sets.dead | sets.leaving | view->facts.down;
+    uint64_t free_bytes = 0;
+    uint32_t best = 0;
+    char name[GROUP_NAME_SIZE];
+
+    SITE_EACH (at, sets.all & ~unfit & ~map->groups[g].target) {
+        if (view->facts.disks[at].free_bytes >= free_bytes) {
+            free_bytes = view->facts.disks[at].free_bytes;
+            best = at;
+        }
+    }
+    return unsettled(ret_text,
+                     "no node has room for a replica of %s: node %" PRIu64 " has %" PRIu64
+                     " MiB free and needs %" PRIu64
+                     " MiB; free space there, or add a node with more",
+                     group_name(g, name), map->nodes[best].id, free_bytes / MEBIBYTE,
+                     (planner_space_needed(map, &view->facts, best, g) + MEBIBYTE - 1) / MEBIBYTE);
+}
+
 static bool is_planner_done(const struct site_view *view, char *ret_text)
 {
     char name[GROUP_NAME_SIZE];
@@ -134,9 +160,7 @@ static bool is_planner_done(const struct site_view *view, char *ret_text)
                          "or add one",
                          group_name(g, name));
     case PLANNER_SPACE:
-        return unsettled(ret_text,
-                         "no node has room for a replica of %s; free space, or add a node",
-                         group_name(g, name));
+        return explain_space(view, g, ret_text);
     case PLANNER_PAUSED:
         return has_nothing_to_balance(view, ret_text);
     }
@@ -284,6 +308,16 @@ static uint64_t count_under_replicated(const struct site_view *view)
     return count;
 }
 
+/* Whether the site waits for disk space, and for nothing else. */
+static bool lacks_space(const struct site_view *view)
+{
+    char text[STATUS_SITE_TEXT_SIZE];
+    uint32_t g;
+
+    return view->groups[META].leader != 0 && have_all_started(view, text) &&
+           planner_waits_for(&view->map, &view->facts, &g) == PLANNER_SPACE;
+}
+
 json_t *status_site_json(const struct site_view *view)
 {
     const struct site_map *map = &view->map;
@@ -301,13 +335,14 @@ json_t *status_site_json(const struct site_view *view)
         (void)json_array_append_new(shards, group_json(view, g));
         add_moves(view, g, moves);
     }
-    return json_pack(
-        "{s:s, s:I, s:i, s:I, s:b, s:I, s:b, s:s, s:i, s:o, s:o, s:o, s:o, s:o}", "site_id", id,
-        "version", (json_int_t)map->version, "replicas", (int)map->settings.replicas,
-        "dead_after_ms", (json_int_t)map->settings.dead_after_ms, "balance", map->settings.balance,
-        "move_rate", (json_int_t)map->settings.move_rate, "settled", settled, "waits_for",
-        waits_for, "under_replicated", (int)count_under_replicated(view), "nodes", nodes, "retired",
-        retired, "meta", group_json(view, META), "shards", shards, "moves", moves);
+    return json_pack("{s:s, s:I, s:i, s:I, s:b, s:I, s:b, s:s, s:b, s:i, s:o, s:o, s:o, s:o, s:o}",
+                     "site_id", id, "version", (json_int_t)map->version, "replicas",
+                     (int)map->settings.replicas, "dead_after_ms",
+                     (json_int_t)map->settings.dead_after_ms, "balance", map->settings.balance,
+                     "move_rate", (json_int_t)map->settings.move_rate, "settled", settled,
+                     "waits_for", waits_for, "lacks_space", lacks_space(view), "under_replicated",
+                     (int)count_under_replicated(view), "nodes", nodes, "retired", retired, "meta",
+                     group_json(view, META), "shards", shards, "moves", moves);
 }
 
 bool status_site_can_spare_a_node(const struct site_view *view, uint32_t lost)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "node/cluster/membership/planner_space.h"
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 
@@ -94,16 +95,28 @@ static bool has_quorum(const struct survey *survey, uint32_t g)
     return site_count(voters & ~survey->sets.dead & ~survey->facts->down) > site_count(voters) / 2;
 }
 
+static uint64_t reserve_of(const struct survey *survey, uint32_t at)
+{
+    return min_u64(survey->facts->disks[at].total_bytes / 100 * (100 - PLANNER_DISK_PERCENT_MAX),
+                   PLANNER_SPARE_BYTES + survey->data_bytes);
+}
+
+uint64_t planner_space_needed(const struct site_map *map, const struct planner_facts *facts,
+                              uint32_t at, uint32_t group)
+{
+    struct survey survey = survey_of(map, facts);
+
+    return reserve_of(&survey, at) + facts->group_bytes[group];
+}
+
 /* Whether the node at `at` keeps its reserve of free space after receiving group `g`. A disk of
  * unknown size qualifies, and so does an arbiter, which stores no files. */
 static bool has_space(const struct survey *survey, uint32_t at, uint32_t g)
 {
     uint64_t total = survey->facts->disks[at].total_bytes;
-    uint64_t reserve = total / 100 * (100 - PLANNER_DISK_PERCENT_MAX);
+    uint64_t reserve = reserve_of(survey, at);
     uint64_t free_bytes = survey->facts->disks[at].free_bytes;
 
-    if (reserve > PLANNER_SPARE_BYTES + survey->data_bytes)
-        reserve = PLANNER_SPARE_BYTES + survey->data_bytes;
     return g == META || total == 0 || survey->map->nodes[at].arbiter ||
            (free_bytes >= reserve && free_bytes - reserve >= survey->facts->group_bytes[g]);
 }

@@ -1,9 +1,14 @@
 #include "node/site/config/config_guard.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "client/common/net/site_key.h"
+#include "client/common/net/tls_keys.h"
 #include "client/common/yaml/yaml_tree.h"
 #include "node/settings/stored_settings.h"
+#include "node/site/authority/authority.h"
 #include "node/worker/worker.h"
 
 static const struct slice settings_name = {DOCUMENT_SETTINGS, sizeof DOCUMENT_SETTINGS - 1};
@@ -93,6 +98,59 @@ static enum err check_drop(const struct documents *stored, const struct document
     return ERR_OK;
 }
 
+/* ---- The CAs of clients -------------------------------------------------------------------- */
+
+/* `encrypted` is empty if the secret does not exist. */
+static enum err check_client_ca(const struct node *node, const char *name, struct slice encrypted)
+{
+    struct bytes pem = {0};
+    enum err err =
+        encrypted.size == 0
+            ? err_set(ERR_INVALID, "it does not exist; store it with millrace config put")
+            : authority_decrypt(node, slice_from_text(name), encrypted, &pem);
+
+    if (err == ERR_OK)
+        err = tls_keys_check_client_cas(bytes_slice(&pem));
+    site_key_wipe(&pem);
+    return err == ERR_OK ? ERR_OK : err_wrap(ERR_INVALID, "tls.client_ca cannot use %s", name);
+}
+
+/* Get the effective settings after a change, which may be NULL. */
+static bool apply(const struct node *node, const struct documents *stored,
+                  const struct documents_change *change, struct options *ret_options)
+{
+    uint64_t keys;
+
+    return stored_settings_apply(worker_options(&node->workers[0]),
+                                 body_after(stored, change, settings_name), node_level(node),
+                                 ret_options, &keys) == ERR_OK;
+}
+
+/* A CA that is unusable already does not hold up a change that leaves it and the list alone. */
+static enum err check_client_cas(const struct node *node, const struct documents *stored,
+                                 const struct documents_change *change)
+{
+    struct options *before = calloc(2, sizeof *before), *after;
+    enum err err = ERR_OK;
+    const char *at;
+    bool is_new;
+
+    if (before == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory to check the settings");
+    after = before + 1;
+    at = apply(node, stored, change, after) ? after->tls.client_ca : "";
+    is_new = !apply(node, stored, NULL, before) || strcmp(before->tls.client_ca, at) != 0;
+    for (; err == ERR_OK && *(at += strspn(at, ", ")) != '\0'; at += strcspn(at, ", ")) {
+        char name[DOCUMENT_NAME_MAX + 1];
+
+        (void)snprintf(name, sizeof name, DOCUMENT_SECRETS "%.*s", (int)strcspn(at, ", "), at);
+        if (is_new || find_edit(change, slice_from_text(name)) != NULL)
+            err = check_client_ca(node, name, body_after(stored, change, slice_from_text(name)));
+    }
+    free(before);
+    return err;
+}
+
 /* ---- Checking and explaining --------------------------------------------------------------- */
 
 enum err config_guard_check(const struct node *node, const struct documents *stored,
@@ -109,7 +167,8 @@ enum err config_guard_check(const struct node *node, const struct documents *sto
     for (uint32_t i = 0; i < change->count && err == ERR_OK; i++)
         if (change->edits[i].drop && slice_starts_with(change->edits[i].name, DOCUMENT_SECRETS))
             err = check_drop(stored, change, change->edits[i].name);
-    return err;
+    return err == ERR_OK && node->options.tls.managed ? check_client_cas(node, stored, change)
+                                                      : err;
 }
 
 enum err config_guard_explain(const struct node *node, const struct documents *stored,

@@ -196,8 +196,15 @@ def test_only_a_stored_ca_vouches_for_clients_and_never_that_of_the_site(site):
     assert curl(node, site.ca, *from_site) == "000"
 
     site.admin("config", "put", "secrets/own", site.ca)
-    node.run("config", "set", "tls.client_ca=company,own")
+    assert "secrets/own last changed" in node.run("config", "history").stderr
+    for name, *change in (("nope", "set", "tls.client_ca=nope"), ("own", "set", "tls.client_ca=company,own"),
+                          ("company", "put", "secrets/company", site.ca)):
+        refused = node.run("config", *change)
+        assert refused.returncode == 1 and f"cannot use secrets/{name}" in refused.stderr, refused
+    assert node.run("status").returncode == 0
+    node.run("config", "set", "--force", "tls.client_ca=company,own")
     assert "own is not in use" in wait_until(lambda: node_status(node)["tls"]["problems"], node.tail)[0]["detail"]
+    assert node.run("status").returncode == 1
     assert curl(node, site.ca, *me) == "200" and curl(node, site.ca, *from_site) == "000"
 
 

@@ -55,6 +55,7 @@ def test_three_machines_become_a_site_and_one_is_replaced(machines):
     assert "already node 3 of plant-7" in refusal(c.set_up("init", "--name", "plant-7"))
     assert "already node 1 of plant-7" in refusal(a.set_up("init", "--name", "plant-8"))
     assert "mrj_" not in must(a.set_up("init", "--nodes", 3))
+    assert "cannot revoke itself" in refusal(b.sudo("cluster", "revoke", 2))
 
     c.kill()
     shutil.rmtree(c.dir)
@@ -95,6 +96,10 @@ def test_a_node_with_rows_is_converted_after_asking(machines):
     token = must(a.sudo("token", "add", "meter", "--role", "writer")).strip()
     must(a.sudo("write", "-", "--node", f"127.0.0.1:{a.native}", "--token", token, data=ROW))
     assert "other roles" in refusal(a.sudo("token", "add", "meter", "--role", "admin"))
+    said = refusal(a.sudo("cluster", "invite", "--client", "meter", "--role", "admin"))
+    assert "admin.sock: the client meter" in said
+    said = a.sudo("cluster", "invite", "--client", "new", "--role", "reader", "--db", "default", "--db", "nodb")
+    assert "mrj_" in must(said) and "nodb does not exist" in said.stderr and "default" not in said.stderr
 
 
 def test_join_sets_rows_aside_only_when_told(machines):
@@ -183,12 +188,14 @@ def test_a_restored_site_keeps_its_ca_with_the_site_key(machines, tmp_path):
     right, wrong = (("--site-key", machine.dir / "keys/site.key") for machine in (a, other))
     assert "--cluster" in refusal(b.set_up("init", "--name", "p", *right))
     assert "loses its CA" in refusal(b.set_up("init", "--name", "q"))
-    must(b.set_up("init", "--name", "q", *wrong))
-    b.boot()
+    assert "hexadecimal" in refusal(b.set_up("init", "--name", "q", "--site-key", a.etc / "tls/ca.crt"))
     assert "not that of the restored site" in refusal(b.set_up("init", "--name", "q", *wrong))
+    assert "keys" not in names(b.dir)
     assert "Node 1 of q is serving" in b.complete("init", "--name", "q", *right)
     assert (b.etc / "tls/ca.crt").read_text() == (a.etc / "tls/ca.crt").read_text()
     assert ROW in must(b.sudo("export"))
+    assert "--set-aside" in refusal(a.set_up("join", b.invite()))
+    must(b.set_up("join", b.invite()))
 
 
 @pytest.mark.extra

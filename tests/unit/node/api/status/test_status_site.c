@@ -12,6 +12,14 @@ static void expect_wait(const char *reason)
     cr_assert(settled ? text[0] == '\0' : strstr(text, reason) != NULL, "%s", text);
 }
 
+static void expect_lacks_space(const char *wanted)
+{
+    json_t *site = status_site_json(&view);
+
+    expect_json(json_object_get(site, "lacks_space"), wanted);
+    json_decref(site);
+}
+
 static bool has_metric(const struct site_view *of, const char *line)
 {
     struct bytes text = {0};
@@ -71,8 +79,15 @@ Test(status_site, says_why_the_replicas_of_a_dead_node_stay)
     expect_wait("no node is free");
     add_empty_node();
     place(0, 11, 0);
+    expect_lacks_space("false");
     view.facts.disks[3].total_bytes = 1000;
     expect_wait("no node has room for a replica of shard 0");
+    view.facts.disks[3].total_bytes = UINT64_C(252) << 30;
+    view.facts.disks[3].free_bytes = UINT64_C(7) << 30;
+    expect_wait("node 4 has 7168 MiB free and needs 8193 MiB");
+    expect_lacks_space("true");
+    view.facts.disks[3].free_bytes = UINT64_C(8193) << 20;
+    expect_lacks_space("false");
 }
 
 Test(status_site, waits_until_a_leaving_node_is_retired)
