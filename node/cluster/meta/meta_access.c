@@ -10,10 +10,11 @@ static enum err propose(struct meta *meta, struct order_request *request,
 {
     enum err err = access_check(&meta->state.access, order);
 
+    if (err == ERR_OK)
+        err = meta_level_check_settled(meta);
     if (err == ERR_OK && meta->state.level < LEVEL_ACCESS)
         err = err_set(ERR_VERSION, "access control is not available at feature level 1: complete "
-                                   "the upgrade with millrace cluster finalize. On a site that "
-                                   "was just created, try again in a moment");
+                                   "the upgrade with millrace cluster finalize");
     if (err == ERR_OK && order->tag.size > 0 && meta->state.level < LEVEL_UPLINKS)
         err = err_set(ERR_VERSION,
                       "a bound tag requires feature level %d: run millrace cluster finalize",

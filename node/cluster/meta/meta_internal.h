@@ -137,6 +137,8 @@ MUST_CHECK enum err meta_apply_access(struct meta *meta, uint64_t index, const v
 void meta_finalize(struct meta *meta, struct order_request *request);
 /** Raise the level if the site is new, or all nodes have supported a higher one for a day. */
 void meta_level_tick(struct meta *meta, uint64_t now_ms);
+/** ERR_BUSY: the site is new and about to raise its level, so a request that needs one can wait. */
+MUST_CHECK enum err meta_level_check_settled(struct meta *meta);
 /** Apply an ENTRY_LEVEL. ERR_VERSION: this program does not speak it. */
 MUST_CHECK enum err meta_apply_level(struct meta *meta, uint64_t index, const void *body,
                                      size_t size);

@@ -83,10 +83,25 @@ void meta_finalize(struct meta *meta, struct order_request *request)
     meta_order_wait(meta, request);
 }
 
-void meta_level_tick(struct meta *meta, uint64_t now_ms)
+static bool is_new_site(const struct meta *meta)
 {
     const struct founding *founding = &meta->replica->worker->node->founding;
-    bool is_new = atomic_load(&founding->active) || founding->becomes_managed;
+
+    return atomic_load(&founding->active) || founding->becomes_managed;
+}
+
+enum err meta_level_check_settled(struct meta *meta)
+{
+    uint64_t server;
+
+    if (is_new_site(meta) && spoken(meta, &server) > meta->state.level)
+        return err_set(ERR_BUSY, "the new site is raising its feature level; retry");
+    return ERR_OK;
+}
+
+void meta_level_tick(struct meta *meta, uint64_t now_ms)
+{
+    bool is_new = is_new_site(meta);
     uint64_t server, index;
     uint32_t level = spoken(meta, &server);
     struct answer answer;

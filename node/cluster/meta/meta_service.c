@@ -46,6 +46,8 @@ static enum err serve(struct meta *meta, struct order_request *request)
     if (err == ERR_OK && service == NULL)
         err = err_set(ERR_INVALID, "frames of type %u are not served", request->frame);
     if (err == ERR_OK)
+        err = meta_level_check_settled(meta);
+    if (err == ERR_OK)
         err = check_level(meta);
     /* A retry must find the effect of its first attempt, which may still be in flight. */
     if (err == ERR_OK && meta->documents_proposed > meta->state.applied)

@@ -117,6 +117,14 @@ Test(meta_service, a_call_waits_for_the_level_and_for_the_change_in_flight)
     apply_all();
 }
 
+Test(meta_service, a_call_to_a_new_site_is_retried_until_its_level_has_risen)
+{
+    atomic_store(&node.founding.active, true);
+    meta->state.level = LEVEL_FIRST;
+    send_call();
+    cr_assert(last_code == ERR_BUSY && last_retry_ms > 0 && proposed_count == 0);
+}
+
 Test(meta_service, the_golden_state_is_read_and_written)
 {
     static struct meta_state state;
