@@ -109,6 +109,7 @@ Test(stored_settings, a_document_accepts_the_values_as_they_are_formatted)
     }
     cr_assert_eq(stored_settings_apply(&own, bytes_text(&text), LEVEL, &again, &keys), ERR_OK, "%s",
                  err_detail());
-    cr_assert(memcmp(&again, &effective, sizeof again) == 0);
+    /* Both are copies of `own`, padding included. */
+    cr_assert(memcmp((const char *)&again, (const char *)&effective, sizeof again) == 0);
     bytes_fini(&text);
 }
