@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "client/cli/admin/cli_invite.h"
 #include "client/cli/offline/cli_target.h"
 #include "client/cli/setup/cli_running.h"
 #include "client/cli/setup/cli_setup.h"
@@ -157,8 +158,8 @@ static int enter(struct cli_setup *setup, const struct invitation_token *token)
     return code == CLI_OK ? cli_machine_run(machine, install_keys, &setup->member, NULL, 0) : code;
 }
 
-/* A restored site has the ID of the original, and may have its CA, so only the name tells them
- * apart. A member that has lost its name gets an error of its own later. */
+/* A restored site has the ID of the original, and may have its CA, so the name tells them apart,
+ * or else check_inviter(). A member that has lost its name gets an error of its own later. */
 static bool is_of_site(const struct cli_directory *directory, const struct invitation_site *site)
 {
     char uri[sizeof "spiffe://" SITE_CA_DOMAIN "/site/" + SITE_HOST_MAX];
@@ -171,14 +172,53 @@ static bool is_of_site(const struct cli_directory *directory, const struct invit
             memcmp(hash, site->name_hash, sizeof site->name_hash) == 0);
 }
 
+static bool has_used(const struct cli_member *member, const struct invitation_token *token)
+{
+    return strcmp(member->invitation.text, cli_redeem_id(token).text) == 0;
+}
+
 /* A member spends nothing of another token for its own site, unless it is to start afresh. */
 static bool has_joined(const struct cli_setup *setup, const struct invitation_token *token)
 {
     const struct cli_directory *directory = &setup->directory;
 
     return directory->keys == KEYRING_MEMBER && is_of_site(directory, &token->site) &&
-           (strcmp(directory->member.invitation.text, cli_redeem_id(token).text) == 0 ||
+           (has_used(&directory->member, token) ||
             (token->kind == INVITATION_NODE && !setup->machine.options.set_aside));
+}
+
+static bool lists_invitation(struct slice list, struct invitation_id id)
+{
+    struct reader reader = reader_on(list.data, list.size);
+    struct invitation invitation;
+
+    while (reader_left(&reader) > 0 &&
+           invitation_get(reader_slice(&reader, list.size), &invitation) == ERR_OK)
+        if (strcmp(invitation_id(invitation.secret_hash).text, id.text) == 0)
+            return true;
+    return false;
+}
+
+/* A site that was restored under the original's name differs from it only in its invitations. */
+static int check_inviter(const struct cli_machine *machine, const void *token, void *result)
+{
+    const struct invitation_request request = {.op = INVITATION_LIST};
+    struct bytes list = {0};
+    struct millrace *m;
+    int code = cli_running_connect(machine, &m);
+
+    (void)result;
+    if (code != CLI_OK)
+        return code;
+    code = cli_invite_send(machine->command, m, &request, &list);
+    if (code == CLI_OK && !lists_invitation(bytes_text(&list), cli_redeem_id(token)))
+        code = CLI_MACHINE_FAIL(machine,
+                                "this node stays in its site, which does not know the invitation. "
+                                "If that is from a restored site of the same name, add --set-aside "
+                                "to move the node's files into a subfolder, and join without them");
+    bytes_fini(&list);
+    millrace_close(m);
+    return code;
 }
 
 static int wait_replicas(const struct cli_machine *machine, const void *input, void *result)
@@ -207,7 +247,9 @@ int cli_join_node(const struct invitation_token *token, const struct cli_machine
                                                       : enter(&setup, token);
     if (code == CLI_OK)
         code = cli_setup_activate(&setup);
-    if (setup.is_serving)
+    if (setup.is_serving && token != NULL && !has_used(&setup.member, token))
+        code = cli_machine_run(machine, check_inviter, token, NULL, 0);
+    if (setup.is_serving && code == CLI_OK)
         code = cli_machine_run(machine, wait_replicas, &setup.member, NULL, 0);
     return code;
 }

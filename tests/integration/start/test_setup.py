@@ -197,6 +197,12 @@ def test_a_restored_site_keeps_its_ca_with_the_site_key(machines, tmp_path):
     assert "--set-aside" in refusal(a.set_up("join", b.invite()))
     must(b.set_up("join", b.invite()))
 
+    namesake = machines.add()
+    must(millrace("restore", "--id", 1, "--cluster", "p", "--nodes", 1, tmp_path / "backup", namesake.dir))
+    namesake.complete("init", "--name", "p", *right)
+    a.boot()
+    assert "does not know the invitation" in refusal(a.set_up("join", namesake.invite()))
+
 
 @pytest.mark.extra
 def test_a_node_that_cannot_reach_the_site_names_the_ports(machines):
