@@ -162,6 +162,26 @@ static void read_running(const struct cli_machine *machine, struct cli_directory
     json_decref(status);
 }
 
+static void note_segment(void *found, const char *name)
+{
+    *(bool *)found |= text_has_suffix(name, ".mrs");
+}
+
+/* Segments have rows even if the log is lost, or has fewer entries than terms. */
+static bool has_segments(const char *dir)
+{
+    const struct disk *disk = disk_system();
+    bool found = false;
+
+    for (unsigned shard = 0; shard < SITE_GROUPS_MAX - 1 && !found; shard++) {
+        char name[32];
+
+        (void)snprintf(name, sizeof name, "shard-%u", shard);
+        (void)disk->list(disk->ctx, cli_machine_path(dir, name).text, note_segment, &found);
+    }
+    return found;
+}
+
 /* A log that cannot be read counts as one with rows. */
 static void read_log(const char *dir, struct cli_part *part, struct cli_directory *directory)
 {
@@ -241,6 +261,7 @@ int cli_directory_survey(const struct cli_machine *machine, const void *input, v
     read_log(dir, part, directory);
     if (directory->is_running)
         read_running(machine, directory);
+    directory->has_rows |= has_segments(dir);
     err = directory->is_half_aside || directory->keys == KEYRING_MEMBER
               ? ERR_OK
               : read_keys(dir, &part->map, directory);

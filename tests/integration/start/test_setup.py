@@ -105,6 +105,12 @@ def test_a_node_with_rows_is_converted_after_asking(machines):
 def test_join_sets_rows_aside_only_when_told(machines):
     a, b = machines.add(), machines.add()
     token = token_in(a.complete("init", "--name", "p", "--nodes", 2))
+    without_log = machines.add()
+    (without_log.dir / "shard-1").mkdir(parents=True)
+    (without_log.dir / "shard-1/00000001.mrs").touch()
+    assert "has rows" in refusal(without_log.set_up("join", token))
+    assert "cannot read the log" in refusal(without_log.set_up("init", "--name", "q"))
+
     start_alone(b, ROW)
     assert "has rows" in refusal(b.set_up("join", token))
     assert "stop it first" in refusal(b.set_up("join", token, "--set-aside"))
