@@ -206,7 +206,9 @@ static int read_node(struct cli_machine *machine)
         return CLI_MACHINE_FAIL(machine, "%s", err_detail());
     if (text_starts_with(machine->config, cli_machine_path(data_dir, "").text))
         return CLI_MACHINE_FAIL(machine, "%s must not be in the data directory", machine->config);
-    if (!machine->is_packaged && geteuid() == 0 && lstat(data_dir, &status) == 0) {
+    /* If root has linked the directory to another disk, the owner of the target counts. */
+    if (!machine->is_packaged && geteuid() == 0 && lstat(data_dir, &status) == 0 &&
+        (status.st_uid != 0 || stat(data_dir, &status) == 0)) {
         machine->user = status.st_uid;
         machine->group = status.st_gid;
     }

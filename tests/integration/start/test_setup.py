@@ -250,9 +250,12 @@ def test_init_starts_afresh_and_no_node_opens_half_of_a_directory(machines):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root changes its user")
-def test_root_writes_nothing_below_a_folder_of_the_node(machines):
+@pytest.mark.parametrize("is_linked", [False, True])
+def test_root_writes_nothing_below_a_folder_of_the_node(machines, is_linked):
     a = machines.add()
     a.dir.mkdir()
+    if is_linked:
+        a.dir.symlink_to(a.dir.rename(machines.dir / "disk"))
     for folder in (a.dir, a.etc):
         os.chown(folder, 4242, 4242)
     assert "the node's user can change" in refusal(a.set_up("init", "--name", "p"))
