@@ -236,11 +236,15 @@ int cli_setup_activate(struct cli_setup *setup)
     if (code == CLI_OK)
         code = write_member(setup, &needs_restart);
     if (code == CLI_OK && machine->options.no_start && needs_restart) {
+        /* A repeat of init with --set-aside would set the new site aside too. */
+        bool is_afresh = machine->options.set_aside && setup->member.invitation.text[0] == '\0';
+
         printf("Node %" PRIu64 " of %s is configured. %s millraced --config %s, and then run this "
-               "command again to finish.\n",
+               "command again%s to finish.\n",
                setup->member.node.id,
                setup->member.name[0] != '\0' ? setup->member.name : setup->member.cluster,
-               setup->directory.is_running ? "Restart" : "Start", machine->config);
+               setup->directory.is_running ? "Restart" : "Start", machine->config,
+               is_afresh ? " without --set-aside" : "");
         return CLI_OK;
     }
     if (code == CLI_OK)

@@ -245,7 +245,8 @@ def test_init_starts_afresh_and_no_node_opens_half_of_a_directory(machines):
     key = (a.dir / "keys/site.key").read_text()
     (a.dir / "former.partial").mkdir()
     assert "was interrupted" in refusal(run(BIN / "millraced", "--config", a.config))
-    assert "Node 1 of copy" in a.complete("init", "--name", "copy", "--set-aside")
+    assert "again without --set-aside" in must(a.set_up("init", "--name", "copy", "--set-aside"))
+    assert "Node 1 of copy" in a.complete("init", "--name", "copy")
     assert (a.dir / "former-1/keys/site.key").read_text() == key != (a.dir / "keys/site.key").read_text()
 
 
