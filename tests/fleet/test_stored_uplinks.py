@@ -10,6 +10,7 @@ from harness import BIN, must
 from harness.programs import millrace, spawn
 from harness.stored_uplink import Managed, ManagedCenter, clusters, refusal, site_with_center
 from harness.uplink import Center, End
+from harness.waiting import COMMAND_PAUSE, wait_until
 
 pytestmark = pytest.mark.long
 
@@ -129,6 +130,20 @@ def test_of_two_running_copies_the_second_is_refused_until_replace_chooses_it(si
             site.write("pump v=4 4")
             site.wait_failing("invite --replace")
     assert center.states() == ["active", "superseded", "superseded"]
+
+
+def test_a_new_invitation_keeps_the_retention_policy_at_the_center(site):
+    center = site.center
+    with site.own:
+        site.connect()
+        site.wait_equal()
+        center.admin("query", "CREATE RETENTION POLICY raw ON fleet DURATION INF REPLICATION 1")
+        site.edit(lambda text: re.sub(r"(?m)^into: .*", "into: fleet/raw", text))
+        assert "to fleet/raw," in must(site.join(site.invitation("--replace")))
+        site.write("pump v=2 2")
+        wait_until(lambda: "pump v=2 2" in center.rows_of("plant-7", database="fleet/raw"), site.status,
+                   pause_max=COMMAND_PAUSE)
+    assert center.rows_of("plant-7") == ["pump v=1 1"]
 
 
 def restore(end, name, keeps_key=True):

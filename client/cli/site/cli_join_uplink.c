@@ -51,6 +51,18 @@ static const char *name_of(const struct joiner *joiner)
     return joiner->name + strlen(UPLINK_DOCUMENT_PREFIX);
 }
 
+/* An invitation names only a database. An uplink that an operator has pointed at one of its
+ * retention policies must stay there, or its rows would overwrite those of the default policy.
+ * Returns the uplink's `into`, or NULL if that is in another database. */
+static const char *into_within(const struct uplink_document *uplink, const char *database)
+{
+    const char *into = uplink->keys.into != NULL ? uplink->keys.into : uplink->keys.database;
+
+    return strcmp(into, database) == 0 || slice_is(policy_owner(slice_from_text(into)), database)
+               ? into
+               : NULL;
+}
+
 /* ---- Checking this site -------------------------------------------------------------------- */
 
 static enum err check_site(struct joiner *joiner)
@@ -169,8 +181,8 @@ static enum err choose_default_name(struct joiner *joiner, const struct join_res
     (void)snprintf(tag, sizeof tag, "site=%s", response->client);
     for (const struct document *at = all->items; at < all->items + all->count; at++) {
         if (parse(joiner, at->name, document_body(at)) != ERR_OK ||
-            strcmp(old->keys.database, joiner->database) != 0 || old->keys.into == NULL ||
-            strcmp(old->keys.into, response->database) != 0 || old->keys.tag == NULL ||
+            strcmp(old->keys.database, joiner->database) != 0 ||
+            into_within(old, response->database) == NULL || old->keys.tag == NULL ||
             strcmp(old->keys.tag, tag) != 0)
             continue;
         /* Any other CA may also sign for another center. */
@@ -235,13 +247,15 @@ static enum err put_document(const struct joiner *joiner, struct bytes *out)
 {
     const struct join_response *response = &joiner->redeemed.response;
     const struct identity *node = &joiner->redeemed.node;
+    const char *into =
+        joiner->predecessor != NULL ? into_within(&joiner->uplink, response->database) : NULL;
     char tag[sizeof "site=" + ACCESS_NAME_MAX];
     enum err err;
 
     (void)snprintf(tag, sizeof tag, "site=%s", response->client);
     put_key(out, "database", slice_from_text(joiner->database));
     put_key(out, "to", slice_from_text(joiner->to));
-    put_key(out, "into", slice_from_text(response->database));
+    put_key(out, "into", slice_from_text(into != NULL ? into : response->database));
     put_key(out, "tag", slice_from_text(tag));
     err = put_tuning(joiner, out);
     bytes_put_text(out, "token: {secret: " UPLINK_DOCUMENT_SECRET);
