@@ -146,6 +146,16 @@ def test_a_new_invitation_keeps_the_retention_policy_at_the_center(site):
     assert center.rows_of("plant-7") == ["pump v=1 1"]
 
 
+def test_an_invitation_into_another_database_replaces_no_uplink_unasked(site):
+    with site.own:
+        site.connect()
+        second = site.center.admin("uplink", "invite", "annex", "--into", "archive").strip()
+        assert "another --name to keep both" in refusal(site.join(second))
+        assert "to archive," in must(site.join(second, "--name", "archive"))
+        site.write("pump v=2 2")
+        site.wait_equal()
+
+
 def restore(end, name, keeps_key=True):
     """Back up a site, and restore it at the same address under a new name, as the manual does."""
     cluster, node = end.cluster, end.node

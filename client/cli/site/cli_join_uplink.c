@@ -170,20 +170,28 @@ static enum err choose_name(struct joiner *joiner, const char *name, const char 
     return err;
 }
 
+/* Whether an uplink stores its rows where the invitation's would: with its database and tag. */
+static bool has_same_rows(const struct uplink_document *uplink,
+                          const struct join_response *response)
+{
+    char tag[sizeof "site=" + ACCESS_NAME_MAX];
+
+    (void)snprintf(tag, sizeof tag, "site=%s", response->client);
+    return into_within(uplink, response->database) != NULL && uplink->keys.tag != NULL &&
+           strcmp(uplink->keys.tag, tag) == 0;
+}
+
 /* A center that was restored has a new name. A second uplink to it would compete with the stored
  * one, whose token the join has just ended, so the stored one keeps its name. */
 static enum err choose_default_name(struct joiner *joiner, const struct join_response *response)
 {
     const struct documents *all = &joiner->stored.documents;
     const struct uplink_document *old = &joiner->uplink;
-    char tag[sizeof "site=" + ACCESS_NAME_MAX];
+    enum err err;
 
-    (void)snprintf(tag, sizeof tag, "site=%s", response->client);
     for (const struct document *at = all->items; at < all->items + all->count; at++) {
         if (parse(joiner, at->name, document_body(at)) != ERR_OK ||
-            strcmp(old->keys.database, joiner->database) != 0 ||
-            into_within(old, response->database) == NULL || old->keys.tag == NULL ||
-            strcmp(old->keys.tag, tag) != 0)
+            strcmp(old->keys.database, joiner->database) != 0 || !has_same_rows(old, response))
             continue;
         /* Any other CA may also sign for another center. */
         if (strcmp(old->to, joiner->to) == 0 ||
@@ -191,7 +199,13 @@ static enum err choose_default_name(struct joiner *joiner, const struct join_res
              strstr(old->center, "//" SITE_CA_DOMAIN "/") != NULL))
             return choose_name(joiner, at->name + strlen(UPLINK_DOCUMENT_PREFIX), response->ca);
     }
-    return choose_name(joiner, response->cluster_id, response->ca);
+    err = choose_name(joiner, response->cluster_id, response->ca);
+    if (err == ERR_OK && joiner->predecessor != NULL && !has_same_rows(old, response))
+        return err_set(ERR_INVALID,
+                       "the uplink %s has another `into` or `tag`; run the command with --name %s "
+                       "to replace it, or with another --name to keep both",
+                       name_of(joiner), name_of(joiner));
+    return err;
 }
 
 /* ---- Joining ------------------------------------------------------------------------------- */
