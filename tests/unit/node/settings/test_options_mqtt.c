@@ -34,7 +34,7 @@ static void expect_bad_url(const char *url)
 
     (void)snprintf(mqtt, sizeof mqtt, "brokers: [{" BROKER "url: \"%s\"}]", url);
     expect_bad(mqtt, "f:2: mqtt.brokers: url: expected mqtt://HOST");
-    cr_expect_null(strstr(err_detail(), "secret"));
+    cr_expect_null(strstr(err_detail(), "hunter2"));
 }
 
 Test(options_mqtt, everything_is_read_and_printed_so_that_it_reads_the_same)
@@ -70,7 +70,7 @@ Test(options_mqtt, mistakes_are_named_with_their_line)
     static const char *const urls[] = {"b",
                                        "tcp://b",
                                        "mqtt://",
-                                       "mqtt://u:secret@b",
+                                       "mqtt://u:hunter2@b",
                                        "mqtt://b:0",
                                        "mqtt://b:65536",
                                        "mqtt://b:",
