@@ -1,4 +1,4 @@
-# The stages of ./check.sh in parallel. Those that ./check.sh all leaves out run every night.
+# The stages of ./check.sh in parallel. Most that ./check.sh all leaves out run every night.
 name: check
 
 on:
@@ -24,7 +24,7 @@ jobs:
         image: ["debian:12"]
         stages: >-
           ${{ fromJSON(github.event_name == 'schedule'
-          && '["fleet", "debian", "cross", "clients"]'
+          && '["fleet", "debian", "cross", "clients", "extra", "sql"]'
           || '["quick", "style lint", "unit stress fuzz", "sim", "integration", "long compilers", "package fleet-short"]') }}
         include:
           - {image: "debian:13", stages: quick}
@@ -56,6 +56,7 @@ jobs:
       MILLRACE_OLD_BIN: build/old/bin
       MILLRACE_LEVEL_4_BIN: build/old-0.4.0/bin
       MILLRACE_PREVIOUS_BIN: build/old-0.6.0/bin
+      MILLRACE_LEVEL_7_BIN: build/old-0.7.0/bin
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - uses: actions/checkout@v4
@@ -64,7 +65,7 @@ jobs:
       - run: git config --global --add safe.directory '*'
       - run: tests/support/install_deps.sh package test
       - run: cmake --preset release && cmake --build --preset release --target programs
-      - run: for release in 0.1.0 0.4.0 0.6.0; do tests/support/old_release.sh "$release"; done
+      - run: for release in 0.1.0 0.4.0 0.6.0 0.7.0; do tests/support/old_release.sh "$release"; done
       - run: tests/support/repeat.py --rounds 5 tests/integration -m "not long and not extra" -n 4 | tee "$GITHUB_STEP_SUMMARY"
         shell: bash # With pipefail.
       - if: failure()
