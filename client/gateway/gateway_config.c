@@ -9,7 +9,7 @@ static void read_sections(struct gateway_config *config, struct yaml_value root)
     gateway_buses_read(root, &config->buses);
     gateway_coap_config_read(yaml_config_get(root, "coap"), &config->coap);
     uplink_config_read(yaml_config_get(root, "uplinks"), &config->uplinks);
-    gateway_scrape_read(yaml_config_get(root, "metrics"), &config->metrics);
+    gateway_exporter_read(yaml_config_get(root, "metrics"), &config->metrics);
 }
 
 /* If `text` is NULL, it is read from the file. */

@@ -7,7 +7,7 @@
  *     profiles: {...}                                                             gateway_profile.h
  *     coap: {...}                                                             gateway_coap_config.h
  *     uplinks: [...]                                                              uplink_config.h
- *     metrics: {...}                                                             gateway_scrape.h
+ *     metrics: {...}                                                           gateway_exporter.h
  *
  * Each protocol reads its own sections, with yaml_config.h. `millrace init` and `millrace join`
  * write gateway-site.yaml into the same folder. It replaces the site's addresses and credentials.
@@ -19,7 +19,7 @@
 
 #include "client/gateway/gateway_bus.h"
 #include "client/gateway/gateway_coap_config.h"
-#include "client/gateway/gateway_scrape.h"
+#include "client/gateway/gateway_exporter.h"
 #include "client/uplink/local_site.h"
 #include "client/uplink/uplink_config.h"
 #include "storage/base/log_line.h"
@@ -31,7 +31,7 @@ struct gateway_config {
     struct gateway_buses buses;
     struct gateway_coap_config coap;
     struct uplink_configs uplinks;
-    struct gateway_scrape_config metrics;
+    struct gateway_exporter_config metrics;
 };
 
 /** Read a file and those that it names. Errors: those of yaml_config_error(). After an error

@@ -9,8 +9,8 @@
 
 struct gateway_run {
     struct gateway_config *config; /* Owned. The parts borrow from it. */
-    struct gateway_scrape *scrape;
-    struct gateway_scrape_config listening; /* The configuration of `scrape`. */
+    struct gateway_exporter *exporter;
+    struct gateway_exporter_config listening; /* The configuration of `exporter`. */
     pthread_mutex_t mutex; /* The main thread holds it to change `parts`, and others to read it. */
     struct gateway_parts parts;
 };
@@ -41,16 +41,16 @@ static void write_metrics(void *ctx, struct bytes *out)
 }
 
 /* Not under the mutex, which the thread that is stopped may be waiting for. */
-static enum err move_scrape(struct gateway_run *run, const struct gateway_scrape_config *config)
+static enum err move_exporter(struct gateway_run *run, const struct gateway_exporter_config *config)
 {
-    bool stays = run->scrape != NULL && run->listening.port == config->port &&
+    bool stays = run->exporter != NULL && run->listening.port == config->port &&
                  strcmp(run->listening.host, config->host) == 0;
 
     run->listening = *config;
     if (stays)
         return ERR_OK;
-    gateway_scrape_stop(run->scrape);
-    return gateway_scrape_start(config, write_metrics, run, &run->scrape);
+    gateway_exporter_stop(run->exporter);
+    return gateway_exporter_start(config, write_metrics, run, &run->exporter);
 }
 
 /* The ports come first, because they are what fails. After an error, some parts may borrow from
@@ -58,7 +58,7 @@ static enum err move_scrape(struct gateway_run *run, const struct gateway_scrape
 static enum err apply(struct gateway_run *run, const struct gateway_config *config)
 {
     struct gateway_parts *parts = &run->parts;
-    enum err err = move_scrape(run, &config->metrics);
+    enum err err = move_exporter(run, &config->metrics);
 
     pthread_mutex_lock(&run->mutex);
     if (err == ERR_OK)
@@ -93,13 +93,13 @@ static uint64_t stop_parts(struct gateway_run *run)
     struct gateway_parts parts = run->parts;
     uint64_t dropped;
 
-    gateway_scrape_stop(run->scrape);
+    gateway_exporter_stop(run->exporter);
     gateway_modbus_free(parts.modbus);
     gateway_coap_stop(parts.coap);
     dropped = gateway_writer_free(parts.writer);
     gateway_stored_stop(parts.stored);
     gateway_uplinks_stop(parts.uplinks);
-    run->scrape = NULL;
+    run->exporter = NULL;
     run->parts = (struct gateway_parts){0};
     return dropped;
 }

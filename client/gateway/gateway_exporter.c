@@ -1,4 +1,4 @@
-#include "client/gateway/gateway_scrape.h"
+#include "client/gateway/gateway_exporter.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -29,20 +29,20 @@ struct client {
     struct bytes response; /* Empty until the request is complete. */
 };
 
-struct gateway_scrape {
-    gateway_scrape_fn write;
+struct gateway_exporter {
+    gateway_exporter_fn write;
     void *ctx;
     int listener, stop; /* The second is an eventfd. */
     struct thread thread;
     struct client clients[CLIENTS_MAX]; /* For the thread alone. */
 };
 
-void gateway_scrape_read(struct yaml_value section, struct gateway_scrape_config *ret_config)
+void gateway_exporter_read(struct yaml_value section, struct gateway_exporter_config *ret_config)
 {
     struct yaml_value host = yaml_config_get(section, "host");
     struct in6_addr address;
 
-    *ret_config = (struct gateway_scrape_config){.host = yaml_config_text(host, "127.0.0.1")};
+    *ret_config = (struct gateway_exporter_config){.host = yaml_config_text(host, "127.0.0.1")};
     if (!yaml_config_has(section))
         return;
     yaml_config_keys(section, "host, port");
@@ -63,23 +63,23 @@ static void close_client(struct client *client)
     *client = (struct client){.fd = -1};
 }
 
-static void accept_client(struct gateway_scrape *scrape)
+static void accept_client(struct gateway_exporter *exporter)
 {
-    int fd = accept4(scrape->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-    struct client *oldest = scrape->clients;
+    int fd = accept4(exporter->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    struct client *oldest = exporter->clients;
 
     if (fd < 0) {
         (void)poll(NULL, 0, NO_DESCRIPTOR_MS);
         return;
     }
-    for (struct client *client = oldest; client < scrape->clients + CLIENTS_MAX; client++)
+    for (struct client *client = oldest; client < exporter->clients + CLIENTS_MAX; client++)
         oldest = client->since_ms < oldest->since_ms ? client : oldest;
     close_client(oldest);
     oldest->fd = fd;
     oldest->since_ms = clk_coarse_ms();
 }
 
-static void respond(struct gateway_scrape *scrape, struct client *client)
+static void respond(struct gateway_exporter *exporter, struct client *client)
 {
     static const char wanted[] = "GET /metrics";
     bool found = strncmp(client->request, wanted, sizeof wanted - 1) == 0 &&
@@ -88,7 +88,7 @@ static void respond(struct gateway_scrape *scrape, struct client *client)
     char head[160];
 
     if (found)
-        scrape->write(scrape->ctx, &body);
+        exporter->write(exporter->ctx, &body);
     else
         bytes_put_text(&body, "millrace-gateway serves only GET /metrics\n");
     (void)snprintf(head, sizeof head,
@@ -102,7 +102,7 @@ static void respond(struct gateway_scrape *scrape, struct client *client)
 }
 
 /* Read or write what the socket takes. Returns false once the connection is finished. */
-static bool serve(struct gateway_scrape *scrape, struct client *client)
+static bool serve(struct gateway_exporter *exporter, struct client *client)
 {
     bool reads = client->response.size == 0;
     ssize_t size = reads ? recv(client->fd, client->request + client->received,
@@ -119,39 +119,40 @@ static bool serve(struct gateway_scrape *scrape, struct client *client)
     client->received += (size_t)size;
     if (strstr(client->request, "\r\n\r\n") == NULL && strstr(client->request, "\n\n") == NULL)
         return client->received < REQUEST_MAX;
-    respond(scrape, client);
+    respond(exporter, client);
     return !client->response.failed;
 }
 
 static void run(void *arg)
 {
-    struct gateway_scrape *scrape = arg;
-    struct pollfd ready[CLIENTS_MAX + 2] = {[CLIENTS_MAX] = {scrape->listener, POLLIN, 0},
-                                            [CLIENTS_MAX + 1] = {scrape->stop, POLLIN, 0}};
+    struct gateway_exporter *exporter = arg;
+    struct pollfd ready[CLIENTS_MAX + 2] = {[CLIENTS_MAX] = {exporter->listener, POLLIN, 0},
+                                            [CLIENTS_MAX + 1] = {exporter->stop, POLLIN, 0}};
 
     while (ready[CLIENTS_MAX + 1].revents == 0) {
         for (int i = 0; i < CLIENTS_MAX; i++) {
-            const struct client *client = &scrape->clients[i];
+            const struct client *client = &exporter->clients[i];
 
             ready[i] = (struct pollfd){client->fd, client->response.size > 0 ? POLLOUT : POLLIN, 0};
         }
         if (poll(ready, CLIENTS_MAX + 2, POLL_MS) < 0)
             continue;
         for (int i = 0; i < CLIENTS_MAX; i++) {
-            struct client *client = &scrape->clients[i];
+            struct client *client = &exporter->clients[i];
 
             if (client->fd >= 0 && (clk_coarse_ms() - client->since_ms > CLIENT_MS ||
-                                    (ready[i].revents != 0 && !serve(scrape, client))))
+                                    (ready[i].revents != 0 && !serve(exporter, client))))
                 close_client(client);
         }
         if (ready[CLIENTS_MAX].revents != 0)
-            accept_client(scrape);
+            accept_client(exporter);
     }
 }
 
 /* ---- Start and stop ------------------------------------------------------------------------ */
 
-static enum err open_port(struct gateway_scrape *scrape, const struct gateway_scrape_config *config)
+static enum err open_port(struct gateway_exporter *exporter,
+                          const struct gateway_exporter_config *config)
 {
     struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV,
                              .ai_socktype = SOCK_STREAM},
@@ -163,11 +164,11 @@ static enum err open_port(struct gateway_scrape *scrape, const struct gateway_sc
     (void)snprintf(port, sizeof port, "%u", config->port);
     if (getaddrinfo(config->host, port, &hints, &address) != 0)
         return err_set(ERR_IO, "cannot use metrics.host %s", config->host);
-    scrape->listener = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (scrape->listener < 0 ||
-        setsockopt(scrape->listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
-        bind(scrape->listener, address->ai_addr, address->ai_addrlen) != 0 ||
-        listen(scrape->listener, CLIENTS_MAX) != 0)
+    exporter->listener = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (exporter->listener < 0 ||
+        setsockopt(exporter->listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+        bind(exporter->listener, address->ai_addr, address->ai_addrlen) != 0 ||
+        listen(exporter->listener, CLIENTS_MAX) != 0)
         err = err_set(ERR_IO,
                       "cannot listen on TCP port %s of %s: %s; check metrics.host and metrics.port",
                       port, config->host, strerror(errno));
@@ -175,52 +176,53 @@ static enum err open_port(struct gateway_scrape *scrape, const struct gateway_sc
     return err;
 }
 
-static void free_scrape(struct gateway_scrape *scrape)
+static void free_exporter(struct gateway_exporter *exporter)
 {
     for (int i = 0; i < CLIENTS_MAX; i++)
-        close_client(&scrape->clients[i]);
-    if (scrape->listener >= 0)
-        (void)close(scrape->listener);
-    if (scrape->stop >= 0)
-        (void)close(scrape->stop);
-    free(scrape);
+        close_client(&exporter->clients[i]);
+    if (exporter->listener >= 0)
+        (void)close(exporter->listener);
+    if (exporter->stop >= 0)
+        (void)close(exporter->stop);
+    free(exporter);
 }
 
-enum err gateway_scrape_start(const struct gateway_scrape_config *config, gateway_scrape_fn write,
-                              void *ctx, struct gateway_scrape **ret_scrape)
+enum err gateway_exporter_start(const struct gateway_exporter_config *config,
+                                gateway_exporter_fn write, void *ctx,
+                                struct gateway_exporter **ret_exporter)
 {
-    struct gateway_scrape *scrape;
+    struct gateway_exporter *exporter;
     enum err err;
 
-    *ret_scrape = NULL;
+    *ret_exporter = NULL;
     if (config->port == 0)
         return ERR_OK;
-    scrape = calloc(1, sizeof *scrape);
-    if (scrape == NULL)
+    exporter = calloc(1, sizeof *exporter);
+    if (exporter == NULL)
         return err_set(ERR_NO_MEMORY, "no memory to serve metrics");
-    scrape->write = write;
-    scrape->ctx = ctx;
-    scrape->listener = -1;
-    scrape->stop = eventfd(0, EFD_CLOEXEC);
+    exporter->write = write;
+    exporter->ctx = ctx;
+    exporter->listener = -1;
+    exporter->stop = eventfd(0, EFD_CLOEXEC);
     for (int i = 0; i < CLIENTS_MAX; i++)
-        scrape->clients[i].fd = -1;
-    err = scrape->stop < 0 ? err_set(ERR_IO, "cannot serve metrics: %s", strerror(errno))
-                           : open_port(scrape, config);
+        exporter->clients[i].fd = -1;
+    err = exporter->stop < 0 ? err_set(ERR_IO, "cannot serve metrics: %s", strerror(errno))
+                             : open_port(exporter, config);
     if (err == ERR_OK)
-        err = thread_start(&scrape->thread, "metrics", 0, run, scrape);
+        err = thread_start(&exporter->thread, "metrics", 0, run, exporter);
     if (err != ERR_OK) {
-        free_scrape(scrape);
+        free_exporter(exporter);
         return err;
     }
-    *ret_scrape = scrape;
+    *ret_exporter = exporter;
     return ERR_OK;
 }
 
-void gateway_scrape_stop(struct gateway_scrape *scrape)
+void gateway_exporter_stop(struct gateway_exporter *exporter)
 {
-    if (scrape == NULL)
+    if (exporter == NULL)
         return;
-    (void)eventfd_write(scrape->stop, 1);
-    thread_join(&scrape->thread);
-    free_scrape(scrape);
+    (void)eventfd_write(exporter->stop, 1);
+    thread_join(&exporter->thread);
+    free_exporter(exporter);
 }

@@ -1,7 +1,7 @@
 /*
  * The port for metrics, on loopback.
  */
-#include "client/gateway/gateway_scrape.h"
+#include "client/gateway/gateway_exporter.h"
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
@@ -10,8 +10,8 @@
 enum { BODY_SIZE = 8 << 20 }; /* More than a socket takes at once. */
 
 static struct sockaddr_in address = {.sin_family = AF_INET};
-static struct gateway_scrape_config config = {.host = "127.0.0.1"};
-static struct gateway_scrape *scrape;
+static struct gateway_exporter_config config = {.host = "127.0.0.1"};
+static struct gateway_exporter *exporter;
 static int reserved;
 
 static void write_body(void *ctx, struct bytes *out)
@@ -32,16 +32,16 @@ static void start(void)
     cr_assert_eq(bind(reserved, (struct sockaddr *)&address, size), 0);
     cr_assert_eq(getsockname(reserved, (struct sockaddr *)&address, &size), 0);
     config.port = ntohs(address.sin_port);
-    cr_assert_eq(gateway_scrape_start(&config, write_body, NULL, &scrape), ERR_OK);
+    cr_assert_eq(gateway_exporter_start(&config, write_body, NULL, &exporter), ERR_OK);
 }
 
 static void stop(void)
 {
-    gateway_scrape_stop(scrape);
+    gateway_exporter_stop(exporter);
     (void)close(reserved);
 }
 
-TestSuite(gateway_scrape, .init = start, .fini = stop);
+TestSuite(gateway_exporter, .init = start, .fini = stop);
 
 static int send_text(const char *text)
 {
@@ -64,7 +64,7 @@ static size_t drain(int fd)
     return total;
 }
 
-Test(gateway_scrape, a_client_that_does_not_read_holds_up_no_other)
+Test(gateway_exporter, a_client_that_does_not_read_holds_up_no_other)
 {
     int stalled = send_text("GET /metrics HTTP/1.1\r\n\r\n");
     int split = send_text("GET /metrics?a=b HTTP/1.1\r\n");
@@ -75,7 +75,7 @@ Test(gateway_scrape, a_client_that_does_not_read_holds_up_no_other)
     (void)close(stalled);
 }
 
-Test(gateway_scrape, other_and_endless_requests_get_no_metrics)
+Test(gateway_exporter, other_and_endless_requests_get_no_metrics)
 {
     static char endless[9000];
 
@@ -84,10 +84,10 @@ Test(gateway_scrape, other_and_endless_requests_get_no_metrics)
     cr_assert_lt(drain(send_text("POST /metrics HTTP/1.1\r\n\r\n")), 1000);
 }
 
-Test(gateway_scrape, a_port_in_use_is_an_error_that_names_the_setting)
+Test(gateway_exporter, a_port_in_use_is_an_error_that_names_the_setting)
 {
-    struct gateway_scrape *second;
+    struct gateway_exporter *second;
 
-    cr_assert_eq(gateway_scrape_start(&config, write_body, NULL, &second), ERR_IO);
+    cr_assert_eq(gateway_exporter_start(&config, write_body, NULL, &second), ERR_IO);
     cr_assert_not_null(strstr(err_detail(), "metrics.port"));
 }
