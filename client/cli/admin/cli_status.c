@@ -244,7 +244,9 @@ static void note_rules(struct cli_table *table, const json_t *node)
     const json_t *rules = json_object_get(node, "rules"), *receiver;
     size_t at;
 
-    if (cli_json_integer(rules, "failing") > 0)
+    if (json_string_length(json_object_get(rules, "error")) == 0)
+        note_tasks(table, node, cli_json_integer(node, "server"), "rule");
+    else
         cli_table_note(table, "      %" PRId64 " rules fail: %s\n",
                        cli_json_integer(rules, "failing"), cli_json_shown(rules, "error"));
     note_tasks(table, node, cli_json_integer(node, "server"), "rule_warning");

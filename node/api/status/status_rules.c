@@ -8,6 +8,19 @@
 #include "node/rules/schedule/ruler_status.h"
 #include "storage/base/metric.h"
 
+static json_t *databases_json(const struct rule_set *set)
+{
+    json_t *names = json_array();
+
+    for (uint32_t i = 0; set != NULL && i < set->group_count; i++) {
+        const char *name = rule_set_database(set, i);
+
+        if (rule_set_find(set, RULE_KEY_DATABASE, key_hash(name, strlen(name))) == i)
+            (void)json_array_append_new(names, status_text_json(name));
+    }
+    return names;
+}
+
 json_t *status_rules_json(void)
 {
     struct rule_set *set = ruler_status_take_set();
@@ -16,6 +29,10 @@ json_t *status_rules_json(void)
     json_t *receivers = json_array(), *json;
 
     ruler_status_read(&status, load_error);
+    /* The readers of rules.database see this object. An error that is about another database is
+     * therefore only among the problems of tasks. */
+    if (set == NULL || strcmp(status.error_database, set->options.database) != 0)
+        status.error[0] = '\0';
     for (uint32_t i = 0; i < status.receiver_count; i++) {
         const struct ruler_receiver *each = &status.receivers[i];
 
@@ -31,23 +48,25 @@ json_t *status_rules_json(void)
                      (json_int_t)status.pending, "firing_alerts", (json_int_t)status.firing,
                      "error", status_text_json(status.error), "reload_error",
                      status_text_json(load_error), "alertmanagers", receivers);
+    (void)json_object_set_new(json, "databases", databases_json(set));
     (void)json_object_set_new(json, "digest", json_integer(set != NULL ? set->digest : 0));
     rule_set_unref(set);
     return json;
 }
 
-static void add_problem(json_t *problems, const struct rule_set *set, const char *kind,
-                        const char *name, uint32_t count, const char *error)
+static void add_problem(json_t *problems, const char *database, const char *kind, const char *name,
+                        uint32_t count, const char *error)
 {
     if (error[0] != '\0')
-        status_tasks_add(problems, kind, status_text_json(set != NULL ? set->options.database : ""),
-                         status_text_json(name), count, status_text_json(error));
+        status_tasks_add(problems, kind, status_text_json(database), status_text_json(name), count,
+                         status_text_json(error));
 }
 
 uint32_t status_rules_add_problems(json_t *problems)
 {
     struct rule_set *set = ruler_status_take_set();
     const char *error = set != NULL ? rule_set_next_error(set, NULL) : NULL;
+    const char *database = set != NULL ? set->options.database : "";
     uint32_t rules = set != NULL ? set->rule_count : 0;
     struct ruler_status status;
     char load_error[ERR_DETAIL_MAX];
@@ -55,14 +74,16 @@ uint32_t status_rules_add_problems(json_t *problems)
     ruler_status_read(&status, load_error);
     /* Such an error is about a setting, not a file. */
     if (error == NULL || strcmp(error, load_error) != 0)
-        add_problem(problems, set, "rule_file", "", 1, load_error);
+        add_problem(problems, database, "rule_file", "", 1, load_error);
     for (; error != NULL; error = rule_set_next_error(set, error))
-        add_problem(problems, set, "rule_file", "", 1, error);
-    add_problem(problems, set, "rule", "", status.failing, status.error);
-    add_problem(problems, set, "rule_warning", "", status.warned, status.warning);
-    add_problem(problems, set, "slow_rule_group", "", status.late, status.lateness);
+        add_problem(problems, database, "rule_file", "", 1, error);
+    add_problem(problems, status.error_database, "rule", "", status.failing, status.error);
+    add_problem(problems, status.warning_database, "rule_warning", "", status.warned,
+                status.warning);
+    add_problem(problems, status.late_database, "slow_rule_group", "", status.late,
+                status.lateness);
     for (uint32_t i = 0; i < status.receiver_count; i++)
-        add_problem(problems, set, "alertmanager", status.receivers[i].url, 1,
+        add_problem(problems, database, "alertmanager", status.receivers[i].url, 1,
                     status.receivers[i].error);
     rule_set_unref(set);
     return rules;

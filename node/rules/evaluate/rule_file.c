@@ -152,6 +152,20 @@ static enum err read_limit(const struct file *file, const struct yaml_node *node
     return ERR_OK;
 }
 
+static enum err read_database(struct file *file, const struct yaml_node *node, struct slice *name)
+{
+    enum err err = node != NULL ? read_text(file, node, name) : ERR_OK;
+    bool is_valid = node == NULL || (name->size > 0 && name->size < NAME_SIZE_MAX);
+
+    for (size_t i = 0; i < name->size; i++)
+        is_valid &= (unsigned char)name->data[i] >= ' ';
+    if (err == ERR_OK && !is_valid)
+        return at(file, node,
+                  err_set(ERR_INVALID, "database: expected a name of 1 to %d bytes, on one line",
+                          NAME_SIZE_MAX - 1));
+    return err;
+}
+
 static enum err check_template(struct file *file, const struct yaml_node *key,
                                const struct yaml_node *value)
 {
@@ -325,7 +339,7 @@ static enum err read_rule(struct file *file, const struct yaml_node *node)
 static enum err add_group(struct file *file, struct rule_group group)
 {
     struct rule_set *set = file->set;
-    const char *slash = strrchr(file->path.data, '/');
+    const char *slash = strrchr(file->path.data, '/'), *database;
     uint64_t first_id =
         mix(mix(0, slice_from_text(slash != NULL ? slash + 1 : file->path.data)), group.name);
     uint32_t equal = rule_set_find(set, RULE_KEY_EQUAL_GROUP, first_id), number = set->group_count;
@@ -345,17 +359,20 @@ static enum err add_group(struct file *file, struct rule_group group)
     if (!ARRAY_GROW(set->groups, set->group_capacity, set->group_count, 4))
         return err_set(ERR_NO_MEMORY, "no memory for rules");
     set->groups[set->group_count++] = group;
-    err = rule_set_note(set, RULE_KEY_EQUAL_GROUP, first_id, number);
+    database = rule_set_database(set, number);
+    err = rule_set_note(set, RULE_KEY_DATABASE, key_hash(database, strlen(database)), number);
+    if (err == ERR_OK)
+        err = rule_set_note(set, RULE_KEY_EQUAL_GROUP, first_id, number);
     return err == ERR_OK ? rule_set_note(set, RULE_KEY_GROUP, group.id, number) : err;
 }
 
 static enum err read_group(struct file *file, const struct yaml_node *node)
 {
-    enum { NAME, INTERVAL, OFFSET, LIMIT, GROUP_LABELS, RULES, GROUP_KEYS };
+    enum { NAME, INTERVAL, OFFSET, LIMIT, GROUP_LABELS, RULES, DATABASE, GROUP_KEYS };
     const struct yaml_node *keys[GROUP_KEYS] = {0};
     struct rule_group group = {.file = file->path, .first = file->set->rule_count};
     enum err err =
-        read_keys(file, node, "name, interval, query_offset, limit, labels, rules", keys);
+        read_keys(file, node, "name, interval, query_offset, limit, labels, rules, database", keys);
 
     if (err == ERR_OK && keys[NAME] != NULL)
         err = read_text(file, keys[NAME], &group.name);
@@ -365,6 +382,8 @@ static enum err read_group(struct file *file, const struct yaml_node *node)
         err = read_duration(file, keys[OFFSET], &group.offset_ms);
     if (err == ERR_OK)
         err = read_limit(file, keys[LIMIT], &group.limit);
+    if (err == ERR_OK)
+        err = read_database(file, keys[DATABASE], &group.database);
     if (err == ERR_OK)
         err = read_labels(file, keys[GROUP_LABELS], FOR_RECORD, &group.labels);
     if (err == ERR_OK)
@@ -430,7 +449,7 @@ static enum err reserve(struct load *load, struct span span, const char *path)
         const struct rule_group *group = &span.set->groups[g];
 
         rules += group->count;
-        bytes += group->name.size + group->labels.size;
+        bytes += group->name.size + group->labels.size + group->database.size;
         for (uint32_t i = group->first; i < group->first + group->count; i++) {
             const struct rule *rule = &span.set->rules[i];
 
@@ -470,6 +489,7 @@ static enum err copy_groups(struct rule_set *set, struct span span, const char *
         group.first = set->rule_count;
         group.count = 0;
         if ((err = rule_set_keep(set, &group.name)) == ERR_OK &&
+            (err = rule_set_keep(set, &group.database)) == ERR_OK &&
             (err = rule_set_keep(set, &group.labels)) == ERR_OK)
             err = add_group(&file, group);
         for (uint32_t i = 0; i < from->count && err == ERR_OK; i++)

@@ -1,9 +1,9 @@
 /*
  * rule_file.h - reads rule files in the format of Prometheus 3.
  *
- * Anchors, aliases and merge keys work. Unknown and duplicate keys, and expressions and templates
- * with syntax errors, are errors that begin with FILE:LINE. A template that uses something
- * unsupported only adds a line to the set's warnings.
+ * A group may also name its database. Anchors, aliases and merge keys work. Unknown and duplicate
+ * keys, and expressions and templates with syntax errors, are errors that begin with FILE:LINE. A
+ * template that uses something unsupported only adds a line to the set's warnings.
  *
  * Thread   Any.
  */

@@ -1,6 +1,7 @@
 #include "node/rules/evaluate/rule_job.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "node/rules/evaluate/rule_queries.h"
@@ -403,7 +404,8 @@ enum err rule_job_new(const struct rule_request *request, struct job **ret_job)
     self->request.set = rule_set_ref(set);
     self->rule = &set->rules[request->rule];
     self->group = &set->groups[self->rule->group];
-    memcpy(self->scope.database, set->options.database, sizeof set->options.database);
+    (void)snprintf(self->scope.database, sizeof self->scope.database, "%s",
+                   rule_set_database(set, self->rule->group));
     self->scope.plain_tables = request->plain_tables;
     self->outcome.now_ms =
         request->now_ms > request->known_ms ? request->now_ms : request->known_ms;

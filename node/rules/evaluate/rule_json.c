@@ -87,6 +87,12 @@ static bool passes(struct slice filter, struct slice name)
     return filter.size == 0;
 }
 
+static bool is_shown(const struct rule_set *set, uint32_t group,
+                     const struct rule_json_request *request)
+{
+    return slice_is(request->database, rule_set_database(set, group));
+}
+
 static void put_alerts(struct bytes *out, const struct rule_run *run)
 {
     struct slice state = bytes_slice(&run->state);
@@ -176,12 +182,14 @@ static void put_group(struct bytes *out, const struct rule_table *table, uint32_
     const struct rule_group *group = &table->set->groups[at];
     size_t start = out->size, rules_start;
 
-    if (!passes(request->filters[RULE_JSON_GROUPS], group->name) ||
+    if (!is_shown(table->set, at, request) ||
+        !passes(request->filters[RULE_JSON_GROUPS], group->name) ||
         !passes(request->filters[RULE_JSON_FILES], group->file))
         return;
     open_object(out);
     put_slice(out, "name", group->name);
     put_slice(out, "file", group->file);
+    put_slice(out, "database", request->database);
     put_number(out, "interval", (double)group->interval_ms / 1000);
     put_number(out, "limit", group->limit);
     put_number(out, "evaluationTime", (double)table->groups[at].duration_ns / 1e9);
@@ -207,7 +215,7 @@ enum err rule_json_describe(const struct rule_table *table, struct slice request
     struct reader reader = reader_on(request.data, request.size);
     struct rule_json_request read = {.flags = reader_u8(&reader)};
     const struct rule_set *set = table->set;
-    bool shows, is_alerts = (read.flags & RULE_JSON_ALERTS) != 0;
+    bool is_alerts = (read.flags & RULE_JSON_ALERTS) != 0;
 
     read.database = reader_slice(&reader, NAME_SIZE_MAX);
     for (int i = 0; i < RULE_JSON_FILTERS; i++)
@@ -215,13 +223,12 @@ enum err rule_json_describe(const struct rule_table *table, struct slice request
     if (!reader_done(&reader))
         return err_set(ERR_INVALID, "malformed request for rules, or a filter over %d bytes",
                        RULE_JSON_FILTER_MAX);
-    shows = set != NULL && slice_equal(read.database, slice_from_text(set->options.database));
     template_value_put(out, PROMQL_JSON_START "{\"%s\":[", is_alerts ? "alerts" : "groups");
-    for (uint32_t i = 0; shows && is_alerts && i < set->rule_count; i++) {
-        if (set->rules[i].is_alert)
+    for (uint32_t i = 0; set != NULL && is_alerts && i < set->rule_count; i++) {
+        if (set->rules[i].is_alert && is_shown(set, set->rules[i].group, &read))
             put_alerts(out, &table->rules[i]);
     }
-    for (uint32_t i = 0; shows && !is_alerts && i < set->group_count; i++)
+    for (uint32_t i = 0; set != NULL && !is_alerts && i < set->group_count; i++)
         put_group(out, table, i, &read);
     bytes_put_text(out, "]}}");
     if (out->size > RULE_JSON_BYTES_MAX)
@@ -244,7 +251,7 @@ static void put_generator_url(struct bytes *generator, const struct rule_set *se
         return;
     bytes_put(generator, url, strlen(url) - (url[strlen(url) - 1] == '/'));
     bytes_put_text(generator, "/#language=promql&db=");
-    template_function_escape(generator, slice_from_text(set->options.database));
+    template_function_escape(generator, slice_from_text(rule_set_database(set, rule->group)));
     bytes_put_text(generator, "&q=");
     template_function_escape(generator, rule->expression);
 }

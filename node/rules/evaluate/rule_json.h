@@ -29,7 +29,7 @@ enum rule_json_filter { RULE_JSON_NAMES, RULE_JSON_GROUPS, RULE_JSON_FILES, RULE
 
 struct rule_json_request {
     uint8_t flags;
-    struct slice database;                   /* Rules are shown only if it is rules.database. */
+    struct slice database;                   /* Only the groups of this database are shown. */
     struct slice filters[RULE_JSON_FILTERS]; /* An empty one lets everything pass. */
 };
 

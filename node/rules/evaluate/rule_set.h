@@ -39,6 +39,7 @@ struct rule {
 struct rule_group {
     uint64_t id; /* A hash of its name and the last component of its file's path. */
     struct slice name, file, labels;
+    struct slice database; /* Empty: rules.database. Read it with rule_set_database(). */
     int64_t interval_ms, offset_ms;
     uint32_t limit;        /* The most series or alerts of each rule; 0: no limit. */
     uint32_t first, count; /* Its rules. */
@@ -52,6 +53,7 @@ enum rule_key {
     RULE_KEY_RULE_NAME,   /* The group's ID and the rule's name. */
     RULE_KEY_EQUAL_GROUP, /* The ID that the first of several equal groups has. */
     RULE_KEY_EQUAL_RULE,  /* The ID that the first of several equal rules has. */
+    RULE_KEY_DATABASE,    /* The name. It stands for the last group that uses it. */
 };
 
 #define RULE_NONE UINT32_MAX
@@ -101,6 +103,14 @@ MUST_CHECK enum err rule_set_note(struct rule_set *set, enum rule_key kind, uint
  * depends on the IDs of the group and the site. That spreads the load, and lets a center tell its
  * own recorded series from those that uplinks bring from sites with the same rule files. */
 int64_t rule_set_slot(const struct rule_group *group, uint64_t site, int64_t now_ms);
+
+/** The database that a group's rules read and write. It is borrowed from the set. */
+static inline const char *rule_set_database(const struct rule_set *set, uint32_t group)
+{
+    struct slice own = set->groups[group].database;
+
+    return own.size > 0 ? own.data : set->options.database;
+}
 
 /** Take the next entry off a comma-separated setting. Returns false at its end. */
 bool rule_set_next_entry(const char **list, struct slice *ret_entry);

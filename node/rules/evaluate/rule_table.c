@@ -38,6 +38,12 @@ void rule_table_fini(struct rule_table *table)
     rule_set_unref(table->set);
 }
 
+static bool has_moved(const struct rule_set *old, uint32_t from, const struct rule_set *set,
+                      uint32_t to)
+{
+    return strcmp(rule_set_database(old, from), rule_set_database(set, to)) != 0;
+}
+
 /* Move the states from `old` to the same groups and rules in `table`. */
 static void carry_over(struct rule_table *old, struct rule_table *table)
 {
@@ -46,6 +52,7 @@ static void carry_over(struct rule_table *old, struct rule_table *table)
         uint32_t from = rule_set_find(old->set, RULE_KEY_GROUP, group->id);
 
         if (from == RULE_NONE || old->groups[from].left > 0 ||
+            has_moved(old->set, from, table->set, to) ||
             old->set->groups[from].interval_ms != group->interval_ms)
             continue;
         table->groups[to].slot_ms = old->groups[from].slot_ms;
@@ -54,7 +61,8 @@ static void carry_over(struct rule_table *old, struct rule_table *table)
     for (uint32_t to = 0; to < table->set->rule_count; to++) {
         uint32_t from = rule_set_find(old->set, RULE_KEY_RULE, table->set->rules[to].id);
 
-        if (from == RULE_NONE)
+        if (from == RULE_NONE || has_moved(old->set, old->set->rules[from].group, table->set,
+                                           table->set->rules[to].group))
             continue;
         table->rules[to] = old->rules[from];
         table->bytes += old->rules[from].state.size;
@@ -68,7 +76,6 @@ bool rule_table_use(struct rule_table *table, struct rule_set *set)
     struct rule_table old = *table;
     struct rule_group_run *groups = calloc(set->group_count + 1, sizeof *groups);
     struct rule_run *rules = calloc(set->rule_count + 1, sizeof *rules);
-    bool carries = old.set != NULL && strcmp(old.set->options.database, set->options.database) == 0;
 
     if (groups == NULL || rules == NULL) {
         free(groups);
@@ -80,7 +87,7 @@ bool rule_table_use(struct rule_table *table, struct rule_set *set)
     table->rules = rules;
     table->bytes = 0;
     memset(table->running, 0, sizeof table->running);
-    if (carries)
+    if (old.set != NULL)
         carry_over(&old, table);
     rule_table_fini(&old);
     return true;

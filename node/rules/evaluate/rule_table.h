@@ -86,7 +86,7 @@ struct rule_table {
 };
 
 /** Switch to another set, and forget which rules are running. Rules and groups with the same ID
- * keep their state. Returns false, with nothing changed, if there is no memory. */
+ * and database keep their state. Returns false, with nothing changed, if there is no memory. */
 MUST_CHECK bool rule_table_use(struct rule_table *table, struct rule_set *set);
 /** Forget all evaluations. */
 void rule_table_reset(struct rule_table *table);

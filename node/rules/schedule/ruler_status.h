@@ -25,6 +25,9 @@ struct ruler_status {
     char warning[2 * ERR_DETAIL_MAX];       /* The first of those, with the name of its rule. */
     uint32_t late;                          /* Groups that overrun their interval. */
     char lateness[ERR_DETAIL_MAX];          /* About the first of them. */
+    /* The databases of the rules and the group that those three texts are about. */
+    char error_database[OPTIONS_PATH_MAX], warning_database[OPTIONS_PATH_MAX];
+    char late_database[OPTIONS_PATH_MAX];
     uint32_t receiver_count;
     struct ruler_receiver receivers[RULE_RECEIVERS_MAX];
 };

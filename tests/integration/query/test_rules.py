@@ -138,6 +138,28 @@ alertmanager: {{urls: ["{broken.url}", "{secure.url}"], user: me, password_file:
         assert max(len(body) for *_, body in secure.requests) < 150
 
 
+def test_rules_each_group_reads_and_writes_its_own_database(make_cluster, tmp_path):
+    path = tmp_path / "rules.yml"
+    text = "groups: [{name: a, database: %s, rules: &r [{alert: Hot, expr: oven_temp > 1}]}, {name: b, rules: *r}]"
+    path.write_text(text % "north")
+    node = make_cluster(nodes=1, settings=f"rules: {{files: {path}, interval: 100ms}}\n").start().nodes[0]
+
+    def halls(database):
+        return [alert["labels"]["hall"] for alert in api(node, "alerts", db=database)["alerts"]]
+
+    for database in "default", "north", "south":
+        write(node, f"oven,hall={database} temp=2", database=database)
+    wait_until(lambda: (halls("default"), halls("north"), halls("south")) == (["default"], ["north"], []), node.tail)
+    assert node.status()["rules"]["databases"] == ["north", "default"]
+    assert [(group["name"], group["database"]) for group in api(node, "rules", db="north")["groups"]] == [("a", "north")]
+    assert [row["metric"]["hall"] for row in api(node, "query", db="north", query="ALERTS")["result"]] == ["north"]
+
+    # A group that moves shows none of its former alerts to the readers of its new database.
+    path.write_text(text % "south")
+    node.process.send_signal(signal.SIGHUP)
+    assert wait_until(lambda: halls("south"), node.tail) == ["south"] and halls("north") == []
+
+
 def test_rules_neither_stop_a_start_nor_fall_silent_on_a_full_disk(make_cluster, tmp_path):
     path = tmp_path / "rules.yml"
     path.write_text("groups: [{name: a, rules: [{alert: Before, expr: '1 +'}]}]")

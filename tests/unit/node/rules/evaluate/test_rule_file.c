@@ -32,6 +32,16 @@ static bool has(struct slice labels, const char *name, const char *value)
     return slice_equal(promql_labels_get(labels, slice_from_text(name)), slice_from_text(value));
 }
 
+Test(rule_file, a_group_may_name_its_database)
+{
+    cr_assert_eq(read_text("groups: [{name: a, database: hall 1}, {name: b}]"), ERR_OK);
+    cr_assert_str_eq(rule_set_database(set, 0), "hall 1");
+    cr_assert_str_eq(rule_set_database(set, 1), "default");
+    cr_assert_eq(read_text("groups: [{name: a, database: ''}]"), ERR_INVALID);
+    cr_assert_eq(read_text("groups: [{name: a, database: [a, b]}]"), ERR_INVALID);
+    cr_assert_eq(read_text("groups: [{name: a, database: \"a\\0b\"}]"), ERR_INVALID);
+}
+
 Test(rule_file, reads_every_key_with_anchors_and_merges)
 {
     cr_assert_eq(read_text("groups:\n"
