@@ -186,6 +186,9 @@ struct options {
         char plain_tables[OPTIONS_PATH_MAX];
         uint32_t lookback_ms;
     } prometheus;
+    struct {
+        char promote[OPTIONS_PATH_MAX];
+    } otlp;
     struct options_rules rules;
     struct options_alertmanager alertmanager;
     struct {

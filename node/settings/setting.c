@@ -173,6 +173,8 @@ const struct setting settings[] = {
      "that report less often."},
     {"prometheus.plain_tables", SETTING_NAMES, AT(prometheus.plain_tables), 0, 0, "prometheus",
      NULL, "Tables whose fields are exposed as metrics without the table name as a prefix."},
+    {"otlp.promote", SETTING_NAMES, AT(otlp.promote), 0, 0, "", "none",
+     "OpenTelemetry resource attributes that become labels of every series, such as host.name."},
 
     {"rules.files", SETTING_NAMES, AT(rules.files), 0, 0, "", "none",
      "Prometheus rule files to evaluate, as paths or globs. Give every node the same files."},

@@ -22,6 +22,7 @@ static const char *const names[] = {
     "rules.external_url",
     "quotas.names_percent",
     "quotas.series_percent",
+    "otlp.promote",
 };
 static_assert(sizeof names / sizeof *names == SHARED_SETTINGS, "each setting has a name");
 

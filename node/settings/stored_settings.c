@@ -32,6 +32,7 @@ static const struct key {
     {"databases.encoding", LEVEL_DOCUMENTS},
     {"prometheus.lookback", LEVEL_DOCUMENTS},
     {"prometheus.plain_tables", LEVEL_DOCUMENTS},
+    {"otlp.promote", LEVEL_DOCUMENTS},
     {"rules.database", LEVEL_DOCUMENTS},
     {"rules.interval", LEVEL_DOCUMENTS},
     {"rules.external_labels", LEVEL_DOCUMENTS},

@@ -52,6 +52,13 @@
     X(METRIC_INGEST_ROWS, counter, "millrace_ingest_rows_total", "Rows acknowledged")              \
     X(METRIC_INGEST_REJECTED, counter, "millrace_ingest_rejected_rows_total",                      \
       "Rows rejected because of their content")                                                    \
+    X(METRIC_OTLP_POINTS, counter, "millrace_otlp_points_total", "OTLP data points stored")        \
+    X(METRIC_OTLP_REJECTED, counter, "millrace_otlp_rejected_points_total",                        \
+      "OTLP data points and target_info rows rejected because of their content")                   \
+    X(METRIC_OTLP_ROUNDED, counter, "millrace_otlp_rounded_points_total",                          \
+      "OTLP integers beyond 2^53 that were rounded to the nearest float")                          \
+    X(METRIC_OTLP_FAILED, counter, "millrace_otlp_failed_requests_total",                          \
+      "OTLP requests with metrics that got an error after which exporters do not retry")           \
     X(METRIC_QUOTA_REFUSALS, counter, "millrace_quota_refusals_total",                             \
       "Declarations of names, and blocks with new series, that this node refused at a quota")      \
     X(METRIC_MQTT_TAKEOVERS, counter, "millrace_mqtt_takeovers_total",                             \

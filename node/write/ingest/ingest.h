@@ -50,6 +50,13 @@ struct ingest_result {
     bool met_limit;    /* One of them was rejected with ERR_LIMIT, even if it is not listed. */
     uint32_t error_count;
     struct ingest_error *errors; /* The first invalid rows. Borrowed during the callback. */
+    /* For OTLP's data points and native histograms, each of which may become many rows: */
+    struct {
+        uint64_t count;    /* The number of those that were read. */
+        uint64_t rejected; /* The number of those of which a row was rejected. */
+        uint64_t rows;     /* The number of their rows that were not rejected. */
+    } points;
+    struct slice preview; /* The first rows of a dry run. Borrowed during the callback. */
 };
 
 /** Called once for each request, when the worker flushes. The request is freed afterward. */
@@ -71,6 +78,9 @@ struct ingest_options {
     bool all_or_nothing; /* If one line is invalid, nothing is stored. */
     /* For remote write: */
     uint8_t remote_write_version; /* 1 or 2. */
+    /* For OTLP: */
+    bool is_json;
+    bool is_dry_run; /* Rows are checked and listed, but not stored. */
 };
 
 /** Begin a request in a decoder's format. ERR_BUSY: too many bytes are in flight, retry later;

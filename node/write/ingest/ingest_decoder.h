@@ -117,6 +117,9 @@ MUST_CHECK enum err ingest_begin(struct ingest *ingest, const struct ingest_deco
                                  const struct ingest_options *options, ingest_done_cb done,
                                  void *ctx, struct ingest_request **ret_request);
 
+/** The effective settings, including stored ones. Borrowed until other code runs on the worker. */
+const struct options *ingest_live_settings(const struct ingest_request *request);
+
 /** Announce a piece of input, and fail the request if it does not fit. False: drop the piece. */
 bool ingest_admit(struct ingest_request *request, size_t size, bool last);
 /** Append an admitted piece to `input`, and resume the decoder unless the request is waiting. */
