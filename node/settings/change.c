@@ -15,6 +15,7 @@ static const struct {
     {"cluster.join", CHANGE_RELOAD}, /* It matters only at a start without data. */
     {"cluster.wait_for_founders", CHANGE_RELOAD},
     {"rules.files", CHANGE_RELOAD},
+    {"rules.webhook_files", CHANGE_RELOAD},
     {"rules.database", CHANGE_RELOAD},
     {"rules.interval", CHANGE_RELOAD},
     {"rules.external_labels", CHANGE_RELOAD},

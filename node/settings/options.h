@@ -108,7 +108,8 @@ struct options_mqtt {
 
 /** Prometheus rule files. Lists have commas between their entries. */
 struct options_rules {
-    char files[OPTIONS_PATH_MAX]; /* Paths and globs. */
+    char files[OPTIONS_PATH_MAX];         /* Paths and globs. */
+    char webhook_files[OPTIONS_PATH_MAX]; /* Likewise. */
     char database[OPTIONS_PATH_MAX];
     uint32_t interval_ms;
     char external_labels[OPTIONS_PATH_MAX]; /* NAME=VALUE */

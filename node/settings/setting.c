@@ -178,8 +178,11 @@ const struct setting settings[] = {
 
     {"rules.files", SETTING_NAMES, AT(rules.files), 0, 0, "", "none",
      "Prometheus rule files to evaluate, as paths or globs. Give every node the same files."},
+    {"rules.webhook_files", SETTING_NAMES, AT(rules.webhook_files), 0, 0, "", "none",
+     "Files that each describe a webhook for alerts, as paths or globs. Give every node the same "
+     "files."},
     {"rules.database", SETTING_DATABASE, AT(rules.database), 0, 0, "default", NULL,
-     "Database that rules query and write to."},
+     "Database that rules query and write to, unless their group names another."},
     {"rules.interval", SETTING_TIME, AT(rules.interval_ms), 100, DAY, "1m", NULL,
      "Evaluation interval of the groups that do not set their own."},
     {"rules.external_labels", SETTING_NAMES, AT(rules.external_labels), 0, 0, "", "none",

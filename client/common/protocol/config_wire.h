@@ -6,6 +6,8 @@
  *    CONFIG_CHANGE   edits    --> an outcome
  *    CONFIG_UPLINKS           --> for a gateway, a listing: the uplinks, and their tokens
  *    CONFIG_GATEWAY           --> a u8: 1 if a gateway has recently requested that
+ *    CONFIG_TEST_*   a name   --> the error of a test alert to that webhook, and its response
+ *    CONFIG_DISMISS  a name   --> the number of lost notifications that the webhook has forgotten
  *
  * RETRIES  An edit names the version of the document that it replaces. If the document has another
  *          version, the whole change is a conflict, so neither a concurrent editor nor a delayed
@@ -19,8 +21,18 @@
 
 #include "client/common/protocol/documents.h"
 
+#define CONFIG_WEBHOOKS "webhooks/"
+
 /* The numbers of all enums here are sent. */
-enum config_op { CONFIG_READ = 1, CONFIG_CHANGE = 2, CONFIG_UPLINKS = 3, CONFIG_GATEWAY = 4 };
+enum config_op {
+    CONFIG_READ = 1,
+    CONFIG_CHANGE = 2,
+    CONFIG_UPLINKS = 3,
+    CONFIG_GATEWAY = 4,
+    CONFIG_TEST_FIRING = 5,
+    CONFIG_TEST_RESOLVED = 6,
+    CONFIG_DISMISS = 7,
+};
 
 enum { CONFIG_GATEWAY_SEEN_MS = 5000 }; /* A gateway counts as running for this long. */
 
@@ -42,7 +54,7 @@ struct config_edit {
 
 struct config_request {
     uint8_t op, flags;
-    struct slice prefix;       /* For CONFIG_READ. */
+    struct slice prefix;       /* For CONFIG_READ, or the name of a webhook. */
     struct config_edit *edits; /* For CONFIG_CHANGE. Their names differ. */
     uint32_t count;
 };
