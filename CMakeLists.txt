@@ -92,6 +92,17 @@ if(NOT LIBRARY_ONLY)
     endif()
     # Only the I/O-free core is linked from it.
     find_library(RAFT_STATIC libraft.a HINTS ${RAFT_LIBDIR} REQUIRED)
+    pkg_check_modules(OPEN62541 open62541>=1.4.11)
+    if(NOT OPEN62541_VERSION MATCHES "^1\\.4\\.")
+        message(FATAL_ERROR "The gateway needs open62541 1.4, from 1.4.11 on. On Debian and Ubuntu, "
+            "run tests/support/install_deps.sh build. Elsewhere, see docs/start/installation.md")
+    endif()
+    # pkg-config's flags do not link: Debian's are malformed, and the static library's lack OpenSSL.
+    find_library(OPEN62541_LIBRARY open62541 HINTS ${OPEN62541_LIBDIR} REQUIRED)
+    add_library(open62541 INTERFACE)
+    target_include_directories(open62541 SYSTEM INTERFACE ${OPEN62541_INCLUDE_DIRS})
+    target_link_libraries(open62541
+        INTERFACE ${OPEN62541_LIBRARY} PkgConfig::OPENSSL Threads::Threads m)
     find_library(ROARING roaring REQUIRED)
     find_library(JEMALLOC jemalloc REQUIRED)
 endif()

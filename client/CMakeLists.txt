@@ -122,11 +122,13 @@ install(DIRECTORY cli/sql DESTINATION share/millrace COMPONENT daemon
 
 add_folders(gateway_core gateway)
 target_link_libraries(gateway_core PUBLIC millrace_core payload uplink_core remote_http
-    PRIVATE PkgConfig::MODBUS PkgConfig::COAP)
+    PRIVATE PkgConfig::MODBUS PkgConfig::COAP open62541)
 
 add_executable(millrace-gateway gateway/gateway_main.c)
 target_compile_definitions(millrace-gateway PRIVATE MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")
 target_link_libraries(millrace-gateway PRIVATE gateway_core warnings)
+# The static open62541 sets up clients and servers in one file, which would bring in its server.
+target_link_options(millrace-gateway PRIVATE -Wl,--gc-sections)
 
 # ---- The header, as a stranger's program sees it ------------------------------------------------
 

@@ -19,14 +19,15 @@ apt() {
 }
 apt update
 # On Debian 12 llhttp is compiled from sources that the build machine has.
-llhttp=libllhttp-dev
+# It has no package of open62541 either, which is built below.
+llhttp=libllhttp-dev open62541=libopen62541-1.4-dev
 if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
-    llhttp=
+    llhttp='' open62541=''
 fi
 apt install --download-only --no-install-recommends \
     libc6-dev libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev \
     libyaml-dev libjansson-dev libssl-dev zlib1g-dev libre2-dev libmodbus-dev libcoap3-dev $llhttp \
-    libcurl4-openssl-dev \
+    libcurl4-openssl-dev $open62541 \
     libpython3-dev 'libraft-dev=0.22.1*' 'libraft0=0.22.1*'
 
 for package in "$work"/archives/*.deb; do
@@ -41,5 +42,13 @@ cat "$work"/archives/*.control/shlibs >"$root/DEBIAN/shlibs"
 find "$root" -lname '/*' | while read -r link; do
     ln -sfnr "$root$(readlink "$link")" "$link"
 done
+
+if [ -z "$open62541" ]; then
+    triplet=$(basename "$(dirname "$root"/usr/lib/*/libssl.so)")
+    "$(dirname "$0")/../../tests/support/build_open62541.sh" "$root/usr" \
+        -D CMAKE_SYSTEM_NAME=Linux -D CMAKE_C_COMPILER="$triplet-gcc" -D CMAKE_SYSROOT="$root" \
+        -D CMAKE_C_FLAGS="-isystem $root/usr/include/$triplet -isystem $root/usr/include" \
+        -D CMAKE_INSTALL_PREFIX=/usr -D CMAKE_INSTALL_LIBDIR="lib/$triplet"
+fi
 cp "$0" "$root/sysroot.sh" # cross.cmake unpacks the folder anew when this script has changed.
 mv -T "$root" "$folder"

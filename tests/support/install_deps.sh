@@ -105,16 +105,22 @@ raft_is_there() {
     pkg-config --exact-version="$raft_version" raft 2>/dev/null
 }
 
+# Any release of the series 1.4 will do. The next series has another interface.
+open62541_is_there() {
+    pkg-config --exists 'open62541 >= 1.4.11' 'open62541 < 1.5' 2>/dev/null
+}
+
 uplot_is_there() {
     grep -qsF "(v$uplot_version)" "$uplot_folder/uPlot.iife.min.js"
 }
 
 if ! command -v dpkg-query >/dev/null; then
-    echo "install_deps.sh supports only Debian and Ubuntu; needed are: $packages libraft $raft_version uPlot $uplot_version" >&2
+    echo "install_deps.sh supports only Debian and Ubuntu; needed are: $packages libraft $raft_version open62541 1.4 uPlot $uplot_version" >&2
     exit 1
 fi
 # shellcheck disable=SC2046,SC2086  # Lists of words.
-if [ -z "$(missing_of $packages $(clang_runtime))" ] && raft_is_there && uplot_is_there; then
+if [ -z "$(missing_of $packages $(clang_runtime))" ] && raft_is_there && open62541_is_there &&
+    uplot_is_there; then
     exit 0
 fi
 
@@ -175,6 +181,19 @@ build_raft() {
         $as_root make install)
 }
 
+# Debian 13 has a package. Elsewhere the static library is built, without root, for /usr/local.
+install_open62541() (
+    if LC_ALL=C apt-cache policy libopen62541-1.4-dev | grep -qE 'Candidate: 1\.4\.(1[1-9]|[2-9][0-9])'; then
+        apt install --no-install-recommends libopen62541-1.4-dev
+        return
+    fi
+    work=$(mktemp -d)
+    trap 'rm -rf "$work"' EXIT
+    umask 022
+    "$(dirname "$0")/build_open62541.sh" "$work"
+    $as_root cp -R "$work/include" "$work/lib" /usr/local
+)
+
 # The archive comes from the registry that npm is configured for, and must have the pinned checksum.
 # Nothing in it is executed.
 install_uplot() (
@@ -197,6 +216,7 @@ apt install --no-install-recommends $packages
 # shellcheck disable=SC2046
 apt install --no-install-recommends $(clang_runtime)
 if ! uplot_is_there; then install_uplot; fi
+if ! open62541_is_there; then install_open62541; fi
 if ! raft_is_there; then
     if [ "$VERSION_CODENAME" = bookworm ]; then
         enable_backports

@@ -1,0 +1,42 @@
+#!/bin/sh
+# build_open62541.sh FOLDER [CMAKE_OPTION...]: builds the static open62541, for distributions that
+# have no package of it, and puts include/ and lib/ into the folder. The source archive comes from
+# this machine's package mirror, whose pool serves all releases, and must have the pinned checksum.
+set -eu
+folder=$1
+shift
+
+version=1.4.11.1
+sha256=2979c0f09b766fd6470bdf06c8500c90ed51327aae1c22af132641a44178b722
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+# shellcheck disable=SC2016  # Words of apt, not variables.
+mirror=$(apt-get indextargets --format '$(REPO_URI)|$(LABEL)' |
+    sed -nE 's/[|](Debian|Ubuntu)$//p' | head -n 1)
+for component in main universe ""; do
+    if [ -z "$component" ]; then
+        echo "cannot download open62541 $version; docs/start/installation.md says how to build it" >&2
+        exit 1
+    fi
+    ! /usr/lib/apt/apt-helper -o APT::Sandbox::User="$(id -un)" download-file \
+        "${mirror}pool/$component/o/open62541/open62541_$version.orig.tar.gz" "$work/source.tar.gz" \
+        "SHA256:$sha256" || break
+done
+tar -xf "$work/source.tar.gz" -C "$work" --strip-components=1
+
+# What neither the gateway nor the test server uses is left out. The build type MinSizeRel would
+# turn off the stack protector. The folder's name is random, and must not get into the packages.
+cmake -G Ninja -S "$work" -B "$work/build" --log-level=WARNING -D OPEN62541_VERSION="v${version%.*}" \
+    -D CMAKE_BUILD_TYPE=Release -D CMAKE_INTERPROCEDURAL_OPTIMIZATION=OFF \
+    -D CMAKE_C_FLAGS_RELEASE="-O2 -DNDEBUG -ffile-prefix-map=$work=." \
+    -D CMAKE_POSITION_INDEPENDENT_CODE=ON -D CMAKE_INSTALL_LIBDIR=lib \
+    -D UA_ENABLE_ENCRYPTION=OPENSSL -D UA_NAMESPACE_ZERO=REDUCED \
+    -D UA_ENABLE_DIAGNOSTICS=OFF -D UA_ENABLE_DISCOVERY=OFF -D UA_ENABLE_JSON_ENCODING=OFF \
+    -D UA_ENABLE_METHODCALLS=OFF -D UA_ENABLE_PUBSUB=OFF -D UA_ENABLE_PUBSUB_INFORMATIONMODEL=OFF \
+    -D UA_ENABLE_SUBSCRIPTIONS_EVENTS=OFF "$@"
+cmake --build "$work/build"
+cmake --install "$work/build" --prefix "$work/all" >/dev/null
+rm -r "$work/all/lib/cmake"
+mkdir -p "$folder"
+cp -R "$work/all/include" "$work/all/lib" "$folder"
