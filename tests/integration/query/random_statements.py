@@ -18,6 +18,9 @@ RANGE_FUNCTIONS = ["rate(", "delta(", "deriv(", "changes(", "quantile_over_time(
 # elapsed() have ties, among which a selector may choose.
 NOT_PORTABLE = re.compile(r"(top|bottom)\(.*(LIMIT|DESC)|abs\(i\)|percentile\(\w+, 1\)|\(SELECT (floor|elapsed)")
 
+# Releases before 0.8.0 take the next higher bound for none, and end its windows at the present.
+LAST_BOUND = 2**63 - 3
+
 
 class Request(NamedTuple):
     path: str
@@ -183,10 +186,10 @@ class OddGenerator(Generator):
     def period(self) -> tuple[str, list[str]]:
         """A condition on the time, and the windows that suit it."""
         if self.dice.random() < 0.25:
-            return f"time <= {2**63 - 2}", ["1000w", "5000w, 3d", "120mo"]
+            return f"time <= {LAST_BOUND}", ["1000w", "5000w, 3d", "120mo"]
         middle, ticks = self.dice.choice(ODD_TIMES), self.dice.choice([20, 200, 600])
         ends = [(middle + side * self.dice.randrange(ticks * ODD_TICK)) * 10**9 for side in (-1, 1)]
-        return (f"time >= {max(ends[0], 2 - 2**63)} AND time <= {min(ends[1], 2**63 - 2)}",
+        return (f"time >= {max(ends[0], 2 - 2**63)} AND time <= {min(ends[1], LAST_BOUND)}",
                 [f"{ticks * 10}s", f"{ticks * 13}s, 77s", "1h", "1d", "1mo"])
 
     def test(self, a: str) -> str:
