@@ -4,7 +4,8 @@
 #   ./check.sh              the quick suite: one build, all unit tests, a short simulation, and
 #                           cluster tests of writes, queries and failover
 #   ./check.sh all          the stages below
-#   ./check.sh rest         the same without the unit tests that the quick suite runs
+#   ./check.sh rest         the same without the unit tests that the quick suite runs, and with
+#                           fewer cluster tests repeated on the preset release
 #   ./check.sh unit style   only these stages
 #
 #   style        layers, sizes, names, format                        preset dev
@@ -159,8 +160,11 @@ run_pytest() {
         -n "$((jobs + 2))" --basetemp "$kept" --junit-xml "$logs/$step.xml" && rm -rf "$kept"
 }
 
+# cluster_tests PRESET TESTS...
 cluster_tests() {
-    build "$1" programs && run_pytest "$1" "$1-integration" tests/integration -m "not long and not extra"
+    preset=$1
+    shift
+    build "$preset" programs && run_pytest "$preset" "$preset-integration" "$@" -m "not long and not extra"
 }
 
 # The unit tests compile while the clusters wait.
@@ -220,7 +224,14 @@ fi
 if wanted integration long; then earlier_release 0.4.0 build/old-0.4.0/bin MILLRACE_LEVEL_4_BIN; fi
 if wanted integration; then
     earlier_release 0.7.0 build/old-0.7.0/bin MILLRACE_LEVEL_7_BIN
-    cluster_tests release
+    if wanted rest; then
+        # CI has no time to run all of them twice. These depend on the optimizer, the allocator or
+        # the installed files, or cannot run with a sanitizer.
+        cluster_tests release tests/integration/start tests/integration/query \
+            tests/integration/operate/test_memory.py
+    else
+        cluster_tests release tests/integration
+    fi
 fi
 if wanted long && build release programs; then
     earlier_release 0.5.0 build/old-0.5.0/bin MILLRACE_LEVEL_5_BIN
@@ -241,7 +252,7 @@ fi
 if wanted sim; then meanwhile simulations; fi
 if wanted lint; then meanwhile linters; fi
 if wanted compilers; then meanwhile compilers; fi
-if wanted integration; then cluster_tests asan; fi
+if wanted integration; then cluster_tests asan tests/integration; fi
 
 # Many unit tests wait for timers, so there are more of them than cores.
 if wanted unit; then
