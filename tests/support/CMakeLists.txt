@@ -22,6 +22,11 @@ add_executable(join_driver join_driver.c)
 target_link_libraries(join_driver PRIVATE millrace_cli_core warnings)
 add_dependencies(programs join_driver)
 
+add_executable(opcua_server opcua_server.c)
+target_compile_definitions(opcua_server PRIVATE _GNU_SOURCE)
+target_link_libraries(opcua_server PRIVATE open62541 warnings)
+add_dependencies(programs opcua_server)
+
 # A site that client tests talk to.
 add_library(fake_site STATIC fake_site.c fake_store.c)
 target_link_libraries(fake_site PUBLIC wire block base PRIVATE warnings)

@@ -32,6 +32,15 @@ install_kubernetes() {
         kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4 etcd coredns
 }
 
+# The OPC UA server that the gateway is tested against goes into build/node-opcua. None of the
+# packages' scripts is executed.
+install_node_opcua() {
+    folder=$(realpath "$(dirname "$0")/../..")/build/node-opcua version=2.182.2
+    grep -qsF "\"version\": \"$version\"" "$folder/node_modules/node-opcua/package.json" ||
+        npm install --ignore-scripts --no-audit --no-fund --loglevel error --save-exact \
+            --prefix "$folder" "node-opcua@$version"
+}
+
 # The server's headers come in a package for one major version, which is the distribution's own.
 case $(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release) in
 bookworm) postgresql=15 ;;
@@ -68,9 +77,11 @@ for purpose in "$@"; do
     python) more="git make libpython3-dev python3-influxdb python3-pandas python3-pip python3-pytest
         python3-setuptools python3-venv python3-wheel" ;;
     browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;
+    node-opcua) more=
+        install_node_opcua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quick, package, extension, arm64, armhf, test, lint, trees, debian, clients, drivers, devices, python, prometheus, targets, browser, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quick, package, extension, arm64, armhf, test, lint, trees, debian, clients, drivers, devices, python, prometheus, targets, browser, node-opcua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"
