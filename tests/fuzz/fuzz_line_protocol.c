@@ -78,6 +78,7 @@ static void parse_known(const struct line_parser *first, const struct line *whol
     line_parser_init(&parser, first->time_unit_ns);
     parser.encoding = first->encoding;
     parser.v3 = first->v3;
+    parser.extended = first->extended;
     line_parser_feed(&parser, first->raw.data, first->raw.size, 0);
     parser.known = line_parser_head(&parser);
     if (parser.known.size > 0 && whole->head.data == first->raw.data) {
@@ -144,6 +145,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     line_parser_init(&parser, 1000);
     parser.encoding = (enum encoding)(data[0] % 3);
     parser.v3 = data[1] % 2 == 1;
+    parser.extended = data[1] % 4 == 3;
     memcpy(room, data + 2, size - 2);
     line_parser_feed(&parser, room, size - 2, 0);
     drain(&parser);
@@ -152,6 +154,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     line_parser_init(&parser, 1);
     parser.v3 = data[0] % 2 == 1;
+    parser.extended = data[0] % 4 == 3;
     parser.size_max = data[1] + UINT32_C(1);
     while (at < size) {
         size_t take = piece < size - at ? piece : size - at;

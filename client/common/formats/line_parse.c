@@ -1,6 +1,8 @@
 #include "client/common/formats/line_parse.h"
 
+#include <ctype.h>
 #include <inttypes.h>
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 #ifdef __SSE2__
@@ -186,6 +188,15 @@ static bool make_scratch(struct text *text)
     return true;
 }
 
+/* The byte of the escape \xHH at `at`, or 0 if there is none. */
+static char hex_escape(const struct text *text, const char *at)
+{
+    if (!text->parser->extended || text->end - at < 4 || at[0] != '\\' || at[1] != 'x' ||
+        !isxdigit((unsigned char)at[2]) || !isxdigit((unsigned char)at[3]))
+        return 0;
+    return (char)strtol((const char[]){at[2], at[3], '\0'}, NULL, 16);
+}
+
 static const char *take_escaped_name(struct text *text, const char *at, enum name_kind kind,
                                      struct slice *ret_name)
 {
@@ -196,6 +207,13 @@ static const char *take_escaped_name(struct text *text, const char *at, enum nam
     out = text->parser->scratch + text->parser->scratch_size;
     *ret_name = (struct slice){out, 0};
     while (at < text->end && !ends_name(kind, *at)) {
+        char byte = hex_escape(text, at);
+
+        if (byte != 0) {
+            *out++ = byte;
+            at += 4;
+            continue;
+        }
         if (*at == '\\' && text->end - at > 1 && is_escaped(text, kind, at[1]))
             at++;
         *out++ = *at++;
@@ -285,14 +303,15 @@ static bool has_tag(const struct line *line, struct slice name)
 }
 
 /* A head with backslashes may name another series with `v3` than without. A newline before it
- * makes it unlike any head that was read without. */
+ * makes it unlike any head that was read without, and a second one does so for `extended`. */
 static void mark_head(struct line_parser *parser, struct line *line)
 {
     char *out = parser->scratch + parser->scratch_size;
+    size_t marks = parser->extended ? 2 : 1;
 
-    *out = '\n';
-    memcpy(out + 1, line->head.data, line->head.size);
-    line->head = (struct slice){out, line->head.size + 1};
+    memset(out, '\n', marks);
+    memcpy(out + marks, line->head.data, line->head.size);
+    line->head = (struct slice){out, marks + line->head.size};
     parser->scratch_size += line->head.size;
 }
 
@@ -438,6 +457,21 @@ static inline const char *read_number(const char *at, const char *end, struct li
     return after + 1;
 }
 
+/* Parse a value that does not begin like a number, a boolean or a string. */
+static const char *take_infinity(struct text *text, const char *at, struct line_field *field)
+{
+    const char *word = at + (at < text->end && *at == '-');
+    double number = word > at ? -INFINITY : INFINITY;
+
+    if (!text->parser->extended || text->end - word < 3 || memcmp(word, "inf", 3) != 0 ||
+        !value_ends_at(word + 3, text->end))
+        return refuse_value(text, at, field);
+    field->type = FIELD_FLOAT;
+    field->text = (struct slice){NULL, 0};
+    memcpy(&field->bits, &number, sizeof number);
+    return word + 3;
+}
+
 static inline const char *take_number(struct text *text, const char *at, struct line_field *field)
 {
     const char *stop = next_stop(text, at);
@@ -445,7 +479,7 @@ static inline const char *take_number(struct text *text, const char *at, struct 
     const char *after = read_number(at, text->end, field, &fits);
 
     if (after == NULL)
-        return refuse_value(text, at, field);
+        return take_infinity(text, at, field);
     if (after != stop || (stop < text->end && (*stop == '=' || *stop == '\\'))) {
         if (!value_ends_at(after, text->end)) /* A \r may end a line, but is not a stop. */
             return refuse_value(text, at, field);

@@ -22,6 +22,9 @@
  *   twice    A tag that comes twice in a line is refused. A field that does is returned twice: the
  *            later one counts.
  *
+ * With `extended`, a line can express any row of the C library: inf and -inf are floats, and \xHH
+ * in a name or tag value is that byte, unless it is NUL.
+ *
  * A bad line ends where a good one would. When that cannot be told, because a string is never
  * closed, it ends at its first newline, so that it takes no good line with it.
  */
@@ -81,8 +84,9 @@ struct line_parser {
     int64_t time_unit_ns;
     /* Limit for one line in bytes: LINE_SIZE_MAX, unless the caller sets another. */
     uint32_t size_max;
-    enum encoding encoding; /* May be set by the caller, as may `v3`. */
+    enum encoding encoding; /* May be set by the caller, as may `v3` and `extended`. */
     bool v3;
+    bool extended;                 /* It requires `v3`. */
     const char *plain;             /* The text before this is ASCII without NUL, or was checked. */
     struct slice known;            /* May be set by the caller: see line_parser_head(). */
     struct line_search unfinished; /* Of the line that the last piece ended in. */

@@ -161,7 +161,7 @@ struct http_query {
     struct http_job job;
     bool awaits_token; /* Nobody has said who sends it, but the form may. */
     /* By the headers Accept and Content-Type. */
-    bool wants_csv, is_multipart;
+    bool wants_csv, wants_items, is_multipart;
 };
 
 /** Take a part of a URL that exceeds HTTP_URL_MAX, or refuse the request. */

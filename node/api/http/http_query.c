@@ -13,7 +13,10 @@
 #include "node/api/http/http_internal.h"
 #include "node/query/core/job.h"
 #include "node/query/influxql/influxql.h"
+#include "node/query/influxql/output/influxql_items.h"
 #include "node/query/influxql/output/influxql_text.h"
+
+#define ITEMS_TYPE "application/vnd.millrace.items"
 
 enum {
     LONG_URL_MAX = 1024 * 1024, /* As in InfluxDB. */
@@ -70,10 +73,12 @@ static bool is_type(const char *value, const char *type)
 
 void http_query_header(struct http_query *query, const char *field, const char *value)
 {
-    if (strcasecmp(field, "Accept") == 0)
+    if (strcasecmp(field, "Accept") == 0) {
         query->wants_csv = is_type(value, "text/csv") || is_type(value, "application/csv");
-    else if (strcasecmp(field, "Content-Type") == 0)
+        query->wants_items = is_type(value, ITEMS_TYPE);
+    } else if (strcasecmp(field, "Content-Type") == 0) {
         query->is_multipart = is_type(value, "multipart/form-data");
+    }
 }
 
 /* Some clients send their token in the form. So a small form of a client that is not yet
@@ -239,6 +244,10 @@ void http_query_end(struct http_conn *conn)
     struct job *job = NULL;
     enum err err = read_texts(conn, &scratch, &request);
 
+    if (conn->request.query.wants_items) { /* An error of the whole request is still JSON. */
+        request.style = (struct influxql_style){.form = &influxql_items_http, .epoch_ns = 1};
+        reply.type = ITEMS_TYPE;
+    }
     if (conn->parser.method != HTTP_POST && http_link_is_possible(&conn->request.link))
         request.read_only = "this statement changes data, and a GET request may come from a link; "
                             "send it by POST";

@@ -29,6 +29,7 @@ void decode_lines_parser(const struct ingest_request *request, const struct inge
     line_parser_init(parser, options->time_unit_ns);
     parser->size_max = request->settings->limits.line_bytes;
     parser->v3 = options->v3;
+    parser->extended = options->extended;
     parser->encoding = request->encoding;
 }
 
@@ -63,6 +64,7 @@ static void declare_ahead(struct lines *lines)
     parser.size_max = own->size_max;
     parser.encoding = own->encoding;
     parser.v3 = own->v3;
+    parser.extended = own->extended;
     line_parser_feed(&parser, own->at, size < AHEAD_BYTES ? size : AHEAD_BYTES, own->lines);
     parser.more = own->more || size > AHEAD_BYTES;
     while ((err = line_parser_next(&parser, request->row)) != ERR_END) {

@@ -75,6 +75,7 @@ struct ingest_options {
     struct prompt_writer *writer;
     /* For line protocol: */
     bool v3;             /* Backslashes are read as InfluxDB 3 reads them. */
+    bool extended;       /* With `v3`: as in struct line_parser. */
     bool all_or_nothing; /* If one line is invalid, nothing is stored. */
     /* For remote write: */
     uint8_t remote_write_version; /* 1 or 2. */

@@ -703,6 +703,33 @@ Test(line_protocol, reads_the_same_from_random_pieces_of_random_lines)
         literal, sizeof(literal) - 1 \
     }
 
+Test(line_protocol, only_extended_lines_have_infinities_and_hex_escapes)
+{
+    static const char text[] = "\\x23m,t=a\\x0Ab \\x09f=inf,g=-inf\n"
+                               "m,t=\\x00\\xg0\\\\x41\\x4 s=\"\\x41\"\n"
+                               "m f=infi\nm f=+inf\nm f=nan\nm f=-in";
+    static const char *const expected[] = {"!invalid | m[t=\\x00\\xg0\\x41\\x4] s=\"\\x41\" | "
+                                           "!invalid | !invalid | !invalid | !invalid",
+                                           "#m[t=a\nb] \tf=finf g=f-inf | m[t=\\x00\\xg0\\x41\\x4] "
+                                           "s=\"\\x41\" | !invalid | !invalid | "
+                                           "!invalid | !invalid"};
+
+    for (int extended = 0; extended < 2; extended++) {
+        struct line_parser parser;
+        struct bytes out = {0};
+
+        line_parser_init(&parser, 1);
+        parser.v3 = true;
+        parser.extended = extended;
+        line_parser_feed(&parser, text, sizeof text - 1, 0);
+        drain(&parser, &out, false);
+        (void)finish(&out);
+        cr_assert_str_eq((char *)out.data, expected[extended], "%s", out.data);
+        bytes_fini(&out);
+        line_parser_fini(&parser);
+    }
+}
+
 Test(line_protocol, judges_text_the_same_in_pieces_of_any_size)
 {
     static const struct {

@@ -1,0 +1,23 @@
+/*
+ * influxql_items.h - the binary output formats: the items of client/common/protocol/statement.h.
+ *
+ * Unlike JSON and CSV, items keep the type of each value, infinities, and the code of an error.
+ *
+ * Thread   That of the response.
+ */
+#ifndef NODE_QUERY_INFLUXQL_OUTPUT_INFLUXQL_ITEMS_H
+#define NODE_QUERY_INFLUXQL_OUTPUT_INFLUXQL_ITEMS_H
+
+#include "node/query/influxql/output/influxql_response.h"
+
+/** For the native port: without shapes and infinities, with them, and with blocks as well. */
+extern const struct influxql_form influxql_items_untyped, influxql_items_typed,
+    influxql_items_blocks;
+
+/** A proxy may pass on a truncated body as if it were whole, so this byte ends one over HTTP. */
+enum { INFLUXQL_ITEMS_END = 255 };
+
+/** As influxql_items_blocks, followed by INFLUXQL_ITEMS_END. */
+extern const struct influxql_form influxql_items_http;
+
+#endif
