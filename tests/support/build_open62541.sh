@@ -37,6 +37,6 @@ cmake -G Ninja -S "$work" -B "$work/build" --log-level=WARNING -D OPEN62541_VERS
     -D UA_ENABLE_SUBSCRIPTIONS_EVENTS=OFF "$@"
 cmake --build "$work/build"
 cmake --install "$work/build" --prefix "$work/all" >/dev/null
-rm -r "$work/all/lib/cmake"
+find "$work/all/lib" -name cmake -prune -exec rm -r {} + # It refers to files that are left out.
 mkdir -p "$folder"
 cp -R "$work/all/include" "$work/all/lib" "$folder"
