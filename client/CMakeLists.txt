@@ -120,7 +120,7 @@ install(DIRECTORY cli/sql DESTINATION share/millrace COMPONENT daemon
 
 # ---- The gateway --------------------------------------------------------------------------------
 
-add_folders(gateway_core gateway)
+add_folders(gateway_core gateway gateway/opcua)
 target_link_libraries(gateway_core PUBLIC millrace_core payload uplink_core remote_http
     PRIVATE PkgConfig::MODBUS PkgConfig::COAP open62541)
 

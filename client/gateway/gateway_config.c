@@ -2,7 +2,8 @@
 
 static void read_sections(struct gateway_config *config, struct yaml_value root)
 {
-    yaml_config_keys(root, "log_level, site, modbus, profiles, coap, uplinks, metrics");
+    yaml_config_keys(
+        root, "log_level, site, modbus, profiles, opcua, opcua_identity, coap, uplinks, metrics");
     config->log_level = (enum log_level)yaml_config_choice(yaml_config_get(root, "log_level"),
                                                            "error, warn, info, debug", LOG_INFO);
     local_site_read(yaml_config_get(root, "site"), &config->site);
@@ -27,6 +28,7 @@ static enum err read_config(struct gateway_config *config, const char *path,
     root = yaml_config_parse(config->yaml, path,
                              text != NULL ? *text : yaml_config_load(config->yaml, path));
     read_sections(config, root);
+    opcua_config_read(root, path, &config->opcua);
     if (text == NULL)
         local_site_load_joined(config->yaml, path, &config->site);
     err = yaml_config_error(config->yaml);

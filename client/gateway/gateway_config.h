@@ -5,6 +5,7 @@
  *     site: {nodes: [10.0.0.1, 10.0.0.2], tls_ca: ca.crt, token_file: token}      local_site.h
  *     modbus: [...]                                                               gateway_bus.h
  *     profiles: {...}                                                             gateway_profile.h
+ *     opcua: [...]                                                           opcua/opcua_config.h
  *     coap: {...}                                                             gateway_coap_config.h
  *     uplinks: [...]                                                              uplink_config.h
  *     metrics: {...}                                                           gateway_exporter.h
@@ -20,6 +21,7 @@
 #include "client/gateway/gateway_bus.h"
 #include "client/gateway/gateway_coap_config.h"
 #include "client/gateway/gateway_exporter.h"
+#include "client/gateway/opcua/opcua_config.h"
 #include "client/uplink/local_site.h"
 #include "client/uplink/uplink_config.h"
 #include "storage/base/log_line.h"
@@ -29,6 +31,7 @@ struct gateway_config {
     enum log_level log_level;
     struct local_site site;
     struct gateway_buses buses;
+    struct opcua_config opcua;
     struct gateway_coap_config coap;
     struct uplink_configs uplinks;
     struct gateway_exporter_config metrics;

@@ -97,7 +97,7 @@ static void explain_verdict(const struct lease_claim *claim, struct entry *entry
         entry->refused_ns = verdict == LEASE_GRANTED ? 0 : now_ns;
     if (verdict == LEASE_NOT_HELD && now_ns - entry->refused_ns > MS(STANDBY_LOG_MS))
         verdict = LEASE_TAKEN;
-    if (verdict == LEASE_GRANTED || verdict == LEASE_NOT_HELD ||
+    if (verdict == LEASE_GRANTED || verdict == LEASE_NOT_HELD || entry->label[0] == '\0' ||
         (verdict == entry->told &&
          (now_ns - entry->told_ns < MS(REPEAT_LOG_MS) ||
           (verdict == LEASE_TAKEN && entry->told_ns >= entry->refused_ns))))

@@ -20,7 +20,7 @@ enum { GATEWAY_LEASE_NAME_MAX = 255, GATEWAY_LEASES_MAX = 256 };
 struct gateway_leases;
 
 struct gateway_lease {
-    const char *label;   /* For the log, such as "uplink=hq". */
+    const char *label;   /* For the log, such as "uplink=hq". If it is empty, nothing is logged. */
     const char *name;    /* This and `machine` have 1 to GATEWAY_LEASE_NAME_MAX bytes. */
     const char *machine; /* The only machine that may hold it, or NULL for any. */
     const char *database;

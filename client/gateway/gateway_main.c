@@ -9,6 +9,7 @@
 #include "client/common/net/service.h"
 #include "client/gateway/gateway_run.h"
 #include "client/gateway/gateway_try.h"
+#include "client/gateway/opcua/opcua_command.h"
 
 #define CONFIG_PATH "/etc/millrace/gateway.yaml"
 
@@ -21,6 +22,13 @@ static const char usage[] =
     "  millrace-gateway try DEVICE   poll a Modbus device once, and store nothing: print the\n"
     "                                requests, the raw words, each value in all four word\n"
     "                                orders, and the row\n"
+    "  millrace-gateway try SERVER   subscribe to an OPC UA server, and store nothing: print the\n"
+    "                                first rows of each variable, and what is left out\n"
+    "  millrace-gateway browse URL   print the endpoints and the fingerprint of an OPC UA server,\n"
+    "                                and a section for the configuration\n"
+    "  millrace-gateway browse SERVER\n"
+    "                                print all variables of a configured OPC UA server\n"
+    "  millrace-gateway identity     create the gateway's OPC UA certificate, unless it exists\n"
     "\n"
     "  -c, --config FILE   the configuration (default " CONFIG_PATH ")\n"
     "  --check             validate the configuration and exit\n"
@@ -33,12 +41,14 @@ static const char usage[] =
     "Examples\n"
     "  millrace-gateway --config gateway.yaml --check\n"
     "  millrace-gateway --config gateway.yaml try press-7\n"
+    "  millrace-gateway browse opc.tcp://10.0.0.20:4840\n"
     "\n"
     "Exit codes: 0 success, 1 failure or dropped rows, 2 invalid options or configuration\n";
 
 struct arguments {
     const char *config;
-    const char *device; /* The operand of `try`, or NULL for other commands. */
+    const char *command; /* NULL to run or to check. */
+    const char *operand;
     bool check;
 };
 
@@ -47,6 +57,23 @@ static int wrong(const char *what, const char *which)
     fprintf(stderr, "millrace-gateway: %s%s; millrace-gateway --help lists the options\n", what,
             which);
     return EXIT_USAGE;
+}
+
+/* Parse what follows the options. Returns like parse(). */
+static int parse_command(char **words, struct arguments *arguments)
+{
+    const char *first = *words != NULL && !arguments->check ? *words : "";
+    bool is_try = strcmp(first, "try") == 0, has_operand = is_try || strcmp(first, "browse") == 0;
+
+    if (has_operand || strcmp(first, "identity") == 0)
+        arguments->command = *words++;
+    if (has_operand && *words == NULL)
+        return wrong(is_try ? "try requires the name of a device"
+                            : "browse requires a URL or the name of a server",
+                     "");
+    if (has_operand)
+        arguments->operand = *words++;
+    return *words != NULL ? wrong("unexpected argument ", *words) : -1;
 }
 
 /* Parse the command line. Returns -1 to continue, or else the exit code. */
@@ -79,12 +106,7 @@ static int parse(int argc, char **argv, struct arguments *arguments)
             return wrong("invalid options", "");
         }
     }
-    if (optind < argc && strcmp(argv[optind], "try") == 0 && !arguments->check) {
-        if (++optind == argc)
-            return wrong("try requires the name of a device", "");
-        arguments->device = argv[optind++];
-    }
-    return optind < argc ? wrong("unexpected argument ", argv[optind]) : -1;
+    return parse_command(argv + optind, arguments);
 }
 
 /* ---- Running ------------------------------------------------------------------------------- */
@@ -148,15 +170,35 @@ static int refuse_config(void)
     return EXIT_USAGE;
 }
 
-static int try_device(const struct gateway_config *config, const char *name)
+static int conclude(enum err err)
 {
-    enum err err = gateway_try(&config->buses, name);
-
     if (err == ERR_OK)
         return EXIT_SUCCESS;
     (void)fflush(stdout);
     fprintf(stderr, "millrace-gateway: %s\n", err_detail());
     return err == ERR_NOT_FOUND ? EXIT_USAGE : EXIT_FAILURE;
+}
+
+static enum err run_command(const struct gateway_config *config, const struct arguments *arguments)
+{
+    bool is_try = strcmp(arguments->command, "try") == 0;
+    const struct gateway_bus *bus;
+    const struct opcua_server *server;
+    enum err err;
+
+    if (arguments->operand == NULL)
+        return opcua_command_identity(config->opcua.identity);
+    server = opcua_config_find(&config->opcua, arguments->operand);
+    if (is_try &&
+        (server == NULL || gateway_buses_find(&config->buses, server->name, &bus) != NULL))
+        return gateway_try(&config->buses, arguments->operand);
+    if (server == NULL)
+        return err_set(ERR_NOT_FOUND,
+                       "browse requires opc.tcp://HOST[:PORT], or a name from the section opcua");
+    err = server->pin_count > 0 ? opcua_identity_load(config->opcua.identity) : ERR_OK;
+    if (err == ERR_OK)
+        err = (is_try ? opcua_command_try : opcua_command_browse)(server);
+    return err == ERR_OK ? ERR_OK : err_wrap(ERR_IO, "%s", server->name);
 }
 
 static int report_good(const char *path)
@@ -173,13 +215,17 @@ int main(int argc, char **argv)
 
     if (code >= 0)
         return code;
-    if ((arguments.device != NULL ? gateway_config_load
-                                  : gateway_run_load)(&config, arguments.config) != ERR_OK)
+    if (arguments.operand != NULL && strcmp(arguments.command, "browse") == 0 &&
+        opcua_config_is_url(arguments.operand))
+        return conclude(opcua_command_browse_url(arguments.operand) == ERR_OK ? ERR_OK : ERR_IO);
+    if ((arguments.command != NULL ? gateway_config_load
+                                   : gateway_run_load)(&config, arguments.config) != ERR_OK)
         return refuse_config();
     log_line_set_level(config.log_level);
-    if (arguments.device == NULL && !arguments.check)
+    if (arguments.command == NULL && !arguments.check)
         return run(&config, arguments.config);
-    code = arguments.check ? report_good(arguments.config) : try_device(&config, arguments.device);
+    code = arguments.check ? report_good(arguments.config)
+                           : conclude(run_command(&config, &arguments));
     gateway_config_fini(&config);
     return code;
 }

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define PREFIX "millrace_gateway_"
 
@@ -72,6 +73,43 @@ static void put_buses(struct gateway_modbus *modbus, struct bytes *out)
     }
 }
 
+static void put_opcua(struct gateway_opcua *opcua, struct bytes *out)
+{
+    enum { GAUGES = 5 };
+    static const char *const families[GAUGES + OPCUA_COUNTERS][2] = {
+        {"opcua_collecting", "1 while this gateway collects from the OPC UA server"},
+        {"opcua_standby", "1 while this gateway is subscribed as its standby"},
+        {"opcua_variables", "Variables that this gateway is subscribed to"},
+        {"opcua_refused_variables", "Variables and folders that are left out, wholly or in part"},
+        {"opcua_clock_offset_seconds", "How far the server's timestamps are corrected"},
+        [GAUGES + OPCUA_SAMPLES] = {"opcua_samples_total", "Samples of variables"},
+        [GAUGES + OPCUA_LEFT_OUT] = {"opcua_left_out_values_total",
+                                     "Samples whose value was left out, wholly or in part"},
+        [GAUGES + OPCUA_OVERFLOWS] = {"opcua_overflows_total",
+                                      "Times that a queue of the server discarded samples"},
+        [GAUGES + OPCUA_GAPS] = {"opcua_gaps_total", "Periods that history could not fill"},
+        [GAUGES + OPCUA_REPUBLISHED] = {"opcua_republished_total",
+                                        "Messages that were lost on the way, and recovered"},
+        [GAUGES + OPCUA_HISTORY_SAMPLES] = {"opcua_history_samples_total",
+                                            "Samples that were read from the server's history"},
+        [GAUGES + OPCUA_FAILURES] = {"opcua_failures_total", "Failed connections and requests"}};
+    struct gateway_opcua_status one;
+
+    for (size_t kind = 0; kind < sizeof families / sizeof *families; kind++) {
+        for (uint32_t i = 0; gateway_opcua_status(opcua, i, &one); i++) {
+            const uint64_t gauges[GAUGES] = {one.is_collecting, one.is_standby, one.variables,
+                                             one.refused, (uint64_t)llabs(one.offset_s)};
+            const struct label labels[] = {{"server", one.server->name},
+                                           {"database", one.server->database}};
+
+            if (i == 0)
+                put_family(out, families[kind][0], families[kind][1]);
+            put_sample(out, families[kind][0], labels, 2,
+                       kind < GAUGES ? gauges[kind] : one.counters[kind - GAUGES]);
+        }
+    }
+}
+
 static void put_coap_losses(const struct gateway_coap *coap, struct bytes *out)
 {
     put_single(out, "coap_left_out_values_total",
@@ -129,6 +167,7 @@ void gateway_metrics_write(const struct gateway_parts *parts, struct bytes *out)
                "Fields NAME_TYPE that this gateway has begun to use for values of another type",
                payload_type_split_count());
     put_buses(parts->modbus, out);
+    put_opcua(parts->opcua, out);
     for (uint32_t i = 0; (name = gateway_coap_count(parts->coap, i, &count)) != NULL; i++) {
         if (i == 0)
             put_family(out, "coap_requests_total", "CoAP requests, by their outcome");

@@ -10,11 +10,13 @@
 
 #include "client/gateway/gateway_coap.h"
 #include "client/gateway/gateway_modbus.h"
+#include "client/gateway/gateway_opcua.h"
 #include "client/gateway/gateway_stored.h"
 
 struct gateway_parts {
     struct gateway_writer *writer;
     struct gateway_modbus *modbus;
+    struct gateway_opcua *opcua;
     struct gateway_coap *coap;       /* NULL if there is no such section. */
     struct gateway_uplinks *uplinks; /* Likewise. */
     struct gateway_stored *stored;   /* NULL if the gateway has not joined its site. */

@@ -23,6 +23,8 @@ enum err gateway_run_load(struct gateway_config *config, const char *path)
         return err;
     err = local_site_check(&config->site);
     if (err == ERR_OK)
+        err = opcua_config_load_identity(&config->opcua);
+    if (err == ERR_OK)
         err = gateway_uplinks_check(&config->uplinks);
     if (err != ERR_OK)
         gateway_config_fini(config);
@@ -67,6 +69,8 @@ static enum err apply(struct gateway_run *run, const struct gateway_config *conf
         err = gateway_writer_change(parts->writer, &config->site);
     if (err == ERR_OK)
         err = gateway_modbus_change(parts->modbus, &config->buses, &config->site);
+    if (err == ERR_OK)
+        err = gateway_opcua_change(parts->opcua, &config->opcua, &config->site);
     if (err == ERR_OK) {
         gateway_stored_stop(parts->stored);
         parts->stored = NULL;
@@ -95,6 +99,7 @@ static uint64_t stop_parts(struct gateway_run *run)
 
     gateway_exporter_stop(run->exporter);
     gateway_modbus_free(parts.modbus);
+    gateway_opcua_free(parts.opcua);
     gateway_coap_stop(parts.coap);
     dropped = gateway_writer_free(parts.writer);
     gateway_stored_stop(parts.stored);
@@ -118,9 +123,11 @@ enum err gateway_run_start(struct gateway_config *config, struct gateway_run **r
     pthread_mutex_init(&run->mutex, NULL);
     run->parts.writer = gateway_writer_new(&config->site);
     run->parts.modbus = gateway_modbus_new(run->parts.writer);
-    err_save(&result, run->parts.writer == NULL || run->parts.modbus == NULL
-                          ? err_set(ERR_NO_MEMORY, "no memory to start")
-                          : apply(run, run->config));
+    run->parts.opcua = gateway_opcua_new(run->parts.writer);
+    err_save(&result,
+             run->parts.writer == NULL || run->parts.modbus == NULL || run->parts.opcua == NULL
+                 ? err_set(ERR_NO_MEMORY, "no memory to start")
+                 : apply(run, run->config));
     if (result.code == ERR_OK)
         *ret_run = run;
     else
@@ -192,6 +199,7 @@ void gateway_run_log(struct gateway_run *run)
                    " dropped=%" PRIu64,
                    rows.stored, rows.waiting, rows.rejected, rows.dropped);
     gateway_modbus_log(run->parts.modbus);
+    gateway_opcua_log(run->parts.opcua);
     gateway_coap_log(run->parts.coap);
     gateway_uplinks_log(run->parts.uplinks);
     gateway_stored_log(run->parts.stored);

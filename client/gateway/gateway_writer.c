@@ -28,7 +28,8 @@ struct row {
     void *ctx;
     enum err err;  /* The outcome of the last attempt. */
     bool together; /* `err` is that of a batch in which another row may be at fault. */
-    char *cause;   /* Owned: the detail of `err`, or NULL. */
+    bool may_be_old;
+    char *cause; /* Owned: the detail of `err`, or NULL. */
     size_t size;
     uint8_t data[]; /* See encode(). */
 };
@@ -328,14 +329,15 @@ static void attempt(struct destination *destination, struct row *first)
 static void finish(struct destination *destination, struct row *row)
 {
     struct gateway_writer *writer = destination->writer;
-    bool rejected = err_is_rejection(row->err);
+    bool has_expired = row->err == ERR_TOO_OLD && row->may_be_old;
+    bool rejected = err_is_rejection(row->err) && !has_expired;
 
     pthread_mutex_lock(&writer->mutex);
     DCHECK(destination->bytes >= sizeof *row + row->size);
     DCHECK(writer->counts.waiting > 0);
     destination->bytes -= sizeof *row + row->size;
     writer->counts.waiting--;
-    if (!destination->has_letters) {
+    if (!destination->has_letters && !has_expired) {
         writer->counts.stored += row->err == ERR_OK;
         writer->counts.rejected += rejected;
         writer->counts.dropped += row->err != ERR_OK && !rejected;
@@ -546,8 +548,8 @@ static enum err enqueue(struct destination *destination, const struct line *line
     return ERR_OK;
 }
 
-enum err gateway_writer_put(struct gateway_writer *writer, struct slice database,
-                            const struct line *row, gateway_writer_cb done, void *ctx)
+static enum err put(struct gateway_writer *writer, struct slice database, const struct line *row,
+                    gateway_writer_cb done, void *ctx, bool may_be_old)
 {
     struct destination *destination = NULL;
     enum err err;
@@ -557,9 +559,36 @@ enum err gateway_writer_put(struct gateway_writer *writer, struct slice database
     err = find_destination(writer, database, &destination);
     if (err == ERR_OK)
         err = enqueue(destination, row, done, ctx);
+    if (err == ERR_OK)
+        destination->queue.last->may_be_old = may_be_old;
     writer->counts.dropped += err != ERR_OK && !dead_letter_key_is_policy(database);
     pthread_mutex_unlock(&writer->mutex);
     return err;
+}
+
+enum err gateway_writer_put(struct gateway_writer *writer, struct slice database,
+                            const struct line *row, gateway_writer_cb done, void *ctx)
+{
+    return put(writer, database, row, done, ctx, false);
+}
+
+enum err gateway_writer_put_old(struct gateway_writer *writer, struct slice database,
+                                const struct line *row)
+{
+    return put(writer, database, row, NULL, NULL, true);
+}
+
+bool gateway_writer_has_space(struct gateway_writer *writer, struct slice database)
+{
+    struct destination *destination = NULL;
+    bool has_space;
+
+    pthread_mutex_lock(&writer->mutex);
+    /* After an error, putting the row fails too, and says why. */
+    has_space = find_destination(writer, database, &destination) != ERR_OK ||
+                destination->bytes < writer->site->buffer_bytes / 4 * 3;
+    pthread_mutex_unlock(&writer->mutex);
+    return has_space;
 }
 
 struct gateway_writer_counts gateway_writer_counts(struct gateway_writer *writer)

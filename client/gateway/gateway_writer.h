@@ -11,7 +11,7 @@
  * FAULTS    An error in one row never causes another to be rejected.
  * Memory    A queue holds at most `buffer_bytes` of the site's section. Then new rows are dropped
  *           and counted. Nothing is kept on disk.
- * Thread    The main one. Any may call gateway_writer_put() and gateway_writer_counts().
+ * Thread    The main one. Any may put rows, check for space, and get the counts.
  */
 #ifndef CLIENT_GATEWAY_GATEWAY_WRITER_H
 #define CLIENT_GATEWAY_GATEWAY_WRITER_H
@@ -52,6 +52,14 @@ uint64_t gateway_writer_free(struct gateway_writer *writer);
  */
 MUST_CHECK enum err gateway_writer_put(struct gateway_writer *writer, struct slice database,
                                        const struct line *row, gateway_writer_cb done, void *ctx);
+
+/** Likewise for a kept row that may be older than the retention. That is then no rejection. */
+MUST_CHECK enum err gateway_writer_put_old(struct gateway_writer *writer, struct slice database,
+                                           const struct line *row);
+
+/** Whether a source that is able to wait should put more rows. The last quarter of a queue is left
+ * to the sources that are not. */
+bool gateway_writer_has_space(struct gateway_writer *writer, struct slice database);
 
 /** Rows of all databases since the start. */
 struct gateway_writer_counts {

@@ -149,7 +149,7 @@ static unsigned index_of(struct slice word, const char *const *words, unsigned c
 
 /* ---- Keys ---------------------------------------------------------------------------------- */
 
-static enum err check_pattern(const char *pattern)
+enum err payload_rules_check_pattern(const char *pattern)
 {
     for (const char *at = pattern;; at++) {
         struct slice level = {at, strcspn(at, "/")};
@@ -349,7 +349,7 @@ static enum err read_key(struct reading *reading, enum key key)
     case TOPIC:
         err = take(reading, "a topic in quotes, such as \"plant/{hall}/#\"", PATTERN_MAX, &word);
         rule->rule.topic = word.data;
-        return err == ERR_OK ? check_pattern(word.data) : err;
+        return err == ERR_OK ? payload_rules_check_pattern(word.data) : err;
     case TABLE:
         err = take(reading, "a name", WORD_MAX, &rule->table);
         if (err == ERR_OK && (rule->table.data[0] == '#' || strchr(rule->table.data, '{') != NULL))

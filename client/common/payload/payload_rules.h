@@ -61,6 +61,9 @@ const char *payload_rules_text(const struct payload_rules *rules);
  * `rules` may be NULL. */
 void payload_rules_warn(const struct payload_rules *rules, const char *setting);
 
+/** Check the wildcards and names of a pattern. Errors: ERR_INVALID. */
+MUST_CHECK enum err payload_rules_check_pattern(const char *pattern);
+
 /** The rule with this number; NULL: there is none. `rules` may be NULL. */
 const struct payload_rule *payload_rules_at(const struct payload_rules *rules, uint32_t number);
 

@@ -1,0 +1,533 @@
+#include "client/gateway/gateway_opcua.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/gateway/gateway_lease.h"
+#include "storage/base/backoff.h"
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
+#include "storage/base/log_line.h"
+#include "storage/base/thread.h"
+
+enum {
+    IDLE_MS = 100,  /* The time between checks of the leases, or of the writer's space. */
+    STOP_MS = 1500, /* A request in flight may take this long, which suffices for a Publish. */
+    RETRY_MS = 250, /* The first pause after failures. It doubles up to one of the next two. */
+    RETRY_MAX_MS = 2000,
+    REFUSED_MAX_MS = 30000, /* Frequent logins with a wrong password can lock an account. */
+    STATUS_MS = 10000,
+    PATH_SHOWN_MAX = 100, /* The reason has to fit into the status too. */
+    READ_AGAIN_MS = 5000, /* After the last status could not be read. */
+    YIELD_MS = 1000,      /* The time between releases of a lease that is left to another. */
+    /* A failing gateway releases its lease after this long if it has no session, or else if a
+     * standby has the samples too. Otherwise its session is worth keeping until it expires. */
+    PATIENCE_MS = 5000,
+    STANDBY_PATIENCE_MS = 15000,
+    /* A gateway that has lost its lease keeps its session this long, since it may become the
+     * standby. */
+    LINGER_MS = 10000,
+};
+
+static_assert(2 * OPCUA_SERVERS_MAX <= GATEWAY_LEASES_MAX, "each server may need two leases");
+
+enum role { ROLE_NONE, ROLE_STANDBY, ROLE_HOLDER };
+
+/* One server. It is for its thread alone, except `shown`. */
+struct source {
+    struct gateway_opcua *opcua;
+    struct opcua_collector *collector; /* Owned. */
+    struct thread thread;
+    uint32_t lease; /* The number of its lease. That of the standby follows. */
+    enum role role;
+    bool is_ending; /* Its thread closes the session when it stops. Guarded by the mutex. */
+    bool has_read;  /* It knows where the last holder has stopped, or cannot find out. */
+    bool is_ready;  /* The last step succeeded. */
+    uint64_t role_ms, failing_ms; /* Since when it has had its role, and has failed; or 0. */
+    uint64_t step_ms, read_ms, yield_ms, status_ms; /* When each of these is due again. */
+    uint64_t pause_ms;
+    struct gateway_opcua_status status;
+    struct gateway_opcua_status shown; /* A copy for other threads. Guarded by the mutex. */
+};
+
+struct gateway_opcua {
+    struct gateway_writer *writer;
+    const struct local_site *site;
+    struct gateway_leases *leases;             /* Owned; NULL if there is no server. */
+    struct source *sources[OPCUA_SERVERS_MAX]; /* Owned. */
+    uint32_t count, started_count;
+
+    pthread_mutex_t mutex;
+    pthread_cond_t stop;
+    uint64_t stopping_ms; /* Since when the threads have to stop, or 0. Guarded by `mutex`. */
+};
+
+static const struct opcua_server *server_of(const struct source *source)
+{
+    return source->collector->session.server;
+}
+
+/* Returns false if the thread has to stop. */
+static bool pause_for(struct gateway_opcua *opcua, uint64_t ms)
+{
+    uint64_t end_ms = clk_coarse_ms() + ms, now_ms;
+    bool goes_on;
+
+    pthread_mutex_lock(&opcua->mutex);
+    while (opcua->stopping_ms == 0 && (now_ms = clk_coarse_ms()) < end_ms)
+        thread_wait(&opcua->stop, &opcua->mutex, end_ms - now_ms);
+    goes_on = opcua->stopping_ms == 0;
+    pthread_mutex_unlock(&opcua->mutex);
+    return goes_on;
+}
+
+static bool is_canceled(void *ctx)
+{
+    struct gateway_opcua *opcua = ((struct source *)ctx)->opcua;
+    bool is_over;
+
+    pthread_mutex_lock(&opcua->mutex);
+    is_over = opcua->stopping_ms != 0 && clk_coarse_ms() - opcua->stopping_ms > STOP_MS;
+    pthread_mutex_unlock(&opcua->mutex);
+    return is_over;
+}
+
+/* No role is taken before the time is known. */
+static int64_t site_ns(void *ctx)
+{
+    int64_t now_ns = 0;
+
+    (void)gateway_lease_time(((struct source *)ctx)->opcua->leases, &now_ns);
+    return now_ns;
+}
+
+/* ---- Status -------------------------------------------------------------------------------- */
+
+static void set_state(struct source *source, const char *state, const char *error)
+{
+    struct gateway_opcua_status *status = &source->status;
+
+    if (status->state != NULL && strcmp(status->state, state) == 0 &&
+        strcmp(status->error, error) == 0)
+        return;
+    status->state = state;
+    (void)snprintf(status->error, sizeof status->error, "%s", error);
+    source->status_ms = 0;
+    LOG_LINE(error[0] == '\0' ? LOG_INFO : LOG_WARN, "server=%s state=%s %s",
+             server_of(source)->name, state, error[0] == '\0' ? "works" : error);
+}
+
+/* Show the status to other threads, and write it if that is due. */
+static void report(struct source *source)
+{
+    const struct opcua_collector *collector = source->collector;
+    struct gateway_opcua_status *status = &source->status;
+    bool is_subscribed = source->is_ready && collector->began_ns != 0;
+    bool is_standby = is_subscribed && source->role == ROLE_STANDBY;
+
+    if (is_standby && !status->is_standby)
+        log_info("server=%s is ready as the standby", server_of(source)->name);
+    status->is_holder = source->role == ROLE_HOLDER;
+    status->is_collecting = is_subscribed && status->is_holder;
+    status->is_standby = is_standby;
+    status->queue_size = collector->publish.queue_size;
+    status->offset_s = collector->session.clock.offset_s;
+    status->collected_ns = source->has_read ? opcua_collector_collected(collector) : 0;
+    for (int i = 0; i < OPCUA_COUNTERS; i++)
+        status->counters[i] = collector->series.counters[i];
+    pthread_mutex_lock(&source->opcua->mutex);
+    source->shown = *status;
+    pthread_mutex_unlock(&source->opcua->mutex);
+    if (status->is_holder && status->state != NULL && clk_coarse_ms() >= source->status_ms) {
+        source->status_ms = clk_coarse_ms() + STATUS_MS;
+        gateway_opcua_status_write(source->opcua->writer, status, site_ns(source));
+    }
+}
+
+static void count_problem(void *ctx, const char *path, const char *reason)
+{
+    struct gateway_opcua_status *survey = ctx;
+    const char *cut = path + strlen(path) - min_size(strlen(path), PATH_SHOWN_MAX);
+
+    while (((uint8_t)*cut & 0xc0) == 0x80) /* It begins with a whole character. */
+        cut++;
+    if (survey->refused++ == 0)
+        (void)snprintf(survey->error, sizeof survey->error, "%s%s: %s", cut != path ? "..." : "",
+                       cut, reason);
+}
+
+static void note_success(struct source *source)
+{
+    const struct opcua_collector *collector = source->collector;
+    struct gateway_opcua_status survey = {0};
+
+    source->is_ready = true;
+    source->pause_ms = 0;
+    if (collector->began_ns == 0 && (!collector->has_tree || collector->is_monitoring))
+        return;
+    source->status.variables = opcua_collector_survey(collector, count_problem, &survey);
+    source->status.refused = survey.refused;
+    if (source->status.variables > 0)
+        source->failing_ms = 0;
+    if (survey.refused > 1) {
+        (void)err_set(ERR_INVALID, "%s (millrace-gateway try %s lists the others)", survey.error,
+                      server_of(source)->name);
+        (void)snprintf(survey.error, sizeof survey.error, "%s", err_detail());
+    }
+    if (source->status.variables == 0)
+        set_state(source, "error", survey.refused > 0 ? survey.error : OPCUA_NO_VARIABLES);
+    else
+        set_state(source, survey.refused > 0 ? "partial" : "ok", survey.error);
+}
+
+/* One failure after a success is retried at once, and is not worth a change of the state. */
+static void note_failure(struct source *source, enum err err)
+{
+    bool is_refusal = err != ERR_UNAVAILABLE && err != ERR_NOT_FOUND;
+    bool is_first = source->is_ready && source->failing_ms == 0;
+
+    source->collector->series.counters[OPCUA_FAILURES]++;
+    source->is_ready = false;
+    if (source->failing_ms == 0)
+        source->failing_ms = clk_coarse_ms();
+    if (is_first) {
+        log_every(10000, LOG_INFO, "server=%s retries: %s", server_of(source)->name, err_detail());
+        return;
+    }
+    source->pause_ms =
+        backoff_next(source->pause_ms, RETRY_MS, is_refusal ? REFUSED_MAX_MS : RETRY_MAX_MS);
+    if (err == ERR_DENIED)
+        set_state(source, source->collector->session.is_untrusted ? "untrusted" : "denied",
+                  err_detail());
+    else
+        set_state(source, err == ERR_UNAVAILABLE ? "unreachable" : "error", err_detail());
+}
+
+/* ---- Rows ---------------------------------------------------------------------------------- */
+
+/* When the thread has to stop, the rest of the message goes into the writer's reserve. */
+static void put_row(void *ctx, const struct line *row, bool may_be_old)
+{
+    struct source *source = ctx;
+    struct gateway_writer *writer = source->opcua->writer;
+    struct slice database = slice_from_text(server_of(source)->database);
+
+    for (uint64_t waited_ms = 0;
+         !gateway_writer_has_space(writer, database) && pause_for(source->opcua, IDLE_MS);
+         waited_ms += IDLE_MS) {
+        if (waited_ms < PATIENCE_MS)
+            continue;
+        source->is_ready = false;
+        set_state(source, "blocked",
+                  "site.buffer is full, so samples wait on the server; the gateway's log says why "
+                  "the site does not store them");
+        report(source);
+    }
+    if ((may_be_old ? gateway_writer_put_old(writer, database, row)
+                    : gateway_writer_put(writer, database, row, NULL, NULL)) != ERR_OK)
+        log_every(10000, LOG_ERROR, "server=%s dropped a row: %s", server_of(source)->name,
+                  err_detail());
+}
+
+/* ---- Leases -------------------------------------------------------------------------------- */
+
+static bool is_ours(enum gateway_lease_state state)
+{
+    return state == GATEWAY_LEASE_HELD || state == GATEWAY_LEASE_KEPT;
+}
+
+static void yield(struct source *source, uint32_t lease)
+{
+    if (clk_coarse_ms() < source->yield_ms)
+        return;
+    source->yield_ms = clk_coarse_ms() + YIELD_MS;
+    gateway_lease_release(source->opcua->leases, lease);
+}
+
+static enum role choose_role(struct source *source)
+{
+    struct gateway_leases *leases = source->opcua->leases;
+    enum gateway_lease_state lease = gateway_lease_state(leases, source->lease), standby;
+    bool is_holder =
+        is_ours(lease) || (source->role == ROLE_HOLDER && lease != GATEWAY_LEASE_TAKEN);
+
+    if (site_ns(source) == 0)
+        return ROLE_NONE;
+    if (!server_of(source)->has_standby)
+        return is_holder ? ROLE_HOLDER : ROLE_NONE;
+    standby = gateway_lease_state(leases, source->lease + 1);
+    if (is_ours(lease))
+        yield(source, source->lease + 1);
+    if (is_holder)
+        return ROLE_HOLDER;
+    if (is_ours(standby) || (source->role == ROLE_STANDBY && standby != GATEWAY_LEASE_TAKEN))
+        return ROLE_STANDBY;
+    if (standby == GATEWAY_LEASE_TAKEN)
+        yield(source, source->lease);
+    return ROLE_NONE;
+}
+
+/* Another machine may be able to reach the server. */
+static void offer_lease(struct source *source)
+{
+    uint32_t lease = source->lease + (source->role == ROLE_STANDBY);
+    uint64_t patience_ms = server_of(source)->has_standby && source->role == ROLE_HOLDER
+                               ? STANDBY_PATIENCE_MS
+                               : UINT64_C(1000) * OPCUA_SESSION_TIMEOUT_S;
+
+    if (source->collector->session.client == NULL)
+        patience_ms = PATIENCE_MS;
+    if (source->failing_ms != 0 && clk_coarse_ms() > source->failing_ms + patience_ms &&
+        gateway_lease_held(source->opcua->leases, lease)) {
+        gateway_lease_release(source->opcua->leases, lease);
+        source->failing_ms = clk_coarse_ms() + PATIENCE_MS; /* The lease pauses meanwhile. */
+    }
+}
+
+static void change_role(struct source *source, enum role role)
+{
+    static const char *const names[] = {"is left to another gateway",
+                                        "gets this gateway as standby",
+                                        "is collected by this gateway"};
+
+    /* The lease of a dead server rotates among the machines. */
+    LOG_LINE(source->failing_ms != 0 || source->pause_ms > 0 ? LOG_DEBUG : LOG_INFO, "server=%s %s",
+             server_of(source)->name, names[role]);
+    source->role = role;
+    source->role_ms = clk_coarse_ms();
+    source->failing_ms = source->read_ms = source->status_ms = 0;
+    source->has_read = false;
+    source->collector->is_active = role == ROLE_HOLDER;
+}
+
+/* Until this has worked, the status rows do not overwrite what the last holder has left. */
+static void read_predecessor(struct source *source)
+{
+    struct gateway_opcua_status last = {.server = server_of(source)};
+    enum err err = gateway_opcua_status_read(source->opcua->site, &last);
+
+    source->has_read = err == ERR_OK || err == ERR_DENIED;
+    source->read_ms = clk_coarse_ms() + READ_AGAIN_MS;
+    if (err == ERR_OK && last.collected_ns != 0)
+        opcua_collector_succeed(source->collector, last.collected_ns, last.offset_s);
+    if (err != ERR_OK)
+        log_every(60000, LOG_WARN,
+                  "server=%s cannot read opcua_servers, and so cannot fill or count a gap: %s%s",
+                  last.server->name, err_detail(),
+                  err == ERR_DENIED ? "; the gateway's client needs the role reader" : "");
+}
+
+/* ---- The thread of a server ---------------------------------------------------------------- */
+
+static void collect(struct source *source)
+{
+    enum err err;
+
+    if (source->role == ROLE_HOLDER && !source->has_read && clk_coarse_ms() >= source->read_ms)
+        read_predecessor(source);
+    err = opcua_collector_step(source->collector);
+    if (err == ERR_OK || err == ERR_END)
+        note_success(source);
+    else if (!is_canceled(source))
+        note_failure(source, err);
+    source->step_ms = clk_coarse_ms() + (err == ERR_END ? IDLE_MS : source->pause_ms);
+}
+
+static void run_source(void *arg)
+{
+    struct source *source = arg;
+
+    while (pause_for(source->opcua, clk_coarse_ms() < source->step_ms ? IDLE_MS : 0)) {
+        enum role role = choose_role(source);
+
+        if (role != source->role)
+            change_role(source, role);
+        if (role == ROLE_NONE) {
+            source->is_ready = false;
+            source->status.variables = source->status.refused = 0;
+            source->step_ms = max_u64(source->step_ms, clk_coarse_ms() + IDLE_MS);
+            if (source->collector->session.client != NULL &&
+                clk_coarse_ms() - source->role_ms > LINGER_MS)
+                opcua_collector_close(source->collector);
+        } else if (clk_coarse_ms() >= source->step_ms) {
+            collect(source);
+        }
+        offer_lease(source);
+        report(source);
+    }
+    if (source->is_ending) {
+        source->status_ms = 0;
+        report(source);
+        opcua_collector_close(source->collector);
+    }
+}
+
+/* ---- Start and stop ------------------------------------------------------------------------ */
+
+static void free_source(struct source *source)
+{
+    if (source != NULL)
+        opcua_collector_free(source->collector);
+    free(source);
+}
+
+static struct source *new_source(struct gateway_opcua *opcua, const struct opcua_server *server)
+{
+    struct source *source = calloc(1, sizeof *source);
+
+    if (source == NULL)
+        return NULL;
+    source->opcua = opcua;
+    source->collector =
+        opcua_collector_new(server, (struct opcua_host){source, site_ns, is_canceled, put_row});
+    if (source->collector != NULL)
+        return source;
+    free(source);
+    return NULL;
+}
+
+/* The source that has these settings already, or NULL. */
+static struct source *find_source(struct gateway_opcua *opcua, const struct opcua_server *server)
+{
+    for (uint32_t i = 0; i < opcua->count; i++) {
+        if (opcua_config_equal(server_of(opcua->sources[i]), server))
+            return opcua->sources[i];
+    }
+    return NULL;
+}
+
+/* Stop all threads, and free the sources that `config` does not have. */
+static void stop_sources(struct gateway_opcua *opcua, const struct opcua_config *config)
+{
+    pthread_mutex_lock(&opcua->mutex);
+    for (uint32_t i = 0; i < opcua->count; i++) {
+        const struct opcua_server *old = server_of(opcua->sources[i]);
+        const struct opcua_server *new = opcua_config_find(config, old->name);
+
+        opcua->sources[i]->is_ending = new == NULL || !opcua_config_equal(old, new);
+    }
+    opcua->stopping_ms = clk_coarse_ms();
+    pthread_cond_broadcast(&opcua->stop);
+    pthread_mutex_unlock(&opcua->mutex);
+    while (opcua->started_count > 0)
+        thread_join(&opcua->sources[--opcua->started_count]->thread);
+    opcua->stopping_ms = 0;
+    for (uint32_t i = 0; i < opcua->count; i++) {
+        if (opcua->sources[i]->is_ending)
+            free_source(opcua->sources[i]);
+    }
+    opcua->count = 0;
+}
+
+static enum err request_leases(struct gateway_opcua *opcua)
+{
+    char names[2 * OPCUA_SERVERS_MAX][OPCUA_NAME_MAX + sizeof "opcua//standby"];
+    struct gateway_lease leases[2 * OPCUA_SERVERS_MAX];
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < opcua->count; i++) {
+        const struct opcua_server *server = server_of(opcua->sources[i]);
+
+        opcua->sources[i]->lease = count;
+        for (int k = 0; k <= server->has_standby; k++, count++) {
+            (void)snprintf(names[count], sizeof names[count], "opcua/%s%s", server->name,
+                           k == 0 ? "" : "/standby");
+            leases[count] = (struct gateway_lease){k == 0 ? names[count] : "", names[count], NULL,
+                                                   server->database};
+        }
+    }
+    if (count > 0)
+        return opcua->leases != NULL
+                   ? gateway_leases_change(opcua->leases, opcua->site, leases, count)
+                   : gateway_leases_start(opcua->site, leases, count, &opcua->leases);
+    gateway_leases_stop(opcua->leases);
+    opcua->leases = NULL;
+    return ERR_OK;
+}
+
+enum err gateway_opcua_change(struct gateway_opcua *opcua, const struct opcua_config *config,
+                              const struct local_site *site)
+{
+    struct source *sources[OPCUA_SERVERS_MAX] = {0}, *added[OPCUA_SERVERS_MAX] = {0};
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < config->count && err == ERR_OK; i++) {
+        sources[i] = find_source(opcua, &config->servers[i]);
+        if (sources[i] == NULL &&
+            (sources[i] = added[i] = new_source(opcua, &config->servers[i])) == NULL)
+            err = err_set(ERR_NO_MEMORY, "no memory for server %s", config->servers[i].name);
+    }
+    if (err != ERR_OK) {
+        for (uint32_t i = 0; i < config->count; i++)
+            free_source(added[i]);
+        return err;
+    }
+    stop_sources(opcua, config);
+    opcua->site = site;
+    for (; opcua->count < config->count; opcua->count++) {
+        struct source *source = opcua->sources[opcua->count] = sources[opcua->count];
+
+        source->collector->session.server = source->status.server = source->shown.server =
+            &config->servers[opcua->count];
+        source->step_ms = 0; /* Whoever reloads may have just fixed the server. */
+    }
+    err = request_leases(opcua);
+    while (err == ERR_OK && opcua->started_count < opcua->count) {
+        struct source *source = opcua->sources[opcua->started_count];
+
+        err = thread_start(&source->thread, "opcua", 0, run_source, source);
+        opcua->started_count += err == ERR_OK;
+    }
+    return err;
+}
+
+struct gateway_opcua *gateway_opcua_new(struct gateway_writer *writer)
+{
+    struct gateway_opcua *opcua = calloc(1, sizeof *opcua);
+
+    if (opcua == NULL)
+        return NULL;
+    opcua->writer = writer;
+    pthread_mutex_init(&opcua->mutex, NULL);
+    thread_cond_init(&opcua->stop);
+    return opcua;
+}
+
+void gateway_opcua_free(struct gateway_opcua *opcua)
+{
+    if (opcua == NULL)
+        return;
+    stop_sources(opcua, &(struct opcua_config){0});
+    gateway_leases_stop(opcua->leases);
+    pthread_cond_destroy(&opcua->stop);
+    pthread_mutex_destroy(&opcua->mutex);
+    free(opcua);
+}
+
+/* ---- Counters ------------------------------------------------------------------------------ */
+
+bool gateway_opcua_status(struct gateway_opcua *opcua, uint32_t at,
+                          struct gateway_opcua_status *ret_status)
+{
+    if (at >= opcua->count)
+        return false;
+    pthread_mutex_lock(&opcua->mutex);
+    *ret_status = opcua->sources[at]->shown;
+    pthread_mutex_unlock(&opcua->mutex);
+    return true;
+}
+
+void gateway_opcua_log(struct gateway_opcua *opcua)
+{
+    struct gateway_opcua_status status;
+
+    for (uint32_t i = 0; gateway_opcua_status(opcua, i, &status); i++)
+        log_line_write(LOG_INFO,
+                       "server=%s variables=%" PRIu32 " refused=%" PRIu32 " samples=%" PRIu64
+                       " overflows=%" PRIu64 " gaps=%" PRIu64 " %s",
+                       status.server->name, status.variables, status.refused,
+                       status.counters[OPCUA_SAMPLES], status.counters[OPCUA_OVERFLOWS],
+                       status.counters[OPCUA_GAPS],
+                       status.is_collecting ? "collecting" : "not collecting");
+}

@@ -1,0 +1,104 @@
+#include "client/gateway/gateway_opcua_status.h"
+
+#include <limits.h>
+#include <unistd.h>
+
+#include "storage/base/clk.h"
+#include "storage/base/log_line.h"
+
+#define TABLE "opcua_servers"
+/* No server's clock is further off, and more would overflow. */
+#define OFFSET_MAX_S (INT64_C(10000) * 366 * 86400)
+
+enum { TIMEOUT_MS = 2000 };
+
+static void add_text(struct line *row, const char *name, const char *text)
+{
+    row->fields[row->field_count++] = (struct line_field){
+        .name = slice_from_text(name), .type = FIELD_STRING, .text = slice_from_text(text)};
+}
+
+static void add_count(struct line *row, const char *name, uint64_t count)
+{
+    row->fields[row->field_count++] =
+        (struct line_field){.name = slice_from_text(name), .type = FIELD_INT, .bits = count};
+}
+
+void gateway_opcua_status_write(struct gateway_writer *writer,
+                                const struct gateway_opcua_status *status, int64_t now_ns)
+{
+    const struct opcua_server *server = status->server;
+    struct line row = {.table = slice_from_text(TABLE),
+                       .tags = {{slice_from_text("server"), slice_from_text(server->name)}},
+                       .tag_count = 1,
+                       .has_time = true,
+                       .time_ns = now_ns};
+    char machine[HOST_NAME_MAX + 1] = "";
+
+    (void)gethostname(machine, sizeof machine - 1);
+    add_text(&row, "state", status->state);
+    add_text(&row, "error", status->error);
+    add_text(&row, "machine", machine);
+    add_text(&row, "url", server->url);
+    add_count(&row, "variables", status->variables);
+    add_count(&row, "refused", status->refused);
+    add_count(&row, "samples", status->counters[OPCUA_SAMPLES]);
+    add_count(&row, "left_out", status->counters[OPCUA_LEFT_OUT]);
+    add_count(&row, "overflows", status->counters[OPCUA_OVERFLOWS]);
+    add_count(&row, "gaps", status->counters[OPCUA_GAPS]);
+    add_count(&row, "queue", status->queue_size);
+    add_count(&row, "clock_offset", (uint64_t)status->offset_s);
+    if (status->collected_ns != 0)
+        add_count(&row, "collected", (uint64_t)status->collected_ns);
+    if (gateway_writer_put(writer, slice_from_text(server->database), &row, NULL, NULL) != ERR_OK)
+        log_every(10000, LOG_ERROR, "server=%s dropped a status row: %s", server->name,
+                  err_detail());
+}
+
+static void take_result(const struct millrace_result *result, struct gateway_opcua_status *status)
+{
+    for (size_t row = 0; row < millrace_result_rows(result); row++) {
+        for (size_t column = 0; column < millrace_result_columns(result); column++) {
+            struct millrace_value value;
+
+            if (!millrace_result_get(result, row, column, &value) ||
+                value.type != MILLRACE_INT_TYPE)
+                continue;
+            if (strcmp(value.name, "collected") == 0 && value.as.i > 0)
+                status->collected_ns = value.as.i;
+            if (strcmp(value.name, "clock_offset") == 0 && value.as.i > -OFFSET_MAX_S &&
+                value.as.i < OFFSET_MAX_S)
+                status->offset_s = value.as.i;
+        }
+    }
+}
+
+enum err gateway_opcua_status_read(const struct local_site *site,
+                                   struct gateway_opcua_status *status)
+{
+    static const char *const fields[] = {"collected", "clock_offset"};
+    struct millrace_options options = {
+        .nodes = site->nodes, .database = status->server->database, .timeout_ms = TIMEOUT_MS};
+    struct millrace_condition where = {.tag = "server", .value = status->server->name};
+    struct millrace_query query = {.table = TABLE,
+                                   .fields = fields,
+                                   .field_count = sizeof fields / sizeof *fields,
+                                   .where = &where,
+                                   .where_count = 1,
+                                   .agg = "last",
+                                   .timeout_ms = TIMEOUT_MS};
+    struct millrace_result *result = NULL;
+    struct millrace *client = NULL;
+    struct err_note outcome;
+    enum err err = (enum err)millrace_open_as(&options, &site->login, &client);
+
+    status->collected_ns = status->offset_s = 0;
+    if (err == ERR_OK)
+        err = (enum err)millrace_query(client, &query, &result);
+    if (err == ERR_OK)
+        take_result(result, status);
+    err_save(&outcome, err == ERR_NOT_FOUND ? ERR_OK : err);
+    millrace_result_free(result);
+    (void)millrace_close(client);
+    return err_restore(&outcome);
+}

@@ -1,0 +1,36 @@
+/*
+ * gateway_opcua_status.h - the table opcua_servers, which has the state of each OPC UA server.
+ *
+ * Besides informing people, its last row tells the next holder of the lease where to continue.
+ *
+ * Thread   Any.
+ */
+#ifndef CLIENT_GATEWAY_GATEWAY_OPCUA_STATUS_H
+#define CLIENT_GATEWAY_GATEWAY_OPCUA_STATUS_H
+
+#include "client/gateway/gateway_writer.h"
+#include "client/gateway/opcua/opcua_collector.h"
+
+struct gateway_opcua_status {
+    const struct opcua_server *server;
+    const char *state; /* A constant text, or NULL before the first attempt has ended. */
+    char error[ERR_DETAIL_MAX];
+    bool is_holder;     /* This gateway is the one that should collect. */
+    bool is_collecting; /* It also receives samples. */
+    bool is_standby;    /* It has subscribed to all variables as the standby. */
+    uint32_t variables, refused, queue_size;
+    int64_t offset_s;
+    int64_t collected_ns; /* See opcua_collector_collected(). 0 is left out of the row. */
+    uint64_t counters[OPCUA_COUNTERS];
+};
+
+/** Queue a row. A failure is counted by the writer, and logged. */
+void gateway_opcua_status_write(struct gateway_writer *writer,
+                                const struct gateway_opcua_status *status, int64_t now_ns);
+
+/** Read `collected_ns` and `offset_s` from the last rows of a server. Both are 0 if it has none. It
+ * blocks for a few seconds at most. ERR_DENIED: the gateway lacks the role reader. */
+MUST_CHECK enum err gateway_opcua_status_read(const struct local_site *site,
+                                              struct gateway_opcua_status *status);
+
+#endif

@@ -1,0 +1,259 @@
+#include "client/gateway/opcua/opcua_collector.h"
+
+#include <stdlib.h>
+
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
+
+/* The other work continues after this long, even if the live samples have not caught up. */
+#define STARVED_NS (5 * NS_PER_S)
+
+enum {
+    WORK_MS = 1000,
+    /* A server that has just started may not have all of its nodes yet. */
+    BROWSE_SOON_MS = 5000,
+    BROWSE_AGAIN_MS = 60000,
+    BROWSE_PAUSE_MAX_MS = 3600000,
+};
+
+struct opcua_collector *opcua_collector_new(const struct opcua_server *server,
+                                            struct opcua_host host)
+{
+    struct opcua_collector *collector = calloc(1, sizeof *collector);
+
+    if (collector == NULL)
+        return NULL;
+    collector->session.server = server;
+    collector->session.host = host;
+    collector->series.session = &collector->session;
+    collector->publish.series = &collector->series;
+    return collector;
+}
+
+static void clear_problems(struct opcua_collector *collector)
+{
+    while (collector->problem_count > 0)
+        free(collector->problems[--collector->problem_count].path);
+}
+
+void opcua_collector_close(struct opcua_collector *collector)
+{
+    struct opcua_series *series = &collector->series;
+
+    opcua_session_close(&collector->session);
+    for (uint32_t i = 0; i < series->variable_count; i++)
+        opcua_series_retire(series, &series->variables[i]);
+    series->slot_ns = 0;
+    opcua_types_fini(&series->types);
+    opcua_tree_fini(&collector->tree);
+    opcua_history_restart(&collector->history, collector->publish.gap_ns);
+    clear_problems(collector);
+    collector->publish = (struct opcua_publish){.series = series};
+    collector->began_ns = 0;
+    collector->has_tree = collector->is_monitoring = false;
+    collector->browse_ms = collector->browse_pause_ms = 0;
+}
+
+void opcua_collector_free(struct opcua_collector *collector)
+{
+    if (collector == NULL)
+        return;
+    opcua_collector_close(collector);
+    opcua_series_fini(&collector->series);
+    free(collector->problems);
+    free(collector);
+}
+
+/* ---- Gaps ---------------------------------------------------------------------------------- */
+
+void opcua_collector_succeed(struct opcua_collector *collector, int64_t collected_ns,
+                             int64_t offset_s)
+{
+    struct opcua_clock *clock = &collector->session.clock;
+
+    /* Both must round the offset alike, or the samples that both have stored would be doubled. */
+    if (collector->session.client == NULL || llabs(offset_s - clock->offset_s) <= 2)
+        clock->offset_s = clock->previous_s = offset_s;
+    /* The other gateway has taken over the gap of this one, as it did all that came after. */
+    if (!collector->publish.is_enabled && collected_ns > opcua_collector_collected(collector)) {
+        opcua_history_fini(&collector->history);
+        collector->collected_ns = collected_ns;
+    } else if (collector->publish.is_enabled && collector->began_ns == 0) {
+        collector->collected_ns = max_i64(collector->collected_ns, collected_ns);
+    } else if (collector->publish.is_enabled && collected_ns < collector->began_ns) {
+        opcua_history_restart(&collector->history, collected_ns);
+    }
+}
+
+int64_t opcua_collector_collected(const struct opcua_collector *collector)
+{
+    return collector->history.since_ns != 0 ? collector->history.since_ns : collector->collected_ns;
+}
+
+static void follow_progress(struct opcua_collector *collector)
+{
+    struct opcua_publish *publish = &collector->publish;
+    int64_t through_ns = opcua_publish_through(publish);
+
+    if (!publish->is_enabled || collector->began_ns == 0)
+        return;
+    if (publish->gap_ns != 0)
+        opcua_history_restart(&collector->history, publish->gap_ns);
+    publish->gap_ns = 0;
+    if (collector->collected_ns != 0 && collector->collected_ns < collector->began_ns)
+        opcua_history_restart(&collector->history, collector->collected_ns);
+    collector->collected_ns = max_i64(through_ns, collector->began_ns);
+    opcua_series_repeat(&collector->series, through_ns);
+}
+
+/* ---- Browsing and monitoring --------------------------------------------------------------- */
+
+static enum err keep_problems(struct opcua_collector *collector)
+{
+    clear_problems(collector);
+    for (uint32_t i = 0; i < collector->tree.count; i++) {
+        struct opcua_node *node = &collector->tree.nodes[i];
+
+        if (node->problem == NULL)
+            continue;
+        if (!ARRAY_GROW(collector->problems, collector->problem_capacity, collector->problem_count,
+                        16))
+            return err_set(ERR_NO_MEMORY, "no memory to browse the server");
+        collector->problems[collector->problem_count++] =
+            (struct opcua_problem){node->path, node->problem};
+        node->path = NULL;
+    }
+    return ERR_OK;
+}
+
+/* An error that opcua_items.h has returned leaves the session in an unknown state. */
+static enum err close_after(struct opcua_collector *collector, enum err err)
+{
+    if (err != ERR_OK)
+        opcua_collector_close(collector);
+    return err;
+}
+
+static enum err browse(struct opcua_collector *collector)
+{
+    enum err err = opcua_tree_step(&collector->tree, &collector->session);
+
+    if (err == ERR_OK)
+        return ERR_OK;
+    if (err == ERR_END) {
+        err = opcua_items_adopt(&collector->publish, &collector->tree);
+        if (err == ERR_OK)
+            err = keep_problems(collector);
+        if (err != ERR_OK)
+            return close_after(collector, err);
+        collector->has_tree = collector->is_monitoring = true;
+    }
+    opcua_tree_fini(&collector->tree);
+    collector->browse_pause_ms =
+        min_u64(max_u64(2 * collector->browse_pause_ms, BROWSE_AGAIN_MS), BROWSE_PAUSE_MAX_MS);
+    if (collector->has_tree)
+        collector->browse_ms = clk_coarse_ms() + collector->browse_pause_ms;
+    return err;
+}
+
+static void browse_soon(struct opcua_collector *collector)
+{
+    collector->browse_pause_ms = 0;
+    collector->browse_ms = min_u64(collector->browse_ms, clk_coarse_ms() + BROWSE_SOON_MS);
+}
+
+static enum err monitor(struct opcua_collector *collector)
+{
+    enum err err = opcua_items_step(&collector->publish);
+
+    if (err != ERR_END)
+        return close_after(collector, err);
+    collector->is_monitoring = false;
+    if (collector->publish.count == 0)
+        browse_soon(collector);
+    else if (collector->began_ns == 0)
+        collector->began_ns = opcua_session_now_ns(&collector->session);
+    return ERR_OK;
+}
+
+/* Do one piece of the work besides Publish. Returns ERR_END if there is none. */
+static enum err work(struct opcua_collector *collector)
+{
+    if (collector->is_monitoring)
+        return monitor(collector);
+    if (clk_coarse_ms() >= collector->browse_ms)
+        return browse(collector);
+    if (collector->publish.is_enabled && collector->began_ns != 0)
+        return opcua_history_step(&collector->history, &collector->series);
+    return ERR_END;
+}
+
+/* ---- Steps --------------------------------------------------------------------------------- */
+
+static enum err run(struct opcua_collector *collector)
+{
+    struct opcua_publish *publish = &collector->publish;
+    uint64_t end_ms = clk_coarse_ms() + WORK_MS;
+    int64_t now_ns = opcua_session_now_ns(&collector->session);
+    enum err err = ERR_OK;
+
+    if (publish->is_enabled != collector->is_active) {
+        collector->series.slot_ns = 0;
+        err = opcua_publish_enable(publish, collector->is_active, collector->collected_ns);
+    }
+    if (publish->count == 0 || opcua_publish_through(publish) >= collector->paused_ns ||
+        llabs(now_ns - collector->paused_ns) > STARVED_NS) {
+        while (err == ERR_OK && clk_coarse_ms() < end_ms)
+            err = work(collector);
+        collector->paused_ns = opcua_session_now_ns(&collector->session);
+    }
+    if ((err != ERR_OK && err != ERR_END) || publish->count == 0)
+        return err;
+    err = opcua_publish_step(publish);
+    if (publish->has_vanished)
+        browse_soon(collector);
+    publish->has_vanished = false;
+    if (err == ERR_OK)
+        follow_progress(collector);
+    return err;
+}
+
+enum err opcua_collector_step(struct opcua_collector *collector)
+{
+    struct opcua_session *session = &collector->session;
+    enum err err = session->is_connected ? ERR_OK : opcua_session_connect(session);
+    struct err_note note;
+
+    if (err == ERR_OK)
+        err = run(collector);
+    if (err == ERR_OK || err == ERR_END) {
+        collector->connected_ms = clk_coarse_ms();
+        return err;
+    }
+    err_save(&note, err);
+    if (err == ERR_NOT_FOUND ||
+        clk_coarse_ms() - collector->connected_ms > UINT64_C(2000) * OPCUA_SESSION_TIMEOUT_S)
+        opcua_collector_close(collector);
+    return err_restore(&note);
+}
+
+uint32_t opcua_collector_survey(const struct opcua_collector *collector, opcua_problem_fn take,
+                                void *ctx)
+{
+    const struct opcua_series *series = &collector->series;
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < collector->problem_count; i++) {
+        const struct opcua_problem *problem = &collector->problems[i];
+
+        take(ctx, problem->path[0] != '\0' ? problem->path : "Objects", problem->reason);
+    }
+    for (uint32_t i = 0; i < series->variable_count; i++) {
+        const struct opcua_variable *variable = &series->variables[i];
+
+        count += variable->state == OPCUA_MONITORED;
+        if (variable->problem != NULL)
+            take(ctx, opcua_series_path(series, variable), variable->problem);
+    }
+    return count;
+}

@@ -1,0 +1,251 @@
+#include "client/gateway/opcua/opcua_items.h"
+
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
+
+enum { QUEUE_MIN = 10, QUEUE_MAX = 1000 };
+
+/* Variables that are monitored by one request. */
+struct batch {
+    struct opcua_variable *variables[OPCUA_BATCH_MAX];
+    size_t count;
+};
+
+/* ---- A new tree ---------------------------------------------------------------------------- */
+
+/* The server may have deleted the item with its node, so a refusal is no error. */
+static enum err retire(struct opcua_publish *publish, struct opcua_variable *variable)
+{
+    struct opcua_subscription *subscription = &publish->subscriptions[variable->subscription];
+    UA_DeleteMonitoredItemsRequest request = {.subscriptionId = subscription->id,
+                                              .monitoredItemIds = &variable->item,
+                                              .monitoredItemIdsSize = 1};
+    UA_DeleteMonitoredItemsResponse response = {0};
+    enum err err = ERR_OK;
+
+    if (variable->state == OPCUA_MONITORED) {
+        err = OPCUA_CALL(publish->series->session, DELETEMONITOREDITEMS, &request, &response);
+        subscription->item_count--;
+    }
+    UA_DeleteMonitoredItemsResponse_clear(&response);
+    opcua_series_retire(publish->series, variable);
+    return err == ERR_INVALID ? ERR_OK : err;
+}
+
+static enum err adopt_node(struct opcua_publish *publish, struct opcua_node *node)
+{
+    struct opcua_variable *variable =
+        opcua_series_variable(publish->series, slice_from_text(node->path));
+    enum err err;
+
+    if (variable == NULL || variable->is_listed) {
+        node->problem = variable == NULL ? OPCUA_SERIES_FULL : "another variable has the same path";
+        return ERR_OK;
+    }
+    variable->is_listed = true;
+    if (variable->state == OPCUA_MONITORED && !variable->has_vanished &&
+        UA_NodeId_equal(&variable->id, &node->id))
+        return ERR_OK;
+    err = retire(publish, variable);
+    UA_NodeId_clear(&variable->id);
+    variable->id = node->id;
+    node->id = UA_NODEID_NULL;
+    variable->members = node->members;
+    variable->state = OPCUA_PENDING;
+    variable->has_vanished = false;
+    return err;
+}
+
+enum err opcua_items_adopt(struct opcua_publish *publish, struct opcua_tree *tree)
+{
+    struct opcua_series *series = publish->series;
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < series->variable_count; i++)
+        series->variables[i].is_listed = false;
+    for (uint32_t i = 0; i < tree->count && err == ERR_OK; i++) {
+        if (tree->nodes[i].is_selected)
+            err = adopt_node(publish, &tree->nodes[i]);
+    }
+    for (uint32_t i = 0; i < series->variable_count && err == ERR_OK; i++) {
+        if (!series->variables[i].is_listed)
+            err = retire(publish, &series->variables[i]);
+    }
+    return err;
+}
+
+/* ---- Attributes ---------------------------------------------------------------------------- */
+
+/* A structure without a definition can only be read through the members that are listed. */
+static size_t count_fields(struct opcua_type type)
+{
+    if (type.built_in == NULL)
+        return type.structure != NULL ? type.structure->fieldsSize : 0;
+    return type.built_in->typeKind == UA_DATATYPEKIND_STRUCTURE ? type.built_in->membersSize
+                                                                : SIZE_MAX;
+}
+
+static enum err take_attribute(struct opcua_series *series, struct opcua_variable *variable,
+                               UA_AttributeId attribute, const UA_Variant *value)
+{
+    struct opcua_type type;
+    enum err err;
+
+    if (attribute == UA_ATTRIBUTEID_ACCESSLEVEL) {
+        variable->has_history = UA_Variant_hasScalarType(value, OPCUA_TYPE(BYTE)) &&
+                                (*(const UA_Byte *)value->data & UA_ACCESSLEVELMASK_HISTORYREAD);
+    } else if (attribute == UA_ATTRIBUTEID_VALUERANK) {
+        if (variable->members > 0 && UA_Variant_hasScalarType(value, OPCUA_TYPE(INT32)) &&
+            *(const int32_t *)value->data >= UA_VALUERANK_ONE_OR_MORE_DIMENSIONS)
+            variable->state = OPCUA_ABSENT;
+    } else if (UA_Variant_hasScalarType(value, OPCUA_TYPE(NODEID))) {
+        err = opcua_types_learn(&series->types, series->session, value->data);
+        type = opcua_types_find(&series->types, value->data);
+        if (variable->members > 0 && variable->members >= count_fields(type))
+            variable->state = OPCUA_ABSENT;
+        return err;
+    }
+    return ERR_OK;
+}
+
+static enum err read_attribute(struct opcua_series *series, const struct batch *batch,
+                               UA_AttributeId attribute)
+{
+    UA_NodeId ids[OPCUA_BATCH_MAX];
+    UA_ReadResponse response;
+    enum err err;
+
+    for (size_t i = 0; i < batch->count; i++)
+        ids[i] = batch->variables[i]->id;
+    err = opcua_session_read(series->session, ids, batch->count, attribute, &response);
+    for (size_t i = 0; i < batch->count && err == ERR_OK; i++)
+        err = take_attribute(series, batch->variables[i], attribute, &response.results[i].value);
+    UA_ReadResponse_clear(&response);
+    return err;
+}
+
+/* ---- Items --------------------------------------------------------------------------------- */
+
+static void refuse(struct opcua_variable *variable, UA_StatusCode status)
+{
+    variable->state = OPCUA_REFUSED;
+    variable->problem = UA_StatusCode_name(status);
+}
+
+static bool has_deadband(const struct opcua_server *server, const struct opcua_variable *variable)
+{
+    return server->deadband > 0 && !variable->refuses_deadband;
+}
+
+static void take_result(struct opcua_publish *publish, struct opcua_variable *variable,
+                        const UA_MonitoredItemCreateResult *result)
+{
+    struct opcua_subscription *subscription = &publish->subscriptions[publish->count - 1];
+
+    if (!UA_StatusCode_isBad(result->statusCode)) {
+        variable->state = OPCUA_MONITORED;
+        variable->subscription = publish->count - 1;
+        variable->item = result->monitoredItemId;
+        subscription->item_count++;
+        if (publish->queue_size == 0 || result->revisedQueueSize < publish->queue_size)
+            publish->queue_size = max_u32(1, result->revisedQueueSize);
+    } else if (result->statusCode == UA_STATUSCODE_BADTOOMANYMONITOREDITEMS) {
+        /* If even an empty subscription has no space, the limit is that of the whole server. */
+        subscription->is_full = subscription->item_count > 0;
+        if (!subscription->is_full)
+            refuse(variable, result->statusCode);
+    } else if (has_deadband(publish->series->session->server, variable)) {
+        variable->refuses_deadband = true; /* It is allowed only for numbers. */
+    } else {
+        refuse(variable, result->statusCode);
+    }
+}
+
+/* A queue holds the samples of the time for which a session outlives its connection. */
+static uint32_t queue_size(const struct opcua_server *server)
+{
+    int64_t size = OPCUA_SESSION_TIMEOUT_S * NS_PER_S / max_i64(server->every_ns, 1);
+
+    return (uint32_t)max_i64(QUEUE_MIN, min_i64(size, QUEUE_MAX));
+}
+
+static enum err create_items(struct opcua_publish *publish, const struct batch *batch)
+{
+    const struct opcua_server *server = publish->series->session->server;
+    UA_DataChangeFilter filter = {UA_DATACHANGETRIGGER_STATUSVALUE, UA_DEADBANDTYPE_ABSOLUTE,
+                                  server->deadband};
+    UA_MonitoredItemCreateRequest items[OPCUA_BATCH_MAX];
+    UA_CreateMonitoredItemsRequest request = {.subscriptionId =
+                                                  publish->subscriptions[publish->count - 1].id,
+                                              .timestampsToReturn = UA_TIMESTAMPSTORETURN_BOTH,
+                                              .itemsToCreate = items,
+                                              .itemsToCreateSize = batch->count};
+    UA_CreateMonitoredItemsResponse response;
+    enum err err;
+
+    for (size_t i = 0; i < batch->count; i++) {
+        const struct opcua_variable *variable = batch->variables[i];
+
+        items[i] = (UA_MonitoredItemCreateRequest){
+            .itemToMonitor = {.nodeId = variable->id, .attributeId = UA_ATTRIBUTEID_VALUE},
+            .monitoringMode = UA_MONITORINGMODE_REPORTING,
+            .requestedParameters = {.clientHandle =
+                                        (uint32_t)(variable - publish->series->variables),
+                                    .samplingInterval = (double)server->every_ns / NS_PER_MS,
+                                    .queueSize = queue_size(server),
+                                    .discardOldest = true}};
+        if (has_deadband(server, variable))
+            UA_ExtensionObject_setValueNoDelete(&items[i].requestedParameters.filter, &filter,
+                                                OPCUA_TYPE(DATACHANGEFILTER));
+    }
+    err = OPCUA_CALL(publish->series->session, CREATEMONITOREDITEMS, &request, &response);
+    if (err == ERR_OK && response.resultsSize != batch->count)
+        err = err_set(ERR_NOT_FOUND, "the server did not say which items it has created");
+    for (size_t i = 0; i < batch->count && err == ERR_OK; i++)
+        take_result(publish, batch->variables[i], &response.results[i]);
+    UA_CreateMonitoredItemsResponse_clear(&response);
+    return err;
+}
+
+static void keep_pending(struct batch *batch)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < batch->count; i++) {
+        if (batch->variables[i]->state == OPCUA_PENDING)
+            batch->variables[count++] = batch->variables[i];
+    }
+    batch->count = count;
+}
+
+enum err opcua_items_step(struct opcua_publish *publish)
+{
+    static const UA_AttributeId attributes[] = {UA_ATTRIBUTEID_ACCESSLEVEL,
+                                                UA_ATTRIBUTEID_VALUERANK, UA_ATTRIBUTEID_DATATYPE};
+    struct opcua_series *series = publish->series;
+    struct opcua_session *session = series->session;
+    struct batch batch = {.count = 0};
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < series->variable_count && batch.count < session->batch; i++) {
+        if (series->variables[i].state == OPCUA_PENDING)
+            batch.variables[batch.count++] = &series->variables[i];
+    }
+    if (batch.count == 0)
+        return ERR_END;
+    for (size_t i = 0; i < sizeof attributes / sizeof *attributes && err == ERR_OK; i++)
+        err = read_attribute(series, &batch, attributes[i]);
+    keep_pending(&batch);
+    if (err == ERR_OK && batch.count > 0 &&
+        (publish->count == 0 || publish->subscriptions[publish->count - 1].is_full))
+        err = opcua_publish_subscribe(publish);
+    if (err == ERR_OK && batch.count > 0)
+        err = create_items(publish, &batch);
+    if (err != ERR_INVALID)
+        return err;
+    if (!opcua_session_shrink(session, batch.count)) {
+        for (size_t i = 0; i < batch.count; i++)
+            refuse(batch.variables[i], session->status);
+    }
+    return ERR_OK;
+}

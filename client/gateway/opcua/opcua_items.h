@@ -1,0 +1,28 @@
+/*
+ * opcua_items.h - keeps a monitored item on the server for each selected variable.
+ *
+ *     opcua_tree.h --opcua_items_adopt()--> pending variables --opcua_items_step()--> monitored
+ *
+ * The variables that a new tree has in common with the last one keep their items, so browsing again
+ * loses nothing. An array or a structure whose members the server lists as variables gets no item.
+ * A variable that the server refuses does not affect the others. All items share one subscription,
+ * unless the server limits their number in each.
+ *
+ * Errors   Those of opcua_session.h, and ERR_NO_MEMORY. After any, the session must be closed,
+ *          because it is unknown which items exist.
+ * Thread   One at a time.
+ */
+#ifndef CLIENT_GATEWAY_OPCUA_OPCUA_ITEMS_H
+#define CLIENT_GATEWAY_OPCUA_OPCUA_ITEMS_H
+
+#include "client/gateway/opcua/opcua_publish.h"
+#include "client/gateway/opcua/opcua_tree.h"
+
+/** Take the selected variables of a complete tree, and delete the items of all others. If a node
+ * gets no variable, its `problem` says why. */
+MUST_CHECK enum err opcua_items_adopt(struct opcua_publish *publish, struct opcua_tree *tree);
+
+/** Monitor some of the pending variables. Returns ERR_END if there are none. */
+MUST_CHECK enum err opcua_items_step(struct opcua_publish *publish);
+
+#endif

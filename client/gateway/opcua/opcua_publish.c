@@ -1,0 +1,269 @@
+#include "client/gateway/opcua/opcua_publish.h"
+
+#include "storage/base/check.h"
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
+
+/* The server's clock may differ this much from the site's without being corrected. */
+#define SKEW_NS (5 * NS_PER_S)
+
+enum {
+    INTERVAL_MS = 500,
+    LIFETIME_MS = 2 * OPCUA_SESSION_TIMEOUT_S * 1000,
+    SILENCE_MS = 3000, /* It is added to the interval of keep-alive messages. */
+    MESSAGE_SAMPLES_MAX = 2000,
+    REPUBLISH_MAX = 256, /* No server keeps more messages. */
+};
+
+/* ---- Subscriptions ------------------------------------------------------------------------- */
+
+enum err opcua_publish_subscribe(struct opcua_publish *publish)
+{
+    struct opcua_session *session = publish->series->session;
+    UA_CreateSubscriptionRequest request = {.requestedPublishingInterval = INTERVAL_MS,
+                                            .requestedLifetimeCount = LIFETIME_MS / INTERVAL_MS,
+                                            .requestedMaxKeepAliveCount = 1,
+                                            .maxNotificationsPerPublish = MESSAGE_SAMPLES_MAX,
+                                            .publishingEnabled = publish->is_enabled};
+    UA_CreateSubscriptionResponse response;
+    int64_t now_ns = opcua_session_now_ns(session);
+    double keep_alive_ms;
+    enum err err;
+
+    if (publish->count == OPCUA_SUBSCRIPTIONS_MAX) {
+        session->status = UA_STATUSCODE_BADTOOMANYSUBSCRIPTIONS;
+        return err_set(ERR_INVALID, "the server needs too many subscriptions");
+    }
+    err = OPCUA_CALL(session, CREATESUBSCRIPTION, &request, &response);
+    if (err != ERR_OK)
+        return err;
+    keep_alive_ms = response.revisedPublishingInterval * response.revisedMaxKeepAliveCount;
+    if (!(keep_alive_ms >= 0 && keep_alive_ms < LIFETIME_MS))
+        keep_alive_ms = LIFETIME_MS;
+    publish->silence_ms = max_u32(publish->silence_ms, SILENCE_MS + (uint32_t)keep_alive_ms);
+    publish->subscriptions[publish->count++] = (struct opcua_subscription){
+        .id = response.subscriptionId, .next = 1, .heard_ns = now_ns, .through_ns = now_ns};
+    UA_CreateSubscriptionResponse_clear(&response);
+    return ERR_OK;
+}
+
+enum err opcua_publish_enable(struct opcua_publish *publish, bool is_enabled, int64_t collected_ns)
+{
+    struct opcua_session *session = publish->series->session;
+    int64_t since_ns = collected_ns != 0 ? collected_ns : opcua_session_now_ns(session);
+
+    for (uint32_t i = 0; i < publish->count; i++) {
+        struct opcua_subscription *subscription = &publish->subscriptions[i];
+        UA_SetPublishingModeRequest request = {.publishingEnabled = is_enabled,
+                                               .subscriptionIds = &subscription->id,
+                                               .subscriptionIdsSize = 1};
+        UA_SetPublishingModeResponse response;
+        enum err err = OPCUA_CALL(session, SETPUBLISHINGMODE, &request, &response);
+
+        if (err == ERR_OK && (response.resultsSize != 1 || UA_StatusCode_isBad(*response.results)))
+            err = err_set(ERR_NOT_FOUND, "the server has ended a subscription");
+        UA_SetPublishingModeResponse_clear(&response);
+        if (err != ERR_OK)
+            return err;
+        subscription->through_ns = since_ns;
+        if (is_enabled && publish->queue_size == 1)
+            publish->gap_ns = since_ns;
+    }
+    publish->is_enabled = is_enabled;
+    if (publish->count > 0) {
+        publish->enabled_ns = since_ns;
+        publish->known_ns = collected_ns != 0 ? collected_ns - SKEW_NS : 0;
+    }
+    return ERR_OK;
+}
+
+int64_t opcua_publish_through(const struct opcua_publish *publish)
+{
+    int64_t through_ns = publish->count > 0 ? INT64_MAX : 0;
+
+    for (uint32_t i = 0; i < publish->count; i++)
+        through_ns = min_i64(through_ns, publish->subscriptions[i].through_ns);
+    return through_ns;
+}
+
+/* ---- One message --------------------------------------------------------------------------- */
+
+static void note_gap(struct opcua_publish *publish, const struct opcua_subscription *subscription)
+{
+    if (publish->is_enabled && (publish->gap_ns == 0 || subscription->through_ns < publish->gap_ns))
+        publish->gap_ns = subscription->through_ns;
+}
+
+/* Whether the server has had to queue samples for longer than in normal operation. */
+static bool was_interrupted(const struct opcua_publish *publish, int64_t since_ns, int64_t now_ns)
+{
+    return now_ns - since_ns > publish->silence_ms * NS_PER_MS;
+}
+
+static void take_sample(struct opcua_publish *publish, struct opcua_subscription *subscription,
+                        const UA_MonitoredItemNotification *sample)
+{
+    const UA_StatusCode overflow =
+        UA_STATUSCODE_INFOTYPE_DATAVALUE | UA_STATUSCODE_INFOBITS_OVERFLOW;
+    struct opcua_series *series = publish->series;
+    struct opcua_variable *variable;
+    UA_StatusCode status = sample->value.status;
+    int64_t time_ns;
+    bool is_first;
+
+    if (sample->clientHandle >= series->variable_count ||
+        series->variables[sample->clientHandle].state != OPCUA_MONITORED)
+        return;
+    variable = &series->variables[sample->clientHandle];
+    is_first = !variable->has_sample;
+    time_ns = opcua_series_put(series, variable, &sample->value, publish->known_ns);
+    variable->has_vanished =
+        status == UA_STATUSCODE_BADNODEIDUNKNOWN || status == UA_STATUSCODE_BADNODEIDINVALID;
+    publish->has_vanished |= variable->has_vanished && !is_first;
+    if ((status & overflow) != overflow || time_ns <= publish->enabled_ns)
+        return;
+    series->counters[OPCUA_OVERFLOWS]++;
+    if (was_interrupted(publish, subscription->through_ns, opcua_session_now_ns(series->session)))
+        note_gap(publish, subscription);
+}
+
+/* The body of a notification, if it has this type. */
+static const void *body_of(const UA_ExtensionObject *object, const UA_DataType *type)
+{
+    return object->encoding >= UA_EXTENSIONOBJECT_DECODED && object->content.decoded.type == type
+               ? object->content.decoded.data
+               : NULL;
+}
+
+/* Make all requests that a message needs, so that it is then taken wholly or not at all. */
+static enum err prepare(struct opcua_series *series, const UA_NotificationMessage *message)
+{
+    enum err err = ERR_OK;
+
+    for (size_t i = 0; i < message->notificationDataSize && err == ERR_OK; i++) {
+        const UA_ExtensionObject *object = &message->notificationData[i];
+        const UA_DataChangeNotification *data = body_of(object, OPCUA_TYPE(DATACHANGENOTIFICATION));
+
+        if (body_of(object, OPCUA_TYPE(STATUSCHANGENOTIFICATION)) != NULL)
+            err = err_set(ERR_NOT_FOUND, "the server has ended a subscription");
+        for (size_t k = 0; data != NULL && k < data->monitoredItemsSize && err == ERR_OK; k++)
+            err = opcua_types_learn_value(&series->types, series->session,
+                                          &data->monitoredItems[k].value.value);
+    }
+    return err;
+}
+
+/* Sequence numbers skip 0 when they wrap around. */
+static uint32_t successor(uint32_t number)
+{
+    return number == UINT32_MAX ? 1 : number + 1;
+}
+
+static enum err take_message(struct opcua_publish *publish, struct opcua_subscription *subscription,
+                             const UA_NotificationMessage *message)
+{
+    enum err err = prepare(publish->series, message);
+
+    if (err != ERR_OK || message->notificationDataSize == 0)
+        return err;
+    for (size_t i = 0; i < message->notificationDataSize; i++) {
+        const UA_DataChangeNotification *data =
+            body_of(&message->notificationData[i], OPCUA_TYPE(DATACHANGENOTIFICATION));
+
+        for (size_t k = 0; data != NULL && k < data->monitoredItemsSize; k++)
+            take_sample(publish, subscription, &data->monitoredItems[k]);
+    }
+    subscription->next = successor(message->sequenceNumber);
+    /* A message that is never acknowledged only stays on the server until newer ones replace it. */
+    if (publish->ack_count < OPCUA_ACKS_MAX)
+        publish->acks[publish->ack_count++] =
+            (UA_SubscriptionAcknowledgement){subscription->id, message->sequenceNumber};
+    return ERR_OK;
+}
+
+/* ---- The loop ------------------------------------------------------------------------------ */
+
+/* Take the messages before `number`. A keep-alive message has the number of the next message with
+ * samples, so it reveals a loss too. */
+static enum err catch_up(struct opcua_publish *publish, struct opcua_subscription *subscription,
+                         uint32_t number)
+{
+    enum err err = ERR_OK;
+
+    if (number == 0 || (int32_t)(number - subscription->next) < 0)
+        return ERR_OK;
+    if (number - subscription->next > REPUBLISH_MAX) {
+        note_gap(publish, subscription);
+        subscription->next = number;
+    }
+    while (err == ERR_OK && subscription->next != number) {
+        UA_RepublishRequest request = {.subscriptionId = subscription->id,
+                                       .retransmitSequenceNumber = subscription->next};
+        UA_RepublishResponse response;
+
+        err = OPCUA_CALL(publish->series->session, REPUBLISH, &request, &response);
+        if (err == ERR_OK)
+            err = take_message(publish, subscription, &response.notificationMessage);
+        UA_RepublishResponse_clear(&response);
+        publish->series->counters[OPCUA_REPUBLISHED] += err == ERR_OK;
+        if (err == ERR_INVALID) {
+            note_gap(publish, subscription);
+            err = ERR_OK;
+        }
+        if (err == ERR_OK)
+            subscription->next = successor(request.retransmitSequenceNumber);
+    }
+    return err;
+}
+
+static enum err take_response(struct opcua_publish *publish, const UA_PublishResponse *response,
+                              int64_t sent_ns)
+{
+    struct opcua_subscription *subscription = NULL;
+    enum err err;
+
+    for (uint32_t i = 0; i < publish->count; i++) {
+        if (publish->subscriptions[i].id == response->subscriptionId)
+            subscription = &publish->subscriptions[i];
+        else if (sent_ns - publish->subscriptions[i].heard_ns > LIFETIME_MS * NS_PER_MS)
+            return err_set(ERR_NOT_FOUND, "a subscription has fallen silent");
+    }
+    if (subscription == NULL)
+        return err_set(ERR_NOT_FOUND, "the server has published an unknown subscription");
+    /* A queue of one sample does not report its overflows. */
+    if (publish->queue_size == 1 && was_interrupted(publish, subscription->heard_ns, sent_ns))
+        note_gap(publish, subscription);
+    subscription->heard_ns = sent_ns;
+    err = catch_up(publish, subscription, response->notificationMessage.sequenceNumber);
+    if (err == ERR_OK)
+        err = take_message(publish, subscription, &response->notificationMessage);
+    if (err == ERR_OK && !response->moreNotifications)
+        subscription->through_ns = sent_ns;
+    return err;
+}
+
+enum err opcua_publish_step(struct opcua_publish *publish)
+{
+    struct opcua_session *session = publish->series->session;
+    uint32_t timeout_ms = (uint32_t)(session->server->timeout_ns / NS_PER_MS);
+    UA_PublishRequest request = {.requestHeader.timeoutHint = publish->silence_ms,
+                                 .subscriptionAcknowledgements = publish->acks,
+                                 .subscriptionAcknowledgementsSize = publish->ack_count};
+    UA_PublishResponse response;
+    int64_t sent_ns = opcua_session_now_ns(session);
+    enum err err;
+
+    CHECK(publish->count > 0);
+    /* A slow link must get its message through in the end. */
+    if (publish->has_timed_out)
+        request.requestHeader.timeoutHint = max_u32(publish->silence_ms, timeout_ms);
+    err = OPCUA_CALL(session, PUBLISH, &request, &response);
+    publish->has_timed_out = session->status == UA_STATUSCODE_BADTIMEOUT ||
+                             opcua_session_now_ns(session) - sent_ns > SILENCE_MS * NS_PER_MS;
+    if (err != ERR_UNAVAILABLE)
+        publish->ack_count = 0;
+    if (err == ERR_OK)
+        err = take_response(publish, &response, sent_ns);
+    UA_PublishResponse_clear(&response);
+    return err;
+}

@@ -1,0 +1,60 @@
+/*
+ * opcua_publish.h - the subscriptions of a session, and the Publish loop that takes their samples.
+ *
+ * The loop of open62541 only logs a missing message. Here, each message is taken once and in order:
+ * one that was lost with a connection is requested again with Republish, and none is acknowledged
+ * before its rows are queued. What cannot be recovered is a *gap*, which history may fill.
+ *
+ * A standby has the same subscriptions with publishing disabled. The server then keeps the newest
+ * samples in its queues, and sends only keep-alive messages.
+ *
+ * Errors   Those of opcua_session.h, and ERR_NO_MEMORY.
+ * Thread   One at a time. All times are the site's.
+ */
+#ifndef CLIENT_GATEWAY_OPCUA_OPCUA_PUBLISH_H
+#define CLIENT_GATEWAY_OPCUA_OPCUA_PUBLISH_H
+
+#include "client/gateway/opcua/opcua_series.h"
+
+enum { OPCUA_SUBSCRIPTIONS_MAX = 256, OPCUA_ACKS_MAX = 64 };
+
+struct opcua_subscription {
+    uint32_t id;
+    uint32_t next; /* The sequence number that is expected. */
+    uint32_t item_count;
+    bool is_full;       /* The server has refused another item. */
+    int64_t heard_ns;   /* When its last message was requested. */
+    int64_t through_ns; /* All samples that it had at this time have been taken. */
+};
+
+/** The caller sets `series`, which is borrowed, and `is_enabled`. It zeroes the rest for each
+ * session. */
+struct opcua_publish {
+    struct opcua_series *series;
+    bool is_enabled;
+    struct opcua_subscription subscriptions[OPCUA_SUBSCRIPTIONS_MAX];
+    uint32_t count;
+    uint32_t queue_size; /* The smallest that the server has granted, or 0. */
+    uint32_t silence_ms; /* After this long without a message, the connection is presumed dead. */
+    bool has_timed_out;  /* The last message was slow, or did not come. */
+    int64_t known_ns;    /* Another gateway has stored the samples before this time. */
+    int64_t enabled_ns;  /* Overflows before this time happened on standby, and lost nothing. */
+    int64_t gap_ns;      /* The start of the earliest gap, or 0. The caller resets it. */
+    bool has_vanished;   /* A node no longer exists. The caller resets it. */
+    UA_SubscriptionAcknowledgement acks[OPCUA_ACKS_MAX];
+    uint32_t ack_count;
+};
+
+/** Add an empty subscription. */
+MUST_CHECK enum err opcua_publish_subscribe(struct opcua_publish *publish);
+/** Enable or disable publishing. `collected_ns` says until when the last gateway has stored the
+ * samples, or is 0 if that is unknown. */
+MUST_CHECK enum err opcua_publish_enable(struct opcua_publish *publish, bool is_enabled,
+                                         int64_t collected_ns);
+
+/** Wait for one message, and take it and those that are missing. There must be a subscription. */
+MUST_CHECK enum err opcua_publish_step(struct opcua_publish *publish);
+/** The time until which all subscriptions have been taken, or 0 if there is none. */
+int64_t opcua_publish_through(const struct opcua_publish *publish);
+
+#endif

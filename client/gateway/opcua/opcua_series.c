@@ -1,0 +1,382 @@
+#include "client/gateway/opcua/opcua_series.h"
+
+#include <stdlib.h>
+
+#include "client/common/payload/payload_rule.h"
+#include "client/common/payload/payload_type.h"
+#include "storage/base/check.h"
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
+
+#define STALE_BITS UINT64_C(0x7ff0000000000002) /* The NaN that ends a series for PromQL. */
+#define NONE       KEY_INDEX_NONE
+/* The bits that say that a queue has overflowed. They describe the delivery, not the value. */
+#define OVERFLOW_BITS (UA_STATUSCODE_INFOTYPE_DATAVALUE | UA_STATUSCODE_INFOBITS_OVERFLOW)
+#define INFO_BITS     UINT32_C(0x3ff)
+/* A change takes this long to get into a subscription's queue. */
+#define SETTLE_NS (2 * NS_PER_S)
+
+enum { SLOTS_MAX = 2 * OPCUA_SESSION_TIMEOUT_S }; /* The most that are written at once. */
+
+struct opcua_series_entry {
+    char *path;        /* Owned. */
+    uint32_t pattern;  /* The index of the pattern that gives its tags. */
+    uint32_t owner;    /* The variable that feeds it. */
+    uint32_t variable; /* The variable that has its path, or NONE. */
+    uint64_t round;    /* The last sample that had a value for it. */
+    bool is_live;      /* It has a current value, which the next members describe. */
+    UA_StatusCode quality;
+    struct line_field value; /* Its text is owned. */
+    int64_t time_ns;
+    int64_t began_ns, repeated_ns; /* The slots after the first, up to the second, have repeats. */
+};
+
+/* A sample on its way into rows. */
+struct sample {
+    struct opcua_series *series;
+    struct opcua_variable *variable;
+    uint32_t owner;
+    int64_t time_ns;
+    UA_StatusCode quality;
+    bool is_first, is_past, is_known;
+    const char *problem;
+    uint32_t fed_count, fed[OPCUA_LEAVES_MAX];
+};
+
+static const struct line_field no_value = {.type = FIELD_FLOAT, .bits = STALE_BITS};
+
+/* ---- The table ----------------------------------------------------------------------------- */
+
+static void forget_value(struct opcua_series *series, struct opcua_series_entry *entry)
+{
+    series->text_bytes -= entry->value.text.size;
+    free((void *)(uintptr_t)entry->value.text.data);
+    entry->value = no_value;
+    entry->is_live = false;
+}
+
+void opcua_series_fini(struct opcua_series *series)
+{
+    for (uint32_t i = 0; i < series->count; i++) {
+        forget_value(series, &series->entries[i]);
+        free(series->entries[i].path);
+    }
+    for (uint32_t i = 0; i < series->variable_count; i++) {
+        UA_NodeId_clear(&series->variables[i].id);
+        free(series->variables[i].fed);
+    }
+    free(series->entries);
+    free(series->variables);
+    key_index_fini(&series->index);
+    opcua_types_fini(&series->types);
+}
+
+static struct slice path_of(const void *owner, uint32_t at)
+{
+    return slice_from_text(((const struct opcua_series *)owner)->entries[at].path);
+}
+
+static uint32_t find_entry(const struct opcua_series *series, struct slice path)
+{
+    return key_index_find(&series->index, series, path_of, path, key_hash(path.data, path.size));
+}
+
+/* Its tags come from the pattern that selects `variable_path`. Returns NONE at a limit. */
+static uint32_t add_entry(struct opcua_series *series, struct slice path,
+                          struct slice variable_path)
+{
+    const struct opcua_patterns *patterns = &series->session->server->paths;
+    const char *pattern = opcua_path_match(patterns, variable_path);
+    struct opcua_series_entry entry = {.owner = NONE, .variable = NONE, .value = no_value};
+
+    if (series->count == series->session->server->series_max ||
+        !ARRAY_GROW(series->entries, series->capacity, series->count, 64) ||
+        key_index_reserve(&series->index, 1) != ERR_OK ||
+        (entry.path = strndup(path.data, path.size)) == NULL)
+        return NONE;
+    CHECK(pattern != NULL);
+    while (patterns->all[entry.pattern] != pattern)
+        entry.pattern++;
+    series->entries[series->count] = entry;
+    key_index_add(&series->index, key_hash(path.data, path.size), series->count);
+    return series->count++;
+}
+
+struct opcua_variable *opcua_series_variable(struct opcua_series *series, struct slice path)
+{
+    uint32_t at = find_entry(series, path);
+
+    if (at == NONE && (at = add_entry(series, path, path)) == NONE)
+        return NULL;
+    if (series->entries[at].variable == NONE) {
+        if (!ARRAY_GROW(series->variables, series->variable_capacity, series->variable_count, 64))
+            return NULL;
+        series->entries[at].variable = series->variable_count;
+        series->variables[series->variable_count++] = (struct opcua_variable){.series = at};
+    }
+    return &series->variables[series->entries[at].variable];
+}
+
+const char *opcua_series_path(const struct opcua_series *series,
+                              const struct opcua_variable *variable)
+{
+    return series->entries[variable->series].path;
+}
+
+void opcua_series_retire(struct opcua_series *series, struct opcua_variable *variable)
+{
+    for (uint32_t i = 0; i < variable->fed_count; i++) {
+        if (series->entries[variable->fed[i]].owner == (uint32_t)(variable - series->variables))
+            forget_value(series, &series->entries[variable->fed[i]]);
+    }
+    variable->state = OPCUA_ABSENT;
+    variable->problem = NULL;
+    variable->has_sample = variable->refuses_deadband = false;
+}
+
+/* ---- Rows ---------------------------------------------------------------------------------- */
+
+static void add_field(struct line *row, const char *name, struct line_field field)
+{
+    field.name = slice_from_text(name);
+    row->fields[row->field_count++] = field;
+}
+
+static void add_value(struct line *row, const struct line_field *value)
+{
+    struct line_field number = *value;
+    bool is_signed = value->type == FIELD_INT;
+
+    if (value->type == FIELD_STRING) {
+        add_field(row, "value_string", *value);
+    } else if (value->type == FIELD_FLOAT || payload_type_fit(&number, FIELD_FLOAT)) {
+        add_field(row, "value", number);
+    } else {
+        number.type = FIELD_FLOAT;
+        number.bits = float_to_bits(is_signed ? (double)(int64_t)value->bits : (double)value->bits);
+        add_field(row, "value", number);
+        add_field(row, is_signed ? "value_integer" : "value_unsigned", *value);
+    }
+}
+
+static void write_row(struct opcua_series *series, const struct opcua_series_entry *entry,
+                      const struct line_field *value, UA_StatusCode quality, int64_t time_ns,
+                      bool may_be_old)
+{
+    const struct opcua_server *server = series->session->server;
+    const char *pattern = server->paths.all[entry->pattern];
+    struct slice path = slice_from_text(entry->path), levels = path;
+    struct line *row = &series->row;
+
+    row->table = slice_from_text(server->table);
+    row->tags[0] = (struct tag){slice_from_text("server"), slice_from_text(server->name)};
+    memcpy(&row->tags[1], server->tags, server->tag_count * sizeof *server->tags);
+    row->tag_count = 1 + server->tag_count;
+    while (payload_rule_next_name(&pattern, &levels, &row->tags[row->tag_count]))
+        row->tag_count++;
+    row->tags[row->tag_count++] = (struct tag){slice_from_text("path"), path};
+    row->field_count = 0;
+    add_value(row, value);
+    add_field(row, "quality", (struct line_field){.type = FIELD_INT, .bits = quality});
+    row->has_time = true;
+    row->time_ns = time_ns;
+    series->session->host.put(series->session->host.ctx, row, may_be_old);
+}
+
+static void write_sample(const struct sample *sample, struct opcua_series_entry *entry,
+                         const struct line_field *value)
+{
+    int64_t repeat_ns = sample->series->session->server->repeat_ns, slot_ns = entry->repeated_ns;
+
+    if (sample->is_known)
+        return;
+    write_row(sample->series, entry, value, sample->quality, sample->time_ns,
+              sample->is_first || sample->is_past);
+    if (sample->is_first || sample->is_past)
+        return;
+    for (int i = 0; i < SLOTS_MAX && slot_ns > sample->time_ns && slot_ns > entry->began_ns;
+         i++, slot_ns -= repeat_ns)
+        write_row(sample->series, entry, value, sample->quality, slot_ns, false);
+}
+
+/* ---- Samples ------------------------------------------------------------------------------- */
+
+/* Make a leaf the current value of its series. Returns false if its text does not fit. */
+static bool remember(const struct sample *sample, struct opcua_series_entry *entry,
+                     const struct line_field *leaf)
+{
+    struct opcua_series *series = sample->series;
+    char *text = NULL;
+
+    if (leaf->text.size > 0) {
+        if (series->text_bytes - entry->value.text.size + leaf->text.size > OPCUA_TEXTS_BYTES_MAX ||
+            (text = malloc(leaf->text.size)) == NULL)
+            return false;
+        memcpy(text, leaf->text.data, leaf->text.size);
+    }
+    forget_value(series, entry);
+    series->text_bytes += leaf->text.size;
+    entry->value = (struct line_field){
+        .type = leaf->type, .bits = leaf->bits, .text = {text, leaf->text.size}};
+    entry->is_live = true;
+    entry->owner = sample->owner;
+    entry->quality = sample->quality;
+    entry->time_ns = sample->time_ns;
+    return true;
+}
+
+/* A series belongs to the variable of its path, or else to the first that has a leaf for it. */
+static bool is_fed_by_other(const struct sample *sample, const struct opcua_series_entry *entry)
+{
+    if (entry->variable != NONE &&
+        sample->series->variables[entry->variable].state == OPCUA_MONITORED)
+        return entry->variable != sample->owner;
+    return entry->is_live && entry->owner != sample->owner;
+}
+
+static void take_leaf(void *ctx, const struct line_field *leaf)
+{
+    struct sample *sample = ctx;
+    struct opcua_series *series = sample->series;
+    struct slice own = path_of(series, sample->variable->series);
+    uint32_t at =
+        leaf->name.size == own.size ? sample->variable->series : find_entry(series, leaf->name);
+    struct opcua_series_entry *entry;
+
+    if (at == NONE && opcua_path_match(&series->session->server->exclude, leaf->name) != NULL)
+        return;
+    if (at == NONE && (at = add_entry(series, leaf->name, own)) == NONE) {
+        sample->problem = OPCUA_SERIES_FULL;
+        return;
+    }
+    entry = &series->entries[at];
+    if (is_fed_by_other(sample, entry))
+        return;
+    if (entry->round == series->round) {
+        sample->problem = "two of its members have the same name";
+    } else if (!sample->is_past && !remember(sample, entry, leaf)) {
+        sample->problem = "the texts of the server's variables exceed 32 MiB; narrow paths";
+    } else {
+        entry->round = series->round;
+        sample->fed[sample->fed_count++] = at;
+        write_sample(sample, entry, leaf);
+    }
+}
+
+static void end_series(const struct sample *sample, uint32_t at)
+{
+    struct opcua_series_entry *entry = &sample->series->entries[at];
+
+    if (entry->round == sample->series->round || is_fed_by_other(sample, entry))
+        return;
+    write_sample(sample, entry, &no_value);
+    if (!sample->is_past)
+        forget_value(sample->series, entry);
+}
+
+static void convert(struct sample *sample, const UA_DataValue *data)
+{
+    struct opcua_series *series = sample->series;
+    const struct opcua_variable *variable = sample->variable;
+    const char *problem = NULL;
+
+    sample->owner = (uint32_t)(variable - series->variables);
+    sample->quality = data->status;
+    if ((data->status & OVERFLOW_BITS) == OVERFLOW_BITS)
+        sample->quality &= (data->status & INFO_BITS) == UA_STATUSCODE_INFOBITS_OVERFLOW
+                               ? ~(UA_StatusCode)OVERFLOW_BITS
+                               : ~(UA_StatusCode)UA_STATUSCODE_INFOBITS_OVERFLOW;
+    sample->fed_count = 0;
+    sample->problem = NULL;
+    series->round++;
+    if (!UA_StatusCode_isBad(data->status))
+        problem = opcua_value_flatten(&series->types, path_of(series, variable->series),
+                                      &data->value, take_leaf, sample);
+    sample->problem = problem != NULL ? problem : sample->problem;
+    series->counters[OPCUA_LEFT_OUT] += sample->problem != NULL;
+    if (sample->is_past && sample->fed_count > 0)
+        return;
+    for (uint32_t i = 0; i < variable->fed_count; i++)
+        end_series(sample, variable->fed[i]);
+    if (variable->fed_count == 0 && sample->fed_count == 0)
+        end_series(sample, variable->series);
+}
+
+int64_t opcua_series_put(struct opcua_series *series, struct opcua_variable *variable,
+                         const UA_DataValue *data, int64_t known_ns)
+{
+    const struct opcua_clock *clock = &series->session->clock;
+    int64_t now_ns = opcua_session_now_ns(series->session);
+    int64_t time_ns =
+        opcua_clock_stamp(clock, &variable->last, data, !variable->has_sample, now_ns);
+    int64_t seen_ns = max_i64(time_ns, opcua_clock_to_site(clock, data->serverTimestamp, now_ns));
+    struct sample sample = {.series = series,
+                            .variable = variable,
+                            .time_ns = time_ns,
+                            .is_first = !variable->has_sample,
+                            .is_known = seen_ns < known_ns};
+
+    convert(&sample, data);
+    series->counters[OPCUA_SAMPLES] += !sample.is_known;
+    variable->has_sample = true;
+    variable->problem = sample.problem;
+    if (sample.fed_count == 0)
+        return time_ns;
+    if (ARRAY_RESERVE(variable->fed, variable->fed_capacity, sample.fed_count)) {
+        memcpy(variable->fed, sample.fed, sample.fed_count * sizeof *sample.fed);
+        variable->fed_count = sample.fed_count;
+    } else { /* Nothing could end these series, so they must not repeat. */
+        for (uint32_t i = 0; i < sample.fed_count; i++)
+            forget_value(series, &series->entries[sample.fed[i]]);
+    }
+    return time_ns;
+}
+
+void opcua_series_put_past(struct opcua_series *series, struct opcua_variable *variable,
+                           const UA_DataValue *data)
+{
+    const struct opcua_clock *clock = &series->session->clock;
+    int64_t now_ns = opcua_session_now_ns(series->session);
+    struct sample sample = {.series = series,
+                            .variable = variable,
+                            .time_ns = opcua_clock_to_site(clock, data->sourceTimestamp, now_ns),
+                            .is_past = true};
+
+    if (sample.time_ns == 0)
+        sample.time_ns = opcua_clock_to_site(clock, data->serverTimestamp, now_ns);
+    series->counters[sample.time_ns != 0 ? OPCUA_HISTORY_SAMPLES : OPCUA_LEFT_OUT]++;
+    if (sample.time_ns != 0)
+        convert(&sample, data);
+}
+
+/* ---- Repeats ------------------------------------------------------------------------------- */
+
+static void repeat_slot(struct opcua_series *series, int64_t slot_ns)
+{
+    for (uint32_t i = 0; i < series->count; i++) {
+        struct opcua_series_entry *entry = &series->entries[i];
+
+        if (!entry->is_live || entry->time_ns >= slot_ns)
+            continue;
+        if (entry->repeated_ns != slot_ns - series->session->server->repeat_ns)
+            entry->began_ns = slot_ns - 1;
+        entry->repeated_ns = slot_ns;
+        write_row(series, entry, &entry->value, entry->quality, slot_ns, false);
+    }
+}
+
+void opcua_series_repeat(struct opcua_series *series, int64_t through_ns)
+{
+    int64_t repeat_ns = series->session->server->repeat_ns, due_ns;
+
+    if (repeat_ns == 0)
+        return;
+    due_ns = floor_divide(through_ns - SETTLE_NS, repeat_ns) * repeat_ns;
+    /* The site's clock may have been set. */
+    if (series->slot_ns == 0 || llabs(due_ns - series->slot_ns) / repeat_ns > SLOTS_MAX)
+        series->slot_ns = floor_divide(through_ns, repeat_ns) * repeat_ns;
+    while (series->slot_ns < due_ns) {
+        series->slot_ns += repeat_ns;
+        repeat_slot(series, series->slot_ns);
+    }
+}

@@ -1,0 +1,94 @@
+/*
+ * opcua_series.h - the variables of a server, the series that they feed, and the rows of samples.
+ *
+ *     opcua,server=line-1,machine=Press7,path=Plant/Press7/Temp value=21.3,quality=0i
+ *
+ * OWNER    A scalar variable feeds the series of its path. An array or a structure feeds one for
+ *          each leaf, except where another variable has that path.
+ * NO VALUE If a sample is bad, null or cannot be converted, each series that the variable fed last
+ *          gets PromQL's staleness marker. So does one that a sample no longer has a leaf for.
+ * REPEATS  A value that stays is written again at each slot. If a sample turns out to be older than
+ *          a repeat, it replaces that too.
+ * Limits   `max_series` paths since the start, and OPCUA_TEXTS_BYTES_MAX of current texts.
+ * Thread   One at a time.
+ */
+#ifndef CLIENT_GATEWAY_OPCUA_OPCUA_SERIES_H
+#define CLIENT_GATEWAY_OPCUA_OPCUA_SERIES_H
+
+#include "client/gateway/opcua/opcua_value.h"
+#include "storage/base/key_index.h"
+
+#define OPCUA_SERIES_FULL "the server has reached max_series; narrow paths, or raise it"
+
+enum { OPCUA_TEXTS_BYTES_MAX = 32 * 1024 * 1024 };
+
+enum opcua_variable_state {
+    OPCUA_ABSENT,    /* The server does not list it, or it is covered by its members. */
+    OPCUA_PENDING,   /* It is about to be monitored. */
+    OPCUA_MONITORED, /* Its index is the handle of its samples. */
+    OPCUA_REFUSED,   /* It is tried again after the next browse. */
+};
+
+struct opcua_variable {
+    uint32_t series; /* The series of its own path. */
+    enum opcua_variable_state state;
+    const char *problem; /* A constant text that says why it is refused or loses values, or NULL. */
+    bool has_sample;     /* One has arrived since it was monitored. */
+    struct opcua_stamps last;
+    uint32_t *fed, fed_count, fed_capacity; /* Owned: the series of its last value. */
+
+    /* These are for opcua_items.h. */
+    UA_NodeId id; /* Owned. */
+    uint32_t members, subscription, item;
+    bool is_listed, has_history, refuses_deadband;
+    bool has_vanished; /* Its last sample said that the node no longer exists. */
+};
+
+enum opcua_counter {
+    OPCUA_SAMPLES,
+    OPCUA_LEFT_OUT, /* Samples of which the value, or a part of it, is not stored. */
+    OPCUA_OVERFLOWS,
+    OPCUA_GAPS,
+    OPCUA_REPUBLISHED,
+    OPCUA_HISTORY_SAMPLES,
+    OPCUA_FAILURES,
+    OPCUA_COUNTERS
+};
+
+/** The caller sets `session`, which is borrowed, and zeroes the rest. */
+struct opcua_series {
+    struct opcua_session *session;
+    struct opcua_types types;
+    struct opcua_variable *variables;
+    uint32_t variable_count, variable_capacity;
+    uint64_t counters[OPCUA_COUNTERS];
+
+    struct opcua_series_entry *entries;
+    uint32_t count, capacity;
+    struct key_index index;
+    size_t text_bytes;
+    uint64_t round;  /* The number of the sample that is being converted. */
+    int64_t slot_ns; /* The last slot for repeats, or 0 to begin with the next. */
+    struct line row;
+};
+
+void opcua_series_fini(struct opcua_series *series);
+
+/** Find or add the variable of a path. It moves when another is added. NULL: a limit is reached. */
+struct opcua_variable *opcua_series_variable(struct opcua_series *series, struct slice path);
+const char *opcua_series_path(const struct opcua_series *series,
+                              const struct opcua_variable *variable);
+/** Make a variable absent, so that its values no longer repeat. */
+void opcua_series_retire(struct opcua_series *series, struct opcua_variable *variable);
+
+/** Write the rows of a sample, and return its time. If the server got the sample before `known_ns`,
+ * another gateway has written them, and it is only remembered. */
+int64_t opcua_series_put(struct opcua_series *series, struct opcua_variable *variable,
+                         const UA_DataValue *sample, int64_t known_ns);
+/** Write the rows of a sample from the server's history. It does not affect the current values. */
+void opcua_series_put_past(struct opcua_series *series, struct opcua_variable *variable,
+                           const UA_DataValue *sample);
+/** Write the repeats that are due, given that all samples until `through_ns` have been put. */
+void opcua_series_repeat(struct opcua_series *series, int64_t through_ns);
+
+#endif

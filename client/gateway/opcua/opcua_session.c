@@ -1,0 +1,495 @@
+#include "client/gateway/opcua/opcua_session.h"
+
+#include <open62541/client_config_default.h>
+#include <open62541/plugin/pki_default.h>
+#include <stdio.h>
+
+#include "storage/base/check.h"
+#include "storage/base/clk.h"
+#include "storage/base/log_line.h"
+
+#define POLICY "http://opcfoundation.org/UA/SecurityPolicy#"
+
+enum {
+    POLL_MS = 100, /* The time between checks for cancellation. */
+    CLOSE_MS = 1000,
+    HELLOS_MAX = 3, /* The library reconnects without a pause if a server just hangs up. */
+    MESSAGE_MAX = 8 * 1024 * 1024,
+};
+
+/* A request in flight. */
+struct pending {
+    void *response;
+    const UA_DataType *type;
+    bool is_done;
+};
+
+/* The library does not change the strings of a request. */
+static UA_String borrow(const char *text)
+{
+    return (UA_String){strlen(text), (UA_Byte *)(uintptr_t)text};
+}
+
+/* ---- Errors -------------------------------------------------------------------------------- */
+
+static enum err classify(UA_StatusCode status)
+{
+    switch (status) {
+    case UA_STATUSCODE_BADTIMEOUT:
+    case UA_STATUSCODE_BADCOMMUNICATIONERROR:
+    case UA_STATUSCODE_BADCONNECTIONCLOSED:
+    case UA_STATUSCODE_BADCONNECTIONREJECTED:
+    case UA_STATUSCODE_BADDISCONNECT:
+    case UA_STATUSCODE_BADNOTCONNECTED:
+    case UA_STATUSCODE_BADSECURECHANNELCLOSED:
+    case UA_STATUSCODE_BADSECURECHANNELIDINVALID:
+    case UA_STATUSCODE_BADSERVERHALTED:
+    case UA_STATUSCODE_BADSERVERNOTCONNECTED:
+    case UA_STATUSCODE_BADSHUTDOWN:
+        return ERR_UNAVAILABLE;
+    case UA_STATUSCODE_BADNOSUBSCRIPTION:
+    case UA_STATUSCODE_BADSESSIONCLOSED:
+    case UA_STATUSCODE_BADSESSIONIDINVALID:
+    case UA_STATUSCODE_BADSESSIONNOTACTIVATED:
+    case UA_STATUSCODE_BADSUBSCRIPTIONIDINVALID:
+        return ERR_NOT_FOUND;
+    default:
+        return UA_StatusCode_isBad(status) ? ERR_INVALID : ERR_OK;
+    }
+}
+
+static enum err unreachable(const struct opcua_session *session)
+{
+    return err_set(ERR_UNAVAILABLE,
+                   "no connection to %s (%s); check the url, the network, and "
+                   "that the OPC UA server is enabled",
+                   session->server->url, UA_StatusCode_name(session->status));
+}
+
+/* Servers reject an unknown certificate with many different codes, or just hang up. */
+static enum err explain_refusal(const struct opcua_session *session)
+{
+    const struct opcua_server *server = session->server;
+    const char *code = UA_StatusCode_name(session->status);
+
+    switch (session->status) {
+    case UA_STATUSCODE_BADTIMEOUT:
+    case UA_STATUSCODE_BADCONNECTIONREJECTED:
+    case UA_STATUSCODE_BADSERVERHALTED:
+        return unreachable(session);
+    case UA_STATUSCODE_BADTOOMANYSESSIONS:
+    case UA_STATUSCODE_BADTCPSERVERTOOBUSY:
+    case UA_STATUSCODE_BADTCPNOTENOUGHRESOURCES:
+        return err_set(ERR_INVALID, "the server accepts no more clients (%s); close another", code);
+    case UA_STATUSCODE_BADUSERACCESSDENIED:
+    case UA_STATUSCODE_BADIDENTITYTOKENINVALID:
+    case UA_STATUSCODE_BADIDENTITYTOKENREJECTED:
+        return err_set(ERR_DENIED, "the server denied the login (%s); check user and password_file",
+                       code);
+    default:
+        if (server->pin_count == 0)
+            return err_set(ERR_INVALID, "the server refused the session (%s); see its log", code);
+        return err_set(ERR_DENIED,
+                       "the server refused the connection (%s); trust the gateway's "
+                       "certificate on the server: millrace-gateway, SHA-256 %s",
+                       code, server->identity->fingerprint.text);
+    }
+}
+
+/* ---- Requests ------------------------------------------------------------------------------ */
+
+static void disconnect(struct opcua_session *session)
+{
+    (void)UA_Client_disconnectSecureChannel(session->client);
+    session->is_connected = false;
+}
+
+/* Let the library work for a moment. */
+static UA_StatusCode iterate(struct opcua_session *session, uint64_t deadline_ms)
+{
+    const struct opcua_host *host = &session->host;
+
+    if (clk_coarse_ms() > deadline_ms ||
+        (host->is_canceled != NULL && host->is_canceled(host->ctx)))
+        return UA_STATUSCODE_BADTIMEOUT;
+    return UA_Client_run_iterate(session->client, POLL_MS);
+}
+
+static void on_response(UA_Client *client, void *ctx, UA_UInt32 id, void *response)
+{
+    struct pending *pending = ctx;
+
+    (void)client;
+    (void)id;
+    memcpy(pending->response, response, pending->type->memSize);
+    UA_init(response, pending->type);
+    pending->is_done = true;
+}
+
+/* The library's blocking calls cannot be canceled. Closing the channel completes a request, so the
+ * library keeps no pointer to `pending`. Returns false if there was no response. */
+static bool exchange(struct opcua_session *session, UA_RequestHeader *request,
+                     const UA_DataType *type, struct pending *pending)
+{
+    uint64_t deadline_ms = clk_coarse_ms() + request->timeoutHint;
+    UA_StatusCode status = __UA_Client_AsyncService(session->client, request, type, on_response,
+                                                    pending->type, pending, NULL);
+    bool is_sent = status == UA_STATUSCODE_GOOD, has_response;
+
+    while (status == UA_STATUSCODE_GOOD && !pending->is_done)
+        status = iterate(session, deadline_ms);
+    has_response = pending->is_done;
+    if (status != UA_STATUSCODE_GOOD)
+        disconnect(session);
+    CHECK(pending->is_done == is_sent);
+    session->status =
+        has_response ? ((const UA_ResponseHeader *)pending->response)->serviceResult : status;
+    return has_response;
+}
+
+enum err opcua_session_call(struct opcua_session *session, void *request,
+                            const UA_DataType *request_type, void *ret_response,
+                            const UA_DataType *response_type)
+{
+    UA_RequestHeader *header = request;
+    struct pending pending = {ret_response, response_type, false};
+    int64_t sent_ns = opcua_session_now_ns(session);
+    enum err err;
+
+    UA_init(ret_response, response_type);
+    if (header->timeoutHint == 0)
+        header->timeoutHint = (UA_UInt32)(session->server->timeout_ns / NS_PER_MS);
+    err = exchange(session, header, request_type, &pending) ? classify(session->status)
+                                                            : ERR_UNAVAILABLE;
+    if (err == ERR_OK) {
+        opcua_clock_observe(&session->clock, ((const UA_ResponseHeader *)ret_response)->timestamp,
+                            sent_ns, opcua_session_now_ns(session));
+        return ERR_OK;
+    }
+    UA_clear(ret_response, response_type);
+    if (err != ERR_UNAVAILABLE)
+        return err_set(err, "the server refused a %s (%s)", request_type->typeName,
+                       UA_StatusCode_name(session->status));
+    disconnect(session);
+    return unreachable(session);
+}
+
+bool opcua_session_shrink(struct opcua_session *session, size_t count)
+{
+    bool shrinks = count > 1 && (session->status == UA_STATUSCODE_BADTOOMANYOPERATIONS ||
+                                 session->status == UA_STATUSCODE_BADREQUESTTOOLARGE ||
+                                 session->status == UA_STATUSCODE_BADRESPONSETOOLARGE ||
+                                 session->status == UA_STATUSCODE_BADENCODINGLIMITSEXCEEDED);
+
+    if (shrinks)
+        session->batch = (uint32_t)count / 2;
+    return shrinks;
+}
+
+enum err opcua_session_read(struct opcua_session *session, const UA_NodeId *ids, size_t count,
+                            UA_AttributeId attribute, UA_ReadResponse *ret_response)
+{
+    UA_ReadValueId items[OPCUA_BATCH_MAX];
+    UA_ReadRequest request = {.nodesToRead = items,
+                              .nodesToReadSize = count,
+                              .timestampsToReturn = UA_TIMESTAMPSTORETURN_NEITHER};
+    enum err err;
+
+    CHECK(count <= OPCUA_BATCH_MAX);
+    for (size_t i = 0; i < count; i++)
+        items[i] = (UA_ReadValueId){.nodeId = ids[i], .attributeId = attribute};
+    err = OPCUA_CALL(session, READ, &request, ret_response);
+    if (err != ERR_OK || ret_response->resultsSize == count)
+        return err;
+    UA_ReadResponse_clear(ret_response);
+    return err_set(ERR_INVALID, "the server's response to a Read has the wrong number of results");
+}
+
+/* ---- Channels ------------------------------------------------------------------------------ */
+
+PRINTF_LIKE(4, 0)
+static void on_log(void *ctx, UA_LogLevel level, UA_LogCategory category, const char *format,
+                   va_list arguments)
+{
+    char text[LOG_LINE_MAX];
+
+    (void)ctx;
+    (void)category;
+    if (level >= UA_LOGLEVEL_WARNING && log_line_on(LOG_DEBUG) &&
+        vsnprintf(text, sizeof text, format, arguments) > 0)
+        log_line_write(LOG_DEBUG, "open62541: %s", text);
+}
+
+static void on_state(UA_Client *client, UA_SecureChannelState channel, UA_SessionState state,
+                     UA_StatusCode status)
+{
+    struct opcua_session *session = UA_Client_getContext(client);
+
+    (void)state;
+    (void)status;
+    session->hellos += channel == UA_SECURECHANNELSTATE_HEL_SENT;
+}
+
+static bool is_pinned(const struct opcua_server *server, UA_ByteString certificate)
+{
+    struct opcua_fingerprint actual = opcua_identity_fingerprint(opcua_session_slice(certificate));
+    bool found = false;
+
+    for (uint32_t i = 0; i < server->pin_count; i++)
+        found |= strcmp(server->pins[i].text, actual.text) == 0;
+    return found;
+}
+
+static UA_StatusCode verify(const UA_CertificateVerification *verification,
+                            const UA_ByteString *certificate)
+{
+    const struct opcua_session *session = verification->context;
+
+    return is_pinned(session->server, *certificate) ? UA_STATUSCODE_GOOD
+                                                    : UA_STATUSCODE_BADCERTIFICATEUNTRUSTED;
+}
+
+static UA_StatusCode configure_security(struct opcua_session *session, UA_ClientConfig *config)
+{
+    const struct opcua_server *server = session->server;
+    const struct opcua_identity *identity = server->identity;
+    UA_StatusCode status = UA_ClientConfig_setDefaultEncryption(
+        config, (UA_ByteString){identity->cert_size, (UA_Byte *)(uintptr_t)identity->cert},
+        (UA_ByteString){identity->key_size, (UA_Byte *)(uintptr_t)identity->key}, NULL, 0, NULL, 0);
+
+    UA_CertificateVerification_AcceptAll(&config->certificateVerification);
+    config->certificateVerification.context = session;
+    config->certificateVerification.verifyCertificate = verify;
+    if (status == UA_STATUSCODE_GOOD && server->user[0] != '\0')
+        status = UA_ClientConfig_setAuthenticationUsername(config, server->user, server->password);
+    return status;
+}
+
+static enum err new_client(struct opcua_session *session, const UA_EndpointDescription *endpoint)
+{
+    static UA_Logger logger = {.log = on_log};
+    bool is_secure = endpoint->securityMode == UA_MESSAGESECURITYMODE_SIGNANDENCRYPT;
+    UA_EndpointDescription own = *endpoint;
+    UA_ClientConfig config = {
+        .clientContext = session,
+        .logging = &logger,
+        .stateCallback = on_state,
+        .timeout = CLOSE_MS,
+        .requestedSessionTimeout = OPCUA_SESSION_TIMEOUT_S * 1000,
+        .noNewSession = true,
+        .sessionName = UA_String_fromChars("millrace-gateway"),
+        .clientDescription = {.applicationUri =
+                                  UA_String_fromChars(is_secure ? session->server->identity->uri
+                                                                : "urn:millrace:gateway"),
+                              .applicationName.text = UA_String_fromChars("millrace-gateway")}};
+    UA_StatusCode status =
+        is_secure ? configure_security(session, &config) : UA_ClientConfig_setDefault(&config);
+
+    CHECK(session->client == NULL);
+    own.endpointUrl = borrow(session->server->url);
+    config.localConnectionConfig.localMaxMessageSize = MESSAGE_MAX;
+    if (status == UA_STATUSCODE_GOOD &&
+        UA_EndpointDescription_copy(&own, &config.endpoint) == UA_STATUSCODE_GOOD)
+        session->client = UA_Client_newWithConfig(&config);
+    if (session->client != NULL)
+        return ERR_OK;
+    UA_ClientConfig_clear(&config);
+    return err_set(ERR_NO_MEMORY, "cannot create an OPC UA client (%s)",
+                   UA_StatusCode_name(status));
+}
+
+static bool is_ready(struct opcua_session *session, bool has_session)
+{
+    UA_SecureChannelState channel;
+    UA_SessionState state;
+
+    UA_Client_getState(session->client, &channel, &state, NULL);
+    return channel == UA_SECURECHANNELSTATE_OPEN &&
+           (!has_session || state == UA_SESSIONSTATE_ACTIVATED);
+}
+
+/* Open a channel, and create or activate the session on it if `has_session`. */
+static bool open_channel(struct opcua_session *session, bool has_session)
+{
+    UA_ClientConfig *config = UA_Client_getConfig(session->client);
+    uint64_t deadline_ms = clk_coarse_ms() + (uint64_t)(session->server->timeout_ns / NS_PER_MS);
+
+    session->hellos = 0;
+    config->noReconnect = false; /* The library reconnects once after it has called FindServers. */
+    session->status = (has_session ? UA_Client_connectAsync : UA_Client_connectSecureChannelAsync)(
+        session->client, session->server->url);
+    while (session->status == UA_STATUSCODE_GOOD && !is_ready(session, has_session))
+        session->status = session->hellos > HELLOS_MAX ? UA_STATUSCODE_BADCONNECTIONCLOSED
+                                                       : iterate(session, deadline_ms);
+    config->noReconnect = true;
+    session->is_connected = session->status == UA_STATUSCODE_GOOD;
+    if (!session->is_connected)
+        disconnect(session);
+    return session->is_connected;
+}
+
+void opcua_session_close(struct opcua_session *session)
+{
+    if (session->client != NULL)
+        UA_Client_delete(session->client);
+    session->client = NULL;
+    session->is_connected = false;
+}
+
+/* ---- Endpoints ----------------------------------------------------------------------------- */
+
+enum err opcua_session_endpoints(struct opcua_session *session,
+                                 UA_GetEndpointsResponse *ret_response)
+{
+    UA_EndpointDescription discovery = {.securityMode = UA_MESSAGESECURITYMODE_NONE,
+                                        .securityPolicyUri = borrow(POLICY "None")};
+    UA_GetEndpointsRequest request = {.endpointUrl = borrow(session->server->url)};
+    enum err err = new_client(session, &discovery);
+
+    if (err == ERR_OK)
+        err = open_channel(session, false)
+                  ? OPCUA_CALL(session, GETENDPOINTS, &request, ret_response)
+                  : unreachable(session);
+    opcua_session_close(session);
+    return err;
+}
+
+/* The other policies are built on SHA-1, and the library does not offer them. */
+static bool is_strong(UA_String policy)
+{
+    struct slice uri = opcua_session_slice(policy);
+
+    return slice_is(uri, POLICY "Basic256Sha256") ||
+           slice_is(uri, POLICY "Aes128_Sha256_RsaOaep") ||
+           slice_is(uri, POLICY "Aes256_Sha256_RsaPss");
+}
+
+static const UA_UserTokenPolicy *find_login(const UA_EndpointDescription *endpoint, bool has_user)
+{
+    for (size_t i = 0; i < endpoint->userIdentityTokensSize; i++) {
+        const UA_UserTokenPolicy *login = &endpoint->userIdentityTokens[i];
+        UA_String policy = login->securityPolicyUri;
+
+        if (!has_user ? login->tokenType == UA_USERTOKENTYPE_ANONYMOUS
+                      : login->tokenType == UA_USERTOKENTYPE_USERNAME &&
+                            (policy.length == 0 || is_strong(policy) ||
+                             slice_is(opcua_session_slice(policy), POLICY "None")))
+            return login;
+    }
+    return NULL;
+}
+
+bool opcua_session_can_use(const UA_EndpointDescription *endpoint, bool is_secure, bool has_user)
+{
+    struct slice transport = opcua_session_slice(endpoint->transportProfileUri);
+
+    if (find_login(endpoint, has_user) == NULL ||
+        (transport.size > 0 && !slice_contains(transport, "uatcp-uasc-uabinary")))
+        return false;
+    if (is_secure)
+        return endpoint->securityMode == UA_MESSAGESECURITYMODE_SIGNANDENCRYPT &&
+               is_strong(endpoint->securityPolicyUri);
+    return !has_user && endpoint->securityMode == UA_MESSAGESECURITYMODE_NONE &&
+           slice_is(opcua_session_slice(endpoint->securityPolicyUri), POLICY "None");
+}
+
+static enum err use_endpoint(struct opcua_session *session, UA_EndpointDescription endpoint)
+{
+    UA_UserTokenPolicy login = *find_login(&endpoint, session->server->user[0] != '\0');
+
+    /* Release 1.4.11 wants to have this policy even when there is nothing to encrypt. */
+    if (login.tokenType == UA_USERTOKENTYPE_ANONYMOUS)
+        login.securityPolicyUri = UA_STRING_NULL;
+    endpoint.userIdentityTokens = &login;
+    endpoint.userIdentityTokensSize = 1;
+    return new_client(session, &endpoint);
+}
+
+/* Make a client for the best endpoint that may be used. */
+static enum err choose_endpoint(struct opcua_session *session, const UA_GetEndpointsResponse *list)
+{
+    const struct opcua_server *server = session->server;
+    const UA_EndpointDescription *best = NULL, *unknown = NULL;
+    bool is_secure = server->pin_count > 0, has_user = server->user[0] != '\0';
+
+    for (size_t i = 0; i < list->endpointsSize; i++) {
+        const UA_EndpointDescription *endpoint = &list->endpoints[i];
+
+        if (!opcua_session_can_use(endpoint, is_secure, has_user))
+            continue;
+        if (is_secure && !is_pinned(server, endpoint->serverCertificate))
+            unknown = endpoint;
+        else if (best == NULL || endpoint->securityLevel > best->securityLevel)
+            best = endpoint;
+    }
+    if (best != NULL)
+        return use_endpoint(session, *best);
+    session->is_untrusted = unknown != NULL;
+    if (unknown != NULL)
+        return err_set(
+            ERR_DENIED,
+            "the server's certificate has the SHA-256 %s; if the server "
+            "itself shows the same, put it into server_sha256",
+            opcua_identity_fingerprint(opcua_session_slice(unknown->serverCertificate)).text);
+    return err_set(ERR_DENIED,
+                   "the server has no endpoint %s that accepts %s; millrace-gateway "
+                   "browse URL lists what it has",
+                   is_secure ? "with SignAndEncrypt and SHA-256" : "without security",
+                   has_user ? "a password" : "a client without user and password_file");
+}
+
+/* ---- Sessions ------------------------------------------------------------------------------ */
+
+/* A server need not state its limits, so opcua_session_shrink() also finds them by trial. */
+static void read_limits(struct opcua_session *session)
+{
+    const UA_NodeId ids[] = {
+        UA_NODEID_NUMERIC(0, UA_NS0ID_SERVER_SERVERCAPABILITIES_OPERATIONLIMITS_MAXNODESPERREAD),
+        UA_NODEID_NUMERIC(0, UA_NS0ID_SERVER_SERVERCAPABILITIES_OPERATIONLIMITS_MAXNODESPERBROWSE),
+        UA_NODEID_NUMERIC(
+            0, UA_NS0ID_SERVER_SERVERCAPABILITIES_OPERATIONLIMITS_MAXMONITOREDITEMSPERCALL)};
+    UA_ReadResponse response;
+
+    session->batch = OPCUA_BATCH_MAX;
+    if (opcua_session_read(session, ids, sizeof ids / sizeof *ids, UA_ATTRIBUTEID_VALUE,
+                           &response) != ERR_OK)
+        return;
+    for (size_t i = 0; i < response.resultsSize; i++) {
+        const UA_Variant *value = &response.results[i].value;
+        uint32_t limit = UA_Variant_hasScalarType(value, OPCUA_TYPE(UINT32))
+                             ? *(const uint32_t *)value->data
+                             : 0;
+
+        if (limit > 0 && limit < session->batch)
+            session->batch = limit;
+    }
+    UA_ReadResponse_clear(&response);
+}
+
+enum err opcua_session_connect(struct opcua_session *session)
+{
+    UA_GetEndpointsResponse endpoints;
+    enum err err;
+
+    session->is_untrusted = false;
+    if (session->client != NULL) {
+        if (open_channel(session, true))
+            return ERR_OK;
+        if (classify(session->status) == ERR_UNAVAILABLE)
+            return unreachable(session);
+        return err_set(ERR_NOT_FOUND, "the server has ended the session (%s)",
+                       UA_StatusCode_name(session->status));
+    }
+    err = opcua_session_endpoints(session, &endpoints);
+    if (err != ERR_OK)
+        return err;
+    err = choose_endpoint(session, &endpoints);
+    UA_GetEndpointsResponse_clear(&endpoints);
+    if (err == ERR_OK && !open_channel(session, true))
+        err = explain_refusal(session);
+    if (err == ERR_OK)
+        read_limits(session);
+    else
+        opcua_session_close(session);
+    return err;
+}

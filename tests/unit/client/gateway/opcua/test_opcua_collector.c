@@ -1,0 +1,369 @@
+/* The collector runs against a fake of opcua_session.h. Its server has a folder of variables v0, v1
+ * and so on, which all have the number of the message as their value. */
+#include "client/gateway/opcua/opcua_collector.h"
+
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "storage/base/clk.h"
+
+#define NEW(count, name) UA_Array_new(count, OPCUA_TYPE(name))
+#define START_S          INT64_C(1800000000)
+
+enum { VARIABLES = 5, PAGE = 2, FIRST_ID = 1000, TICKS_MAX = 64 };
+
+static struct {
+    uint32_t first_id, subscriptions, items_max, operations_max, unknown_id;
+    uint32_t item_counts[8], next[8], handles[8][VARIABLES], created, deleted;
+    uint32_t tick, turn, acked, lose; /* It loses the next `lose` messages on the way. */
+    bool keeps_messages, has_history, has_restarted, is_enabled;
+} plc;
+static struct opcua_server server;
+static struct opcua_collector *collector;
+static uint32_t stored[TICKS_MAX]; /* The rows of each value. */
+
+static int64_t now_ns(void *ctx)
+{
+    (void)ctx;
+    return (START_S + plc.tick) * NS_PER_S;
+}
+
+static void put(void *ctx, const struct line *row, bool may_be_old)
+{
+    (void)ctx;
+    (void)may_be_old;
+    stored[(int)float_from_bits(row->fields[0].bits)]++;
+}
+
+/* ---- The server ---------------------------------------------------------------------------- */
+
+static void set_value(UA_DataValue *data, uint32_t tick)
+{
+    cr_assert_eq(UA_Variant_setScalarCopy(&data->value, &tick, OPCUA_TYPE(UINT32)), 0);
+    data->sourceTimestamp = UA_DateTime_fromUnixTime(START_S + tick);
+}
+
+/* The second page and the later ones continue from the number in `point`. */
+static void list(UA_BrowseResult *result, const UA_ByteString *point)
+{
+    uint32_t from = point != NULL ? point->data[0] : 0;
+
+    result->referencesSize = from + PAGE < VARIABLES ? PAGE : VARIABLES - from;
+    result->references = NEW(result->referencesSize, REFERENCEDESCRIPTION);
+    for (uint32_t i = 0; i < result->referencesSize; i++) {
+        result->references[i].nodeId.nodeId = UA_NODEID_NUMERIC(1, plc.first_id + from + i);
+        result->references[i].nodeClass = UA_NODECLASS_VARIABLE;
+        result->references[i].browseName.name =
+            UA_String_fromChars((char[]){'v', (char)('0' + from + i), '\0'});
+    }
+    if (from + PAGE < VARIABLES)
+        result->continuationPoint = UA_String_fromChars((char[]){(char)(from + PAGE), '\0'});
+}
+
+/* Each variable lists all variables again, so the graph has cycles. */
+static void browse(const UA_BrowseRequest *request, UA_BrowseResponse *response)
+{
+    response->results = NEW(response->resultsSize = request->nodesToBrowseSize, BROWSERESULT);
+    for (size_t i = 0; i < response->resultsSize; i++) {
+        if (i < 2)
+            list(&response->results[i], NULL);
+        else
+            response->results[i].statusCode = UA_STATUSCODE_BADNOCONTINUATIONPOINTS;
+    }
+}
+
+static UA_StatusCode monitor(const UA_CreateMonitoredItemsRequest *request,
+                             UA_CreateMonitoredItemsResponse *response)
+{
+    uint32_t *count = &plc.item_counts[request->subscriptionId];
+
+    if (request->itemsToCreateSize > plc.operations_max)
+        return UA_STATUSCODE_BADTOOMANYOPERATIONS;
+    response->resultsSize = request->itemsToCreateSize;
+    response->results = NEW(response->resultsSize, MONITOREDITEMCREATERESULT);
+    for (size_t i = 0; i < response->resultsSize; i++) {
+        const UA_MonitoredItemCreateRequest *item = &request->itemsToCreate[i];
+
+        response->results[i].revisedQueueSize = item->requestedParameters.queueSize;
+        if (item->itemToMonitor.nodeId.identifier.numeric == plc.unknown_id) {
+            response->results[i].statusCode = UA_STATUSCODE_BADNODEIDUNKNOWN;
+        } else if (*count == plc.items_max) {
+            response->results[i].statusCode = UA_STATUSCODE_BADTOOMANYMONITOREDITEMS;
+        } else {
+            plc.handles[request->subscriptionId][(*count)++] =
+                item->requestedParameters.clientHandle;
+            plc.created++;
+        }
+    }
+    return UA_STATUSCODE_GOOD;
+}
+
+static void fill(UA_NotificationMessage *message, uint32_t id, uint32_t number, uint32_t tick)
+{
+    UA_DataChangeNotification *data = UA_DataChangeNotification_new();
+
+    data->monitoredItems =
+        NEW(data->monitoredItemsSize = plc.item_counts[id], MONITOREDITEMNOTIFICATION);
+    for (size_t i = 0; i < data->monitoredItemsSize; i++) {
+        data->monitoredItems[i].clientHandle = plc.handles[id][i];
+        set_value(&data->monitoredItems[i].value, tick);
+    }
+    message->sequenceNumber = number;
+    message->notificationData = NEW(message->notificationDataSize = 1, EXTENSIONOBJECT);
+    UA_ExtensionObject_setValue(message->notificationData, data,
+                                OPCUA_TYPE(DATACHANGENOTIFICATION));
+}
+
+static UA_StatusCode publish(const UA_PublishRequest *request, UA_PublishResponse *response)
+{
+    uint32_t id = response->subscriptionId = plc.turn++ % plc.subscriptions;
+
+    plc.acked += (uint32_t)request->subscriptionAcknowledgementsSize;
+    plc.tick += id == 0;
+    response->notificationMessage.sequenceNumber = plc.next[id] + 1;
+    if (!plc.is_enabled)
+        return UA_STATUSCODE_GOOD;
+    fill(&response->notificationMessage, id, ++plc.next[id], plc.tick);
+    if (plc.lose == 0)
+        return UA_STATUSCODE_GOOD;
+    plc.lose--;
+    return UA_STATUSCODE_BADTIMEOUT;
+}
+
+/* It returns one tick at a time. */
+static void read_history(const UA_HistoryReadRequest *request, UA_HistoryReadResponse *response)
+{
+    const UA_ReadRawModifiedDetails *details = request->historyReadDetails.content.decoded.data;
+    const UA_ByteString *point = &request->nodesToRead->continuationPoint;
+    int64_t first = UA_DateTime_toUnixTime(details->startTime) - START_S;
+    uint32_t tick = point->length > 0 ? point->data[0] : first < 1 ? 1 : (uint32_t)first;
+    UA_HistoryData *data = UA_HistoryData_new();
+
+    data->dataValues = NEW(data->dataValuesSize = 1, DATAVALUE);
+    set_value(data->dataValues, tick);
+    response->results = NEW(response->resultsSize = 1, HISTORYREADRESULT);
+    UA_ExtensionObject_setValue(&response->results->historyData, data, OPCUA_TYPE(HISTORYDATA));
+    if (tick < plc.tick)
+        response->results->continuationPoint =
+            UA_String_fromChars((char[]){(char)(tick + 1), '\0'});
+}
+
+static UA_StatusCode serve(const UA_DataType *type, const void *request, void *response)
+{
+    if (type == OPCUA_TYPE(PUBLISHREQUEST))
+        return publish(request, response);
+    if (type == OPCUA_TYPE(CREATEMONITOREDITEMSREQUEST))
+        return monitor(request, response);
+    if (type == OPCUA_TYPE(BROWSEREQUEST)) {
+        browse(request, response);
+    } else if (type == OPCUA_TYPE(BROWSENEXTREQUEST)) {
+        UA_BrowseNextResponse *next = response;
+
+        next->results = NEW(next->resultsSize = 1, BROWSERESULT);
+        list(next->results, ((const UA_BrowseNextRequest *)request)->continuationPoints);
+    } else if (type == OPCUA_TYPE(CREATESUBSCRIPTIONREQUEST)) {
+        plc.is_enabled = ((const UA_CreateSubscriptionRequest *)request)->publishingEnabled;
+        ((UA_CreateSubscriptionResponse *)response)->subscriptionId = plc.subscriptions++;
+    } else if (type == OPCUA_TYPE(SETPUBLISHINGMODEREQUEST)) {
+        UA_SetPublishingModeResponse *set = response;
+
+        plc.is_enabled = ((const UA_SetPublishingModeRequest *)request)->publishingEnabled;
+        set->results = NEW(set->resultsSize = 1, STATUSCODE);
+    } else if (type == OPCUA_TYPE(REPUBLISHREQUEST)) {
+        uint32_t number = ((const UA_RepublishRequest *)request)->retransmitSequenceNumber;
+
+        if (!plc.keeps_messages)
+            return UA_STATUSCODE_BADMESSAGENOTAVAILABLE;
+        fill(&((UA_RepublishResponse *)response)->notificationMessage, 0, number, number);
+    } else if (type == OPCUA_TYPE(HISTORYREADREQUEST)) {
+        read_history(request, response);
+    } else {
+        cr_assert_eq(type, OPCUA_TYPE(DELETEMONITOREDITEMSREQUEST), "%s", type->typeName);
+        plc.item_counts[0]--;
+        plc.deleted++;
+    }
+    return UA_STATUSCODE_GOOD;
+}
+
+/* ---- The fake session ---------------------------------------------------------------------- */
+
+enum err opcua_session_connect(struct opcua_session *session)
+{
+    session->is_connected = true;
+    session->batch = OPCUA_BATCH_MAX;
+    return ERR_OK;
+}
+
+void opcua_session_close(struct opcua_session *session)
+{
+    session->is_connected = plc.has_restarted = false;
+    plc.subscriptions = plc.turn = plc.item_counts[0] = plc.next[0] = 0;
+}
+
+enum err opcua_session_call(struct opcua_session *session, void *request,
+                            const UA_DataType *request_type, void *ret_response,
+                            const UA_DataType *response_type)
+{
+    UA_init(ret_response, response_type);
+    if (plc.has_restarted)
+        return err_set(ERR_NOT_FOUND, "restarted");
+    session->status = serve(request_type, request, ret_response);
+    if (session->status == UA_STATUSCODE_GOOD)
+        return ERR_OK;
+    UA_clear(ret_response, response_type);
+    return err_set(session->status == UA_STATUSCODE_BADTIMEOUT ? ERR_UNAVAILABLE : ERR_INVALID,
+                   "no");
+}
+
+bool opcua_session_shrink(struct opcua_session *session, size_t count)
+{
+    session->batch = (uint32_t)count / 2;
+    return true;
+}
+
+enum err opcua_session_read(struct opcua_session *session, const UA_NodeId *ids, size_t count,
+                            UA_AttributeId attribute, UA_ReadResponse *ret_response)
+{
+    UA_Byte access = UA_ACCESSLEVELMASK_HISTORYREAD;
+
+    (void)session;
+    (void)ids;
+    *ret_response = (UA_ReadResponse){.results = NEW(count, DATAVALUE), .resultsSize = count};
+    for (size_t i = 0; i < count && attribute == UA_ATTRIBUTEID_ACCESSLEVEL && plc.has_history; i++)
+        (void)UA_Variant_setScalarCopy(&ret_response->results[i].value, &access, OPCUA_TYPE(BYTE));
+    return ERR_OK;
+}
+
+/* ---- Tests --------------------------------------------------------------------------------- */
+
+static void start(void)
+{
+    plc.first_id = FIRST_ID;
+    plc.items_max = plc.operations_max = VARIABLES;
+    server = opcua_config_default("plc");
+    collector = opcua_collector_new(&server, (struct opcua_host){.now_ns = now_ns, .put = put});
+    collector->is_active = true;
+}
+
+static void finish(void)
+{
+    opcua_collector_free(collector);
+}
+
+TestSuite(opcua_collector, .init = start, .fini = finish);
+
+static void run_until(uint32_t tick)
+{
+    for (int i = 0; i < 1000 && plc.tick < tick; i++) {
+        enum err err = opcua_collector_step(collector);
+
+        cr_assert(err == ERR_OK || err == ERR_UNAVAILABLE || err == ERR_NOT_FOUND, "%d", err);
+    }
+    cr_assert_eq(plc.tick, tick);
+}
+
+static void note_problem(void *ctx, const char *path, const char *reason)
+{
+    (void)snprintf(ctx, ERR_DETAIL_MAX, "%s: %s", path, reason);
+}
+
+static void expect_survey(uint32_t variables, const char *expected)
+{
+    char problem[ERR_DETAIL_MAX] = "";
+
+    cr_assert_eq(opcua_collector_survey(collector, note_problem, problem), variables);
+    cr_assert_str_eq(problem, expected);
+}
+
+Test(opcua_collector, lost_messages_are_republished_and_taken_once)
+{
+    plc.keeps_messages = true;
+    run_until(2);
+    plc.lose = 3;
+    run_until(8);
+    for (int tick = 1; tick <= 8; tick++)
+        cr_assert_eq(stored[tick], VARIABLES, "tick %d", tick);
+    cr_assert_eq(collector->series.counters[OPCUA_REPUBLISHED], 3);
+    cr_assert_eq(collector->series.counters[OPCUA_GAPS], 0);
+    cr_assert_geq(plc.acked, 7);
+}
+
+Test(opcua_collector, a_message_that_is_gone_is_counted)
+{
+    run_until(2);
+    plc.lose = 1;
+    run_until(8);
+    cr_assert_eq(stored[3], 0);
+    cr_assert_eq(collector->series.counters[OPCUA_GAPS], 1);
+}
+
+Test(opcua_collector, history_fills_what_a_message_or_a_restart_lost)
+{
+    plc.has_history = true;
+    run_until(2);
+    plc.lose = 1;
+    run_until(8);
+    cr_assert_eq(stored[3], VARIABLES);
+    plc.has_restarted = true;
+    plc.first_id += 7;
+    plc.tick = 40;
+    run_until(41);
+    cr_assert_leq(opcua_collector_collected(collector), (START_S + 8) * NS_PER_S);
+    run_until(44);
+    cr_assert_eq(stored[20], VARIABLES);
+    cr_assert_gt(opcua_collector_collected(collector), (START_S + 40) * NS_PER_S);
+    cr_assert_eq(collector->series.counters[OPCUA_GAPS], 0);
+    cr_assert_eq(collector->series.count, VARIABLES);
+}
+
+Test(opcua_collector, a_successor_has_a_gap_unless_it_stood_by)
+{
+    collector->is_active = false;
+    run_until(5);
+    cr_assert_eq(collector->series.counters[OPCUA_SAMPLES], 0);
+    opcua_collector_succeed(collector, (START_S + 3) * NS_PER_S, 0);
+    collector->is_active = true;
+    run_until(8);
+    cr_assert_eq(stored[6], VARIABLES);
+    cr_assert_eq(collector->series.counters[OPCUA_GAPS], 0);
+    opcua_collector_close(collector);
+    plc.tick = 20;
+    opcua_collector_succeed(collector, (START_S + 15) * NS_PER_S, 0);
+    run_until(23);
+    cr_assert_eq(collector->series.counters[OPCUA_GAPS], 1);
+}
+
+Test(opcua_collector, unstated_limits_and_an_unknown_node_stop_nothing_else)
+{
+    plc.operations_max = 1;
+    plc.items_max = 3;
+    plc.unknown_id = FIRST_ID + 1;
+    run_until(3);
+    cr_assert_eq(plc.subscriptions, 2);
+    cr_assert_eq(stored[2], VARIABLES - 1);
+    expect_survey(VARIABLES - 1, "v1: BadNodeIdUnknown");
+}
+
+Test(opcua_collector, browsing_again_touches_only_what_has_changed)
+{
+    plc.unknown_id = FIRST_ID + 1;
+    run_until(2);
+    plc.unknown_id = 0;
+    collector->browse_ms = 0;
+    run_until(4);
+    expect_survey(VARIABLES, "");
+    cr_assert_eq(plc.created, VARIABLES);
+    cr_assert_eq(plc.deleted, 0);
+    plc.first_id += 100;
+    collector->browse_ms = 0;
+    run_until(6);
+    cr_assert_eq(plc.deleted, VARIABLES);
+    cr_assert_eq(stored[6], VARIABLES);
+}
+
+Test(opcua_collector, variables_beyond_the_limit_are_named)
+{
+    server.series_max = VARIABLES - 1;
+    run_until(2);
+    expect_survey(VARIABLES - 1, "v4: " OPCUA_SERIES_FULL);
+}
