@@ -302,6 +302,7 @@ if wanted clients && build release programs; then
     run clients-rollups tests/clients/rollups.py
     run clients-page tests/clients/page.py
     run clients-alertmanager tests/clients/alertmanager.py
+    run clients-webhooks tests/clients/webhooks.py
     run clients-promtool tests/clients/promtool.py
     run clients-prometheus tests/clients/prometheus.py --seconds 60
     run clients-promql tests/clients/promql.py

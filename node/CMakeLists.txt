@@ -10,7 +10,7 @@ add_folders(node_core
     query/influxql/parse query/influxql/output query/influxql/plan query/influxql/run query/influxql
     query/promql/parse query/promql/series query/promql/load query/promql/eval query/promql
     rollups/state rollups/compute
-    rules/template rules/evaluate rules/schedule
+    rules/template rules/evaluate rules/notify rules/schedule
     site/settings site/config site/invitations
     api/http api/status api/ports
     .)

@@ -71,6 +71,13 @@ enum err client_config_has_gateway(struct millrace *m, bool *ret_runs)
     return err;
 }
 
+enum err client_config_webhook(struct millrace *m, enum config_op op, const char *name,
+                               struct bytes *response)
+{
+    return send_request(
+        m, &(struct config_request){.op = (uint8_t)op, .prefix = slice_from_text(name)}, response);
+}
+
 static enum err send_change(struct millrace *m, struct config_edit *edits, uint32_t count,
                             unsigned flags, struct bytes *response,
                             struct config_outcome *ret_outcome)

@@ -37,4 +37,8 @@ MUST_CHECK enum err client_config_try(struct millrace *m, struct config_edit *ed
                                       unsigned flags, struct bytes *response,
                                       struct config_outcome *ret_outcome);
 
+/** Send CONFIG_TEST_* or CONFIG_DISMISS for a webhook, and append the response's payload. */
+MUST_CHECK enum err client_config_webhook(struct millrace *m, enum config_op op, const char *name,
+                                          struct bytes *response);
+
 #endif

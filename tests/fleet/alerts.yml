@@ -367,6 +367,10 @@ tests:
       - {series: 'millrace_rules_digest{job="millrace", site="mixed", node="a"}', values: '1x90'}
       - {series: 'millrace_rules_digest{job="millrace", site="mixed", node="b"}', values: '2x90'}
       - {series: 'millrace_alertmanager_failing{job="millrace", site="mute"}', values: '1x90'}
+      - {series: 'millrace_webhook_failing{job="millrace", site="steady"}', values: '0x85 1x5'}
+      - {series: 'millrace_webhook_lost{job="millrace", site="steady"}', values: '3x80 0x10'}
+      - {series: 'millrace_webhook_failing{job="millrace", site="mute"}', values: '1x90'}
+      - {series: 'millrace_webhook_lost{job="millrace", site="mute"}', values: '0x88 2x2'}
     promql_expr_test:
       - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
         eval_time: 90m
@@ -375,6 +379,8 @@ tests:
           - {labels: '{alertname="MillraceRulesFailing", site="typo"}', value: 1}
           - {labels: '{alertname="MillraceRuleFilesDiffer", site="mixed"}', value: 1}
           - {labels: '{alertname="MillraceAlertsNotSent", site="mute"}', value: 1}
+          - {labels: '{alertname="MillraceWebhookFailing", site="mute"}', value: 1}
+          - {labels: '{alertname="MillraceWebhookLost", site="mute"}', value: 1}
 
   - name: continuous queries
     interval: 1m

@@ -1,11 +1,12 @@
 /*
  * Parses the same bytes as a template, a rule file, a request for rules, the labels of a
- * checkpoint, and the URL and the response of an Alertmanager.
+ * checkpoint, the URL and the response of a receiver, and the settings and the queue of a webhook.
  */
 #include "node/rules/evaluate/rule_file.h"
 #include "node/rules/evaluate/rule_json.h"
 #include "node/rules/evaluate/rule_rows.h"
-#include "node/rules/schedule/notifier_http.h"
+#include "node/rules/notify/webhook_config.h"
+#include "node/rules/notify/webhook_queue.h"
 #include "node/rules/template/template.h"
 #include "storage/base/check.h"
 
@@ -74,6 +75,54 @@ static void describe(struct rule_set *set, struct slice text)
     rule_table_fini(&table);
 }
 
+/* With the bytes as an annotation, the head must still end at its first empty line. */
+static void post(const struct rule_set *set, struct slice settings, struct slice text)
+{
+    struct webhook_message message = {.receiver = "w", .secrets_dir = "/nonexistent", .set = set};
+    struct bytes annotations = {0}, head = {0}, body = {0};
+    struct notifier_response response;
+    struct webhook_target target;
+    struct notifier_url url;
+
+    if (webhook_config_read("w", settings, &target) != ERR_OK)
+        return;
+    webhook_message_make_test(&message, false, 1);
+    promql_labels_put(&annotations, slice_from_text("summary"), text);
+    message.annotations = bytes_text(&annotations);
+    if (webhook_message_put(&target, &message, &head, &body, &url) == ERR_OK)
+        CHECK(!slice_contains((struct slice){(const char *)head.data, head.size - 1}, "\r\n\r\n"));
+    if (notifier_http_parse(text, true, &response) == ERR_OK)
+        CHECK(webhook_message_check(&target, &response) != ERR_OK || response.status / 100 == 2);
+    yaml_tree_fini(&target.tree);
+    bytes_fini(&annotations);
+    bytes_fini(&head);
+    bytes_fini(&body);
+}
+
+/* Whatever was decoded can be used, and is decoded again after that. */
+static void deliver(struct slice text)
+{
+    const struct webhook_episode *next;
+    struct webhook_queue queue;
+    struct bytes out = {0};
+
+    if (webhook_queue_get(text, &queue) != ERR_OK)
+        return;
+    if (queue.count > 0)
+        webhook_queue_observe(&queue, queue.episodes[0].rule, (struct slice){0}, 5);
+    while ((next = webhook_queue_choose(&queue, true, 0)) != NULL) {
+        promql_labels_print(&out, next->labels);
+        promql_labels_print(&out, next->annotations);
+        webhook_queue_end(&queue, next->id, WEBHOOK_DELIVERED, 0);
+    }
+    bytes_clear(&out);
+    webhook_queue_put(&queue, &out);
+    webhook_queue_fini(&queue);
+    CHECK(webhook_queue_get(bytes_text(&out), &queue) == ERR_OK);
+    webhook_queue_fini(&queue);
+    bytes_fini(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct options_rules options = {.database = "d", .interval_ms = 1000};
@@ -86,6 +135,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     CHECK(notifier_http_check(text, true, &(uint32_t){0}) != ERR_END);
     CHECK(rule_set_new(&options, &set) == ERR_OK);
     restore(set, text);
+    post(set, text, text);
+    post(set, slice_from_text("{url: 'http://h', headers: {A: '{{ $annotations.summary }}'}}"),
+         text);
+    deliver(text);
     if (rule_file_read(set, "r.yml", text) == ERR_OK)
         describe(set, text);
     else

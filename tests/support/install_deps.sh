@@ -41,6 +41,14 @@ install_node_opcua() {
             --prefix "$folder" "node-opcua@$version"
 }
 
+# Debian 12 has no ntfy. It comes from conda-forge, into build/ntfy, where micromamba is available.
+install_ntfy() {
+    folder=$(realpath "$(dirname "$0")/../..")/build/ntfy
+    if [ ! -x "$folder/bin/ntfy" ] && command -v micromamba >/dev/null; then
+        micromamba create -q -y -p "$folder" -c conda-forge ntfy
+    fi
+}
+
 # The server's headers come in a package for one major version, which is the distribution's own.
 case $(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release) in
 bookworm) postgresql=15 ;;
@@ -73,6 +81,8 @@ for purpose in "$@"; do
         python3-psycopg2 python3-pyodbc python3-sqlalchemy" ;;
     devices) more="mosquitto-clients nodejs node-mqtt openssl python3-paho-mqtt" ;;
     targets) more="influxdb victoria-metrics" ;;
+    webhooks) more="prometheus-alertmanager"
+        install_ntfy ;;
     prometheus) more="prometheus prometheus-alertmanager prometheus-node-exporter python3-numpy" ;;
     python) more="git make libpython3-dev python3-influxdb python3-pandas python3-pip python3-pytest
         python3-setuptools python3-venv python3-wheel" ;;
@@ -81,7 +91,7 @@ for purpose in "$@"; do
         install_node_opcua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quick, package, extension, arm64, armhf, test, lint, trees, debian, clients, drivers, devices, python, prometheus, targets, browser, node-opcua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quick, package, extension, arm64, armhf, test, lint, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, node-opcua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

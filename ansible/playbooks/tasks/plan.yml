@@ -59,6 +59,15 @@
     quiet: true
   when: rolling_for == 'rollback'
 
+- name: The release supports webhooks
+  ansible.builtin.assert:
+    that: rolling_to is version('0.8', '>=') or not millrace_machine.names_webhooks
+    fail_msg: >-
+      {{ inventory_hostname }} has webhook files, which {{ rolling_to }} does not support. First run the playbook site
+      with millrace_version={{ rolling_from }}, and without millrace_webhook_files.
+    quiet: true
+  when: rolling_for == 'rollback'
+
 - name: The release supports rules
   ansible.builtin.assert:
     that: rolling_to is version('0.6', '>=') or not millrace_machine.names_rules

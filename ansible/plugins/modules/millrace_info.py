@@ -125,6 +125,7 @@ def look_at_machine(controller_time: int, data_device: str) -> dict[str, Any]:
         "free_mib": shutil.disk_usage(data).free // MIB,
         "flash": flash_of(data_device or device_of(data)),
         "names_write_budget": bool(re.search(r"^[^#\n]*\bwrites_(per_day|burst)\b", read(CONFIG), re.M)),
+        "names_webhooks": "webhook_files" in read(CONFIG),
         "names_rules": bool(re.search(r"^(rules|alertmanager)\b", read(CONFIG), re.M)),
         "names_quotas": bool(re.search(r"^quotas\b", read(CONFIG), re.M)),
         "device_keys_of_0_7": sorted(set(DEVICE_KEYS_OF_0_7.findall(read(CONFIG)))),

@@ -24,7 +24,8 @@ static const char usage[] =
     "once it has run for a minute. millrace cluster nodes shows zones, placement and moves.\n"
     "\n"
     "The exit code is 1 if a node is unreachable or cannot use a stored setting or the site's CA,\n"
-    "or if a shard has no leader, or lacks replicas because no node has space for them.\n"
+    "if a shard has no leader, or lacks replicas because no node has space for them, or if a\n"
+    "webhook fails or has lost notifications.\n"
     "\n"
     "Examples\n"
     "  millrace status\n"
@@ -232,6 +233,11 @@ static void note_tasks(struct cli_table *table, const json_t *node, int64_t serv
         if (strcmp(what, "rule file") == 0)
             cli_table_note(table, "      rules were not loaded: %s\n",
                            cli_json_shown(problem, "error"));
+        else if (text_starts_with(what, "webhook"))
+            cli_table_note(table, "      webhook %s, %" PRId64 " %s: %s\n",
+                           cli_json_shown(problem, "name"), cli_json_integer(problem, "count"),
+                           strcmp(what, "webhook") == 0 ? "waiting" : "lost",
+                           cli_json_shown(problem, "error"));
         else
             cli_table_note(table, "      %s%s%s: %s\n", what,
                            cli_json_shown(problem, "name")[0] != '\0' ? " " : "",
@@ -252,6 +258,8 @@ static void note_rules(struct cli_table *table, const json_t *node)
     note_tasks(table, node, cli_json_integer(node, "server"), "rule_warning");
     note_tasks(table, node, cli_json_integer(node, "server"), "slow_rule_group");
     note_tasks(table, node, cli_json_integer(node, "server"), "rule_file");
+    note_tasks(table, node, cli_json_integer(node, "server"), "webhook");
+    note_tasks(table, node, cli_json_integer(node, "server"), "webhook_lost");
     /* Older nodes report only the first error. */
     if (json_object_get(node, "task_problems") == NULL &&
         json_string_length(json_object_get(rules, "reload_error")) > 0)
@@ -598,6 +606,17 @@ static bool uses_documents(const json_t *node)
     return json_array_size(json_object_get(json_object_get(node, "documents"), "errors")) == 0;
 }
 
+/* An alarm that reaches nobody cannot report that itself. */
+static bool delivers_alerts(const json_t *node)
+{
+    const json_t *problems = json_object_get(node, "task_problems");
+
+    for (size_t at = 0; at < json_array_size(problems); at++)
+        if (text_starts_with(cli_json_string(json_array_get(problems, at), "kind"), "webhook"))
+            return false;
+    return true;
+}
+
 static bool is_healthy(const json_t *nodes, const json_t *unreachable)
 {
     const json_t *shards = json_object_get(json_array_get(nodes, 0), "shards"), *shard;
@@ -611,7 +630,8 @@ static bool is_healthy(const json_t *nodes, const json_t *unreachable)
             healthy = false;
     }
     for (at = 0; at < json_array_size(nodes); at++)
-        healthy &= uses_documents(json_array_get(nodes, at));
+        healthy &=
+            uses_documents(json_array_get(nodes, at)) && delivers_alerts(json_array_get(nodes, at));
     return healthy;
 }
 

@@ -10,7 +10,7 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/offline/cli_damage.h"
 #include "client/cli/offline/cli_fsck.h"
-#include "client/common/protocol/documents.h"
+#include "client/common/protocol/config_wire.h"
 #include "replication/log/log.h"
 #include "replication/log/log_format.h"
 #include "storage/base/crc32c.h"
@@ -78,6 +78,7 @@ static bool stores_servers(const void *bytes, size_t size)
 {
     struct documents documents;
     const struct document *settings;
+    uint32_t webhooks;
     bool found;
 
     if (!get_documents(bytes, size, &documents))
@@ -85,8 +86,9 @@ static bool stores_servers(const void *bytes, size_t size)
     settings = documents_find(&documents, slice_from_text(DOCUMENT_SETTINGS));
     found = settings != NULL &&
             (mentions(settings->body, "brokers") || mentions(settings->body, "alertmanager"));
+    (void)documents_with_prefix(&documents, CONFIG_WEBHOOKS, &webhooks);
     documents_fini(&documents);
-    return found;
+    return found || webhooks > 0;
 }
 
 static enum err load_map(const struct disk *disk, struct cli_part *part)

@@ -257,8 +257,10 @@ static void warn_of_servers(const struct restore *restore)
     if (stores_servers)
         cli_error("restore", 0,
                   "warning: the new site will connect to the brokers and Alertmanagers in the "
-                  "stored settings. If the old site keeps running, first start the nodes with "
-                  "--skip-documents, and run millrace config unset mqtt.brokers alertmanager");
+                  "stored settings, and to the stored webhooks. If the old site keeps running, "
+                  "first start the nodes with "
+                  "--skip-documents, run millrace config unset mqtt.brokers alertmanager, and drop "
+                  "the webhooks");
 }
 
 static enum err restore_site(struct restore *restore)

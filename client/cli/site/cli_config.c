@@ -34,8 +34,8 @@ static const char usage[] =
     "  --timeout DURATION      maximum time to wait for the nodes' results (default: 30s)\n"
     "  --json                  print a JSON object; for a change, it has the member \"changed\"\n"
     "\n"
-    "NAME is settings, rules/NAME, dashboards/NAME, uplinks/NAME or secrets/NAME. A VALUE that\n"
-    "begins with [ or { is YAML. A SETTING may also be a section, such as mqtt.\n"
+    "NAME is settings, rules/NAME, dashboards/NAME, uplinks/NAME, webhooks/NAME or secrets/NAME.\n"
+    "A VALUE that begins with [ or { is YAML. A SETTING may also be a section, such as mqtt.\n"
     "\n"
     "The command needs an admin socket, or an admin on a site that requires authentication. If no\n"
     "node is named, it uses " SOCKET " where it can. It also finds the socket\n"
@@ -57,13 +57,13 @@ enum { TIMEOUT_MS = 10000, WAIT_MS = 30000, ANY = DOCUMENTS_COUNT_MAX };
 
 /* Return the admin socket to use instead of the network, or NULL. The user of a local site has no
  * credentials, and an operator who is locked out of the network ports has only the socket. */
-static const char *choose_socket(const struct cli_config *config)
+static const char *choose_socket(const struct millrace_options *connect)
 {
     static char local[CLI_SITE_PATH_MAX];
     const char *path = NULL, *nodes;
     struct login login;
 
-    if (login_init_at(&login, NULL, config->connect.nodes) != ERR_OK)
+    if (login_init_at(&login, NULL, connect->nodes) != ERR_OK)
         return NULL;
     nodes = login.values[LOGIN_NODE];
     if (login_token(&login) == NULL && login.values[LOGIN_TLS_CERT] == NULL &&
@@ -75,16 +75,18 @@ static const char *choose_socket(const struct cli_config *config)
     return path;
 }
 
+int cli_config_open(const char *command, struct millrace_options *connect, struct millrace **ret_m)
+{
+    const char *path = choose_socket(connect);
+
+    if (path != NULL)
+        connect->nodes = path;
+    return cli_open(command, connect, ret_m);
+}
+
 int cli_config_connect(struct cli_config *config)
 {
-    const char *path;
-
-    if (config->m != NULL)
-        return CLI_OK;
-    path = choose_socket(config);
-    if (path != NULL)
-        config->connect.nodes = path;
-    return cli_open("config", &config->connect, &config->m);
+    return config->m != NULL ? CLI_OK : cli_config_open("config", &config->connect, &config->m);
 }
 
 int cli_config_failed(enum err err)

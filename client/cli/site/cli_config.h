@@ -54,6 +54,8 @@ struct cli_config_planner {
 
 /* ---- cli_config.c -------------------------------------------------------------------------- */
 
+/** Connect for a command, to an admin socket if the user has one and no credentials. */
+int cli_config_open(const char *command, struct millrace_options *connect, struct millrace **ret_m);
 /** Connect, unless that is done. */
 int cli_config_connect(struct cli_config *config);
 /** Print this thread's error. */

@@ -21,6 +21,21 @@ static json_t *databases_json(const struct rule_set *set)
     return names;
 }
 
+static json_t *webhooks_json(const struct ruler_status *status)
+{
+    json_t *all = json_array();
+
+    for (uint32_t i = 0; i < status->webhook_count; i++) {
+        const struct ruler_webhook *each = &status->webhooks[i];
+
+        (void)json_array_append_new(
+            all, json_pack("{s:s, s:I, s:I, s:I, s:I}", "name", each->name, "delivered",
+                           (json_int_t)each->delivered, "failures", (json_int_t)each->failures,
+                           "waiting", (json_int_t)each->waiting, "lost", (json_int_t)each->lost));
+    }
+    return all;
+}
+
 json_t *status_rules_json(void)
 {
     struct rule_set *set = ruler_status_take_set();
@@ -49,6 +64,7 @@ json_t *status_rules_json(void)
                      "error", status_text_json(status.error), "reload_error",
                      status_text_json(load_error), "alertmanagers", receivers);
     (void)json_object_set_new(json, "databases", databases_json(set));
+    (void)json_object_set_new(json, "webhooks", webhooks_json(&status));
     (void)json_object_set_new(json, "digest", json_integer(set != NULL ? set->digest : 0));
     rule_set_unref(set);
     return json;
@@ -60,6 +76,20 @@ static void add_problem(json_t *problems, const char *database, const char *kind
     if (error[0] != '\0')
         status_tasks_add(problems, kind, status_text_json(database), status_text_json(name), count,
                          status_text_json(error));
+}
+
+/* A webhook serves all databases, so its problems name none, and only admins see their texts. */
+static void add_webhook_problems(json_t *problems, const struct ruler_webhook *webhook)
+{
+    char loss[2 * ERR_DETAIL_MAX];
+
+    add_problem(problems, "", "webhook", webhook->name, webhook->waiting, webhook->error);
+    if (webhook->lost == 0)
+        return;
+    (void)snprintf(loss, sizeof loss, "%s; then run millrace webhook dismiss %s", webhook->loss,
+                   webhook->name);
+    add_problem(problems, "", "webhook_lost", webhook->name,
+                webhook->lost < UINT32_MAX ? (uint32_t)webhook->lost : UINT32_MAX, loss);
 }
 
 uint32_t status_rules_add_problems(json_t *problems)
@@ -85,6 +115,8 @@ uint32_t status_rules_add_problems(json_t *problems)
     for (uint32_t i = 0; i < status.receiver_count; i++)
         add_problem(problems, database, "alertmanager", status.receivers[i].url, 1,
                     status.receivers[i].error);
+    for (uint32_t i = 0; i < status.webhook_count; i++)
+        add_webhook_problems(problems, &status.webhooks[i]);
     rule_set_unref(set);
     return rules;
 }
@@ -110,6 +142,37 @@ static void put_receivers(struct bytes *out, const struct ruler_status *status)
 
             bytes_put_text(out, metrics[m].name);
             metric_put_label(out, "{alertmanager=", slice_from_text(each->url));
+            metric_put_sample(out, "} %" PRIu64 "\n", values[m]);
+        }
+    }
+}
+
+static void put_webhooks(struct bytes *out, const struct ruler_status *status)
+{
+    static const struct {
+        const char *name, *type, *help;
+    } metrics[] = {
+        {"millrace_webhook_delivered_total", "counter",
+         "Notifications that a webhook accepted from this node, including repeats"},
+        {"millrace_webhook_failures_total", "counter", "Requests to a webhook that failed"},
+        {"millrace_webhook_failing", "gauge",
+         "1 if a webhook's notifications are held up or at risk"},
+        {"millrace_webhook_waiting", "gauge",
+         "Notifications in a webhook's queue; only on the meta leader"},
+        {"millrace_webhook_lost", "gauge",
+         "Notifications that were given up since millrace webhook dismiss; only on the meta "
+         "leader"},
+    };
+
+    for (size_t m = 0; m < sizeof metrics / sizeof *metrics; m++) {
+        metric_put_header(out, metrics[m].name, metrics[m].type, metrics[m].help);
+        for (uint32_t i = 0; i < status->webhook_count; i++) {
+            const struct ruler_webhook *each = &status->webhooks[i];
+            uint64_t values[] = {each->delivered, each->failures, each->error[0] != '\0',
+                                 each->waiting, each->lost};
+
+            bytes_put_text(out, metrics[m].name);
+            metric_put_label(out, "{webhook=", slice_from_text(each->name));
             metric_put_sample(out, "} %" PRIu64 "\n", values[m]);
         }
     }
@@ -148,4 +211,5 @@ void status_rules_metrics(struct bytes *out)
                        "Evaluations of groups that were skipped because earlier ones were late",
                        status.missed);
     put_receivers(out, &status);
+    put_webhooks(out, &status);
 }

@@ -498,13 +498,6 @@ static enum err copy_groups(struct rule_set *set, struct span span, const char *
     return err;
 }
 
-static void note_error(struct rule_set *set)
-{
-    set->failed_files++;
-    if (set->errors.size < WARNINGS_BYTES_MAX)
-        bytes_put(&set->errors, err_detail(), strlen(err_detail()) + 1);
-}
-
 /* Keep the rules that a file had before it became invalid. A typo must not switch off its
  * alerts. */
 static enum err keep_previous(struct load *load, const char *path)
@@ -562,7 +555,7 @@ static enum err load_one(struct load *load, const char *path, const struct docum
     if (read_alone(load, path, stored, own) == ERR_OK) {
         err = copy_groups(set, span_from(own, 0), path);
     } else {
-        note_error(set);
+        rule_set_note_error(set);
         err = keep_previous(load, path);
     }
     rule_set_unref(own);
@@ -624,7 +617,7 @@ static enum err load_known(struct load *load, const char *pattern)
     enum err err = ERR_OK;
 
     (void)err_set(ERR_IO, "rules.files: cannot list %s; check the permissions", pattern);
-    note_error(load->set);
+    rule_set_note_error(load->set);
     for (uint32_t g = 0; previous != NULL && g < previous->group_count && err == ERR_OK; g++) {
         if (fnmatch(pattern, previous->groups[g].file.data, FNM_PATHNAME) == 0)
             err = load_file(load, previous->groups[g].file.data);

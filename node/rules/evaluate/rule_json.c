@@ -241,9 +241,7 @@ enum err rule_json_describe(const struct rule_table *table, struct slice request
 
 /* ---- Alertmanager -------------------------------------------------------------------------- */
 
-/* Write the URL that opens the rule's expression in the web UI. */
-static void put_generator_url(struct bytes *generator, const struct rule_set *set,
-                              const struct rule *rule)
+void rule_json_link(const struct rule_set *set, const struct rule *rule, struct bytes *generator)
 {
     const char *url = set->options.external_url;
 
@@ -254,18 +252,27 @@ static void put_generator_url(struct bytes *generator, const struct rule_set *se
     template_function_escape(generator, slice_from_text(rule_set_database(set, rule->group)));
     bytes_put_text(generator, "&q=");
     template_function_escape(generator, rule->expression);
+    if (generator->size > URL_BYTES_MAX)
+        generator->size = 0;
 }
 
-static void put_with_external(struct bytes *out, struct slice labels, struct slice external)
+void rule_json_add_external(const struct rule_set *set, struct slice labels, struct bytes *all)
 {
-    struct bytes all = {0};
+    struct slice external = set->external_labels;
     struct tag label;
 
-    bytes_put(&all, labels.data, labels.size);
+    bytes_put(all, labels.data, labels.size);
     while (promql_labels_next(&external, &label)) {
         if (promql_labels_get(labels, label.name).size == 0)
-            rule_set_label(&all, label.name, label.value);
+            rule_set_label(all, label.name, label.value);
     }
+}
+
+static void put_with_external(struct bytes *out, const struct rule_set *set, struct slice labels)
+{
+    struct bytes all = {0};
+
+    rule_json_add_external(set, labels, &all);
     out->failed |= all.failed;
     if (!all.failed)
         put_labels(out, "labels", bytes_slice(&all));
@@ -286,7 +293,7 @@ uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct 
     uint32_t count = 0;
 
     *resume = (struct bytes){0};
-    put_generator_url(&generator, set, &set->rules[rule]);
+    rule_json_link(set, &set->rules[rule], &generator);
     while (rule_state_next(&state, &alert)) {
         if (alert.ms[RULE_FIRED] == 0 || slice_compare(alert.labels, bytes_slice(&first)) < 0)
             continue;
@@ -296,12 +303,12 @@ uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct 
             break;
         }
         open_object(out);
-        put_with_external(out, alert.labels, set->external_labels);
+        put_with_external(out, set, alert.labels);
         put_labels(out, "annotations", alert.annotations);
         put_time(out, "startsAt", alert.ms[RULE_FIRED]);
         put_time(out, "endsAt",
                  alert.ms[RULE_RESOLVED] != 0 ? alert.ms[RULE_RESOLVED] : run->known_ms + valid_ms);
-        if (generator.size > 0 && generator.size <= URL_BYTES_MAX && !generator.failed)
+        if (generator.size > 0 && !generator.failed)
             put_slice(out, "generatorURL", bytes_slice(&generator));
         bytes_put_u8(out, '}');
         count++;

@@ -40,6 +40,12 @@ void rule_json_put_request(const struct rule_json_request *request, struct bytes
 MUST_CHECK enum err rule_json_describe(const struct rule_table *table, struct slice request,
                                        struct bytes *out);
 
+/** Fill an empty buffer with the URL that opens a rule's expression in the web UI. It stays empty
+ * without rules.external_url, or if the URL is too long. */
+void rule_json_link(const struct rule_set *set, const struct rule *rule, struct bytes *generator);
+/** Fill an empty buffer with an alert's labels, and the external labels that it lacks. */
+void rule_json_add_external(const struct rule_set *set, struct slice labels, struct bytes *all);
+
 /**
  * Append the firing and resolved alerts of a rule to the open array in `out`, in the format of
  * Alertmanager's API v2. Stops once `out` has RULE_JSON_BATCH_BYTES, and returns the number of

@@ -5,6 +5,8 @@
 #include "node/query/promql/parse/promql_tree.h"
 #include "node/query/promql/series/promql_labels.h"
 
+enum { ERRORS_BYTES_MAX = 16 * 1024 };
+
 bool rule_set_next_entry(const char **list, struct slice *ret_entry)
 {
     struct slice entry = {*list + strspn(*list, ", "), 0};
@@ -59,6 +61,22 @@ enum err rule_set_note(struct rule_set *set, enum rule_key kind, uint64_t hash, 
     }
     set->numbers[at] = number;
     return ERR_OK;
+}
+
+void rule_set_note_error(struct rule_set *set)
+{
+    set->failed_files++;
+    if (set->errors.size < ERRORS_BYTES_MAX)
+        bytes_put(&set->errors, err_detail(), strlen(err_detail()) + 1);
+}
+
+const struct rule_webhook *rule_set_webhook(const struct rule_set *set, struct slice name)
+{
+    for (uint32_t i = 0; set != NULL && i < set->webhook_count; i++) {
+        if (slice_equal(set->webhooks[i].name, name))
+            return &set->webhooks[i];
+    }
+    return NULL;
 }
 
 static enum err read_external_labels(struct rule_set *set)

@@ -19,6 +19,7 @@
 #include "storage/block/key_map.h"
 
 enum { RULE_SET_RULES_MAX = 10000, RULE_SET_BYTES_MAX = 16 << 20 };
+enum { RULE_WEBHOOKS_MAX = 8, RULE_WEBHOOK_NAME_MAX = 100 };
 
 /* Stands for the empty value of a label in a rule, which removes that label from the results. */
 #define RULE_EMPTY_VALUE ((struct slice){"{{\"\"}}", 6})
@@ -45,6 +46,12 @@ struct rule_group {
     uint32_t first, count; /* Its rules. */
 };
 
+/** A webhook whose text is valid (node/rules/notify/webhook_config.h). */
+struct rule_webhook {
+    struct slice name, text;
+    bool is_document; /* It is stored in the site, and not a file of this node. */
+};
+
 /** The kinds of keys in a set's hash table, which lets loading and reloading take linear time. */
 enum rule_key {
     RULE_KEY_FILE,        /* The path. */
@@ -65,7 +72,9 @@ struct rule_set {
     struct rule_group *groups; /* Owned. */
     struct rule *rules;        /* Owned. */
     uint32_t group_count, group_capacity, rule_count, rule_capacity;
-    uint32_t digest;       /* A hash of the contents of all valid files. */
+    struct rule_webhook webhooks[RULE_WEBHOOKS_MAX];
+    uint32_t webhook_count;
+    uint32_t digest; /* A hash of the contents of all valid files, and the names of webhooks. */
     struct bytes warnings; /* A line for each template that cannot be expanded. */
     struct bytes errors;   /* For each file that was not loaded, its error and a NUL. */
     /* The paths that rules.files matches, and those of them that a stored file replaces. Each ends
@@ -98,6 +107,11 @@ uint32_t rule_set_find(const struct rule_set *set, enum rule_key kind, uint64_t 
 /** Record the index of a group or a rule under a key, during loading. Fails with ERR_NO_MEMORY. */
 MUST_CHECK enum err rule_set_note(struct rule_set *set, enum rule_key kind, uint64_t hash,
                                   uint32_t number);
+
+/** Record that a file was not loaded, for the reason in err_detail(). */
+void rule_set_note_error(struct rule_set *set);
+/** Return the webhook with this name, or NULL. `set` may be NULL. */
+const struct rule_webhook *rule_set_webhook(const struct rule_set *set, struct slice name);
 
 /** Return a group's last evaluation time that is not after `now_ms`. The phase within the interval
  * depends on the IDs of the group and the site. That spreads the load, and lets a center tell its

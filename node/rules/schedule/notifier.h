@@ -1,13 +1,9 @@
 /*
  * notifier.h - sends the alerts of a rule table to one Alertmanager.
  *
- *     idle --a rule is `unsent`--> resolving --> connecting --> confirming --> sending --> idle
- *
- * Each request has its own connection, and alertmanager.timeout for all these steps. Before the
- * body is built, a quorum confirms that this node still leads the meta group. So a node that was
- * deposed while it was paused or cut off sends nothing. After a failure, the rules are `unsent`
- * again. The next request then follows after a pause that doubles up to 10 s, or after the
- * response's Retry-After, up to a minute.
+ * A request (notifier_post.h) starts when a rule is `unsent`, and has alertmanager.timeout for all
+ * its steps. After a failure, the rules are `unsent` again. The next request then follows after a
+ * pause that doubles up to 10 s, or after the response's Retry-After, up to a minute.
  *
  * Memory   A request ends with the alert that takes it beyond 256 KiB.
  * Thread   That of worker 0.

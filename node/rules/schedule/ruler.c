@@ -9,7 +9,9 @@
 #include "node/query/executor/write_fence.h"
 #include "node/rules/evaluate/rule_file.h"
 #include "node/rules/evaluate/rule_json.h"
+#include "node/rules/notify/webhook_config.h"
 #include "node/rules/schedule/notifier.h"
+#include "node/rules/schedule/webhooks.h"
 #include "node/worker/memory.h"
 #include "node/worker/worker.h"
 #include "storage/base/backoff.h"
@@ -48,7 +50,11 @@ struct ruler {
     struct options_alertmanager alertmanager; /* The settings of those notifiers. */
     uint64_t check_ms;                        /* When to check newer settings; 0: there are none. */
     bool is_switching; /* They are usable, and wait for the notifiers to become idle. */
+
+    struct webhooks webhooks;
 };
+
+static struct ruler *the_ruler; /* A process has one, which only worker 0 uses. */
 
 /* ---- Loading ------------------------------------------------------------------------------- */
 
@@ -73,6 +79,8 @@ enum err ruler_load(const struct options *options, const struct documents *store
     struct rule_set *previous = ruler_status_take_set(), *set;
     enum err err = rule_file_load(&options->rules, stored, options->memory.limit, previous, &set);
 
+    if (err == ERR_OK)
+        webhook_config_load(set, stored, previous);
     rule_set_unref(previous);
     if (err != ERR_OK) {
         ruler_status_put_load_error(err_detail());
@@ -116,6 +124,7 @@ enum err ruler_check(const struct options *options, FILE *out)
 
     if (err != ERR_OK)
         return err;
+    webhook_config_load(set, NULL, NULL);
     put_warnings(set, out);
     for (const char *error = NULL; (error = rule_set_next_error(set, error)) != NULL;) {
         if (err == ERR_OK)
@@ -151,6 +160,8 @@ static void finish(const struct ruler_job *job, const struct rule_outcome *outco
     struct rule_table *table = &job->ruler->table;
     const struct rule *rule = &table->set->rules[job->rule];
 
+    if (rule->is_alert && outcome->is_decided)
+        webhooks_observe(&job->ruler->webhooks, rule->id, state, outcome->now_ms);
     if (rule_table_finish(table, job->rule, outcome, state, now_ms_of(job->ruler),
                           clk_now_ns() - job->began_ns))
         log_warn("rules: %s in group %s failed: %s", rule->name.data,
@@ -356,6 +367,7 @@ static void publish(const struct ruler *ruler)
     for (uint32_t i = 0; i < ruler->notifier_count; i++)
         status.receivers[i] = *notifier_status(ruler->notifiers[i]);
     count_late(ruler, &status);
+    webhooks_status(&ruler->webhooks, &status);
     ruler_status_publish(&status);
 }
 
@@ -436,6 +448,7 @@ static void tick(struct part *part, uint64_t now_ms)
 {
     struct ruler *ruler = CONTAINER_OF(part, struct ruler, part);
 
+    webhooks_tick(&ruler->webhooks, now_ms); /* A new leader needs the queues before a result. */
     advance(ruler);
     tick_notifiers(ruler, now_ms);
     publish(ruler);
@@ -446,6 +459,7 @@ static void stop(struct part *part)
     struct ruler *ruler = CONTAINER_OF(part, struct ruler, part);
 
     stand_by(ruler);
+    webhooks_stop(&ruler->webhooks);
     for (uint32_t i = 0; i < ruler->notifier_count; i++)
         notifier_tick(ruler->notifiers[i], false, worker_now_ms());
 }
@@ -454,6 +468,8 @@ static void free_ruler(struct part *part)
 {
     struct ruler *ruler = CONTAINER_OF(part, struct ruler, part);
 
+    the_ruler = NULL;
+    webhooks_fini(&ruler->webhooks);
     free_notifiers(ruler);
     rule_table_fini(&ruler->table);
     free(ruler);
@@ -475,7 +491,9 @@ enum err ruler_open(struct worker *worker)
     ruler = calloc(1, sizeof *ruler);
     if (ruler == NULL)
         return err_set(ERR_NO_MEMORY, "no memory to evaluate rules");
+    the_ruler = ruler;
     ruler->worker = worker;
+    ruler->webhooks = (struct webhooks){.worker = worker, .table = &ruler->table};
     ruler->table.site = worker->node->cluster;
     ruler->table.bytes_max = share < STATE_BYTES_MAX ? (size_t)share : STATE_BYTES_MAX;
     /* A slow rule holds one of limits.queries, and the other rules and clients need some. */
@@ -499,4 +517,9 @@ enum err ruler_open(struct worker *worker)
     meta_set_rules(worker->node->meta, describe, ruler);
     part_add(&worker->parts, &ruler->part, &ops);
     return ERR_OK;
+}
+
+enum err ruler_serve_webhook(const struct config_request *config, struct order_request *request)
+{
+    return webhooks_serve(&the_ruler->webhooks, config, request);
 }

@@ -7,13 +7,24 @@
 #define NODE_RULES_SCHEDULE_RULER_STATUS_H
 
 #include "node/rules/evaluate/rule_table.h"
+#include "node/rules/notify/notifier_http.h"
 
-enum { RULER_URL_MAX = 256 };
+enum { RULER_WEBHOOKS_MAX = 2 * RULE_WEBHOOKS_MAX /* With orphans (webhooks.h). */ };
 
 struct ruler_receiver {
-    char url[RULER_URL_MAX];
+    char url[NOTIFIER_URL_MAX];
     uint64_t sent, failures;    /* Alerts that were sent, and requests that failed. */
     char error[ERR_DETAIL_MAX]; /* The error of the last request, or "". */
+};
+
+/** Only the meta leader has a queue. */
+struct ruler_webhook {
+    char name[RULE_WEBHOOK_NAME_MAX + 1];
+    uint64_t delivered, failures; /* Requests of this node. */
+    uint32_t waiting;             /* Messages in its queue. */
+    uint64_t lost;                /* Messages that were abandoned, and not dismissed. */
+    char error[ERR_DETAIL_MAX];   /* Why messages are held up or at risk, or "". */
+    char loss[ERR_DETAIL_MAX];    /* Why the last one was abandoned, or "". */
 };
 
 struct ruler_status {
@@ -30,6 +41,8 @@ struct ruler_status {
     char late_database[OPTIONS_PATH_MAX];
     uint32_t receiver_count;
     struct ruler_receiver receivers[RULE_RECEIVERS_MAX];
+    uint32_t webhook_count;
+    struct ruler_webhook webhooks[RULER_WEBHOOKS_MAX];
 };
 
 /** Replace the set, taking over the caller's reference. `set` may be NULL. */

@@ -52,7 +52,7 @@ static struct template_value unexpected(struct run *run)
 {
     size_t left = (size_t)(run->end - run->at);
 
-    return fail(run, ERR_INVALID, left == 0 ? "unclosed action" : "syntax error at: ",
+    return fail(run, ERR_INVALID, left == 0 ? "unclosed action" : TEMPLATE_SYNTAX_ERROR,
                 (struct slice){run->at, left < 20 ? left : 20});
 }
 
@@ -212,7 +212,11 @@ static struct template_value field_of(struct run *run, struct template_value of,
         return (struct template_value){.text = data->external_url};
     if (of.kind == TEMPLATE_ROOT && slice_is(name, "Value"))
         return (struct template_value){.kind = TEMPLATE_FLOAT, .number = data->value};
-    return fail(run, ERR_INVALID, "cannot evaluate field ", name);
+    for (uint32_t i = 0; of.kind == TEMPLATE_ROOT && i < data->member_count; i++) {
+        if (slice_is(name, data->members[i].field))
+            return data->members[i].value;
+    }
+    return fail(run, ERR_INVALID, TEMPLATE_FIELD_ERROR, name);
 }
 
 static struct template_value call_function(struct run *run, struct slice name,
@@ -557,6 +561,8 @@ static enum err run_template(struct slice text, const struct template_data *data
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
         declare(&run, slice_from_text(fields[i][0]),
                 field_of(&run, run.dot, slice_from_text(fields[i][1])));
+    for (uint32_t i = 0; i < data->member_count; i++)
+        declare(&run, slice_from_text(data->members[i].variable), data->members[i].value);
     if (run_list(&run) != AT_EOF)
         (void)fail(&run, ERR_INVALID, "unexpected {{ end }} or {{ else }}", (struct slice){0});
     if (out != NULL && run.err == ERR_OK)
@@ -569,7 +575,12 @@ static enum err run_template(struct slice text, const struct template_data *data
 
 enum err template_check(struct slice text)
 {
-    return text.size == 0 ? ERR_OK : run_template(text, &(struct template_data){.value = 0}, NULL);
+    return template_check_with(text, &(struct template_data){.value = 0});
+}
+
+enum err template_check_with(struct slice text, const struct template_data *data)
+{
+    return text.size == 0 ? ERR_OK : run_template(text, data, NULL);
 }
 
 enum err template_expand(struct slice text, const struct template_data *data, struct bytes *out)

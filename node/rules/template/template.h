@@ -18,6 +18,16 @@
 
 enum { TEMPLATE_OUTPUT_MAX = 64 * 1024 };
 
+/* How the details of two errors begin. The first goes on to quote the template. */
+#define TEMPLATE_SYNTAX_ERROR "syntax error at: "
+#define TEMPLATE_FIELD_ERROR  "cannot evaluate field "
+
+/** A value that a template can use as $variable and as .Field. */
+struct template_member {
+    const char *variable, *field;
+    struct template_value value;
+};
+
 struct template_data {
     struct slice labels, external_labels; /* As in promql_labels.h. */
     struct slice external_url;
@@ -26,12 +36,16 @@ struct template_data {
      * it is not known yet. If this is NULL, no result is known. */
     enum err (*query)(void *arg, struct slice text, struct template_value *ret_samples);
     void *query_arg;
-    struct promql_notes *warnings; /* May be NULL. */
+    struct promql_notes *warnings;         /* May be NULL. */
+    const struct template_member *members; /* Beyond those that every template has. */
+    uint32_t member_count;
 };
 
 /** Check the syntax. ERR_INVALID means that Prometheus rejects the template too, and ERR_LIMIT that
  * it uses an unsupported feature, which the detail names. */
 MUST_CHECK enum err template_check(struct slice text);
+/** As template_check(), for a template that may use the members of `data`. */
+MUST_CHECK enum err template_check_with(struct slice text, const struct template_data *data);
 
 /** Append the expansion or, after an error, a text that explains the error. ERR_END means that the
  * template needs the result of a query that is not known yet, and nothing is appended. */

@@ -85,13 +85,14 @@ static enum err check_drop(const struct documents *stored, const struct document
 {
     struct slice secret = {name.data + strlen(DOCUMENT_SECRETS),
                            name.size - strlen(DOCUMENT_SECRETS)};
-    uint32_t count;
-    const struct document *uplinks = documents_with_prefix(stored, "uplinks/", &count);
 
-    for (uint32_t i = 0; i <= count; i++) {
-        struct slice user = i < count ? slice_from_text(uplinks[i].name) : settings_name;
+    for (uint32_t i = 0; i <= stored->count; i++) {
+        struct slice user =
+            i < stored->count ? slice_from_text(stored->items[i].name) : settings_name;
+        bool may_use = i == stored->count || slice_starts_with(user, "uplinks/") ||
+                       slice_starts_with(user, CONFIG_WEBHOOKS);
 
-        if (uses(body_after(stored, change, user), secret))
+        if (may_use && uses(body_after(stored, change, user), secret))
             return err_set(ERR_INVALID, "%.*s is in use; change %.*s first, or add --force",
                            (int)name.size, name.data, (int)user.size, user.data);
     }

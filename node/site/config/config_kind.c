@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/protocol/config_wire.h"
 #include "client/common/uplink/uplink_document.h"
 #include "node/cluster/meta/meta_service.h"
+#include "node/rules/notify/webhook_config.h"
 #include "node/site/settings/site_settings_check.h"
 #include "node/worker/node.h"
 #include "storage/text/quote.h"
@@ -59,6 +61,11 @@ static enum err check_uplink(struct node *node, const char *name, struct slice b
     return uplink_document_check(name, body);
 }
 
+static enum err check_webhook(struct node *node, const char *name, struct slice body)
+{
+    return webhook_config_check(name, body, &meta_state(node->meta)->documents);
+}
+
 /* A kind that ends with a slash is a prefix of names. A new kind needs only its row. */
 static const struct kind {
     const char *name;
@@ -66,7 +73,7 @@ static const struct kind {
 } kinds[] = {
     {DOCUMENT_SETTINGS, check_applied},        {"rules/", check_applied},
     {CONFIG_KIND_DASHBOARDS, check_dashboard}, {UPLINK_DOCUMENT_PREFIX, check_uplink},
-    {DOCUMENT_SECRETS, check_secret},
+    {CONFIG_WEBHOOKS, check_webhook},          {DOCUMENT_SECRETS, check_secret},
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "node/rules/schedule/ruler.h"
 #include "node/site/config/config_change.h"
 #include "node/site/config/config_kind.h"
 #include "node/site/config/config_uplinks.h"
@@ -105,6 +106,8 @@ static enum err serve(struct meta_service *service, const struct service_call *c
     err = check_permission(call, &config);
     if (err == ERR_OK && config.op == CONFIG_CHANGE) {
         err = config_change_serve(node, call->client, &config, request);
+    } else if (err == ERR_OK && config.op >= CONFIG_TEST_FIRING && config.op <= CONFIG_DISMISS) {
+        err = ruler_serve_webhook(&config, request);
     } else if (err == ERR_OK) {
         err = put_response(own, call, &config, &request->answer);
         if (err == ERR_OK)

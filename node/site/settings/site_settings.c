@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/protocol/config_wire.h"
 #include "client/common/protocol/level.h"
 #include "node/cluster/health/peer_reports.h"
 #include "node/cluster/health/peer_settings.h"
@@ -197,17 +198,22 @@ static void note_own_values(const struct options *own, struct live_settings *sna
     }
 }
 
+/* Whether a text begins with the name of a document that ruler_load() reads. */
+static bool is_of_ruler(const char *text)
+{
+    return text_starts_with(text, RULE_FILE_DOCUMENTS) || text_starts_with(text, CONFIG_WEBHOOKS);
+}
+
 static uint64_t digest_rules(const struct documents *documents, const struct options_rules *options)
 {
     uint64_t digest = key_hash(options, sizeof *options);
-    uint32_t count;
-    const struct document *first = documents_with_prefix(documents, RULE_FILE_DOCUMENTS, &count);
 
-    for (uint32_t i = 0; i < count; i++) {
-        const uint64_t parts[] = {digest, key_hash(first[i].name, strlen(first[i].name)),
-                                  first[i].version};
+    for (uint32_t i = 0; i < documents->count; i++) {
+        const struct document *each = &documents->items[i];
+        const uint64_t parts[] = {digest, key_hash(each->name, strlen(each->name)), each->version};
 
-        digest = key_hash(parts, sizeof parts);
+        if (is_of_ruler(each->name))
+            digest = key_hash(parts, sizeof parts);
     }
     return digest;
 }
@@ -245,7 +251,7 @@ static enum err check_stored_rules(void)
     const char *error = rule_set_next_error(set, NULL);
     enum err err = ERR_OK;
 
-    while (error != NULL && !slice_starts_with(slice_from_text(error), RULE_FILE_DOCUMENTS))
+    while (error != NULL && !is_of_ruler(error))
         error = rule_set_next_error(set, error);
     if (error != NULL)
         err = err_set(ERR_INVALID, "%s; correct it with millrace config put", error);
@@ -258,7 +264,7 @@ static enum err load_rules(struct settings_keeper *keeper)
 {
     struct documents documents = {0};
     struct live_settings *snapshot;
-    uint32_t stored;
+    uint32_t stored = 0;
     uint64_t digest;
     enum err err;
 
@@ -266,7 +272,8 @@ static enum err load_rules(struct settings_keeper *keeper)
     pthread_mutex_lock(&keeper->lock);
     snapshot = live_settings_take(keeper->node);
     digest = keeper->rules_wanted;
-    (void)documents_with_prefix(&keeper->documents, RULE_FILE_DOCUMENTS, &stored);
+    for (uint32_t i = 0; i < keeper->documents.count; i++)
+        stored += is_of_ruler(keeper->documents.items[i].name);
     err = copy_documents(&keeper->documents, &documents);
     pthread_mutex_unlock(&keeper->lock);
 

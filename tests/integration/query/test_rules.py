@@ -151,7 +151,7 @@ def test_rules_each_group_reads_and_writes_its_own_database(make_cluster, tmp_pa
         write(node, f"oven,hall={database} temp=2", database=database)
     wait_until(lambda: (halls("default"), halls("north"), halls("south")) == (["default"], ["north"], []), node.tail)
     assert node.status()["rules"]["databases"] == ["north", "default"]
-    assert [(group["name"], group["database"]) for group in api(node, "rules", db="north")["groups"]] == [("a", "north")]
+    assert [(each["name"], each["database"]) for each in api(node, "rules", db="north")["groups"]] == [("a", "north")]
     assert [row["metric"]["hall"] for row in api(node, "query", db="north", query="ALERTS")["result"]] == ["north"]
 
     # A group that moves shows none of its former alerts to the readers of its new database.

@@ -11,5 +11,6 @@ millrace_mqtt_database: ""
 millrace_mqtt_rules: []
 millrace_mqtt_brokers: []
 millrace_rule_files: []
+millrace_webhook_files: []
 millrace_rules: {}
 millrace_alertmanager: {}

@@ -79,6 +79,13 @@ argument_specs:
         description: >-
           Prometheus rule files on the control machine. The role validates them, copies them to C(/etc/millrace/rules),
           and removes all other files there.
+      millrace_webhook_files:
+        type: list
+        elements: str
+        default: []
+        description: >-
+          Files on the control machine that each describe a webhook for alerts, from release 0.8.0 on. The role
+          validates them, copies them to C(/etc/millrace/webhooks), and removes all other files there.
       millrace_rules:
         type: dict
         default: {}

@@ -73,6 +73,9 @@ millrace_config_mqtt: >-
 millrace_config_secrets: "{{ dict(millrace_config_credentials, token='token_file') }}"
 millrace_config_rules: >-
   {%- set rules = dict(millrace_rules, files=['/etc/millrace/rules/*']) if millrace_rule_files else {} -%}
+  {%- if millrace_config_has_webhooks -%}
+  {%- set _ = rules.update(millrace_rules, webhook_files=['/etc/millrace/webhooks/*']) -%}
+  {%- endif -%}
   {%- if 'external_labels' in rules -%}
   {%- set _ = rules.update(external_labels=rules.external_labels | dictsort | map('join', '=') | list) -%}
   {%- endif -%}
@@ -81,6 +84,8 @@ millrace_config_rules: >-
   {%- set _ = alertmanager.update({setting: '/etc/millrace/alertmanager/' ~ key}) -%}
   {%- endfor -%}
   {{ dict({'rules': rules, 'alertmanager': alertmanager}.items() | selectattr('1')) }}
+
+millrace_config_has_webhooks: "{{ millrace_webhook_files | length > 0 and millrace_version is version('0.8', '>=') }}"
 
 # Runs before the new file, $0, takes its place: so an interrupted run cannot forget a restart. A release that cannot
 # explain a change is restarted.

@@ -498,3 +498,18 @@ groups:
         annotations:
           summary: "The alerts of site {{ $labels.site }} do not reach {{ $labels.alertmanager }}"
           action: "'millrace status' shows the error. The site keeps retrying."
+
+      - alert: MillraceWebhookFailing
+        expr: max by (site, webhook) (millrace_webhook_failing{job="millrace"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The alerts of site {{ $labels.site }} do not reach the webhook {{ $labels.webhook }}"
+          action: "'millrace status' shows the error, and 'millrace webhook test' the response."
+
+      - alert: MillraceWebhookLost
+        expr: max by (site, webhook) (millrace_webhook_lost{job="millrace"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The webhook {{ $labels.webhook }} of site {{ $labels.site }} has lost notifications"
+          action: "'millrace status' shows why. Correct that, and run 'millrace webhook dismiss'."

@@ -45,6 +45,8 @@ const TASK_PROBLEMS = {
     slow_rule_group : ({count}) => `Evaluation is late for ${plural(count, 'rule group')}`,
     rule_file : ({server}) => `Node ${server} has not loaded all rule files`,
     alertmanager : ({name}) => `Alerts are not sent to ${name}`,
+    webhook : ({name}) => `Alerts are not delivered to webhook ${name}`,
+    webhook_lost : ({name, count}) => `Webhook ${name} has lost ${plural(count, 'notification')}`,
     continuous_query : ({name}) => `Continuous query ${name} fails`,
     continuous_query_rows : ({name, count}) =>
         `Continuous query ${name} had ${plural(count, 'row')} rejected`,

@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "node/rules/schedule/notifier_http.h"
+#include "node/rules/notify/notifier_http.h"
 
 Test(notifier_http, reads_urls)
 {

@@ -1,4 +1,4 @@
-#include "node/rules/schedule/notifier_http.h"
+#include "node/rules/notify/notifier_http.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -15,7 +15,7 @@ enum err notifier_http_url(struct slice text, struct notifier_url *ret_url)
 {
     struct notifier_url url = {.tls = text.size > 8 && memcmp(text.data, "https://", 8) == 0};
     size_t start = url.tls ? 8 : 7, size;
-    char copy[RULER_URL_MAX] = "", *host = copy + start, *end;
+    char copy[NOTIFIER_URL_MAX] = "", *host = copy + start, *end;
     unsigned long port = url.tls ? 443 : 80;
     bool is_good = text.size < sizeof copy;
 
@@ -35,7 +35,7 @@ enum err notifier_http_url(struct slice text, struct notifier_url *ret_url)
         return err_set(ERR_INVALID,
                        "expected http[s]://HOST[:PORT][/PATH] of less than %d bytes, without a "
                        "user or password",
-                       RULER_URL_MAX);
+                       NOTIFIER_URL_MAX);
     memcpy(url.host, host, size);
     url.port = (uint16_t)port;
     url.authority.data = text.data + start;
@@ -218,37 +218,12 @@ static const char *printable(struct slice text, char ret_line[ERR_DETAIL_MAX])
     return ret_line;
 }
 
-static enum err check_status(const char *code, const struct response *response)
-{
-    struct slice location = header_of(response->head, "Location:"), rest = location;
-    bool is_final = memcmp(code, "400", 3) == 0 || memcmp(code, "422", 3) == 0;
-    char line[ERR_DETAIL_MAX];
-
-    if (code[0] == '2') {
-        if ((response->body.size == 0 && (response->is_whole || !response->has_size)) ||
-            slice_starts_with_any_case(header_of(response->head, "Content-Type:"),
-                                       "application/json"))
-            return ERR_OK;
-        return err_set(ERR_IO,
-                       "HTTP status %.3s with a body, which Alertmanager does not send; check the "
-                       "URL, and whether a proxy asks for a login: %.80s",
-                       code, printable(response->body, line));
-    }
-    if (code[0] == '3' && location.size > 0) {
-        (void)take_until(&rest, "?", &location); /* Its query may have a secret. */
-        return err_set(ERR_IO, "HTTP status %.3s: redirects are not followed; this one is to %s",
-                       code, printable(location, line));
-    }
-    return err_set(is_final ? ERR_INVALID : ERR_IO, "HTTP status %.3s%s%s", code,
-                   response->body.size > 0 ? ": " : "", printable(response->body, line));
-}
-
-enum err notifier_http_check(struct slice text, bool is_complete, uint32_t *ret_wait_s)
+enum err notifier_http_parse(struct slice text, bool is_complete,
+                             struct notifier_response *ret_response)
 {
     struct response response;
     const char *code;
 
-    *ret_wait_s = 0;
     text = skip_interim(text);
     if (text.size < strlen("HTTP/1.1 200"))
         return is_complete ? err_set(ERR_IO, "the connection was closed without a response")
@@ -262,7 +237,45 @@ enum err notifier_http_check(struct slice text, bool is_complete, uint32_t *ret_
                            : ERR_END;
     if (!response.is_whole && !is_complete && memcmp(code, "204", 3) != 0)
         return ERR_END;
-    if (code[0] != '2')
-        *ret_wait_s = wait_of(response.head);
-    return check_status(code, &response);
+    *ret_response =
+        (struct notifier_response){.status = (int)number_of((struct slice){code, 3}, 10, 0),
+                                   .type = header_of(response.head, "Content-Type:"),
+                                   .location = header_of(response.head, "Location:"),
+                                   .body = response.body,
+                                   .is_cut = response.has_size && !response.is_whole,
+                                   .wait_s = code[0] != '2' ? wait_of(response.head) : 0};
+    return ERR_OK;
+}
+
+static enum err check_status(const struct notifier_response *response)
+{
+    struct slice location = response->location, rest = location;
+    int status = response->status;
+    char line[ERR_DETAIL_MAX];
+
+    if (status / 100 == 2) {
+        if ((response->body.size == 0 && !response->is_cut) ||
+            slice_starts_with_any_case(response->type, "application/json"))
+            return ERR_OK;
+        return err_set(ERR_IO,
+                       "HTTP status %d with a body, which Alertmanager does not send; check the "
+                       "URL, and whether a proxy asks for a login: %.80s",
+                       status, printable(response->body, line));
+    }
+    if (status / 100 == 3 && location.size > 0) {
+        (void)take_until(&rest, "?", &location); /* Its query may have a secret. */
+        return err_set(ERR_IO, "HTTP status %d: redirects are not followed; this one is to %s",
+                       status, printable(location, line));
+    }
+    return err_set(status == 400 || status == 422 ? ERR_INVALID : ERR_IO, "HTTP status %03d%s%s",
+                   status, response->body.size > 0 ? ": " : "", printable(response->body, line));
+}
+
+enum err notifier_http_check(struct slice text, bool is_complete, uint32_t *ret_wait_s)
+{
+    struct notifier_response response = {.wait_s = 0};
+    enum err err = notifier_http_parse(text, is_complete, &response);
+
+    *ret_wait_s = response.wait_s;
+    return err == ERR_OK ? check_status(&response) : err;
 }

@@ -1,0 +1,53 @@
+/*
+ * webhooks.h - runs the site's webhooks on the meta leader, and stores their queues.
+ *
+ *     the states of rules --> a queue for each webhook (webhook_queue.h) --> webhook_sender.h
+ *                                  |                ^
+ *                               commit         a new leader
+ *                                  v                |
+ *                             the document site/webhook-NAME
+ *
+ * A queue is stored whole, soon after it has changed. If the meta group cannot store it, as on a
+ * full disk, its messages are sent from memory, and the status says so.
+ *
+ * A queue whose webhook this node lacks is an *orphan*. It keeps collecting and is reported, since
+ * a file may just be missing here. It is dropped when an admin dismisses it, or when its document
+ * was dropped and nothing is undelivered.
+ *
+ * Thread   That of worker 0.
+ */
+#ifndef NODE_RULES_SCHEDULE_WEBHOOKS_H
+#define NODE_RULES_SCHEDULE_WEBHOOKS_H
+
+#include "client/common/protocol/config_wire.h"
+#include "node/rules/schedule/ruler_status.h"
+
+struct order_request;
+struct worker;
+
+/** Set the first two members, which are borrowed, and zero the rest. */
+struct webhooks {
+    struct worker *worker;
+    const struct rule_table *table;
+    struct webhook *first; /* Owned. */
+    bool is_leading;
+};
+
+/** Free everything, after the worker has exited. */
+void webhooks_fini(struct webhooks *webhooks);
+
+/** Follow the loaded set and the leadership, store the queues, and send what is due. */
+void webhooks_tick(struct webhooks *webhooks, uint64_t now_ms);
+/** Cancel all requests, and forget the queues. */
+void webhooks_stop(struct webhooks *webhooks);
+/** Pass on a rule's new state. */
+void webhooks_observe(struct webhooks *webhooks, uint64_t rule, struct slice state,
+                      int64_t time_ms);
+
+/** Serve CONFIG_TEST_* or CONFIG_DISMISS for a privileged client, as `serve` of meta_service.h
+ * does. ERR_NOT_FOUND, and the errors of webhook_sender_test(). */
+MUST_CHECK enum err webhooks_serve(struct webhooks *webhooks, const struct config_request *config,
+                                   struct order_request *request);
+void webhooks_status(const struct webhooks *webhooks, struct ruler_status *status);
+
+#endif

@@ -1,0 +1,77 @@
+"""A receiver of webhooks on loopback, which a test can take down, and views of a site's webhooks."""
+import http.server
+import json
+import threading
+
+from .ports import release_ports, reserve_ports
+from .programs import must
+
+
+class Hook:
+    """`accepted` has (path, headers, body) of each request that got 200 and no page. `respond` maps a body to a status
+    and a response, or to None for no response at all. While the receiver is not up, its port refuses connections."""
+
+    def __init__(self, context=None):
+        self.accepted, self.respond, self.context, self.server = [], lambda body: (200, b""), context, None
+        self.port = reserve_ports(1)
+        self.url = f"{'https' if context else 'http'}://127.0.0.1:{self.port}"
+
+    def up(self):
+        hook = self
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                body = self.rfile.read(int(self.headers["Content-Length"]))
+                if (response := hook.respond(body)) is None:
+                    self.rfile.read(1)  # Until the sender times out.
+                    return
+                if response == (200, b""):
+                    hook.accepted.append((self.path, self.headers, body))
+                self.send_response(response[0])
+                self.send_header("Content-Length", str(len(response[1])))
+                self.end_headers()
+                self.wfile.write(response[1])
+
+            def log_message(self, *_):
+                pass
+
+        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", self.port), Handler)
+        if self.context:
+            self.server.socket = self.context.wrap_socket(self.server.socket, server_side=True)
+        threading.Thread(target=self.server.serve_forever, args=(0.02,), daemon=True).start()
+
+    def down(self):
+        if self.server:
+            self.server.shutdown()
+            self.server.server_close()
+        self.server = None
+
+    def __enter__(self):
+        self.up()
+        return self
+
+    def __exit__(self, *_):
+        self.down()
+        release_ports(self.port)
+
+    def messages(self):
+        return [json.loads(body) for *_, body in list(self.accepted)]
+
+    def told(self, oven):
+        """The statuses of the alert with this label `id`, in order. A repeat of the last message is left out."""
+        each = [(alert["status"], alert["startsAt"]) for message in self.messages() for alert in message["alerts"]
+                if alert["labels"].get("id") == oven]
+        return [one[0] for at, one in enumerate(each) if at == 0 or one != each[at - 1]]
+
+
+def put(node, name, document):
+    must(node.run("config", "put", name, "-", data=document if isinstance(document, str) else json.dumps(document)))
+
+
+def counts(node, name):
+    return next((each for each in node.status()["rules"]["webhooks"] if each["name"] == name), None)
+
+
+def problem(node, name, kind="webhook"):
+    return " ".join(each["error"] for each in node.status()["task_problems"]
+                    if (each["kind"], each["name"]) == (kind, name))

@@ -1,0 +1,178 @@
+"""Webhooks on running sites. tests/unit/node/rules/notify has their requests, and a model of their queue."""
+import json
+import signal
+import ssl
+import time
+
+import pytest
+
+from harness import BIN, must, run, wait_until
+from harness.disks import Disks
+from harness.managed import ManagedSite
+from harness.rules import api, evaluator
+from harness.tls import Pki
+from harness.webhooks import Hook, counts, problem, put
+
+RULES = """groups:
+  - name: ovens
+    interval: 100ms
+    rules:
+      - {alert: Hot, expr: oven_temp > 250, annotations: {summary: 'Oven {{ $labels.id }} is "hot"'}}
+"""
+FIRING, BOTH = ["firing"], ["firing", "resolved"]
+
+
+def heat(node, **ovens):
+    node.write("/write", "\n".join(f"oven,id={oven} temp={temp} {time.time_ns()}" for oven, temp in ovens.items()))
+
+
+def wait_firing(node, *ovens):
+    wait_until(lambda: sorted(alert["labels"]["id"] for alert in api(node, "alerts")["alerts"]) == sorted(ovens),
+               node.tail)
+
+
+def files(tmp_path, **webhooks):
+    """The settings for the rules and these webhooks."""
+    (tmp_path / "rules.yml").write_text(RULES)
+    (tmp_path / "hooks").mkdir(exist_ok=True)
+    for name, webhook in webhooks.items():
+        (tmp_path / "hooks" / f"{name}.yml").write_text(json.dumps(webhook))
+    return f"rules: {{files: {tmp_path}/rules.yml, webhook_files: '{tmp_path}/hooks/*'}}\n"
+
+
+@pytest.mark.parametrize("down_s", [0, pytest.param(60, marks=pytest.mark.extra)])
+def test_an_alarm_arrives_although_its_evaluator_is_killed_and_the_receiver_is_down(make_cluster, tmp_path, down_s):
+    with Hook() as hook:
+        cluster = make_cluster(shards=1, workers=1, settings=files(tmp_path, phone={"url": hook.url})).start()
+        first = evaluator(cluster.nodes)
+        node = next(node for node in cluster.nodes if node is not first)
+        heat(node, told=300)
+        wait_until(lambda: hook.told("told"), first.tail)
+
+        hook.down()
+        began = time.monotonic()
+        heat(node, brief=300, lasting=300)
+        wait_firing(node, "brief", "lasting", "told")
+        heat(node, brief=20)
+        wait_firing(node, "lasting", "told")
+        first.kill()
+        heat(node, told=20)  # Most likely, no node evaluates now.
+        second = evaluator(cluster.nodes)
+        wait_until(lambda: counts(second, "phone")["waiting"] >= 4 and "refused" in problem(node, "phone"), second.tail)
+        time.sleep(max(0, began + down_s - time.monotonic()))
+
+        hook.up()
+        returned = time.monotonic()
+        wait_until(lambda: [hook.told(oven) for oven in ("told", "brief", "lasting")] == [BOTH, BOTH, FIRING],
+                   hook.messages)
+        print(f"down for {returned - began:.1f} s; complete {time.monotonic() - returned:.1f} s later, "
+              f"with {len(hook.accepted)} requests for 5 notifications")
+        wait_until(lambda: counts(second, "phone")["waiting"] == 0 and not problem(node, "phone"), second.tail)
+
+
+def test_the_queue_survives_a_restart_and_a_node_that_lacks_the_file(make_cluster, tmp_path):
+    with Hook() as hook:
+        node = make_cluster(nodes=1, shards=1, workers=1,
+                            settings=files(tmp_path, phone={"url": hook.url})).start().nodes[0]
+        hook.respond = lambda body: (200, b"<html>Please log in")
+        heat(node, a=300)
+        wait_until(lambda: "login" in problem(node, "phone"), node.tail)
+        node.kill()
+
+        # The rule is gone too, so only the queue knows of the alert.
+        (tmp_path / "hooks/phone.yml").unlink()
+        (tmp_path / "rules.yml").write_text("")
+        hook.respond = lambda body: (200, b"")
+        node.start()
+        node.wait_ready()
+        wait_until(lambda: "webhook phone, 2 waiting: this node does not have" in node.run("status").stdout, node.tail)
+        assert node.run("status").returncode == 1
+        (tmp_path / "hooks/phone.yml").write_text(f"url: {hook.url}")
+        node.process.send_signal(signal.SIGHUP)
+        wait_until(lambda: hook.told("a") == BOTH, node.tail)
+
+        (tmp_path / "hooks/phone.yml").write_text("url: ftp://somewhere")
+        refused = run(BIN / "millraced", "--config", node.config, "--check")
+        assert refused.returncode == 2 and "phone.yml:1: url" in refused.stderr
+        node.process.send_signal(signal.SIGHUP)
+        wait_until(lambda: node.metric("millrace_rules_reload_failed"), node.tail)
+        assert must(node.run("webhook", "test", "phone", "--resolved")).endswith("delivered\n")
+        assert hook.messages()[-1]["status"] == "resolved"
+
+        (tmp_path / "hooks/phone.yml").unlink()
+        node.process.send_signal(signal.SIGHUP)
+        wait_until(lambda: problem(node, "phone"), node.tail)
+        must(node.run("webhook", "dismiss", "phone"))
+        wait_until(lambda: counts(node, "phone") is None, node.tail)
+
+
+def test_neither_a_receiver_nor_a_message_nor_a_flood_holds_up_another(make_cluster, tmp_path):
+    with Hook() as picky, Hook() as stalled:
+        stalled.respond = lambda body: None
+        picky.respond = lambda body: None if b"stalls" in body else (400, b"") if b"bad" in body else (200, b"")
+        settings = files(tmp_path, picky={"url": picky.url, "timeout": "2m"},
+                         stalled={"url": stalled.url, "timeout": "2m"})
+        node = make_cluster(nodes=1, shards=1, workers=1, settings=settings).start().nodes[0]
+        heat(node, bad=300, stalls=300)
+        wait_until(lambda: "status 400" in problem(node, "picky"), node.tail)
+        heat(node, good=300)
+        wait_until(lambda: picky.told("good") == FIRING, node.tail)
+
+        picky.down()
+        heat(node, **{f"{number:0500}": 300 for number in range(300)})
+        wait_until(lambda: "mostly of Hot" in problem(node, "stalled", "webhook_lost"), node.tail)
+        lost = counts(node, "stalled")["lost"]
+        assert f'millrace_webhook_lost{{webhook="stalled"}} {lost}\n' in node.get("/metrics")[1]
+        assert must(node.run("webhook", "dismiss", "stalled")) == f"dismissed {lost} notifications\n"
+        wait_until(lambda: not problem(node, "stalled", "webhook_lost"), node.tail)
+
+
+@pytest.mark.extra
+def test_a_full_disk_does_not_silence_a_webhook(make_cluster, tmp_path):
+    with Hook() as hook:
+        cluster = make_cluster(nodes=1, shards=1, workers=1, settings=files(tmp_path, phone={"url": hook.url}))
+        disks, node = Disks(cluster), cluster.nodes[0]
+        disks.start(node)
+        node.wait_ready()
+        heat(node, a=20)
+        disks.set(node, full=True)
+        wait_until(lambda: node.status()["disk"]["full"], node.tail)
+        (tmp_path / "rules.yml").write_text(RULES.replace("250", "0"))
+        node.process.send_signal(signal.SIGHUP)
+        wait_until(lambda: hook.told("a") == FIRING, node.tail)
+
+
+@pytest.mark.extra
+def test_a_stored_webhook_uses_secrets_and_shows_them_to_nobody(tmp_path):
+    pki = Pki(tmp_path / "pki")
+    pki.node(1)
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    context.load_cert_chain(pki.path("node1.crt"), pki.path("node1.key"))
+    with Hook(context) as hook, ManagedSite(tmp_path / "site", shards=1) as site:
+        node = site.found()
+        reader = ("--node", site.natives(), "--tls-ca", site.ca, "--token", site.new_token("viewer", "reader"))
+        put(node, "webhooks/chat", {"url": {"secret": "url"}, "tls_ca": {"secret": "ca"}, "token": "t0ps3cret",
+                                    "json": {"text": "{{ $status }}: {{ $annotations.summary }}"}})
+        wait_until(lambda: "secret url is missing" in node.run("status").stdout, node.tail)
+        put(node, "secrets/url", f"{hook.url}/t0ps3cret?sig=t0ps3cret")
+        put(node, "secrets/ca", site.ca.read_text())
+        assert "certificate" in node.run("webhook", "test", "chat").stderr
+        put(node, "secrets/ca", (tmp_path / "pki/ca.crt").read_text())
+        assert "webhooks/chat" in node.run("config", "drop", "secrets/url").stderr
+
+        hook.respond = lambda body: (404, b"Cannot POST /t0ps3cret\x1b[2J")
+        tested = node.run("webhook", "test", "chat")
+        assert tested.returncode == 1 and "Cannot POST" in tested.stdout and "\x1b" not in tested.stdout
+        put(node, "rules/ovens.yml", RULES.replace("oven_temp", "vector(300)"))
+        wait_until(lambda: "status 404" in node.run("status").stdout, node.tail)
+        assert "t0ps3cret" not in node.log.read_text() + node.run("status", "--json").stdout
+        for command in "webhook test chat", "webhook dismiss chat", "config get webhooks/chat":
+            assert "admin" in run(BIN / "millrace", *command.split(), *reader).stderr
+
+        hook.respond = lambda body: (200, b"")
+        assert wait_until(hook.messages, node.tail)[0] == {"text": 'firing: Oven  is "hot"'}
+        path, headers, _ = hook.accepted[0]
+        assert (path, headers["Authorization"]) == ("/t0ps3cret?sig=t0ps3cret", "Bearer t0ps3cret")
+        site.admin("config", "drop", "webhooks/chat")
+        wait_until(lambda: "chat" not in node.run("status", "--json").stdout, node.tail)
+        assert "no webhook" in node.run("webhook", "test", "chat").stderr

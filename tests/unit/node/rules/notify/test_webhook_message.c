@@ -1,0 +1,134 @@
+/* The settings of a webhook, the requests that they yield, and the responses that count. */
+#include "node/rules/notify/webhook_message.h"
+
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "node/query/promql/series/promql_labels.h"
+#include "node/rules/notify/webhook_config.h"
+
+static struct webhook_target target;
+static struct bytes head, body;
+
+static void release(void)
+{
+    yaml_tree_fini(&target.tree);
+    target = (struct webhook_target){.timeout_ms = 0};
+    bytes_fini(&head);
+    bytes_fini(&body);
+}
+
+TestSuite(webhook_message, .fini = release);
+
+static enum err configure(const char *text)
+{
+    release();
+    return webhook_config_read("w", slice_from_text(text), &target);
+}
+
+static enum err put(const char *text, const char *summary)
+{
+    static const struct rule_set set = {.external_labels = {"\4site\1n", 7}};
+    struct webhook_message message = {.receiver = "w", .secrets_dir = "/nonexistent", .set = &set};
+    struct bytes annotations = {0};
+    struct notifier_url url;
+    enum err err;
+
+    cr_assert_eq(configure(text), ERR_OK, "%s", err_detail());
+    webhook_message_make_test(&message, true, 1500);
+    promql_labels_put(&annotations, slice_from_text("summary"), slice_from_text(summary));
+    message.annotations = bytes_text(&annotations);
+    err = webhook_message_put(&target, &message, &head, &body, &url);
+    bytes_fini(&annotations);
+    bytes_put_u8(&head, 0);
+    bytes_put_u8(&body, 0);
+    return err;
+}
+
+Test(webhook_message, the_text_of_an_alert_stays_text)
+{
+    cr_assert_eq(put("url: http://h:1?a=b\nuser: me\npassword: secret\n"
+                     "headers: {Title: '{{ $annotations.summary }}', None: '{{ $labels.none }}'}\n"
+                     "json: {a: ['{{ .Annotations.summary }}', 5, '5', 007, true, {}],\n"
+                     "       b: '{{ $status }} {{ $labels.site }} {{ $endsAt }}'}",
+                     "\",\r\nX: {{ 1 }}\xff"),
+                 ERR_OK);
+    cr_assert_str_eq((char *)body.data,
+                     "{\"a\":[\"\\\",\\u000d\\nX: {{ 1 }}\xef\xbf\xbd\",5,\"5\",\"007\",true,{}],"
+                     "\"b\":\"resolved n 1970-01-01T00:00:01.5Z\"}");
+    cr_assert(text_starts_with((char *)head.data, "POST /?a=b HTTP/1.1\r\nHost: h:1\r\n"));
+    cr_assert(text_has_suffix((char *)head.data, "Authorization: Basic bWU6c2VjcmV0\r\n"
+                                                 "Title: \",  X: {{ 1 }}\xff\r\n\r\n"),
+              "%s", head.data);
+}
+
+Test(webhook_message, a_template_that_fails_still_sends_the_alert_but_a_missing_secret_does_not)
+{
+    cr_assert_eq(put("{url: 'http://h', body: '{{ humanize $annotations.summary }}'}", "x"),
+                 ERR_OK);
+    cr_assert(text_starts_with((char *)body.data, "<error expanding template"));
+    cr_assert_eq(put("{url: 'http://h', token: {secret: t}}", "x"), ERR_IO);
+}
+
+Test(webhook_message, faulty_settings_are_refused_without_quoting_them)
+{
+    static const char *const cases[][2] = {
+        {"", "needs a url"},
+        {"http://h/SECRET", "keys with values"},
+        {"url: h/SECRET", "expected http"},
+        {"url: http://me:SECRET@h/", "their own keys"},
+        {"url: http://h/SECRET x", "without spaces"},
+        {"url: {secret: ../SECRET}", "{secret: NAME}"},
+        {"url: http://h\nSECRET: 1", "w:2: unknown key"},
+        {"url: http://h\nurl: http://h", "twice"},
+        {"url: http://h\nbody: '{{ ) SECRET }}'", "syntax error"},
+        {"url: http://h\nbody: {{ SECRET }}", "quote"},
+        {"url: http://h\nbody: '{{ range .Alerts }}{{ end }}'", "one alert"},
+        {"url: http://h\nbody: '{{ query \"up\" }}'", "cannot query"},
+        {"url: http://h\nbody: '{ \"a\": \"{{ $status }}\" }'", "the key json"},
+        {"url: http://h\njson: '{}'", "without quotes"},
+        {"url: http://h\njson: &a [*a]", "16 levels"},
+        {"url: http://h\njson: []\nbody: a", "either body or json"},
+        {"url: http://h\nheaders: {content-length: 1}", "itself"},
+        {"url: http://h\nheaders: {'A: SECRET': 1}", "header's name"},
+        {"url: http://h\nuser: SECRET", "user and password"},
+        {"url: http://h\ntls_ca: /SECRET", "{secret: NAME}"},
+        {"url: http://h\ntimeout: 5", "duration"},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        cr_assert_eq(configure(cases[i][0]), ERR_INVALID, "%s", cases[i][0]);
+        cr_assert(strstr(err_detail(), cases[i][1]) != NULL &&
+                      strstr(err_detail(), "SECRET") == NULL,
+                  "%s: %s", cases[i][0], err_detail());
+    }
+}
+
+static enum err respond(const char *rest)
+{
+    struct notifier_response response;
+    char text[256];
+
+    (void)snprintf(text, sizeof text, "HTTP/1.1 %s", rest);
+    cr_assert_eq(notifier_http_parse(slice_from_text(text), true, &response), ERR_OK);
+    return webhook_message_check(&target, &response);
+}
+
+Test(webhook_message, neither_a_login_page_nor_a_redirect_is_a_delivery)
+{
+    cr_assert_eq(configure("url: http://h"), ERR_OK);
+    cr_assert_eq(respond("202 OK\r\n\r\n"), ERR_OK);
+    cr_assert_eq(respond("200 OK\r\nContent-Type: text/html\r\n\r\nok"), ERR_OK);
+    cr_assert_eq(respond("200 OK\r\nContent-Type: text/xml\r\n\r\n<ok/>"), ERR_OK);
+    cr_assert_eq(respond("200 OK\r\nContent-Type: text/html\r\n\r\n\n<form>"), ERR_IO);
+    cr_assert_eq(respond("200 OK\r\n\r\n\xef\xbb\xbf<!DOCTYPE html>"), ERR_IO);
+    cr_assert_eq(respond("200 OK\r\nContent-Length: 900\r\n\r\n"), ERR_IO);
+    cr_assert_eq(respond("302 Found\r\nLocation: /SECRET\r\n\r\nSECRET"), ERR_IO);
+    cr_assert_null(strstr(err_detail(), "SECRET"));
+    cr_assert_eq(respond("400 Bad\r\n\r\n"), ERR_INVALID);
+    cr_assert_eq(respond("429 Slow\r\n\r\n"), ERR_BUSY);
+    cr_assert_eq(respond("503 Down\r\n\r\n"), ERR_UNAVAILABLE);
+    cr_assert_eq(configure("{url: 'http://h', expect: thanks}"), ERR_OK);
+    cr_assert_eq(respond("200 OK\r\n\r\n<html>thanks"), ERR_OK);
+    cr_assert_eq(respond("200 OK\r\n\r\nlog in"), ERR_IO);
+}
