@@ -71,6 +71,7 @@ void opcua_collector_succeed(struct opcua_collector *collector, int64_t collecte
 {
     struct opcua_clock *clock = &collector->session.clock;
 
+    collected_ns = min_i64(collected_ns, opcua_session_now_ns(&collector->session));
     /* Both must round the offset alike, or the samples that both have stored would be doubled. */
     if (collector->session.client == NULL || llabs(offset_s - clock->offset_s) <= 2)
         clock->offset_s = clock->previous_s = offset_s;
@@ -103,7 +104,8 @@ static void follow_progress(struct opcua_collector *collector)
     if (collector->collected_ns != 0 && collector->collected_ns < collector->began_ns)
         opcua_history_restart(&collector->history, collector->collected_ns);
     collector->collected_ns = max_i64(through_ns, collector->began_ns);
-    opcua_series_repeat(&collector->series, through_ns);
+    if (!publish->has_doubts)
+        opcua_series_repeat(&collector->series, through_ns);
 }
 
 /* ---- Browsing and monitoring --------------------------------------------------------------- */
@@ -140,7 +142,8 @@ static enum err browse(struct opcua_collector *collector)
 
     if (err == ERR_OK)
         return ERR_OK;
-    if (err == ERR_END) {
+    if (err == ERR_END &&
+        (err = opcua_types_refresh(&collector->series.types, &collector->session)) == ERR_OK) {
         err = opcua_items_adopt(&collector->publish, &collector->tree);
         if (err == ERR_OK)
             err = keep_problems(collector);
@@ -176,11 +179,21 @@ static enum err monitor(struct opcua_collector *collector)
     return ERR_OK;
 }
 
+/* If the values cannot be read, only a new subscription tells them. */
+static enum err verify(struct opcua_collector *collector)
+{
+    enum err err = opcua_items_verify(&collector->publish);
+
+    return err == ERR_INVALID ? close_after(collector, err) : err;
+}
+
 /* Do one piece of the work besides Publish. Returns ERR_END if there is none. */
 static enum err work(struct opcua_collector *collector)
 {
     if (collector->is_monitoring)
         return monitor(collector);
+    if (collector->publish.has_doubts)
+        return verify(collector);
     if (clk_coarse_ms() >= collector->browse_ms)
         return browse(collector);
     if (collector->publish.is_enabled && collector->began_ns != 0)

@@ -108,6 +108,20 @@ static enum err take_attribute(struct opcua_series *series, struct opcua_variabl
     return ERR_OK;
 }
 
+/* The subscription may have delivered this sample already, or may be about to. */
+static enum err take_value(struct opcua_series *series, struct opcua_variable *variable,
+                           const UA_DataValue *sample)
+{
+    enum err err = opcua_types_learn_value(&series->types, series->session, &sample->value);
+
+    if (err != ERR_OK)
+        return err;
+    variable->has_sample = false;
+    (void)opcua_series_put(series, variable, sample, 0);
+    variable->has_sample = variable->is_in_doubt = false;
+    return ERR_OK;
+}
+
 static enum err read_attribute(struct opcua_series *series, const struct batch *batch,
                                UA_AttributeId attribute)
 {
@@ -119,7 +133,10 @@ static enum err read_attribute(struct opcua_series *series, const struct batch *
         ids[i] = batch->variables[i]->id;
     err = opcua_session_read(series->session, ids, batch->count, attribute, &response);
     for (size_t i = 0; i < batch->count && err == ERR_OK; i++)
-        err = take_attribute(series, batch->variables[i], attribute, &response.results[i].value);
+        err = attribute == UA_ATTRIBUTEID_VALUE
+                  ? take_value(series, batch->variables[i], &response.results[i])
+                  : take_attribute(series, batch->variables[i], attribute,
+                                   &response.results[i].value);
     UA_ReadResponse_clear(&response);
     return err;
 }
@@ -248,4 +265,21 @@ enum err opcua_items_step(struct opcua_publish *publish)
             refuse(batch.variables[i], session->status);
     }
     return ERR_OK;
+}
+
+/* ---- After a lost message ------------------------------------------------------------------ */
+
+enum err opcua_items_verify(struct opcua_publish *publish)
+{
+    struct opcua_series *series = publish->series;
+    struct batch batch = {.count = 0};
+    enum err err;
+
+    for (uint32_t i = 0; i < series->variable_count && batch.count < series->session->batch; i++) {
+        if (series->variables[i].state == OPCUA_MONITORED && series->variables[i].is_in_doubt)
+            batch.variables[batch.count++] = &series->variables[i];
+    }
+    publish->has_doubts = batch.count > 0;
+    err = batch.count > 0 ? read_attribute(series, &batch, UA_ATTRIBUTEID_VALUE) : ERR_OK;
+    return err == ERR_INVALID && opcua_session_shrink(series->session, batch.count) ? ERR_OK : err;
 }

@@ -8,8 +8,8 @@
  * A variable that the server refuses does not affect the others. All items share one subscription,
  * unless the server limits their number in each.
  *
- * Errors   Those of opcua_session.h, and ERR_NO_MEMORY. After any, the session must be closed,
- *          because it is unknown which items exist.
+ * Errors   Those of opcua_session.h, and ERR_NO_MEMORY. If one interrupts a change of the items,
+ *          the session must be closed, because it is unknown which of them exist.
  * Thread   One at a time.
  */
 #ifndef CLIENT_GATEWAY_OPCUA_OPCUA_ITEMS_H
@@ -24,5 +24,8 @@ MUST_CHECK enum err opcua_items_adopt(struct opcua_publish *publish, struct opcu
 
 /** Monitor some of the pending variables. Returns ERR_END if there are none. */
 MUST_CHECK enum err opcua_items_step(struct opcua_publish *publish);
+
+/** Read some of the variables that are in doubt, and clear `has_doubts` if there are none. */
+MUST_CHECK enum err opcua_items_verify(struct opcua_publish *publish);
 
 #endif

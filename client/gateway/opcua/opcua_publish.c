@@ -8,6 +8,7 @@
 #define SKEW_NS (5 * NS_PER_S)
 
 enum {
+    STRUCTURE_CHANGED = 0x8000, /* A bit of a status code. */
     INTERVAL_MS = 500,
     LIFETIME_MS = 2 * OPCUA_SESSION_TIMEOUT_S * 1000,
     SILENCE_MS = 3000, /* It is added to the interval of keep-alive messages. */
@@ -66,14 +67,13 @@ enum err opcua_publish_enable(struct opcua_publish *publish, bool is_enabled, in
         if (err != ERR_OK)
             return err;
         subscription->through_ns = since_ns;
+        subscription->known_ns = is_enabled && collected_ns != 0 ? collected_ns - SKEW_NS : 0;
         if (is_enabled && publish->queue_size == 1)
             publish->gap_ns = since_ns;
     }
     publish->is_enabled = is_enabled;
-    if (publish->count > 0) {
+    if (publish->count > 0)
         publish->enabled_ns = since_ns;
-        publish->known_ns = collected_ns != 0 ? collected_ns - SKEW_NS : 0;
-    }
     return ERR_OK;
 }
 
@@ -92,6 +92,15 @@ static void note_gap(struct opcua_publish *publish, const struct opcua_subscript
 {
     if (publish->is_enabled && (publish->gap_ns == 0 || subscription->through_ns < publish->gap_ns))
         publish->gap_ns = subscription->through_ns;
+}
+
+/* The server does not report a change again, so any current value may be out of date. */
+static void note_loss(struct opcua_publish *publish, const struct opcua_subscription *subscription)
+{
+    note_gap(publish, subscription);
+    publish->has_doubts = true;
+    for (uint32_t i = 0; i < publish->series->variable_count; i++)
+        publish->series->variables[i].is_in_doubt = true;
 }
 
 /* Whether the server has had to queue samples for longer than in normal operation. */
@@ -116,7 +125,8 @@ static void take_sample(struct opcua_publish *publish, struct opcua_subscription
         return;
     variable = &series->variables[sample->clientHandle];
     is_first = !variable->has_sample;
-    time_ns = opcua_series_put(series, variable, &sample->value, publish->known_ns);
+    time_ns = opcua_series_put(series, variable, &sample->value, subscription->known_ns);
+    variable->is_in_doubt = false;
     variable->has_vanished =
         status == UA_STATUSCODE_BADNODEIDUNKNOWN || status == UA_STATUSCODE_BADNODEIDINVALID;
     publish->has_vanished |= variable->has_vanished && !is_first;
@@ -138,6 +148,7 @@ static const void *body_of(const UA_ExtensionObject *object, const UA_DataType *
 /* Make all requests that a message needs, so that it is then taken wholly or not at all. */
 static enum err prepare(struct opcua_series *series, const UA_NotificationMessage *message)
 {
+    bool is_fresh = false;
     enum err err = ERR_OK;
 
     for (size_t i = 0; i < message->notificationDataSize && err == ERR_OK; i++) {
@@ -146,9 +157,16 @@ static enum err prepare(struct opcua_series *series, const UA_NotificationMessag
 
         if (body_of(object, OPCUA_TYPE(STATUSCHANGENOTIFICATION)) != NULL)
             err = err_set(ERR_NOT_FOUND, "the server has ended a subscription");
-        for (size_t k = 0; data != NULL && k < data->monitoredItemsSize && err == ERR_OK; k++)
-            err = opcua_types_learn_value(&series->types, series->session,
-                                          &data->monitoredItems[k].value.value);
+        for (size_t k = 0; data != NULL && k < data->monitoredItemsSize && err == ERR_OK; k++) {
+            const UA_DataValue *sample = &data->monitoredItems[k].value;
+
+            if ((sample->status & STRUCTURE_CHANGED) != 0 && !is_fresh) {
+                err = opcua_types_refresh(&series->types, series->session);
+                is_fresh = true;
+            }
+            if (err == ERR_OK)
+                err = opcua_types_learn_value(&series->types, series->session, &sample->value);
+        }
     }
     return err;
 }
@@ -193,7 +211,7 @@ static enum err catch_up(struct opcua_publish *publish, struct opcua_subscriptio
     if (number == 0 || (int32_t)(number - subscription->next) < 0)
         return ERR_OK;
     if (number - subscription->next > REPUBLISH_MAX) {
-        note_gap(publish, subscription);
+        note_loss(publish, subscription);
         subscription->next = number;
     }
     while (err == ERR_OK && subscription->next != number) {
@@ -207,7 +225,7 @@ static enum err catch_up(struct opcua_publish *publish, struct opcua_subscriptio
         UA_RepublishResponse_clear(&response);
         publish->series->counters[OPCUA_REPUBLISHED] += err == ERR_OK;
         if (err == ERR_INVALID) {
-            note_gap(publish, subscription);
+            note_loss(publish, subscription);
             err = ERR_OK;
         }
         if (err == ERR_OK)
@@ -237,8 +255,10 @@ static enum err take_response(struct opcua_publish *publish, const UA_PublishRes
     err = catch_up(publish, subscription, response->notificationMessage.sequenceNumber);
     if (err == ERR_OK)
         err = take_message(publish, subscription, &response->notificationMessage);
-    if (err == ERR_OK && !response->moreNotifications)
+    if (err == ERR_OK && !response->moreNotifications) {
         subscription->through_ns = sent_ns;
+        subscription->known_ns = 0;
+    }
     return err;
 }
 

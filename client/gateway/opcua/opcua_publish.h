@@ -25,6 +25,7 @@ struct opcua_subscription {
     bool is_full;       /* The server has refused another item. */
     int64_t heard_ns;   /* When its last message was requested. */
     int64_t through_ns; /* All samples that it had at this time have been taken. */
+    int64_t known_ns;   /* Another gateway has stored the queued samples before this time. */
 };
 
 /** The caller sets `series`, which is borrowed, and `is_enabled`. It zeroes the rest for each
@@ -37,7 +38,7 @@ struct opcua_publish {
     uint32_t queue_size; /* The smallest that the server has granted, or 0. */
     uint32_t silence_ms; /* After this long without a message, the connection is presumed dead. */
     bool has_timed_out;  /* The last message was slow, or did not come. */
-    int64_t known_ns;    /* Another gateway has stored the samples before this time. */
+    bool has_doubts;     /* A message is lost, and some variables have had no sample since. */
     int64_t enabled_ns;  /* Overflows before this time happened on standby, and lost nothing. */
     int64_t gap_ns;      /* The start of the earliest gap, or 0. The caller resets it. */
     bool has_vanished;   /* A node no longer exists. The caller resets it. */

@@ -41,6 +41,7 @@ struct opcua_variable {
     UA_NodeId id; /* Owned. */
     uint32_t members, subscription, item;
     bool is_listed, has_history, refuses_deadband;
+    bool is_in_doubt;  /* A lost message may have had a newer value. */
     bool has_vanished; /* Its last sample said that the node no longer exists. */
 };
 

@@ -192,7 +192,7 @@ enum err opcua_session_read(struct opcua_session *session, const UA_NodeId *ids,
     UA_ReadValueId items[OPCUA_BATCH_MAX];
     UA_ReadRequest request = {.nodesToRead = items,
                               .nodesToReadSize = count,
-                              .timestampsToReturn = UA_TIMESTAMPSTORETURN_NEITHER};
+                              .timestampsToReturn = UA_TIMESTAMPSTORETURN_BOTH};
     enum err err;
 
     CHECK(count <= OPCUA_BATCH_MAX);
@@ -393,10 +393,20 @@ bool opcua_session_can_use(const UA_EndpointDescription *endpoint, bool is_secur
            slice_is(opcua_session_slice(endpoint->securityPolicyUri), POLICY "None");
 }
 
+/* A certificate of the usual size begins with a tag, and with its length in two bytes. */
+static bool is_chain(UA_ByteString der)
+{
+    return der.length > 4 && der.data[1] == 0x82 &&
+           der.length > 4 + (size_t)(der.data[2] << 8 | der.data[3]);
+}
+
 static enum err use_endpoint(struct opcua_session *session, UA_EndpointDescription endpoint)
 {
     UA_UserTokenPolicy login = *find_login(&endpoint, session->server->user[0] != '\0');
 
+    if (session->server->pin_count > 0 && is_chain(endpoint.serverCertificate))
+        return err_set(ERR_INVALID, "the server sends a chain of certificates, which open62541 1.4 "
+                                    "rejects; make it send only its own, or a self-signed one");
     /* Release 1.4.11 wants to have this policy even when there is nothing to encrypt. */
     if (login.tokenType == UA_USERTOKENTYPE_ANONYMOUS)
         login.securityPolicyUri = UA_STRING_NULL;

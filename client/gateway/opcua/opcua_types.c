@@ -162,3 +162,16 @@ enum err opcua_types_learn_value(struct opcua_types *types, struct opcua_session
     }
     return err;
 }
+
+enum err opcua_types_refresh(struct opcua_types *types, struct opcua_session *session)
+{
+    struct opcua_types fresh = {0};
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < types->count && err == ERR_OK; i++)
+        err = learn(&fresh, session, &types->all[i].id, 0);
+    opcua_types_fini(err == ERR_OK ? types : &fresh);
+    if (err == ERR_OK)
+        *types = fresh;
+    return err;
+}

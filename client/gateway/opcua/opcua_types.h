@@ -44,5 +44,7 @@ MUST_CHECK enum err opcua_types_learn(struct opcua_types *types, struct opcua_se
 /** Likewise for the encodings of the structures in a value. */
 MUST_CHECK enum err opcua_types_learn_value(struct opcua_types *types,
                                             struct opcua_session *session, const UA_Variant *value);
+/** Learn all types anew, since a new program in a PLC can change them. An error changes nothing. */
+MUST_CHECK enum err opcua_types_refresh(struct opcua_types *types, struct opcua_session *session);
 
 #endif

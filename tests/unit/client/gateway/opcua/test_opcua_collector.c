@@ -16,6 +16,7 @@ static struct {
     uint32_t first_id, subscriptions, items_max, operations_max, unknown_id;
     uint32_t item_counts[8], next[8], handles[8][VARIABLES], created, deleted;
     uint32_t tick, turn, acked, lose; /* It loses the next `lose` messages on the way. */
+    uint32_t last_change;             /* The tick after which the values stay, or 0. */
     bool keeps_messages, has_history, has_restarted, is_enabled;
 } plc;
 static struct opcua_server server;
@@ -121,7 +122,7 @@ static UA_StatusCode publish(const UA_PublishRequest *request, UA_PublishRespons
     plc.acked += (uint32_t)request->subscriptionAcknowledgementsSize;
     plc.tick += id == 0;
     response->notificationMessage.sequenceNumber = plc.next[id] + 1;
-    if (!plc.is_enabled)
+    if (!plc.is_enabled || (plc.last_change != 0 && plc.tick > plc.last_change))
         return UA_STATUSCODE_GOOD;
     fill(&response->notificationMessage, id, ++plc.next[id], plc.tick);
     if (plc.lose == 0)
@@ -231,6 +232,8 @@ enum err opcua_session_read(struct opcua_session *session, const UA_NodeId *ids,
     *ret_response = (UA_ReadResponse){.results = NEW(count, DATAVALUE), .resultsSize = count};
     for (size_t i = 0; i < count && attribute == UA_ATTRIBUTEID_ACCESSLEVEL && plc.has_history; i++)
         (void)UA_Variant_setScalarCopy(&ret_response->results[i].value, &access, OPCUA_TYPE(BYTE));
+    for (size_t i = 0; i < count && attribute == UA_ATTRIBUTEID_VALUE; i++)
+        set_value(&ret_response->results[i], plc.last_change);
     return ERR_OK;
 }
 
@@ -295,6 +298,17 @@ Test(opcua_collector, a_message_that_is_gone_is_counted)
     run_until(8);
     cr_assert_eq(stored[3], 0);
     cr_assert_eq(collector->series.counters[OPCUA_GAPS], 1);
+}
+
+Test(opcua_collector, a_value_whose_change_was_lost_is_not_repeated)
+{
+    server.repeat_ns = NS_PER_S;
+    plc.last_change = 3;
+    run_until(2);
+    plc.lose = 1;
+    run_until(12);
+    cr_assert_eq(stored[2], VARIABLES);
+    cr_assert_gt(stored[3], 5 * VARIABLES);
 }
 
 Test(opcua_collector, history_fills_what_a_message_or_a_restart_lost)
