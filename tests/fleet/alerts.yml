@@ -401,3 +401,45 @@ tests:
           - {labels: '{alertname="MillraceRollupRowsRejected", site="conflict"}', value: 1}
           - {labels: '{alertname="MillraceRollupWindowsLost", site="late"}', value: 1}
           - {labels: '{alertname="MillraceUnreadRowsDropped", site="hasty"}', value: 1}
+
+  - name: OPC UA
+    interval: 1m
+    input_series:
+      - series: 'millrace_gateway_opcua_collecting{job="millrace_gateway", site="steady", node="1"}'
+        values: '0x120'
+      - series: 'millrace_gateway_opcua_collecting{job="millrace_gateway", site="steady", node="2"}'
+        values: '1x118 0x2'
+      - series: 'millrace_gateway_opcua_collecting{job="millrace_gateway", site="cut", node="1"}'
+        values: '1x100 0x20'
+      - series: 'millrace_gateway_opcua_gaps_total{job="millrace_gateway", site="steady", node="1"}'
+        values: '0x10 1x110'
+      - series: 'millrace_gateway_opcua_overflows_total{job="millrace_gateway", site="steady", node="1"}'
+        values: '0x120'
+      - series: 'millrace_gateway_opcua_gaps_total{job="millrace_gateway", site="gap", node="1"}'
+        values: '0x100 1x20'
+      - series: 'millrace_gateway_opcua_overflows_total{job="millrace_gateway", site="gap", node="1"}'
+        values: '0x120'
+      - series: 'millrace_gateway_opcua_gaps_total{job="millrace_gateway", site="slow", node="1"}'
+        values: '0x120'
+      - series: 'millrace_gateway_opcua_overflows_total{job="millrace_gateway", site="slow", node="1"}'
+        values: '0x100 1x20'
+      - series: 'millrace_gateway_opcua_refused_variables{job="millrace_gateway", site="steady", node="1"}'
+        values: '0x115 1x5'
+      - series: 'millrace_gateway_opcua_refused_variables{job="millrace_gateway", site="refused", node="1"}'
+        values: '2x120'
+      - series: 'millrace_gateway_opcua_left_out_values_total{job="millrace_gateway", site="long", node="1"}'
+        values: '0+1x120'
+      - series: 'millrace_gateway_opcua_clock_offset_seconds{job="millrace_gateway", site="steady", node="1"}'
+        values: '0x100 9x20'
+      - series: 'millrace_gateway_opcua_clock_offset_seconds{job="millrace_gateway", site="unset", node="1"}'
+        values: '3600x120'
+    promql_expr_test:
+      - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
+        eval_time: 120m
+        exp_samples:
+          - {labels: '{alertname="MillraceOpcuaNotCollected", site="cut"}', value: 1}
+          - {labels: '{alertname="MillraceOpcuaLosesSamples", site="gap"}', value: 1}
+          - {labels: '{alertname="MillraceOpcuaLosesSamples", site="slow"}', value: 1}
+          - {labels: '{alertname="MillraceOpcuaRefusesVariables", site="refused"}', value: 1}
+          - {labels: '{alertname="MillraceOpcuaRefusesVariables", site="long"}', value: 1}
+          - {labels: '{alertname="MillraceOpcuaClockOff", site="unset"}', value: 1}

@@ -513,3 +513,40 @@ groups:
         annotations:
           summary: "The webhook {{ $labels.webhook }} of site {{ $labels.site }} has lost notifications"
           action: "'millrace status' shows why. Correct that, and run 'millrace webhook dismiss'."
+
+      - alert: MillraceOpcuaNotCollected
+        expr: >-
+          max by (site, server, database) (max_over_time(millrace_gateway_opcua_collecting{job="millrace_gateway"}[2m])) == 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "No gateway of site {{ $labels.site }} collects from the OPC UA server {{ $labels.server }}"
+          action: "'millrace status' has the cause and the remedy."
+
+      - alert: MillraceOpcuaLosesSamples
+        expr: >-
+          sum by (site, server, database) (increase(millrace_gateway_opcua_gaps_total{job="millrace_gateway"}[1h])
+          + increase(millrace_gateway_opcua_overflows_total{job="millrace_gateway"}[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The samples of the OPC UA server {{ $labels.server }} at site {{ $labels.site }} have gaps"
+          action: "The gateway's log has the period. Set standby, or give the server longer queues or a history."
+
+      - alert: MillraceOpcuaRefusesVariables
+        expr: >-
+          max by (site, server, database) (millrace_gateway_opcua_refused_variables{job="millrace_gateway"}) > 0
+          or sum by (site, server, database) (
+          increase(millrace_gateway_opcua_left_out_values_total{job="millrace_gateway"}[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Variables of the OPC UA server {{ $labels.server }} at site {{ $labels.site }} are left out"
+          action: "'millrace-gateway try NAME' lists them with the reasons. Correct or exclude them."
+
+      - alert: MillraceOpcuaClockOff
+        expr: max by (site, server, database) (millrace_gateway_opcua_clock_offset_seconds{job="millrace_gateway"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of the OPC UA server {{ $labels.server }} at site {{ $labels.site }} is wrong"
+          action: "Its timestamps are corrected only to within two seconds. Set its clock, or give it NTP."
