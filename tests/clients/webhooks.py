@@ -88,11 +88,12 @@ def ntfy(node: Any, folder: pathlib.Path, port: int) -> Iterator[None]:
 @contextlib.contextmanager
 def node_red(node: Any, folder: pathlib.Path, port: int) -> Iterator[None]:
     out = folder / "red.jsonl"
-    (folder / "flows.json").write_text(json.dumps([{"id": "tab", "type": "tab"}] + [dict(each, z="tab") for each in [
-        {"id": "in", "type": "http in", "url": "/alarm", "method": "post", "wires": [["file"]]},
-        {"id": "file", "type": "file", "filename": str(out), "filenameType": "str", "appendNewline": True,
+    flow: list[dict[str, Any]] = [
+        {"id": "in", "type": "http in", "url": "/alarm", "method": "post", "wires": [["save"]]},
+        {"id": "save", "type": "file", "filename": str(out), "filenameType": "str", "appendNewline": True,
          "overwriteFile": "false", "wires": [["out"]]},
-        {"id": "out", "type": "http response"}]]))
+        {"id": "out", "type": "http response"}]
+    (folder / "flows.json").write_text(json.dumps([{"id": "f", "type": "tab"}, *(dict(each, z="f") for each in flow)]))
     with server(port, NPM / "node_modules/.bin/node-red", "--userDir", folder, "--port", port, "-D", "uiHost=127.0.0.1",
                 "-D", "logging.console.level=error", "-D", "telemetry.enabled=false", folder / "flows.json"):
         put(node, "webhooks/red", {"url": f"http://127.0.0.1:{port}/alarm"})

@@ -365,7 +365,7 @@ enum err webhook_message_put(const struct webhook_target *target,
 {
     struct writer writer = {.target = target};
     struct bytes text = {0};
-    struct notifier_url url;
+    struct notifier_url url = {.tls = false};
 
     writer_init(&writer, message);
     if (target->keys[WEBHOOK_BODY] != NULL)
