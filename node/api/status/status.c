@@ -27,6 +27,8 @@ enum {
 
 /* The figures of status_written(), which only worker 0 updates. */
 static _Atomic uint64_t written_total, written_per_day;
+/* Likewise for status_space(). */
+static _Atomic int64_t space_free = STATUS_UNKNOWN, space_growth = STATUS_UNKNOWN;
 
 /* ---- Figures --------------------------------------------------------------------------------- */
 
@@ -190,6 +192,25 @@ static void measure_written(const struct node *node)
                  wear_update(&wear, bytes, (clk_now_ns() - node->start_ns) / NS_PER_MS));
 }
 
+struct status_space status_space(void)
+{
+    return (struct status_space){atomic_load(&space_free), atomic_load(&space_growth)};
+}
+
+static void measure_space(const struct node *node)
+{
+    static struct wear_growth growth; /* Only worker 0 uses this. */
+    uint64_t uptime_ms = (clk_now_ns() - node->start_ns) / NS_PER_MS, left, size;
+    int64_t per_day;
+
+    if (node->disk->free_bytes(node->disk->ctx, node->options.node.data_dir, &left, &size) !=
+        ERR_OK)
+        return;
+    atomic_store(&space_free, (int64_t)left);
+    if (wear_update_growth(&growth, left, uptime_ms, &per_day))
+        atomic_store(&space_growth, per_day);
+}
+
 /* Count the points applied since the last call. A replica that has just been copied arrives with
  * all its points, which must not count as new. */
 static uint64_t count_new_points(struct node *node)
@@ -252,6 +273,7 @@ void status_tick(struct worker *worker, uint64_t now_ms)
     if (now_ms - ms_before < RATE_MS)
         return;
     measure_written(worker->node);
+    measure_space(worker->node);
     status_share_send(worker, now_ms);
     site_reports_replicas(worker->node)->intact = is_intact(worker->node);
     points = count_new_points(worker->node);

@@ -46,6 +46,15 @@ struct status_written {
 };
 struct status_written status_written(void);
 
+#define STATUS_UNKNOWN INT64_MIN
+
+/** The space on the data directory's disk, as of the last second. Each may be STATUS_UNKNOWN. */
+struct status_space {
+    int64_t free_bytes;
+    int64_t growth_per_day; /* The bytes by which the free space shrinks: see wear.h. */
+};
+struct status_space status_space(void);
+
 /** The TLS mode, our certificate, the time used and all problems. The caller owns the result. */
 json_t *status_tls_json(const struct worker *worker);
 /** Why the last attempts to connect to other nodes have failed, with or without TLS. */

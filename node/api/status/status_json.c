@@ -136,19 +136,27 @@ static json_t *clock_json(struct node *node)
         (json_int_t)((now_ns > SITE_TIME_UNKNOWN ? now_ns : clk_wall_ns()) / NS_PER_MS));
 }
 
+static json_t *figure_json(int64_t figure)
+{
+    return figure == STATUS_UNKNOWN ? json_null() : json_integer(figure);
+}
+
 static json_t *disk_json(const struct node *node)
 {
     static const char *const speeds[] = {
         [DISK_HEALTH_WELL] = "well", [DISK_HEALTH_SLOW] = "slow", [DISK_HEALTH_HANGS] = "hangs"};
     const struct disk_state *state = &node->disk_state;
     struct status_written written = status_written();
+    struct status_space space = status_space();
 
-    return json_pack("{s:s, s:I, s:b, s:b, s:i, s:o, s:o}", "speed",
+    return json_pack("{s:s, s:I, s:b, s:b, s:i, s:o, s:o, s:o, s:o}", "speed",
                      speeds[atomic_load(&state->speed)], "delay_us",
                      (json_int_t)atomic_load(&state->delay_us), "full", atomic_load(&state->full),
                      "site_full", atomic_load(&state->site_full), "seals_failing",
                      (int)status_seals_failing(node), "written_bytes", json_number(written.total),
-                     "written_bytes_per_day", json_number(written.per_day));
+                     "written_bytes_per_day", json_number(written.per_day), "free_bytes",
+                     figure_json(space.free_bytes), "growth_bytes_per_day",
+                     figure_json(space.growth_per_day));
 }
 
 static json_t *write_budget_json(const struct node *node)

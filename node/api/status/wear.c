@@ -17,3 +17,21 @@ uint64_t wear_update(struct wear *wear, uint64_t bytes, uint64_t uptime_ms)
     return (uint64_t)((double)(bytes - oldest->bytes) * (double)DAY_MS /
                       (double)(uptime_ms - oldest->uptime_ms));
 }
+
+bool wear_update_growth(struct wear_growth *growth, uint64_t free_bytes, uint64_t uptime_ms,
+                        int64_t *ret_per_day)
+{
+    uint64_t taken, freed;
+
+    if (free_bytes < growth->free_bytes)
+        growth->taken_bytes += growth->free_bytes - free_bytes;
+    else
+        growth->freed_bytes += free_bytes - growth->free_bytes;
+    growth->free_bytes = free_bytes;
+    taken = wear_update(&growth->taken, growth->taken_bytes, uptime_ms);
+    freed = wear_update(&growth->freed, growth->freed_bytes, uptime_ms);
+    if (uptime_ms < WEAR_GROWTH_MIN_MS)
+        return false;
+    *ret_per_day = (int64_t)taken - (int64_t)freed;
+    return true;
+}

@@ -42,3 +42,22 @@ Test(wear, counts_an_import_for_a_day)
     cr_assert_geq(per_day, import_bytes / 25 * 24);
     cr_assert_eq(run(&rig, 0, HOUR_S), 0);
 }
+
+Test(wear, growth_is_what_retention_does_not_free_again)
+{
+    struct wear_growth growth = {0};
+    uint64_t free_bytes = UINT64_C(1) << 40;
+    int64_t per_day = 0;
+
+    for (uint64_t s = 1; s <= 6 * DAY_S; s++) {
+        free_bytes -= 1000;
+        if (s > 2 * DAY_S && s % HOUR_S == WEAR_STARTUP_MS / 1000)
+            free_bytes += (s > 4 * DAY_S ? 3000u : 1000u) * HOUR_S;
+        cr_assert_eq(wear_update_growth(&growth, free_bytes, s * 1000, &per_day), s >= HOUR_S);
+        if (s == 2 * DAY_S)
+            cr_assert_eq(per_day, 1000 * DAY_S);
+        if (s == 4 * DAY_S - HOUR_S + WEAR_STARTUP_MS / 1000)
+            cr_assert_eq(per_day, 0);
+    }
+    cr_assert_lt(per_day, -1500 * DAY_S);
+}
