@@ -14,7 +14,7 @@
  *   http_query.c       InfluxQL
  *   http_prometheus.c  remote write, remote read and federation
  *   http_promql.c      the Prometheus query API
- *   http_page.c        the page at /
+ *   http_page.c        the page at /, with http_dashboards.c
  *
  * Thread   The worker's.
  */
@@ -197,9 +197,10 @@ const struct http_route *http_prometheus_route(const char *url);
 
 /** What the headers of the current request say. */
 struct http_page {
-    bool wanted;      /* It accepts text/html by name. For all others there is no page. */
-    bool takes_gzip;  /* By Accept-Encoding. */
-    bool from_script; /* It is the page's own, which asks its user for a token itself. */
+    bool wanted;           /* It accepts text/html by name. For all others there is no page. */
+    bool takes_gzip;       /* By Accept-Encoding. */
+    bool from_script;      /* It is the page's own, which asks its user for a token itself. */
+    bool has_local_origin; /* Origin has an address, or a name that public DNS cannot have. */
 };
 
 extern const struct http_page_text {

@@ -3,7 +3,8 @@
  *
  * It has no data, so it needs no permission. Its script requests /page/status, /query and /api/v1
  * by GET, for which a browser sends no `Origin` to the page's own node. So the rules of http_cors.c
- * have no exception for it, and it can change nothing (ADR 54).
+ * have no exception for it, and it can change no data (ADR 54). It saves dashboards through
+ * http_dashboards.c.
  */
 #include <stdio.h>
 #include <string.h>
@@ -11,9 +12,30 @@
 
 #include "node/api/http/http_internal.h"
 
+/* Anybody can make a public name point at a node, but not one of these. */
+static bool is_local_origin(const char *origin)
+{
+    static const char *const suffixes[] = {".localhost", ".local", ".internal", ".home.arpa",
+                                           ".lan"};
+    const char *host = strstr(origin, "://");
+    size_t size;
+
+    if (host == NULL)
+        return false;
+    host += strlen("://");
+    size = strcspn(host, ":"); /* Of an IPv6 address, this leaves a part without a dot. */
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        size_t suffix = strlen(suffixes[i]);
+
+        if (size > suffix && memcmp(host + size - suffix, suffixes[i], suffix) == 0)
+            return true;
+    }
+    return memchr(host, '.', size) == NULL || strspn(host, "0123456789.") == size;
+}
+
 void http_page_header(struct http_page *page, const char *field, const char *value)
 {
-    if ((field[0] | ' ') != 'a' && (field[0] | ' ') != 'x')
+    if ((field[0] | ' ') != 'a' && (field[0] | ' ') != 'x' && (field[0] | ' ') != 'o')
         return; /* This runs for every header of every write, so it returns early. */
     if (strcasecmp(field, "Accept") == 0)
         page->wanted = strstr(value, "text/html") != NULL;
@@ -23,6 +45,8 @@ void http_page_header(struct http_page *page, const char *field, const char *val
         page->takes_gzip = strstr(value, "gzip") != NULL && strchr(value, ';') == NULL;
     else if (strcasecmp(field, "X-Requested-With") == 0)
         page->from_script = strcmp(value, "millrace") == 0;
+    else if (strcasecmp(field, "Origin") == 0)
+        page->has_local_origin = is_local_origin(value);
 }
 
 void http_page_end(struct http_conn *conn)

@@ -248,9 +248,15 @@ void http_query_end(struct http_conn *conn)
         request.style = (struct influxql_style){.form = &influxql_items_http, .epoch_ns = 1};
         reply.type = ITEMS_TYPE;
     }
-    if (conn->parser.method != HTTP_POST && http_link_is_possible(&conn->request.link))
+    /* The web UI runs queries that others have written, with the permissions of its viewer. */
+    if (conn->request.page.from_script) {
+        request.read_only = "this statement changes data, and the web UI is read-only; use the CLI";
+        if (err == ERR_OK && !http_query_parameter(conn, "tz", request.zone, sizeof request.zone))
+            err = err_set(ERR_INVALID, "parameter tz: expected a zone such as Europe/Berlin");
+    } else if (conn->parser.method != HTTP_POST && http_link_is_possible(&conn->request.link)) {
         request.read_only = "this statement changes data, and a GET request may come from a link; "
                             "send it by POST";
+    }
     if (err == ERR_OK)
         err = influxql_new(&request, &job);
     reply.bytes = influxql_bytes(&request);

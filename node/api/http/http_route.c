@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/api/http/http_dashboards.h"
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_promql.h"
 
@@ -159,6 +160,8 @@ static const struct http_route data_routes[] = {
     {"/metrics", METHOD(GET) | METHOD(HEAD), NULL, NULL, metrics, ACCESS_READER},
     {"/", METHOD(GET) | METHOD(HEAD), NULL, NULL, http_page_end, 0},
     {"/page/status", METHOD(GET) | METHOD(HEAD), NULL, NULL, status, ACCESS_READER},
+    {"/page/dashboards", METHOD(GET) | METHOD(POST), http_dashboards_begin, http_dashboards_body,
+     http_dashboards_end, ACCESS_READER},
     {NULL, 0, NULL, NULL, NULL, 0},
 };
 

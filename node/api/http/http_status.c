@@ -19,6 +19,7 @@ static const struct status_names {
     {HTTP_STATUS_FORBIDDEN, "Forbidden", "forbidden"},
     {HTTP_STATUS_NOT_FOUND, "Not Found", "not found"},
     {HTTP_STATUS_METHOD_NOT_ALLOWED, "Method Not Allowed", "method not allowed"},
+    {HTTP_STATUS_CONFLICT, "Conflict", "conflict"},
     {HTTP_STATUS_PAYLOAD_TOO_LARGE, "Payload Too Large", "request too large"},
     {HTTP_STATUS_URI_TOO_LONG, "URI Too Long", "invalid"},
     {HTTP_STATUS_UNSUPPORTED_MEDIA_TYPE, "Unsupported Media Type", "invalid"},

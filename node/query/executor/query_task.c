@@ -392,7 +392,8 @@ static enum err authorize_command(const struct worker *worker, const struct acce
                       worker_options(worker)->databases.auto_create && worker->access_current &&
                       (known == NULL || !known->dropped);
 
-    if (command->frame == FRAME_RULES)
+    /* The meta leader checks the operation of a FRAME_CONFIG. */
+    if (command->frame == FRAME_RULES || command->frame == FRAME_CONFIG)
         return gate_check(worker, key, ACCESS_READER, command->database);
     return gate_check(worker, key, as_a_write ? ACCESS_WRITER : ACCESS_ADMIN, command->database);
 }

@@ -88,6 +88,9 @@ static enum err read_statement(struct influxql *query, struct token *token)
     if (err == ERR_OK && statement->database[0] == '\0' &&
         (statement->kind == INFLUXQL_SHOW_POLICIES || is_about_tables(statement)))
         memcpy(statement->database, query->request.database.data, query->request.database.size + 1);
+    if (err == ERR_OK && statement->kind == INFLUXQL_SELECT && statement->clauses.zone == NULL &&
+        query->request.zone[0] != '\0')
+        statement->clauses.zone = query->request.zone;
     return err != ERR_OK ? err : influxql_needs_permissions(statement, &query->permissions);
 }
 

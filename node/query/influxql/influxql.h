@@ -27,6 +27,7 @@ struct influxql_request {
     struct slice params; /* JSON, or empty. */
     /* The defaults for statements that name none. They may be empty. */
     struct slice database, policy;
+    char zone[64]; /* The zone of a SELECT without tz(); "" is UTC. */
     struct influxql_style style;
     /* Static: the reason why changes are refused, or NULL if they are allowed. */
     const char *read_only;

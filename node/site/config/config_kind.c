@@ -1,6 +1,5 @@
 #include "node/site/config/config_kind.h"
 
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -8,6 +7,7 @@
 #include "client/common/uplink/uplink_document.h"
 #include "node/cluster/meta/meta_service.h"
 #include "node/rules/notify/webhook_config.h"
+#include "node/site/config/config_dashboard.h"
 #include "node/site/settings/site_settings_check.h"
 #include "node/worker/node.h"
 #include "storage/text/quote.h"
@@ -21,17 +21,11 @@ static enum err check_applied(struct node *node, const char *name, struct slice 
 
 static enum err check_dashboard(struct node *node, const char *name, struct slice body)
 {
-    json_error_t error;
-    json_t *json = json_loadb(body.data, body.size, JSON_DECODE_ANY, &error);
-    enum err err = ERR_OK;
+    enum err err = config_dashboard_check(name, body);
 
-    (void)node;
-    if (json == NULL)
-        err = err_set(ERR_INVALID, "%s:%d: invalid JSON: %s", name, error.line, error.text);
-    else if (!json_is_object(json))
-        err = err_set(ERR_INVALID, "%s: expected a JSON object", name);
-    json_decref(json);
-    return err;
+    return err != ERR_OK
+               ? err
+               : config_dashboard_check_space(&meta_state(node->meta)->documents, name, body.size);
 }
 
 static enum err check_secret(struct node *node, const char *name, struct slice body)
@@ -71,9 +65,9 @@ static const struct kind {
     const char *name;
     enum err (*check)(struct node *node, const char *name, struct slice body);
 } kinds[] = {
-    {DOCUMENT_SETTINGS, check_applied},        {"rules/", check_applied},
-    {CONFIG_KIND_DASHBOARDS, check_dashboard}, {UPLINK_DOCUMENT_PREFIX, check_uplink},
-    {CONFIG_WEBHOOKS, check_webhook},          {DOCUMENT_SECRETS, check_secret},
+    {DOCUMENT_SETTINGS, check_applied},  {"rules/", check_applied},
+    {DASHBOARD_PREFIX, check_dashboard}, {UPLINK_DOCUMENT_PREFIX, check_uplink},
+    {CONFIG_WEBHOOKS, check_webhook},    {DOCUMENT_SECRETS, check_secret},
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };

@@ -11,8 +11,6 @@
 
 #include "client/common/protocol/documents.h"
 
-#define CONFIG_KIND_DASHBOARDS "dashboards/"
-
 struct node;
 
 /** Check that a name is of a known kind. ERR_INVALID lists the kinds. */

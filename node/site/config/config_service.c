@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "client/common/protocol/dashboard.h"
 #include "node/rules/schedule/ruler.h"
 #include "node/site/config/config_change.h"
 #include "node/site/config/config_kind.h"
@@ -17,7 +18,7 @@ struct config_service {
 static bool may_read(const struct service_call *call, struct slice name)
 {
     return !slice_starts_with(name, DOCUMENT_SITE) &&
-           (call->is_privileged || slice_starts_with(name, CONFIG_KIND_DASHBOARDS));
+           (call->is_privileged || slice_starts_with(name, DASHBOARD_PREFIX));
 }
 
 static bool is_listed(const struct service_call *call, struct slice prefix, const char *name)

@@ -132,13 +132,13 @@ def test_bad_input_is_refused_with_its_cause(node):
 
 
 def test_a_full_site_refuses_more_but_can_drop(node):
-    large = '{"a": "' + "x" * 500 * 1024 + '"}'
+    large = RULES + "# " + "x" * 500 * 1024
     for name in "abcd":
-        must(config(node, "put", f"dashboards/{name}", "-", data=large))
-    assert "2 MiB in all" in refusal(node, "put", "dashboards/e", "-", "--dry-run", data=large)
-    assert "did you mean dashboards/a?" in config(node, "get", "dashboards/A").stderr
-    must(config(node, "drop", "dashboards/a"))
-    must(config(node, "put", "dashboards/e", "-", data=large))
+        must(config(node, "put", f"rules/{name}", "-", data=large))
+    assert "2 MiB in all" in refusal(node, "put", "rules/e", "-", "--dry-run", data=large)
+    assert "did you mean rules/a?" in config(node, "get", "rules/A").stderr
+    must(config(node, "drop", "rules/a"))
+    must(config(node, "put", "rules/e", "-", data=large))
 
 
 def test_concurrent_editors_lose_nothing(node):
@@ -149,8 +149,8 @@ def test_concurrent_editors_lose_nothing(node):
     assert {path: get(node, path).strip() for path in wanted} == wanted
 
     base = change(node, "put", "dashboards/a", "-", "--base", 0, data="{}")["version"]
-    must(config(node, "put", "dashboards/a", "-", "--base", base, data='{"mine": 1}'))
-    assert "get it again" in refusal(node, "put", "dashboards/a", "-", "--base", base, data='{"yours": 1}')
+    must(config(node, "put", "dashboards/a", "-", "--base", base, data='{"title": "mine"}'))
+    assert "get it again" in refusal(node, "put", "dashboards/a", "-", "--base", base, data='{"title": "yours"}')
 
 
 def test_a_retry_after_a_lost_response_changes_nothing(node):
@@ -166,7 +166,7 @@ def test_a_retry_after_a_lost_response_changes_nothing(node):
             return payload[0]
 
         assert [send(), send()] == [CHANGED, UNCHANGED]
-        must(config(node, "put", "dashboards/a", "-", data='{"later": 1}'))
+        must(config(node, "put", "dashboards/a", "-", data='{"title": "later"}'))
         assert send() == CONFLICT and "later" in get(node, "dashboards/a")
 
 
