@@ -7,13 +7,13 @@ endif()
 
 set(package ${PROJECT_BINARY_DIR}/python/millrace)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/native/*.c)
-file(GLOB modules CONFIGURE_DEPENDS
+file(GLOB_RECURSE modules CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_LIST_DIR}/millrace
     ${CMAKE_CURRENT_LIST_DIR}/millrace/*.py ${CMAKE_CURRENT_LIST_DIR}/millrace/*.pyi
     ${CMAKE_CURRENT_LIST_DIR}/millrace/py.typed)
-file(MAKE_DIRECTORY ${package})
 foreach(module ${modules})
-    cmake_path(GET module FILENAME name)
-    file(CREATE_LINK ${module} ${package}/${name} SYMBOLIC)
+    cmake_path(GET module PARENT_PATH folder)
+    file(MAKE_DIRECTORY ${package}/${folder})
+    file(CREATE_LINK ${CMAKE_CURRENT_LIST_DIR}/millrace/${module} ${package}/${module} SYMBOLIC)
 endforeach()
 
 add_library(millrace_python MODULE ${sources})
@@ -28,6 +28,10 @@ set(site lib/python3/dist-packages)
 file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/METADATA
     "Metadata-Version: 2.1\nName: millrace\nVersion: ${PROJECT_VERSION}\n")
 install(TARGETS millrace_python DESTINATION ${site}/millrace COMPONENT python EXCLUDE_FROM_ALL)
-install(FILES ${modules} DESTINATION ${site}/millrace COMPONENT python EXCLUDE_FROM_ALL)
+foreach(module ${modules})
+    cmake_path(GET module PARENT_PATH folder)
+    install(FILES ${CMAKE_CURRENT_LIST_DIR}/millrace/${module} DESTINATION ${site}/millrace/${folder}
+        COMPONENT python EXCLUDE_FROM_ALL)
+endforeach()
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/METADATA
     DESTINATION ${site}/millrace-${PROJECT_VERSION}.dist-info COMPONENT python EXCLUDE_FROM_ALL)

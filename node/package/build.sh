@@ -5,8 +5,9 @@ set -eu
 cd "$(dirname "$0")/../.."
 umask 022 # The modes of folders go into the archives.
 
-tests/support/install_deps.sh package extension
+tests/support/install_deps.sh package wheel extension
 cmake --workflow --preset package
+client/python/build_wheel.sh build/packages
 if grep -qsx ID=ubuntu /etc/os-release; then
     echo "Ubuntu serves each architecture from its own mirror: build for arm64 on an arm64 machine."
 elif [ "$(dpkg --print-architecture)" != arm64 ]; then

@@ -40,6 +40,7 @@ BENCHMARKS = {
                          "--seconds 0.3"),
     "dashboards": Benchmark("peers/history.py --only import --single-rows 0", "--days 2"),
     "promql": Benchmark("peers/promql.py --series 10000", "--series 1000"),
+    "frames": Benchmark("peers/frames.py --rows 100000", "--rows 1000"),
     "mqtt": Benchmark("bench_mqtt.py --only rates --without-native"),
     "failover": Benchmark("bench_failover.py"),
     "quiet": Benchmark("peers/trickle.py --only site budget --without-idle --warmup 2 --seconds 7"),
@@ -55,6 +56,7 @@ PACKAGES = {
     "influxdb": ("/usr/bin/influxd", "targets"),
     "prometheus": ("/usr/bin/prometheus", "prometheus"),
     "python3-numpy": ("/usr/lib/python3/dist-packages/numpy", "prometheus"),
+    "python3-influxdb": ("/usr/lib/python3/dist-packages/influxdb", "python"),
     "mosquitto": ("/usr/sbin/mosquitto", "test"),
 }
 

@@ -180,6 +180,17 @@ class Report:
             [["Query", "Millrace", "VictoriaMetrics", "Prometheus"],
              *([capitalized(query), *(self.query_time(query, server) for server in servers)] for query in QUERIES)]]
 
+    def python(self) -> list[Block]:
+        clients = {"native": "Millrace, extension module", "http": "Millrace, HTTP in pure Python",
+                   "influxdb": "python3-influxdb with InfluxDB"}
+        return [
+            "## Python",
+            """A pandas frame of a million values, in 100,000 rows of 100 series, is written to one node and read back
+            with `SELECT *`. The two frames must be equal.""",
+            [["Client", "Write", "Read"],
+             *([title, *(f"{number(self.median('frames', name, column))} s" for column in ("write, s", "read, s"))]
+               for name, title in clients.items())]]
+
     def mqtt(self) -> list[Block]:
         return [
             "## MQTT",
@@ -248,8 +259,8 @@ class Report:
 
     def page(self) -> str:
         return markdown([
-            *self.environment(), *self.writes(), *self.identical_workloads(), *self.queries(), *self.mqtt(),
-            *self.failover(), *self.quiet_site(), *self.uplinks(), *self.scaling(),
+            *self.environment(), *self.writes(), *self.identical_workloads(), *self.queries(), *self.python(),
+            *self.mqtt(), *self.failover(), *self.quiet_site(), *self.uplinks(), *self.scaling(),
             "## Other benchmarks",
             "`tests/bench/run_all.sh NAME...` runs these, and has their exact commands.",
             [["Names", "Subject"], *([f"`{names}`", subject] for names, subject in OTHERS.items())]])

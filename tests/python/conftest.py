@@ -1,8 +1,10 @@
 """Tests of the Python package. They need an interpreter that can import it:
 
     PYTHONPATH=build/dev/python /usr/bin/python3 -m pytest tests/python/test_package.py
+    PYTHONPATH=client/python /usr/bin/python3 -m pytest tests/python/test_package.py tests/python/test_http.py
 
-query/test_python.py does that for any preset, and tests/clients/python_package.py for installed wheels.
+The second has no extension module, so the same tests use HTTP. query/test_python.py runs both for any preset, and
+tests/clients/python_package.py for installed wheels.
 """
 import itertools
 import shutil
@@ -11,6 +13,7 @@ import pytest
 
 import millrace
 from harness import Cluster
+from transports import url
 
 NUMBERS = itertools.count()
 
@@ -25,7 +28,7 @@ def site(tmp_path_factory):
 @pytest.fixture
 def address(site):
     """The connection string of a database that no other test uses."""
-    return f"millrace://{site.natives()}/db{next(NUMBERS)}"
+    return f"{url(site)}/db{next(NUMBERS)}"
 
 
 @pytest.fixture

@@ -11,6 +11,7 @@ import pytest
 
 import millrace
 from test_package import T, check_guards, ctrl_c_soon, presses, rows, strict, write_many
+from transports import IS_NATIVE
 
 pytestmark = pytest.mark.filterwarnings("ignore:column \"s\" is stored as a string field")
 TAG = pa.dictionary(pa.int32(), pa.string())
@@ -121,7 +122,13 @@ def test_streams_of_many_batches(site, db, tmp_path):
     reader = pa.RecordBatchReader.from_stream(db.stream(query))
     site.nodes[0].freeze()
     try:
-        with ctrl_c_soon(), pytest.raises(OSError):
-            reader.read_all()
+        if IS_NATIVE:
+            with ctrl_c_soon(), pytest.raises(OSError):
+                reader.read_all()
+        else:
+            with ctrl_c_soon():  # pyarrow has replaced the exception with its own.
+                with pytest.raises(pa.ArrowInvalid, match="KeyboardInterrupt"):
+                    reader.read_all()
+                raise KeyboardInterrupt
     finally:
         site.nodes[0].thaw()

@@ -1,4 +1,4 @@
-"""The package with NumPy and pandas alone."""
+"""The package with NumPy and pandas alone, over either transport."""
 import concurrent.futures
 import contextlib
 import datetime
@@ -23,6 +23,7 @@ import millrace
 from harness import ROOT, Cluster, must, run, wait_until
 from harness import millrace as cli
 from harness.tls import Pki, configure, settings
+from transports import IS_NATIVE, http_url, url
 
 T = 1_700_000_000_123_456_789
 S = 10**9
@@ -70,6 +71,55 @@ def test_infinities_come_back_also_from_aggregates(db):
     row, = db.query("SELECT max(up), mean(up), sum(down), min(down), median(up), max(up) + min(down) FROM t")
     assert row[1:] == (math.inf, math.inf, -math.inf, -math.inf, math.inf, None)
     assert list(db.query("SELECT max(x) FROM (SELECT -1 * down AS x FROM t)")) == [(T, math.inf)]
+
+
+@pytest.mark.filterwarnings("ignore::millrace.DataWarning")
+def test_any_text_comes_back_from_names_tags_and_strings(db):
+    texts = ["a b,c=d", "\\", "a\\ b\\,", '="', "#x", "\tx", "\ufeffx", "a\nb", "\r", "\\x41", "\\x0a\n", "%s 水😀"]
+    for at, text in enumerate(texts):
+        db.write(text, {text: text}, {"k" + text: text}, at)
+        db.write_columns(text, [100, 101], {text: [text + '\0"\n', ""]}, {"k" + text: text})
+    for at, text in enumerate(texts):
+        result = db.query("SELECT * FROM $table", {"table": millrace.Identifier(text)})
+        assert [dict(zip(result.columns, row)) for row in result] == [
+            {"time": time, text: value, "k" + text: text}
+            for time, value in ((at, text), (100, text + '\0"\n'), (101, ""))]
+    db.write_columns("bytes", range(8), {"s": [b"\x80\x81\xff"] * 8})
+    assert rows(db, "SELECT s FROM bytes") == [(at, "€\x81ÿ") for at in range(8)]
+
+
+def test_every_bit_of_a_number_comes_back(db):
+    bits = np.random.default_rng(1).integers(0, 2**64, 3000, "u8")
+    floats = np.concatenate([[-0.0, 2.0, 1e22, 5e-324, math.inf, -math.inf, math.nan], bits.view("f8")[7:]])
+    times = np.sort(bits.view("i8"))
+    db.write_columns("t", times, {"f": floats, "i": bits.view("i8"), "u": bits}, precision="ns")
+    expected = [(time, None if f != f else f, i, u)
+                for time, f, i, u in zip(*(column.tolist() for column in (times, floats, bits.view("i8"), bits)))]
+    assert repr(rows(db, "SELECT f, i, u FROM t")) == repr(rows(db, "SELECT f, i, u FROM t tz('Asia/Tokyo')"))
+    assert repr(rows(db, "SELECT f, i, u FROM t")) == repr(expected)
+
+
+def test_lines_of_every_form_are_counted_and_stamped(db):
+    text = '# note\r\n\r\n  t,a=b\\ c s="1\n2 3",v=1 5 \r\nt\\ x s="\\" 7"\r\nt s="open\nt v=2 -1\nt v=1i 9'
+    with pytest.raises(millrace.InvalidError, match="^line 6") as caught:
+        db.write_lines(text, precision="ms")
+    db.flush()
+    assert (caught.value.rows_taken, db.counts) == (3, (3, 3, 0))
+    assert rows(db, "SELECT * FROM t") == [(-10**6, None, None, 2), (5 * 10**6, "b c", "1\n2 3", 1)]
+    (time, value), = rows(db, 'SELECT s FROM "t x"')
+    assert time > T and value == '" 7'
+
+
+def test_a_retention_policy_is_never_confused_with_the_default(db, address):
+    db.query(f"CREATE DATABASE {(name := address.rpartition('/')[2])}; "
+             f"CREATE RETENTION POLICY raw ON {name} DURATION INF REPLICATION 1")
+    with millrace.connect(address + "/raw") as raw:
+        raw.write_lines("t v=1 1")
+        assert rows(raw, "SELECT v FROM t") == rows(db, "SELECT v FROM raw.t") == [(1, 1)]
+        assert len(raw.promql("t_v", 1, precision="s")) == 1
+    with contextlib.suppress(millrace.NotFoundError), millrace.connect(address + "/typo") as typo:
+        typo.write_lines("t v=2 2")
+    assert not rows(db, "SELECT v FROM t")
 
 
 def test_timestamps_of_every_kind(db):
@@ -165,7 +215,7 @@ def test_failed_write_says_how_far_it_got(db):
 
 
 def test_rows_that_the_site_rejects_fail_the_flush_or_the_close(site):
-    with millrace.connect(site.natives(), database="brief") as db:
+    with millrace.connect(url(site), database="brief") as db:
         db.query("CREATE DATABASE brief WITH DURATION 1h")
         with pytest.raises(millrace.TooOldError):
             wait_until(lambda: db.write_lines("t v=1 1") < 0, "old rows are still accepted")
@@ -185,6 +235,8 @@ def presses(**more):
 
 def check_guards(db, source):
     """`source` turns a pandas frame into what write_frame() gets."""
+    if not IS_NATIVE:  # Over HTTP, only a row creates a database.
+        db.query(f"CREATE DATABASE {db._address.rpartition('/')[2].rstrip('?')}")
     for frame, likely in (presses(), "machine"), (presses(machine=[1, 2, 3] * 4), "machine"):
         with pytest.raises(millrace.InvalidError, match=f'row 1: .* as row 0 .* tags .* such as "{likely}"') as caught:
             db.write_frame("press", source(frame))
@@ -333,6 +385,26 @@ def test_shapes_of_results(db):
         list(db.stream("SELECT v FROM b; SELECT v FROM b"))
 
 
+@pytest.mark.skipif(not IS_NATIVE, reason="it compares the two transports")
+def test_both_transports_give_the_same_results(site, db, address, monkeypatch):
+    n = np.arange(60)
+    for table in "a", "b":
+        db.write_columns(table, T + n * S, {"f": np.where(n % 7, n / 2, np.nan), "i": n - 9, "u": n.astype("u8"),
+                                            table: n % 2 == 0, "s": [None, "x", ""] * 20},
+                         {"host": ["h", "", "k"] * 20})
+    monkeypatch.setenv("MILLRACE_NODE", http_url(site))
+    with millrace.connect(database=address.rpartition("/")[2]) as http:
+        assert (db.transport, http.transport) == ("native", "http")
+        for text in ["SELECT * FROM a", "SELECT * FROM a, b GROUP BY *", "SELECT u - 70, i / 2, i, i, host FROM a",
+                     f"SELECT mean(*), last(*) FROM /./ WHERE time > {T} AND time < {T + 90 * S} GROUP BY time(9s), *",
+                     "SELECT top(f, host, 2) FROM a", "SELECT * FROM a WHERE time < 0", "SHOW SERIES", "SHOW TAG KEYS",
+                     "SHOW FIELD KEYS", "SHOW RETENTION POLICIES", "SHOW TAG VALUES WITH KEY = host"]:
+            ours, theirs = db.query(text), http.query(text)
+            assert (ours._schema, repr(list(ours))) == (theirs._schema, repr(list(theirs))), text
+        assert http.write_frame("copy", db.stream("SELECT * FROM a"), tags=["host"]) == 60
+    assert rows(db, "SELECT * FROM copy") == rows(db, "SELECT * FROM a")
+
+
 def test_parameters_of_every_kind(db):
     db.write_columns('a "b"', T + np.arange(4), {"x y": [1, 2, 3, 4]}, {"host": "Web/1"})
     names = {"table": millrace.Identifier('a "b"'), "field": {"identifier": "x y"}, "host": re.compile("^web/", re.I)}
@@ -376,7 +448,7 @@ def test_large_result_streams_while_the_client_does_other_work(db):
 
 
 @pytest.mark.filterwarnings("ignore:PromQL info")
-def test_promql_in_the_package_and_the_cli(db, address):
+def test_promql_in_the_package_and_the_cli(site, db, address):
     start = 1_700_000_000
     db.write_columns("net", [(start + 10 * n) * S for n in range(7)], {"sent": np.arange(7) * 20.0}, {"host": "a"})
     db.write_lines(f"net,dc=x sent=1 {start}", precision="s")
@@ -398,7 +470,8 @@ def test_promql_in_the_package_and_the_cli(db, address):
         db.promql("sum(")
 
     def query(*options):
-        return cli("query", "--node", address, "--format", "csv", "--promql", *options, "--to", f"{start + 60}s")
+        return cli("query", "--node", f"millrace://{site.natives()}/{address.rpartition('/')[2]}", "--format", "csv",
+                   "--promql", *options, "--to", f"{start + 60}s")
 
     assert must(query("sum(net_sent)")) == "time,value\n2023-11-14T22:14:20Z,121\n"
     assert must(query("rate(net_sent[30s])", "--from", f"{start + 40}s", "--every", "20s")).splitlines() == [
@@ -439,8 +512,11 @@ def ctrl_c_soon():
 
 def test_ctrl_c_interrupts_every_wait_and_the_client_stays_usable(site, address):
     with millrace.connect(address + "?linger=1h", timeout=3600) as db:
-        db.write_lines("t v=1 1")
-        db.write_lines("t v=2 2", flush=False)
+        db.write_columns("t", [1], {"v": [1.0]})
+        if IS_NATIVE:  # Over HTTP, lines are never left in the queue.
+            db.write_lines("t v=2 2", flush=False)
+        else:
+            db.write("t", {"v": 2.0}, time=2)
         site.nodes[0].freeze()
         try:
             for wait in (lambda: db.query("SELECT * FROM t"), db.flush, lambda: db.write("t", {"new": 1}),
@@ -516,25 +592,35 @@ def test_connection_string_with_tls_and_a_token(tmp_path):
         file.write_text(token + "\r\n")
         must(node.run("write", "-", "--db", "plant", data="t v=1 1\n"))
         url = f"millrace://{site.natives()}/plant?tls-ca={ca}"
-        with millrace.connect(url, token_file=file) as db:
+        own = url if IS_NATIVE else f"{http_url(site)}/plant?tls-ca={ca}"
+        with millrace.connect(own, token_file=file) as db:
             assert list(db.stream("SELECT v FROM t")) == [(1, 1)] and len(db.promql("t_v", 1, precision="s")) == 1
             for change in lambda: db.write_lines("t v=2 2"), lambda: db.query("DROP MEASUREMENT t"):
                 with pytest.raises(millrace.DeniedError):
                     change()
-        with millrace.connect(str(node.dir / "admin.sock"), database="plant") as db:
-            assert len(db.query("SELECT v FROM t")) == 1
+        if IS_NATIVE:
+            with millrace.connect(str(node.dir / "admin.sock"), database="plant") as db:
+                assert len(db.query("SELECT v FROM t")) == 1
         with pytest.raises(millrace.DeniedError) as caught:
-            millrace.connect(url, token=TOKEN)
+            millrace.connect(own, token=TOKEN)
         assert TOKEN not in str(caught.value)
         assert must(cli("export", "--table", "t", environment={"MILLRACE_NODE": f"{url}&token={token}"})) == must(
             node.run("export", "--table", "t", "--db", "plant"))
         for wrong, options in (f"{url}&token={token}", ["--token", token]), (f"{url};token={token}", []):
             said = cli("query", "SHOW DATABASES", "--node", wrong, *options)
             assert said.returncode == 2 and "connection string" in said.stderr and token not in said.stderr
-    with pytest.raises(millrace.UnavailableError):
+        must(node.run("role", "set", "sensor", "writer"))
+        with millrace.connect(own, token=must(node.run("token", "add", "sensor")).strip()) as db:
+            with pytest.warns(millrace.DataWarning, match="cannot read the tag keys"):
+                db.write_frame("t", pd.DataFrame({"time": [2], "v": [2]}))  # The field has floats.
+        if not IS_NATIVE:
+            with pytest.raises(millrace.UnavailableError, match="certificate is not trusted"):
+                millrace.connect(http_url(site), token=token)
+    with pytest.raises(millrace.UnavailableError if IS_NATIVE else millrace.InvalidError):
         millrace.connect(str(tmp_path / "no.sock"), connect_timeout=0.05)
 
 
+@pytest.mark.skipif(not IS_NATIVE, reason="test_http.py has the earlier release for HTTP")
 @pytest.mark.skipif("MILLRACE_LEVEL_4_BIN" not in os.environ, reason="MILLRACE_LEVEL_4_BIN is not set")
 def test_node_of_an_earlier_release(tmp_path):
     with Cluster(tmp_path, nodes=1, shards=1, programs=os.environ["MILLRACE_LEVEL_4_BIN"]) as site:

@@ -62,6 +62,7 @@ for purpose in "$@"; do
     build) more= ;;
     quick) more="libcriterion-dev lld python3-pytest python3-pytest-xdist openssl tzdata" ;;
     package) more="dpkg-dev file libpython3-dev" ;;
+    wheel) more="python3-pip python3-setuptools python3-wheel" ;;
     extension) more="postgresql-server-dev-$postgresql" ;;
     arm64) more="gcc-aarch64-linux-gnu g++-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
     armhf) more="gcc-arm-linux-gnueabihf g++-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-user
@@ -91,7 +92,7 @@ for purpose in "$@"; do
         install_node_opcua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quick, package, extension, arm64, armhf, test, lint, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, node-opcua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quick, package, wheel, extension, arm64, armhf, test, lint, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, node-opcua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

@@ -6,9 +6,10 @@
         frame = db.query("SELECT * FROM pump WHERE time > now() - 1h").to_pandas()
 
 Results are Arrow record batches, which pyarrow, Polars and DuckDB read without a copy. NumPy and pandas are optional.
+Without its extension module, or with an http:// or https:// address, the package uses HTTP in pure Python.
 `python3 -m millrace.parquet` exports a database to Parquet files.
 """
-from . import _native
+from . import _transport
 from ._client import Client, Counts, connect
 from ._errors import (DataWarning, DeniedError, Error, InvalidError, LimitError, NotFoundError, QueryWarning,
                       TimedOutError, TooOldError, TypeConflictError, UnavailableError, VersionError)
@@ -16,7 +17,7 @@ from ._params import Identifier
 from ._results import Result, Stream
 from ._values import Unsigned
 
-__version__: str = _native.version()
+__version__: str = (_transport.NATIVE or _transport.HTTP).version()
 __all__ = [
     "Client", "Counts", "DataWarning", "DeniedError", "Error", "Identifier", "InvalidError", "LimitError",
     "NotFoundError", "QueryWarning", "Result", "Stream", "TimedOutError", "TooOldError", "TypeConflictError",

@@ -10,9 +10,10 @@ import weakref
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Literal, NamedTuple, TypeVar
 
-from . import _columns, _native, _params, _values
+from . import _columns, _params, _transport, _values
 from ._errors import Error, InvalidError, TypeConflictError, warn_data
 from ._results import Result, Stream, warn
+from ._transport import Transport
 from ._values import Duration, Precision, Time
 
 Consistency = Literal["leader", "linearizable", "any"]
@@ -41,6 +42,8 @@ def connect(address: str | None = None, *, database: str | None = None, token: s
     `address` is "HOST:PORT,...", the path of an admin socket, or a connection string such as
     "millrace://HOST,HOST/DATABASE?tls-ca=FILE&token-file=FILE". The keywords add to it. What is not given comes from
     $MILLRACE_NODE, $MILLRACE_TOKEN and so on, or from client.conf. Timeouts are seconds or timedeltas.
+
+    With http:// or https:// instead of millrace://, or without the extension module, the client uses HTTP.
     """
     text = address or ""
     if text.startswith("/") or not (":/" in text or set(text) & set("?=@")):
@@ -53,13 +56,13 @@ def connect(address: str | None = None, *, database: str | None = None, token: s
     return Client(text + ("&" if "?" in text else "?") + "&".join(parameters), database)
 
 
-def _close_abandoned(handle: object, lock: Any, process: int) -> None:
+def _close_abandoned(transport: Transport, handle: object, lock: Any, process: int) -> None:
     """For a client that is freed, or still open at exit."""
     if process != os.getpid():
         return
     try:
         with lock:
-            _native.close(handle)
+            transport.close(handle)
     except Error as error:
         warnings.warn(f"a millrace.Client was not closed, and may have lost rows: {error}", RuntimeWarning)
 
@@ -94,10 +97,12 @@ class Client:
 
     def __init__(self, address: str, database: str | None = None) -> None:
         self._address, self._database = address, database
-        self._handle = _native.connect(address, database)
+        self._transport = _transport.choose(address)
+        self._handle = self._transport.connect(address, database)
         self._lock = threading.RLock()
         self._process = os.getpid()
-        self._finalizer = weakref.finalize(self, _close_abandoned, self._handle, self._lock, self._process)
+        self._finalizer = weakref.finalize(self, _close_abandoned, self._transport, self._handle, self._lock,
+                                           self._process)
 
     def __enter__(self) -> "Client":
         return self
@@ -114,15 +119,20 @@ class Client:
         with self._lock:
             return function(self._handle, *arguments)
 
+    @property
+    def transport(self) -> Literal["native", "http"]:
+        """The protocol that this client uses."""
+        return "http" if self._transport is _transport.HTTP else "native"
+
     def close(self) -> None:
         """Flush and disconnect. It raises what flush() would, and the client is closed even then."""
         if self._process != os.getpid():
             return
         with self._lock:
             if self._finalizer.alive:
-                _native.counts(self._handle)  # This raises if a signal handler has interrupted a call.
+                self._transport.counts(self._handle)  # This raises if a signal handler has interrupted a call.
                 self._finalizer.detach()
-                _native.close(self._handle)
+                self._transport.close(self._handle)
 
     # ---- Writing ------------------------------------------------------------------------------------------------
 
@@ -139,7 +149,7 @@ class Client:
         unit = _values.unit_ns(precision)
         at = clock.time_ns() if time is None else _values.time_ns(time, unit)
         try:
-            self._call(_native.write, table, pairs, values, at)
+            self._call(self._transport.write, table, pairs, values, at)
         except TypeConflictError as conflict:
             try:  # Columns are converted to the types of the table.
                 self.write_columns(table, [at], {name: [fields[name]] for name, _ in values}, dict(pairs),
@@ -155,7 +165,7 @@ class Client:
         unit, end = _values.unit_ns(precision), lines[-64:]
         if not unit and (last := _LAST_TIMESTAMP.search(end.encode() if isinstance(end, str) else end)):
             _values.bare_ns(int(last[1]))
-        return self._write(flush, _native.write_lines, lines, unit or 1)
+        return self._write(flush, self._transport.write_lines, lines, unit or 1)
 
     def write_columns(self, table: str, time: Iterable[Any], fields: Mapping[str, Iterable[Any]],
                       tags: Mapping[str, Any] | None = None, *, precision: Precision | None = None,
@@ -172,8 +182,8 @@ class Client:
         for column in columns:
             if column.length != length:
                 raise InvalidError(f'column "{column.name}" has {column.length} rows, but the time has {length}')
-        return self._write(flush, _native.write_columns, (table, "time", tuple(tags or ()), unit, True, warn_data),
-                           columns)
+        target = table, "time", tuple(tags or ()), unit, True, warn_data
+        return self._write(flush, self._transport.write_columns, target, columns)
 
     def write_frame(self, table: str, frame: Any, *, time: str | None = None, tags: Iterable[str] | None = None,
                     precision: Precision | None = None, flush: bool = True) -> int:
@@ -190,19 +200,23 @@ class Client:
         unit, pandas = _values.unit_ns(precision), sys.modules.get("pandas")
         if pandas and isinstance(frame, pandas.DataFrame):
             columns, time = _columns.of_frame(frame, time, names, unit)
-            return self._write(flush, _native.write_columns, (table, time, names, unit, True, warn_data), columns)
+            return self._write(flush, self._transport.write_columns, (table, time, names, unit, True, warn_data),
+                               columns)
         if not hasattr(frame, "__arrow_c_stream__"):
             raise TypeError(f"expected a pandas DataFrame or an object with __arrow_c_stream__, not "
                             f"{type(frame).__name__}")
         target = table, time or "time", names, unit, _is_in_memory(frame), warn_data
-        return self._write(flush, _native.write_stream, target, frame.__arrow_c_stream__())
+        # Over HTTP, the Arrow stream of a result would need pyarrow.
+        is_own = isinstance(frame, (Result, Stream)) and frame._transport is self._transport is _transport.HTTP
+        return self._write(flush, self._transport.write_stream, target,
+                           frame._handle if is_own else frame.__arrow_c_stream__())
 
     def _write(self, flush: bool, function: Callable[..., int], *arguments: Any) -> int:
         def write(handle: object) -> int:
             rows = function(handle, *arguments)
             try:
                 if flush:
-                    _native.flush(handle, _FOREVER_MS)
+                    self._transport.flush(handle, _FOREVER_MS)
             except Error as error:
                 error.rows_taken = rows
                 raise
@@ -215,20 +229,20 @@ class Client:
 
         Each batch fails after the client's timeout, so the wait ends even without `timeout`.
         """
-        self._call(_native.flush, _timeout_ms(timeout, _FOREVER_MS))
+        self._call(self._transport.flush, _timeout_ms(timeout, _FOREVER_MS))
 
     @property
     def counts(self) -> Counts:
         """How many rows were written, acknowledged, and have failed."""
-        return Counts(*self._call(_native.counts))
+        return Counts(*self._call(self._transport.counts))
 
     # ---- Queries ------------------------------------------------------------------------------------------------
 
     def _query(self, request: Any) -> list[Result]:
-        results = self._call(_native.query, request)
+        results = self._call(self._transport.query, request)
         for _, text in results:
             warn(text, 3)
-        return [Result(handle) for handle, _ in results]
+        return [Result(self._transport, handle) for handle, _ in results]
 
     def query(self, text: str, params: Params | None = None, *, consistency: Consistency = "leader",
               timeout: Duration | None = None, plain_tags: bool = False) -> Result:
@@ -249,8 +263,9 @@ class Client:
                timeout: Duration | None = None, plain_tags: bool = False) -> Stream:
         """As query(), for one statement whose rows need not fit into memory. The client stays free for other calls."""
         request = _influxql(text, params, consistency, timeout, plain_tags)
-        self._call(_native.counts)  # This raises if the client is closed.
-        return Stream(_native.open_stream(_native.connect(self._address, self._database), request))
+        self._call(self._transport.counts)  # This raises if the client is closed.
+        own = self._transport.connect(self._address, self._database)
+        return Stream(self._transport, self._transport.open_stream(own, request))
 
     def promql(self, text: str, time: Time | None = None, *, lookback: Duration | None = None,
                precision: Precision | None = None, consistency: Consistency = "leader",

@@ -17,7 +17,7 @@ _DIGITS = bytes.maketrans(b"\0\1", b"01")
 
 
 class Column(NamedTuple):
-    """As native_write.c reads it. The buffers are the validity bitmap, the values or offsets, and the text."""
+    """As both transports read it. The buffers are the validity bitmap, the values or offsets, and the text."""
 
     name: str
     format: str
@@ -26,12 +26,12 @@ class Column(NamedTuple):
     dictionary: Any = None
 
 
-def _bitmap(flags: Sequence[bool]) -> bytes:
+def bitmap(flags: Sequence[bool]) -> bytes:
     return int(b"0" + bytes(flags).translate(_DIGITS)[::-1], 2).to_bytes(len(flags) // 8 + 1, "little")
 
 
 def _present(values: Sequence[Any]) -> bytes:
-    return _bitmap([value is not None for value in values])
+    return bitmap([value is not None for value in values])
 
 
 def _strings(name: str, values: Sequence[Any]) -> Column:
@@ -58,7 +58,7 @@ def _fields(name: str, values: list[Any]) -> Column:
     if kinds <= {str}:
         return _strings(name, values)
     if kinds == {bool}:
-        form, data = "b", _bitmap([value is True for value in values])
+        form, data = "b", bitmap([value is True for value in values])
     elif kinds == {tuple}:
         form, data = "L", array.array("Q", (value[0] if value else 0 for value in values)).tobytes()
     elif kinds == {int}:

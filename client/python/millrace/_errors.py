@@ -59,7 +59,7 @@ class DataWarning(UserWarning):
 def warn_data(text: str) -> None:
     """Issue a DataWarning for the line that has called the package."""
     level, frame = 1, sys._getframe()
-    while frame.f_back and frame.f_globals.get("__package__") == __package__:
+    while frame.f_back and (frame.f_globals.get("__package__") or "").partition(".")[0] == __package__:
         level, frame = level + 1, frame.f_back
     warnings.warn(text, DataWarning, stacklevel=level)
 
@@ -70,8 +70,8 @@ _CLASSES: dict[str, type[Error]] = {
     "limit": LimitError, "too large": LimitError, "too old": TooOldError, "version": VersionError}
 
 
-def make(code: str, text: bytes, rows_taken: int) -> Error:
-    """The exception that the extension module raises. A long text is cut, possibly inside a character."""
-    error = _CLASSES.get(code, Error)(text.decode(errors="replace") or code)
+def make(code: str, text: str | bytes, rows_taken: int = 0) -> Error:
+    """The exception for an error code. The extension module cuts a long text, possibly inside a character."""
+    error = _CLASSES.get(code, Error)((text if isinstance(text, str) else text.decode(errors="replace")) or code)
     error.code, error.rows_taken = code, rows_taken
     return error

@@ -2,8 +2,9 @@
 from collections.abc import Callable
 from typing import Any
 
-_Request = tuple[str, bool, int, int, int, int, str | None, str | None, int, bool]
-_Target = tuple[str, str, tuple[str, ...] | None, int, bool, Callable[[str], None]]
+from ._transport import Request as _Request
+from ._transport import Target as _Target
+
 _OnPart = Callable[[bytes, int, list[tuple[bytes, int, int, bytes, bytes, bytes]]], None]
 
 def version() -> str: ...

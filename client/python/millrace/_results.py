@@ -5,8 +5,8 @@ import warnings
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from . import _native
 from ._errors import QueryWarning
+from ._transport import Transport
 
 if TYPE_CHECKING:
     import pandas
@@ -97,9 +97,9 @@ def warn(text: str, level: int) -> None:
 
 
 class _Rows:
-    def __init__(self, handle: object) -> None:
-        self._handle = handle
-        self._schema = _native.schema(handle)
+    def __init__(self, transport: Transport, handle: object) -> None:
+        self._transport, self._handle = transport, handle
+        self._schema = self._transport.schema(handle)
 
     @property
     def columns(self) -> list[str]:
@@ -108,15 +108,15 @@ class _Rows:
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """The rows as an Arrow stream, without a copy. The reader casts them if it wants another schema."""
-        return _native.export(self._handle)
+        return self._transport.export(self._handle)
 
 
 class Result(_Rows):
     """The rows of one statement, in memory. It can be read any number of times, and outlives its client."""
 
-    def __init__(self, handle: object) -> None:
-        super().__init__(handle)
-        self._batches = _native.batches(handle)
+    def __init__(self, transport: Transport, handle: object) -> None:
+        super().__init__(transport, handle)
+        self._batches = self._transport.batches(handle)
 
     def __len__(self) -> int:
         return sum(rows for rows, _ in self._batches)
@@ -168,16 +168,16 @@ class Stream(_Rows):
 
     def batches(self) -> Iterator[Result]:
         """The remaining rows, in pieces of up to 65,536."""
-        while batch := Result(_native.read(self._handle, 1)):
+        while batch := Result(self._transport, self._transport.read(self._handle, 1)):
             yield batch
-        warn(_native.warnings(self._handle), 2)
+        warn(self._transport.warnings(self._handle), 2)
 
     def to_pandas(self) -> "pandas.DataFrame":
         """The remaining rows, as Result.to_pandas() returns them."""
-        result = Result(_native.read(self._handle, sys.maxsize))
-        warn(_native.warnings(self._handle), 2)
+        result = Result(self._transport, self._transport.read(self._handle, sys.maxsize))
+        warn(self._transport.warnings(self._handle), 2)
         return result.to_pandas()
 
     def close(self) -> None:
         """Cancel the query."""
-        _native.close_stream(self._handle)
+        self._transport.close_stream(self._handle)

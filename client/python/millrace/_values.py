@@ -1,4 +1,4 @@
-"""Single timestamps, durations, tags and field values, as the extension module takes them."""
+"""Single timestamps, durations, tags and field values, as the transports take them."""
 import dataclasses
 import datetime
 import decimal
@@ -49,13 +49,20 @@ def unit_ns(precision: Precision | None) -> int:
     return _UNITS_NS[precision] if precision else 0
 
 
-def bare_ns(number: int) -> int:
-    """Take a number without a unit as nanoseconds. Warn if it is plausible in another, as `millrace import` does."""
+def likely_unit(number: int) -> str | None:
+    """The unit, other than nanoseconds, in which a number is a plausible time."""
     if _YEAR_1990_S <= number < _YEAR_2100_S * 10**6:
         for name, unit in _UNITS_NS.items():
             if _YEAR_1990_S <= number * unit // 10**9 < _YEAR_2100_S:
-                warn_data("the timestamp is read as nanoseconds, which is a time in 1970: "
-                          f'specify the precision, probably "{name}"')
+                return name
+    return None
+
+
+def bare_ns(number: int) -> int:
+    """Take a number without a unit as nanoseconds. Warn if it is plausible in another, as `millrace import` does."""
+    if name := likely_unit(number):
+        warn_data("the timestamp is read as nanoseconds, which is a time in 1970: "
+                  f'specify the precision, probably "{name}"')
     return number
 
 

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, TypeVar
 
-from . import Client, DeniedError, Error, TimedOutError, UnavailableError, connect
+from . import Client, DeniedError, Error, TimedOutError, UnavailableError, _transport, connect
 from ._parquet_layout import ExportError, State
 
 if TYPE_CHECKING:
@@ -82,7 +82,10 @@ def _require_pyarrow() -> None:
 
 
 def _connect(options: argparse.Namespace) -> Client:
-    return connect(options.node, database=options.db, token_file=options.token_file)
+    client = connect(options.node, database=options.db, token_file=options.token_file)
+    if client.transport != "native":
+        raise ExportError("this command cannot use HTTP: pass the native addresses of the nodes")
+    return client
 
 
 def _run_pass(options: argparse.Namespace, target: "Target", verify: bool) -> int:
@@ -148,6 +151,9 @@ def main(arguments: list[str] | None = None) -> int:
     options = _parse(arguments)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
+        if _transport.NATIVE is None:
+            raise ExportError("this command needs the extension module, which the pure wheel lacks: install "
+                              "python3-millrace, or build the package on Linux with a compiler")
         _require_pyarrow()
         return _export(options)
     except ExportError as error:

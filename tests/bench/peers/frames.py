@@ -1,20 +1,23 @@
 #!/usr/bin/python3
-"""A pandas frame into a database and out again: the package millrace, and python3-influxdb with influxdb.
+"""A pandas frame into a database and out again: the package millrace with either transport, and python3-influxdb.
 
-    tests/bench/peers/frames.py build/release/bin [--rows 1000000] [--only millrace]
+    tests/bench/peers/frames.py build/release/bin [--rows 1000000] [--only http] [--rounds 3] [--json FILE]
 
 The frame has a tag with 100 hosts, and ten fields: eight floats with two decimals and two integer counters. A write
 ends when all rows are acknowledged, and a read when SELECT * has become a frame, which must equal the written one.
 Each server has one node, starts empty, and runs alone.
 """
 import argparse
+import functools
 import pathlib
+import statistics
 import subprocess
 import sys
 import time
 from typing import Any, Callable
 
 import servers
+from figures import Figures, add_json_option
 from harness import ROOT
 
 HOSTS = 100
@@ -49,11 +52,13 @@ def timed(work: Callable[[], Any]) -> tuple[float, Any]:
     return time.perf_counter() - started, result
 
 
-def run_millrace(programs: pathlib.Path, frame: Any) -> tuple[float, float]:
+def run_millrace(transport: str, programs: pathlib.Path, frame: Any) -> tuple[float, float]:
     sys.path.insert(0, str(programs.parent / "python"))
     import millrace
 
-    with servers.fresh(servers.Node, programs) as node, millrace.connect(f"127.0.0.1:{node.native}") as db:
+    with servers.fresh(servers.Node, programs) as node, millrace.connect(
+            f"http://127.0.0.1:{node.port}" if transport == "http" else f"127.0.0.1:{node.native}") as db:
+        assert db.transport == transport
         write_s, _ = timed(lambda: db.write_frame("cpu", frame))
         read_s, read = timed(lambda: db.query(QUERY).to_pandas().set_index("time"))
     check(read, frame)
@@ -72,25 +77,32 @@ def run_influxdb(programs: pathlib.Path, frame: Any) -> tuple[float, float]:
     return write_s, read_s
 
 
+CLIENTS: dict[str, Callable[[pathlib.Path, Any], tuple[float, float]]] = {
+    "native": functools.partial(run_millrace, "native"), "http": functools.partial(run_millrace, "http"),
+    "influxdb": run_influxdb}
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("programs", type=pathlib.Path)
     parser.add_argument("--rows", type=int, default=1_000_000)
-    parser.add_argument("--only", choices=["millrace", "influxdb"])
+    parser.add_argument("--only", choices=CLIENTS, nargs="+", default=list(CLIENTS))
+    parser.add_argument("--rounds", type=int, default=1)
+    add_json_option(parser)
     arguments = parser.parse_args()
     subprocess.run([ROOT / "tests/support/install_deps.sh", "python"], check=True, stdout=sys.stderr)
     frame = make_frame(arguments.rows)
     values = 10 * arguments.rows
     print(f"{values:,} values, pandas {sys.modules['pandas'].__version__}\n")
+    figures = Figures()
+    for name in arguments.only * arguments.rounds:
+        for column, seconds in zip(("write, s", "read, s"), CLIENTS[name](arguments.programs.resolve(), frame)):
+            figures.add(name, column, seconds)
     print("| client | write, s | million values/s | read, s | million values/s |\n|---|---|---|---|---|")
-    times = {}
-    for name, run in (("millrace", run_millrace), ("influxdb", run_influxdb)):
-        if arguments.only in (None, name):
-            times[name] = run(arguments.programs.resolve(), frame)
-            print(f"| {name} |", *(f"{s:.2f} | {values / s / 1e6:.2f} |" for s in times[name]), flush=True)
-    if len(times) == 2:
-        write, read = (theirs / ours for ours, theirs in zip(times["millrace"], times["influxdb"]))
-        print(f"\nMillrace writes {write:.0f} times and reads {read:.0f} times as fast. Both frames came back equal.")
+    for name, columns in figures.rows.items():
+        print(f"| {name} |", *(f"{s:.3f} | {values / s / 1e6:.2f} |" for s in map(statistics.median, columns.values())))
+    print("\nEvery frame came back equal.")
+    figures.save(arguments.json)
 
 
 if __name__ == "__main__":

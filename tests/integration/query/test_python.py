@@ -25,6 +25,16 @@ def test_python_package(tmp_path):
              ROOT / "tests/python/test_parquet_layout.py", environment=environment, timeout=10 * TIMEOUT))
 
 
+def test_python_package_without_its_extension_module(tmp_path):
+    """Volume is slow in pure Python, so those tests are left to tests/clients/python_package.py."""
+    if run(PYTHON, "-c", "import importlib.util as u; assert u.find_spec('pandas')").returncode:
+        cannot_run("the tests of the Python package need python3-pandas")
+    must(run(PYTHON, "-B", "-m", "pytest", "-q", "--capture=sys", "-p", "no:cacheprovider",
+             "--basetemp", tmp_path / "run", ROOT / "tests/python/test_package.py", ROOT / "tests/python/test_http.py",
+             "-k", "not (large or across_batches)",
+             environment={"PYTHONPATH": str(ROOT / "client/python"), "MILLRACE_BIN": str(BIN)}, timeout=10 * TIMEOUT))
+
+
 def test_c_example_of_text_queries(make_cluster):
     cluster = make_cluster(nodes=1).start()
     cluster.nodes[0].write("/write?db=plant", "pump,id=7 a=1,b=2i 1\npump,id=7 a=2 2\n")

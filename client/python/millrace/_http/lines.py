@@ -1,0 +1,91 @@
+"""Rows as line protocol, in the dialect of /api/v3/write_lp, which can escape a backslash.
+
+Infinities, and names that would end a line or be taken for a comment, need the node's `encoding=extended`.
+"""
+import codecs
+import math
+import re
+from collections.abc import Iterable, Iterator
+from typing import Any, NamedTuple
+
+from .._errors import InvalidError, make
+
+FLOAT, INTEGER, UNSIGNED, BOOLEAN, STRING = "float", "integer", "unsigned", "boolean", "string"
+NUMBERS = FLOAT, INTEGER, UNSIGNED
+TAGS_MAX, FIELDS_MAX = 64, 1024
+
+_NAME_MAX = 1024
+_SPECIAL = {"table": re.compile(rb"[\\, ]"), "other": re.compile(rb"[\\, =]")}
+_NEEDS_HEX = {"table": re.compile(rb"\n|^(?:[#\t]|\xef(?=\xbb\xbf))"), "field": re.compile(rb"\n|^\t"),
+              "other": re.compile(rb"\n")}
+_FORMATS = {FLOAT: b"%r", INTEGER: b"%di", UNSIGNED: b"%du", BOOLEAN: b"%r", STRING: b'"%b"'}
+# The head and the fields of a line of /write, then what follows them. A string may contain newlines.
+_LINE = re.compile(rb'(?:[ \t]|\xef\xbb\xbf)*+(?:#[^\n]*+|\r?(?=\n|\Z)|((?:\\[ ,=]|[^ \n])++[ \t]*+'
+                   rb'(?:\\[ ,=]|="(?:[^"\\]++|\\.)*+"(?![^, \r\n])|[^ \r\n]|\r(?!\n|\Z))*+)([^\n]*+))\n?', re.DOTALL)
+
+
+class Text(NamedTuple):
+    data: bytes
+    is_extended: bool
+
+
+def _escape(text: str, role: str) -> Text:
+    data = _SPECIAL.get(role, _SPECIAL["other"]).sub(rb"\\\g<0>", text.encode())
+    data, count = _NEEDS_HEX.get(role, _NEEDS_HEX["other"]).subn(lambda found: b"\\x%02x" % found[0][0], data)
+    return Text(data, count > 0)
+
+
+def name(text: str, role: str) -> Text:
+    """The name of a "table", "tag" or "field"."""
+    if not isinstance(text, str):
+        raise TypeError(f"the name of a {role} must be a str, not {type(text).__name__}")
+    if not text or "\0" in text:
+        raise InvalidError(f"the name of a {role} must not be empty or contain a NUL byte")
+    if len(text.encode()) > _NAME_MAX:
+        raise make("limit", f'the name of the {role} "{text[:40]}..." exceeds the limit of {_NAME_MAX} bytes')
+    return _escape(text, role)
+
+
+def head(table: str, tags: Iterable[tuple[str, str]]) -> Text:
+    parts = [name(table, "table")]
+    for key, value in tags:
+        if "\0" in value:
+            raise InvalidError(f'tag "{key}" has a NUL byte, which a tag cannot contain')
+        parts += Text(b",", False), name(key, "tag"), Text(b"=", False), _escape(value, "value")
+    return Text(b"".join(part.data for part in parts), any(part.is_extended for part in parts))
+
+
+def cells(field: Text, kind: str, values: list[Any]) -> tuple[list[bytes], bool]:
+    """For each value ",NAME=VALUE", or nothing if it is None; and whether any of them is extended."""
+    form = b"," + field.data.replace(b"%", b"%%") + b"=" + _FORMATS[kind]
+    if kind == STRING:
+        values = [value and value.replace(b"\\", b"\\\\").replace(b'"', b'\\"') for value in values]
+    is_extended = field.is_extended or (kind == FLOAT and (math.inf in values or -math.inf in values))
+    return [b"" if value is None else form % value for value in values], is_extended
+
+
+def convert(value: Any, own: str, kind: str) -> Any:
+    """A number as one of another type, or None if that does not hold it exactly."""
+    if own not in NUMBERS or kind not in NUMBERS:
+        return None
+    if kind == FLOAT:
+        return float(value) if float(value) == value else None
+    if own == FLOAT and not (abs(value) < 2**53 and value.is_integer()):  # A larger one may have been rounded.
+        return None
+    return int(value) if (abs(value) < 2**63 if kind == INTEGER else value >= 0) else None
+
+
+def stamped(text: str | bytes, unit_ns: int, now_ns: int) -> Iterator[tuple[int, bytes]]:
+    """The number and the text of each line that is not blank or a comment, with a timestamp in nanoseconds.
+
+    A node would give a line without a timestamp another one at each retry, and so store it twice.
+    """
+    data = text.encode() if isinstance(text, str) else bytes(text)
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        data = data.decode("utf-16").encode()
+    zeros, number = str(unit_ns).encode()[1:], 1
+    for found in _LINE.finditer(data):
+        if row := found[1]:
+            stamp = found[2].strip(b" \t\r")
+            yield number, b"%b %b\n" % (row, stamp + zeros if stamp[-1:].isdigit() else stamp or b"%d" % now_ns)
+        number += found[0].count(b"\n")

@@ -1,0 +1,232 @@
+"""The queue of rows, and the thread that sends them.
+
+One request is in flight at a time, so rows arrive in the order in which they were written. Only a node's 204, or its
+count of accepted lines, acknowledges a row. Every line has a timestamp, so a request that is repeated overwrites
+itself. A node does not recognize a repeat, however, so a copy that a silent node still holds can undo a later change;
+flush() warns of that. Each row ends up acknowledged or failed, and a failure is kept until flush() raises it.
+
+Memory: the `buffer` of the settings, and one batch.
+Thread: one caller at a time, and the sender's own.
+"""
+import collections
+import dataclasses
+import re
+import threading
+import time
+import urllib.parse
+import warnings
+from collections.abc import Callable
+
+from .._errors import Error, make, warn_data
+from .nodes import Failure, Nodes
+
+BATCH_BYTES = 512 * 1024
+PLAIN, EXTENDED, LINES = "/api/v3/write_lp?encoding=bytes", "/api/v3/write_lp?encoding=extended", "/write?encoding="
+NEEDS_UPGRADE = ("over HTTP, an infinity, a newline in a name or tag, or a table that starts with # needs release "
+                 "0.8.0: upgrade the site, or use the native protocol")
+
+_WAIT_MAX_S = 0.25  # On Windows, Ctrl-C does not interrupt the wait for a lock.
+_REASONS = {"type conflict": "^field type conflict", "too old": "beyond the retention|does not retain older",
+            "limit": r"limit|quota|at most|more than|has over|no new"}
+
+
+@dataclasses.dataclass
+class Outcome:
+    """What has become of a batch: an error for all its rows, or the numbers and errors of the first rejected lines."""
+
+    accepted: int
+    failed: int
+    error: Error | None = None
+    lines: list[tuple[int, Error]] = dataclasses.field(default_factory=list)
+
+
+@dataclasses.dataclass
+class _Batch:
+    path: str
+    is_awaited: bool  # The caller takes the outcome, and its rows are not counted until then.
+    lines: list[bytes] = dataclasses.field(default_factory=list)
+    size: int = 0
+    since: float = dataclasses.field(default_factory=time.monotonic)
+    outcome: Outcome | None = None
+
+
+def _rejection(text: str, status: int) -> Error:
+    codes = (code for code, words in _REASONS.items() if re.search(words, text))
+    return make(next(codes, "limit" if status == 422 else "invalid"), text)
+
+
+class Sender:
+    def __init__(self, nodes: Nodes) -> None:
+        self.nodes = nodes
+        self._changed = threading.Condition()
+        self._thread: threading.Thread | None = None
+        self._outage = float("-inf")  # When a batch has last run out of time. Only the thread uses it.
+
+        # The condition guards the following members.
+        self._queue: collections.deque[_Batch] = collections.deque()  # The first one may be in flight.
+        self._open: _Batch | None = None  # The last batch, while rows may be added to it.
+        self._size = self._written = self._acknowledged = self._failed = 0
+        self._error: Error | None = None
+        self._silence = ""  # The last request that was given up without a response.
+        self._is_closed = self._is_abandoned = False
+
+    # ---- The caller's thread ----------------------------------------------------------------------------------------
+
+    def _wait(self, is_done: Callable[[], object], timeout_s: float = float("inf")) -> bool:
+        deadline = time.monotonic() + timeout_s
+        while not is_done() and (left_s := deadline - time.monotonic()) > 0:
+            self._open = None
+            self._changed.notify_all()
+            self._changed.wait(min(left_s, _WAIT_MAX_S))
+        return bool(is_done())
+
+    def _start(self) -> None:
+        if self._thread is None:
+            thread = threading.Thread(target=self._run, name="millrace", daemon=True)
+            thread.start()
+            self._thread = thread
+
+    def add(self, lines: list[bytes], path: str) -> None:
+        """Queue rows. This waits while the buffer is full."""
+        self._start()
+        with self._changed:
+            for line in lines:
+                if self._size >= self.nodes.settings.buffer_bytes:
+                    self._wait(lambda: self._size < self.nodes.settings.buffer_bytes)
+                batch = self._open
+                if batch is None or batch.size + len(line) > BATCH_BYTES:
+                    self._queue.append(batch := _Batch(path, False))
+                    self._open = batch
+                    self._changed.notify_all()
+                if path == EXTENDED:  # A plain line means the same in this encoding.
+                    batch.path = path
+                batch.size += len(line)
+                self._size += len(line)
+                self._written += 1
+                batch.lines.append(line)
+
+    def exchange(self, lines: list[bytes], path: str) -> Outcome:
+        """Send rows after those that are queued, and wait. The caller passes what it takes of them to count()."""
+        self._start()
+        batch = _Batch(path, True, lines)
+        with self._changed:
+            self._open = None
+            try:
+                self._queue.append(batch)
+                self._wait(lambda: batch.outcome)
+            except BaseException:  # After Ctrl-C, they are queued rows like any others.
+                batch.is_awaited = False
+                self._written += len(lines)
+                if batch.outcome:
+                    self._settle(batch.outcome)
+                raise
+        assert batch.outcome
+        return batch.outcome
+
+    def count(self, outcome: Outcome) -> None:
+        with self._changed:
+            self._written += outcome.accepted + outcome.failed
+            self._settle(outcome)
+
+    def counts(self) -> tuple[int, int, int]:
+        with self._changed:
+            return self._written, self._acknowledged, self._failed
+
+    def flush(self, timeout_s: float) -> None:
+        with self._changed:
+            if not self._wait(lambda: not self._queue, timeout_s):
+                raise make("timeout", f"{self._written - self._acknowledged - self._failed} rows are not acknowledged "
+                                      "yet, and are still being sent")
+            error, silence, self._error, self._silence = self._error, self._silence, None, ""
+        if error:
+            raise error
+        if silence:
+            warn_data(f"rows were sent twice ({silence}). They are stored, but if the first copy still arrives, it "
+                      "undoes later overwrites and deletes of these rows")
+
+    def close(self) -> None:
+        try:
+            # The garbage collector may free a client on any thread, and this one cannot wait for itself.
+            self._is_abandoned = threading.current_thread() is self._thread
+            if not self._is_abandoned:
+                self.flush(float("inf"))
+        finally:
+            with self._changed:
+                self._is_closed, self._open = True, None
+                self._changed.notify_all()
+
+    # ---- The sender's thread ----------------------------------------------------------------------------------------
+
+    def _settle(self, outcome: Outcome) -> None:
+        self._acknowledged += outcome.accepted
+        self._failed += outcome.failed
+        if outcome.failed and not self._error:
+            self._error = outcome.error or outcome.lines[0][1]
+
+    def _next(self) -> _Batch | None:
+        with self._changed:
+            while self._queue or not self._is_closed:
+                left_s = self._queue[0].since + self.nodes.settings.linger_s - time.monotonic() if self._queue else 60
+                if self._queue and self._queue[0] is not self._open:
+                    return self._queue[0]
+                if left_s > 0:
+                    self._changed.wait(left_s)
+                else:
+                    self._open = None
+        return None
+
+    def _run(self) -> None:
+        while batch := self._next():
+            try:
+                outcome = self._send(batch)
+            except Exception as error:  # Whatever it is, the caller must not wait for these rows forever.
+                outcome = Outcome(0, len(batch.lines), error if isinstance(error, Error) else make("i/o", repr(error)))
+            with self._changed:
+                batch.outcome = outcome
+                if not batch.is_awaited:
+                    self._settle(outcome)
+                self._size -= self._queue.popleft().size
+                self._changed.notify_all()
+        self.nodes.disconnect()
+        if self._is_abandoned and self._error:
+            warnings.warn(f"a millrace.Client was not closed, and may have lost rows: {self._error}", RuntimeWarning)
+
+    def _note_silence(self, failure: Failure) -> bool:
+        if failure.is_timeout and failure.was_sent:
+            with self._changed:
+                self._silence = str(failure)
+        return True
+
+    def _send(self, batch: _Batch) -> Outcome:
+        settings, body, rows = self.nodes.settings, b"".join(batch.lines), len(batch.lines)
+        path = f"{batch.path}&precision=ns&db={urllib.parse.quote(settings.database, safe='')}"
+        # A slow link is no failure, so the time in the queue counts only if it was spent waiting for an outage to end.
+        deadline = (batch.since if batch.since < self._outage else time.monotonic()) + settings.timeout_s
+        if time.monotonic() >= deadline:
+            raise make("unavailable", "the rows were not sent, because no node has acknowledged the earlier ones")
+
+        def post() -> Outcome:
+            response = self.nodes.post(path, body, {"Content-Type": "text/plain"},
+                                       settings.timeout_s / min(len(settings.nodes), 3))
+            if response.status == 204:
+                response.read()
+                return Outcome(rows, 0)
+            said = response.json()
+            if batch.path == EXTENDED and self.nodes.is_old:
+                raise make("version", NEEDS_UPGRADE)
+            if response.status not in (400, 422):
+                raise response.error(said)
+            listed = sorted(said.get("data") or said.get("lines") or [], key=lambda line: line["line_number"])
+            if not listed or said["accepted"] + said["rejected"] < rows:
+                raise _rejection(said["error"], response.status)
+            return Outcome(said["accepted"], said["rejected"], None, [
+                (line["line_number"], _rejection(line["error_message"], response.status)) for line in listed])
+
+        try:
+            return self.nodes.retry(post, deadline, self._note_silence)
+        except Failure as failure:
+            self._outage = time.monotonic()
+            if failure.was_sent:
+                raise make("timeout", f"{rows} rows are not acknowledged, and may or may not be stored: "
+                                      f"{failure}") from None
+            raise make("unavailable", f"{rows} rows are not stored: {failure}") from None

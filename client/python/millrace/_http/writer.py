@@ -1,0 +1,136 @@
+"""Single rows and line protocol, and the types of the fields that this client has written.
+
+A number takes the type of its field, which a token without the reader role cannot look up. So a row with a field that
+is new to the client is sent alone: either the node accepts it, or its error names the type. Later rows are queued.
+"""
+import functools
+import re
+import time
+from typing import Any
+
+from .._errors import Error, InvalidError, TooOldError, TypeConflictError, make
+from . import lines
+from .nodes import Nodes
+from .sender import BATCH_BYTES, EXTENDED, LINES, NEEDS_UPGRADE, PLAIN, Outcome, Sender
+
+Value = tuple[str, str, Any]  # The name of a field, a type, and a value of it.
+
+_CACHED_MAX = 4096  # For heads, names, and tables with known types.
+_head = functools.lru_cache(_CACHED_MAX)(lines.head)
+_name = functools.lru_cache(_CACHED_MAX)(lines.name)
+
+
+def _typed(name: str, value: Any) -> Value:
+    """Of what _values.field() returns."""
+    if isinstance(value, tuple):
+        return name, lines.UNSIGNED, value[0]
+    if isinstance(value, (str, bytes)):
+        return name, lines.STRING, value.encode() if isinstance(value, str) else bytes(value)
+    return name, {bool: lines.BOOLEAN, int: lines.INTEGER, float: lines.FLOAT}[type(value)], value
+
+
+def _converted(value: Value, types: dict[str, str]) -> Value:
+    name, own, plain = value
+    kind = types.get(name, own)
+    other = None if kind == own else lines.convert(plain, own, kind)
+    return value if other is None else (name, kind, other)
+
+
+class Writer:
+    def __init__(self, nodes: Nodes) -> None:
+        self.sender = Sender(nodes)
+        self._types: dict[str, dict[str, str]] = {}
+
+    def types(self, table: str) -> dict[str, str]:
+        if table not in self._types and len(self._types) >= _CACHED_MAX:
+            self.forget_types()
+        return self._types.setdefault(table, {})
+
+    def forget_types(self) -> None:
+        """A table may have been dropped, and can then get other types."""
+        self._types.clear()
+
+    def path(self, is_extended: bool) -> str:
+        if is_extended and self.sender.nodes.is_old:
+            raise make("version", NEEDS_UPGRADE)
+        return EXTENDED if is_extended else PLAIN
+
+    def flush(self, timeout_s: float) -> None:
+        try:
+            self.sender.flush(timeout_s)
+        except TypeConflictError:
+            self.forget_types()
+            raise
+
+    def write(self, table: str, tags: list[tuple[str, str]], fields: list[tuple[str, Any]], time_ns: int) -> None:
+        if not 0 < len(fields) <= lines.FIELDS_MAX:
+            raise make("limit" if fields else "invalid",
+                       f"a row of {len(fields)} values: it must have 1 to {lines.FIELDS_MAX}")
+        if len(tags) > lines.TAGS_MAX:
+            raise make("limit", f"the row exceeds the limit of {lines.TAGS_MAX} tags")
+        self.write_row(table, _head(table, tuple(tags)), [_typed(*field) for field in fields], time_ns)
+
+    def write_row(self, table: str, head: lines.Text, row: list[Value], time_ns: int) -> None:
+        types, learned = self.types(table), set()
+        while True:
+            values = [_converted(value, types) for value in row]
+            cells = [lines.cells(_name(name, "field"), kind, [value]) for name, kind, value in values]
+            line = b"%b %b %d\n" % (head.data, b"".join(cell[0] for cell, _ in cells)[1:], time_ns)
+            path = self.path(head.is_extended or any(is_extended for _, is_extended in cells))
+            if all(types.get(name) == kind for name, kind, _ in values):
+                return self.sender.add([line], path)
+            outcome = self.sender.exchange([line], path)
+            error = outcome.error or (outcome.lines[0][1] if outcome.failed else None)
+            if not isinstance(error, TypeConflictError):
+                break
+            name, own, kind = self._conflict(error, values)
+            types[name] = kind
+            if name in learned or _converted(next(value for value in row if value[0] == name), types)[1] != kind:
+                raise make("type conflict", f'field "{name}" of table "{table}" has the type {kind}, not {own}')
+            learned.add(name)
+        if outcome.error or isinstance(error, InvalidError):
+            raise outcome.error or InvalidError(str(error))
+        # A rejected row confirms no type. But if each row were sent alone until one is accepted, a frame that begins
+        # before the retention period would take hours.
+        types |= {name: kind for name, kind, _ in values}
+        self.sender.count(outcome)
+
+    @staticmethod
+    def _conflict(error: Error, values: list[Value]) -> tuple[str, str, str]:
+        """The field that an error is about, the type that was sent, and the one that the field has."""
+        kind = re.search(r", already exists as type (float|integer|unsigned|boolean|string)$", str(error))
+        for name, own, _ in values:
+            if kind and str(error).startswith(f'field type conflict: input field "{name}" on measurement "'):
+                return name, own, kind[1]
+        raise error
+
+    def write_lines(self, text: str | bytes, unit_ns: int) -> int:
+        """Only a node can tell which lines are valid, so this waits for each piece."""
+        pieces: list[list[tuple[int, bytes]]] = []
+        size = taken = 0
+        for numbered in lines.stamped(text, unit_ns, time.time_ns()):
+            if not pieces or (size := size + len(numbered[1])) > BATCH_BYTES:
+                pieces.append([])
+                size = len(numbered[1])
+            pieces[-1].append(numbered)
+        first: Error | None = None
+        for piece in pieces:
+            outcome = self.sender.exchange([line for _, line in piece], LINES)
+            if outcome.error:
+                outcome.error.rows_taken = taken
+                raise outcome.error
+            # As with the native protocol, an invalid line is not taken, and one that is too old fails the flush.
+            bad = [line for line in outcome.lines if not isinstance(line[1], TooOldError)]
+            old = [line for line in outcome.lines if isinstance(line[1], TooOldError)]
+            counted = Outcome(outcome.accepted, outcome.failed - len(bad) if old else 0, None, old)
+            self.sender.count(counted)
+            taken += counted.accepted + counted.failed
+            if bad and not first:
+                number, error = bad[0]
+                numbers = [start + more for start, line in piece for more in range(line.count(b"\n"))]
+                first = make("invalid" if isinstance(error, TypeConflictError) else error.code,
+                             f"line {numbers[min(number, len(numbers)) - 1]}: {error}")
+        if first:
+            first.rows_taken = taken
+            raise first
+        return taken

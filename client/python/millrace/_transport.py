@@ -1,0 +1,56 @@
+"""The two ways to reach a site: the extension module, and HTTP in pure Python."""
+import warnings
+from collections.abc import Callable
+from typing import Any, Protocol
+
+from . import _http
+from ._errors import InvalidError
+from ._http.settings import names_http
+
+Request = tuple[str, bool, int, int, int, int, str | None, str | None, int, bool]
+Target = tuple[str, str, tuple[str, ...] | None, int, bool, Callable[[str], None]]
+
+
+class Transport(Protocol):
+    """What both modules offer. Clients and results are opaque, and belong to the module that has made them."""
+
+    def version(self) -> str: ...
+    def connect(self, nodes: str, database: str | None, /) -> Any: ...
+    def close(self, client: Any, /) -> None: ...
+    def flush(self, client: Any, timeout_ms: int, /) -> None: ...
+    def counts(self, client: Any, /) -> tuple[int, int, int]: ...
+    def write(self, client: Any, table: str, tags: list[tuple[str, str]], fields: Any, time_ns: int, /) -> None: ...
+    def write_lines(self, client: Any, lines: str | bytes, unit_ns: int, /) -> int: ...
+    def write_stream(self, client: Any, target: Target, stream: Any, /) -> int: ...
+    def write_columns(self, client: Any, target: Target, columns: list[Any], /) -> int: ...
+    def query(self, client: Any, request: Request, /) -> list[tuple[Any, str]]: ...
+    def open_stream(self, client: Any, request: Request, /) -> Any: ...
+    def read(self, live: Any, batches: int, /) -> Any: ...
+    def close_stream(self, live: Any, /) -> None: ...
+    def warnings(self, live: Any, /) -> str: ...
+    def schema(self, result: Any, /) -> list[tuple[str, str]]: ...
+    def batches(self, stored: Any, /) -> list[tuple[int, list[Any]]]: ...
+    def export(self, result: Any, /) -> object: ...
+
+
+def _load_native() -> Transport | None:
+    try:
+        import millrace._native as native
+    except ModuleNotFoundError:
+        return None
+    except ImportError as error:
+        warnings.warn(f"millrace uses HTTP, because its extension module does not load: {error}", RuntimeWarning)
+        return None
+    return native
+
+
+HTTP: Transport = _http
+NATIVE = _load_native()
+
+
+def choose(address: str) -> Transport:
+    """The native protocol if its module is present, unless the address or the configured one is an HTTP URL."""
+    try:
+        return HTTP if NATIVE is None or names_http(address) else NATIVE
+    except InvalidError:  # The library reads the same settings, and reports what is wrong with them.
+        return NATIVE or HTTP
