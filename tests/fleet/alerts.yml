@@ -114,6 +114,10 @@ tests:
       - {series: 'millrace_write_budget_exceeded{job="millrace", site="worn"}', values: '1x1600'}
       - {series: 'millrace_ingest_refused_requests_total{job="millrace", site="busy"}', values: '0+1x1600'}
       - {series: 'millrace_ingest_rejected_rows_total{job="millrace", site="wrong"}', values: '0+1x1600'}
+      - {series: 'millrace_otlp_rejected_points_total{job="millrace", site="steady"}', values: '0x10 7x1590'}
+      - {series: 'millrace_otlp_failed_requests_total{job="millrace", site="steady"}', values: '0x1600'}
+      - {series: 'millrace_otlp_rejected_points_total{job="millrace", site="grpc"}', values: '0x1600'}
+      - {series: 'millrace_otlp_failed_requests_total{job="millrace", site="grpc"}', values: '0+1x1600'}
       - {series: 'millrace_raft_elections_total{job="millrace", site="restless"}', values: '0+2x1600'}
       - {series: 'millrace_shard_series{job="millrace", site="tags", shard="3"}', values: '9000000x1600'}
       - {series: 'millrace_tls_certificate_begins_seconds{job="millrace", site="steady", node="1"}', values: '0x1600'}
@@ -133,6 +137,7 @@ tests:
           - {labels: '{alertname="MillraceWriteBudgetExceeded", site="worn"}', value: 1}
           - {labels: '{alertname="MillraceWritesRefused", site="busy"}', value: 1}
           - {labels: '{alertname="MillraceRowsRejected", site="wrong"}', value: 1}
+          - {labels: '{alertname="MillraceOtlpLosses", site="grpc"}', value: 1}
           - {labels: '{alertname="MillraceLeadersChange", site="restless"}', value: 1}
           - {labels: '{alertname="MillraceSeriesLimitNear", site="tags"}', value: 1}
       - expr: count by (alertname, site) (ALERTS{alertstate="firing", alertname!="MillraceReleasesDiffer"})

@@ -429,6 +429,7 @@ static bool print_nodes(struct cli_table *table, const json_t *nodes, const json
         note_rollups(table, node);
         note_dropped(table, node);
         note_rules(table, node);
+        note_tasks(table, node, cli_json_integer(node, "server"), "otlp");
         note_documents(table, node);
         note_disk(table, json_object_get(node, "disk"));
         note_write_budget(table, json_object_get(node, "write_budget"));

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/api/status/status_internal.h"
+#include "node/api/status/status_otlp.h"
 #include "node/api/status/status_tasks.h"
 #include "node/cluster/health/peer_reports.h"
 #include "node/cluster/replica/replica.h"
@@ -72,6 +73,7 @@ void status_share_send(struct worker *worker, uint64_t now_ms)
     bool has_news;
 
     add_rollups(worker->node, problems);
+    status_otlp_add_problems(problems, now_ms);
     has_news = rules > 0 || json_array_size(problems) > 0;
     report = json_pack("{s:I, s:o}", "rules", (json_int_t)rules, "problems", problems);
     if (has_news || had_news)

@@ -2,6 +2,7 @@
 millrace_settings: {}
 millrace_log_writes_per_day: ""
 millrace_log_writes_burst: ""
+millrace_otlp_promote: []
 millrace_quota_names_percent: 0
 millrace_quota_series_percent: 0
 millrace_rejected_bytes: ""

@@ -20,6 +20,13 @@ argument_specs:
         type: raw
         default: ""
         description: How much unused budget a node saves up for bursts. Empty keeps the node's default.
+      millrace_otlp_promote:
+        type: list
+        elements: str
+        default: []
+        description: >-
+          The OpenTelemetry resource attributes that become labels of every series. Releases before 0.8.0 do not
+          know the setting, so remove it before a rollback.
       millrace_quota_names_percent:
         type: int
         default: 0

@@ -6,6 +6,7 @@ millrace_config_all: >-
                                     millrace_config_rules if millrace_version is version('0.6', '>=') else {},
                                     millrace_config_quotas if millrace_version is version('0.7', '>=') else {},
                                     millrace_config_rejected if millrace_version is version('0.7', '>=') else {},
+                                    millrace_config_otlp if millrace_version is version('0.8', '>=') else {},
                                     {'cluster': {'join': true}} if millrace_config_joins else {},
                                     millrace_settings, recursive=true) }}
 millrace_config_base:
@@ -48,6 +49,8 @@ millrace_config_quotas: >-
   {%- set section = dict({'names_percent': millrace_quota_names_percent | int,
                           'series_percent': millrace_quota_series_percent | int}.items() | selectattr('1')) -%}
   {{ {'quotas': section} if section else {} }}
+
+millrace_config_otlp: "{{ {'otlp': {'promote': millrace_otlp_promote}} if millrace_otlp_promote else {} }}"
 
 millrace_config_rejected: >-
   {{ {} | combine({} if millrace_rejected_bytes == '' else {'mqtt': {'rejected_bytes': millrace_rejected_bytes}},

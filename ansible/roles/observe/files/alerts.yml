@@ -182,6 +182,16 @@ groups:
           summary: "{{ $labels.node }} of site {{ $labels.site }} is applying backpressure to writes"
           action: "Clients write more than the site can store. They must keep their rows and retry."
 
+      - alert: MillraceOtlpLosses
+        expr: >-
+          rate(millrace_otlp_rejected_points_total{job="millrace"}[5m])
+          + rate(millrace_otlp_failed_requests_total{job="millrace"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} of site {{ $labels.site }} rejects OpenTelemetry metrics"
+          action: "They are lost until the exporter is fixed. Search the node's log for 'otlp:'."
+
       - alert: MillraceRowsRejected
         expr: rate(millrace_ingest_rejected_rows_total{job="millrace"}[5m]) > 0
         for: 10m

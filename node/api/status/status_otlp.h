@@ -1,0 +1,18 @@
+/*
+ * status_otlp.h - reports lost OTLP metrics as a problem (status_tasks.h).
+ *
+ * Most SDKs ignore their responses, so the operator must be told. Every reader of the status sees
+ * the problem, so the reason, which may name a metric, is only in the log.
+ *
+ * Thread   Worker 0.
+ */
+#ifndef NODE_API_STATUS_STATUS_OTLP_H
+#define NODE_API_STATUS_STATUS_OTLP_H
+
+#include <jansson.h>
+#include <stdint.h>
+
+/** Every second: add a problem if points were rejected or requests have failed recently. */
+void status_otlp_add_problems(json_t *problems, uint64_t now_ms);
+
+#endif
