@@ -35,6 +35,7 @@ run history tests/bench/peers/history.py $bin
 run frames tests/bench/peers/frames.py $bin
 run trickle tests/bench/peers/trickle.py $bin --only site budget victoria-metrics
 run floors tests/bench/peers/floors.py $bin --seconds 2
+run opentelemetry tests/bench/peers/opentelemetry.py $bin
 run singles tests/bench/bench_singles.py $bin --rows 40000
 run connections tests/bench/bench_mqtt.py $bin --only idle
 run kills tests/bench/bench_mqtt.py $bin --only kills

@@ -10,6 +10,7 @@
 #include "node/query/remote_storage/remote_write.h"
 #include "node/query/remote_storage/snappy.h"
 #include "storage/base/check.h"
+#include "tests/fuzz/series_walk.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -39,26 +40,16 @@ static void check_labels(const struct line *line)
 
 static void take_write(struct slice message, unsigned version)
 {
-    static char head[REMOTE_WRITE_HEAD_MAX];
-    static struct line line;
+    static struct series_source source;
     struct remote_write write;
-    struct remote_write_series series;
     struct slice *symbols;
-    enum err err;
 
     if (remote_write_open(message, version, &write) != ERR_OK)
         return;
     symbols = malloc(write.symbol_count * sizeof *symbols);
     remote_write_symbols(&write, symbols);
-    while ((err = remote_write_next(&write, head, &series)) != ERR_END) {
-        if (err != ERR_OK || remote_write_labels(series.head, &line) != ERR_OK)
-            continue;
-        CHECK(series.head.data[0] == '\n');
-        check_labels(&line);
-        while (series.samples > 0)
-            (void)!remote_write_sample(&series, &line);
-        CHECK(!series.rest.bad);
-    }
+    series_source_init_write(&source, &write);
+    series_walk(&source, check_labels);
     free(symbols);
 }
 

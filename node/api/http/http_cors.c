@@ -25,8 +25,9 @@ static bool is_at(const struct http_conn *conn, const char *path)
 
 bool http_cors_is_open(const struct http_conn *conn)
 {
-    static const char *const paths[] = {"/write", "/api/v2/write", "/api/v3/write_lp", "/query",
-                                        "/ping",  "/health",       "/settings"};
+    static const char *const paths[] = {"/write",    "/api/v2/write", "/api/v3/write_lp",
+                                        "/query",    "/ping",         "/health",
+                                        "/settings", "/v1/metrics"};
 
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
         if (is_at(conn, paths[i]))

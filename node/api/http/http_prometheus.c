@@ -47,6 +47,7 @@ void http_prometheus_header(struct http_prometheus *said, const char *field, con
         said->takes_utf8 = strstr(value, "escaping=allow-utf-8") != NULL;
     if (strcasecmp(field, "Content-Type") != 0)
         return;
+    said->is_json = is_word(value, "application/json");
     said->other_type = !is_word(value, PROTOBUF);
     message = said->other_type ? NULL : strcasestr(value, "proto=");
     if (message == NULL)
@@ -100,9 +101,7 @@ static bool decode_name(const struct http_request *request, char name[NAME_SIZE_
     return true;
 }
 
-/* Find the database, and check the sender's permission. Returns false after refusing the
- * request. */
-static bool find_database(struct http_conn *conn, char name[NAME_SIZE_MAX + 1])
+bool http_prometheus_find_database(struct http_conn *conn, char name[NAME_SIZE_MAX + 1])
 {
     if (decode_name(&conn->request, name))
         return http_access_allows(conn, conn->request.route->roles,
@@ -134,6 +133,11 @@ static void written(void *ctx, const struct ingest_result *result)
     struct http_conn *conn = ctx;
     char headers[256], retry[32] = "", text[2 * ERR_DETAIL_MAX] = "";
     struct http_answer response = {.type = text_type, .headers = headers};
+    /* After a failure, it is unknown which rows the shards have, so both are lower bounds. */
+    uint64_t samples =
+        result->accepted > result->points.rows ? result->accepted - result->points.rows : 0;
+    uint64_t histograms =
+        result->code == ERR_OK ? result->points.count - result->points.rejected : 0;
 
     conn->write.ingest = NULL;
     if (result->code != ERR_OK) {
@@ -154,44 +158,34 @@ static void written(void *ctx, const struct ingest_result *result)
     if (response.status == HTTP_STATUS_SERVICE_UNAVAILABLE)
         (void)snprintf(retry, sizeof retry, "Retry-After: %" PRIu32 "\r\n",
                        result->retry_s > 0 ? result->retry_s : 1);
-    (void)snprintf(headers, sizeof headers, "%s%s%" PRIu64 "\r\n%s0\r\n%s0\r\n", retry,
-                   WRITTEN("Samples"), result->accepted, WRITTEN("Histograms"),
+    (void)snprintf(headers, sizeof headers, "%s%s%" PRIu64 "\r\n%s%" PRIu64 "\r\n%s0\r\n", retry,
+                   WRITTEN("Samples"), samples, WRITTEN("Histograms"), histograms,
                    WRITTEN("Exemplars"));
     response.body = (struct slice){text, strlen(text)};
     http_answer(conn, &response);
 }
 
-static void write_begin(struct http_conn *conn)
+void http_prometheus_begin_samples(struct http_conn *conn, char database[HTTP_URL_MAX + 1],
+                                   struct ingest_options *options, ingest_done_cb done)
 {
     const struct http_handlers *handlers = &conn->server->handlers;
-    char database[HTTP_URL_MAX + 1];
-    struct ingest_options options = {
-        .database = database, .remote_write_version = conn->request.prometheus.is_second ? 2 : 1};
     enum err err;
 
-    if (!find_database(conn, database) || !check_encoding(conn))
-        return;
-    if (conn->request.prometheus.other_type) {
-        http_refuse(conn, HTTP_STATUS_UNSUPPORTED_MEDIA_TYPE,
-                    "Content-Type: only " PROTOBUF " is supported, with proto=" MESSAGE_1
-                    " or " MESSAGE_2 "; send line protocol to /write");
-        return;
-    }
     http_access_note_write(conn);
-    options.allowance = conn->seat;
-    options.writer = &conn->writer;
+    options->database = database;
+    options->allowance = conn->seat;
+    options->writer = &conn->writer;
     err = is_influxdb_path(conn->request.url) ? http_database_read(conn, database)
                                               : http_database_resolve(conn, "", database);
     if (err == ERR_OK)
-        err = handlers->begin_remote_write(handlers->ingest, &options, written, conn,
-                                           &conn->write.ingest);
+        err = handlers->begin_samples(handlers->ingest, options, done, conn, &conn->write.ingest);
     if (err == ERR_END)
         http_route_hold(conn);
     else if (err != ERR_OK)
         err_save(&conn->write.failed, err);
 }
 
-static void write_end(struct http_conn *conn)
+void http_prometheus_end_samples(struct http_conn *conn, ingest_done_cb done)
 {
     struct ingest_result result = {.code = conn->write.failed.code};
 
@@ -200,7 +194,28 @@ static void write_end(struct http_conn *conn)
         return;
     }
     memcpy(result.text, conn->write.failed.detail, sizeof result.text);
-    written(conn, &result);
+    done(conn, &result);
+}
+
+static void write_begin(struct http_conn *conn)
+{
+    char database[HTTP_URL_MAX + 1];
+    struct ingest_options options = {.remote_write_version =
+                                         conn->request.prometheus.is_second ? 2 : 1};
+
+    if (!http_prometheus_find_database(conn, database) || !check_encoding(conn))
+        return;
+    if (conn->request.prometheus.other_type)
+        http_refuse(conn, HTTP_STATUS_UNSUPPORTED_MEDIA_TYPE,
+                    "Content-Type: only " PROTOBUF " is supported, with proto=" MESSAGE_1
+                    " or " MESSAGE_2 "; send line protocol to /write");
+    else
+        http_prometheus_begin_samples(conn, database, &options, written);
+}
+
+static void write_end(struct http_conn *conn)
+{
+    http_prometheus_end_samples(conn, written);
 }
 
 /* ---- Reading ------------------------------------------------------------------------------- */
@@ -229,7 +244,7 @@ void http_prometheus_read_begin(struct http_conn *conn)
 {
     char database[NAME_SIZE_MAX + 1], policy[NAME_SIZE_MAX + 1];
 
-    if (find_database(conn, database) && check_encoding(conn) &&
+    if (http_prometheus_find_database(conn, database) && check_encoding(conn) &&
         !decode_policy(&conn->request, policy))
         http_refuse(conn, HTTP_STATUS_BAD_REQUEST,
                     "parameter rp is longer than %d bytes or is not correctly percent-encoded",

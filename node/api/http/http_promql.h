@@ -1,5 +1,5 @@
 /*
- * http_promql.h - the Prometheus query API, and what it shares with http_prometheus.c.
+ * http_promql.h - the Prometheus query API, and what http_prometheus.c shares with other routes.
  *
  * Thread   The worker's.
  */
@@ -18,6 +18,14 @@ bool http_promql_is_route(const struct http_route *route);
 void http_promql_start(struct http_conn *conn, enum err err, struct job *job, uint64_t bytes);
 
 /* ---- http_prometheus.c --------------------------------------------------------------------- */
+
+/** Find the database, and check the sender's permission. Returns false after refusing the
+ * request. */
+bool http_prometheus_find_database(struct http_conn *conn, char name[NAME_SIZE_MAX + 1]);
+/** The rest of begin(), and end(), for a route that writes samples. `done` sends the response. */
+void http_prometheus_begin_samples(struct http_conn *conn, char database[HTTP_URL_MAX + 1],
+                                   struct ingest_options *options, ingest_done_cb done);
+void http_prometheus_end_samples(struct http_conn *conn, ingest_done_cb done);
 
 /** The begin() of a route that reads. It checks the database, the policy and the permission. */
 void http_prometheus_read_begin(struct http_conn *conn);

@@ -161,7 +161,7 @@ static void check_headers(struct http_conn *conn)
         http_refuse(conn, HTTP_STATUS_NOT_IMPLEMENTED,
                     "Transfer-Encoding: only chunked is supported");
     else if (request->other_coding && request->route->body != NULL &&
-             http_prometheus_route(request->url) == NULL)
+             http_prometheus_route(request->url) != request->route)
         http_refuse(conn, HTTP_STATUS_UNSUPPORTED_MEDIA_TYPE,
                     "Content-Encoding: only gzip is supported");
     else if (request->other_expectation)

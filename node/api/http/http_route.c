@@ -4,6 +4,7 @@
 
 #include "node/api/http/http_dashboards.h"
 #include "node/api/http/http_internal.h"
+#include "node/api/http/http_otlp.h"
 #include "node/api/http/http_promql.h"
 
 static void answer_json(struct http_conn *conn, unsigned status, const char *headers,
@@ -25,6 +26,8 @@ void http_route_error(struct http_conn *conn, unsigned status, const char *heade
 {
     struct bytes body = {0};
 
+    if (http_otlp_error(conn, status, headers, text))
+        return;
     bytes_put_text(&body, "{\"code\":");
     http_put_json_string(&body, http_status_code(status));
     bytes_put_text(&body, ",\"message\":");
@@ -188,7 +191,10 @@ static const struct http_route *find_path(const struct http_conn *conn)
         route++;
     if (route->path != NULL)
         return route;
-    return conn->server->options.admin ? NULL : http_prometheus_route(conn->request.url);
+    if (conn->server->options.admin)
+        return NULL;
+    route = http_otlp_route(conn->request.url);
+    return route != NULL ? route : http_prometheus_route(conn->request.url);
 }
 
 static void wrong_method(struct http_conn *conn)

@@ -8,6 +8,7 @@
  *            GET, POST /query                                InfluxQL (http_query.c)
  *            /api/v1/write, /api/v1/read, /federate          (http_prometheus.c)
  *            /api/v1/prom/write, /api/v1/prom/read           the same, at the paths of InfluxDB
+ *            POST /v1/metrics                                OTLP (http_otlp.h)
  *            GET  /ping, /health, /ready, /metrics
  *   admin    GET  /ping, /health, /ready, /metrics, /status
  *
@@ -79,7 +80,7 @@ struct http_handlers {
     const struct http_site *site; /* Static. For the data port. */
     /* Takes the rows; NULL: this is the admin port. */
     struct ingest *ingest;
-    ingest_begin_fn begin_lines, begin_remote_write;
+    ingest_begin_fn begin_lines, begin_samples;
     void (*ingest_input)(struct ingest_request *request, const char *text, size_t size, bool last);
     void (*ingest_abandon)(struct ingest_request *request);
 };

@@ -16,7 +16,7 @@
 #include "node/worker/open_writers.h"
 #include "node/worker/quota_status.h"
 #include "node/write/decode/decode_lines.h"
-#include "node/write/decode/decode_remote_write.h"
+#include "node/write/decode/decode_samples.h"
 
 struct http_port {
     struct part part;
@@ -120,7 +120,7 @@ static struct http_handlers handlers_for(struct worker *worker, bool admin)
         .site = &site,
         .ingest = admin ? NULL : ingest_of(worker),
         .begin_lines = decode_lines_begin,
-        .begin_remote_write = decode_remote_write_begin,
+        .begin_samples = decode_samples_begin,
         .ingest_input = ingest_input,
         .ingest_abandon = ingest_abandon,
     };

@@ -20,8 +20,6 @@ enum {
     SERIES_EXEMPLAR_2 = PROTOBUF_BYTES(4),
 };
 
-#define ADVICE ": fix it with write_relabel_configs"
-
 static enum err malformed(const char *what)
 {
     return err_set(ERR_INVALID, "%s is not valid protobuf, or is truncated", what);
@@ -90,7 +88,8 @@ static inline enum err check_capacity(const struct head *head, size_t label_size
 {
     if (protobuf_bytes_size(label_size) <= (size_t)(head->end - head->at))
         return ERR_OK;
-    return err_set(ERR_LIMIT, "the labels exceed %d bytes in total" ADVICE, KEY_SIZE_MAX);
+    return err_set(ERR_LIMIT, "the labels exceed %d bytes in total" REMOTE_WRITE_ADVICE,
+                   KEY_SIZE_MAX);
 }
 
 static enum err put_references(const struct remote_write *write, struct slice references,
@@ -182,7 +181,7 @@ enum err remote_write_next(struct remote_write *write, char buffer[REMOTE_WRITE_
 
 /* ---- Lines --------------------------------------------------------------------------------- */
 
-static enum err read_label(struct slice message, struct tag *tag)
+enum err remote_write_label(struct slice message, struct tag *tag)
 {
     struct reader rest = protobuf_on(message);
     struct protobuf_field field;
@@ -199,10 +198,10 @@ static enum err read_label(struct slice message, struct tag *tag)
     if (tag->name.size == 0 && tag->value.size > 0)
         return err_set(ERR_INVALID, "a label has no name");
     if (tag->name.size > NAME_SIZE_MAX)
-        return err_set(ERR_LIMIT, "the name of label \"%s\" exceeds %d bytes" ADVICE,
+        return err_set(ERR_LIMIT, "the name of label \"%s\" exceeds %d bytes" REMOTE_WRITE_ADVICE,
                        quote(tag->name).text, NAME_SIZE_MAX);
     if (encoding_valid(tag->name) < tag->name.size || encoding_valid(tag->value) < tag->value.size)
-        return err_set(ERR_INVALID, "label \"%s\" is not valid UTF-8" ADVICE,
+        return err_set(ERR_INVALID, "label \"%s\" is not valid UTF-8" REMOTE_WRITE_ADVICE,
                        quote(tag->name).text);
     return ERR_OK;
 }
@@ -217,7 +216,7 @@ enum err remote_write_labels(struct slice head, struct line *line)
     line->tag_count = 0;
     while (protobuf_next(&rest, &field)) {
         struct tag tag;
-        enum err err = read_label(field.bytes, &tag);
+        enum err err = remote_write_label(field.bytes, &tag);
 
         if (err != ERR_OK)
             return err;
@@ -228,7 +227,8 @@ enum err remote_write_labels(struct slice head, struct line *line)
                 return err_set(ERR_INVALID, "the label __name__ occurs twice");
             line->table = tag.value;
         } else if (line->tag_count == TAG_COUNT_MAX) {
-            return err_set(ERR_LIMIT, "the series has more than %d labels" ADVICE, TAG_COUNT_MAX);
+            return err_set(ERR_LIMIT, "the series has more than %d labels" REMOTE_WRITE_ADVICE,
+                           TAG_COUNT_MAX);
         } else {
             line->tags[line->tag_count++] = tag;
         }
@@ -248,10 +248,7 @@ enum err remote_write_sample(struct remote_write_series *series, struct line *li
         continue;
     DCHECK(series->samples > 0);
     series->samples--;
-    line->has_time = true;
-    line->field_count = 1;
-    line->fields[0] = (struct line_field){
-        .name = {REMOTE_WRITE_FIELD, sizeof REMOTE_WRITE_FIELD - 1}, .type = FIELD_FLOAT};
+    remote_write_set_value(line, 0);
     rest = protobuf_on(field.bytes);
     while (protobuf_next(&rest, &field)) {
         if (field.key == SAMPLE_VALUE)
@@ -261,7 +258,25 @@ enum err remote_write_sample(struct remote_write_series *series, struct line *li
     }
     if (rest.bad)
         return malformed("a sample");
-    if (__builtin_mul_overflow(time_ms, (int64_t)NS_PER_MS, &line->time_ns))
+    return remote_write_time(time_ms, &line->time_ns);
+}
+
+struct slice remote_write_histogram(const struct remote_write *write,
+                                    struct remote_write_series *series)
+{
+    uint64_t key = write->version == 1 ? SERIES_HISTOGRAM_1 : SERIES_HISTOGRAM_2;
+    struct protobuf_field field = {0};
+
+    while (field.key != key && protobuf_next(&series->rest, &field))
+        continue;
+    DCHECK(series->histograms > 0);
+    series->histograms--;
+    return field.bytes;
+}
+
+enum err remote_write_time(int64_t time_ms, int64_t *time_ns)
+{
+    if (__builtin_mul_overflow(time_ms, (int64_t)NS_PER_MS, time_ns))
         return err_set(ERR_INVALID,
                        "timestamp %" PRId64 " is outside the years 1677 to 2262: send milliseconds",
                        time_ms);

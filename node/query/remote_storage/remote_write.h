@@ -22,6 +22,12 @@
 /* Enough for the encoding of any labels that fit into a series key. */
 enum { REMOTE_WRITE_HEAD_MAX = KEY_SIZE_MAX + 1024 };
 
+/* The NaN that the specification reserves to end a series. */
+#define REMOTE_WRITE_STALE_BITS UINT64_C(0x7ff0000000000002)
+
+/* The end of the errors that the sender's configuration can cure. */
+#define REMOTE_WRITE_ADVICE ": fix it with write_relabel_configs"
+
 /** A position in a message. A copy of it continues independently. */
 struct remote_write {
     struct reader rest;
@@ -32,7 +38,7 @@ struct remote_write {
 
 struct remote_write_series {
     struct slice head;
-    struct reader rest; /* Has the samples that were not read yet. */
+    struct reader rest; /* Has the samples and histograms that were not read yet. */
     uint32_t samples;   /* The number of those samples. */
     uint32_t histograms;
     uint32_t exemplars; /* Only those of 2.0. */
@@ -51,11 +57,30 @@ void remote_write_symbols(struct remote_write *write, struct slice *buffer);
 MUST_CHECK enum err remote_write_next(struct remote_write *write,
                                       char buffer[REMOTE_WRITE_HEAD_MAX],
                                       struct remote_write_series *series);
+/** Read one field of a head. Fails with ERR_INVALID or ERR_LIMIT. */
+MUST_CHECK enum err remote_write_label(struct slice message, struct tag *tag);
 /** Set the head, table and tags of a line. After ERR_INVALID or ERR_LIMIT, only the table is set,
  * and it may be empty. */
 MUST_CHECK enum err remote_write_labels(struct slice head, struct line *line);
 /** Set the field and timestamp of a line from the next sample, which must exist. Fails with
  * ERR_INVALID. */
 MUST_CHECK enum err remote_write_sample(struct remote_write_series *series, struct line *line);
+/** Return the next native histogram, which must exist. This skips samples, so use a copy. */
+struct slice remote_write_histogram(const struct remote_write *write,
+                                    struct remote_write_series *series);
+
+/** Convert a timestamp. Fails with ERR_INVALID. */
+MUST_CHECK enum err remote_write_time(int64_t time_ms, int64_t *time_ns);
+
+/** Give a line the one field of a sample. The caller sets its timestamp. */
+static inline void remote_write_set_value(struct line *line, uint64_t bits)
+{
+    line->has_time = true;
+    line->field_count = 1;
+    line->fields[0] =
+        (struct line_field){.name = {REMOTE_WRITE_FIELD, sizeof REMOTE_WRITE_FIELD - 1},
+                            .type = FIELD_FLOAT,
+                            .bits = bits};
+}
 
 #endif

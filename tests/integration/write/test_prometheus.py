@@ -78,14 +78,13 @@ def test_odd_series_come_back_and_bad_ones_harm_nobody(site, version):
         response = write(site, db, [good[0], bad, *good[1:]], version)
         assert written(response) == [400, 50, 0, 0]
         assert response.body.startswith(b"series 2 ") and word in response.body.decode()
-    # The same series: in another order, with an empty label, an exemplar and a histogram.
+    # The same series: in another order, with an empty label and an exemplar.
     again = [(pairs[::-1] + (("none", ""),), samples) for pairs, samples in good]
-    for number, word in (3, b"native histograms"), (4, b"send_exemplars"):
-        response = write(site, db, again, version, field(number, b""))
-        assert written(response) == [204 if version == 1 else 400, 50, 0, 0]
-        assert (word in response.body) == (version == 2)
-        assert b"missing" in write(site, db, [*again, ((), ONE)], version, field(number, b"")).body
-    assert version == 2 or any("dropped the native histograms of " in node.log.read_text() for node in site.nodes)
+    exemplar = field(2 + version, b"")
+    response = write(site, db, again, version, exemplar)
+    assert written(response) == [204 if version == 1 else 400, 50, 0, 0]
+    assert (b"send_exemplars" in response.body) == (version == 2)
+    assert b"missing" in write(site, db, [*again, ((), ONE)], version, exemplar).body
     assert written(write(site, db, again, version, field(5, field(1, 1)) + field(6, 1))) == [204, 50, 0, 0]  # Metadata.
     assert read(site, db, ALL) == good
     assert read(site, db, ("table", "=", "t"), ("value", "=~", r"x.*\x00.")) == [good[3]]

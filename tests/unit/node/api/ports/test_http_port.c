@@ -10,8 +10,8 @@
 #include "node/api/ports/ports.h"
 #include "node/api/status/status.h"
 #include "node/write/decode/decode_lines.h"
-#include "node/write/decode/decode_remote_write.h"
 #include "node/write/decode/decode_rows.h"
+#include "node/write/decode/decode_samples.h"
 
 enum { SERVERS_MAX = 2 };
 
@@ -93,9 +93,8 @@ enum err decode_lines_begin(struct ingest *ingest, const struct ingest_options *
     return did('?');
 }
 
-enum err decode_remote_write_begin(struct ingest *ingest, const struct ingest_options *options,
-                                   ingest_done_cb done, void *ctx,
-                                   struct ingest_request **ret_request)
+enum err decode_samples_begin(struct ingest *ingest, const struct ingest_options *options,
+                              ingest_done_cb done, void *ctx, struct ingest_request **ret_request)
 {
     return decode_lines_begin(ingest, options, done, ctx, ret_request);
 }

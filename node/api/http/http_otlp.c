@@ -1,0 +1,244 @@
+#include "node/api/http/http_otlp.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "client/common/formats/protobuf.h"
+#include "node/api/http/http_promql.h"
+#include "storage/base/log_line.h"
+#include "storage/base/metric.h"
+#include "storage/text/quote.h"
+
+enum { LOG_MS = 60 * 1000, REASON_MAX = ERR_DETAIL_MAX + 128 };
+
+enum {
+    RESPONSE_PARTIAL_SUCCESS = PROTOBUF_BYTES(1),
+    PARTIAL_REJECTED = PROTOBUF_VARINT(1),
+    PARTIAL_MESSAGE = PROTOBUF_BYTES(2),
+    STATUS_MESSAGE = PROTOBUF_BYTES(2),
+};
+
+#define TRY_PATH "/v1/metrics/try"
+
+static const char text_type[] = "text/plain; charset=utf-8";
+
+static bool is_try(const struct http_route *route)
+{
+    return strcmp(route->path, TRY_PATH) == 0;
+}
+
+/* ---- Responses ----------------------------------------------------------------------------- */
+
+static void respond(struct http_conn *conn, struct http_answer response, struct bytes *body)
+{
+    if (response.type == NULL)
+        response.type =
+            conn->request.prometheus.is_json ? "application/json" : "application/x-protobuf";
+    response.body = bytes_text(body);
+    if (body->failed)
+        http_conn_close(conn); /* The exporter retries. */
+    else
+        http_answer(conn, &response);
+    bytes_fini(body);
+}
+
+/* Protobuf libraries reject a string that is not UTF-8, such as one that was cut. */
+static struct slice valid_part(const char *text)
+{
+    return (struct slice){text, encoding_valid(slice_from_text(text))};
+}
+
+static void respond_error(struct http_conn *conn, const struct http_route *route, unsigned status,
+                          const char *headers, const char *text)
+{
+    struct http_answer response = {.status = status, .headers = headers};
+    struct bytes body = {0};
+
+    if (is_try(route)) {
+        response.type = text_type;
+        bytes_put_text(&body, text);
+        bytes_put_text(&body, "\n");
+    } else if (conn->request.prometheus.is_json) {
+        bytes_put_text(&body, "{\"message\":");
+        http_put_json_string(&body, text);
+        bytes_put_text(&body, "}\n");
+    } else {
+        protobuf_put_bytes(&body, STATUS_MESSAGE, valid_part(text));
+    }
+    /* Most SDKs drop their points without a word. */
+    if (route->body != NULL && !is_try(route) && status != HTTP_STATUS_SERVICE_UNAVAILABLE &&
+        conn->parser.method == HTTP_POST) {
+        metric_add(METRIC_OTLP_FAILED, 1);
+        log_every(LOG_MS, LOG_WARN, "otlp: a request failed with status %u: %s", status, text);
+    }
+    respond(conn, response, &body);
+}
+
+/* A client of HTTP/2 cannot read a response of HTTP/1.1. It gets the obligatory SETTINGS frame, and
+ * a GOAWAY frame with the error HTTP_1_1_REQUIRED and the reason (RFC 9113, 6.8). */
+static void respond_http2(struct http_conn *conn)
+{
+    static const char reason[] = "Millrace supports neither gRPC nor HTTP/2: set "
+                                 "OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf";
+    static const uint8_t settings[9] = {[3] = 0x4};
+    static const uint8_t go_away[17] = {[2] = 8 + sizeof reason - 1, [3] = 0x7, [16] = 0xd};
+
+    metric_add(METRIC_OTLP_FAILED, 1);
+    log_every(LOG_MS, LOG_WARN, "otlp: refused a connection: %s", reason);
+    bytes_clear(&conn->out);
+    bytes_put(&conn->out, settings, sizeof settings);
+    bytes_put(&conn->out, go_away, sizeof go_away);
+    bytes_put_text(&conn->out, reason);
+    http_conn_end_stream(conn);
+}
+
+bool http_otlp_error(struct http_conn *conn, unsigned status, const char *headers, const char *text)
+{
+    const struct http_route *route = conn->request.route != NULL && !conn->server->options.admin
+                                         ? http_otlp_route(conn->request.url)
+                                         : NULL;
+
+    if (conn->parser.method == HTTP_PRI && conn->request.refuse_status != 0)
+        respond_http2(conn);
+    else if (route != NULL)
+        respond_error(conn, route, status, headers, text);
+    else
+        return false;
+    return true;
+}
+
+static void describe(const struct ingest_error *error, char text[REASON_MAX])
+{
+    (void)snprintf(text, REASON_MAX, "metric \"%s\": %s",
+                   quote(slice_from_text(error->original)).text, error->text);
+}
+
+static void respond_stored(struct http_conn *conn, const struct ingest_result *result)
+{
+    bool is_json = conn->request.prometheus.is_json;
+    uint64_t rejected = result->points.rejected;
+    char text[REASON_MAX], number[24];
+    struct bytes body = {0};
+
+    metric_add(METRIC_OTLP_POINTS, result->points.count - rejected);
+    if (result->error_count == 0) {
+        bytes_put_text(&body, is_json ? "{}\n" : "");
+        respond(conn, (struct http_answer){.status = HTTP_STATUS_OK, .at_once = true}, &body);
+        return;
+    }
+    describe(result->errors, text);
+    log_every(LOG_MS, LOG_WARN, "otlp: rejected %" PRIu64 " of %" PRIu64 " data points: %s",
+              rejected, result->points.count, text);
+    if (is_json) {
+        (void)snprintf(number, sizeof number, "%" PRIu64, rejected);
+        bytes_put_text(&body, "{\"partialSuccess\":{\"rejectedDataPoints\":");
+        http_put_json_string(&body, number);
+        bytes_put_text(&body, ",\"errorMessage\":");
+        http_put_json_string(&body, text);
+        bytes_put_text(&body, "}}\n");
+    } else {
+        struct slice message = valid_part(text);
+
+        protobuf_put(&body, RESPONSE_PARTIAL_SUCCESS,
+                     1 + protobuf_varint_size(rejected) + protobuf_bytes_size(message.size));
+        protobuf_put(&body, PARTIAL_REJECTED, rejected);
+        protobuf_put_bytes(&body, PARTIAL_MESSAGE, message);
+    }
+    respond(conn, (struct http_answer){.status = HTTP_STATUS_OK}, &body);
+}
+
+static void respond_tried(struct http_conn *conn, const struct ingest_result *result)
+{
+    unsigned status = result->error_count > 0 ? HTTP_STATUS_BAD_REQUEST : HTTP_STATUS_OK;
+    char text[REASON_MAX];
+    struct bytes body = {0};
+
+    bytes_put(&body, result->preview.data, result->preview.size);
+    for (uint32_t i = 0; i < result->error_count; i++) {
+        describe(&result->errors[i], text);
+        bytes_put_text(&body, "# rejected: ");
+        bytes_put_text(&body, text);
+        bytes_put_text(&body, "\n");
+    }
+    (void)snprintf(text, sizeof text,
+                   "# data points: %" PRIu64 ", rejected: %" PRIu64 ", rows: %" PRIu64
+                   "; nothing was stored\n",
+                   result->points.count, result->points.rejected, result->accepted);
+    bytes_put_text(&body, text);
+    respond(conn, (struct http_answer){.status = status, .type = text_type}, &body);
+}
+
+static void written(void *ctx, const struct ingest_result *result)
+{
+    struct http_conn *conn = ctx;
+    unsigned status = http_status_of(result->code);
+    char retry[32] = "";
+
+    conn->write.ingest = NULL;
+    if (result->code == ERR_OK) {
+        (is_try(conn->request.route) ? respond_tried : respond_stored)(conn, result);
+        return;
+    }
+    if (status >= HTTP_STATUS_INTERNAL_SERVER_ERROR) {
+        status = HTTP_STATUS_SERVICE_UNAVAILABLE;
+        (void)snprintf(retry, sizeof retry, "Retry-After: %" PRIu32 "\r\n",
+                       result->retry_s > 0 ? result->retry_s : 1);
+    }
+    respond_error(conn, conn->request.route, status, retry, result->text);
+}
+
+/* ---- Routes -------------------------------------------------------------------------------- */
+
+static void metrics_begin(struct http_conn *conn)
+{
+    const struct http_prometheus *said = &conn->request.prometheus;
+    char database[HTTP_URL_MAX + 1];
+    struct ingest_options options = {.is_json = said->is_json,
+                                     .is_dry_run = is_try(conn->request.route)};
+
+    if (!http_prometheus_find_database(conn, database))
+        return;
+    if (said->other_type && !said->is_json)
+        http_refuse(conn, HTTP_STATUS_UNSUPPORTED_MEDIA_TYPE,
+                    "Content-Type: only application/x-protobuf and application/json are supported, "
+                    "and gRPC is not");
+    else
+        http_prometheus_begin_samples(conn, database, &options, written);
+}
+
+static void metrics_end(struct http_conn *conn)
+{
+    http_prometheus_end_samples(conn, written);
+}
+
+static void other_signal(struct http_conn *conn)
+{
+    respond_error(conn, conn->request.route, HTTP_STATUS_NOT_FOUND, NULL,
+                  "Millrace stores only metrics: send logs and traces elsewhere, or set "
+                  "OTEL_LOGS_EXPORTER=none and OTEL_TRACES_EXPORTER=none");
+}
+
+const struct http_route *http_otlp_route(const char *url)
+{
+    enum { POST = 1 << HTTP_POST };
+    /* Those of Prometheus and of VictoriaMetrics, so that only the host has to change. */
+    static const char *const prefixes[] = {"/api/v1/otlp", "/opentelemetry"};
+    static const struct http_route routes[] = {
+        {"/v1/metrics", POST, metrics_begin, http_write_body, metrics_end, ACCESS_WRITER},
+        {TRY_PATH, POST, metrics_begin, http_write_body, metrics_end, ACCESS_WRITER},
+        {"/v1/logs", POST, NULL, NULL, other_signal, 0},
+        {"/v1/traces", POST, NULL, NULL, other_signal, 0},
+    };
+    struct slice path = http_prometheus_path(url);
+
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
+        size_t size = slice_starts_with(path, prefixes[i]) ? strlen(prefixes[i]) : 0;
+
+        path = (struct slice){path.data + size, path.size - size};
+    }
+    for (size_t i = 0; i < sizeof routes / sizeof *routes; i++) {
+        if (slice_is(path, routes[i].path))
+            return &routes[i];
+    }
+    return NULL;
+}

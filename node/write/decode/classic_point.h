@@ -1,0 +1,92 @@
+/*
+ * classic_point.h - one data point, as the float series that Prometheus's text format has for it.
+ *
+ *     a histogram    x_bucket{le="0.5"} ... x_bucket{le="+Inf"}    x_count    x_sum
+ *     a summary      x{quantile="0.5"} ...                         x_count    x_sum
+ *
+ * A reader of a format sets the name, the labels and the time, and adds the rows. The head of a row
+ * (node/query/remote_storage/remote_write.h) is built only when the row is stored, since a point of
+ * 50 bytes can have 95 rows. Buckets come first: they have the most labels and the longest name, so
+ * a point that exceeds a limit fails at its first row.
+ *
+ * LADDER   The buckets of an exponential histogram differ from series to series, and `sum by (le)`
+ *          would add counts that do not belong together. All series of a metric therefore get the
+ *          same bounds: 0, and powers of the square root of 2 (docs/adr/0142).
+ * Errors   ERR_INVALID and ERR_LIMIT, which concern only this point.
+ * Thread   Any.
+ */
+#ifndef NODE_WRITE_DECODE_CLASSIC_POINT_H
+#define NODE_WRITE_DECODE_CLASSIC_POINT_H
+
+#include "node/query/remote_storage/remote_write.h"
+#include "storage/text/number_text.h"
+
+enum {
+    CLASSIC_BOUNDS_MAX = 512,          /* The buckets or quantiles of a point. */
+    CLASSIC_MESSAGE_MAX = 1024 * 1024, /* The bytes of an encoded point, which is read at once. */
+    CLASSIC_LADDER_STEPS = 92,
+};
+
+enum classic_kind { CLASSIC_VALUE, CLASSIC_COUNT, CLASSIC_SUM, CLASSIC_BUCKET, CLASSIC_QUANTILE };
+
+struct classic_row {
+    enum classic_kind kind;
+    double bound;  /* The label of a bucket or a quantile. */
+    uint64_t bits; /* The value. */
+};
+
+struct classic_point {
+    struct slice name; /* Borrowed. */
+    int64_t time_ns;
+    bool is_stale;   /* All rows are staleness markers. */
+    bool is_rounded; /* Its value is an integer that a float cannot hold. */
+    /* Bounds are spelled as after a scrape, "1.0", and not as in Prometheus's OTLP receiver, "1".
+     * Otherwise a histogram that is sent in both forms would count such a bucket twice. */
+    bool is_native;
+    uint32_t row_count;
+    size_t labels_size; /* The bytes of `head` that all rows share. */
+    struct classic_row rows[CLASSIC_BOUNDS_MAX + 3];
+    char head[REMOTE_WRITE_HEAD_MAX + NAME_SIZE_MAX + NUMBER_TEXT_CAPACITY + 64];
+};
+
+/** Begin a point without labels and rows. Its name may be set later. */
+void classic_point_init(struct classic_point *point, struct slice name);
+/** Fail if an encoded point exceeds CLASSIC_MESSAGE_MAX. */
+MUST_CHECK enum err classic_point_check_size(struct slice message);
+/** Add a label to all rows. */
+MUST_CHECK enum err classic_point_label(struct classic_point *point, struct tag label);
+
+/** Add a bucket with its cumulative count, or a quantile. Bounds must ascend and be finite. */
+MUST_CHECK enum err classic_point_bound(struct classic_point *point, enum classic_kind kind,
+                                        double bound, uint64_t bits);
+/** Add the value, the count, the sum, or the bucket of +Inf. */
+void classic_point_add(struct classic_point *point, enum classic_kind kind, uint64_t bits);
+
+/** The head of a row, valid until the next call. The name must not exceed NAME_SIZE_MAX. */
+struct slice classic_point_head(struct classic_point *point, uint32_t row);
+
+/* ---- Exponential histograms ---------------------------------------------------------------- */
+
+struct classic_ladder {
+    int first, last; /* The positive bounds are 2^(step / 2), for these steps. */
+    double steps_per_index;
+    /* The counts up to 0, up to each positive bound, and beyond the last. Not cumulative. */
+    double counts[CLASSIC_LADDER_STEPS + 1];
+};
+
+/** Begin with empty buckets. The histogram has 2^scale buckets for each power of 2. */
+MUST_CHECK enum err classic_ladder_init(struct classic_ladder *ladder, struct slice name,
+                                        int64_t scale);
+/** Count the positive bucket that ends at 2^(end / 2^scale), under the next bound from there. */
+void classic_ladder_add(struct classic_ladder *ladder, int64_t end, double count);
+/** Count the zero bucket or a negative one. */
+static inline void classic_ladder_add_low(struct classic_ladder *ladder, double count)
+{
+    ladder->counts[0] += count;
+}
+
+/** Add the finite buckets of a ladder. Fails if they hold more than the histogram's `count`. */
+MUST_CHECK enum err classic_point_ladder(struct classic_point *point,
+                                         const struct classic_ladder *ladder, double count);
+
+#endif

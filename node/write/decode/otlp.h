@@ -1,0 +1,66 @@
+/*
+ * otlp.h - walks through an OTLP metrics request, and yields one classic point at a time.
+ *
+ *     request -> resources -> scopes -> metrics -> data points
+ *
+ * Every point gets the labels `job` and `instance` of its resource, and the resource's promoted
+ * attributes. After its points, a resource yields `target_info` with its other attributes. Scopes
+ * are ignored. Deltas keep their values, and get the label temporality="delta".
+ *
+ * Errors   otlp_check() covers the structure down to the data points. After that, an error concerns
+ *          only one point. A bad metric or resource gives the same error for each of its points.
+ * Memory   The caller's. A copy of the position continues independently, for as long as the
+ *          original stays unchanged.
+ * Thread   Any.
+ */
+#ifndef NODE_WRITE_DECODE_OTLP_H
+#define NODE_WRITE_DECODE_OTLP_H
+
+#include "node/write/decode/otlp_labels.h"
+#include "node/write/decode/otlp_point.h"
+
+/** What a step has read. */
+enum otlp_item { OTLP_NOTHING, OTLP_DATA_POINT, OTLP_TARGET_INFO };
+
+struct otlp {
+    struct reader resources, scopes, metrics, points; /* What is left at each level. */
+    const char *promote;                              /* Borrowed: the setting otlp.promote. */
+    struct {
+        struct slice message;
+        struct err_note error;
+        struct tag identity[2];    /* `job` and `instance`. An empty value is absent. */
+        struct otlp_labels labels; /* The promoted attributes. */
+        int64_t latest_ns;         /* The latest time of a point; -1: there is none. */
+    } resource;
+    struct {
+        enum otlp_type type;
+        bool is_delta;
+        struct err_note error;
+        struct slice name; /* The name as it was sent, if there is an error. */
+        char buffer[NAME_SIZE_MAX];
+    } metric;
+    int64_t earlier_ns; /* What `latest_ns` was before the current point. */
+};
+
+/** Check the structure of an ExportMetricsServiceRequest. Fails with ERR_INVALID. */
+MUST_CHECK enum err otlp_check(struct slice message);
+/** Go to the start of a message that was checked. Both arguments stay borrowed. */
+void otlp_init(struct otlp *otlp, struct slice message, const char *promote);
+
+/**
+ * Take one step, so that the caller can bound its work even in a message without points.
+ *
+ * work     Grows by the number of bytes that were decoded.
+ * Errors   ERR_END; ERR_NO_MEMORY; ERR_INVALID and ERR_LIMIT: the item is bad, and only the name
+ *          of the point is set.
+ */
+MUST_CHECK enum err otlp_next(struct otlp *otlp, struct classic_point *point, enum otlp_item *item,
+                              uint64_t *work);
+
+/** The current point was rejected, perhaps for its time, which target_info must then not get. */
+static inline void otlp_forget_point(struct otlp *otlp)
+{
+    otlp->resource.latest_ns = otlp->earlier_ns;
+}
+
+#endif

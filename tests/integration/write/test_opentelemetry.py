@@ -1,0 +1,279 @@
+"""OTLP and native histograms on one small site. tests/clients/opentelemetry.py has a real SDK."""
+import collections
+import gzip
+import json
+import math
+import random
+import socket
+import struct
+import time
+import urllib.parse
+
+import pytest
+
+from harness import TIMEOUT, otlp_wire as otlp, prometheus_wire as wire, wait_until
+from harness.otlp_wire import metric, point, request
+from harness.prometheus_wire import STALE, bits, field, labels
+
+NOW = int(time.time()) * 1000
+OVEN = {"service.namespace": "north", "service.name": "oven", "service.instance.id": "7"}
+both = pytest.mark.parametrize("encoding", otlp.TYPES)
+
+
+@pytest.fixture(scope="module")
+def site(make_shared_cluster):
+    return make_shared_cluster(nodes=1, shards=2, settings=(
+        "limits: {body_bytes: 4MiB, future: 1h}\notlp: {promote: [hall.name, k8s.pod]}\n")).start()
+
+
+def send(site, path, body, encoding="protobuf", **headers):
+    """Send like an exporter, which retries after a 503."""
+    def attempt():
+        response = wire.send(site.nodes[0].http, path, body, {
+            "Content-Type": otlp.TYPES.get(encoding, encoding), "Content-Encoding": "identity",
+            **{name.replace("_", "-"): value for name, value in headers.items()}})
+        return response.status != 503 and response
+
+    return wait_until(attempt, site.nodes[0].tail)
+
+
+def export(site, db, message, encoding="protobuf"):
+    """The number of rejected points, and the reason."""
+    response = send(site, f"/v1/metrics?db={db}", otlp.encode(message, encoding), encoding)
+    assert (response.status, response.headers["Content-Type"]) == (200, otlp.TYPES[encoding]), response
+    if encoding == "json":
+        partial = json.loads(response.body).get("partialSuccess", {})
+        return int(partial.get("rejectedDataPoints", 0)), partial.get("errorMessage", "")
+    partials = wire.Message(response.body).inner(1)
+    return next(((each.numbers[1], each.parts[2][0].decode()) for each in partials), (0, ""))
+
+
+def reason(response):
+    if response.headers["Content-Type"] == otlp.TYPES["json"]:
+        return json.loads(response.body)["message"]
+    return wire.Message(response.body).parts[2][0].decode()
+
+
+def read(site, db):
+    body = wire.pack(wire.read_message([[("__name__", "=~", ".+")]], False))
+    return dict(wire.results(wire.send(site.nodes[0].http, f"/api/v1/read?db={db}", body))[0])
+
+
+def query(site, db, expression):
+    form = urllib.parse.urlencode({"db": db, "query": expression, "time": NOW // 1000})
+    return json.loads(wire.send(site.nodes[0].http, "/api/v1/query?" + form).body)["data"]["result"]
+
+
+def remote_write(site, db, version, name, histograms, samples=(), **tags):
+    more = b"".join(field(5 - version, each) for each in histograms)
+    response = send(site, f"/api/v1/write?db={db}",
+                    wire.pack(wire.write_message([(labels(name, **tags), list(samples))], version, more)),
+                    wire.TYPES[version], Content_Encoding="snappy")
+    counts = [int(response.headers[f"X-Prometheus-Remote-Write-{what}-Written"]) for what in ("Samples", "Histograms")]
+    return response.status, *counts, response.body.decode()
+
+
+@both
+def test_each_type_becomes_the_series_of_prometheus_and_a_repeat_changes_nothing(site, encoding):
+    odd = {"a_b": "y", "a.b": "x", "2nd": True, "_own": 2.5, "n": -7, "list": ["p\"", 1, {"z": 1, "a": False}],
+           "empty": "", "job": "mine", "__name__": "no", "größe": "泵\n", "k8s.pod": "own"}
+    message = request([
+        metric("labels", "gauge", [{**point(0, odd, asDouble=-0.0), "timeUnixNano": str(NOW * 10**6 + 999_999)}]),
+        metric("oven.energy", "sum", [point(NOW - 1, asInt="5"), point(NOW, flags=1)], "J", isMonotonic=True),
+        metric("loaves", "sum", [point(NOW, asInt=-2**53)], "{loaf}", isMonotonic=True, aggregationTemporality=1),
+        metric("温度", "gauge", [point(NOW, asDouble="-Infinity")], "Cel"),
+        metric("bake", "histogram", [point(NOW, {"le": "x"}, count="6", sum=2.5, explicitBounds=[0.005, 1],
+                                           bucketCounts=[1, 2, 3])], "s"),
+        metric("plain", "histogram", [point(NOW, count=4)]),
+        metric("wait", "summary", [point(NOW, count=2, quantileValues=[{"value": 1}, {"quantile": 0.5, "value": 3}])]),
+    ], {**OVEN, "host.name": "panel", "hall.name": "A", "k8s.pod": "p"})
+
+    def series(name, value, **more):
+        usual = {"job": "north/oven", "instance": "7", "hall_name": "A", "k8s_pod": "p"}
+        return labels(name, **{**usual, **more}), value if isinstance(value, list) else [(NOW, bits(value))]
+
+    expected = dict([
+        series("labels", -0.0, a_b="x;y", key_2nd="true", key_own="2.5", n="-7", list='["p\\"",1,{"a":false,"z":1}]',
+               exported_job="mine", exported___name__="no", größe="泵\n", k8s_pod="own"),
+        series("oven_energy_joules_total", [(NOW - 1, bits(5)), (NOW, STALE)]),
+        series("loaves", -2**53, temporality="delta"), series("温度_celsius", -math.inf),
+        *(series("bake_seconds_bucket", count, le=le, exported_le="x")
+          for le, count in [("0.005", 1), ("1", 3), ("+Inf", 6)]),
+        series("bake_seconds_count", 6, exported_le="x"), series("bake_seconds_sum", 2.5, exported_le="x"),
+        series("plain_bucket", 4, le="+Inf"), series("plain_count", 4),
+        series("wait", 1, quantile="0"), series("wait", 3, quantile="0.5"), series("wait_count", 2),
+        series("wait_sum", 0), series("target_info", 1, host_name="panel")])
+    for _ in range(2):
+        assert export(site, encoding, message, encoding) == (0, "")
+        assert read(site, encoding) == expected
+    (joined,) = query(site, encoding, "plain_count * on (job, instance) group_left (host_name) target_info")
+    assert joined["metric"]["host_name"] == "panel" and joined["value"][1] == "4"
+
+
+def test_machines_without_an_instance_id_do_not_share_a_series(site):
+    resources = [request([metric("m", "gauge", [point(NOW, asInt=value)])], {"service.name": "s", **more})
+                 for value, more in enumerate([{"host.name": "a"}, {"host.name": "b"}, {}])]
+    assert export(site, "hosts", {"resourceMetrics": [each["resourceMetrics"][0] for each in resources]}) == (0, "")
+    assert set(read(site, "hosts")) == {
+        labels("m", job="s"), *(labels("m", job="s", instance=host) for host in "ab"),
+        *(labels("target_info", job="s", instance=host, host_name=host) for host in "ab")}
+
+
+@both
+def test_a_bad_point_is_reported_and_loses_nothing_else(site, encoding):
+    db, node = f"bad-{encoding}", site.nodes[0]
+    node.write(f"/write?db={db}", 'taken value="text" 1')
+    good = [point(NOW, {"id": i}, asInt=i) for i in range(999)]
+    nested = [[[[[[[[[[1]]]]]]]]]]
+    cases = [
+        ("gauge", point(NOW), "no value"), ("gauge", point(0, asInt=1), "no timestamp"),
+        ("gauge", point(NOW + 10**7, asInt=1), "limits.future"), ("gauge", point(10**13, asInt=1), "2262"),
+        ("gauge", point(NOW, {"..": 1}, asInt=1), "no letter"), ("gauge", point(NOW, {"a": nested}, asInt=1), "nested"),
+        ("gauge", point(NOW, {"a": "x" * 20000}, asInt=1), "in total"),
+        ("gauge", point(NOW, {"a" * 1025: 1}, asInt=1), "exceeds 1024"),
+        ("histogram", point(NOW, {f"l{i}": i for i in range(62)}), "more than 64"),
+        ("histogram", point(NOW, explicitBounds=[2, 1], bucketCounts=[1, 1, 1]), "ascend"),
+        ("histogram", point(NOW, explicitBounds=[1, 2], bucketCounts=[1, 1]), "needs 3 counts"),
+        ("histogram", point(NOW, explicitBounds=[*range(513)], bucketCounts=[0] * 514), "more than 512"),
+        ("exponentialHistogram", point(NOW, scale=-11), "scale -11"),
+        ("exponentialHistogram", point(NOW, count=1, positive={"bucketCounts": [2]}), "the count is 1")]
+    bad = [(metric("bad", kind, [each]), word) for kind, each, word in cases] + [
+        (metric("bad", "sum", good[:1], aggregationTemporality=0), "aggregationTemporality"),
+        (metric("", "gauge", good[:1], "s"), "no letter"), (metric("taken", "gauge", good[:1]), "type conflict")]
+    before = node.metric("millrace_otlp_rejected_points_total")
+    for each, word in bad:
+        points = good if word == "limits.future" else good[:2]
+        message = request([metric("good", "gauge", points[:1]), each, metric("good", "gauge", points[1:])],
+                          {**OVEN, "os": "linux"})
+        rejected, why = export(site, db, message, encoding)
+        assert rejected == 1 and word in why and f'"{each["name"]}"' in why and "relabel" not in why, (word, why)
+    assert collections.Counter(dict(pairs)["__name__"] for pairs in read(site, db)) == {"good": 999, "target_info": 1}
+    assert node.metric("millrace_otlp_rejected_points_total") == before + len(bad)
+    wait_until(lambda: "otlp: rejected data points: " in site.run("status").stdout, "the status is silent")
+    assert "otlp: rejected 1 of " in node.log.read_text()
+
+
+def test_an_oversized_target_info_and_a_rounded_integer_are_counted(site):
+    rejected, why = export(site, "info", request([metric("m", "gauge", [point(NOW, asInt=2**53 + 1)])],
+                                                 {**OVEN, "args": ["x" * 20000]}))
+    assert rejected == 0 and "target_info" in why
+    assert list(read(site, "info").values()) == [[(NOW, bits(2**53))]]
+    assert site.nodes[0].metric("millrace_otlp_rounded_points_total") == 1
+
+
+def test_paths_gzip_and_chunks(site):
+    paths = ["/prometheus/paths/v1/metrics", "/api/v1/otlp/v1/metrics?db=paths", "/opentelemetry/v1/metrics?db=paths"]
+    for at, path in enumerate(paths):
+        # This JSON takes several turns.
+        message = request([metric("m", "gauge", [point(NOW - at, {"a": "\\" * 9000}, asInt=1)] * 40)])
+        for encoding in otlp.TYPES:
+            body = gzip.compress(otlp.encode(message, encoding))
+            response = send(site, path, iter([body[:9], body[9:]]), encoding, Content_Encoding="gzip")
+            assert (response.status, response.body) == (200, b"{}\n" if encoding == "json" else b"")
+    assert read(site, "paths") == {labels("m", a="\\" * 9000): [(NOW - at, bits(1)) for at in (2, 1, 0)]}
+
+
+def test_a_bad_request_gets_a_status_in_its_own_encoding_and_stores_nothing(site):
+    message = request([metric("m", "gauge", [point(NOW, asInt=1)])])
+    binary, text = (otlp.encode(message, encoding) for encoding in otlp.TYPES)
+    for path, body, encoding, headers, status, word in [
+            ("metrics", binary + field(1, field(2, b"\x12\x05")), "protobuf", {}, 400, "truncated"),
+            ("metrics", text, "protobuf", {}, 400, "protobuf"), ("metrics", text[:-1], "json", {}, 400, "JSON"),
+            ("metrics", text.replace(b":1}", b":1.5}"), "json", {}, 400, "asInt must be an integer"),
+            ("metrics", b'{"resourceLogs":[]}', "json", {}, 400, "only metrics"),
+            ("metrics", binary, "application/grpc", {}, 415, "gRPC"),
+            ("metrics", text, "json", {"Content_Encoding": "zstd"}, 415, "gzip"),
+            ("metrics", gzip.compress(bytes(5 << 20)), "json", {"Content_Encoding": "gzip"}, 413, "exceeds"),
+            ("metrics", None, "json", {}, 405, "POST"), ("logs", text, "json", {}, 404, "OTEL_LOGS_EXPORTER=none"),
+            ("traces", binary, "protobuf", {}, 404, "only metrics")]:
+        response = send(site, f"/v1/{path}?db=never", body, encoding, **headers)
+        assert response.status == status and word in reason(response), (word, response)
+    assert send(site, "/v1/metrics?db=never", b"").status == 200
+    assert "never" not in site.run("db", "list").stdout
+
+
+def test_a_grpc_client_is_told_what_to_use(site):
+    with socket.create_connection(("127.0.0.1", site.nodes[0].http), TIMEOUT) as connection:
+        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0")
+        with connection.makefile("rb") as stream:
+            frames = stream.read()
+    assert frames[:9] == b"\0\0\0\4\0\0\0\0\0" and frames[9:13] == (len(frames) - 18).to_bytes(3, "big") + b"\7"
+    assert frames.endswith(b"OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf")
+
+
+def test_try_lists_rows_and_reasons_and_leaves_no_trace(site):
+    node = site.nodes[0]
+    node.write("/write?db=other", 'taken value="text" 1')
+    counters = ["millrace_ingest_rejected_rows_total", "millrace_otlp_rejected_points_total",
+                "millrace_otlp_points_total", "millrace_otlp_failed_requests_total"]
+    before = list(map(node.metric, counters))
+    body = otlp.protobuf(request([metric("taken", "gauge", [point(NOW, {"a.b": 'x"'}, asDouble=0.5)])], OVEN))
+    response = send(site, "/v1/metrics/try?db=tried", body)
+    assert (response.status, response.body.decode()) == (200, (
+        f'taken{{a_b="x\\"",job="north/oven",instance="7"}} 0.5 {NOW}\n'
+        "# data points: 1, rejected: 0, rows: 1; nothing was stored\n"))
+    response = send(site, "/v1/metrics/try?db=other", body)
+    assert response.status == 400 and response.body.startswith(b'# rejected: metric "taken": type conflict')
+    assert send(site, "/v1/metrics/try", b"\n").status == 400
+    assert "tried" not in site.run("db", "list").stdout and list(map(node.metric, counters)) == before
+
+
+def test_exponential_histograms_give_equal_rows_and_close_quantiles_by_every_protocol(site):
+    generator, scale, everything = random.Random(142), 3, []
+    for instance, median in enumerate((0.002, 0.03, 0.9)):
+        values = [generator.lognormvariate(math.log(median), 0.5) for _ in range(1000)]
+        everything += values
+        found = collections.Counter(math.ceil(math.log2(value) * 2**scale) for value in values)
+        first, total = min(found), sum(values)
+        counts = [found[index] for index in range(first, max(found) + 1)]
+        message = request([metric("bake", "exponentialHistogram", [point(
+            NOW, {"id": instance}, count=1000, sum=total, scale=scale,
+            positive={"offset": first - 1, "bucketCounts": counts})], "s")])
+        for encoding in otlp.TYPES:
+            assert export(site, f"q-{encoding}", message, encoding) == (0, "")
+        for version in 1, 2:
+            spans = [(first, counts[:3]), (0, []), (0, counts[3:])]
+            histogram = otlp.native(NOW, 1000, total, scale, spans, as_floats=version == 2)
+            assert remote_write(site, f"q-{version}", version, "bake_seconds", [histogram], id=str(instance)) == (
+                204, 0, 1, "")
+    rows = read(site, "q-json")
+    assert len(rows) == 3 * 65 and all(read(site, f"q-{other}") == rows for other in ("protobuf", 1, 2))
+    for pairs, samples in rows.items():  # Each bound that is stored has its exact count.
+        if (tags := dict(pairs)).get("le"):
+            own = everything[int(tags["id"]) * 1000:][:1000]
+            assert samples == [(NOW, bits(sum(value <= float(tags["le"]) for value in own)))]
+    for rank in 0.1, 0.5, 0.9, 0.99:
+        (result,) = query(site, "q-1", f"histogram_quantile({rank}, sum by (le) (bake_seconds_bucket))")
+        assert float(result["value"][1]) == pytest.approx(sorted(everything)[int(rank * 3000)], rel=0.15)
+
+
+@pytest.mark.parametrize("version", [1, 2])
+def test_native_histograms_that_are_custom_negative_stale_or_bad(site, version):
+    db = f"native{version}"
+    custom = otlp.native(1, 9, 4.5, -53, [(0, [2]), (1, [3, 4])], more=field(16, struct.pack("<3d", -1, 0.25, 2**20)))
+    assert remote_write(site, db, version, "c", [custom], [(1, bits(7))]) == (204, 1, 1, "")
+    assert read(site, db) == {pairs: [(1, bits(value))] for pairs, value in [
+        (labels("c"), 7), (labels("c_count"), 9), (labels("c_sum"), 4.5), (labels("c_bucket", le="-1.0"), 2),
+        (labels("c_bucket", le="0.25"), 2), (labels("c_bucket", le="1.048576e+06"), 5),
+        (labels("c_bucket", le="+Inf"), 9)]}
+    low = otlp.native(1, 10, -1, 0, [(1, [4])], more=field(6, 1) + field(8, field(2, 2)) + field(9, b"\4\2"))
+    stale = b"\x19" + struct.pack("<Q", STALE) + field(15, 2)
+    assert remote_write(site, db, version, "e", [low, stale]) == (204, 0, 2, "")
+    rows = {pairs: samples for pairs, samples in read(site, db).items() if pairs[0][1].startswith("e_")}
+    assert len(rows) == 95 and all(samples[1] == (2, STALE) for samples in rows.values())
+    assert [rows[labels("e_bucket", le=le)][0][1] for le in ("0.0", "1.4142135623730951", "2.0")] == [
+        bits(6), bits(6), bits(10)]
+    for bad, word in [(otlp.native(1, 1, 1, 0, [(0, [-1])]), "count -1"), (otlp.native(1, 1, 1, 99, []), "scale 99"),
+                      (otlp.native(1, 1, 1, 0, [(0, [1])], more=field(12, 0)), "differ in length"),
+                      (otlp.native(1, 1, 1, -53, [(1, [1])]), "without a bound"), (b"\x0a", "protobuf"),
+                      (otlp.native(2**62, 0, 0, 0, []), "milliseconds")]:
+        status, *written, text = remote_write(site, db, version, "e", [bad, low])
+        assert (status, written) == (400, [0, 1]) and text.startswith('series 1 "e"') and word in text, text
+
+
+def test_a_point_counts_once_however_many_of_its_series_the_shards_refuse(make_cluster):
+    site = make_cluster(nodes=1, shards=2, settings="storage: {series_max: 1000}\n").start()
+    points = [point(NOW, {"id": i}) for i in range(40)]
+    rejected, why = export(site, "full", request([metric("h", "exponentialHistogram", points)]))
+    rows = collections.Counter(dict(pairs)["id"] for pairs in read(site, "full"))
+    assert 0 < rejected == 40 - sum(count == 94 for count in rows.values()) and "series" in why
