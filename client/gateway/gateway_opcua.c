@@ -197,6 +197,10 @@ static void note_failure(struct source *source, enum err err)
     }
     source->pause_ms =
         backoff_next(source->pause_ms, RETRY_MS, is_refusal ? REFUSED_MAX_MS : RETRY_MAX_MS);
+    /* The code of a dead link varies from one attempt to the next, which is no news. */
+    if (err == ERR_UNAVAILABLE && source->status.state != NULL &&
+        strcmp(source->status.state, "unreachable") == 0)
+        return;
     if (err == ERR_DENIED)
         set_state(source, source->collector->session.is_untrusted ? "untrusted" : "denied",
                   err_detail());
