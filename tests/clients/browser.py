@@ -9,11 +9,12 @@ from run import HOST
 
 
 class Browser:
-    def __init__(self, shots: pathlib.Path) -> None:
+    def __init__(self, shots: pathlib.Path, profile: pathlib.Path | None = None) -> None:
         from selenium import webdriver
         options = webdriver.ChromeOptions()
         flags = ["--headless", "--no-proxy-server", "--disable-component-update", "--disable-dev-shm-usage",
                  f"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE {HOST}"]
+        flags += [f"--user-data-dir={profile}"] if profile else []
         for flag in flags + ["--no-sandbox"] * (os.getuid() == 0):  # Chromium has none for root.
             options.add_argument(flag)
         options.accept_insecure_certs = True  # The CA is the test's own.
@@ -21,6 +22,7 @@ class Browser:
         service = webdriver.chrome.service.Service("/usr/bin/chromedriver")
         self.driver: Any = webdriver.Chrome(service=service, options=options)
         self.keys, self.actions, self.shots = webdriver.Keys, webdriver.ActionChains, shots
+        self.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "UTC"})
 
     def close(self) -> None:
         self.driver.quit()
@@ -79,6 +81,14 @@ class Browser:
         actions.perform()
         self.wait_idle()
 
+    def swipe(self, selector: str, pixels: int) -> None:
+        """Drag a finger to the right, from near the left edge of an element."""
+        self.value("arguments[0].scrollIntoView({block: 'center'})", element := self.find(selector))
+        box = self.value("arguments[0].getBoundingClientRect().toJSON()", element)
+        for kind, x in ("touchStart", 0), ("touchMove", pixels / 2), ("touchMove", pixels), ("touchEnd", None):
+            points = [] if x is None else [{"x": box["left"] + 20 + x, "y": box["top"] + 40}]
+            self.driver.execute_cdp_cmd("Input.dispatchTouchEvent", {"type": kind, "touchPoints": points})
+
     def download(self, folder: pathlib.Path) -> pathlib.Path:
         self.driver.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(folder)})
         self.click("#download")
@@ -88,7 +98,7 @@ class Browser:
     def shoot(self, name: str, scheme: str = "light", width: int = 1280) -> None:
         order = self.driver.execute_cdp_cmd
         order("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
-        height = 800
+        height = max(800, width * 9 // 16)
         for _ in range(2):  # The height follows from the width.
             order("Emulation.setDeviceMetricsOverride",
                   {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600})

@@ -21,6 +21,8 @@ from harness import BIN, ROOT, Cluster, Node, mqtt, output_of, wait_until
 from harness.link import Link
 from harness.tls import Pki, configure, settings
 from harness.uplink import Center, Site
+from page_dashboards import dashboards
+from page_wall import soak, unattended
 from run import HOST
 
 MARKUP = "<img/src/onerror=\"document.title='hit'\"></script><b>&amp;"
@@ -74,7 +76,7 @@ def tree(browser: Browser, site: Cluster) -> None:
     open_waves(browser, site.nodes[0])
     browser.click("#schema summary", "host")
     browser.click("#schema .item", "press-2")
-    assert "\"host\" = 'press-2'" in link(browser)["q"] and len(browser.texts(LEGEND)) == 2
+    assert "\"host\" = 'press-2'" in link(browser)["q"] and len(browser.texts(LEGEND)) == 1
     browser.type("filter", "OV")
     assert browser.texts("#schema > details > summary") == ["oven"]
     browser.click("#schema summary", "oven")  # Its rows are old, so the range moves to them.
@@ -90,10 +92,10 @@ def time_range(browser: Browser, site: Cluster) -> None:
     browser.shoot("light")
     browser.point(100)
     shown_time, name, value = browser.texts(".tooltip > *")
-    at = shown_time.replace(" ", "T", 1).replace(" UTC", "Z")
+    at = shown_time.replace(" ", "T", 1) + "Z"
     stored = site.run("query", f"SELECT mean(usage_user) FROM cpu WHERE host = '{name.split('=')[1]}' AND time >= "
                       f"'{at}' AND time < '{at}' + 10s", "--db", "plant", "--format", "csv").stdout
-    assert math.isclose(float(stored.split(",")[-1]), float(value)), (stored, value)
+    assert math.isclose(float(stored.split(",")[-1]), float(value), rel_tol=1e-5), (stored, value)
     browser.driver.save_screenshot(str(browser.shots / "pointer.png"))
     browser.click(LEGEND, "press-1")
     browser.point(-100, 50)
@@ -107,7 +109,7 @@ def time_range(browser: Browser, site: Cluster) -> None:
     wait_until(lambda: browser.value("from.value").replace(" ", "T") in zoomed["from"], "Back does not zoom in")
     for start, error in (("yesterday", "is invalid"), ("2200-01-01", "is empty")):
         browser.type("from", start, browser.keys.ENTER)
-        browser.see("#error", error)
+        browser.see("#time-error", error)
 
     browser.select("range", "5m")
     browser.run("SELECT * FROM live WHERE time >= $from AND time < $to")
@@ -175,7 +177,8 @@ def completion(browser: Browser, site: Cluster) -> None:
     browser.press(browser.keys.DOWN, browser.keys.ENTER)
     assert browser.value("q.value").endswith(' AND "usage_user"')
     for name in completed_functions(browser, "INFLUXQL_FUNCTIONS"):
-        response = site.nodes[0].post("/query?db=plant", f"q=SELECT+{name}()+FROM+cpu".encode())[1]
+        wrong = "v" if name == "row" else ""
+        response = site.nodes[0].post("/query?db=plant", f"q=SELECT+{name}({wrong})+FROM+cpu".encode())[1]
         assert "number of arguments" in str(response), (name, response)
 
 
@@ -186,7 +189,7 @@ def promql(browser: Browser, site: Cluster) -> None:
     assert complete(browser, ("avg_o", "avg_over_time"), ("usage", "cpu_usage_user"), ("{h", "host"),
                     ('!="-1', "press-1")) == 'avg_over_time(cpu_usage_user{host!="press-1"'
     browser.press("}[5m])", browser.keys.CONTROL, browser.keys.ENTER)
-    wait_until(lambda: browser.texts(LEGEND)[1:] == [f"host=press-{n}" for n in (0, 2, 3)], "not three lines")
+    wait_until(lambda: browser.texts(LEGEND) == [f"host=press-{n}" for n in (0, 2, 3)], "not three lines")
     browser.run("cpu_usage_user > 45")
     browser.shoot("promql", "dark")
     now = int(time.time())
@@ -252,7 +255,7 @@ def plant_charts(browser: Browser, site: Cluster) -> None:
         browser.see("#result td", "2")
         assert browser.texts("#schema > details > summary")[-1] == "ALERTS"
         click("kiln")
-        assert len(browser.texts(LEGEND)) == 4 and 0.3 < (line := drawn(browser)).count(None) / len(line) < 0.36
+        assert len(browser.texts(LEGEND)) == 3 and 0.3 < (line := drawn(browser)).count(None) / len(line) < 0.36
         browser.shoot(f"outage-{language}")
         browser.click("#schema .item", "on")
         assert 0.3 < (line := drawn(browser)).count(None) / len(line) < 0.36
@@ -289,7 +292,7 @@ def plant_charts(browser: Browser, site: Cluster) -> None:
     browser.click("#schema .item", "text")
     assert browser.texts("#result th") == ["time", "text", "id"]
     browser.run("SELECT temp, id FROM kiln")
-    assert len(browser.texts(LEGEND)) == 4 and None in drawn(browser)
+    assert len(browser.texts(LEGEND)) == 3 and None in drawn(browser)
     browser.run("SELECT temp FROM kiln")
     browser.see("#result", "Rows may differ in id.")
 
@@ -375,7 +378,7 @@ def tasks(browser: Browser, folder: str) -> None:
             device.publish_all([("sensors/kitchen", '{"temp": 21.5}')])
             browser.open(node, "/#health")
             for selector, text in [("#mqtt", "1 connection, 1 message stored"), ("#problems", "Broker hall is not"),
-                                   ("#uplinks", "sending"), ("#rollups td", "means"), ("#alerts td", "<b>7.5</b> m"),
+                                   ("#uplinks", "sending"), ("#rollups td", "means"), ("#alert-count", "1"),
                                    ("#problems", "Alert TankFull is firing")]:
                 browser.see(selector, text)
             wire.cut()
@@ -472,6 +475,8 @@ def main() -> None:
             for part in filter(is_wanted, (tree, time_range, links_and_history, completion, promql, plant_charts,
                                            odd_results, downloads, devices, foreign_page, failures, moves)):
                 part(browser, site)
+        for own_site in filter(is_wanted, (dashboards, unattended, soak)):
+            own_site(browser, pathlib.Path(folder))
         if is_wanted(tasks):
             tasks(browser, folder)
         if is_wanted(tokens):

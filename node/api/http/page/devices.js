@@ -13,13 +13,13 @@ function showMqtt({mqtt}) {
     [name, topic, counts.stored, counts.ignored, counts.rejected ? alarm(counts.rejected) : 0]);
   const brokers = mqtt.brokers.map(broker => [broker.name, broker.url,
     isFailing(broker) ? alarm(broker.state) : broker.state, broker.messages, detail(isFailing(broker) || '')]);
-  const rejections = (mqtt.rejections ?? []).map(one => [utc(one.time_ns / 1e6), one.topic, detail(one.reason)]);
+  const rejections = (mqtt.rejections ?? []).map(one => [localTime(one.time_ns / 1e6), one.topic, detail(one.reason)]);
   putScrolled('mqtt', make('h3', {}, 'MQTT on this node'),
     note(`${plural(mqtt.connections, 'connection')}, ${plural(mqtt.counts.stored, 'message')} stored, ` +
       `${mqtt.counts.rejected} rejected`),
     ...rules.length ? [scrollable(table(['rule', 'topic', 'stored', 'ignored', 'rejected'], rules, at => at > 1))] : [],
     ...brokers.length ? [scrollable(table(['broker', 'address', 'state', 'messages', 'error'], brokers))] : [],
-    ...rejections.length ? [scrollable(table(['rejected at (UTC)', 'topic', 'reason'], rejections))] : []);
+    ...rejections.length ? [scrollable(table(['rejected at', 'topic', 'reason'], rejections))] : []);
   return mqtt.brokers.filter(isFailing).map(broker => `Broker ${broker.name} is not connected: ${broker.problem}`);
 }
 

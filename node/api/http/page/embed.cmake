@@ -3,8 +3,11 @@
 # style sheet and its script.
 
 # The scripts become one module, in this order, so they share their top-level names.
-set(scripts dom request range chart result schema suggest completion history explore health devices
-    tasks main)
+set(scripts dom clock zone session request range timebar lines chart result
+    schema suggest completion history explore
+    variables value panel dashboard editor
+    health devices tasks silent rejected alerts
+    main)
 
 # Appends a file of ours without its indentation and comment lines. No string in it may span lines.
 function(append_short name result)
@@ -34,7 +37,9 @@ endfunction()
 file(READ ${UPLOT_DIR}/uPlot.min.css css)
 file(READ ${UPLOT_DIR}/uPlot.iife.min.js js)
 append_short(page.html html)
-append_short(page.css css)
+foreach(sheet page chart dashboard)
+    append_short(${sheet}.css css)
+endforeach()
 foreach(script ${scripts})
     append_short(${script}.js js)
 endforeach()

@@ -7,20 +7,15 @@ const CELLS_SHOWN = 200000, CELLS_DOWNLOADED = 5000000;
 let running, refreshTimer;
 // The state that ran last, with the span that its range covered.
 let shown;
+// The last query that the tree has suggested, with the panels that it can become.
+let suggested;
+const resultCharts = [], hiddenLines = new Set();
 
 const readState = () => ({q: $('q').value, language: $('language').value, db: $('db').value, policy: $('policy').value,
   range: readRange(), refresh: $('refresh').value});
 
 // An InfluxQL query follows the time range only if it names it.
 const usesRange = ({q, language}) => language != 'influxql' || /\$(from|to)\b/.test(q);
-
-async function execute({q, language, db, policy}, span, cellsMax, signal) {
-  const source = {db, policy, signal};
-  if (language == 'promql') return [await promqlRange(source, q, span, cellsMax)];
-  if (language == 'instant') return promql(source, withInterval(q, span.step), {to: span.to}, cellsMax);
-  const params = {from: iso(span.from), to: iso(span.to), interval: {duration: duration(span.step)}};
-  return influxql(source, q, params, cellsMax);
-}
 
 // A selector misses a device that reports less often than the lookback.
 async function explainEmpty(result, {q, db, policy}, {from, to, step}, signal) {
@@ -33,17 +28,14 @@ async function explainEmpty(result, {q, db, policy}, {from, to, step}, signal) {
   }
 }
 
-// Raw rows do not say which of their columns are tags, nor that they come from several series.
-async function markRaw(result, q) {
-  const [first] = result.series;
-  result.isRaw = !/\btime\s*\(/i.test(q);
-  if (!result.isRaw || first?.columns[0] != 'time' || first.values.length < 2) return;
-  const mixed = new Set();
-  for (const one of result.series.slice(0, LINES_MAX)) {
-    const tags = await tagsOf(one.name).catch(() => []);
-    one.tagColumns = tags.filter(tag => one.columns.includes(tag));
-    for (const tag of tags.filter(tag => !one.columns.includes(tag) && one.tags?.[tag] == null && !q.includes(tag))) {
-      if ((await tagValuesOf(one.name, tag, 2).catch(() => [])).length > 1) mixed.add(tag);
+// Raw rows do not say that they come from several series.
+async function warnOfMixedRows(result, state) {
+  const mixed = new Set(), {q} = state;
+  await markTagColumns(state, result, q);
+  for (const one of result.series.filter(one => one.tagColumns)) {
+    const isUnseen = tag => !one.columns.includes(tag) && one.tags?.[tag] == null && !q.includes(tag);
+    for (const tag of (await tagsOf(one.name)).filter(isUnseen)) {
+      if ((await tagValuesOf(one.name, tag, 2)).length > 1) mixed.add(tag);
     }
   }
   if (mixed.size) result.messages.push(`Rows may differ in ${[...mixed].join(', ')}. Add GROUP BY * to separate them.`);
@@ -58,49 +50,47 @@ function start(task) {
     if (own != running) return;
     put('took');
     showResults([]);
-    put('error', error.message.replace(/this statement changes data.*/, 'The web UI is read-only. Use the CLI.'));
+    put('error', error.message);
   }).finally(() => own == running && scheduleRefresh());
 }
 
 // ---- The address ----
 
-function addressOf({q, language, db, policy, range, refresh}) {
-  const entries = {db, policy, language, last: range.last, from: range.last ? '' : iso(range.from),
-    to: range.last ? '' : iso(range.to), refresh, q};
-  return '#' + new URLSearchParams(Object.entries(entries).filter(([, value]) => value));
-}
+const addressOf = ({q, language, db, policy, range, refresh}) =>
+  addressFrom({db, policy, language, ...entriesOfRange(range), refresh, q});
 
 // Whatever is missing or invalid in a link gets its default.
-function stateOf(address) {
-  const {q = '', language, db, policy, last, from, to, refresh} =
-    Object.fromEntries(new URLSearchParams(address.slice(1)));
-  const absolute = {from: parseTime(from), to: parseTime(to)};
-  return {q, language, db, policy, refresh,
-    range: absolute.from < absolute.to ? absolute : {last: Object.hasOwn(RANGES, last) ? last : '1h'}};
+function stateOf(entries) {
+  const {q = '', language, db, policy, refresh} = entries;
+  return {q, language, db, policy, refresh, range: rangeOfEntries(entries) ?? {last: '1h'}};
 }
 
 // The first state replaces the bare address, so that Back leaves the page.
 function publish(state) {
   const address = addressOf(state);
-  if (address != location.hash && location.hash != '#health')
-    history[shown ? 'pushState' : 'replaceState'](null, '', address);
+  if (address != location.hash && !$('explore').hidden)
+    history[shown && location.hash ? 'pushState' : 'replaceState'](null, '', address);
 }
 
 // ---- Tasks ----
 
 function showResults(results, span) {
-  destroyCharts();
-  putScrolled('result', ...results.flatMap(result => elementsOf(result, span, zoom)));
+  resultCharts.splice(0).forEach(chart => chart.destroy());
+  putScrolled('result', ...results.flatMap(result => elementsOf(result, lines => {
+    const chart = new Chart({label: 'Chart of the table below', zoom, hidden: hiddenLines});
+    resultCharts.push(chart);
+    return [chart.box, note(chart.show(lines, result, span))];
+  })));
+  $('add-panel').disabled = results.length != 1;
   $('download').disabled = !results.some(result => result.series.length || result.isCut);
 }
 
 async function show(state, signal) {
   const started = performance.now(), span = spanOf(state.range);
   shown = {state, span};
-  $('zoom-out').disabled = !usesRange(state);
-  const results = await execute(state, span, CELLS_SHOWN, signal);
-  await Promise.all(results.map(result =>
-    state.language == 'influxql' ? markRaw(result, state.q) : explainEmpty(result, state, span, signal)));
+  const results = await execute({...state, signal}, state, span, CELLS_SHOWN);
+  await Promise.all(results.map(result => state.language == 'influxql'
+    ? warnOfMixedRows(result, state).catch(() => {}) : explainEmpty(result, state, span, signal)));
   signal.throwIfAborted();
   showResults(results, usesRange(state) && state.language != 'instant' ? span : undefined);
   if (!usesRange(state) && /^\s*SELECT/i.test(state.q))
@@ -126,12 +116,15 @@ async function submit(signal) {
 }
 
 async function suggest(choice, signal) {
-  const typed = $('q').value, {q, range} = await suggestion(currentSource(signal), choice, $('language').value);
+  const typed = $('q').value, found = await suggestion(currentSource(signal), choice, $('language').value);
   signal.throwIfAborted();
   if ($('q').value != typed) return put('took');
-  $('q').value = q;
-  if (range) showRange(range);
+  suggested = found;
+  $('q').value = found.q;
+  if (found.range) showRange(found.range);
   await run(signal);
+  // On a phone, the tree is above the chart. A click on a table only opens it, so the tree then stays in view.
+  if ((choice.field || choice.tag) && $('editor').offsetTop > $('schema').offsetTop) $('editor').scrollIntoView();
 }
 
 // Puts a state into the editor and runs it. Without a query, it suggests one for the first table.
@@ -153,13 +146,13 @@ async function restore(state, signal) {
   }
   put('took');
   showResults([]);
-  put('result', make('p', {}, 'There is no data yet. Run ', make('code', {}, 'millrace collect'),
-    ' or send line protocol to /write, then reload this page.'));
+  put('result', make('p', {}, 'There is no data yet. Publish an MQTT message, send line protocol to /write, or run ',
+    make('code', {}, 'millrace collect'), '. The first rows then appear here.'));
 }
 
 // The download runs the query again, for the same span, because it may be larger than what is shown.
 async function download(signal) {
-  const results = await execute(shown.state, shown.span, CELLS_DOWNLOADED, signal);
+  const results = await execute({...shown.state, signal}, shown.state, shown.span, CELLS_DOWNLOADED);
   if (results.some(result => result.isCut))
     throw Error('The result is too large to download here. Narrow the query, or use millrace query --format csv.');
   save(`${shown.state.db}-${iso(shown.span.to).slice(0, 19).replaceAll(':', '')}.csv`, csvOf(results));
@@ -171,7 +164,7 @@ function scheduleRefresh() {
   clearTimeout(refreshTimer);
   if (!$('refresh').value || !shown) return;
   refreshTimer = setTimeout(() => {
-    if (document.hidden || $('explore').hidden || $('result').matches(':active')) scheduleRefresh();
+    if (document.hidden || $('result').matches(':active')) scheduleRefresh();
     else start(signal => show(shown.state, signal));
   }, lengthOf($('refresh').value));
 }
@@ -201,7 +194,26 @@ function copyLink() {
   navigator.clipboard?.writeText(location.href).then(() => put('took', 'Link copied'), () => {});
 }
 
-const openAddress = () => start(signal => restore(stateOf(location.hash), signal));
+const openAddress = () => start(signal => restore(stateOf(addressEntries()), signal));
+
+const exploreView = {
+  open() {
+    borrowTimeBar('explore-time', () => start(run));
+    openAddress();
+  },
+  // The time bar now belongs to another view, which a late result must not change.
+  close() {
+    running?.abort();
+    running = undefined;
+    clearTimeout(refreshTimer);
+    put('took');
+  },
+  // An empty site is watched for its first rows.
+  tick() {
+    const isInUse = $('q').value || $('took').textContent || document.activeElement.matches('select, input');
+    if (!tables.length && !isInUse) openAddress();
+  },
+};
 
 $('editor').onsubmit = () => {
   closeCompletions();
@@ -213,8 +225,7 @@ $('q').onkeydown = event => {
   else handleCompletionKey(event);
 };
 $('db').onchange = () => start(signal => restore({...readState(), q: '', policy: ''}, signal));
-$('policy').onchange = $('range').onchange = $('from').onchange = $('to').onchange = $('refresh').onchange =
-  () => start(run);
+$('policy').onchange = () => start(run);
 // A query of the other language would only fail, so the suggestion replaces it. The history still has it.
 $('language').onchange = () => {
   const isOther = shown?.state.q == $('q').value &&
@@ -223,10 +234,7 @@ $('language').onchange = () => {
   else start(run);
 };
 $('filter').oninput = () => showTables(choose);
-$('zoom-out').onclick = () => start(async signal => {
-  showRange(widened(readRange()));
-  await run(signal);
-});
+$('add-panel').onclick = () => offerPanel(shown.state, suggested?.q == shown.state.q ? suggested.panel : {});
 $('copy-link').onclick = copyLink;
 $('download').onclick = () => start(download);
 $('clear-history').onclick = () => {

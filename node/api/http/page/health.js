@@ -2,6 +2,8 @@
 //
 // Each function that shows a part of the status returns the problems in it, as sentences.
 
+const DISK_DAYS_MIN = 7;
+
 const alarm = text => make('b', {class: 'bad'}, text);
 const detail = text => make('div', {class: 'detail'}, text);
 const plural = (count, noun) => `${count} ${noun}${count == 1 ? '' : 's'}`;
@@ -12,9 +14,10 @@ function showNodes(status) {
     const state = /dead|leaving/.test(member.state) ? member.state : node.up ? 'up' : 'down';
     return [node.server, `${node.host}:${node.http_port}`, member.zone,
       !node.up ? alarm(state) : state == 'up' && node.server == status.server ? 'this node' : state,
-      member.arbiter ? 'arbiter' : member.replicas, status.shards.filter(shard => shard.leader == node.server).length];
+      member.arbiter ? 'arbiter' : member.replicas, status.shards.filter(shard => shard.leader == node.server).length,
+      node.up && member.disk_total_bytes ? bytes(member.disk_free_bytes) : '–'];
   });
-  put('nodes', table(['node', 'address', 'zone', 'state', 'replicas', 'leads'], rows, at => at > 3));
+  put('nodes', table(['node', 'address', 'zone', 'state', 'replicas', 'leads', 'disk free'], rows, at => at > 3));
   return status.nodes.filter(node => !node.up).map(node => `Node ${node.server} is down.`);
 }
 
@@ -45,16 +48,24 @@ function showMoves({site}) {
   return [];
 }
 
+// The days until this node's disk is full, at the rate of the last day. It is undefined while that is being measured.
+const diskDays = ({free_bytes: free, growth_bytes_per_day: growth}) =>
+  growth == null ? undefined : growth > 0 ? free / growth : Infinity;
+const diskLasts = days => days == null ? '…' : days == Infinity ? '∞' : days > 3650 ? '10+ years'
+  : days > 730 ? `${Math.round(days / 365)} years` : age(days * 86400);
+
 function showTotals(status, before) {
   const sum = of => status.shards.reduce((total, shard) => total + of(shard), 0);
   const rate = what => sum(shard => rateOf(status, before, shard, what));
   // A node counts only the shards that it stores.
   const budget = status.write_budget, here = status.shards.every(shard => shard.hosted) ? '' : ' here';
+  const days = diskDays(status.disk);
   put('rates', ...Object.entries({
     ['Points/s' + here]: short(before ? rate('points') : status.points_per_s),
     ['Rows/s' + here]: before ? short(rate('rows')) : '…',
     ['Series' + here]: short(sum(shard => shard.series)),
     ['Stored' + here]: bytes(sum(shard => shard.segment_bytes + shard.head_bytes)),
+    ...status.disk.free_bytes != null && {'Disk free': bytes(status.disk.free_bytes), 'Disk lasts': diskLasts(days)},
     Memory: bytes(status.memory_bytes),
     'Written/day': status.disk.written_bytes_per_day ? bytes(status.disk.written_bytes_per_day) : '…',
     ...budget.bytes_per_day && {
@@ -63,6 +74,8 @@ function showTotals(status, before) {
   }).map(([name, value]) => make('div', {class: 'card'}, make('dt', {}, name), make('dd', {}, value))));
   return [
     status.disk.full && 'The disk of this node is full.',
+    !status.disk.full && days < DISK_DAYS_MIN &&
+      `At this rate, the disk of this node is full in ${diskLasts(days)}. Shorten the retention, or add space.`,
     status.disk.seals_failing && 'This node cannot write segments. Its log has the cause.',
     status.damaged.length && `This node is repairing ${plural(status.damaged.length, 'corrupt file')}.`,
     status.memory_short && 'This node is short of memory, and slows writes down.',

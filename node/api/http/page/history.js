@@ -2,29 +2,24 @@
 
 const HISTORY_MAX = 50;
 
-// A browser may refuse storage, or have no room. The web UI then works without a history.
 function readHistory() {
   try {
-    return JSON.parse(localStorage.history).filter(entry => typeof entry.q == 'string' && iso(entry.time));
+    return JSON.parse(remembered('history')).filter(entry => typeof entry.q == 'string' && iso(entry.time));
   } catch {
     return [];
   }
 }
 
-function writeHistory(entries) {
-  try {
-    localStorage.history = JSON.stringify(entries.slice(0, HISTORY_MAX));
-  } catch {}
-}
+const writeHistory = entries => rememberValue('history', JSON.stringify(entries.slice(0, HISTORY_MAX)));
 
 function remember({q, language, db, policy}) {
   const others = readHistory().filter(entry => entry.q != q || entry.db != db);
-  writeHistory([{q, language, db, policy, time: Date.now()}, ...others]);
+  writeHistory([{q, language, db, policy, time: now()}, ...others]);
 }
 
 function showHistory(choose) {
   const entries = readHistory();
   $('history-card').hidden = !entries.length;
   put('history', ...entries.map(({time, ...entry}) =>
-    item(() => choose(entry), make('code', {}, entry.q), `${entry.db} · ${utc(time).slice(0, 16)}`)));
+    item(() => choose(entry), make('code', {}, entry.q), `${entry.db} · ${localTime(time).slice(0, 16)}`)));
 }

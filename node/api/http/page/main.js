@@ -1,12 +1,19 @@
-// main.js - signs in, switches between the views, and polls the node's status.
+// main.js - switches between the views, and polls the node's status.
+//
+// A view has open(), which is called again when its address or the zone changes. It may have close(), and tick(), which
+// is called every second while it is visible.
 
-const POLL_MS = 2000, POLL_TIMEOUT_MS = 5000, POLLS_PER_QUERY = 5;
+const POLL_MS = 2000, POLL_TIMEOUT_MS = 5000, POLLS_PER_QUERY = 5, REFUSED_POLL_MS = 10000;
+const VIEWS = {explore: exploreView, dashboards: dashboardsView, dashboard: dashboardView, devices: devicesView,
+  alerts: alertsView, health: {open() {}}};
 // The parts of the health view that come from the status, and those that need a query of their own.
 const STATUS_PARTS = [showNodes, showShards, showMoves, showTotals, showMqtt, showUplinks, showRollups,
   showTaskProblems];
-const QUERIED_PARTS = [showModbus, showAlerts];
+const QUERIED_PARTS = [showModbus, findFiringAlerts];
 
-let statusBefore, pollCount = 0;
+let statusBefore, firstVersion, openView, pollCount = 0;
+// Why the last poll has failed, or ''; and whether the node now runs another release than this page is from.
+let linkTrouble = '', isUpgraded = false;
 const problems = new Map();
 
 function showProblems(part, found) {
@@ -18,69 +25,79 @@ function showProblems(part, found) {
 }
 
 function showView() {
-  const isHealth = location.hash == '#health';
-  $('explore').hidden = isHealth;
-  $('health').hidden = !isHealth;
-  $('show-explore').ariaCurrent = !isHealth && 'page';
-  $('show-health').ariaCurrent = isHealth && 'page';
-  if (!isHealth && (!shown || location.hash != addressOf(shown.state))) openAddress();
+  const entries = addressEntries(), [first] = Object.keys(entries);
+  const name = entries.dashboard ? 'dashboard'
+    : Object.hasOwn(VIEWS, first) && first != 'dashboard' ? first : 'explore';
+  if (name != openView) VIEWS[openView]?.close?.();
+  openView = name;
+  for (const id of Object.keys(VIEWS)) $(id).hidden = id != name;
+  for (const tab of $('views').children) tab.ariaCurrent = tab.id.startsWith('show-' + name) && 'page';
+  setZone(entries.zone ?? remembered('zone'));
+  VIEWS[name].open();
+}
+
+function tick() {
+  if (openView && !document.hidden && !$('main').hidden) VIEWS[openView].tick?.();
 }
 
 function showState(state, trouble) {
-  if ($('state').textContent != state) put('state', state);
-  if ($('trouble').textContent != trouble) put('trouble', trouble);
+  setText($('state'), state);
+  setText($('trouble'), trouble);
   $('state').className = trouble && 'bad';
 }
 
 function showStatus(status) {
   consistency = status.ready ? 'leader' : 'any';
-  clockOffset = status.clock.unix_ms - Date.now();
+  isUpgraded = status.version != (firstVersion ??= status.version);
   document.title = `${status.site_name} · node ${status.server} · Millrace`;
   put('who', `site ${status.site_name} · node ${status.server} · ${status.version}`);
   showState(status.state, status.ready_detail);
-  for (const part of STATUS_PARTS) showProblems(part, part(status, statusBefore));
-  for (const part of pollCount++ % POLLS_PER_QUERY ? [] : QUERIED_PARTS) {
-    part(AbortSignal.timeout(POLL_TIMEOUT_MS), status)
+  for (const part of STATUS_PARTS) {
+    // The status of a later release may have another form, which must not keep a display from reloading.
+    try {
+      showProblems(part, part(status, statusBefore));
+    } catch (error) {
+      showProblems(part, [`A part of this view is out of date. Reload the page. (${error.message})`]);
+    }
+  }
+  for (const part of isWall() || pollCount++ % POLLS_PER_QUERY ? [] : QUERIED_PARTS) {
+    within(POLL_TIMEOUT_MS, undefined, signal => part(signal, status))
       .catch(error => [`A part of this view is out of date: ${error.message}`])
       .then(found => showProblems(part, found));
   }
-  $('main').hidden = $('views').hidden = false;
-  $('main').className = '';
-  $('leave').hidden = !sessionStorage.token;
-  if (!statusBefore) (onhashchange = showView)();
+  showSignedIn();
+  $('main').className = linkTrouble = '';
   statusBefore = status;
+  if (!openView) (onhashchange = showView)();
 }
 
 async function poll() {
+  let pause = POLL_MS;
   try {
-    const response = await get('page/status', {}, AbortSignal.timeout(POLL_TIMEOUT_MS));
-    showStatus({...await response.json(), at: performance.now()});
+    showStatus(await readStatus());
   } catch (error) {
-    if (error.cause == 401 || error.cause == 403) {
-      showState('', sessionStorage.token ? error.message : '');
-      delete sessionStorage.token;
-      $('main').hidden = $('views').hidden = $('leave').hidden = true;
-      $('login').hidden = false;
-      return $('token').focus();
-    }
-    showState('unreachable', error.message);
+    const isRefused = error.cause == 401 || error.cause == 403;
+    linkTrouble = error.message;
+    showState(isRefused ? '' : 'unreachable', isRefused && !tokenOf() ? '' : linkTrouble);
     $('main').className = 'old';
+    if (isRefused) {
+      askForToken();
+      pause = REFUSED_POLL_MS;
+      if (!tokenOf()) return;
+    }
   }
   // A tab that nobody looks at gets no frames, and so sends no requests.
-  setTimeout(requestAnimationFrame, POLL_MS, poll);
+  setTimeout(requestAnimationFrame, pause, poll);
 }
 
-$('show-health').onclick = () => location.hash = 'health';
-$('show-explore').onclick = () => location.hash = shown ? addressOf(shown.state) : '';
-$('login').onsubmit = () => {
-  sessionStorage.token = $('token').value.trim();
-  location.reload();
-  return false;
+for (const name of ['dashboards', 'devices', 'alerts', 'health'])
+  $('show-' + name).onclick = () => location.hash = name;
+$('show-explore').onclick = () => location.hash = shown?.state.q ? addressOf(shown.state) : '';
+$('zone').onchange = () => {
+  rememberValue('zone', $('zone').value);
+  if (addressEntries().zone) location.hash = addressFrom({...addressEntries(), zone: $('zone').value});
+  else if (openView) showView();
 };
-// The next user of this browser gets neither the token nor the queries.
-$('leave').onclick = () => {
-  delete sessionStorage.token;
-  writeHistory([]);
-  location.replace(location.pathname);
-};
+setInterval(tick, SECOND);
+document.addEventListener('visibilitychange', tick);
 poll();

@@ -1,25 +1,52 @@
-// request.js - requests to the node. All are GETs, so the web UI cannot change anything (ADR 54).
+// request.js - requests to the node. It refuses every statement of this page that would change data (ADR 145).
 //
 // Both languages return a list of results, one for each statement, in the shape that InfluxQL has:
 //   {series: [{name, tags, columns, values}], messages: [text], isCut, step}
 // For the chart, `isRaw` marks rows that are not windows, `tagColumns` the columns of a series that are tags, and
 // `isSampled` PromQL whose steps have a value only if a device has reported. `why` explains an empty result.
-// A source is {db, policy, signal}; an empty policy is the default one.
+// A source is {db, policy, signal}; an empty policy is the default one. It may also have `tz`, the zone of InfluxQL
+// without tz(), and its own `consistency`.
 
 // A node that is not ready still shows the rows that it has.
 let consistency = 'leader';
 
-async function get(path, parameters, signal) {
-  const headers = {'X-Requested-With': 'millrace'};
-  if (sessionStorage.token) headers.Authorization = 'Token ' + sessionStorage.token;
-  const response = await fetch(`${path}?${new URLSearchParams(parameters)}`, {headers, signal, cache: 'no-store'})
-    .catch(() => {
-      throw Error('The node is not responding.');
-    });
-  if (response.ok) return response;
-  const body = await response.json().catch(() => ({error: response.statusText}));
-  throw Error(body.error, {cause: response.status});
+const NO_RESPONSE = 'The node is not responding.', STATUS_TIMEOUT_MS = 5000;
+
+// With a `body`, it is a POST. The cause of an error is its status, but only if the node itself has responded.
+async function get(path, parameters, signal, body) {
+  const headers = {'X-Requested-With': 'millrace', ...tokenOf() && {Authorization: 'Token ' + tokenOf()}};
+  const response = await fetch(`${path}?${new URLSearchParams(parameters)}`,
+    {headers, signal, cache: 'no-store', ...body != null && {method: 'POST', body}}).catch(() => {
+    throw Error(NO_RESPONSE);
+  });
+  const isNode = response.headers.get('X-Influxdb-Version')?.includes('millrace');
+  if (response.ok && isNode) return response;
+  const {error} = await response.json().catch(() => null) ?? {};
+  throw Error(error ?? (isNode ? response.statusText : 'A proxy or a login page responds instead of the node.'),
+    {cause: isNode && response.status});
 }
+
+// Runs a task with a signal that also ends it after `ms`. On a stalled link, a request would never end by itself.
+async function within(ms, signal, task) {
+  const own = new AbortController(), stop = () => own.abort(), timer = setTimeout(stop, ms);
+  signal?.addEventListener('abort', stop);
+  try {
+    signal?.throwIfAborted();
+    return await task(own.signal);
+  } catch (error) {
+    throw own.signal.aborted ? Error(NO_RESPONSE) : error;
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', stop);
+  }
+}
+
+// The status also sets the clock, so no cache on the way may have a response for its URL.
+const readStatus = signal => within(STATUS_TIMEOUT_MS, signal, async signal => {
+  const status = await (await get('page/status', {nonce: Math.random()}, signal)).json();
+  setClock(status.clock.unix_ms);
+  return {...status, at: performance.now()};
+});
 
 // ---- InfluxQL ----
 
@@ -46,19 +73,21 @@ async function* chunksOf(response) {
   }
 }
 
-async function influxql({db, policy, signal}, q, params = {}, cellsMax = Infinity) {
-  const response = await get('query',
-    {q, db, rp: policy, params: JSON.stringify(params), chunked: true, chunk_size: 1000, consistency}, signal);
+async function influxql(source, q, params = {}, cellsMax = Infinity) {
+  const {db, policy = '', tz, signal} = source;
+  const response = await get('query', {q, db, rp: policy, params: JSON.stringify(params), chunked: true,
+    chunk_size: 1000, consistency: source.consistency ?? consistency, ...tz && {tz}}, signal);
   const results = [];
-  let cells = 0;
+  let cells = 0, isComplete = false;
   for await (const chunk of chunksOf(response)) {
     const part = chunk.results?.[0] ?? chunk;
     if (part.error) throw Error(part.error);
     const result = results[part.statement_id] ??= {series: [], messages: []};
     if (cells >= cellsMax) {
       result.isCut = true;
-      break;
+      return results;
     }
+    isComplete = !part.partial;
     result.messages.push(...(part.messages ?? []).map(message => message.text));
     for (const series of part.series ?? []) {
       const last = result.series.at(-1);
@@ -71,6 +100,7 @@ async function influxql({db, policy, signal}, q, params = {}, cellsMax = Infinit
       }
     }
   }
+  if (!isComplete) throw Error('The response is incomplete.');
   return results;
 }
 
@@ -79,8 +109,8 @@ const namesOf = async (source, q) => (await rowsOf(source, q)).map(row => row[0]
 
 // ---- PromQL ----
 
-const prometheusGet = ({db, policy, signal}, path, parameters) =>
-  get('api/v1/' + path, {...parameters, db, ...policy && {rp: policy}, consistency}, signal);
+const prometheusGet = ({db, policy, signal, consistency: own}, path, parameters) =>
+  get('api/v1/' + path, {...parameters, db, ...policy && {rp: policy}, consistency: own ?? consistency}, signal);
 const prometheusList = async (source, path, parameters) =>
   (await (await prometheusGet(source, path, parameters)).json()).data;
 
@@ -98,11 +128,14 @@ async function jsonOf(response, bytesMax) {
   return JSON.parse(text);
 }
 
+// Steps are aligned to local time, as it is at `ms`.
+const nextStep = (ms, step) => Math.ceil(wallOf(ms) / step) * step - offsetAt(ms);
+
 // A range query if `span` has a step, otherwise an instant query at its end.
 async function promql(source, query, {from, to, step}, cellsMax, parameters) {
   const response = await (step
     ? prometheusGet(source, 'query_range',
-      {query, start: Math.ceil(from / step) * step / 1000, end: to / 1000, step: step / 1000})
+      {query, start: nextStep(from, step) / 1000, end: to / 1000, step: step / 1000})
     : prometheusGet(source, 'query', {query, time: to / 1000, ...parameters}));
   const body = await jsonOf(response, cellsMax * BYTES_PER_CELL);
   if (!body) return [{series: [], messages: [], isCut: true}];
@@ -123,7 +156,7 @@ const withInterval = (q, step) => q.replace(/\[\s*\$interval(?:\s*\+\s*(\d+(?:ms
 // A range query. If it is last_over_time(X[$interval]), each step also gets the least and the greatest sample.
 async function promqlRange(source, q, span, cellsMax) {
   const {step} = span, isSampled = /^\s*\w+_over_time\([^[]*(\{.*\})?\[\$interval\]\)\s*$/s.test(q);
-  const whole = isSampled ? {...span, to: Math.ceil(span.to / step) * step} : span;
+  const whole = isSampled ? {...span, to: span.to + step - 1} : span;
   const run = async text => (await promql(source, withInterval(text, step), whole, cellsMax))[0];
   const result = {...await run(q), isSampled}, key = one => JSON.stringify(one.tags);
   if (!isSampled || !/^\s*last/.test(q) || new Set(result.series.map(key)).size < result.series.length) return result;
@@ -135,4 +168,29 @@ async function promqlRange(source, q, span, cellsMax) {
     one.values = one.values.map(([time, value]) => [time, low?.get(time), value, high?.get(time)]);
   }
   return result;
+}
+
+// ---- Both languages ----
+
+// The zone matters for dates, and for windows that can be an hour or longer. Other queries are faster without it.
+const needsZone = (q, step) =>
+  zone != 'UTC' &&
+  (/'\d{4}-\d\d-|\btime\s*\((?!\$interval\))/i.test(q) || step >= HOUR && q.includes('$interval'));
+
+// Runs a query over a span. `variables` has a regular expression for each name, which is never parsed as a query.
+async function execute(source, {q, language}, span, cellsMax, variables = {}) {
+  if (language != 'influxql') {
+    const text = withVariables(q, language, variables);
+    return language == 'promql' ? [await promqlRange(source, text, span, cellsMax)]
+      : promql(source, withInterval(text, span.step), {to: Math.min(span.to, now())}, cellsMax);
+  }
+  const params = {from: iso(span.from), to: iso(span.to), interval: {duration: duration(span.step)},
+    ...Object.fromEntries(Object.entries(variables).map(([name, regex]) => [name, {regex}]))};
+  const tz = needsZone(q, span.step) && zone;
+  return influxql({...source, tz}, q, params, cellsMax).catch(async error => {
+    if (!tz || !error.message.includes('unable to find time zone ' + tz)) throw error;
+    const results = await influxql(source, q, params, cellsMax);
+    results[0].messages.push(`Windows and dates are in UTC, since the node lacks the zone ${tz}. Install tzdata.`);
+    return results;
+  });
 }

@@ -20,9 +20,23 @@ function gridOf(series) {
     count: series.reduce((count, one) => count + one.values.length, 0)};
 }
 
-function elementsOf(result, span, zoom) {
-  const notes = result.messages.map(text => make('p', {}, text)), {names, rows, count} = gridOf(result.series);
-  const shown = [];
+// The first rows, with local times and rounded numbers. The title of such a cell has its exact value.
+function tableOf(series, rowsMax) {
+  const {names, rows, count} = gridOf(series), first = [];
+  const shownCell = (cell, at) => at == 0 && names[0] == 'time' && cell
+    ? make('time', {title: cell}, uniqueTime(Date.parse(cell)))
+    : typeof cell == 'number' && +rounded(cell) != cell ? make('data', {title: cell}, rounded(cell)) : cell;
+  for (const row of rows) {
+    if (first.push(row) == rowsMax) break;
+  }
+  return {count, box: scrollable(
+    table(names, first.map(row => row.map(shownCell)), at => first.some(row => isNumber(row[at]))))};
+}
+
+// `chart` gets the lines of the result, if it has any to plot, and returns the elements for them.
+function elementsOf(result, chart) {
+  const notes = result.messages.map(text => make('p', {}, text)), {count, box} = tableOf(result.series, ROWS_SHOWN);
+  const lines = linesOf(result), hasChart = lines.some(line => line.points.length > 1 || line.bars.length);
   if (result.isCut) {
     notes.push(make('p', {class: 'error'},
       'The result is too large for the web UI. Narrow the query, download it as CSV, or use millrace query.'));
@@ -30,11 +44,7 @@ function elementsOf(result, span, zoom) {
   if (!count && !result.isCut)
     notes.push(make('p', {}, 'No rows. ', result.why ?? 'Check the names and the time range.'));
   if (!count) return notes;
-  for (const row of rows) {
-    if (shown.push(row) == ROWS_SHOWN) break;
-  }
-  return [...notes, ...chartOf(result, span, zoom), scrollable(table(names, shown)),
-    note(`Rows 1 to ${shown.length} of ${count}`)];
+  return [...notes, ...hasChart ? chart(lines) : [], box, note(`Rows 1 to ${Math.min(count, ROWS_SHOWN)} of ${count}`)];
 }
 
 // ---- CSV ----

@@ -7,23 +7,25 @@ const namesCache = new Map();
 let tables = [];
 
 // What Millrace writes for itself goes last, so that the first page shows the user's data.
-const isInternal = name => /^(_|ALERTS(_FOR_STATE|_CHECKPOINT)?$|modbus_status$)/.test(name);
+const isInternal = name => /^(_|ALERTS(_[A-Z_]+)?$|modbus_status$)/.test(name);
 const internalLast = names => names.sort((a, b) => isInternal(a) - isInternal(b));
 
 const currentSource = signal => ({db: $('db').value, policy: $('policy').value, signal});
 
-function cached(request, ...args) {
-  const source = currentSource(), key = JSON.stringify([request.name, source, args]);
+function cachedIn({db, policy}, request, ...args) {
+  const key = JSON.stringify([request.name, db, policy, args]), forget = () => namesCache.delete(key);
   if (!namesCache.has(key)) {
-    namesCache.set(key, request(source, ...args));
-    setTimeout(() => namesCache.delete(key), NAMES_CACHE_MS);
+    namesCache.set(key, within(NAMES_CACHE_MS, undefined, signal => request({db, policy, signal}, ...args)));
+    namesCache.get(key).then(() => setTimeout(forget, NAMES_CACHE_MS), forget);
   }
   return namesCache.get(key);
 }
 
+const cached = (request, ...args) => cachedIn(currentSource(), request, ...args);
+
 // Pairs of a name and a type.
 const fieldsOf = table => cached(rowsOf, `SHOW FIELD KEYS FROM ${quote(table)}`);
-const tagsOf = table => cached(namesOf, `SHOW TAG KEYS FROM ${quote(table)}`);
+const tagsOf = (table, source = currentSource()) => cachedIn(source, namesOf, `SHOW TAG KEYS FROM ${quote(table)}`);
 const tagValuesOf = async (table, tag, limit = VALUES_MAX) =>
   (await cached(rowsOf, `SHOW TAG VALUES FROM ${quote(table)} WITH KEY = ${quote(tag)} LIMIT ${limit}`))
     .map(row => row[1]);

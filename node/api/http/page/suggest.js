@@ -29,9 +29,13 @@ async function selectorOf(source, {table, field, tag, value}) {
   return (isPlain ? name : '') + (matchers.length ? `{${matchers.join(', ')}}` : '');
 }
 
+// The usual time between the rows of each series; 0 if it has only one.
+const spacingsOf = series =>
+  series.map(({values}) => quantile(distancesOf(values.map(row => Date.parse(row[0]))), 0.9) ?? 0);
+
 // A rate needs two samples in its window, and an instant query one, even from the slowest of the series.
 function promqlFor(selector, isCounter, language, series, silence) {
-  const spacings = series.map(({values}) => quantile(distancesOf(values.map(row => Date.parse(row[0]))), 0.9) ?? 0);
+  const spacings = spacingsOf(series);
   const window = roundTime(Math.max(SECOND, 2 * Math.max(...spacings) + (language == 'instant' ? silence : 0)));
   if (isCounter) return `rate(${selector}[$interval + ${duration(window)}])`;
   if (language == 'promql') return `last_over_time(${selector}[$interval])`;
@@ -46,7 +50,12 @@ function mainField(fields) {
   return preferred(measured, /^(value|usage_user|used_percent)$/) ?? (hasText ? undefined : named(/./)[0]);
 }
 
-// Returns {q, range}, without a range if there are no rows.
+// How old a current value may be: three of the usual intervals of its slowest series.
+const staleAfterOf = series =>
+  duration(roundTime(Math.max(MINUTE, ...spacingsOf(series).map(spacing => 3 * spacing || 5 * MINUTE))));
+
+// Returns {q, range, panel}, without a range if there are no rows. `panel` has the defaults for a panel of a dashboard,
+// and its query for each kind: a chart must stay small as rows arrive, and a value needs the time of its own row.
 async function suggestion(source, choice, language) {
   const {table, tag, value} = choice, [fields, tags] = await Promise.all([fieldsOf(table), tagsOf(table)]);
   const field = choice.field ?? (tag && chosenField.table == table ? chosenField.field : null) ?? mainField(fields) ??
@@ -60,15 +69,21 @@ async function suggestion(source, choice, language) {
   const [{series}] = await influxql(source,
     `SELECT ${columns} ${from()} GROUP BY * ORDER BY time DESC LIMIT 30 SLIMIT ${LINES_MAX + 1}`);
   chosenField = {table, field};
+  const title = [table, field != 'value' && field, value].filter(Boolean).join(' · ');
+  const panel = {title, stale_after: staleAfterOf(series), kind: type == 'string' ? 'table' : 'chart'};
   if (language != 'influxql' && field) {
     const isCounter = /_total$/.test(field == 'value' ? table : field), silence = range?.last ? now() - last : 0;
-    return {range, q: promqlFor(await selectorOf(source, {...choice, field}), isCounter, language, series, silence)};
+    const selector = await selectorOf(source, {...choice, field});
+    const q = promqlFor(selector, isCounter, language, series, silence);
+    return {range, q, panel: {...panel, queries: {chart: promqlFor(selector, isCounter, 'promql', series),
+      value: isCounter ? q : selector, table: q}}};
   }
-  if (type == 'string' || count < 10) {
-    const listed = choice.field ? [columns, ...tags.map(name => quote(name) + '::tag')].join(', ') : '*';
-    return {range, q: `SELECT ${listed} ${inRange}\nORDER BY time DESC`};
-  }
+  const listed = choice.field ? [columns, ...tags.map(name => quote(name) + '::tag')].join(', ') : '*';
   const isFew = series.length <= LINES_MAX, isState = type == 'boolean' || isCode(field);
   const calls = ['min', ...!isState ? ['mean'] : isFew ? ['last'] : [], 'max'].map(name => `${name}(${columns})`);
-  return {range, q: `SELECT ${calls.join(', ')} ${inRange}\nGROUP BY time($interval)${isFew ? ', *' : ''} fill(none)`};
+  const rows = `SELECT ${listed} ${inRange}\nORDER BY time DESC`;
+  const windows = `SELECT ${calls.join(', ')} ${inRange}\nGROUP BY time($interval)${isFew ? ', *' : ''} fill(none)`;
+  const newest = field ? `SELECT last(${columns}) ${from('time < $to')} GROUP BY *` : `${rows} LIMIT 1`;
+  return {range, q: type == 'string' || count < 10 ? rows : windows, panel: {...panel,
+    queries: {chart: type == 'string' ? rows : windows, value: newest, table: `${rows} LIMIT 100`}}};
 }

@@ -16,7 +16,8 @@ function showUplinks(status) {
   const uplinks = status.uplinks ?? [];
   const remarks = one => [one.error, one.notice,
     one.refused && `${plural(one.refused.count, 'row')} refused: ${one.refusal}`,
-    one.lost && `Unsent rows from ${utc(one.lost.first_ns / 1e6)} to ${utc(one.lost.last_ns / 1e6)} expired`];
+    one.lost &&
+      `Unsent rows from ${localTime(one.lost.first_ns / 1e6)} to ${localTime(one.lost.last_ns / 1e6)} expired`];
   const rows = uplinks.map(one => [one.name, one.database, one.target,
     one.state == 'sending' ? one.state : alarm(one.state), one.sender, age(one.lag_s), short(one.backlog_rows),
     one.expires_s == null ? '–' : age(one.expires_s), detail(remarks(one).filter(Boolean).join('; '))]);
@@ -30,12 +31,12 @@ function showUplinks(status) {
 function showRollups(status) {
   const queries = status.continuous_queries ?? [];
   const rows = queries.map(one => [one.name, one.database,
-    one.complete_ns ? utc(one.complete_ns / 1e6).slice(0, 19) : '…', one.backlog_windows, one.rows,
+    one.complete_ns ? localTime(one.complete_ns / 1e6).slice(0, 19) : '…', one.backlog_windows, one.rows,
     detail([one.error, one.rejected_rows && `${plural(one.rejected_rows, 'row')} rejected: ${one.rejection}`]
       .filter(Boolean).join('; '))]);
   $('rollups').parentNode.hidden = !rows.length;
   putScrolled('rollups', scrollable(table(
-    ['query', 'database', 'complete until (UTC)', 'waiting windows', 'rows written', 'remarks'], rows)));
+    ['query', 'database', 'complete until', 'waiting windows', 'rows written', 'remarks'], rows)));
   return [];
 }
 
@@ -57,24 +58,3 @@ const TASK_PROBLEMS = {
 // Every node has the problems of all nodes. One of a later release may report other kinds.
 const showTaskProblems = status =>
   status.task_problems.map(one => `${TASK_PROBLEMS[one.kind]?.(one) ?? one.kind}: ${one.error}`);
-
-const ALERTS_SHOWN = 200;
-
-async function showAlerts(signal, {rules}) {
-  $('alerts').parentNode.hidden = !rules?.loaded;
-  if (!rules?.loaded) return [];
-  const {alerts} = await prometheusList({db: rules.database, signal}, 'alerts', {}).catch(error => {
-    if (error.cause != 403) throw error;
-    return {};
-  });
-  const firing = alerts?.filter(alert => alert.state == 'firing') ?? [];
-  const rows = [...firing, ...alerts?.filter(alert => alert.state != 'firing') ?? []].slice(0, ALERTS_SHOWN)
-    .map(({labels: {alertname, ...labels}, annotations, state, activeAt}) => [alertname,
-      state == 'firing' ? alarm(state) : state, utc(Date.parse(activeAt)).slice(0, 19),
-      detail(Object.entries(labels).map(label => label.join('=')).join(' ')),
-      detail(annotations.summary ?? annotations.description ?? '')]);
-  putScrolled('alerts', rows.length ? scrollable(table(['alert', 'state', 'since (UTC)', 'labels', 'summary'], rows))
-    : note(alerts ? 'No alert is pending or firing.' : `This token cannot read the database ${rules.database}.`),
-  ...alerts?.length > ALERTS_SHOWN ? [note(`These are the first ${ALERTS_SHOWN} of ${alerts.length} alerts.`)] : []);
-  return [...new Set(firing.map(alert => alert.labels.alertname))].map(name => `Alert ${name} is firing.`);
-}

@@ -1,0 +1,98 @@
+// lines.js - turns the numeric and boolean columns of a result into the lines of a chart, with their gaps.
+
+const LINES_MAX = 20;
+// How many distances on each side of a point tell the usual one.
+const NEIGHBORS = 8;
+
+const isPlotted = cell => isNumber(cell) || typeof cell == 'boolean';
+// A field that numbers states or events. There is nothing between two of its values, and their mean is meaningless.
+const isCode = name => /(^|[^a-z])(code|id|state|status|error|fault|alarm|mode)$|[a-z]code$/i.test(name);
+const quantile = (numbers, share) => [...numbers].sort((a, b) => a - b)[Math.floor((numbers.length - 1) * share)];
+const distancesOf = times => times.slice(1).map((time, at) => Math.abs(time - times[at]));
+// Date.parse() drops microseconds, and points with the same time would hide each other.
+const timeOf = text => Date.parse(text) + +('0.' + (/\.\d{3}(\d+)/.exec(text)?.[1] ?? 0));
+
+// The longest distance between two points that is not an outage. The upper quartile allows for irregular reports, and
+// the median for a device that fails often.
+const gapLimit = distances => Math.min(2.5 * quantile(distances, 0.75), 10 * quantile(distances, 0.5));
+
+// The times and values of a line. A null is a gap: in a window without a value, after a step that PromQL has left out,
+// and where a device has been silent for unusually long. A state that is reported only when it changes has no gaps.
+function pointsOf({points, isStepped}, step) {
+  const distances = distancesOf(points.map(point => point.time)), times = [], values = [];
+  const changes = points.filter(({value, min, max}, at) => min != max || value != points[at - 1]?.value);
+  const isPeriodic = distances.length > NEIGHBORS && quantile(distances, 0.9) <= 2 * quantile(distances, 0.1);
+  const isHeld = isStepped && !isPeriodic && changes.length > points.length * 0.75;
+  // Finding the usual distance is slow, and needless for one that is close to the shortest.
+  const shortest = distances.reduce((least, distance) => Math.min(least, distance), Infinity);
+  points.forEach(({time, value}, at) => {
+    const distance = distances[at - 1], near = () => distances.slice(Math.max(0, at - 1 - NEIGHBORS), at + NEIGHBORS);
+    if (distance > (step ?? (isHeld || distance <= 2 * shortest ? Infinity : gapLimit(near().filter(Boolean))))) {
+      // A stepped line is drawn up to its null.
+      times.push(time - distance * 0.999);
+      values.push(null);
+    }
+    times.push(time);
+    values.push(value);
+  });
+  return [times, values];
+}
+
+// Raw rows that have tags as columns belong to several devices. Returns a series for each.
+function splitByTags(one) {
+  const places = (one.tagColumns ?? []).map(name => one.columns.indexOf(name)), parts = new Map();
+  for (const row of one.values) {
+    const pairs = places.filter(at => row[at]).map(at => [one.columns[at], row[at]]), key = JSON.stringify(pairs);
+    if (!parts.has(key)) parts.set(key, {...one, tags: {...one.tags, ...Object.fromEntries(pairs)}, values: []});
+    parts.get(key).values.push(row);
+  }
+  return [...parts.values()];
+}
+
+// Windows of the form (time, min, X, max) are one line for X, with a bar from min to max. The mean of all series
+// keeps three lines. In a raw row, a null only means that the field was written at other times.
+function linesOf({series, isRaw, step}) {
+  const number = cell => isPlotted(cell) ? Number(cell) : null;
+  return series.flatMap(splitByTags).flatMap(({name, tags, columns, values}) => columns.flatMap((column, at) => {
+    const hasBars = /^time,min,\w+,max$/.test(columns) && (Object.keys(tags).length || columns[2] != 'mean');
+    if (columns[0] != 'time' || hasBars && at != 2 || !values.some(row => isPlotted(row[at]))) return [];
+    const title = [name, column != 'value' && column].filter(Boolean).join('.');
+    const points = values.filter(row => !isRaw || row[at] != null).map(row => ({time: timeOf(row[0]),
+      value: number(row[at]), ...hasBars && {min: number(row[1]), max: number(row[3])}}))
+      .sort((a, b) => a.time - b.time);
+    const isStepped = isCode(column) || hasBars && column == 'last' || step && isCode(name) ||
+      values.every(row => !isNumber(row[at]) || step && (row[at] == 0 || row[at] == 1));
+    return {name: [title, ...Object.entries(tags).map(tag => tag.join('='))].join(' ').trim() || 'value', points,
+      title, tags, isStepped, bars: points.filter(({min, max}) => min != null && min < max)};
+  }));
+}
+
+// The first lines, as many as fit. Those with the highest and the lowest value are among them, so no peak is hidden.
+function linesShown(all) {
+  const reach = ({points}, sign) => points.flatMap(({value, min, max}) => [value, min, max])
+    .reduce((most, value) => value == null ? most : Math.max(most, sign * value), -Infinity);
+  if (all.length <= LINES_MAX) return all;
+  const extremes = [1, -1].map(sign => all.map(line => reach(line, sign)))
+    .map(reaches => all[reaches.indexOf(reaches.reduce((a, b) => Math.max(a, b)))]);
+  const shown = new Set([...new Set([...extremes, ...all])].slice(0, LINES_MAX));
+  return all.filter(line => shown.has(line));
+}
+
+// Names for things that have a `title` and `tags`, without the parts that they all share.
+function shortNames(all) {
+  const differs = of => all.some(one => of(one) != of(all[0])), hasTitles = differs(one => one.title);
+  const keys = [...new Set(all.flatMap(one => Object.keys(one.tags)))];
+  const shown = all.length > 1 ? keys.filter(key => differs(one => one.tags[key])) : keys;
+  return all.map(({title, tags}) =>
+    [hasTitles && title, ...shown.map(key => tags[key])].filter(Boolean).join(' · ') ||
+    title?.replace(/\.mean$/, '') || 'value');
+}
+
+// Raw rows do not say which of their columns are tags.
+async function markTagColumns(source, result, q) {
+  const [first] = result.series;
+  result.isRaw = !/\btime\s*\(/i.test(q);
+  if (!result.isRaw || first?.columns[0] != 'time' || first.values.length < 2) return;
+  for (const one of result.series.slice(0, LINES_MAX))
+    one.tagColumns = (await tagsOf(one.name, source)).filter(tag => one.columns.includes(tag));
+}

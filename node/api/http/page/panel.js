@@ -1,0 +1,106 @@
+// panel.js - one panel of a dashboard: a chart, current values or a table.
+//
+// A panel looks current only while its last query has succeeded, was for the present range and variables, and was
+// sent recently. Otherwise it keeps what it has, but gray and with the reason.
+
+const PANEL_CELLS_MAX = 60000, PANEL_ROWS = 100, PANEL_TIMEOUT_MS = 30000;
+
+const widthOf = ({width, kind}) => width ?? (kind == 'value' ? 1 : 2);
+
+class Panel {
+  // `definition` is the panel in the dashboard's document, and `tools` has the buttons that edit it.
+  constructor(definition, zoom, tools) {
+    const {kind, title, unit} = this.definition = definition;
+    this.zoom = zoom;
+    this.link = make('a', {title: 'Open in Explore'}, title || 'Untitled');
+    this.flag = badge('warn', '');
+    this.body = make('div', {class: 'body'});
+    this.remark = make('p', {class: 'remark'});
+    this.problem = make('p', {class: 'error'});
+    this.box = make('section', {class: `card panel loading ${kind}-panel w${widthOf(definition)}`},
+      make('div', {class: 'head'}, make('h2', {}, this.link, make('span', {}, kind == 'value' ? '' : unit ?? '')),
+        this.flag, make('div', {class: 'tools'}, ...tools)), this.problem, this.body, this.remark);
+  }
+
+  destroy() {
+    this.chart?.destroy();
+    this.chart = this.showAges = undefined;
+    this.body.replaceChildren();
+  }
+
+  // Reads go to the leaders. A node that is cut off then fails, instead of showing its own old rows.
+  async query(span, values, signal) {
+    const {db, policy, kind, query: q, language = 'influxql'} = this.definition;
+    const source = {db, policy, signal, consistency: 'leader'};
+    if (kind == 'value') span = {...span, to: Math.min(span.to, now())};
+    if (kind == 'value' && language != 'influxql')
+      return promqlReadings(source, withVariables(q, language, values), span, PANEL_CELLS_MAX);
+    const [result] = await execute(source,
+      {q, language: kind == 'chart' && language == 'instant' ? 'promql' : language}, span, PANEL_CELLS_MAX, values);
+    if (language == 'influxql' && kind != 'table') await markTagColumns(source, result, q);
+    return kind == 'value' ? {...result, readings: readingsOf(result.series, span)} : result;
+  }
+
+  // `view` is {key, range, span, values, chosen, at}: what the dashboard shows, and the moment of its span.
+  async load(view, signal) {
+    const {db, policy, query, kind, language = 'influxql'} = this.definition;
+    this.link.href = addressOf({db, policy, language, range: view.range,
+      q: withVariables(query, language, view.values)});
+    try {
+      const result = await within(PANEL_TIMEOUT_MS, signal, signal => this.query(view.span, view.values, signal));
+      if (signal.aborted) return;
+      // The first part of a result lacks its newest rows.
+      if (result.isCut && kind != 'table')
+        throw Error('The result is too large for a panel. Use GROUP BY time($interval), or fewer series.');
+      const ignored = view.chosen.filter(variable => !follows(this.definition, variable)).map(({tag}) => tag);
+      setText(this.remark, [this.draw(result, view), ...result.messages,
+        ignored.length && `Not filtered by ${ignored.join(' or ')}.`].filter(Boolean).join(' '));
+      Object.assign(this, {key: view.key, loadedAt: view.at, time: view.time, error: ''});
+    } catch (error) {
+      if (signal.aborted) return;
+      this.error = error.message;
+      if (error.cause == 401 || error.cause == 403 || this.key != view.key) {
+        this.destroy();
+        this.loadedAt = undefined;
+      }
+    }
+  }
+
+  // Returns a remark about what is left out.
+  draw(result, {range, span}) {
+    const {kind, title, unit} = this.definition;
+    const items = kind == 'chart' ? linesOf(result) : kind == 'value' ? result.readings : result.series;
+    if (!items.length) {
+      this.destroy();
+      this.body.append(make('span', {class: 'empty'}, result.isCut ? 'The result is too large for a panel.'
+        : result.series.length ? 'The result has no numbers.' : 'No data in this range.'));
+    } else if (kind == 'chart') {
+      if (!this.chart) {
+        this.chart = new Chart({label: `Chart of ${title ?? 'a query'}`, zoom: this.zoom, isPanel: true});
+        this.body.replaceChildren(this.chart.box);
+      }
+      return this.chart.show(items, result, span, unit);
+    } else if (kind == 'value') {
+      const {box, showAges} = tilesOf(items, this.definition, !!range.last);
+      this.showAges = showAges;
+      this.body.replaceChildren(box);
+      return items.length > READINGS_MAX && `These are the ${READINGS_MAX} oldest of ${items.length} values.`;
+    } else {
+      const {box, count} = tableOf(items, PANEL_ROWS);
+      replaceScrolled(this.body, box);
+      return count > PANEL_ROWS && `These are the first ${PANEL_ROWS} rows.`;
+    }
+  }
+
+  // Returns 'current', 'loading', 'stale' or 'failed'. `ageMax` is negative while the node is out of reach.
+  showFreshness(key, ageMax) {
+    const ms = since(this.loadedAt), hasData = this.loadedAt && this.key == key;
+    const state = !hasData ? this.error ? 'failed' : 'loading' : this.error || ms > ageMax ? 'stale' : 'current';
+    for (const name of ['loading', 'stale', 'failed']) this.box.classList.toggle(name, name == state);
+    setText(this.flag, state == 'stale' ? 'Stale' : '');
+    // The dashboard reports an unreachable node once, and not in each panel.
+    setText(this.problem, state == 'stale' && ageMax < 0 ? '' : this.error ?? '');
+    this.showAges?.();
+    return state;
+  }
+}

@@ -1,0 +1,252 @@
+"""The parts of page.py for dashboards, time zones, devices and alerts."""
+import contextlib
+import datetime
+import json
+import math
+import pathlib
+import random
+import re
+import time
+import zoneinfo
+from typing import Any
+
+from browser import Browser
+from harness import Cluster, Node, mqtt, must, wait_until
+from harness.tls import configure
+
+MARKUP = "<img/src/onerror=\"document.title='hit'\"></script><b>&amp;"
+IN_RANGE = "time >= $from AND time < $to"
+
+
+def store(node: Node, name: str, dashboard: dict[str, Any]) -> None:
+    must(node.run("config", "put", f"dashboards/{name}", "-", data=json.dumps(dashboard)))
+
+
+def stored(node: Node, name: str) -> Any:
+    return json.loads(node.run("config", "get", f"dashboards/{name}").stdout)
+
+
+def value(title: str, table: str, field: str, **more: Any) -> dict[str, Any]:
+    return {"kind": "value", "title": title, "db": "mill",
+            "query": f"SELECT last({field}) FROM {table} WHERE time < $to GROUP BY *", **more}
+
+
+def chart(title: str, table: str, field: str, **more: Any) -> dict[str, Any]:
+    return {"kind": "chart", "title": title, "db": "mill",
+            "query": f"SELECT mean({field}) FROM {table} WHERE {IN_RANGE} GROUP BY time($interval), * fill(none)",
+            **more}
+
+
+def settle(browser: Browser) -> None:
+    wait_until(lambda: browser.texts(".panel") and not browser.texts(".loading, #panels[aria-busy=true]"),
+               lambda: "the panels do not load: " + browser.value("document.body.innerText"))
+
+
+def shoot_all(browser: Browser, name: str) -> None:
+    for width in 390, 1280:
+        for scheme in "dark", "light":
+            browser.shoot(f"{name}-{width}-{scheme}", scheme, width)
+
+
+def first_dashboard(browser: Browser, node: Node) -> None:
+    browser.open(node)
+    browser.see("#result", "no data yet")
+    with mqtt.Client(node.native + 4) as device:
+        device.publish_all([("sensors/kitchen", '{"temp": 21.5}')])
+    browser.see("#result td", "21.5")
+    clicks = ["#add-panel", "#panel-form .primary"]
+    for selector in clicks:
+        browser.click(selector)
+    browser.see(".panel .u-legend", "sensors/kitchen")
+    assert stored(node, "overview")["panels"][0]["title"] == "sensors · temp"
+    print(f"From the first MQTT message to a saved dashboard: {len(clicks)} clicks, and no key.")
+
+    browser.click("#show-explore")
+    browser.see("#result td", "21.5")
+    browser.open(node)
+    browser.see("#result td", "21.5")
+    browser.click("#add-panel")
+    browser.click("#kinds label", "Current value")
+    browser.find("[name=unit]").send_keys("°C")
+    shoot_all(browser, "add")
+    browser.click("#panel-form .primary")
+    browser.see(".tile", "21.5°C")
+    browser.see(".age", " ago")
+
+
+def write_plant(node: Node) -> None:
+    """Three hours of a bakery. The north line has stopped once, and one silo has stopped reporting."""
+    now, noise, lines = int(time.time()), random.Random(1), []
+    for age in range(0, 3 * 3600, 20):
+        for n, line in enumerate(("north", "south")):
+            stop = math.exp(-((age - 2100) / 330) ** 4) * (n == 0)
+            lines += [f"oven,line={line} temp={228 + 9 * n + 2 * math.sin(age / 170 + n) - 31 * stop + noise.random()}"
+                      f" {now - age}",
+                      f"packer,line={line} rate={round((1180 - 170 * n + 45 * noise.random()) * (1 - stop))}i"
+                      f" {now - age}"]
+        lines += [f"mains kw={312 + 14 * math.sin(age / 400) - 70 * math.exp(-((age - 2100) / 400) ** 2)}"
+                  f" {now - age}", f"air bar={6.4 + (age + 90) % 420 / 600 + noise.random() / 30} {now - age}"]
+        lines += [f"silo,flour={flour} level={level + age / 400} {now - age}"
+                  for flour, level, since in (("rye", 41, 1500), ("wheat", 58, 0)) if age >= since]
+    lines += [f'stops,line={line} cause="{cause}",minutes={minutes}i {now - age}' for line, cause, minutes, age in [
+        ("south", "Label roll changed", 1, 600), ("north", "Belt jam at the packer", 11, 2430),
+        ("south", "Metal detector test", 1, 3100)]]
+    node.write("/write?db=mill&precision=s", "\n".join(lines))
+    store(node, "bakery", {"title": "Bakery, hall 2", "range": "1h", "panels": [
+        value("Ovens", "oven", "temp", unit="°C", decimals=0),
+        value("Flour silos", "silo", "level", unit="%", decimals=0),
+        value("Power", "mains", "kw", unit="kW", decimals=0),
+        {"kind": "value", "title": "Compressed air", "db": "mill", "language": "promql", "query": "air_bar",
+         "unit": "bar", "decimals": 1},
+        chart("Oven temperature", "oven", "temp", unit="°C"),
+        {"kind": "chart", "title": "Output", "db": "mill", "language": "promql", "unit": "loaves/h",
+         "query": "last_over_time(packer_rate[$interval])"},
+        chart("Power", "mains", "kw", unit="kW"),
+        {"kind": "table", "title": "Stops", "db": "mill",
+         "query": f"SELECT line, cause, minutes FROM stops WHERE {IN_RANGE} ORDER BY time DESC"}]})
+
+
+def plant_dashboard(browser: Browser, node: Node) -> None:
+    browser.open(node, "/#dashboard=bakery")
+    settle(browser)
+    assert len(browser.texts(".tile")) == 6 and re.fullmatch(r"rye45%stale, 2\d min", *browser.texts(".silent"))
+    assert not any("unknown" in text for text in browser.texts(".age"))
+    browser.click("#edit")
+    browser.click("#settings")
+    browser.click("#filters label", "line")
+    browser.shoot("settings")
+    browser.click("#settings-form .primary")
+    browser.see("#variables option, #variables", "south")
+    browser.shoot("editing", width=390)
+    browser.click("#edit")
+    settle(browser)
+    shoot_all(browser, "dashboard")
+    browser.point(-40)
+    assert len([text for text in browser.texts(".u-value") if text]) == 5 and len(browser.texts(".tooltip")) == 1
+    browser.driver.save_screenshot(str(browser.shots / "dashboard.png"))
+    browser.find(".chart").send_keys(browser.keys.LEFT)
+    assert browser.texts(".tooltip")
+
+    browser.select("variables", "south")
+    wait_until(lambda: browser.texts(".u-legend th") == ["south", "south", "mains"], "the filter is not applied")
+    settle(browser)
+    assert "north" not in browser.texts("#panels")[0] and len(browser.texts(".remark")) == 4
+    browser.click("#earlier")
+    browser.see("#not-live", "not the present")
+    browser.see(".age", "at 20")
+    browser.click("#later")
+    wait_until(lambda: not browser.texts("#not-live"), "a step forward does not return to the present")
+    settle(browser)
+    browser.shoot("filtered", width=390)
+    browser.swipe(".u-over", 100)
+    browser.see("#not-live", "not the present")
+    browser.shoot("swiped", "dark", 390)
+    browser.open(node, "/#dashboard=bakery&wall=1")
+    settle(browser)
+    browser.shoot("wall", "dark", 1920)
+    browser.shoot("wall")
+
+
+def two_editors(browser: Browser, node: Node) -> None:
+    mine, other = value(MARKUP, "mains", "kw", unit="<b>"), value("other", "air", "bar")
+    store(node, "shared", {"title": MARKUP, "refresh": "1m", "panels": [mine, other]})
+    browser.open(node, "/#dashboard=shared")
+    settle(browser)
+    assert browser.texts("#board-title, .head a")[:2] == [MARKUP] * 2 and not browser.texts("img, .tile b")
+    browser.click("#edit")
+
+    def rename(title: str, meanwhile: list[dict[str, Any]]) -> None:
+        browser.click(".tools button", "Edit")
+        store(node, "shared", {"refresh": "1m", "panels": meanwhile})
+        browser.find("#panel-form [name=title]").send_keys(browser.keys.CONTROL, "a", browser.keys.NULL, title,
+                                                           browser.keys.ENTER)
+
+    rename("mine", [mine, {**other, "title": "theirs"}])
+    wait_until(lambda: browser.texts(".head a") == ["mine", "theirs"], "edits of different panels do not merge")
+    rename("lost", [{**mine, "title": "first"}])
+    browser.see("#panel-form .error", "someone else")
+    assert [panel["title"] for panel in stored(node, "shared")["panels"]] == ["first"]
+    browser.click("#panel-form .cancel")
+    browser.click("#settings")
+    browser.find("#delete-dashboard").click()
+    browser.driver.switch_to.alert.accept()
+    browser.see("#dashboard-list", "Bakery")
+    assert "shared" not in browser.texts("#dashboard-list")[0]
+    browser.shoot("list")
+
+
+def zones(browser: Browser, node: Node) -> None:
+    node.write("/write?db=mill&precision=h", "".join(f"hours v=1 {480480 + n}\n" for n in range(200)))
+    browser.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "Europe/Berlin"})
+    browser.open(node, "/#db=mill&from=2024-10-28&to=2024-10-29&q=SHOW+DATABASES")
+    browser.see("#result td", "mill")
+    browser.run(f"SELECT count(v) FROM hours WHERE {IN_RANGE} GROUP BY time(1d)")
+    browser.click("#earlier")
+    assert browser.texts("#result td") == ["2024-10-27 00:00:00", "25"], browser.texts("#result td")
+    browser.run(f"SELECT v FROM hours WHERE {IN_RANGE}")
+    cells = browser.texts("#result time")
+    assert cells[2:4] == ["2024-10-27 02:00:00", "2024-10-27 02:00:00+01:00"], cells
+    browser.shoot("clock-change")
+    browser.select("zone", "Asia/Kolkata")
+    browser.see("#result td", "2024-10-27 03:30:00")
+    browser.select("range", "today")
+    today = datetime.datetime.now(zoneinfo.ZoneInfo("Asia/Kolkata")).date()
+    assert browser.value("from.value") in (f"{day} 00:00:00" for day in (today, today - datetime.timedelta(1)))
+    browser.select("zone", "")
+    browser.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "UTC"})
+
+
+def silent_devices(browser: Browser, node: Node) -> None:
+    now = int(time.time())
+    node.write("/write?db=mill&precision=s", "".join(
+        f"meters,id={n} kwh=1 {now - 1800 - 3600 * hour - 86400 * (n == 999)}\n"
+        for n in range(1100) for hour in range(4)))
+    with mqtt.Client(node.native + 4) as device:
+        device.publish_all([("sensors/<b>", '{"temp": <b>')] * 2)
+    browser.open(node, "/#devices")
+    browser.see("#series td", "meters id=999")
+    silent = browser.texts("#series a")
+    assert "silo flour=rye" in silent and sum(name.startswith("meters") for name in silent) == 1, silent
+    assert int(browser.texts("#series-summary")[0].split()[2]) > 1100
+    browser.click("#rejected button")
+    browser.see("#rejected code", '{"temp": <b>')
+    assert browser.texts("#rejected td")[0:4:3] == ["sensors/<b>", "2"]
+    shoot_all(browser, "devices")
+    browser.click("#series a", "rye")
+    browser.see("#result td", "rye")
+    browser.click("#show-health")
+    browser.see("dt", "Disk lasts")
+    shoot_all(browser, "health")
+
+
+def alerts(browser: Browser, node: Node) -> None:
+    now = int(time.time())
+    node.write("/write?db=mill&precision=s", "".join(
+        f"ALERTS,alertname=OvenCold,alertstate=firing,line=north value=1 {now - age}\n"
+        for age in range(1900, 2300, 30)))
+    must(node.run("config", "put", "rules/mill.yml", "-", data=json.dumps({"groups": [
+        {"name": "bakery", "database": "mill", "interval": "1s", "rules": [
+            {"alert": "OvenCold", "expr": "oven_temp < 205", "for": "1m"},
+            {"record": "hall:packer_rate:sum", "expr": "sum(packer_rate)"},
+            {"alert": "SiloLow", "expr": "last_over_time(silo_level[1h]) < 50", "annotations": {
+                "summary": "<b>{{ $labels.flour }}</b> is low", "runbook_url": "https://wiki.example/silo",
+                "other": "javascript:alert(1)"}}]}]})))
+    browser.open(node, "/#alerts")
+    browser.see(".rule summary", "<b>rye</b> is low")
+    browser.click(".rule summary", "OvenCold")
+    browser.see(".rule td", "line=north")
+    assert set(browser.texts(".rule a")) == {"Show chart", "https://wiki.example/silo"}
+    shoot_all(browser, "alerts")
+    browser.click(".rule a", "Show chart")
+    browser.see(".u-legend th", "flour=wheat")
+
+
+def dashboards(browser: Browser, folder: pathlib.Path) -> None:
+    with contextlib.closing(Cluster(folder / "mill", nodes=1, shards=2, name="bakery")) as site:
+        node = site.nodes[0]
+        configure(node, f"mqtt: {{port: {node.native + 4}}}\n")
+        site.start()
+        first_dashboard(browser, node)
+        write_plant(node)
+        for part in plant_dashboard, two_editors, zones, silent_devices, alerts:
+            part(browser, node)
