@@ -28,7 +28,7 @@ void status_otlp_add_problems(json_t *problems, uint64_t now_ms)
     points -= first.points;
     requests -= first.requests;
     status_tasks_add(problems, "otlp", json_string(""), json_string(""),
-                     (json_int_t)(points + requests),
+                     (json_int_t)points + (json_int_t)requests,
                      json_sprintf("rejected data points: %" PRIu64 ", failed requests: %" PRIu64
                                   "; search the node's log for \"otlp:\"",
                                   points, requests));

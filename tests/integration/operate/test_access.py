@@ -216,7 +216,7 @@ OPERATIONS = {
     "Writes, including over HTTP": lambda site, who: [
         site.run(who, "write", "-", "--db", "plant", data=ROW),
         site.message(who, "plant"), site.publish(who), site.get(who, "/api/v1/write", data=b"\0"),
-        site.get(who, "/v1/metrics", data=b""), site.get(who, "/v1/metrics/try", data=b""),
+        site.get(who, "/v1/metrics", data=b"\n\0"), site.get(who, "/v1/metrics/try", data=b"\n\0"),
         *(site.get(who, path, data=ROW) for path in ("/write?db=plant", "/api/v2/write", "/api/v3/write_lp"))],
     "Deletes, scrubs, and changes to databases, members, the feature level, roles and tokens": lambda site, who: [
         site.run(who, "db", "create", f"of-{who}"),
@@ -277,7 +277,7 @@ def test_a_client_keeps_to_its_databases(site):
         assert site.run("shop", "tail", "--db", database, "--all", "--once") == allowed
         assert site.run("shop", "tail", "--db", database, "--list") == allowed
         assert site.get("shop", f"/prometheus/{database}/api/v1/write?db=shop", data=b"\0") == allowed
-        assert site.get("shop", f"/prometheus/{database}/v1/metrics?db=shop", data=b"") == allowed
+        assert site.get("shop", f"/prometheus/{database}/v1/metrics?db=shop", data=b"\n\0") == allowed
         for path in "read", "prom/read", "prom/write":
             assert site.get("shop", f"/api/v1/{path}?db={database}", data=b"\0") == allowed
             with_password = f"/api/v1/{path}?db={database}&u=any&p={site.tokens['shop']}"

@@ -11,7 +11,7 @@ import urllib.parse
 
 import pytest
 
-from harness import TIMEOUT, otlp_wire as otlp, prometheus_wire as wire, wait_until
+from harness import TIMEOUT, must, otlp_wire as otlp, prometheus_wire as wire, wait_until
 from harness.otlp_wire import metric, point, request
 from harness.prometheus_wire import STALE, bits, field, labels
 
@@ -277,3 +277,10 @@ def test_a_point_counts_once_however_many_of_its_series_the_shards_refuse(make_c
     rejected, why = export(site, "full", request([metric("h", "exponentialHistogram", points)]))
     rows = collections.Counter(dict(pairs)["id"] for pairs in read(site, "full"))
     assert 0 < rejected == 40 - sum(count == 94 for count in rows.values()) and "series" in why
+
+
+def test_a_stored_setting_promotes_attributes_without_a_restart(make_cluster):
+    site = make_cluster(nodes=1, shards=1).start()
+    must(site.nodes[0].run("config", "set", "otlp.promote=os.type"))
+    message = request([metric("m", "gauge", [point(NOW, asInt=1)])], {"os.type": "linux", "pid": 1})
+    wait_until(lambda: export(site, "d", message) and labels("m", os_type="linux") in read(site, "d"), "no label")
