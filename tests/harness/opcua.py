@@ -19,26 +19,61 @@ Below Objects/Plant they have:
 A request may have 50 nodes to browse, 100 to read or 500 to monitor, and a subscription 1,000 items. A server prints
 `ready`, and each tick and round with its number and its time in milliseconds. It exits when its stdin is closed.
 """
+import calendar
+import functools
 import hashlib
+import json
 import pathlib
 import re
 import subprocess
+import time
 
+from .modbus import Gateway
 from .ports import release_ports, reserve_ports
-from .programs import BIN, ROOT, cannot_run, output_of, spawn
+from .programs import BIN, ROOT, cannot_run, must, output_of, spawn
 from .waiting import wait_until
 
 NODE_MODULES = ROOT / "build/node-opcua/node_modules"
-COMMANDS = {"open62541": [BIN / "opcua_server"], "node-opcua": ["node", ROOT / "tests/opcua/server.js"]}
+KINDS = ["open62541", "node-opcua"]
+
+
+def good(values):
+    return {path: {"value_string" if isinstance(value, str) else "value": value, "quality": 0}
+            for path, value in values.items()}
+
+
+# The fields of each series that the folders of constants give, by its path below Plant.
+CONSTANTS = good({
+    "Types/Boolean": 1, "Types/SByte": -128, "Types/Byte": 255, "Types/Int16": -2**15, "Types/UInt16": 2**16 - 1,
+    "Types/Int32": -2**31, "Types/UInt32": 2**32 - 1, "Types/Float": 21.3, "Types/Double": -1234.56789e-30,
+    "Types/String": 'rye "dark", 2 kg', "Types/DateTime": "2019-03-01T00:00:00Z", "Types/ByteString": "01fe",
+    "Types/Guid": "01020304-0506-0708-0910-111213140000", "Types/XmlElement": "<a/>", "Types/NodeId": "ns=1;i=85",
+    "Types/ExpandedNodeId": "ns=1;i=86", "Types/StatusCode": 0x800A0000, "Types/QualifiedName": "Oven",
+    "Types/LocalizedText": "Tür", "Types/Enumeration": 3,
+    "Shapes/Zones/0": 180.5, "Shapes/Zones/1": 181.5, "Shapes/Zones/2": 179, "Shapes/Names/0": "left",
+    "Shapes/Names/1": "right", **{f"Shapes/Matrix/{at // 3}/{at % 3}": at + 1 for at in range(6)},
+    "Shapes/Drive/On": 1, "Shapes/Drive/Name": "main", "Shapes/Drive/Motor/Rpm": 1450,
+    "Shapes/Drive/Motor/Amps/0": 3.5, "Shapes/Drive/Motor/Amps/1": 3.25, "Shapes/Motors/0/Rpm": 1450,
+    "Shapes/Motors/0/Amps/0": 3.5, "Shapes/Motors/0/Amps/1": 3.25, "Shapes/Motors/1/Rpm": -7,
+    "Shapes/Motors/1/Amps/0": 0.1, "Shapes/km%2Fh, 100%25": 88,
+}) | {
+    "Types/Int64": {"value": -2.0**63, "value_integer": -2**63 + 1, "quality": 0},
+    "Types/UInt64": {"value": 2.0**64, "value_unsigned": 2**64 - 2, "quality": 0},
+    "Quality/Broken": {"quality": 0x808C0000},
+    "Quality/Doubtful": {"value": 4.5, "quality": 0x40900000},
+    "Quality/Overridden": {"value": 7, "quality": 0x00960000},
+}
 
 
 class Server:
-    """A context manager for one of COMMANDS. It trusts every client, or only the certificate in the file `trusts`."""
+    """A context manager for one of KINDS. It trusts every client, or only the certificate in the file `trusts`."""
 
-    def __init__(self, folder, kind="open62541", trusts=None, **options):
+    def __init__(self, folder, kind="open62541", trusts=None, programs=BIN, **options):
         if kind == "node-opcua" and not NODE_MODULES.exists():
             cannot_run("it needs node-opcua: run tests/support/install_deps.sh node-opcua")
-        self.folder, self.kind, self.options = pathlib.Path(folder), kind, options
+        self.command = ([pathlib.Path(programs).resolve() / "opcua_server"] if kind == "open62541"
+                        else ["node", ROOT / "tests/opcua/server.js"])
+        self.folder, self.options = pathlib.Path(folder), options
         self.folder.mkdir()
         self.log = self.folder / "server.log"
         self.make_certificate()
@@ -77,7 +112,7 @@ class Server:
         """Start with a new ledger, and with these options changed."""
         self.options |= options
         with open(self.log, "wb") as log:
-            self.process = spawn(*COMMANDS[self.kind], self.port, *(f"{k}={int(v)}" for k, v in self.options.items()),
+            self.process = spawn(*self.command, self.port, *(f"{k}={int(v)}" for k, v in self.options.items()),
                                  cwd=self.folder, environment={"NODE_PATH": str(NODE_MODULES)},
                                  stdin=subprocess.PIPE, stdout=log, stderr=log, bufsize=0)
         wait_until(lambda: "ready\n" in self.log.read_text() or self.process.poll() is not None, self.log.read_text)
@@ -95,3 +130,101 @@ class Server:
         """The time of each tick or round so far, by its number, in nanoseconds of the server's clock."""
         found = re.findall(rf"(?m)^{what} (\d+) (\d+)\n", self.log.read_text())
         return {int(number): int(ms) * 10**6 for number, ms in found}
+
+
+class Collection:
+    """What gateways collect from `server` under one name, which is also that of the table. `keys` go into its section.
+
+    The servers report every change if `every` is 0, so the ledger holds on a busy machine too.
+    """
+
+    def __init__(self, site, server, name, **keys):
+        self.site, self.server, self.name, self.folder = site, server, name, server.folder.parent
+        (self.folder / "password").write_text("example\n")
+        self.section = {"name": name, "table": name, "url": server.url, "server_sha256": server.sha256,
+                        "user": "historian", "password_file": "password", "paths": ["Plant/Line/#"], "every": "0s",
+                        **keys}
+        self.identity = self.folder / "opcua.der"
+        self.sha256 = must(self.gateway().run("identity")).split("sha256 ")[1].split()[0]
+
+    def gateway(self, name="gateway", **keys):
+        """A gateway that has not started yet. A key that is None is left out."""
+        section = {key: value for key, value in (self.section | keys).items() if value is not None}
+        return Gateway(self.folder / f"{name}.yaml", {"site": {"nodes": self.site.natives()}, "opcua": [section]},
+                       self.site.bin)
+
+    def query(self, table, *options):
+        """Rows, with their times in nanoseconds. There are none while the site cannot respond."""
+        result = self.site.run("query", "--table", table, "--where", f"server={self.name}", "--json", *options)
+        rows = json.loads(result.stdout) if result.returncode == 0 else []
+        return [row | {"time": nanoseconds(row["time"])} for row in rows]
+
+    def rows(self, path=None):
+        return self.query(self.name, *(["--where", f"path=Plant/{path}"] if path else []))
+
+    def status(self):
+        return max(self.query("opcua_servers"), key=lambda row: row["time"], default={})
+
+    def wait_state(self, state):
+        return wait_until(lambda: (status := self.status()).get("state") == state and status, self.status, pause_max=1)
+
+    def wait_constants(self):
+        """The latest fields of each series of CONSTANTS, as soon as all have some."""
+        def found():
+            return {row["path"].removeprefix("Plant/"): {key: value for key, value in row.items() if value is not None
+                                                         and key.startswith(("value", "quality"))}
+                    for row in self.rows()}
+
+        wait_until(lambda: len(found()) >= len(CONSTANTS), found, pause_max=1)
+        return found()
+
+    def ticks(self):
+        return [(row.get("value"), row["time"]) for row in self.rows("Line/Tick")]
+
+    def wait_next_tick(self):
+        """Wait until a tick that has not happened yet is stored, and return its number."""
+        number = max(self.server.ledger()) + 1
+        due = wait_until(lambda: self.server.ledger().get(number), "the server stands still") - self.offset()
+        stored = wait_until(lambda: [value for value, at in self.ticks() if at >= due and value is not None],
+                            self.status, pause_max=0.5)
+        return int(stored[0])
+
+    def offset(self):
+        return self.server.options.get("clock", 0) * 10**9
+
+    def faults(self, first, last):
+        """The ticks from `first` to `last` that are not stored, and the rows of that period that are not ticks."""
+        ledger = {(number, at - self.offset()) for number, at in self.server.ledger().items()
+                  if first <= number <= last}
+        begin, end = min(ledger)[1], max(ledger)[1]
+        stored = {(value, at) for value, at in self.ticks() if begin <= at <= end or value in range(first, last + 1)}
+        return {"lost": sorted(number for number, _ in ledger - stored), "invented": list(stored - ledger)}
+
+    def wait_exact(self, first):
+        """Wait until each tick from `first` until now is stored once, with its time. Return how many that are."""
+        last = self.wait_next_tick()
+        wait_until(lambda: not any(self.faults(first, last).values()), lambda: self.faults(first, last), pause_max=1)
+        return last - first + 1
+
+    def wait_round(self):
+        """Wait until all sensors have a row of a round that has not begun yet, or of a later one. Return its number."""
+        number = max(self.server.ledger("round")) + 1
+        due = wait_until(lambda: self.server.ledger("round").get(number), "the server stands still")
+        wait_until(lambda: len({row["path"] for row in self.query(self.name, "--from", due)})
+                   == self.server.options["sensors"], self.status, pause_max=2)
+        return number
+
+    def sensor_faults(self, first, last):
+        """Like faults(), for the rounds of all sensors, but as counts."""
+        times = self.server.ledger("round")
+        ledger = {(f"Plant/Press{at // 100}/Sensor{at % 100}", number + at, times[number])
+                  for number in range(first, last + 1) for at in range(self.server.options["sensors"])}
+        stored = {(row["path"], row.get("value"), row["time"])
+                  for row in self.query(self.name, "--from", times[first], "--to", times[last] + 1)}
+        return {"lost": len(ledger - stored), "invented": len(stored - ledger)}
+
+
+@functools.lru_cache
+def nanoseconds(text):
+    whole, _, fraction = text.removesuffix("Z").partition(".")
+    return calendar.timegm(time.strptime(whole, "%Y-%m-%dT%H:%M:%S")) * 10**9 + int(fraction.ljust(9, "0"))
