@@ -68,8 +68,15 @@ enum err opcua_items_adopt(struct opcua_publish *publish, struct opcua_tree *tre
             err = adopt_node(publish, &tree->nodes[i]);
     }
     for (uint32_t i = 0; i < series->variable_count && err == ERR_OK; i++) {
-        if (!series->variables[i].is_listed)
-            err = retire(publish, &series->variables[i]);
+        struct opcua_variable *variable = &series->variables[i];
+
+        if (variable->is_listed)
+            continue;
+        /* Not every server reports that it has deleted a node. */
+        if (variable->state == OPCUA_MONITORED && !variable->has_vanished)
+            (void)opcua_series_put(series, variable,
+                                   &(UA_DataValue){.status = UA_STATUSCODE_BADNODEIDUNKNOWN}, 0);
+        err = retire(publish, variable);
     }
     return err;
 }
