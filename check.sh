@@ -306,6 +306,7 @@ if wanted clients && build release programs; then
     run clients-promtool tests/clients/promtool.py
     run clients-prometheus tests/clients/prometheus.py --seconds 60
     run clients-opentelemetry tests/clients/opentelemetry.py
+    run clients-scrape tests/clients/scrape.py
     run clients-promql tests/clients/promql.py
 fi
 

@@ -86,6 +86,9 @@ target_link_libraries(payload PUBLIC yaml_files wire base PRIVATE m)
 add_folders(uplink_document common/uplink)
 target_link_libraries(uplink_document PUBLIC yaml_files wire base)
 
+add_folders(monitoring_document common/monitoring)
+target_link_libraries(monitoring_document PUBLIC yaml_files wire base)
+
 # ---- The targets of uplinks, for the command line program and the gateway -----------------------
 
 add_folders(remote uplink/target)
@@ -102,7 +105,8 @@ target_link_libraries(uplink_core PUBLIC remote millrace_core uplink_document ya
 
 # Its parts are a library for their tests.
 add_folders(millrace_cli_core cli/read cli/common cli/output cli/data cli/admin cli/site cli/sql)
-target_link_libraries(millrace_cli_core PUBLIC millrace_core payload uplink_core PkgConfig::ZLIB)
+target_link_libraries(millrace_cli_core
+    PUBLIC millrace_core payload uplink_core monitoring_document PkgConfig::ZLIB)
 
 # The commands that read a node's files. The library and the other commands know nothing of storage.
 add_folders(millrace_cli_files cli/offline cli/setup)
@@ -120,9 +124,9 @@ install(DIRECTORY cli/sql DESTINATION share/millrace COMPONENT daemon
 
 # ---- The gateway --------------------------------------------------------------------------------
 
-add_folders(gateway_core gateway gateway/opcua)
+add_folders(gateway_core gateway gateway/opcua gateway/scrape)
 target_link_libraries(gateway_core PUBLIC millrace_core payload uplink_core remote_http
-    PRIVATE PkgConfig::MODBUS PkgConfig::COAP open62541)
+    PRIVATE PkgConfig::MODBUS PkgConfig::COAP PkgConfig::CURL open62541)
 
 add_executable(millrace-gateway gateway/gateway_main.c)
 target_compile_definitions(millrace-gateway PRIVATE MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")

@@ -16,9 +16,10 @@ add_folders(node_core
     .)
 target_compile_definitions(node_core PUBLIC MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")
 target_link_libraries(node_core
-    PUBLIC replication storage payload uplink_document wire block base PkgConfig::UV llhttp
+    PUBLIC replication storage payload uplink_document monitoring_document wire block base PkgConfig::UV llhttp
     PRIVATE PkgConfig::ZLIB PkgConfig::JANSSON)
 include(api/http/page/page.cmake)
+include(rules/evaluate/rule_builtin.cmake)
 
 add_executable(millraced main.c)
 target_link_libraries(millraced PRIVATE node_core allocator warnings)

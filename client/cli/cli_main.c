@@ -35,6 +35,7 @@ static const struct {
     {"cluster", cli_cluster, "add and remove nodes, check fault tolerance, finalize an upgrade"},
     {"config", cli_config, "store settings, rule files, dashboards and secrets for all nodes"},
     {"webhook", cli_webhook, "send a test alert to a webhook, or dismiss its lost notifications"},
+    {"monitor", cli_monitor, "make a site store its own metrics, and alert on them"},
     {"ca", cli_ca, "show or rotate the CA of a managed site"},
     {"role", cli_role, "manage clients, their permissions and their rate limits"},
     {"token", cli_token, "create and revoke authentication tokens"},

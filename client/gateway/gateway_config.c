@@ -3,12 +3,14 @@
 static void read_sections(struct gateway_config *config, struct yaml_value root)
 {
     yaml_config_keys(
-        root, "log_level, site, modbus, profiles, opcua, opcua_identity, coap, uplinks, metrics");
+        root,
+        "log_level, site, modbus, profiles, opcua, opcua_identity, coap, scrape, uplinks, metrics");
     config->log_level = (enum log_level)yaml_config_choice(yaml_config_get(root, "log_level"),
                                                            "error, warn, info, debug", LOG_INFO);
     local_site_read(yaml_config_get(root, "site"), &config->site);
     gateway_buses_read(root, &config->buses);
     gateway_coap_config_read(yaml_config_get(root, "coap"), &config->coap);
+    scrape_config_read(yaml_config_get(root, "scrape"), &config->scrape);
     uplink_config_read(yaml_config_get(root, "uplinks"), &config->uplinks);
     gateway_exporter_read(yaml_config_get(root, "metrics"), &config->metrics);
 }

@@ -7,6 +7,7 @@
  *     profiles: {...}                                                             gateway_profile.h
  *     opcua: [...]                                                           opcua/opcua_config.h
  *     coap: {...}                                                             gateway_coap_config.h
+ *     scrape: [...]                                                        scrape/scrape_config.h
  *     uplinks: [...]                                                              uplink_config.h
  *     metrics: {...}                                                           gateway_exporter.h
  *
@@ -22,6 +23,7 @@
 #include "client/gateway/gateway_coap_config.h"
 #include "client/gateway/gateway_exporter.h"
 #include "client/gateway/opcua/opcua_config.h"
+#include "client/gateway/scrape/scrape_config.h"
 #include "client/uplink/local_site.h"
 #include "client/uplink/uplink_config.h"
 #include "storage/base/log_line.h"
@@ -33,6 +35,7 @@ struct gateway_config {
     struct gateway_buses buses;
     struct opcua_config opcua;
     struct gateway_coap_config coap;
+    struct scrape_jobs scrape;
     struct uplink_configs uplinks;
     struct gateway_exporter_config metrics;
 };

@@ -10,6 +10,7 @@
 #include "client/gateway/gateway_run.h"
 #include "client/gateway/gateway_try.h"
 #include "client/gateway/opcua/opcua_command.h"
+#include "client/gateway/scrape/scrape_try.h"
 
 #define CONFIG_PATH "/etc/millrace/gateway.yaml"
 
@@ -24,6 +25,8 @@ static const char usage[] =
     "                                orders, and the row\n"
     "  millrace-gateway try SERVER   subscribe to an OPC UA server, and store nothing: print the\n"
     "                                first rows of each variable, and what is left out\n"
+    "  millrace-gateway try JOB      scrape the targets of a job once, and store nothing: print\n"
+    "                                their samples\n"
     "  millrace-gateway browse URL   print the endpoints and the fingerprint of an OPC UA server,\n"
     "                                and a section for the configuration\n"
     "  millrace-gateway browse SERVER\n"
@@ -184,11 +187,16 @@ static enum err run_command(const struct gateway_config *config, const struct ar
     bool is_try = strcmp(arguments->command, "try") == 0;
     const struct gateway_bus *bus;
     const struct opcua_server *server;
+    const struct scrape_job *job;
     enum err err;
 
     if (arguments->operand == NULL)
         return opcua_command_identity(config->opcua.identity);
     server = opcua_config_find(&config->opcua, arguments->operand);
+    job = scrape_config_find(&config->scrape, arguments->operand);
+    if (is_try && job != NULL && server == NULL &&
+        gateway_buses_find(&config->buses, job->name, &bus) == NULL)
+        return scrape_try(job);
     if (is_try &&
         (server == NULL || gateway_buses_find(&config->buses, server->name, &bus) != NULL))
         return gateway_try(&config->buses, arguments->operand);

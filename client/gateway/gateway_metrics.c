@@ -110,6 +110,32 @@ static void put_opcua(struct gateway_opcua *opcua, struct bytes *out)
     }
 }
 
+static void put_scrapes(const struct gateway_parts *parts, struct bytes *out)
+{
+    static const char *const families[][2] = {
+        {"scrape_active", "1 while this gateway scrapes the job"},
+        {"scrape_failing_targets", "Targets whose last scrape failed"},
+        {"scrapes_total", "Scrapes of targets"},
+        {"scrapes_failed_total", "Scrapes that stored no sample of their target"},
+        {"scrape_left_out_samples_total", "Samples that were left out of successful scrapes"}};
+    struct gateway_scraper *const scrapers[] = {parts->scraper, parts->monitor};
+    struct gateway_scraper_counts job;
+
+    for (size_t kind = 0; kind < sizeof families / sizeof *families; kind++) {
+        for (uint32_t at = 0, written = 0; at < 2; at++) {
+            for (uint32_t i = 0; gateway_scraper_counts(scrapers[at], i, &job); i++) {
+                const uint64_t values[] = {job.is_active, job.failing, job.scrapes, job.failures,
+                                           job.left_out};
+                const struct label labels[] = {{"scrape_job", job.job}, {"database", job.database}};
+
+                if (written++ == 0)
+                    put_family(out, families[kind][0], families[kind][1]);
+                put_sample(out, families[kind][0], labels, 2, values[kind]);
+            }
+        }
+    }
+}
+
 static void put_coap_losses(const struct gateway_coap *coap, struct bytes *out)
 {
     put_single(out, "coap_left_out_values_total",
@@ -168,6 +194,7 @@ void gateway_metrics_write(const struct gateway_parts *parts, struct bytes *out)
                payload_type_split_count());
     put_buses(parts->modbus, out);
     put_opcua(parts->opcua, out);
+    put_scrapes(parts, out);
     for (uint32_t i = 0; (name = gateway_coap_count(parts->coap, i, &count)) != NULL; i++) {
         if (i == 0)
             put_family(out, "coap_requests_total", "CoAP requests, by their outcome");

@@ -10,6 +10,7 @@
 
 #include "client/gateway/gateway_coap.h"
 #include "client/gateway/gateway_modbus.h"
+#include "client/gateway/gateway_monitor.h"
 #include "client/gateway/gateway_opcua.h"
 #include "client/gateway/gateway_stored.h"
 
@@ -17,6 +18,8 @@ struct gateway_parts {
     struct gateway_writer *writer;
     struct gateway_modbus *modbus;
     struct gateway_opcua *opcua;
+    struct gateway_scraper *scraper;
+    struct gateway_scraper *monitor; /* Borrowed: that of the site's own monitoring. */
     struct gateway_coap *coap;       /* NULL if there is no such section. */
     struct gateway_uplinks *uplinks; /* Likewise. */
     struct gateway_stored *stored;   /* NULL if the gateway has not joined its site. */

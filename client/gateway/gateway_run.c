@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "client/gateway/gateway_metrics.h"
+#include "client/gateway/gateway_reporter.h"
 #include "storage/base/thread.h"
 
 struct gateway_run {
@@ -13,6 +14,9 @@ struct gateway_run {
     struct gateway_exporter_config listening; /* The configuration of `exporter`. */
     pthread_mutex_t mutex; /* The main thread holds it to change `parts`, and others to read it. */
     struct gateway_parts parts;
+    /* Like the exporter, these read `parts` on their threads, so they stop without the mutex. */
+    struct gateway_reporter *reporter;
+    struct gateway_monitor monitor; /* Only the reporter changes it. */
 };
 
 enum err gateway_run_load(struct gateway_config *config, const char *path)
@@ -24,6 +28,8 @@ enum err gateway_run_load(struct gateway_config *config, const char *path)
     err = local_site_check(&config->site);
     if (err == ERR_OK)
         err = opcua_config_load_identity(&config->opcua);
+    if (err == ERR_OK)
+        err = scrape_config_check(&config->scrape);
     if (err == ERR_OK)
         err = gateway_uplinks_check(&config->uplinks);
     if (err != ERR_OK)
@@ -41,6 +47,31 @@ static void write_metrics(void *ctx, struct bytes *out)
     gateway_metrics_write(&run->parts, out);
     pthread_mutex_unlock(&run->mutex);
 }
+
+static void collect_problems(void *ctx, struct gateway_report *report)
+{
+    struct gateway_run *run = ctx;
+    struct gateway_opcua_status opcua;
+
+    pthread_mutex_lock(&run->mutex);
+    for (uint32_t i = 0; gateway_opcua_status(run->parts.opcua, i, &opcua); i++) {
+        if (opcua.is_holder && opcua.error[0] != '\0')
+            gateway_report_add(report, "opcua", opcua.server->database, opcua.server->name, 1,
+                               opcua.error);
+    }
+    gateway_scraper_report(run->parts.monitor, report);
+    gateway_scraper_report(run->parts.scraper, report);
+    pthread_mutex_unlock(&run->mutex);
+}
+
+static enum err follow_plan(void *ctx, struct slice plan, const struct local_site *site)
+{
+    struct gateway_run *run = ctx;
+
+    return gateway_monitor_follow(&run->monitor, plan, site);
+}
+
+static const struct gateway_reporter_ops reporter_ops = {collect_problems, follow_plan};
 
 /* Not under the mutex, which the thread that is stopped may be waiting for. */
 static enum err move_exporter(struct gateway_run *run, const struct gateway_exporter_config *config)
@@ -60,8 +91,11 @@ static enum err move_exporter(struct gateway_run *run, const struct gateway_expo
 static enum err apply(struct gateway_run *run, const struct gateway_config *config)
 {
     struct gateway_parts *parts = &run->parts;
-    enum err err = move_exporter(run, &config->metrics);
+    enum err err;
 
+    gateway_reporter_stop(run->reporter);
+    run->reporter = NULL;
+    err = move_exporter(run, &config->metrics);
     pthread_mutex_lock(&run->mutex);
     if (err == ERR_OK)
         err = gateway_coap_change(&parts->coap, &config->coap, &config->site, parts->writer);
@@ -71,6 +105,8 @@ static enum err apply(struct gateway_run *run, const struct gateway_config *conf
         err = gateway_modbus_change(parts->modbus, &config->buses, &config->site);
     if (err == ERR_OK)
         err = gateway_opcua_change(parts->opcua, &config->opcua, &config->site);
+    if (err == ERR_OK)
+        err = gateway_scraper_change(parts->scraper, &config->scrape, &config->site);
     if (err == ERR_OK) {
         gateway_stored_stop(parts->stored);
         parts->stored = NULL;
@@ -81,6 +117,8 @@ static enum err apply(struct gateway_run *run, const struct gateway_config *conf
     if (err == ERR_OK)
         err = gateway_stored_start(&config->site, parts->uplinks, &parts->stored);
     pthread_mutex_unlock(&run->mutex);
+    if (err == ERR_OK)
+        err = gateway_reporter_start(&config->site, &reporter_ops, run, &run->reporter);
     return err;
 }
 
@@ -98,6 +136,9 @@ static uint64_t stop_parts(struct gateway_run *run)
     uint64_t dropped;
 
     gateway_exporter_stop(run->exporter);
+    gateway_reporter_stop(run->reporter);
+    gateway_monitor_fini(&run->monitor);
+    gateway_scraper_free(parts.scraper);
     gateway_modbus_free(parts.modbus);
     gateway_opcua_free(parts.opcua);
     gateway_coap_stop(parts.coap);
@@ -105,6 +146,7 @@ static uint64_t stop_parts(struct gateway_run *run)
     gateway_stored_stop(parts.stored);
     gateway_uplinks_stop(parts.uplinks);
     run->exporter = NULL;
+    run->reporter = NULL;
     run->parts = (struct gateway_parts){0};
     return dropped;
 }
@@ -124,10 +166,14 @@ enum err gateway_run_start(struct gateway_config *config, struct gateway_run **r
     run->parts.writer = gateway_writer_new(&config->site);
     run->parts.modbus = gateway_modbus_new(run->parts.writer);
     run->parts.opcua = gateway_opcua_new(run->parts.writer);
-    err_save(&result,
-             run->parts.writer == NULL || run->parts.modbus == NULL || run->parts.opcua == NULL
-                 ? err_set(ERR_NO_MEMORY, "no memory to start")
-                 : apply(run, run->config));
+    run->parts.scraper = gateway_scraper_new(run->parts.writer, write_metrics, run);
+    run->parts.monitor = gateway_scraper_new(run->parts.writer, write_metrics, run);
+    run->monitor.scraper = run->parts.monitor;
+    err_save(&result, run->parts.writer == NULL || run->parts.modbus == NULL ||
+                              run->parts.opcua == NULL || run->parts.scraper == NULL ||
+                              run->parts.monitor == NULL
+                          ? err_set(ERR_NO_MEMORY, "no memory to start")
+                          : apply(run, run->config));
     if (result.code == ERR_OK)
         *ret_run = run;
     else

@@ -1,6 +1,7 @@
 #include "client/gateway/gateway_writer.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "client/common/payload/payload_type.h"
@@ -15,6 +16,8 @@ enum {
     TIMEOUT_MS = 5000, /* The timeout of one attempt. */
     RETRY_MS = 1000,
     LOG_EVERY_MS = 10000,
+    TROUBLE_QUIET_MS = 5000, /* Elections are routine, so shorter failures are no problem. */
+    REJECTION_SHOWN_MS = 60000,
     ROUND_ROWS_MAX = 4096,
     ROUND_BYTES_MAX = 1024 * 1024,
     /* A client remembers every series, and devices may invent names, so it is replaced after this
@@ -48,8 +51,11 @@ struct destination {
 
     /* Guarded by the writer's mutex. */
     struct row_list queue;
-    size_t bytes;  /* The size of the rows in the queue and in flight. */
-    bool is_stale; /* The client was opened with an earlier `site`. */
+    size_t bytes;         /* The size of the rows in the queue and in flight. */
+    bool is_stale;        /* The client was opened with an earlier `site`. */
+    uint64_t trouble_ms;  /* Since when the rounds have failed, or 0. */
+    uint64_t rejected_ms; /* When a row was last rejected, or 0. */
+    char trouble_text[ERR_DETAIL_MAX], rejection[ERR_DETAIL_MAX];
 
     /* Only the destination's thread uses these. */
     struct millrace *client; /* Owned; NULL while it is not connected. */
@@ -337,6 +343,11 @@ static void finish(struct destination *destination, struct row *row)
     DCHECK(writer->counts.waiting > 0);
     destination->bytes -= sizeof *row + row->size;
     writer->counts.waiting--;
+    if (rejected) {
+        destination->rejected_ms = clk_coarse_ms();
+        (void)snprintf(destination->rejection, sizeof destination->rejection, "%s",
+                       row->cause != NULL ? row->cause : err_name(row->err));
+    }
     if (!destination->has_letters && !has_expired) {
         writer->counts.stored += row->err == ERR_OK;
         writer->counts.rejected += rejected;
@@ -352,6 +363,17 @@ static void finish(struct destination *destination, struct row *row)
                   destination->database, err_detail());
     free(row->cause);
     free(row);
+}
+
+static void publish_trouble(struct destination *destination)
+{
+    pthread_mutex_lock(&destination->writer->mutex);
+    if (destination->trouble.code == ERR_OK)
+        destination->trouble_ms = 0;
+    else if (destination->trouble_ms == 0)
+        destination->trouble_ms = clk_coarse_ms();
+    memcpy(destination->trouble_text, destination->trouble.detail, ERR_DETAIL_MAX);
+    pthread_mutex_unlock(&destination->writer->mutex);
 }
 
 /* Try some rows once, and return those that have to be retried. Sets `trouble`. */
@@ -378,6 +400,7 @@ static struct row_list run_round(struct destination *destination, struct row *ro
                   destination->database, destination->trouble.detail);
     else if (had_trouble)
         log_info("database=%s rows are stored again", destination->database);
+    publish_trouble(destination);
     return retry;
 }
 
@@ -589,6 +612,29 @@ bool gateway_writer_has_space(struct gateway_writer *writer, struct slice databa
                 destination->bytes < writer->site->buffer_bytes / 4 * 3;
     pthread_mutex_unlock(&writer->mutex);
     return has_space;
+}
+
+bool gateway_writer_problem(struct gateway_writer *writer, const char *database,
+                            char ret_text[ERR_DETAIL_MAX])
+{
+    uint64_t now_ms;
+
+    ret_text[0] = '\0';
+    pthread_mutex_lock(&writer->mutex);
+    now_ms = clk_coarse_ms();
+    for (uint32_t i = 0; i < writer->destination_count; i++) {
+        const struct destination *at = writer->destinations[i];
+
+        if (strcmp(at->database, database) != 0)
+            continue;
+        if (at->trouble_ms != 0 && now_ms - at->trouble_ms > TROUBLE_QUIET_MS)
+            (void)snprintf(ret_text, ERR_DETAIL_MAX, "rows are not stored: %.230s",
+                           at->trouble_text);
+        else if (at->rejected_ms != 0 && now_ms - at->rejected_ms < REJECTION_SHOWN_MS)
+            (void)snprintf(ret_text, ERR_DETAIL_MAX, "a row was rejected: %.230s", at->rejection);
+    }
+    pthread_mutex_unlock(&writer->mutex);
+    return ret_text[0] != '\0';
 }
 
 struct gateway_writer_counts gateway_writer_counts(struct gateway_writer *writer)

@@ -61,6 +61,11 @@ MUST_CHECK enum err gateway_writer_put_old(struct gateway_writer *writer, struct
  * to the sources that are not. */
 bool gateway_writer_has_space(struct gateway_writer *writer, struct slice database);
 
+/** Whether rows of a database have waited for the site for some seconds, or were rejected within
+ * the last minute. If so, `ret_text` says why. Any thread. */
+bool gateway_writer_problem(struct gateway_writer *writer, const char *database,
+                            char ret_text[ERR_DETAIL_MAX]);
+
 /** Rows of all databases since the start. */
 struct gateway_writer_counts {
     uint64_t waiting; /* The rows that are queued or in flight now. */

@@ -41,7 +41,7 @@ const char *local_site_nodes(struct yaml_value value)
     return nodes;
 }
 
-static const char *read_token(struct yaml_value value)
+const char *local_site_token(struct yaml_value value)
 {
     const char *path = yaml_config_path(value, NULL);
     struct slice text;
@@ -67,7 +67,7 @@ void local_site_read(struct yaml_value section, struct local_site *ret_site)
     login->tls_ca = yaml_config_path(yaml_config_get(section, "tls_ca"), NULL);
     login->tls_cert = yaml_config_path(yaml_config_get(section, "tls_cert"), NULL);
     login->tls_key = yaml_config_path(yaml_config_get(section, "tls_key"), NULL);
-    login->token = read_token(yaml_config_get(section, "token_file"));
+    login->token = local_site_token(yaml_config_get(section, "token_file"));
     ret_site->buffer_bytes = (size_t)yaml_config_size(yaml_config_get(section, "buffer"),
                                                       BUFFER_MIN, BUFFER_MAX, BUFFER_BYTES);
     ret_site->drain_ns =

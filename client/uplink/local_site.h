@@ -37,6 +37,9 @@ MUST_CHECK enum err local_site_check(const struct local_site *site);
 /** Read "HOST:PORT,..." or a list of addresses, and join them by commas. NULL: there are none. */
 const char *local_site_nodes(struct yaml_value value);
 
+/** Read the first word of the file that the value names. NULL: the value is absent. */
+const char *local_site_token(struct yaml_value value);
+
 /** The name of a database, or "default" if the value is absent. */
 const char *local_site_database(struct yaml_value value);
 

@@ -448,3 +448,28 @@ tests:
           - {labels: '{alertname="MillraceOpcuaRefusesVariables", site="refused"}', value: 1}
           - {labels: '{alertname="MillraceOpcuaRefusesVariables", site="long"}', value: 1}
           - {labels: '{alertname="MillraceOpcuaClockOff", site="unset"}', value: 1}
+
+  - name: scraping
+    interval: 1m
+    input_series:
+      - series: 'millrace_gateway_scrape_failing_targets{job="millrace_gateway", site="steady", scrape_job="a"}'
+        values: '0x85 1x5'
+      - series: 'millrace_gateway_scrape_failing_targets{job="millrace_gateway", site="steady", scrape_job="monitoring-nodes"}'
+        values: '1x90'
+      - series: 'millrace_gateway_scrape_failing_targets{job="millrace_gateway", site="troubled", scrape_job="a"}'
+        values: '1x90'
+      - series: 'millrace_gateway_scrape_left_out_samples_total{job="millrace_gateway", site="steady", scrape_job="a"}'
+        values: '0x10 5x80'
+      - series: 'millrace_gateway_scrape_left_out_samples_total{job="millrace_gateway", site="troubled", scrape_job="a"}'
+        values: '0+1x90'
+      - series: 'millrace_gateway_scrape_active{job="millrace_gateway", site="steady", scrape_job="a"}'
+        values: '1x87 0x3'
+      - series: 'millrace_gateway_scrape_active{job="millrace_gateway", site="troubled", scrape_job="a"}'
+        values: '0x90'
+    promql_expr_test:
+      - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="MillraceScrapeFails", site="troubled"}', value: 1}
+          - {labels: '{alertname="MillraceScrapeLeavesOutSamples", site="troubled"}', value: 1}
+          - {labels: '{alertname="MillraceScrapeNotRunning", site="troubled"}', value: 1}

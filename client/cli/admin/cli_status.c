@@ -273,6 +273,14 @@ static void note_rules(struct cli_table *table, const json_t *node)
     }
 }
 
+static void note_gateways(struct cli_table *table, const json_t *node)
+{
+    static const char *const kinds[] = {"monitoring", "scrape", "opcua"};
+
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+        note_tasks(table, node, cli_json_integer(node, "server"), kinds[i]);
+}
+
 /* These share one line, since many sites never have NTP. */
 static void note_settings(struct cli_table *table, const json_t *nodes)
 {
@@ -429,6 +437,7 @@ static bool print_nodes(struct cli_table *table, const json_t *nodes, const json
         note_rollups(table, node);
         note_dropped(table, node);
         note_rules(table, node);
+        note_gateways(table, node);
         note_tasks(table, node, cli_json_integer(node, "server"), "otlp");
         note_documents(table, node);
         note_disk(table, json_object_get(node, "disk"));
@@ -612,9 +621,12 @@ static bool delivers_alerts(const json_t *node)
 {
     const json_t *problems = json_object_get(node, "task_problems");
 
-    for (size_t at = 0; at < json_array_size(problems); at++)
-        if (text_starts_with(cli_json_string(json_array_get(problems, at), "kind"), "webhook"))
+    for (size_t at = 0; at < json_array_size(problems); at++) {
+        const char *kind = cli_json_string(json_array_get(problems, at), "kind");
+
+        if (text_starts_with(kind, "webhook") || strcmp(kind, "monitoring") == 0)
             return false;
+    }
     return true;
 }
 

@@ -7,6 +7,7 @@
 #include "client/cli/output/cli_print.h"
 #include "client/cli/site/cli_config.h"
 #include "client/cli/site/cli_config_settings.h"
+#include "client/common/monitoring/monitoring_document.h"
 #include "storage/text/quote.h"
 
 const struct document *cli_config_show_find(const struct documents *documents, const char *name)
@@ -208,6 +209,8 @@ int cli_config_show_get(struct cli_config *config)
     /* The other documents of the kind are for suggestions. */
     if (strchr(name, '/') != NULL)
         (void)snprintf(kind, sizeof kind, "%.*s", (int)strcspn(name, "/") + 1, name);
+    else if (strcmp(name, MONITORING_DOCUMENT) == 0)
+        memcpy(kind, name, sizeof MONITORING_DOCUMENT);
     code = cli_config_read(config, kind, false, &listing);
     if (code != CLI_OK)
         return code;

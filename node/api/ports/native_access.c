@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "client/common/net/token.h"
+#include "client/common/protocol/config_wire.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/service_call.h"
@@ -46,7 +47,7 @@ static const struct {
     {FRAME_INFLUXQL, ACCESS_READER | ACCESS_WRITER}, /* The task judges each statement. */
     {FRAME_INFLUXQL_MORE, ACCESS_READER | ACCESS_WRITER},
     {FRAME_STATUS, ACCESS_READER},
-    {FRAME_CONFIG, ACCESS_READER},   /* The meta leader checks the operation. */
+    {FRAME_CONFIG, ACCESS_READER | ACCESS_WRITER}, /* check_config() checks the operation. */
     {FRAME_DATABASE, ACCESS_READER}, /* native_access_allows() checks the operation. */
 };
 
@@ -289,6 +290,14 @@ enum err native_access_sign_call(const struct native_conn *conn, const struct bu
     return out->failed ? err_set(ERR_NO_MEMORY, "a request of %u bytes", payload->size) : ERR_OK;
 }
 
+/* A gateway may be only a writer. The meta leader checks the rest. */
+static enum err check_config(const struct native_conn *conn, const struct buf *payload)
+{
+    bool is_report = payload->size > 0 && payload->bytes[0] == CONFIG_REPORT;
+
+    return native_access_judge(conn, is_report ? ACCESS_WRITER : ACCESS_READER, no_database);
+}
+
 bool native_access_allows(struct native_conn *conn, const struct frame_header *header,
                           struct buf *payload)
 {
@@ -304,6 +313,8 @@ bool native_access_allows(struct native_conn *conn, const struct frame_header *h
         err = native_uplink_check_registry(conn, payload);
     else if (header->type == FRAME_MARK)
         err = judge_mark(conn, payload);
+    else if (header->type == FRAME_CONFIG)
+        err = check_config(conn, payload);
     else if (header->type == FRAME_LEASE)
         err = native_lease_check(conn, payload);
     if (err != ERR_OK)

@@ -10,6 +10,7 @@
 #include "node/api/status/status_tasks.h"
 #include "node/cluster/health/peer_reports.h"
 #include "node/cluster/replica/replica.h"
+#include "node/site/config/config_gateways.h"
 #include "storage/base/log_line.h"
 
 enum { MALFORMED_LINE_MS = 60 * 1000 };
@@ -39,6 +40,13 @@ static void add_rollups(const struct node *node, json_t *problems)
         }
     }
     json_decref(queries);
+}
+
+static void add_gateway(void *problems, const struct gateway_problem *problem)
+{
+    status_tasks_add(problems, problem->kind.data, status_text_json(problem->database.data),
+                     status_text_json(problem->name.data), problem->count,
+                     status_text_json(problem->error.data));
 }
 
 static void keep(uint64_t server, struct slice report)
@@ -73,6 +81,7 @@ void status_share_send(struct worker *worker, uint64_t now_ms)
     bool has_news;
 
     add_rollups(worker->node, problems);
+    config_gateways_problems(worker, add_gateway, problems);
     status_otlp_add_problems(problems, now_ms);
     has_news = rules > 0 || json_array_size(problems) > 0;
     report = json_pack("{s:I, s:o}", "rules", (json_int_t)rules, "problems", problems);

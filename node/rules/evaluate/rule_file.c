@@ -9,6 +9,7 @@
 #include "client/common/yaml/yaml_tree.h"
 #include "node/query/promql/parse/promql_tree.h"
 #include "node/query/promql/series/promql_labels.h"
+#include "node/rules/evaluate/rule_builtin.h"
 #include "node/rules/template/template.h"
 #include "node/rules/template/template_value.h"
 #include "storage/disk/file.h"
@@ -604,6 +605,22 @@ static enum err load_stored(struct load *load)
     return err;
 }
 
+static enum err load_builtin(struct load *load)
+{
+    struct document file = {0};
+    enum err err =
+        load->stored != NULL ? rule_builtin_file(load->stored, &file.body) : ERR_NOT_FOUND;
+
+    if (err == ERR_OK) {
+        err = load_one(load, RULE_BUILTIN_PATH, &file);
+        buf_unref(file.body);
+    } else if (err == ERR_INVALID) { /* A later release has stored the document. */
+        rule_set_note_error(load->set);
+        err = keep_previous(load, RULE_BUILTIN_PATH);
+    }
+    return err == ERR_NOT_FOUND ? ERR_OK : err;
+}
+
 static int is_fatal(const char *path, int error)
 {
     (void)path;
@@ -681,6 +698,8 @@ enum err rule_file_load(const struct options_rules *options, const struct docume
         err = load_glob(&load, entry);
     if (err == ERR_OK)
         err = load_stored(&load);
+    if (err == ERR_OK)
+        err = load_builtin(&load);
     if (err == ERR_OK && (load.set->errors.failed || load.set->files.failed ||
                           load.set->file_digests.failed || load.set->replaced_files.failed))
         err = err_set(ERR_NO_MEMORY, "no memory for rules");

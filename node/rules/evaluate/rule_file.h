@@ -28,7 +28,8 @@ MUST_CHECK enum err rule_file_check(const char *path, struct slice text, uint64_
  * Create the set of all rules.files. A glob may match nothing, but a plain path must exist.
  *
  * The documents rules/NAME of `stored`, which may be NULL, are rule files too. Each replaces the
- * files with the base name NAME, and its rules have the same IDs as theirs.
+ * files with the base name NAME, and its rules have the same IDs as theirs. The document
+ * `monitoring` adds the rules of rule_builtin.h.
  *
  * A file that is invalid, unreadable or too large for the set does not affect the others. It adds
  * to the set's `errors`, and keeps the rules that it has in `previous`, which may be NULL. Reading

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/monitoring/monitoring_document.h"
 #include "client/common/protocol/config_wire.h"
 #include "client/common/uplink/uplink_document.h"
 #include "node/cluster/meta/meta_service.h"
@@ -60,6 +61,17 @@ static enum err check_webhook(struct node *node, const char *name, struct slice 
     return webhook_config_check(name, body, &meta_state(node->meta)->documents);
 }
 
+static enum err check_monitoring(struct node *node, const char *name, struct slice body)
+{
+    struct monitoring monitoring;
+
+    (void)name;
+    if (!node->options.tls.managed)
+        return err_set(ERR_INVALID, "only a site that millrace init has made can monitor itself; "
+                                    "add a scrape job for its nodes to gateway.yaml instead");
+    return monitoring_document_parse(body, &monitoring);
+}
+
 /* A kind that ends with a slash is a prefix of names. A new kind needs only its row. */
 static const struct kind {
     const char *name;
@@ -67,7 +79,8 @@ static const struct kind {
 } kinds[] = {
     {DOCUMENT_SETTINGS, check_applied},  {"rules/", check_applied},
     {DASHBOARD_PREFIX, check_dashboard}, {UPLINK_DOCUMENT_PREFIX, check_uplink},
-    {CONFIG_WEBHOOKS, check_webhook},    {DOCUMENT_SECRETS, check_secret},
+    {CONFIG_WEBHOOKS, check_webhook},    {MONITORING_DOCUMENT, check_monitoring},
+    {DOCUMENT_SECRETS, check_secret},
 };
 
 enum { KINDS = sizeof kinds / sizeof *kinds };

@@ -5,6 +5,7 @@
 #include "client/common/protocol/dashboard.h"
 #include "node/rules/schedule/ruler.h"
 #include "node/site/config/config_change.h"
+#include "node/site/config/config_gateways.h"
 #include "node/site/config/config_kind.h"
 #include "node/site/config/config_uplinks.h"
 
@@ -12,6 +13,7 @@ struct config_service {
     struct part part;
     struct meta_service service;
     struct node *node;
+    const struct worker *worker;
     uint64_t gateway_until_ms; /* Until then, a gateway counts as running. */
 };
 
@@ -62,11 +64,12 @@ static enum err put_listing(const struct documents *all, const struct service_ca
     return ERR_OK;
 }
 
-/* A reader that lists everything gets what it may read. config_uplinks_list() checks its caller. */
+/* A reader that lists everything gets what it may read. The requests of gateways are checked
+ * where they are served. */
 static enum err check_permission(const struct service_call *call,
                                  const struct config_request *config)
 {
-    if (call->is_privileged || config->op == CONFIG_UPLINKS ||
+    if (call->is_privileged || config->op == CONFIG_UPLINKS || config->op == CONFIG_REPORT ||
         (config->op == CONFIG_READ && config->flags == 0 &&
          (config->prefix.size == 0 || may_read(call, config->prefix))))
         return ERR_OK;
@@ -83,6 +86,8 @@ static enum err put_response(struct config_service *service, const struct servic
 
     if (read->op == CONFIG_READ)
         return put_listing(all, call, read, out);
+    if (read->op == CONFIG_REPORT)
+        return config_gateways_serve(service->worker, call->client, read->report, out);
     if (read->op == CONFIG_GATEWAY) {
         bytes_clear(out);
         bytes_put_u8(out, worker_now_ms() < service->gateway_until_ms);
@@ -134,6 +139,7 @@ enum err config_service_open(struct worker *worker)
     if (config == NULL)
         return err_set(ERR_NO_MEMORY, "no memory to serve the site's documents");
     config->node = worker->node;
+    config->worker = worker;
     config->service = (struct meta_service){.frame = FRAME_CONFIG, .serve = serve};
     meta_service_add(worker->node->meta, &config->service);
     part_add(&worker->parts, &config->part, &ops);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/monitoring/monitoring_document.h"
 #include "client/common/protocol/config_wire.h"
 #include "client/common/protocol/level.h"
 #include "node/cluster/health/peer_reports.h"
@@ -206,7 +207,10 @@ static bool is_of_ruler(const char *text)
 
 static uint64_t digest_rules(const struct documents *documents, const struct options_rules *options)
 {
-    uint64_t digest = key_hash(options, sizeof *options);
+    const struct document *monitoring =
+        documents_find(documents, slice_from_text(MONITORING_DOCUMENT));
+    uint64_t digest =
+        key_hash(options, sizeof *options) + (monitoring != NULL ? monitoring->version : 0);
 
     for (uint32_t i = 0; i < documents->count; i++) {
         const struct document *each = &documents->items[i];

@@ -148,6 +148,7 @@ def test_a_port_in_use_keeps_the_old_configuration_and_the_manual_lists_all_metr
     port = reserve_ports(2)
     sections = dict(modbus=[bus(devices, "d", database='quo"ted')], coap={"allow": "127.0.0.1", "port": port},
                     opcua=[{"name": "plc", "url": f"opc.tcp://127.0.0.1:{port}", "security": "none", "paths": ["#"]}],
+                    scrape=[{"job": "j", "targets": [f"127.0.0.1:{port}"]}],
                     uplinks=[{"name": "hq", "database": "none", "to": f"http://127.0.0.1:{port}/write"}])
     with Watched(tmp_path / "g.yaml", site, **sections) as gateway, contextlib.ExitStack() as stack:
         stack.callback(release_ports, port)
@@ -162,7 +163,8 @@ def test_a_port_in_use_keeps_the_old_configuration_and_the_manual_lists_all_metr
         text = gateway.get()
     assert 'database="quo\\"ted"}' in text
     names = set(re.findall(r"# TYPE (\w+)", text))
-    pages = "".join((ROOT / "docs" / page).read_text() for page in ("operate/gateway.md", "write/opcua-operation.md"))
+    pages = "".join((ROOT / "docs" / page).read_text()
+                    for page in ("operate/gateway.md", "write/opcua-operation.md", "write/scraping.md"))
     assert names == set(re.findall(r"\| `(millrace_gateway_\w+)`", pages))
     alerts = (ROOT / "ansible/roles/observe/files/alerts.yml").read_text()
     assert names > set(re.findall(r"millrace_gateway_\w+", alerts)) > set()

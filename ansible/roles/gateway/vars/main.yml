@@ -11,7 +11,26 @@ millrace_gateway_all: >-
      | combine({'site': {'tls_ca': '/etc/millrace/tls/ca.crt', 'token_file': '/etc/millrace/gateway.token'}}
                if millrace_has_tls else {}, millrace_gateway, recursive=true)
      | combine({'uplinks': millrace_gateway.uplinks | default([]) + millrace_gateway_uplinks | map(attribute='config') | list}
-               if millrace_uplinks else {}) }}
+               if millrace_uplinks else {})
+     | combine({'scrape': millrace_gateway_scrape} if millrace_gateway.scrape is defined else {}) }}
+# The job millrace gets the nodes of the site, unless it lists its own targets.
+millrace_gateway_scrape: >-
+  {%- set jobs = [] -%}
+  {%- for job in millrace_gateway.scrape -%}
+  {%- set generated = {} -%}
+  {%- if job.job | default('') == 'millrace' and job.targets is not defined -%}
+  {%- set _ = generated.update(targets=[], labels={'site': millrace_site_label}) -%}
+  {%- for node in millrace_nodes if not node.absent -%}
+  {%- set _ = generated.targets.append({'address': ('[%s]:7401' if ':' in node.host else '%s:7401') % node.host,
+                                        'labels': {'node': node.name}}) -%}
+  {%- endfor -%}
+  {%- if millrace_has_tls -%}
+  {%- set _ = generated.update(tls_ca='/etc/millrace/tls/ca.crt', token_file='/etc/millrace/gateway.token') -%}
+  {%- endif -%}
+  {%- endif -%}
+  {%- set _ = jobs.append(generated | combine(job, recursive=true)) -%}
+  {%- endfor -%}
+  {{ jobs }}
 # The gateway takes 16 addresses, and learns the others from the site.
 millrace_gateway_nodes: >-
   {{ (millrace_nodes | rejectattr('absent') | map(attribute='host') | map('regex_replace', '^(.*:.*)$', '[\1]')

@@ -1,4 +1,5 @@
 ---
+# millraced contains this file, and appends rules and keys to its one group (rule_builtin.h).
 # The labels site and node come from the list of targets. Critical: writes fail, or data is at risk.
 groups:
   - name: millrace
@@ -499,7 +500,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The nodes of site {{ $labels.site }} have different rule files"
-          action: "A failover would change the rules. Give every node the same files, and reload it."
+          action: "A failover would change the rules. Give every node the same files and release, and reload it."
 
       - alert: MillraceAlertsNotSent
         expr: max by (site, alertmanager) (millrace_alertmanager_failing{job="millrace"}) > 0
@@ -560,3 +561,32 @@ groups:
         annotations:
           summary: "The clock of the OPC UA server {{ $labels.server }} at site {{ $labels.site }} is wrong"
           action: "Its timestamps are corrected only to within two seconds. Set its clock, or give it NTP."
+
+      # Nodes and gateways have alerts of their own.
+      - alert: MillraceScrapeFails
+        expr: >-
+          max by (site, scrape_job, database) (
+            millrace_gateway_scrape_failing_targets{job="millrace_gateway", scrape_job!~"millrace|monitoring-nodes"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Site {{ $labels.site }} cannot scrape {{ $value }} targets of the job {{ $labels.scrape_job }}"
+          action: "'millrace status' names the target and the error."
+
+      - alert: MillraceScrapeLeavesOutSamples
+        expr: >-
+          sum by (site, scrape_job, database) (
+            rate(millrace_gateway_scrape_left_out_samples_total{job="millrace_gateway"}[10m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The job {{ $labels.scrape_job }} of site {{ $labels.site }} keeps leaving out samples"
+          action: "'millrace status' names the first one and the remedy."
+
+      - alert: MillraceScrapeNotRunning
+        expr: max by (site, scrape_job, database) (millrace_gateway_scrape_active{job="millrace_gateway"}) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No gateway of site {{ $labels.site }} scrapes the job {{ $labels.scrape_job }}"
+          action: "The gateways' logs say why. They need the role writer, and must reach the site once after a start."

@@ -49,6 +49,9 @@ const TASK_PROBLEMS = {
     alertmanager : ({name}) => `Alerts are not sent to ${name}`,
     webhook : ({name}) => `Alerts are not delivered to webhook ${name}`,
     webhook_lost : ({name, count}) => `Webhook ${name} has lost ${plural(count, 'notification')}`,
+    scrape : ({name}) => `Scrape job ${name} has a problem`,
+    opcua : ({name}) => `OPC UA server ${name} has a problem`,
+    monitoring : () => 'The site is not monitored',
     continuous_query : ({name}) => `Continuous query ${name} fails`,
     continuous_query_rows : ({name, count}) =>
         `Continuous query ${name} had ${plural(count, 'row')} rejected`,

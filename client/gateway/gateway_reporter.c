@@ -1,0 +1,137 @@
+#include "client/gateway/gateway_reporter.h"
+
+#include <stdlib.h>
+
+#include "client/lib/client_config.h"
+#include "storage/base/clk.h"
+#include "storage/base/log_line.h"
+#include "storage/base/rand.h"
+#include "storage/base/thread.h"
+
+enum {
+    REQUEST_MS = 2000,
+    QUIET_MS = 10000, /* Elections are routine, so shorter failures are not logged. */
+    REPEAT_LOG_MS = 600000,
+};
+
+struct gateway_reporter {
+    const struct local_site *site;
+    const struct gateway_reporter_ops *ops;
+    void *ctx;
+    struct thread thread;
+
+    pthread_mutex_t mutex; /* Guards the members of this paragraph. */
+    pthread_cond_t wake;
+    bool stopping;
+
+    /* For the thread alone. */
+    struct millrace *client; /* Owned; NULL while it is not connected. */
+};
+
+/* These outlive a reload, so that the next report replaces the previous one. */
+static uint64_t process_id;
+static bool had_problems; /* The previous report had any. */
+
+static enum err exchange(struct gateway_reporter *reporter, const struct gateway_report *report,
+                         struct bytes *plan)
+{
+    struct millrace_options options = {.nodes = reporter->site->nodes, .timeout_ms = REQUEST_MS};
+    enum err err = report->bytes.failed ? err_set(ERR_NO_MEMORY, "no memory for a report") : ERR_OK;
+
+    if (err == ERR_OK && reporter->client == NULL)
+        err = (enum err)millrace_open_as(&options, &reporter->site->login, &reporter->client);
+    return err == ERR_OK ? client_config_report(reporter->client, bytes_text(&report->bytes), plan)
+                         : err;
+}
+
+static enum err report_once(struct gateway_reporter *reporter)
+{
+    struct gateway_report report = gateway_report_begin(process_id);
+    struct bytes plan = {0};
+    enum err err = ERR_OK;
+
+    reporter->ops->collect(reporter->ctx, &report);
+    if (reporter->site->has_joined || report.count > 0 || had_problems)
+        err = exchange(reporter, &report, &plan);
+    had_problems = report.count > 0;
+    if (err == ERR_OK)
+        err = reporter->ops->follow(reporter->ctx, bytes_text(&plan), reporter->site);
+    bytes_fini(&plan);
+    bytes_fini(&report.bytes);
+    return err;
+}
+
+static bool pause_reports(struct gateway_reporter *reporter)
+{
+    bool stopping;
+
+    pthread_mutex_lock(&reporter->mutex);
+    if (!reporter->stopping)
+        thread_wait(&reporter->wake, &reporter->mutex, GATEWAY_REPORT_MS);
+    stopping = reporter->stopping;
+    pthread_mutex_unlock(&reporter->mutex);
+    return !stopping;
+}
+
+static void run(void *arg)
+{
+    struct gateway_reporter *reporter = arg;
+    uint64_t responded_ms = clk_coarse_ms();
+
+    do {
+        enum err err = report_once(reporter);
+
+        if (err == ERR_OK)
+            responded_ms = clk_coarse_ms();
+        else if (clk_coarse_ms() - responded_ms > QUIET_MS)
+            log_every(REPEAT_LOG_MS, LOG_WARN, "cannot report to the site's status: %s",
+                      err_detail());
+        /* A restored site needs a new client. */
+        if (err != ERR_OK || !(reporter->site->has_joined || had_problems)) {
+            (void)millrace_close(reporter->client);
+            reporter->client = NULL;
+        }
+    } while (pause_reports(reporter));
+    (void)millrace_close(reporter->client);
+}
+
+static void free_reporter(struct gateway_reporter *reporter)
+{
+    pthread_cond_destroy(&reporter->wake);
+    pthread_mutex_destroy(&reporter->mutex);
+    free(reporter);
+}
+
+enum err gateway_reporter_start(const struct local_site *site,
+                                const struct gateway_reporter_ops *ops, void *ctx,
+                                struct gateway_reporter **ret_reporter)
+{
+    struct gateway_reporter *reporter = malloc(sizeof *reporter);
+    enum err err;
+
+    if (reporter == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory to report to the site");
+    if (process_id == 0)
+        rand_entropy(&process_id, sizeof process_id);
+    *reporter = (struct gateway_reporter){.site = site, .ops = ops, .ctx = ctx};
+    pthread_mutex_init(&reporter->mutex, NULL);
+    thread_cond_init(&reporter->wake);
+    err = thread_start(&reporter->thread, "report", 0, run, reporter);
+    if (err == ERR_OK)
+        *ret_reporter = reporter;
+    else
+        free_reporter(reporter);
+    return err;
+}
+
+void gateway_reporter_stop(struct gateway_reporter *reporter)
+{
+    if (reporter == NULL)
+        return;
+    pthread_mutex_lock(&reporter->mutex);
+    reporter->stopping = true;
+    pthread_cond_signal(&reporter->wake);
+    pthread_mutex_unlock(&reporter->mutex);
+    thread_join(&reporter->thread);
+    free_reporter(reporter);
+}

@@ -1,0 +1,395 @@
+#include "client/gateway/gateway_scraper.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/gateway/gateway_lease.h"
+#include "client/gateway/scrape/scrape_http.h"
+#include "storage/base/clk.h"
+#include "storage/base/log_line.h"
+#include "storage/base/thread.h"
+
+#define LATE_MAX_NS (5 * NS_PER_S)
+
+enum { LEASE_CHECK_MS = 200, LOG_EVERY_MS = 10000 };
+
+struct job {
+    const struct scrape_job *config;
+    struct gateway_scraper_counts counts; /* Guarded by the mutex. */
+};
+
+struct target {
+    struct gateway_scraper *scraper;
+    struct job *job;
+    const struct scrape_target *config;
+    uint64_t identity; /* A hash of its database and labels. */
+    struct scrape_series series;
+    int64_t slot_ns, done_ns;      /* The last slot whose scrape has begun, and has ended. */
+    struct scrape_outcome outcome; /* That of the last scrape. Guarded by the mutex. */
+};
+
+struct set {
+    struct job *jobs;       /* Owned. The index of each is that of its lease. */
+    struct target *targets; /* Owned. */
+    uint32_t job_count, target_count;
+};
+
+struct gateway_scraper {
+    struct gateway_writer *writer;
+    gateway_exporter_fn own_metrics;
+    void *ctx;
+    struct gateway_leases *leases; /* Owned; NULL while there are no jobs. */
+    struct scrape_http *http;      /* Owned; NULL while the thread does not run. */
+    struct thread thread;
+    _Atomic bool stopping;
+    pthread_mutex_t mutex;
+    struct set set;  /* It is replaced under the mutex, while the thread does not run. */
+    struct line row; /* Scratch. */
+};
+
+/* ---- Scrapes ------------------------------------------------------------------------------- */
+
+static void put_sample(void *ctx, const struct key_parts *series, int64_t time_ns, uint64_t bits)
+{
+    struct gateway_scraper *scraper = ctx;
+    struct line *row = &scraper->row;
+
+    row->table = series->table;
+    row->tag_count = (uint32_t)series->tag_count;
+    memcpy(row->tags, series->tags, series->tag_count * sizeof *row->tags);
+    row->field_count = 1;
+    row->fields[0] = (struct line_field){slice_from_text("value"), FIELD_FLOAT, .bits = bits};
+    row->has_time = true;
+    row->time_ns = time_ns;
+    if (gateway_writer_put(scraper->writer, series->database, row, NULL, NULL) != ERR_OK)
+        log_every(LOG_EVERY_MS, LOG_ERROR, "dropped a scraped sample: %s", err_detail());
+}
+
+static void note_outcome(struct target *target, const struct scrape_outcome *outcome)
+{
+    struct gateway_scraper_counts *counts = &target->job->counts;
+    bool had_problem = target->outcome.problem[0] != '\0';
+
+    if (outcome->problem[0] != '\0' && (!had_problem || outcome->is_up != target->outcome.is_up))
+        log_warn("job=%s target=%s %s", counts->job, target->config->address, outcome->problem);
+    else if (outcome->problem[0] == '\0' && had_problem)
+        log_info("job=%s target=%s is scraped in full again", counts->job, target->config->address);
+    pthread_mutex_lock(&target->scraper->mutex);
+    target->outcome = *outcome;
+    counts->scrapes++;
+    counts->failures += !outcome->is_up;
+    counts->left_out += outcome->left_out;
+    pthread_mutex_unlock(&target->scraper->mutex);
+}
+
+static void on_response(void *ctx, struct scrape_response *response)
+{
+    struct target *target = ctx;
+    struct gateway_scraper *scraper = target->scraper;
+    struct scrape_outcome outcome = {.problem =
+                                         "the scrape is discarded: site.buffer is nearly full"};
+
+    response->time_ns = target->done_ns = target->slot_ns;
+    if (response->result.code != ERR_OK &&
+        !gateway_lease_held(scraper->leases, (uint32_t)(target->job - scraper->set.jobs)))
+        return;
+    if (gateway_writer_has_space(scraper->writer, slice_from_text(target->job->config->database)))
+        scrape_series_store(&target->series, target->job->config, target->config, response,
+                            (struct scrape_sink){put_sample, scraper}, &outcome);
+    note_outcome(target, &outcome);
+}
+
+static void scrape_gateway(struct target *target)
+{
+    struct scrape_response response = {0};
+    uint64_t start_ns = clk_now_ns();
+    struct bytes body = {0};
+
+    if (target->config->source == SCRAPE_SILENT)
+        err_save(&response.result,
+                 err_set(ERR_UNAVAILABLE, "the site does not hear from this gateway; start it, or "
+                                          "remove its client with millrace role drop"));
+    else
+        target->scraper->own_metrics(target->scraper->ctx, &body);
+    if (body.failed)
+        err_save(&response.result, err_set(ERR_NO_MEMORY, "no memory for the metrics"));
+    response.body = bytes_text(&body);
+    response.duration_ns = clk_now_ns() - start_ns;
+    on_response(target, &response);
+    bytes_fini(&body);
+}
+
+/* Begin a scrape if one is due. Returns the time until the next slot. */
+static int64_t start_if_due(struct target *target, int64_t now_ns)
+{
+    const struct scrape_job *job = target->job->config;
+    int64_t late_ns = now_ns % job->every_ns, left_ns = job->every_ns - late_ns;
+
+    if (target->slot_ns != target->done_ns || target->slot_ns == now_ns - late_ns ||
+        late_ns > left_ns || late_ns > LATE_MAX_NS)
+        return left_ns;
+    target->slot_ns = now_ns - late_ns;
+    if (target->config->source == SCRAPE_HTTP)
+        scrape_http_start(target->scraper->http, job, target->config,
+                          job->timeout_ns < left_ns ? job->timeout_ns : left_ns, on_response,
+                          target);
+    else
+        scrape_gateway(target);
+    return left_ns;
+}
+
+static void follow_leases(struct gateway_scraper *scraper)
+{
+    for (uint32_t i = 0; i < scraper->set.job_count; i++) {
+        struct gateway_scraper_counts *counts = &scraper->set.jobs[i].counts;
+        enum gateway_lease_state state = gateway_lease_state(scraper->leases, i);
+        bool is_active = state == GATEWAY_LEASE_HELD || state == GATEWAY_LEASE_KEPT;
+
+        if (is_active != counts->is_active)
+            log_info("job=%s scraping %s", counts->job, is_active ? "began" : "ended: no lease");
+        pthread_mutex_lock(&scraper->mutex);
+        counts->is_active = is_active;
+        pthread_mutex_unlock(&scraper->mutex);
+    }
+}
+
+static void run(void *arg)
+{
+    struct gateway_scraper *scraper = arg;
+
+    while (!atomic_load(&scraper->stopping)) {
+        int64_t wait_ns = LEASE_CHECK_MS * NS_PER_MS, now_ns, left_ns;
+        bool has_time = gateway_lease_time(scraper->leases, &now_ns) && now_ns > 0;
+
+        follow_leases(scraper);
+        for (uint32_t i = 0; has_time && i < scraper->set.target_count; i++) {
+            struct target *target = &scraper->set.targets[i];
+
+            if (target->job->counts.is_active && (left_ns = start_if_due(target, now_ns)) < wait_ns)
+                wait_ns = left_ns;
+        }
+        scrape_http_poll(scraper->http, (int)(wait_ns / NS_PER_MS) + 1);
+    }
+}
+
+/* ---- Changing the jobs --------------------------------------------------------------------- */
+
+static void stop_thread(struct gateway_scraper *scraper)
+{
+    if (scraper->http == NULL)
+        return;
+    atomic_store(&scraper->stopping, true);
+    scrape_http_wake(scraper->http);
+    thread_join(&scraper->thread);
+    atomic_store(&scraper->stopping, false);
+    scrape_http_free(scraper->http);
+    scraper->http = NULL;
+}
+
+static void swap_set(struct gateway_scraper *scraper, struct set next)
+{
+    struct set old = scraper->set;
+
+    pthread_mutex_lock(&scraper->mutex);
+    scraper->set = next;
+    pthread_mutex_unlock(&scraper->mutex);
+    for (uint32_t i = 0; i < old.target_count; i++)
+        scrape_series_fini(&old.targets[i].series);
+    free(old.targets);
+    free(old.jobs);
+}
+
+/* The order of the labels does not matter. */
+static uint64_t identity_of(const struct scrape_job *job, const struct scrape_target *target)
+{
+    uint64_t identity = key_hash(job->database, strlen(job->database));
+
+    for (const struct tag *at = target->labels; at < target->labels + target->label_count; at++) {
+        uint64_t pair[] = {key_hash(at->name.data, at->name.size),
+                           key_hash(at->value.data, at->value.size)};
+
+        identity += key_hash(pair, sizeof pair);
+    }
+    return identity;
+}
+
+/* Add a job and its targets to `set`, and move the state that they have so far. */
+static void add_job(struct gateway_scraper *scraper, const struct scrape_job *config,
+                    struct set *set)
+{
+    const struct set *old = &scraper->set;
+    struct job *job = &set->jobs[set->job_count++];
+
+    job->config = config;
+    (void)snprintf(job->counts.job, sizeof job->counts.job, "%s", config->name);
+    for (uint32_t i = 0; i < old->job_count; i++) {
+        if (strcmp(old->jobs[i].counts.job, config->name) == 0)
+            job->counts = old->jobs[i].counts;
+    }
+    (void)snprintf(job->counts.database, sizeof job->counts.database, "%s", config->database);
+    for (uint32_t i = 0; i < config->target_count; i++) {
+        struct target *target = &set->targets[set->target_count++], *same = old->targets;
+
+        *target = (struct target){scraper, job, &config->targets[i],
+                                  .identity = identity_of(config, &config->targets[i])};
+        for (uint32_t left = old->target_count; left > 0; left--, same++) {
+            if (same->identity != target->identity)
+                continue;
+            target->series = same->series;
+            target->outcome = same->outcome;
+            target->slot_ns = target->done_ns = same->done_ns;
+            same->series = (struct scrape_series){0};
+        }
+    }
+}
+
+/* The targets that have kept their series are those that are no longer configured. */
+static void end_removed(struct gateway_scraper *scraper)
+{
+    for (uint32_t i = 0; i < scraper->set.target_count; i++) {
+        struct target *target = &scraper->set.targets[i];
+        int64_t now_ns;
+
+        if (target->job->counts.is_active && gateway_lease_time(scraper->leases, &now_ns))
+            scrape_series_end(&target->series, now_ns, (struct scrape_sink){put_sample, scraper});
+    }
+}
+
+static enum err start_thread(struct gateway_scraper *scraper, const struct local_site *site)
+{
+    struct gateway_lease leases[SCRAPE_JOBS_MAX];
+    char names[SCRAPE_JOBS_MAX][sizeof "scrape job " + SCRAPE_NAME_MAX];
+    uint32_t count = scraper->set.job_count;
+    enum err err;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct scrape_job *job = scraper->set.jobs[i].config;
+
+        (void)snprintf(names[i], sizeof names[i], "scrape job %s", job->name);
+        leases[i] = (struct gateway_lease){names[i], names[i], job->machine, job->database};
+    }
+    err = scraper->leases != NULL ? gateway_leases_change(scraper->leases, site, leases, count)
+                                  : gateway_leases_start(site, leases, count, &scraper->leases);
+    if (err != ERR_OK)
+        return err;
+    scraper->http = scrape_http_new();
+    err = scraper->http == NULL ? err_set(ERR_NO_MEMORY, "no memory to scrape")
+                                : thread_start(&scraper->thread, "scrape", 0, run, scraper);
+    if (err != ERR_OK) {
+        scrape_http_free(scraper->http);
+        scraper->http = NULL;
+    }
+    return err;
+}
+
+static void drop_jobs(struct gateway_scraper *scraper)
+{
+    swap_set(scraper, (struct set){0});
+    gateway_leases_stop(scraper->leases);
+    scraper->leases = NULL;
+}
+
+enum err gateway_scraper_change(struct gateway_scraper *scraper, const struct scrape_jobs *jobs,
+                                const struct local_site *site)
+{
+    struct set set = {.jobs = calloc(jobs->count + 1, sizeof *set.jobs)};
+    size_t targets = 0;
+    struct err_note result = {.code = ERR_OK};
+
+    CHECK(jobs->count <= SCRAPE_JOBS_MAX);
+    stop_thread(scraper);
+    for (uint32_t i = 0; i < jobs->count; i++)
+        targets += jobs->all[i].target_count;
+    set.targets = calloc(targets + 1, sizeof *set.targets);
+    if (set.jobs == NULL || set.targets == NULL) {
+        err_save(&result, err_set(ERR_NO_MEMORY, "no memory for the scrape jobs"));
+    } else {
+        for (uint32_t i = 0; i < jobs->count; i++)
+            add_job(scraper, &jobs->all[i], &set);
+        end_removed(scraper);
+    }
+    swap_set(scraper, set);
+    if (set.job_count > 0)
+        err_save(&result, start_thread(scraper, site));
+    if (scraper->http == NULL)
+        drop_jobs(scraper);
+    return err_restore(&result);
+}
+
+struct gateway_scraper *gateway_scraper_new(struct gateway_writer *writer,
+                                            gateway_exporter_fn own_metrics, void *ctx)
+{
+    struct gateway_scraper *scraper = calloc(1, sizeof *scraper);
+
+    if (scraper == NULL)
+        return NULL;
+    scraper->writer = writer;
+    scraper->own_metrics = own_metrics;
+    scraper->ctx = ctx;
+    pthread_mutex_init(&scraper->mutex, NULL);
+    return scraper;
+}
+
+void gateway_scraper_free(struct gateway_scraper *scraper)
+{
+    if (scraper == NULL)
+        return;
+    stop_thread(scraper);
+    drop_jobs(scraper);
+    pthread_mutex_destroy(&scraper->mutex);
+    free(scraper);
+}
+
+/* ---- Status -------------------------------------------------------------------------------- */
+
+bool gateway_scraper_counts(struct gateway_scraper *scraper, uint32_t at,
+                            struct gateway_scraper_counts *ret_counts)
+{
+    const struct set *set = &scraper->set;
+    bool exists;
+
+    pthread_mutex_lock(&scraper->mutex);
+    exists = at < set->job_count;
+    if (exists)
+        *ret_counts = set->jobs[at].counts;
+    for (uint32_t i = 0; exists && ret_counts->is_active && i < set->target_count; i++) {
+        const struct target *target = &set->targets[i];
+
+        ret_counts->failing += target->job == &set->jobs[at] && !target->outcome.is_up &&
+                               target->outcome.problem[0] != '\0';
+    }
+    pthread_mutex_unlock(&scraper->mutex);
+    return exists;
+}
+
+static void report_job(struct gateway_scraper *scraper, const struct job *job,
+                       struct gateway_report *report)
+{
+    char error[2 * ERR_DETAIL_MAX];
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < scraper->set.target_count; i++) {
+        const struct target *target = &scraper->set.targets[i];
+
+        if (target->job == job && target->outcome.problem[0] != '\0' && count++ == 0)
+            (void)snprintf(error, sizeof error, "%.200s: %s", target->config->address,
+                           target->outcome.problem);
+    }
+    if (count > 1)
+        (void)snprintf(error + strlen(error), sizeof error - strlen(error), " (and %u more)",
+                       count - 1);
+    if (count > 0)
+        gateway_report_add(report, "scrape", job->counts.database, job->counts.job, count, error);
+    if (gateway_writer_problem(scraper->writer, job->counts.database, error))
+        gateway_report_add(report, "scrape", job->counts.database, job->counts.job, 1, error);
+}
+
+void gateway_scraper_report(struct gateway_scraper *scraper, struct gateway_report *report)
+{
+    pthread_mutex_lock(&scraper->mutex);
+    for (uint32_t i = 0; i < scraper->set.job_count; i++) {
+        if (scraper->set.jobs[i].counts.is_active)
+            report_job(scraper, &scraper->set.jobs[i], report);
+    }
+    pthread_mutex_unlock(&scraper->mutex);
+}

@@ -1,0 +1,133 @@
+"""`millrace monitor on`: a managed site with gateways alerts on itself, without Prometheus."""
+import contextlib
+import json
+import re
+import urllib.parse
+
+import pytest
+
+from harness import ROOT, TIMEOUT, Node, millrace, must, wait_until
+from harness.managed import ManagedSite, strict_context
+from harness.modbus import Gateway
+
+
+def node_status(node):
+    everyone = json.loads(node.run("status", "--json").stdout)["nodes"]
+    return next(status for status in everyone if status["server"] == node.number)
+
+
+class Monitored:
+    """A managed site, whose gateways are stopped before its nodes."""
+
+    def __init__(self, stack, folder, nodes):
+        self.stack, self.site = stack, stack.enter_context(ManagedSite(folder, shards=1))
+        self.site.found()
+        for _ in range(nodes - 1):
+            self.site.join()
+        self.site.wait_settled()
+        self.token = self.site.new_token("viewer", "reader")
+
+    def add_gateway(self, name):
+        (self.site.dir / name).mkdir()
+        gateway = Gateway(self.site.dir / name / "gateway.yaml", {"log_level": "info"})
+        must(millrace("join", self.site.admin("cluster", "invite", "--gateway").strip(), "--config", gateway.path,
+                      "--no-start"))
+        return self.stack.enter_context(gateway)
+
+    def node(self):
+        return next(filter(Node.is_up, self.site.nodes))
+
+    def api(self, path, **parameters):
+        def response():
+            node = self.node()
+            node.context = strict_context(self.site.ca.read_text())
+            status, body = node.request(
+                node.http, f"/api/v1/{path}?" + urllib.parse.urlencode({"db": "monitoring", **parameters}),
+                headers={"Authorization": f"Bearer {self.token}"})
+            node.context = None
+            return status == 200 and json.loads(body)
+
+        return wait_until(response, path)["data"]
+
+    def wait_up(self, job, *wanted):
+        def found():
+            return sorted(one["value"][1] for one in self.api("query", query=f'up{{job="{job}"}}')["result"])
+
+        wait_until(lambda: found() == sorted(wanted), found)
+
+    def wait_alert(self, name, state, timeout=TIMEOUT):
+        return wait_until(lambda: [alert for alert in self.api("alerts")["alerts"] if alert["state"] == state
+                                   and alert["labels"]["alertname"] == name], lambda: self.api("alerts"), timeout)
+
+
+@pytest.fixture
+def monitored(tmp_path):
+    with contextlib.ExitStack() as stack:
+        yield lambda nodes: Monitored(stack, tmp_path / "site", nodes)
+
+
+def test_one_command_monitors_a_site_and_another_undoes_it(monitored):
+    own = monitored(1)
+    site, node = own.site, own.node()
+    site.admin("db", "create", "plant")
+    refused = node.run("monitor", "on", "--db", "plant")
+    assert refused.returncode == 1 and "no size limit" in refused.stderr
+    assert "monitoring" not in site.admin("config", "list") + site.admin("db", "list")
+
+    first = node.run("monitor", "on", "--every", "1s")
+    assert first.returncode == 5 and "no gateway runs" in first.stderr and "Health" in first.stdout
+    assert re.search(r"monitoring .*15d .*256", site.admin("db", "list"))
+    own.add_gateway("gateway")
+    own.wait_up("millrace", "1")
+    own.wait_up("millrace_gateway", "1")
+    assert "already on" in site.admin("monitor", "on") and "1000ms" in site.admin("config", "get", "monitoring")
+
+    # All rules of this release are loaded, and none fails on the real metrics.
+    def evaluated():
+        rules = [rule for group in own.api("rules")["groups"] for rule in group["rules"]]
+        return all(rule["health"] == "ok" for rule in rules) and [rule["name"] for rule in rules]
+
+    names = re.findall(r"alert: (\w+)", (ROOT / "ansible/roles/observe/files/alerts.yml").read_text())
+    assert wait_until(evaluated, lambda: own.api("rules")) == names + ["MillraceNotMonitored"]
+    wait_until(lambda: not node_status(node)["task_problems"], lambda: node_status(node)["task_problems"])
+
+    # A node that has joined, but does not run, is down.
+    joined = site.prepare_join()
+    alert, = own.wait_alert("MillraceNodeDown", "pending")
+    assert alert["annotations"]["summary"] == f"node-{joined.number} of site {site.name} is down"
+    site.nodes.remove(joined)
+
+    assert "is off" in site.admin("monitor", "off") and "already off" in site.admin("monitor", "off")
+    own.wait_up("millrace")
+    assert node_status(node)["rules"]["loaded"] == 0
+
+
+def test_another_site_is_told_what_to_do_instead(make_cluster):
+    node = make_cluster(nodes=1, shards=1, workers=1).start().nodes[0]
+    result = node.run("monitor", "on")
+    assert result.returncode == 1 and "add a scrape job" in result.stderr
+    assert "monitoring" not in node.run("db", "list").stdout
+
+
+@pytest.mark.extra
+def test_killing_the_machine_with_the_lease_and_the_rules_fires_node_down(monitored):
+    own = monitored(3)
+    site, holder = own.site, own.add_gateway("holder")
+    site.admin("monitor", "on", "--every", "5s")
+    own.wait_up("millrace", "1", "1", "1")
+    standby = own.add_gateway("standby")
+    own.wait_up("millrace_gateway", "1", "1")
+    victim, = wait_until(lambda: [node for node in site.nodes if node_status(node)["rules"]["evaluating"]], "no ruler")
+
+    holder.process.kill()
+    victim.kill()
+    own.wait_up("millrace_gateway", "0", "1")
+    own.wait_alert("MillraceGatewayDown", "pending")
+    assert "scrape monitoring-nodes: " in own.node().run("status").stdout
+    alert, = own.wait_alert("MillraceNodeDown", "firing", 120 + TIMEOUT)
+    assert alert["labels"]["node"] == f"node-{victim.number}"
+
+    site.remove_node(victim, fewer_copies=True, wait=False)
+    own.wait_up("millrace", "1", "1")
+    standby.process.kill()
+    wait_until(lambda: "monitoring: no gateway runs" in own.node().run("status").stdout, "the status is silent")

@@ -1,0 +1,165 @@
+"""The gateway scrapes targets that this file serves, and stores their samples in a site."""
+import contextlib
+import gzip
+import http.server
+import json
+import signal
+import ssl
+import threading
+
+import pytest
+
+from harness import reserve_ports, wait_until
+from harness.modbus import Gateway
+from harness.rules import api
+from harness.tls import Pki
+
+
+class Target(http.server.ThreadingHTTPServer):
+    """Serves `pages`, which has (status, headers, body) for each path. A header that is None is left out."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.server.requests.append((self.path, self.headers))
+            status, headers, body = self.server.pages.get(self.path, (404, {}, b""))
+            with contextlib.suppress(OSError):
+                self.send_response(status)
+                for name, value in {"Content-Length": len(body), **headers}.items():
+                    if value is not None:
+                        self.send_header(name, value)
+                self.end_headers()
+                self.wfile.write(body)
+
+        def log_message(self, *_):
+            pass
+
+    def __init__(self, body=b"", context=None):
+        super().__init__(("127.0.0.1", 0), self.Handler)
+        if context:
+            self.socket = context.wrap_socket(self.socket, server_side=True)
+        self.address, self.requests, self.pages = f"127.0.0.1:{self.server_port}", [], {}
+        self.serve(body)
+        threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
+
+    def serve(self, body):
+        self.pages["/metrics"] = (200, {}, body)
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+
+@pytest.fixture
+def target():
+    with Target(b"a 1\n") as server:
+        yield server
+
+
+def attempt(folder, address, **keys):
+    return Gateway(folder / "gateway.yaml", {"scrape": [{"job": "j", "targets": [address], **keys}]}).run("try", "j")
+
+
+# ---- Requests ------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("page, error", [
+    ((200, {"Content-Encoding": "gzip"}, gzip.compress(b"a 1\n" * 100000)), "raise body_max"),
+    ((200, {"Content-Encoding": "gzip"}, gzip.compress(b"a 1\nb 12345678\n", 0)[:-13]), "within a line"),
+    ((200, {"Content-Length": None}, b"a 1\nb 12"), "within a line"),
+    ((200, {"Content-Length": 99}, b"a 1\n"), "remaining|missing"),
+    ((200, {}, b"<html>Log in</html>"), "line 1"),
+    ((200, {"Content-Type": "application/openmetrics-text"}, b"a 1 1700000000\n# EOF\n"), "OpenMetrics"),
+    ((401, {}, b"a 1\n"), "401"),
+    ((302, {"Location": "/metrics"}, b""), "redirects")], ids=lambda value: value if isinstance(value, str) else "")
+def test_a_bad_response_gives_only_the_report(tmp_path, target, page, error):
+    target.pages["/metrics"] = page
+    result = attempt(tmp_path, target.address, body_max="64KiB")
+    assert result.returncode == 1 and any(text in result.stderr for text in error.split("|")), result
+    assert result.stdout.startswith("up{") and result.stdout.split()[1] == "0"
+
+
+def test_a_token_follows_redirects_only_within_its_server(tmp_path):
+    pki = Pki(tmp_path / "pki")
+    pki.node(1)
+    pki.ca("other")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(pki.path("node1.crt"), pki.path("node1.key"))
+    (tmp_path / "token").write_text("three-eels\n")
+    with Target(context=context) as target, Target(b"a 1\n", context) as other:
+        keys = {"tls_ca": "pki/ca.crt", "token_file": "token"}
+        target.pages = {"/metrics": (307, {"Location": "/metrics/"}, b"moved"),
+                        "/metrics/": (200, {"Content-Encoding": "gzip"}, gzip.compress(b"a 7\n")),
+                        "/away": (302, {"Location": f"https://{other.address}/metrics?key=three-eels"}, b"")}
+        result = attempt(tmp_path, target.address, **keys)
+        assert result.returncode == 0 and result.stdout.split()[1] == "7", result
+        assert [headers["Authorization"] for _, headers in target.requests] == ["Bearer three-eels"] * 2
+
+        result = attempt(tmp_path, target.address, path="/away", **keys)
+        assert result.returncode == 1 and other.address in result.stderr and "eels" not in result.stderr
+        result = attempt(tmp_path, other.address, **{**keys, "tls_ca": "pki/other.crt"})
+        assert result.returncode == 1 and "certificate" in result.stderr
+        assert not other.requests
+
+
+# ---- With a site ---------------------------------------------------------------------------------
+
+
+def values(node, query):
+    return [(series["metric"], series["value"][1]) for series in api(node, "query", query=query)["result"]]
+
+
+def wait_values(node, query, *wanted):
+    wait_until(lambda: sorted(value for _, value in values(node, query)) == sorted(wanted), lambda: values(node, query))
+
+
+def test_series_begin_and_end_and_the_status_names_a_problem(make_cluster, tmp_path, target):
+    site = make_cluster(nodes=1, shards=1, workers=1).start()
+    node, port = site.nodes[0], reserve_ports(1)
+    site.blocks.append(port)
+    job = {"job": "j", "every": "200ms", "labels": {"machine": "m"},
+           "targets": [{"address": target.address, "labels": {"hall": "Süd"}}]}
+    config = {"site": {"nodes": f"127.0.0.1:{node.native}"}, "metrics": {"port": port}, "scrape": [job]}
+    target.serve(b'a{job="own"} NaN\nb 2\n')
+    with Gateway(tmp_path / "gateway.yaml", config) as gateway:
+        wait_values(node, "a", "NaN")
+        assert {"__name__": "a", "job": "j", "exported_job": "own", "instance": target.address, "machine": "m",
+                "hall": "Süd"} in [labels for labels, _ in wait_until(lambda: values(node, "a"), "a is missing")]
+        target.serve(b"b 3\nb 4\n")
+        wait_values(node, '{__name__=~"a|b"}', "3")
+        problem, = wait_until(lambda: node.status()["task_problems"], "the status has no problem")
+        assert (problem["kind"], problem["name"], problem["database"]) == ("scrape", "j", "default")
+        assert f"scrape j: {target.address}: left out b in line 2" in site.run("status").stdout
+        metrics = node.get("/metrics", port)[1]
+        assert 'scrape_active{scrape_job="j",database="default"} 1\n' in metrics
+        assert 'scrape_left_out_samples_total{scrape_job="j",database="default"} 0\n' not in metrics
+
+        job["targets"] = [target.address]
+        gateway.path.write_text(json.dumps(config))
+        target.serve(b"b 5\n")
+        gateway.process.send_signal(signal.SIGHUP)
+        wait_values(node, '{hall="Süd"}')
+        wait_values(node, "b", "5")
+        wait_until(lambda: not node.status()["task_problems"], node.status)
+    times = [time for series in api(node, "query", query="up[1h]")["result"] for time, _ in series["values"]]
+    assert times and all(round(time * 1000) % 200 == 0 for time in times)
+
+
+@pytest.mark.extra
+def test_killing_the_gateway_skips_at_most_one_slot(make_cluster, tmp_path, target):
+    site = make_cluster(nodes=1, shards=1, workers=1).start()
+    node = site.nodes[0]
+    config = {"site": {"nodes": f"127.0.0.1:{node.native}"},
+              "scrape": [{"job": "j", "targets": [target.address], "every": "5s"}]}
+
+    def slots():
+        return [time for series in api(node, "query", query="a[1h]")["result"] for time, _ in series["values"]]
+
+    with Gateway(tmp_path / "first.yaml", config) as first:
+        wait_until(slots, first.said)
+        with Gateway(tmp_path / "second.yaml", config) as second:
+            before = len(slots())
+            first.process.kill()
+            wait_until(lambda: len(slots()) >= before + 3, second.said)
+    gaps = [later - earlier for earlier, later in zip(slots(), slots()[1:])]
+    print("seconds between slots:", gaps)
+    assert sum(gaps) / 5 - len(gaps) <= 1
