@@ -40,14 +40,16 @@ def read(port: int, database: str, token: str = "") -> dict[wire.Labels, int]:
 
 
 def check_series(found: dict[wire.Labels, int]) -> None:
-    names = sorted(f"{tags['case']} {tags['__name__']}" for tags in map(dict, found) if "case" in tags)
+    series = [dict(pairs) for pairs in found]
+    names = sorted(f"{tags['case']} {tags['__name__']}" for tags in series if "case" in tags)
     assert names == (HERE / "opentelemetry_names.txt").read_text().splitlines()
-    for name, tags, value in [
+    expected: list[tuple[str, dict[str, str], int]] = [
             ("labels", {"a_b": "x;y", "key_2nd": "true", "key_own": "2.5", "list": '["p","q"]'}, 1),
             ("target_info", {"host_name": "panel-3", "process_command_args": '["oven","-v"]', "process_pid": "41"}, 1),
             ("request_duration_seconds_bucket", {"http_route": "/bake", "le": "1"}, 401),
             ("bake_duration_seconds_bucket", {"le": "0.0"}, 1), ("bake_duration_seconds_count", {}, 1001),
-            ("bake_duration_seconds_bucket", {"le": "1.4142135623730951"}, 566)]:
+            ("bake_duration_seconds_bucket", {"le": "1.4142135623730951"}, 566)]
+    for name, tags, value in expected:
         assert found[labels(name, **OVEN, **tags)] == bits(value), name
     assert len(found) == len(names) + 2 + 6 + 65
 
@@ -85,11 +87,11 @@ def check_no_quorum(folder: pathlib.Path) -> None:
         print("without a quorum: the SDK retried, and lost nothing")
 
 
-def check_large_request(folder: pathlib.Path, limit_mib: int = 768) -> None:
+def check_large_request(folder: pathlib.Path) -> None:
     """A full body of histograms, while another client writes single rows to the same worker."""
     point = otlp.point(10**12, {"id": 1}, count=160 * 2**40, positive={"bucketCounts": [2**40] * 160})
     one = field(2, otlp.protobuf(otlp.metric("h", "exponentialHistogram", [point]), "metric"))
-    count = (2**25 - 16) // len(one)
+    count, limit_mib = (2**25 - 16) // len(one), 768  # With much less memory, limits.body_bytes is lowered.
     with Cluster(folder, nodes=1, workers=1, settings=f"memory: {{limit: {limit_mib}MiB}}\n") as site, \
             concurrent.futures.ThreadPoolExecutor() as pool:
         node, waits = site.start().nodes[0], []

@@ -499,14 +499,15 @@ static void resume(struct ingest_request *request)
         return;
     if (request->state.now == INGEST_OPEN && samples->message == NULL)
         err = (samples->version > 0 ? open_write : open_otlp)(samples, bytes_text(&request->input));
-    if (err == ERR_OK && request->state.now == INGEST_OPEN && samples->message->is_transcoding)
+    if (request->state.now == INGEST_OPEN && samples->message != NULL &&
+        samples->message->is_transcoding)
         err = transcode(samples);
     if (err != ERR_OK)
         ingest_fail(request, err, err_detail());
     /* OTLP's protobuf is read in place. Any other input is no longer needed once it is open. */
     if (request->state.now == INGEST_OPEN && (samples->version > 0 || samples->is_json))
         ingest_consume(request, request->input.size);
-    if (request->state.now == INGEST_OPEN)
+    if (request->state.now == INGEST_OPEN && samples->message != NULL)
         take_turn(samples);
     if (request->state.now != INGEST_WAITING) {
         ingest_consume(request, request->input.size);
