@@ -7,7 +7,7 @@ const namesCache = new Map();
 let tables = [];
 
 // What Millrace writes for itself goes last, so that the first page shows the user's data.
-const isInternal = name => /^(_|ALERTS(_[A-Z_]+)?$|modbus_status$)/.test(name);
+const isInternal = name => /^(_|ALERTS(_[A-Z_]+)?$|modbus_status$|opcua_servers$)/.test(name);
 const internalLast = names => names.sort((a, b) => isInternal(a) - isInternal(b));
 
 const currentSource = signal => ({db: $('db').value, policy: $('policy').value, signal});

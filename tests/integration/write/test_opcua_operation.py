@@ -1,0 +1,110 @@
+"""An OPC UA collector through reloads, a full buffer, a short retention and servers that do not respond."""
+import contextlib
+import json
+import signal
+import socket
+
+import pytest
+
+from harness import must, wait_until
+from harness.link import Link
+from harness.modbus import Gateway
+from harness.opcua import Collection, Server
+
+
+@pytest.fixture(scope="module")
+def site(make_shared_cluster):
+    return make_shared_cluster(nodes=1, shards=1, workers=1).start()
+
+
+def reload(gateway, **keys):
+    config = json.loads(gateway.path.read_text())
+    config["opcua"][0] |= keys
+    count = gateway.said().count("reloaded")
+    gateway.path.write_text(json.dumps(config))
+    gateway.process.send_signal(signal.SIGHUP)
+    wait_until(lambda: gateway.said().count("reloaded") > count, gateway.said)
+
+
+def test_a_reload_keeps_the_session_or_applies_a_change(site, tmp_path):
+    with Server(tmp_path / "server") as server:
+        line = Collection(site, server, "reloaded")
+        with line.gateway() as gateway:
+            line.wait_state("ok")
+            first = line.wait_next_tick()
+            reload(gateway)
+            line.wait_exact(first)
+            assert gateway.said().count("state=ok") == 1 and "may lack" not in gateway.said()
+            reload(gateway, paths=["Plant/Quality/#"])
+            wait_until(lambda: line.rows("Quality/Doubtful"), gateway.said)
+
+
+@pytest.mark.extra
+def test_a_first_value_beyond_the_retention_is_no_error(site, tmp_path):
+    must(site.run("db", "create", "brief", "--retention", "10m"))
+    with Server(tmp_path / "server") as server:
+        line = Collection(site, server, "brief", database="brief", repeat="1s", paths=["Plant/Line/Setpoint"])
+        with line.gateway() as gateway:
+            rows = wait_until(lambda: line.query("brief", "--db", "brief"), gateway.said)
+            assert all(row["time"] % 10**9 == 0 for row in rows)
+            gateway.process.send_signal(signal.SIGUSR1)
+            gateway.wait_said("rejected=0 dropped=0")
+            assert " error " not in gateway.said()
+
+
+@pytest.mark.extra
+def test_samples_wait_on_the_server_while_the_buffer_is_full(site, tmp_path):
+    with Server(tmp_path / "server", sensors=200) as server:
+        line = Collection(site, server, "blocked", paths=["Plant/+/#"], repeat="0s",
+                          exclude=[f"Plant/{folder}" for folder in ("Line", "Types", "Shapes", "Quality")])
+        gateway = line.gateway()
+        config = json.loads(gateway.path.read_text())
+        config["site"]["buffer"] = "64KiB"
+        gateway.path.write_text(json.dumps(config))
+        with gateway:
+            first = line.wait_round()
+            site.nodes[0].kill()
+            gateway.wait_said("state=blocked")
+            site.nodes[0].start()
+            assert line.sensor_faults(first, line.wait_round()) == {"lost": 0, "invented": 0}
+            line.wait_state("ok")
+            assert "dropped" not in gateway.said()
+
+
+@pytest.mark.extra
+def test_the_standby_takes_over_from_a_holder_that_is_cut_off(site, tmp_path):
+    with Server(tmp_path / "server") as server, Link(server.port) as link, contextlib.ExitStack() as stack:
+        line = Collection(site, server, "three", standby=True)
+        stack.enter_context(line.gateway("holder", url=f"opc.tcp://{link.address}"))
+        line.wait_state("ok")
+        first = line.wait_next_tick()
+        standby = stack.enter_context(line.gateway("standby"))
+        standby.wait_said("is ready as the standby")
+        third = stack.enter_context(line.gateway("third"))
+        for _ in range(3):  # The holder has to get past the time at which the standby subscribed.
+            line.wait_next_tick()
+        link.cut()
+        standby.wait_said("is collected by this gateway")
+        third.wait_said("is ready as the standby")
+        line.wait_exact(first)
+        assert "is collected by" not in third.said() and "may lack" not in standby.said()
+
+
+@pytest.mark.extra
+def test_a_server_that_never_responds_does_not_hold_up_a_stop(site, tmp_path):
+    with Server(tmp_path / "server") as server, socket.create_server(("127.0.0.1", 0)) as silent:
+        line = Collection(site, server, "silent", url=f"opc.tcp://127.0.0.1:{silent.getsockname()[1]}")
+        tried = line.gateway(timeout="200ms").run("try", "silent")
+        assert tried.returncode == 1 and "BadTimeout" in tried.stderr
+        silent.accept()[0].close()
+        with contextlib.ExitStack() as stack, line.gateway(timeout="5m"):
+            stack.enter_context(silent.accept()[0])
+
+
+def test_an_identity_is_never_replaced(tmp_path):
+    gateway = Gateway(tmp_path / "gateway.yaml", {})
+    made = must(gateway.run("identity"))
+    assert must(gateway.run("identity")) == made.replace("wrote", "kept")
+    assert (tmp_path / "opcua.key").stat().st_mode & 0o027 == 0
+    (tmp_path / "opcua.key").unlink()
+    assert "restore it" in gateway.run("identity").stderr and not (tmp_path / "opcua.key").exists()
