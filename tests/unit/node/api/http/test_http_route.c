@@ -8,7 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/api/http/http_dashboards.h"
 #include "node/api/http/http_internal.h"
+#include "node/api/http/http_otlp.h"
 #include "node/api/http/http_promql.h"
 
 /* ---- What the routes call ------------------------------------------------------------------ */
@@ -41,12 +43,39 @@ const struct http_route *http_prometheus_route(const char *url)
     return NULL;
 }
 
+const struct http_route *http_otlp_route(const char *url)
+{
+    (void)url;
+    return NULL;
+}
+
+bool http_otlp_error(struct http_conn *of, unsigned code, const char *more, const char *text)
+{
+    (void)of, (void)code, (void)more, (void)text;
+    return false;
+}
+
 struct slice http_prometheus_path(const char *url)
 {
     return (struct slice){url, strcspn(url, "?")};
 }
 
 void http_query_end(struct http_conn *of)
+{
+    (void)of;
+}
+
+void http_dashboards_begin(struct http_conn *of)
+{
+    (void)of;
+}
+
+void http_dashboards_body(struct http_conn *of, const char *text, size_t size)
+{
+    (void)of, (void)text, (void)size;
+}
+
+void http_dashboards_end(struct http_conn *of)
 {
     (void)of;
 }
