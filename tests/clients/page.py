@@ -177,9 +177,8 @@ def completion(browser: Browser, site: Cluster) -> None:
     browser.press(browser.keys.DOWN, browser.keys.ENTER)
     assert browser.value("q.value").endswith(' AND "usage_user"')
     for name in completed_functions(browser, "INFLUXQL_FUNCTIONS"):
-        wrong = "v" if name == "row" else ""
-        response = site.nodes[0].post("/query?db=plant", f"q=SELECT+{name}({wrong})+FROM+cpu".encode())[1]
-        assert "number of arguments" in str(response), (name, response)
+        response = site.nodes[0].post("/query?db=plant", f"q=SELECT+{name}()+FROM+cpu".encode())[1]
+        assert ("series" if name == "row" else "number of arguments") in str(response), (name, response)
 
 
 def promql(browser: Browser, site: Cluster) -> None:

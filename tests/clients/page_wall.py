@@ -10,7 +10,7 @@ import time
 from typing import Any
 
 from browser import Browser
-from harness import Cluster, Node, must, wait_until
+from harness import TIMEOUT, Cluster, Node, must, wait_until
 from page_dashboards import IN_RANGE, chart, settle, store, value
 from run import HOST
 
@@ -103,14 +103,16 @@ def unattended(browser: Browser, folder: pathlib.Path) -> None:
         proxy.server_close()
 
 
-# Refreshes once. Returns the numbers in the panels that look current, and how many panels do not.
+# Refreshes once. Returns how many panels do not look current, and the numbers in the others.
 REFRESH = """(async () => {
     document.getElementById('refresh-now').click();
-    const end = performance.now() + 1500;
-    while (panels.ariaBusy == 'true' && performance.now() < end) await new Promise(done => setTimeout(done, 4));
+    await new Promise(done => {
+        const observer = new MutationObserver(() => panels.ariaBusy == 'true' || done(observer.disconnect()));
+        observer.observe(panels, {attributeFilter: ['aria-busy']});
+    });
     const current = '.panel:not(.stale, .failed, .loading)';
-    return [panels.ariaBusy == 'true', 20 - document.querySelectorAll(current).length,
-        [...document.querySelectorAll(`${current} :is(.tile data, tr:nth-child(2) td.number)`)].map(e => +e.textContent)];
+    const numbers = [...document.querySelectorAll(`${current} :is(.tile data, td.number)`)].map(e => +e.textContent);
+    return [20 - document.querySelectorAll(current).length, numbers];
 })()"""
 
 
@@ -133,6 +135,7 @@ def soak(browser: Browser, folder: pathlib.Path) -> None:
             *(chart(str(n), "oven", "temp") for n in range(8)), table, {**table, "title": "b"}]})
         browser.open(site.nodes[0], "/#dashboard=soak")
         settle(browser)
+        browser.driver.set_script_timeout(TIMEOUT)
         seed = random.randrange(1 << 32)
         victims, down, samples, flagged, kills = random.Random(seed).sample(site.nodes, 3), None, [], 0, 0
         period, start_ms = REFRESHES // 5, int(time.time() - 3600) * 1000
@@ -142,9 +145,7 @@ def soak(browser: Browser, folder: pathlib.Path) -> None:
                 down.kill()
             writer = next(node for node in reversed(site.nodes) if node is not down)
             writer.write("/write?db=mill&precision=ms", f"counter n={n} {start_ms + n}")
-            is_busy = True
-            while is_busy:
-                is_busy, not_current, numbers = browser.value(REFRESH)
+            not_current, numbers = browser.value(REFRESH)
             assert set(numbers) <= {n}, f"seed {seed}: refresh {n} shows {numbers} as current"
             assert not_current == 20 or down is not site.nodes[0]
             flagged += not_current > 0
@@ -153,8 +154,8 @@ def soak(browser: Browser, folder: pathlib.Path) -> None:
                 down.wait_ready()
                 down = None
             if n % period == period - 1:
-                wait_until(lambda: browser.value(REFRESH)[:2] == [False, 0], "the dashboard does not recover")
+                wait_until(lambda: browser.value(REFRESH)[0] == 0, "the dashboard does not recover")
                 samples.append(memory())
-        print(f"{REFRESHES} refreshes of 20 panels, {kills} nodes killed, {flagged} refreshes marked stale, seed {seed}."
-              f" Heap bytes, DOM nodes and listeners after each {period}: {samples}")
+        print(f"{REFRESHES} refreshes of 20 panels, {kills} nodes killed, {flagged} refreshes marked stale, "
+              f"seed {seed}. Heap bytes, DOM nodes and listeners after each {period}: {samples}")
         assert flagged and all(last <= 1.15 * first for first, last in zip(samples[1], samples[-1]))

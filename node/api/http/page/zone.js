@@ -58,5 +58,6 @@ function uniqueTime(ms) {
 
 setZone('');
 put('zone', new Option(`Local (${zone})`, ''),
-  ...[...new Set(['UTC', ...Intl.supportedValuesOf('timeZone').map(zoneName).sort()])].map(name => new Option(name)));
+  ...[...new Set(['UTC', ...Intl.supportedValuesOf('timeZone').map(zoneName).sort()])]
+    .map(name => new Option(name, name)));
 setZone(remembered('zone'));
