@@ -21,6 +21,7 @@ MACHINE = {"installed": "", "system": "debian 12", "arch": "amd64", "memory_mib"
 DEVICE = {"name": "device", "roles": ["writer"]}
 RUNNING = {"server": 1, "state": "serving", "nodes": [{"server": 1, "host": "192.0.2.1"}]}
 UPLINK = {"name": "hq", "database": "plant"}
+PLC = {"name": "line-1", "url": "opc.tcp://192.0.2.21", "user": "u", "password": "three-eels"}
 RESTORES = {"millrace_preflight_restores": True}
 
 
@@ -72,6 +73,12 @@ CASES = {
                            "has credentials in its URL"),
     "uplink_password_in_url": ({"millrace_uplinks": [{**UPLINK, "to": "https://192.0.2.8/write?u=u&p=secret"}]},
                                "has credentials in its URL"),
+    "opcua": ({"millrace_gateway": {"opcua": [PLC]}}, None),
+    "opcua_name": ({"millrace_gateway": {"opcua": [PLC, {**PLC, "name": "../line"}]}},
+                   "Entry 2 of millrace_gateway.opcua is invalid"),
+    "opcua_password_in_url": ({"millrace_gateway": {"opcua": [{**PLC, "url": "opc.tcp://u:three-eels@192.0.2.21"}]}},
+                              "a URL without credentials"),
+    "opcua_too_early": ({"millrace_gateway": {"opcua": [PLC]}, "millrace_version": "0.7.0"}, "needs release 0.8.0"),
     "other_nodes": (look(stored={"node_ids": [1, 2, 3]}), "the node ids 1, 2, 3, but the inventory lists 1"),
     "other_nodes_in_a_restore": ({**look(stored={"node_ids": [1, 2, 3]}), **RESTORES}, None),
     "zone_with_a_blank": ({"millrace_zone": "rack 1"}, "A millrace_zone has up to 31 letters"),
@@ -144,6 +151,10 @@ def errors(results):
 def test_check(errors, name):
     expected = CASES[name][1]
     assert expected in errors.get(name, "") if expected else errors.get(name) is None
+
+
+def test_no_result_shows_a_password(results):
+    assert PLC["password"] not in json.dumps(results)
 
 
 @pytest.mark.parametrize("name", BUDGETS)

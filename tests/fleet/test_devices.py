@@ -151,6 +151,27 @@ def test_a_changed_gateway_is_reloaded_and_serves_metrics(fleet):
     assert gateway(fleet, "MainPID") == before
 
 
+def test_an_opcua_server_gets_a_lasting_identity_and_a_secret_password(fleet):
+    server = {"name": "line-1", "url": f"opc.tcp://{CONTROLLER}:4840", "server_sha256": "ab" * 32, "paths": ["#"],
+              "user": "historian", "password": PASSWORD}
+    fleet.sites["s4"]["millrace_gateway"]["opcua"] = [server]
+    output = fleet.play("site", "--diff", "--tags=clients,gateway")
+    assert not warnings(output) and "PRIVATE KEY" not in output
+    assert PASSWORD not in output + fleet.file(HOST, "/etc/millrace/gateway.yaml").read_text()
+    assert fleet.file(HOST, "/etc/millrace/opcua-line-1.password").read_text() == PASSWORD + "\n"
+    for name in "opcua.key", "opcua-line-1.password":
+        assert fleet.file(HOST, f"/etc/millrace/{name}").stat().st_mode & 0o777 == 0o640
+    wait_until(lambda: 'state="unreachable"' in fleet.command("s4", "export"), "the gateway reports no status")
+    assert changes(fleet.play("site", "--tags=clients,gateway")) == 0
+
+    kept = fleet.pki / "site_s4/opcua.der"
+    certificate = kept.read_bytes()
+    kept.unlink()
+    server["password"] += "!"
+    assert "reload" in fleet.play("site", "--tags=gateway", "--verbose")
+    assert kept.read_bytes() == fleet.file(HOST, "/etc/millrace/opcua.der").read_bytes() == certificate
+
+
 def test_the_gateway_is_upgraded_with_its_site(fleet):
     before = gateway(fleet, "MainPID")
     fleet.sites["s4"]["millrace_version"] = NEXT

@@ -11,10 +11,11 @@ millrace_access_devices: >-
                         or gateways | selectattr('uplinks', 'defined') | list -%}
   {%- set scrapes_site = gateways | map(attribute='scrape', default=[]) | flatten
                          | map(attribute='job', default='') | select('eq', 'millrace') | list -%}
+  {%- set has_opcua = gateways | selectattr('opcua', 'defined') | list -%}
   {%- set stored = millrace_stored_settings | default({}) -%}
   {%- set brokers = millrace_mqtt_brokers | default([]) or stored['mqtt.brokers'] | default(stored.mqtt.brokers) | default([]) -%}
   {{ ([{'name': 'mqtt', 'roles': ['writer'], 'token': false}] if brokers else [])
-     + ([{'name': 'gateway', 'roles': ['reader', 'writer'] if scrapes_site or has_uplinks else ['writer']}]
+     + ([{'name': 'gateway', 'roles': ['reader', 'writer'] if scrapes_site or has_opcua or has_uplinks else ['writer']}]
         if has_uplinks or gateways else []) }}
 # A client for each site whose uplinks name this site as their center, with the databases and policies that they fill.
 millrace_access_sites: >-

@@ -1,7 +1,7 @@
 ---
 argument_specs:
   main:
-    short_description: Runs the gateway for Modbus and CoAP devices and for uplinks
+    short_description: Runs the gateway for Modbus, CoAP and OPC UA devices and for uplinks
     description: >-
       Installs the package C(millrace-gateway) in the release of the host's node, writes its configuration and the token
       of the client C(gateway), and reloads or restarts it if any of these has changed. It needs release 0.6.0 or
@@ -13,7 +13,8 @@ argument_specs:
         description: >-
           The content of C(gateway.yaml), such as its sections C(modbus), C(profiles) and C(coap). The role fills in the
           section C(site). If this and C(millrace_uplinks) are empty, a gateway that the role has set up is stopped and
-          disabled.
+          disabled. An entry of the section C(opcua) may have a C(password), which belongs into a vault; the role moves
+          it to a file. Unless C(opcua_identity) is set, the role also gives all hosts of a site one certificate.
       millrace_gateway_metrics_port:
         type: int
         default: 0

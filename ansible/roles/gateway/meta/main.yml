@@ -1,7 +1,7 @@
 ---
 galaxy_info:
   author: The Millrace maintainers
-  description: Runs the gateway for Modbus and CoAP devices and for uplinks
+  description: Runs the gateway for Modbus, CoAP and OPC UA devices and for uplinks
   license: Apache-2.0
   min_ansible_version: "2.14"
   platforms:

@@ -35,3 +35,26 @@
       has TLS. Change millrace_version or millrace_tls_mode, or remove millrace_uplinks.
     quiet: true
   when: millrace_uplinks | length > 0
+
+- name: Each OPC UA server has a name, and keeps its password out of gateway.yaml
+  ansible.builtin.assert:
+    that:
+      - server.name | default('') | string is match('[A-Za-z0-9._-]{1,64}$')
+      - "'@' not in server.url | default('') | string"
+      - server.password is not defined or server.password is string and server.password_file is not defined
+    fail_msg: >-
+      Entry {{ item + 1 }} of millrace_gateway.opcua is invalid. It needs a name of letters, digits, '.', '_' and '-',
+      and a URL without credentials. Its password is either a quoted text in "password", or in a "password_file".
+    quiet: true
+  loop: "{{ range(millrace_gateway.opcua | default([], true) | length) | list }}"
+  vars:
+    server: "{{ millrace_gateway.opcua[item] }}"
+
+- name: The site can collect from OPC UA servers
+  ansible.builtin.assert:
+    that: millrace_version is version('0.8', '>=')
+    fail_msg: >-
+      Site {{ millrace_site }} cannot collect from OPC UA servers, which needs release 0.8.0 or later. Change
+      millrace_version, or remove the section opcua from millrace_gateway.
+    quiet: true
+  when: millrace_gateway.opcua is defined

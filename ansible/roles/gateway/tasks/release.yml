@@ -22,6 +22,12 @@
         regexp: '^metrics:.*\n(?: .*\n)*'
       when: millrace_installed is version('0.7', '<')
 
+    - name: Remove the sections for OPC UA, which an older gateway rejects
+      ansible.builtin.replace:
+        path: /etc/millrace/gateway.yaml
+        regexp: '^opcua(?:_identity)?:.*\n(?:[ -].*\n)*'
+      when: millrace_installed is version('0.8', '<')
+
     # Of the values that an older gateway knows, this is the one that erases nothing at the center.
     - name: Stop forwarding deletes, since an older gateway cannot leave out pruning
       ansible.builtin.replace:

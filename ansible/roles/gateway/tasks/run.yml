@@ -24,6 +24,10 @@
       ansible.builtin.include_tasks: uplinks.yml
       when: millrace_uplinks | length > 0
 
+    - name: Credentials for OPC UA servers
+      ansible.builtin.include_tasks: opcua.yml
+      when: millrace_gateway_opcua | length > 0
+
     - name: Configuration of the gateway
       ansible.builtin.template:
         src: gateway.yaml.j2

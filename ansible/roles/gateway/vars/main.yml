@@ -10,6 +10,10 @@ millrace_gateway_all: >-
                else {})
      | combine({'site': {'tls_ca': '/etc/millrace/tls/ca.crt', 'token_file': '/etc/millrace/gateway.token'}}
                if millrace_has_tls else {}, millrace_gateway, recursive=true)
+     | combine({'opcua': millrace_gateway_opcua,
+                'opcua_identity': millrace_gateway.opcua_identity
+                                  | default({'cert': '/etc/millrace/opcua.der', 'key': '/etc/millrace/opcua.key'})}
+               if millrace_gateway_opcua else {})
      | combine({'uplinks': millrace_gateway.uplinks | default([]) + millrace_gateway_uplinks | map(attribute='config') | list}
                if millrace_uplinks else {})
      | combine({'scrape': millrace_gateway_scrape} if millrace_gateway.scrape is defined else {}) }}
@@ -31,6 +35,15 @@ millrace_gateway_scrape: >-
   {%- set _ = jobs.append(generated | combine(job, recursive=true)) -%}
   {%- endfor -%}
   {{ jobs }}
+# The section opcua, with a file in place of each password.
+millrace_gateway_opcua: >-
+  {%- set all = [] -%}
+  {%- for server in millrace_gateway.opcua | default([], true) -%}
+  {%- set _ = all.append(server | dict2items | rejectattr('key', 'eq', 'password') | items2dict
+                         | combine({'password_file': '/etc/millrace/opcua-' ~ server.name ~ '.password'}
+                                   if server.password is defined else {})) -%}
+  {%- endfor -%}
+  {{ all }}
 # The gateway takes 16 addresses, and learns the others from the site.
 millrace_gateway_nodes: >-
   {{ (millrace_nodes | rejectattr('absent') | map(attribute='host') | map('regex_replace', '^(.*:.*)$', '[\1]')
