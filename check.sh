@@ -29,6 +29,7 @@
 #   clients      Debian's clients of InfluxDB, its Prometheus and Chromium use a site
 #   extra        the cluster tests that are marked as extra, for which CI has no time
 #   kubernetes   the Helm chart on a real control plane, which micromamba installs
+#   opcua        the gateway against two OPC UA servers, through outages; npm installs one
 #   sql          the PostgreSQL extension: random queries, leaks, long pauses and failing nodes;
 #                `millrace sql serve` on a real host, with Debian's drivers
 #
@@ -43,9 +44,9 @@ all="style lint unit stress fuzz sim integration long compilers package fleet-sh
 [ $# != 0 ] || set -- quick
 stages=
 for stage in "$@"; do
-    case " quick all rest $all fleet debian cross --cross clients extra kubernetes sql " in
+    case " quick all rest $all fleet debian cross --cross clients extra kubernetes opcua sql " in
     *" $stage "*) ;;
-    *) echo "unknown stage $stage; choose from: quick all rest $all fleet debian cross clients extra kubernetes sql" >&2; exit 2 ;;
+    *) echo "unknown stage $stage; choose from: quick all rest $all fleet debian cross clients extra kubernetes opcua sql" >&2; exit 2 ;;
     esac
     case $stage in all | rest) stage="$stage $all" ;; esac
     stages="$stages $stage"
@@ -311,6 +312,10 @@ if wanted clients && build release programs; then
 fi
 
 if wanted extra && build release programs; then run_pytest release extra tests/integration -m extra; fi
+
+if wanted opcua && run opcua-server tests/support/install_deps.sh node-opcua && build release programs; then
+    run_pytest release opcua tests/opcua -rP
+fi
 
 if wanted sql && build release programs; then run_pytest release sql tests/sql; fi
 if wanted sql && can_isolate bi && run bi-build cmake --workflow --preset package; then

@@ -36,7 +36,7 @@ OTHERS = {
     "floors loads tls soak memory": "More write loads, baselines, TLS, sustained load, memory limits",
     "history singles panels queries rows frames years": "Queries among writes, large results, years of segments",
     "trickle steady": "A quiet site beside its peers, and for an hour",
-    "connections kills subscriber modbus": "Idle MQTT connections, node failures, brokers, Modbus",
+    "connections kills subscriber modbus opcua": "Idle MQTT connections, node failures, brokers, Modbus, OPC UA",
     "backlog drain outages pace down verify sites": "Uplinks",
     "growth shards restart start delete drop": "Membership changes, spare shards, restarts, deletes",
     "codec scan catalog store log lines payload": "One module each",

@@ -40,6 +40,7 @@ run singles tests/bench/bench_singles.py $bin --rows 40000
 run connections tests/bench/bench_mqtt.py $bin --only idle
 run kills tests/bench/bench_mqtt.py $bin --only kills
 run modbus tests/bench/bench_modbus.py $bin
+run opcua tests/bench/bench_opcua.py $bin
 run subscriber tests/bench/bench_subscriber.py $bin
 run verify tests/bench/bench_verify.py $bin
 run drain tests/bench/bench_uplink_drain.py $bin

@@ -125,18 +125,18 @@ def test_the_series_continue_after_a_restart_with_other_ids(site, collect):
         assert [row["value"] for row in line.rows("Shapes/Drive/Motor/Rpm") if row["time"] > began - 5e9][-1] == 1450
 
 
-def test_a_removed_variable_ends_only_its_own_series(site, collect):
-    line = collect(site, repeat="1s")
+@pytest.mark.parametrize("every", ["100ms", "0s"])  # Without sampling, open62541 does not report the removal.
+def test_a_removed_variable_ends_only_its_own_series(site, collect, every):
+    line = collect(site, repeat="1s", every=every)
     spare = f'{line.name}{{path="Plant/Line/Spare"}}'
     with line.gateway():
-        first = line.wait_next_tick()
-        assert promql(site, spare) == [1]
+        wait_until(lambda: promql(site, spare) == [1], line.status, pause_max=1)
         line.server.remove_spare()
         removed = time.monotonic()
         wait_until(lambda: not promql(site, spare), lambda: line.rows("Line/Spare")[-3:], pause_max=1)
         print(f"its series ends after {time.monotonic() - removed:.1f} s")
         wait_until(lambda: line.status()["variables"] == 2, line.status, pause_max=1)
-        line.wait_exact(first)
+        line.wait_next_tick()
         assert not promql(site, spare)
 
 
