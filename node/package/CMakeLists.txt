@@ -106,11 +106,12 @@ deb_package(loadgen millrace-loadgen database "Load generator for the Millrace t
 "This tool generates write load on a site, measures its performance, and
 verifies the outcome of every row.")
 deb_package(gateway millrace-gateway database
-    "Modbus, CoAP and uplink gateway for the Millrace time-series database"
-"This service polls Modbus TCP and RTU devices, accepts CoAP messages, and
-stores their values in a site. It also sends a site's rows to a center. If
-several machines run it, one polls each TCP bus and runs each uplink, and
-another takes over when that one fails.")
+    "Device and uplink gateway for the Millrace time-series database"
+"This service polls Modbus TCP and RTU devices, subscribes to OPC UA servers,
+accepts CoAP messages, scrapes Prometheus targets, and stores their values in a
+site. It also sends a site's rows to a center. If several machines run it, one
+serves each TCP bus, server and uplink, and another takes over when that one
+fails.")
 
 if(TARGET millrace_python)
     list(APPEND CPACK_COMPONENTS_ALL python)
