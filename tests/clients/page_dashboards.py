@@ -109,7 +109,8 @@ def write_plant(node: Node) -> None:
 def plant_dashboard(browser: Browser, node: Node) -> None:
     browser.open(node, "/#dashboard=bakery")
     settle(browser)
-    assert len(browser.texts(".tile")) == 6 and re.fullmatch(r"rye45%stale, 2\d min", *browser.texts(".silent"))
+    silent, = browser.texts(".silent")
+    assert len(browser.texts(".tile")) == 6 and re.fullmatch(r"rye45%stale, 2\d min", silent)
     assert not any("unknown" in text for text in browser.texts(".age"))
     browser.click("#edit")
     browser.click("#settings")
