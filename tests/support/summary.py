@@ -30,6 +30,7 @@ CAUSE_COLUMNS = 200
 # Tests that CI may skip, as "STEP CLASS.NAME". A skip goes unnoticed, so any other would end as a test that never runs.
 MAY_SKIP = re.compile("|".join((
     r"asan-integration .*\btest_install\.",  # What is shipped is not sanitized.
+    r"asan-integration .*\btest_sql_command\.",  # An ordinary PostgreSQL cannot load a sanitized extension.
     r"-integration .*\btest_doctor\.",  # One needs a block device, which a container does not have.
     r"debian .*\.TestArm64\.",  # Only amd64 has a cross build.
 )))

@@ -21,6 +21,7 @@ OPTIONS = [
     "millrace init --timeout",
     "millrace join --timeout",
     "millrace local up --timeout",
+    "millrace monitor --every",
     "millrace node wait --timeout",
     "millrace query --every",
     "millrace query --offset",

@@ -32,8 +32,10 @@ def test_the_example_of_the_gateway_is_valid(prefix):
     config = prefix / "etc/millrace/gateway.yaml"
     assert f"--config {config}\n" in (prefix / "lib/systemd/system/millrace-gateway.service").read_text()
     output_of(prefix / "bin/millrace-gateway", "--config", config, "--check")
+    output_of(prefix / "bin/millrace-gateway", "identity", "--config", config)
     example = config.read_text().partition("# modbus:")
-    config.write_text((example[1] + example[2]).replace("\n# ", "\n").removeprefix("# "))
+    config.write_text((example[1] + example[2]).replace("\n# ", "\n").removeprefix("# ").replace("HEX", "ab" * 32))
+    config.with_name("line-1.password").write_text("secret\n")
     shutil.copy(Pki(prefix / "pki").path("ca.crt"), config.with_name("hq-ca.crt"))
     config.with_name("hq.token").write_text("secret\n")
     output_of(prefix / "bin/millrace-gateway", "--config", config, "--check")
