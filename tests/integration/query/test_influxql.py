@@ -84,3 +84,13 @@ def test_a_database_with_a_slash_stays_listed_and_outlives_its_namesake(site):
     assert [name for name in names(node, "SHOW DATABASES") if name[0] == "c"] == ["c/north"]
     write(node, "/api/v2/write?bucket=c/north", 2)
     assert values(site, "c/north") == [1, 2]
+
+
+def test_windows_reach_the_future_if_the_condition_has_any_upper_bound(site):
+    run_query(site.nodes[0], "CREATE DATABASE ahead")
+    write(site.nodes[0], "/write?db=ahead", 4102444800 * 10**9)
+    q = "SELECT count(v) FROM ahead..m WHERE time >= 0 {} GROUP BY time(520w) fill(none)"
+    assert "series" not in run_query(site.nodes[0], q.format(""))
+    for end in (2**63 - 2, 2**63 - 1):
+        found = run_query(site.nodes[0], q.format(f"AND time < {end}"))
+        assert [row[1] for row in found["series"][0]["values"]] == [1]
