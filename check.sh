@@ -30,6 +30,7 @@
 #   extra        the cluster tests that are marked as extra, for which CI has no time
 #   kubernetes   the Helm chart on a real control plane, which micromamba installs
 #   opcua        the gateway against two OPC UA servers, through outages; npm installs one
+#   embedded     the library for microcontrollers: its size, a million power cuts, and QEMU
 #   sql          the PostgreSQL extension: random queries, leaks, long pauses and failing nodes;
 #                `millrace sql serve` on a real host, with Debian's drivers
 #
@@ -44,9 +45,9 @@ all="style lint unit stress fuzz sim integration long compilers package fleet-sh
 [ $# != 0 ] || set -- quick
 stages=
 for stage in "$@"; do
-    case " quick all rest $all fleet debian cross --cross clients extra kubernetes opcua sql " in
+    case " quick all rest $all fleet debian cross --cross clients extra kubernetes opcua embedded sql " in
     *" $stage "*) ;;
-    *) echo "unknown stage $stage; choose from: quick all rest $all fleet debian cross clients extra kubernetes opcua sql" >&2; exit 2 ;;
+    *) echo "unknown stage $stage; choose from: quick all rest $all fleet debian cross clients extra kubernetes opcua embedded sql" >&2; exit 2 ;;
     esac
     case $stage in all | rest) stage="$stage $all" ;; esac
     stages="$stages $stage"
@@ -73,6 +74,7 @@ if [ "$stages" = " quick" ]; then purposes=quick; fi
 if wanted lint package debian; then purposes="$purposes lint"; fi
 if wanted debian; then purposes="$purposes debian"; fi
 if wanted compilers; then purposes="$purposes trees"; fi
+if wanted embedded; then purposes="$purposes embedded"; fi
 if wanted cross --cross; then purposes="$purposes armhf"; fi
 # shellcheck disable=SC2086  # A list of words.
 tests/support/install_deps.sh --log build/install.log $purposes || exit 1
@@ -228,7 +230,7 @@ if wanted integration; then
     if wanted rest; then
         # CI has no time to run all of them twice. These depend on the optimizer, the allocator or
         # the installed files, or cannot run with a sanitizer.
-        cluster_tests release tests/integration/start tests/integration/query \
+        cluster_tests release tests/integration/start/test_install.py tests/integration/query \
             tests/integration/operate/test_memory.py
     else
         cluster_tests release tests/integration
@@ -316,6 +318,8 @@ if wanted extra && build release programs; then run_pytest release extra tests/i
 if wanted opcua && run opcua-server tests/support/install_deps.sh node-opcua && build release programs; then
     run_pytest release opcua tests/opcua -rP
 fi
+
+if wanted embedded && build release programs; then run_pytest release embedded tests/embedded -rP; fi
 
 if wanted sql && build release programs; then run_pytest release sql tests/sql; fi
 if wanted sql && can_isolate bi && run bi-build cmake --workflow --preset package; then

@@ -24,7 +24,7 @@ jobs:
         image: ["debian:12"]
         stages: >-
           ${{ fromJSON(github.event_name == 'schedule'
-          && '["fleet", "debian", "cross", "clients", "extra", "sql"]'
+          && '["fleet", "debian", "cross", "clients", "extra", "sql", "opcua", "embedded"]'
           || '["quick", "style lint", "unit stress fuzz", "sim", "integration", "long compilers", "package fleet-short"]') }}
         include:
           - {image: "debian:13", stages: quick}

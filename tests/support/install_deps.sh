@@ -88,11 +88,12 @@ for purpose in "$@"; do
     python) more="git make libpython3-dev python3-influxdb python3-pandas python3-pip python3-pytest
         python3-setuptools python3-venv python3-wheel" ;;
     browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;
+    embedded) more="gcc-arm-none-eabi qemu-system-arm" ;;
     node-opcua) more=
         install_node_opcua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quick, package, wheel, extension, arm64, armhf, test, lint, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, node-opcua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quick, package, wheel, extension, arm64, armhf, test, lint, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, node-opcua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"
