@@ -56,7 +56,7 @@ static enum err add_number(const struct protobuf_fields *fields, struct classic_
     return ERR_OK;
 }
 
-static enum err add_buckets(struct slice message, struct classic_point *point)
+static enum err add_buckets(struct slice message, double observations, struct classic_point *point)
 {
     struct protobuf_list bounds = protobuf_list_on(message, HISTOGRAM_BOUND);
     struct protobuf_list counts = protobuf_list_on(message, HISTOGRAM_COUNT);
@@ -75,14 +75,21 @@ static enum err add_buckets(struct slice message, struct classic_point *point)
         if (err != ERR_OK)
             return err;
     }
-    while (protobuf_list_next(&counts, &count))
-        bucket_count++;
+    for (; protobuf_list_next(&counts, &count); bucket_count++)
+        total += (double)count;
     if (protobuf_list_is_corrupt(&bounds) || protobuf_list_is_corrupt(&counts))
         return malformed();
-    if (bucket_count == bound_count + 1 || bucket_count + bound_count == 0 || point->is_stale)
+    if (bucket_count + bound_count == 0 || point->is_stale)
         return ERR_OK;
-    return err_set(ERR_INVALID, "the histogram has %u bounds, so it needs %u counts, but has %u",
-                   bound_count, bound_count + 1, bucket_count);
+    if (bucket_count != bound_count + 1)
+        return err_set(ERR_INVALID,
+                       "the histogram has %u bounds, so it needs %u counts, but has %u",
+                       bound_count, bound_count + 1, bucket_count);
+    /* The count becomes the bucket +Inf, which must include all others. Large sums are inexact. */
+    if (total > observations * (1 + 1e-9))
+        return err_set(ERR_INVALID, "the buckets hold %g observations, but the count is %g", total,
+                       observations);
+    return ERR_OK;
 }
 
 static enum err add_exponential(const struct protobuf_fields *fields, struct classic_point *point)
@@ -160,7 +167,8 @@ enum err otlp_point_read(enum otlp_type type, struct slice message, struct class
                        NO_RECORDED_VALUE) != 0;
     if (type == OTLP_GAUGE || type == OTLP_SUM)
         return add_number(&fields, point);
-    err = type == OTLP_HISTOGRAM     ? add_buckets(message, point)
+    err = type == OTLP_HISTOGRAM
+              ? add_buckets(message, (double)protobuf_fields_number(&fields, COUNT), point)
           : type == OTLP_EXPONENTIAL ? add_exponential(&fields, point)
                                      : add_quantiles(message, point);
     if (err != ERR_OK)

@@ -134,6 +134,7 @@ def test_a_bad_point_is_reported_and_loses_nothing_else(site, encoding):
         ("histogram", point(NOW, {f"l{i}": i for i in range(62)}), "more than 64"),
         ("histogram", point(NOW, explicitBounds=[2, 1], bucketCounts=[1, 1, 1]), "ascend"),
         ("histogram", point(NOW, explicitBounds=[1, 2], bucketCounts=[1, 1]), "needs 3 counts"),
+        ("histogram", point(NOW, count=2, explicitBounds=[1], bucketCounts=[1, 2]), "the count is 2"),
         ("histogram", point(NOW, explicitBounds=[*range(513)], bucketCounts=[0] * 514), "more than 512"),
         ("exponentialHistogram", point(NOW, scale=-11), "scale -11"),
         ("exponentialHistogram", point(NOW, count=1, positive={"bucketCounts": [2]}), "the count is 1")]
