@@ -156,6 +156,15 @@ void classic_point_add(struct classic_point *point, enum classic_kind kind, uint
     add_row(point, kind, INFINITY, bits);
 }
 
+enum err classic_point_check_count(const struct classic_point *point, double total, double count)
+{
+    /* The count may be larger, since it includes observations of NaN. Float counts are inexact. */
+    if (point->is_stale || total <= count * (1 + 1e-9))
+        return ERR_OK;
+    return err_set(ERR_INVALID, "the buckets hold %.15g observations, but the count is %.15g",
+                   total, count);
+}
+
 /* ---- Exponential histograms ---------------------------------------------------------------- */
 
 enum err classic_ladder_init(struct classic_ladder *ladder, struct slice name, int64_t scale)
@@ -198,10 +207,5 @@ enum err classic_point_ladder(struct classic_point *point, const struct classic_
         add_row(point, CLASSIC_BUCKET, ldexp(odd ? M_SQRT2 : 1, (step - odd) / 2),
                 float_to_bits(total));
     }
-    total += *next;
-    /* The count may be larger, since it includes observations of NaN. Float counts are inexact. */
-    if (point->is_stale || total <= count * (1 + 1e-9))
-        return ERR_OK;
-    return err_set(ERR_INVALID, "the buckets hold %g observations, but the count is %g", total,
-                   count);
+    return classic_point_check_count(point, total + *next, count);
 }

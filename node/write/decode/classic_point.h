@@ -61,6 +61,9 @@ MUST_CHECK enum err classic_point_bound(struct classic_point *point, enum classi
                                         double bound, uint64_t bits);
 /** Add the value, the count, the sum, or the bucket of +Inf. */
 void classic_point_add(struct classic_point *point, enum classic_kind kind, uint64_t bits);
+/** Fail if the `total` of the buckets exceeds the `count`, which becomes the bucket of +Inf. */
+MUST_CHECK enum err classic_point_check_count(const struct classic_point *point, double total,
+                                              double count);
 
 /** The head of a row, valid until the next call. The name must not exceed NAME_SIZE_MAX. */
 struct slice classic_point_head(struct classic_point *point, uint32_t row);

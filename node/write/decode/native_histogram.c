@@ -112,14 +112,21 @@ static enum err add_exponential(struct slice message, int64_t schema, double zer
 }
 
 /* Bucket i ends at bound i. The bucket after the last bound ends at +Inf. */
-static enum err add_custom(struct slice message, struct classic_point *point)
+static enum err add_custom(struct slice message, double zero_count, double count,
+                           struct classic_point *point)
 {
     struct protobuf_list bounds = protobuf_list_on(message, CUSTOM_BOUND);
     struct buckets buckets = buckets_on(message, POSITIVE);
-    enum err next = next_bucket(&buckets), err = ERR_OK;
+    struct buckets negative = buckets_on(message, NEGATIVE);
+    enum err next, err = ERR_OK;
     double total = 0;
     uint64_t bound;
 
+    if (zero_count != 0 || next_bucket(&negative) != ERR_END)
+        return err_set(
+            ERR_INVALID,
+            "the histogram has custom bounds, but also a zero bucket or negative buckets");
+    next = next_bucket(&buckets);
     point->is_native = true;
     for (int64_t index = 0; err == ERR_OK; index++) {
         if (next == ERR_OK && buckets.index == index) {
@@ -137,7 +144,7 @@ static enum err add_custom(struct slice message, struct classic_point *point)
         return malformed();
     if (next == ERR_OK)
         return err_set(ERR_INVALID, "the histogram has a custom bucket without a bound");
-    return next == ERR_END ? ERR_OK : next;
+    return next == ERR_END ? classic_point_check_count(point, total, count) : next;
 }
 
 /* ---- The histogram ------------------------------------------------------------------------- */
@@ -194,7 +201,7 @@ enum err native_histogram_read(struct slice head, struct slice message, struct c
         return err_set(ERR_INVALID, "the histogram has the count %g, and %g in its zero bucket",
                        count, zero_count);
     schema = protobuf_fields_signed((uint32_t)protobuf_fields_number(&fields, SCHEMA));
-    err = schema == SCHEMA_CUSTOM ? add_custom(message, point)
+    err = schema == SCHEMA_CUSTOM ? add_custom(message, zero_count, count, point)
                                   : add_exponential(message, schema, zero_count, count, point);
     if (err != ERR_OK)
         return err;

@@ -85,11 +85,7 @@ static enum err add_buckets(struct slice message, double observations, struct cl
         return err_set(ERR_INVALID,
                        "the histogram has %u bounds, so it needs %u counts, but has %u",
                        bound_count, bound_count + 1, bucket_count);
-    /* The count becomes the bucket +Inf, which must include all others. Large sums are inexact. */
-    if (total > observations * (1 + 1e-9))
-        return err_set(ERR_INVALID, "the buckets hold %g observations, but the count is %g", total,
-                       observations);
-    return ERR_OK;
+    return classic_point_check_count(point, total, observations);
 }
 
 static enum err add_exponential(const struct protobuf_fields *fields, struct classic_point *point)

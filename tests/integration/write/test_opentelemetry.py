@@ -267,6 +267,9 @@ def test_native_histograms_that_are_custom_negative_stale_or_bad(site, version):
     for bad, word in [(otlp.native(1, 1, 1, 0, [(0, [-1])]), "count -1"), (otlp.native(1, 1, 1, 99, []), "scale 99"),
                       (otlp.native(1, 1, 1, 0, [(0, [1])], more=field(12, 0)), "differ in length"),
                       (otlp.native(1, 1, 1, -53, [(1, [1])]), "without a bound"), (b"\x0a", "protobuf"),
+                      (otlp.native(1, 1, 1, -53, [(0, [2])]), "the count is 1"),
+                      (otlp.native(1, 1, 1, -53, [], more=field(6, 1)), "zero bucket"),
+                      (otlp.native(1, 1, 1, -53, [], more=field(8, field(2, 1)) + field(9, b"\2")), "negative"),
                       (otlp.native(2**62, 0, 0, 0, []), "milliseconds")]:
         status, *written, text = remote_write(site, db, version, "e", [bad, low])
         assert (status, written) == (400, [0, 1]) and text.startswith('series 1 "e"') and word in text, text
