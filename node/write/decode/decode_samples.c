@@ -6,6 +6,7 @@
 #include "node/query/remote_storage/snappy.h"
 #include "node/worker/memory.h"
 #include "node/write/decode/otlp_json.h"
+#include "node/write/decode/otlp_seen.h"
 #include "node/write/decode/series_source.h"
 #include "node/write/ingest/ingest_decoder.h"
 #include "storage/base/clk.h"
@@ -24,6 +25,7 @@ struct message {
     struct slice bytes;        /* In `extra`, in `transcoded`, or in the request's input. */
     struct remote_write start; /* Its first series. */
     struct slice *symbols;     /* Owned. */
+    struct otlp_seen seen;     /* Its slots are owned. */
     bool is_transcoding;
     struct otlp_json json;
     struct bytes transcoded;        /* Owned. */
@@ -104,6 +106,7 @@ static enum err new_message(struct samples *samples, size_t extra_size)
     samples->message = memory;
     samples->message->bytes = (struct slice){"", 0};
     samples->message->symbols = NULL;
+    samples->message->seen.slots = NULL;
     samples->message->is_transcoding = false;
     samples->message->transcoded = (struct bytes){0};
     return ERR_OK;
@@ -153,6 +156,13 @@ static enum err open_write(struct samples *samples, struct slice body)
 
 static enum err open_protobuf(struct samples *samples, struct slice bytes)
 {
+    size_t size = otlp_seen_size(bytes.size);
+    void *slots = NULL;
+    enum err err = allocate(samples, size, &slots);
+
+    if (slots == NULL)
+        return err;
+    otlp_seen_init(&samples->message->seen, slots, size);
     samples->message->bytes = bytes;
     rewind_source(samples);
     return otlp_check(bytes);
@@ -199,6 +209,7 @@ static void drop_message(struct samples *samples)
 {
     if (samples->message != NULL) {
         free(samples->message->symbols);
+        free(samples->message->seen.slots);
         bytes_fini(&samples->message->transcoded);
     }
     free(samples->message);
@@ -444,8 +455,11 @@ static bool next_series(struct samples *samples)
         return true;
     }
     if (source->item == SERIES_POINT && source->number > samples->marks.size &&
-        is_final_pass(samples))
+        is_final_pass(samples)) {
         mark_point(samples, source->number);
+        if (err == ERR_OK && source->is_otlp)
+            err = otlp_seen_add(&samples->message->seen, &source->point, source->otlp.content);
+    }
     if (err != ERR_OK)
         reject_series(samples, err);
     else if (source->series.exemplars > 0 && is_final_pass(samples))

@@ -130,6 +130,7 @@ static void begin_resource(struct otlp *otlp, struct slice message)
     otlp->scopes = rest;
     if (!protobuf_fields_next(&rest, RESOURCES_RESOURCE, &otlp->resource.message))
         otlp->resource.message = (struct slice){"", 0};
+    otlp->resource.hash = key_hash(otlp->resource.message.data, otlp->resource.message.size);
     otlp->resource.error.code = ERR_OK;
     if ((err = read_resource(otlp)) != ERR_OK)
         err_save(&otlp->resource.error, err);
@@ -256,6 +257,7 @@ static enum err read_point(struct otlp *otlp, struct slice message, struct class
 
     classic_point_init(point, otlp->metric.name);
     otlp->earlier_ns = otlp->resource.latest_ns;
+    otlp->content = otlp->resource.hash + key_hash(message.data, message.size);
     if (bad->code != ERR_OK)
         return err_set(bad->code, "%s", bad->detail);
     err = otlp_point_read(otlp->metric.type, message, point);

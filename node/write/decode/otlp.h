@@ -27,6 +27,7 @@ struct otlp {
     const char *promote;                              /* Borrowed: the setting otlp.promote. */
     struct {
         struct slice message;
+        uint64_t hash; /* That of the message. */
         struct err_note error;
         struct tag identity[2];    /* `job` and `instance`. An empty value is absent. */
         struct otlp_labels labels; /* The promoted attributes. */
@@ -40,6 +41,7 @@ struct otlp {
         char buffer[NAME_SIZE_MAX];
     } metric;
     int64_t earlier_ns; /* What `latest_ns` was before the current point. */
+    uint64_t content;   /* A hash of the current data point and its resource, as they were sent. */
 };
 
 /** Check the structure of an ExportMetricsServiceRequest. Fails with ERR_INVALID. */

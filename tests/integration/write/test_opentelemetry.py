@@ -120,6 +120,19 @@ def test_machines_without_an_instance_id_do_not_share_a_series(site):
 
 
 @both
+def test_different_points_of_a_request_do_not_overwrite_each_other(site, encoding):
+    db = f"conflict-{encoding}"
+    first = point(NOW, {"a": 1, "b": 2}, asInt=1)
+    later = {**first, "timeUnixNano": str(NOW * 10**6 + 1)}
+    for pid, other, count in [(1, first, 0), (1, point(NOW, {"b": 2, "a": 1}, asInt=2), 1), (1, later, 1),
+                              (2, first, 1), (2, point(NOW - 1, {"a": 1, "b": 2}, asInt=3), 0)]:
+        parts = [request([metric("m", "gauge", [each])], {"pid": own}) for own, each in [(1, first), (pid, other)]]
+        rejected, why = export(site, db, {"resourceMetrics": [each["resourceMetrics"][0] for each in parts]}, encoding)
+        assert (rejected, "otlp.promote" in why) == (count, count == 1), (pid, other, why)
+    assert read(site, db) == {labels("m", a="1", b="2"): [(NOW - 1, bits(3)), (NOW, bits(1))]}
+
+
+@both
 def test_a_bad_point_is_reported_and_loses_nothing_else(site, encoding):
     db, node = f"bad-{encoding}", site.nodes[0]
     node.write(f"/write?db={db}", 'taken value="text" 1')
