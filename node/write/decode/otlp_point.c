@@ -29,6 +29,8 @@ enum {
 
 enum { NO_RECORDED_VALUE = 1 };
 
+#define YEAR_1971_NS (UINT64_C(365) * 24 * 3600 * 1000 * NS_PER_MS)
+
 static enum err malformed(void)
 {
     return err_set(ERR_INVALID, "the data point is not valid protobuf, or is truncated");
@@ -140,6 +142,13 @@ static enum err read_time(const struct protobuf_fields *fields, struct classic_p
 
     if (time_ns == 0)
         return err_set(ERR_INVALID, "the data point has no timestamp: set timeUnixNano");
+    /* In a coarser unit, many readings would share a millisecond of 1970. */
+    if (time_ns < YEAR_1971_NS)
+        return err_set(
+            ERR_INVALID,
+            "timestamp %" PRIu64
+            " ns is in 1970: give timeUnixNano in nanoseconds, and set the sender's clock",
+            time_ns);
     if (time_ns > INT64_MAX)
         return err_set(ERR_INVALID, "timestamp %" PRIu64 " ns is after the year 2262", time_ns);
     point->time_ns = (int64_t)(time_ns - time_ns % NS_PER_MS);

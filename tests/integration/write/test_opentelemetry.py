@@ -140,6 +140,7 @@ def test_a_bad_point_is_reported_and_loses_nothing_else(site, encoding):
     nested = [[[[[[[[[[1]]]]]]]]]]
     cases = [
         ("gauge", point(NOW), "no value"), ("gauge", point(0, asInt=1), "no timestamp"),
+        ("gauge", point(NOW // 1000, asInt=1), "in nanoseconds"),
         ("gauge", point(NOW + 10**7, asInt=1), "limits.future"), ("gauge", point(10**13, asInt=1), "2262"),
         ("gauge", point(NOW, {"..": 1}, asInt=1), "no letter"), ("gauge", point(NOW, {"a": nested}, asInt=1), "nested"),
         ("gauge", point(NOW, {"a": "x" * 20000}, asInt=1), "in total"),
