@@ -109,8 +109,11 @@ bool http_otlp_error(struct http_conn *conn, unsigned status, const char *header
 
 static void describe(const struct ingest_error *error, char text[REASON_MAX])
 {
-    (void)snprintf(text, REASON_MAX, "metric \"%s\": %s",
-                   quote(slice_from_text(error->original)).text, error->text);
+    if (error->line == 0)
+        (void)snprintf(text, REASON_MAX, "%s", error->text);
+    else
+        (void)snprintf(text, REASON_MAX, "metric \"%s\": %s",
+                       quote(slice_from_text(error->original)).text, error->text);
 }
 
 static void respond_stored(struct http_conn *conn, const struct ingest_result *result)

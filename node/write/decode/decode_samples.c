@@ -185,26 +185,6 @@ static enum err open_otlp(struct samples *samples, struct slice body)
     return ERR_OK;
 }
 
-/* Transcode a part of the JSON, and yield if there is more. */
-static enum err transcode(struct samples *samples)
-{
-    struct ingest_request *request = &samples->request;
-    struct message *message = samples->message;
-    size_t before = message->transcoded.size;
-    size_t size = request->input.size < JSON_TURN_BYTES ? request->input.size : JSON_TURN_BYTES;
-    enum err err = check_budget(samples, (uint64_t)size * OTLP_JSON_GROWTH);
-
-    if (err == ERR_OK)
-        err = otlp_json_step(&message->json, JSON_TURN_BYTES, &message->transcoded);
-    ingest_hold(request, request->held + message->transcoded.size - before);
-    if (err == ERR_OK)
-        ingest_yield(request);
-    if (err != ERR_END)
-        return err;
-    message->is_transcoding = false;
-    return open_protobuf(samples, bytes_text(&message->transcoded));
-}
-
 static void drop_message(struct samples *samples)
 {
     if (samples->message != NULL) {
@@ -241,7 +221,8 @@ static void mark_point(struct samples *samples, uint32_t number)
 
 static bool is_point(const struct samples *samples, uint32_t number)
 {
-    return number <= samples->marks.size && samples->marks.data[number - 1] != MARK_NO_POINT;
+    return number > 0 && number <= samples->marks.size &&
+           samples->marks.data[number - 1] != MARK_NO_POINT;
 }
 
 static void list_error(struct samples *samples, uint32_t number, enum err code, const char *text,
@@ -502,6 +483,28 @@ static void input(struct ingest_request *request, struct slice piece, bool last)
         ingest_fail(request, ERR_TOO_LARGE, err_detail());
     if (ingest_admit(request, piece.size, last))
         ingest_keep(request, piece);
+}
+
+/* Transcode a part of the JSON, and yield if there is more. */
+static enum err transcode(struct samples *samples)
+{
+    struct ingest_request *request = &samples->request;
+    struct message *message = samples->message;
+    size_t before = message->transcoded.size;
+    size_t size = request->input.size < JSON_TURN_BYTES ? request->input.size : JSON_TURN_BYTES;
+    enum err err = check_budget(samples, (uint64_t)size * OTLP_JSON_GROWTH);
+
+    if (err == ERR_OK)
+        err = otlp_json_step(&message->json, JSON_TURN_BYTES, &message->transcoded);
+    ingest_hold(request, request->held + message->transcoded.size - before);
+    if (err == ERR_OK)
+        ingest_yield(request);
+    if (err != ERR_END)
+        return err;
+    message->is_transcoding = false;
+    if (message->json.ignored.code != ERR_OK)
+        list_error(samples, 0, ERR_INVALID, message->json.ignored.detail, (struct slice){"", 0}, 0);
+    return open_protobuf(samples, bytes_text(&message->transcoded));
 }
 
 static void resume(struct ingest_request *request)

@@ -3,7 +3,8 @@
  *
  * The input is kept until its end, and then decompressed or transcoded. Each sample of its series
  * (series_source.h) becomes a row. In the result, the first error has the number
- * of an item as its `line` and the name of its metric as `original`.
+ * of an item as its `line` and the name of its metric as `original`. An error with the number 0
+ * concerns the message as a whole.
  *
  * TYPES    Each metric is a table, and a new sender brings thousands. While one waits for its type,
  *          those after it are declared too, so that hundreds share a commit.

@@ -261,6 +261,28 @@ static enum err read_element(struct otlp_json *json, struct otlp_json_object *ob
     return ERR_OK;
 }
 
+static enum err skip_unknown(struct otlp_json *json, struct slice name, const struct bytes *out)
+{
+    const char *start = json->text.at;
+    struct slice value;
+    bool has_points;
+
+    if (json_text_skip(&json->text) != ERR_OK)
+        return ERR_INVALID;
+    value = (struct slice){start, (size_t)(json->text.at - start)};
+    has_points = (slice_contains(value, "\"timeUnixNano\"") ||
+                  slice_contains(value, "\"time_unix_nano\"")) &&
+                 !slice_is(name, "exemplars");
+    if (json->ignored.code == ERR_OK &&
+        (has_points || (out->size == 0 && json_text_peek(&json->text) == '}')))
+        err_save(&json->ignored,
+                 err_set(ERR_INVALID,
+                         "JSON: \"%s\" before byte %zu is not part of OTLP metrics, so its "
+                         "contents were ignored: check its spelling and its place",
+                         quote(name).text, (size_t)(start - json->text.start) + 1));
+    return ERR_OK;
+}
+
 static enum err read_member(struct otlp_json *json, struct otlp_json_object *object,
                             struct bytes *out)
 {
@@ -272,8 +294,10 @@ static enum err read_member(struct otlp_json *json, struct otlp_json_object *obj
         return err == ERR_END ? end_object(json, out) : err;
     field = find_field(object->fields, name);
     rest = (struct slice){json->text.at, (size_t)(json->text.end - json->text.at)};
-    if (field == NULL || slice_starts_with(rest, "null"))
+    if (slice_starts_with(rest, "null"))
         return json_text_skip(&json->text);
+    if (field == NULL)
+        return skip_unknown(json, name, out);
     if (field->kind == OTHER_SIGNAL)
         return err_set(ERR_INVALID, "the request has %s, but only metrics are stored",
                        field->name.data);
@@ -289,6 +313,7 @@ void otlp_json_init(struct otlp_json *json, struct slice text, char *scratch)
     json->text = (struct json_text){text.data, text.data, text.data + text.size, scratch, false};
     json->scratch = scratch;
     json->depth = 1;
+    json->ignored.code = ERR_OK;
     json->objects[0] = (struct otlp_json_object){.fields = request, .is_first = true};
 }
 

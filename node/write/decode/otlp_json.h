@@ -4,7 +4,7 @@
  * Both encodings thus share one mapping to series. A table has the name, number and kind of each
  * field that otlp.h reads. Other members are skipped, as the specification demands, and so is null.
  * Numbers may be in quotes. Names may also be in snake_case, which would otherwise look like an
- * empty request and lose its points unnoticed.
+ * empty request and lose its points unnoticed. So would a misspelled name, which is noted.
  *
  * The text is read in steps and without a tree, so that a large one neither blocks its worker nor
  * needs memory for each value.
@@ -35,6 +35,8 @@ struct otlp_json {
     char *scratch;
     uint64_t moved; /* The bytes of output that had to be moved, which count as work. */
     uint32_t depth;
+    /* An unknown member that had data points, or was all that the request had; ERR_OK: none. */
+    struct err_note ignored;
     struct otlp_json_object objects[OTLP_JSON_DEPTH_MAX];
 };
 

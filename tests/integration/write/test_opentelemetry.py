@@ -168,6 +168,18 @@ def test_a_bad_point_is_reported_and_loses_nothing_else(site, encoding):
     assert "otlp: rejected 1 of " in node.log.read_text()
 
 
+def test_json_whose_points_are_under_an_unknown_name_gets_a_warning(site):
+    good = request([metric("m", "gauge", [point(NOW, asInt=1, exemplars=[point(NOW, asInt=1)], novel=1)])])
+    assert export(site, "typo", {"novel": 1, **good, "later": 1}, "json") == (0, "")
+    before = site.nodes[0].metric("millrace_otlp_rejected_points_total")
+    names = ["resourceMetrics", "scopeMetrics", "metrics", "gauge", "dataPoints"]
+    bad = {name.upper(): json.loads(json.dumps(good).replace(name, name.upper())) for name in names}
+    for name, message in {**bad, "temperature": {"temperature": 21}}.items():
+        assert export(site, "typo", message, "json")[1].startswith(f'JSON: "{name}" before byte ')
+    assert site.nodes[0].metric("millrace_otlp_rejected_points_total") == before + len(bad) + 1
+    assert send(site, "/v1/metrics/try", b'{"temperature":21}', "json").status == 400
+
+
 def test_an_oversized_target_info_and_a_rounded_integer_are_counted(site):
     rejected, why = export(site, "info", request([metric("m", "gauge", [point(NOW, asInt=2**53 + 1)])],
                                                  {**OVEN, "args": ["x" * 20000]}))
