@@ -181,12 +181,12 @@ void http_query_reset(struct http_conn *conn);
 
 /** What the headers of the current request say. */
 struct http_prometheus {
-    bool is_snappy;  /* By Content-Encoding. */
-    bool is_second;  /* By Content-Type: remote write 2.0. */
-    bool other_type; /* Content-Type names no protobuf message that is known. */
-    bool is_json;    /* By Content-Type. */
-    bool is_old;     /* By User-Agent: Prometheus 2, which takes classic names alone. */
-    bool takes_utf8; /* By Accept: a scraper that reads quoted names. */
+    bool is_snappy;       /* By Content-Encoding. */
+    bool is_second;       /* By Content-Type: remote write 2.0. */
+    bool other_type;      /* Content-Type names no protobuf message that is known. */
+    bool is_json;         /* By Content-Type. */
+    bool is_old, is_otlp; /* By User-Agent: Prometheus 2 (classic names only); an OTLP SDK. */
+    bool takes_utf8;      /* By Accept: a scraper that reads quoted names. */
 };
 
 /** Note what a header says, if it matters here. */

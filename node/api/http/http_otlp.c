@@ -92,6 +92,26 @@ static void respond_http2(struct http_conn *conn)
     http_conn_end_stream(conn);
 }
 
+/* Some settings of an endpoint get /v1/metrics appended and others do not, so it is often missing
+ * or repeated. */
+static bool has_wrong_path(const struct http_conn *conn, unsigned status)
+{
+    const char *url = conn->request.url;
+
+    return status == HTTP_STATUS_NOT_FOUND && conn->parser.method == HTTP_POST &&
+           (conn->request.prometheus.is_otlp ||
+            slice_contains((struct slice){url, strcspn(url, "?")}, "/v1/metrics"));
+}
+
+static void respond_wrong_path(struct http_conn *conn, const char *text)
+{
+    char reason[REASON_MAX];
+
+    (void)snprintf(reason, sizeof reason,
+                   "%s; send OTLP to /prometheus/DATABASE/v1/metrics on the HTTP port", text);
+    respond_error(conn, http_otlp_route("/v1/metrics"), HTTP_STATUS_NOT_FOUND, NULL, reason);
+}
+
 bool http_otlp_error(struct http_conn *conn, unsigned status, const char *headers, const char *text)
 {
     const struct http_route *route = conn->request.route != NULL && !conn->server->options.admin
@@ -102,6 +122,8 @@ bool http_otlp_error(struct http_conn *conn, unsigned status, const char *header
         respond_http2(conn);
     else if (route != NULL)
         respond_error(conn, route, status, headers, text);
+    else if (has_wrong_path(conn, status))
+        respond_wrong_path(conn, text);
     else
         return false;
     return true;

@@ -41,8 +41,10 @@ void http_prometheus_header(struct http_prometheus *said, const char *field, con
 
     if (strcasecmp(field, "Content-Encoding") == 0)
         said->is_snappy = strcasecmp(value, "snappy") == 0;
-    if (strcasecmp(field, "User-Agent") == 0)
+    if (strcasecmp(field, "User-Agent") == 0) {
         said->is_old = strncmp(value, "Prometheus/2.", 13) == 0;
+        said->is_otlp = strstr(value, "OTLP") != NULL;
+    }
     if (strcasecmp(field, "Accept") == 0)
         said->takes_utf8 = strstr(value, "escaping=allow-utf-8") != NULL;
     if (strcasecmp(field, "Content-Type") != 0)

@@ -219,6 +219,16 @@ def test_a_bad_request_gets_a_status_in_its_own_encoding_and_stores_nothing(site
     assert "never" not in site.run("db", "list").stdout
 
 
+def test_an_exporter_with_a_wrong_path_counts_as_a_failure(site):
+    before = site.nodes[0].metric("millrace_otlp_failed_requests_total")
+    for path, agent in [("/", "OTel-OTLP-Exporter-Python/1"), ("/prometheus/d", "OTel OTLP Exporter Go/1"),
+                        ("/v1/metrics/v1/metrics", "Collector")]:
+        response = send(site, path, b"", User_Agent=agent)
+        assert response.status == 404 and "/prometheus/DATABASE/v1/metrics" in reason(response)
+    assert send(site, "/other", b"").status == 404
+    assert site.nodes[0].metric("millrace_otlp_failed_requests_total") == before + 3
+
+
 def test_a_grpc_client_is_told_what_to_use(site):
     with socket.create_connection(("127.0.0.1", site.nodes[0].http), TIMEOUT) as connection:
         connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0")
