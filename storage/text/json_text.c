@@ -83,18 +83,23 @@ static void put_utf8(struct json_text *json, uint32_t code)
     *json->scratch++ = (char)(0x80 | (code & 0x3f));
 }
 
-/* Read the digits after "\u". A pair of surrogates makes one character; a single one is an
- * error. */
+/* Read the digits after "\u". A pair of surrogates makes one character; */
 static bool take_unicode(struct json_text *json)
 {
     uint32_t code, low;
 
-    if (!take_hex(json, &code) || (code >= 0xdc00 && code < 0xe000))
+    if (!take_hex(json, &code))
         return false;
-    if (code >= 0xd800 && code < 0xdc00) {
-        if (!take_word(json, "\\u") || !take_hex(json, &low) || low < 0xdc00 || low >= 0xe000)
+    if (code >= 0xd800 && code < 0xe000) {
+        const char *after = json->at;
+
+        if (code < 0xdc00 && take_word(json, "\\u") && take_hex(json, &low) && low >= 0xdc00 &&
+            low < 0xe000)
+            code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
+        else if (json->keeps_surrogates)
+            json->at = after;
+        else
             return false;
-        code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
     }
     put_utf8(json, code);
     return true;

@@ -19,6 +19,9 @@ struct json_text {
      * many bytes there as it has in the text. */
     char *scratch;
     bool as_bytes; /* Each character of a string, up to U+00FF, stands for one byte. */
+    /* Half of a surrogate pair becomes invalid UTF-8 instead of an error, for a caller that checks
+     * each string and can then reject less than the whole text. */
+    bool keeps_surrogates;
 };
 
 /** Skip blanks and return the next byte; 0 at the end. */

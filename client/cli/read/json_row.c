@@ -347,8 +347,9 @@ enum err json_row_read(struct json_row *rows, struct draft *draft, struct slice 
     }
     /* No string is read more than twice: --time may name a member that has another use. */
     bytes_clear(&rows->buffer);
-    rows->json = (struct json_text){record.data, record.data, record.data + record.size,
-                                    (char *)bytes_add(&rows->buffer, 2 * record.size), false};
+    rows->json =
+        (struct json_text){record.data, record.data, record.data + record.size,
+                           (char *)bytes_add(&rows->buffer, 2 * record.size), .as_bytes = false};
     if (rows->json.scratch == NULL)
         return err_set(ERR_NO_MEMORY, "a record of %zu bytes", record.size);
     err = list_members(rows);

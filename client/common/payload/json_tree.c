@@ -169,7 +169,8 @@ static enum err read_children(struct json_tree *tree, struct json_text *json, un
 
 enum err json_tree_read(struct json_tree *tree, struct slice text, char *scratch)
 {
-    struct json_text json = {text.data, text.data, text.data + text.size, scratch, false};
+    struct json_text json = {text.data, text.data, text.data + text.size, scratch,
+                             .as_bytes = false};
     enum err err;
 
     tree->count = 0;

@@ -310,7 +310,8 @@ static enum err read_member(struct otlp_json *json, struct otlp_json_object *obj
 
 void otlp_json_init(struct otlp_json *json, struct slice text, char *scratch)
 {
-    json->text = (struct json_text){text.data, text.data, text.data + text.size, scratch, false};
+    json->text = (struct json_text){text.data, text.data, text.data + text.size, scratch,
+                                    .keeps_surrogates = true};
     json->scratch = scratch;
     json->depth = 1;
     json->ignored.code = ERR_OK;

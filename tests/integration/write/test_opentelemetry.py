@@ -180,6 +180,13 @@ def test_json_whose_points_are_under_an_unknown_name_gets_a_warning(site):
     assert send(site, "/v1/metrics/try", b'{"temperature":21}', "json").status == 400
 
 
+def test_a_string_that_javascript_cut_within_a_character_loses_only_its_point(site):
+    points = [point(NOW, {"a": text}, asInt=1) for text in ("\ud83d", "\ud83d\u00e4", "\ude00", "\U0001f600")]
+    rejected, why = export(site, "cut", request([metric("m", "gauge", points)]), "json")
+    assert rejected == 3 and "UTF-8" in why
+    assert list(read(site, "cut")) == [labels("m", a="\U0001f600")]
+
+
 def test_an_oversized_target_info_and_a_rounded_integer_are_counted(site):
     rejected, why = export(site, "info", request([metric("m", "gauge", [point(NOW, asInt=2**53 + 1)])],
                                                  {**OVEN, "args": ["x" * 20000]}))
