@@ -72,6 +72,10 @@ if(LIBRARY_ONLY)
     return()
 endif()
 
+# Firmware compiles these sources itself. The target is for their tests.
+add_folders(embedded embedded)
+install(DIRECTORY embedded DESTINATION share/millrace COMPONENT development)
+
 include(python/python.cmake)
 include(postgresql/postgresql.cmake)
 

@@ -54,6 +54,7 @@ def matches(said, promised):
 def test_manual_examples_do_what_the_page_says(page, tmp_path):
     examples = EXAMPLE.findall(page.read_text())
     script = "".join(f"{code}\necho '--- next'\n" for code, _ in examples)
+    script = script.replace("/usr/share/millrace/embedded", str(ROOT / "client/embedded"))
     starts_a_site = "millrace local up" in script
     said = run_alone(f"{'' if starts_a_site else SITE}\necho '--- next'\n{script}"
                      "! test -e site || millrace local down --dir site >&2\n", tmp_path)
@@ -105,6 +106,13 @@ def test_excerpts_of_the_example_program_are_in_it():
     excerpts = re.findall(r"^```c\n(.*?)^```$", (ROOT / "docs/write/c-library.md").read_text(),
                           re.DOTALL | re.MULTILINE)
     assert excerpts and [text for text in excerpts if text not in program] == []
+
+
+def test_excerpts_of_the_embedded_examples_are_in_them():
+    programs = "".join(path.read_text() for path in ROOT.glob("client/embedded/examples/*"))
+    excerpts = re.findall(r"^```c\n(.*?)^```$", (ROOT / "docs/write/microcontrollers.md").read_text(),
+                          re.DOTALL | re.MULTILINE)
+    assert excerpts and [text for text in excerpts if text not in programs] == []
 
 
 def test_reference_of_the_library_names_every_public_function():

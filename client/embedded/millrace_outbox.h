@@ -1,0 +1,141 @@
+/*
+ * millrace_outbox.h - a queue of rows in a microcontroller's flash, which survives power cuts.
+ *
+ * Freestanding C99 for little-endian CPUs: no heap, no globals and no C library. Calls for one
+ * outbox must not overlap. docs/write/microcontrollers.md is the manual.
+ *
+ * A power cut can tear any program or erase. These invariants make that harmless:
+ *
+ * 1. The flash is a ring of pages, each with a sequence number and a checksum. A page is live if
+ *    its number is within page_count - 2 of the highest valid one, so one page is always dead.
+ *    Only that page is erased, and always before its use. Its header is programmed last, after
+ *    its first record, so that repeated cuts cannot use up pages.
+ * 2. A torn or unreadable record ends its page.
+ * 3. A record's mark is programmed only after an acknowledgment. A mark that is not all ones, or
+ *    is unreadable, therefore means delivered. A failure to program it only causes a repeat.
+ * 4. A repeat must have the same timestamp, or it would become a second row. A row that is put
+ *    while the time is known holds that time. Any other row holds its uptime, and its timestamp
+ *    depends only on it and the later, immutable records up to the first anchor, which holds the
+ *    time of a start. Such rows leave one more page free, so that their anchor always fits.
+ * 5. Whatever is programmed is read back. A failure is counted and returned to the caller.
+ */
+#ifndef CLIENT_EMBEDDED_MILLRACE_OUTBOX_H
+#define CLIENT_EMBEDDED_MILLRACE_OUTBOX_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+enum {
+    MILLRACE_OUTBOX_TEXT_MAX = 255,  /* Bytes of a row without its timestamp. */
+    MILLRACE_OUTBOX_LINE_SIZE = 292, /* Also holds time_estimated, the timestamp and a NUL. */
+};
+
+enum millrace_outbox_result {
+    MILLRACE_OUTBOX_OK,
+    MILLRACE_OUTBOX_EMPTY,   /* There are no more rows. */
+    MILLRACE_OUTBOX_FULL,    /* The row was not stored. Deliver some rows first. */
+    MILLRACE_OUTBOX_INVALID, /* An argument is wrong, so a retry would fail too. */
+    MILLRACE_OUTBOX_FLASH,   /* A program or an erase failed. A retry may succeed. */
+    MILLRACE_OUTBOX_NO_TIME, /* Rows are waiting for the time. Set it first. */
+    MILLRACE_OUTBOX_NETWORK, /* Sender: the connection failed, or a response was malformed. */
+    MILLRACE_OUTBOX_REFUSED, /* Sender: the node responded with an error. The rows are kept. */
+};
+
+/** The flash and the clock. `at` counts bytes from the first page. Callbacks return success. */
+struct millrace_device {
+    uint32_t page_size;  /* Bytes that one erase sets to all ones: a power of two, from 64. */
+    uint32_t page_count; /* At least 3. */
+    uint32_t unit;       /* Bytes that are programmed at once: 1, 2, 4, 8 or 16. */
+    bool drop_oldest;    /* A full outbox drops its oldest page instead of refusing the row. */
+    void *context;       /* The first argument of each callback. */
+    /* Any size and alignment. Fail only if the data is lost for good, as after an ECC error. */
+    bool (*read)(void *context, uint32_t at, void *data, size_t size);
+    /* One aligned unit. `data` is aligned to 4 bytes. */
+    bool (*program)(void *context, uint32_t at, const void *data, size_t size);
+    bool (*erase)(void *context, uint32_t at);
+    /* A monotonic counter, which may start anywhere, and may wrap after 2^32 ms. */
+    uint32_t (*clock_ms)(void *context);
+};
+
+/** The caller may read the counters, which start at 0 with each open. The rest is private. */
+struct millrace_outbox {
+    uint32_t refused; /* Rows that were not stored: the outbox was full, or they are invalid. */
+    uint32_t dropped; /* Undelivered rows that gave way to newer ones. */
+    uint32_t flash_errors; /* Calls that returned MILLRACE_OUTBOX_FLASH. */
+    uint32_t torn_pages;   /* Live pages that a torn or corrupt record has ended early. */
+
+    bool is_anchored;                     /* No row is waiting for an anchor. */
+    bool cached_is_estimate;              /* The cached rows are of a start without an anchor. */
+    const struct millrace_device *device; /* Borrowed for as long as the outbox is used. */
+    uint32_t sequence, address;           /* The number of the newest page, and where it is. */
+    uint32_t head, tail;                  /* The positions of the next record and the oldest row. */
+    uint32_t start;                       /* Identifies this start: `head` at the open. */
+    uint32_t clock_ms;                    /* The latest reading of the device's clock. */
+    uint32_t cached_at, cached_size;      /* The positions to which `cached_ms` applies. */
+    uint64_t cached_ms;                   /* The time at which their start began. */
+    uint64_t uptime_ms;                   /* Since the open, as of `clock_ms`. */
+    uint64_t unused_ms;                   /* The lowest uptime that the next row may get. */
+    uint64_t started_ms;                  /* The time of the open, since 1970; 0: unknown. */
+};
+
+/** Find the rows in the flash, which may hold anything at first. Nothing is written.
+ *  Errors    INVALID: the geometry is not supported, or the flash has an outbox of another one. */
+enum millrace_outbox_result millrace_outbox_open(struct millrace_outbox *box,
+                                                 const struct millrace_device *device);
+
+/** Set the current time, in ms since 1970. This also dates the rows that were put without it.
+ *  Errors    INVALID: it is not between the years 2001 and 2255. FLASH: the time is not set. */
+enum millrace_outbox_result millrace_outbox_set_time(struct millrace_outbox *box, uint64_t time_ms);
+
+/** Store one line of line protocol, without a timestamp or a final newline. After OK, it survives
+ *  a power cut. Its time is now, but at least 1 ms after that of the previous row.
+ *  Errors    FULL, INVALID. FLASH: the row may or may not be stored. */
+enum millrace_outbox_result millrace_outbox_put(struct millrace_outbox *box, const char *text,
+                                                size_t size);
+
+/** Copy an undelivered row, with its timestamp in ms and a NUL, and set `*id` to identify it.
+ *  id        On entry, 0 for the oldest row, or the ID of a row to get the one after it.
+ *  Errors    EMPTY, NO_TIME. */
+enum millrace_outbox_result millrace_outbox_next(struct millrace_outbox *box, uint32_t *id,
+                                                 char ret_line[MILLRACE_OUTBOX_LINE_SIZE],
+                                                 size_t *ret_size);
+
+/** Mark a row as delivered, once the site has acknowledged it. A row that is gone is ignored.
+ *  Errors    FLASH: the row may be delivered again. */
+enum millrace_outbox_result millrace_outbox_pop(struct millrace_outbox *box, uint32_t id);
+
+/* ---- Formatting a row: the table, then any tags, then at least one field ---- */
+
+/** Pass `text` and `size` to millrace_outbox_put(), which refuses a line that is too long or out
+ *  of order, or has a name or tag value that is empty or has a backslash or control character. */
+struct millrace_line {
+    size_t size;    /* Above MILLRACE_OUTBOX_TEXT_MAX after any mistake. */
+    bool has_field; /* Tags can no longer be added. */
+    char text[MILLRACE_OUTBOX_TEXT_MAX];
+};
+
+void millrace_line_begin(struct millrace_line *line, const char *table);
+void millrace_line_tag(struct millrace_line *line, const char *name, const char *value);
+void millrace_line_integer(struct millrace_line *line, const char *name, int64_t value);
+/** Add a float from a fixed-point number: 2150 with 2 decimals is 21.50. At most 18 decimals. */
+void millrace_line_decimal(struct millrace_line *line, const char *name, int64_t value,
+                           unsigned decimals);
+void millrace_line_string(struct millrace_line *line, const char *name, const char *value);
+
+/* ---- Shared with the sender ---- */
+
+/** Continue a CRC-32C, which begins with 0. */
+uint32_t millrace_outbox_crc(uint32_t crc, const void *data, size_t size);
+/** Divide in place by less than 2^31, and return the remainder. Small CPUs cannot divide. */
+uint32_t millrace_outbox_divide(uint64_t *number, uint32_t divisor);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif
