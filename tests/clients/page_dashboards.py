@@ -148,6 +148,22 @@ def plant_dashboard(browser: Browser, node: Node) -> None:
     browser.shoot("wall")
 
 
+def misleading_values(browser: Browser, node: Node) -> None:
+    node.write("/write?db=mill", "odd small=-0.04,large=9007199254740993i")
+    filled = f"SELECT last(level) FROM silo WHERE flour = 'rye' AND {IN_RANGE} GROUP BY time($interval) fill"
+    store(node, "odd", {"panels": [
+        value("held", "", "", query=filled + "(previous)"), value("constant", "", "", query=filled + "(0)"),
+        value("small", "odd", "small", decimals=1), value("large", "odd", "large")]})
+    browser.open(node, "/#dashboard=odd")
+    settle(browser)
+    ages, figures = browser.texts(".age"), browser.texts(".tile data")
+    assert ages[0].startswith("stale") and ages[1] == "computed, age unknown", ages
+    assert figures[1:] == ["0", "0.0", "9007199254740993"], figures
+    for width in 390, 1280:
+        browser.shoot(f"values-{width}", width=width)
+        assert browser.value("[...document.querySelectorAll('.tile data')].at(-1).getClientRects().length") == 1
+
+
 def two_editors(browser: Browser, node: Node) -> None:
     mine, other = value(MARKUP, "mains", "kw", unit="<b>"), value("other", "air", "bar")
     store(node, "shared", {"title": MARKUP, "refresh": "1m", "panels": [mine, other]})
@@ -194,6 +210,11 @@ def zones(browser: Browser, node: Node) -> None:
     today = datetime.datetime.now(zoneinfo.ZoneInfo("Asia/Kolkata")).date()
     assert browser.value("from.value") in (f"{day} 00:00:00" for day in (today, today - datetime.timedelta(1)))
     browser.select("zone", "")
+    browser.open(node, "/#db=mill&language=promql&from=2024-02-01&to=2024-12-01&q=count_over_time(hours_v[$interval])")
+    browser.see("#result td", "2024-10-28 00:00:00")
+    cells = browser.texts("#result td")
+    days = [cells[cells.index(f"2024-10-{day} 00:00:00") + 1] for day in (27, 28, 29)]
+    assert days == ["24", "25", "24"], cells
     browser.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "UTC"})
 
 
@@ -249,5 +270,5 @@ def dashboards(browser: Browser, folder: pathlib.Path) -> None:
         site.start()
         first_dashboard(browser, node)
         write_plant(node)
-        for part in plant_dashboard, two_editors, zones, silent_devices, alerts:
+        for part in plant_dashboard, misleading_values, two_editors, zones, silent_devices, alerts:
             part(browser, node)

@@ -35,10 +35,13 @@ class Panel {
     if (kind == 'value') span = {...span, to: Math.min(span.to, now())};
     if (kind == 'value' && language != 'influxql')
       return promqlReadings(source, withVariables(q, language, values), span, PANEL_CELLS_MAX);
-    const [result] = await execute(source,
-      {q, language: kind == 'chart' && language == 'instant' ? 'promql' : language}, span, PANEL_CELLS_MAX, values);
-    if (language == 'influxql' && kind != 'table') await markTagColumns(source, result, q);
-    return kind == 'value' ? {...result, readings: readingsOf(result.series, span)} : result;
+    const run = async q => {
+      const [result] = await execute(source,
+        {q, language: kind == 'chart' && language == 'instant' ? 'promql' : language}, span, PANEL_CELLS_MAX, values);
+      if (language == 'influxql' && kind != 'table') await markTagColumns(source, result, q);
+      return result;
+    };
+    return kind == 'value' ? influxqlReadings(run, q, span) : run(q);
   }
 
   // `view` is {key, range, span, values, chosen, at}: what the dashboard shows, and the moment of its span.

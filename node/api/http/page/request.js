@@ -132,10 +132,10 @@ async function jsonOf(response, bytesMax) {
 const nextStep = (ms, step) => Math.ceil(wallOf(ms) / step) * step - offsetAt(ms);
 
 // A range query if `span` has a step, otherwise an instant query at its end.
-async function promql(source, query, {from, to, step}, cellsMax, parameters) {
+async function promql(source, query, {from, to, step, start}, cellsMax, parameters) {
   const response = await (step
     ? prometheusGet(source, 'query_range',
-      {query, start: nextStep(from, step) / 1000, end: to / 1000, step: step / 1000})
+      {query, start: (start ?? nextStep(from, step)) / 1000, end: to / 1000, step: step / 1000})
     : prometheusGet(source, 'query', {query, time: to / 1000, ...parameters}));
   const body = await jsonOf(response, cellsMax * BYTES_PER_CELL);
   if (!body) return [{series: [], messages: [], isCut: true}];
@@ -153,9 +153,11 @@ async function promql(source, query, {from, to, step}, cellsMax, parameters) {
 const withInterval = (q, step) => q.replace(/\[\s*\$interval(?:\s*\+\s*(\d+(?:ms|[smhd])))?/g,
   (_, more) => '[' + duration(step + lengthOf(more ?? '0s')));
 
+const isSampledQuery = q => /^\s*\w+_over_time\([^[]*(\{.*\})?\[\$interval\]\)\s*$/s.test(q);
+
 // A range query. If it is last_over_time(X[$interval]), each step also gets the least and the greatest sample.
 async function promqlRange(source, q, span, cellsMax) {
-  const {step} = span, isSampled = /^\s*\w+_over_time\([^[]*(\{.*\})?\[\$interval\]\)\s*$/s.test(q);
+  const {step} = span, isSampled = isSampledQuery(q);
   const whole = isSampled ? {...span, to: span.to + step - 1} : span;
   const run = async text => (await promql(source, withInterval(text, step), whole, cellsMax))[0];
   const result = {...await run(q), isSampled}, key = one => JSON.stringify(one.tags);
@@ -170,6 +172,35 @@ async function promqlRange(source, q, span, cellsMax) {
   return result;
 }
 
+// The steps of a range query have one length, but a day with a clock change has 23 or 25 hours. So the range is split
+// into runs of equal steps, each with its own $interval. In a run, @ start() and @ end() would mean other times.
+async function promqlLocalRange(source, q, span, cellsMax) {
+  const {from, to, step} = span, runs = [];
+  if (step > HOUR && !/@\s*(start|end)/i.test(q)) {
+    for (let wall = Math.ceil(wallOf(from) / step) * step; ; wall += step) {
+      const time = fromWall(wall), before = fromWall(wall - step);
+      if (isSampledQuery(q) ? before >= to : time > to) break;
+      if (runs.at(-1)?.step == time - before) runs.at(-1).to = time;
+      else if (time > before) runs.push({start: time, to: time, step: time - before});
+    }
+  }
+  if (runs.length < 2) return promqlRange(source, q, span, cellsMax);
+  const parts = [], series = new Map();
+  for (const run of runs) {
+    const part = await promqlRange(source, q, run, cellsMax);
+    if (part.isCut) return part;
+    parts.push(part);
+    for (const one of part.series) {
+      const key = JSON.stringify([one.name, one.tags, one.columns]);
+      cellsMax -= 2 * one.values.length;
+      if (series.has(key)) series.get(key).values.push(...one.values);
+      else series.set(key, one);
+    }
+  }
+  return {...parts[0], series: [...series.values()], step: Math.max(...runs.map(run => run.step)),
+    messages: [...new Set(parts.flatMap(part => part.messages))]};
+}
+
 // ---- Both languages ----
 
 // The zone matters for dates, and for windows that can be an hour or longer. Other queries are faster without it.
@@ -181,7 +212,7 @@ const needsZone = (q, step) =>
 async function execute(source, {q, language}, span, cellsMax, variables = {}) {
   if (language != 'influxql') {
     const text = withVariables(q, language, variables);
-    return language == 'promql' ? [await promqlRange(source, text, span, cellsMax)]
+    return language == 'promql' ? [await promqlLocalRange(source, text, span, cellsMax)]
       : promql(source, withInterval(text, span.step), {to: Math.min(span.to, now())}, cellsMax);
   }
   const params = {from: iso(span.from), to: iso(span.to), interval: {duration: duration(span.step)},

@@ -17,6 +17,22 @@ const readingsOf = (series, span) => series.flatMap(splitByTags).flatMap(({name,
     return {title: columns.length > 2 ? column : name, tags, value: newest[at], time: time != span.from && time};
   }));
 
+// Matches fill() with the option that invents rows up to the present, and skips over quoted text.
+const FILL = /'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|\bfill\s*\(\s*(previous|[-+.\d$][^)]*?)\s*\)/gi;
+
+// A window that fill() has filled is recent even if its device is silent. With fill(previous), the ages come from the
+// same query without filling. A constant has no age. `run` returns the result of a query.
+async function influxqlReadings(run, q, span) {
+  const fills = [...q.matchAll(FILL)].map(match => match[1]).filter(Boolean);
+  const isHeld = fills.length && fills.every(option => /previous/i.test(option));
+  const unfilled = isHeld && await run(q.replace(FILL, (text, option) => option ? 'fill(none)' : text));
+  const stamps = unfilled && !unfilled.isCut ? readingsOf(unfilled.series, span) : [], result = await run(q);
+  const keyOf = ({title, tags}) => JSON.stringify([title, tags]);
+  const times = new Map(stamps.sort((a, b) => b.time - a.time).map(one => [keyOf(one), one.time]));
+  return {...result, readings: readingsOf(result.series, span)
+    .map(one => fills.length ? {...one, time: times.get(keyOf(one))} : one)};
+}
+
 // The time of a PromQL result is that of its evaluation. Only a selector can be asked for the time of its sample.
 async function promqlReadings(source, q, {to, step}, cellsMax) {
   const [, before, name, matchers, after] = SIMPLE_PROMQL.exec(q.trim()) ?? [];
@@ -30,6 +46,15 @@ async function promqlReadings(source, q, {to, step}, cellsMax) {
     ({title: name, tags, value: values.at(-1)[1], time: times.get(pairsOf(tags))}))};
 }
 
+// A number that wraps reads as two, so the style sheet shrinks it to fit. One that rounds to zero has no sign.
+function figureOf(value, decimals) {
+  const text = typeof value == 'number' && decimals != null ? value.toFixed(decimals).replace(/^-(?=[0.]+$)/, '')
+    : rounded(value, 4);
+  const figure = make('data', {title: value}, text);
+  if (typeof value != 'string') figure.style.setProperty('--characters', text.length);
+  return figure;
+}
+
 // The elements of the readings, and a function that brings their ages up to date. In a fixed range, they have times.
 function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTER}, isLive) {
   // If some must be left out, the oldest stay, so that no silent device is hidden.
@@ -37,9 +62,7 @@ function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTE
   const names = shortNames(readings);
   const tiles = readings.map(({value}, at) => make('div', {class: 'tile'},
     make('span', {class: 'name'}, readings.length > 1 ? names[at] : ''),
-    make('div', {}, make('data', {title: value},
-      typeof value == 'number' && decimals != null ? value.toFixed(decimals) : rounded(value, 4)),
-    make('small', {}, unit)), make('span', {class: 'age'})));
+    make('div', {}, figureOf(value, decimals), make('small', {}, unit)), make('span', {class: 'age'})));
   const showAges = () => readings.forEach(({time}, at) => {
     const ms = now() - time, isOld = isLive && !!time && (ms > lengthOf(staleAfter) || ms < -MINUTE);
     const seconds = Math.max(0, Math.round(ms / SECOND));
