@@ -87,6 +87,9 @@ static enum err take_head(struct arrow_shape *shape, const struct statement_item
     }
     if (item->kind != STATEMENT_TAG && item->kind != STATEMENT_COLUMN)
         return ERR_OK;
+    /* The schema has the timestamp before the tags, and a field named "time" after them. */
+    if (item->kind == STATEMENT_COLUMN && shape->cell_count == 0)
+        shape->hint = 0;
     err = find_column(shape, item->kind, item->name, ret_column);
     if (err != ERR_OK || item->kind == STATEMENT_TAG)
         return err;
