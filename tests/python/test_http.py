@@ -139,8 +139,27 @@ def test_a_login_page_is_neither_a_result_nor_an_acknowledgment(far, proxy):
     assert far.counts == (4, 1, 3)
 
 
+def test_a_port_that_demands_tls_names_the_remedy(proxy):
+    proxy.faults = [lambda *_: (403, {}, b'{"error":"this port requires TLS: use https"}')]
+    with pytest.raises(millrace.UnavailableError, match="use https://"):
+        millrace.connect(proxy.url)
+
+
+def test_types_are_learned_again_after_a_conflict_without_a_flush(db, far):
+    far.write("t", {"v": 1.5}, time=1)
+    db.query("DROP MEASUREMENT t")
+    db.write_lines("t v=2i 2")
+    far.write("t", {"v": 3}, time=3)
+    far.write_lines("other v=1 1", flush=False)  # This waits for the queued row.
+    far.write("t", {"v": 4}, time=4)
+    with pytest.raises(millrace.TypeConflictError):
+        far.flush()
+    assert list(db.query("SELECT v FROM t")) == [(2, 2), (4, 4)]
+
+
 def test_a_write_is_repeated_with_the_same_timestamps_and_a_change_is_not(db, far, proxy):
-    proxy.faults = [drop, lambda *_: (503, NODE, b'{"error":"no leader"}'), lambda *_: (502, {}, b"")]
+    proxy.faults = [drop, lambda *_: (503, NODE, b'{"error":"no leader"}'), lambda *_: (502, {}, b""),
+                    lambda *_: (429, {}, b"")]
     assert far.write_lines("t v=1\nt,host=a v=2") == 2
     assert len(db.query("SELECT v FROM t")) == 2 and far.counts == (2, 2, 0)
     proxy.faults, proxy.requests = [drop], []

@@ -385,6 +385,17 @@ def test_shapes_of_results(db):
         list(db.stream("SELECT v FROM b; SELECT v FROM b"))
 
 
+def test_a_field_named_time_is_not_the_timestamp(db):
+    db.write_lines("t,host=a time=2.5 1")
+    assert rows(db, "SELECT * FROM t GROUP BY host") == [(1, "a", 2.5)]
+    assert rows(db, "SELECT * FROM /t/") == [(1, "t", "a", 2.5)]
+
+
+def test_a_name_does_not_decide_the_class_of_an_error(db):
+    with pytest.raises(millrace.InvalidError, match="rate_limit"):
+        db.write_lines("t rate_limit=1x 1")
+
+
 @pytest.mark.skipif(not IS_NATIVE, reason="it compares the two transports")
 def test_both_transports_give_the_same_results(site, db, address, monkeypatch):
     n = np.arange(60)

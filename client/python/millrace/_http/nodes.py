@@ -148,9 +148,12 @@ class Nodes:
         version = raw.getheader(_VERSION_HEADER, "")
         if not version.startswith(_VERSION_START):
             raw.close()
+            if raw.status == 403 and not self.settings.tls:  # A node that demands TLS sends this without its header.
+                raise Failure(f"{self._name()}: the port refuses plain HTTP (403): if the site requires TLS, use "
+                              "https:// and pass its CA as tls_ca", is_lasting=True)
             raise Failure(f"{self._name()}: the response ({raw.status}, {raw.headers.get_content_type()}) is not from "
                           "a Millrace node: check the address, and whether a proxy or a login page is in between",
-                          is_lasting=raw.status < 500)
+                          is_lasting=raw.status < 500 and raw.status not in (408, 429))
         self.is_old = version.removeprefix(_VERSION_START).startswith(_OLD_RELEASES)
         return Response(raw, self._name())
 

@@ -17,7 +17,7 @@ import urllib.parse
 import warnings
 from collections.abc import Callable
 
-from .._errors import Error, make, warn_data
+from .._errors import Error, TypeConflictError, make, warn_data
 from .nodes import Failure, Nodes
 
 BATCH_BYTES = 512 * 1024
@@ -51,13 +51,15 @@ class _Batch:
 
 
 def _rejection(text: str, status: int) -> Error:
-    codes = (code for code, words in _REASONS.items() if re.search(words, text))
+    reason = re.sub(r'"[^"]*"', "", text)  # A quoted name or value may contain any word.
+    codes = (code for code, words in _REASONS.items() if re.search(words, reason))
     return make(next(codes, "limit" if status == 422 else "invalid"), text)
 
 
 class Sender:
     def __init__(self, nodes: Nodes) -> None:
         self.nodes = nodes
+        self.has_conflict = False  # The node has rejected the type of a queued row. The writer resets this.
         self._changed = threading.Condition()
         self._thread: threading.Thread | None = None
         self._outage = float("-inf")  # When a batch has last run out of time. Only the thread uses it.
@@ -160,6 +162,8 @@ class Sender:
     def _settle(self, outcome: Outcome) -> None:
         self._acknowledged += outcome.accepted
         self._failed += outcome.failed
+        if any(isinstance(error, TypeConflictError) for _, error in outcome.lines):
+            self.has_conflict = True
         if outcome.failed and not self._error:
             self._error = outcome.error or outcome.lines[0][1]
 

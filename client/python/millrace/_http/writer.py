@@ -42,12 +42,13 @@ class Writer:
         self._types: dict[str, dict[str, str]] = {}
 
     def types(self, table: str) -> dict[str, str]:
-        if table not in self._types and len(self._types) >= _CACHED_MAX:
+        if self.sender.has_conflict or (table not in self._types and len(self._types) >= _CACHED_MAX):
             self.forget_types()
         return self._types.setdefault(table, {})
 
     def forget_types(self) -> None:
         """A table may have been dropped, and can then get other types."""
+        self.sender.has_conflict = False
         self._types.clear()
 
     def path(self, is_extended: bool) -> str:
