@@ -80,7 +80,8 @@ def test_one_command_monitors_a_site_and_another_undoes_it(monitored):
     own.add_gateway("gateway")
     own.wait_up("millrace", "1")
     own.wait_up("millrace_gateway", "1")
-    assert "already on" in site.admin("monitor", "on") and "1000ms" in site.admin("config", "get", "monitoring")
+    assert "already on" in site.admin("monitor", "on")
+    assert site.admin("config", "get", "monitoring") == (ROOT / "tests/golden/monitoring_v1.yaml").read_text()
 
     # All rules of this release are loaded, and none fails on the real metrics.
     def evaluated():

@@ -1,0 +1,2 @@
+database: "monitoring"
+every: 1000ms
