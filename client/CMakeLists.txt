@@ -130,7 +130,7 @@ install(DIRECTORY cli/sql DESTINATION share/millrace COMPONENT daemon
 
 add_folders(gateway_core gateway gateway/opcua gateway/scrape)
 target_link_libraries(gateway_core PUBLIC millrace_core payload uplink_core remote_http
-    PRIVATE PkgConfig::MODBUS PkgConfig::COAP PkgConfig::CURL open62541)
+    PRIVATE PkgConfig::MODBUS PkgConfig::COAP PkgConfig::CURL PkgConfig::ZLIB open62541)
 
 add_executable(millrace-gateway gateway/gateway_main.c)
 target_compile_definitions(millrace-gateway PRIVATE MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")

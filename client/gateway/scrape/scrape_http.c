@@ -3,6 +3,7 @@
 #include <curl/curl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <zlib.h>
 
 #include "storage/base/bytes.h"
 #include "storage/base/clk.h"
@@ -11,7 +12,7 @@
 #define ACCEPT \
     "Accept: text/plain;version=1.0.0;escaping=allow-utf-8,text/plain;version=0.0.4;q=0.9"
 
-enum { REDIRECTS_MAX = 3, BODIES_MAX = 2 * SCRAPE_BODY_MAX };
+enum { REDIRECTS_MAX = 3, BODIES_MAX = 2 * SCRAPE_BODY_MAX, INFLATE_STEP = 16384 };
 
 struct request {
     struct request *next;
@@ -37,6 +38,12 @@ struct scrape_http {
 
 /* ---- Requests ------------------------------------------------------------------------------ */
 
+static enum err too_large(const struct scrape_job *job)
+{
+    return err_set(ERR_TOO_LARGE, "the response has more than %zu bytes; raise body_max",
+                   job->body_max);
+}
+
 static size_t on_data(char *data, size_t one, size_t size, void *ctx)
 {
     struct request *request = ctx;
@@ -45,8 +52,7 @@ static size_t on_data(char *data, size_t one, size_t size, void *ctx)
 
     (void)one;
     if (size > request->job->body_max - before)
-        err = err_set(ERR_TOO_LARGE, "the response has more than %zu bytes; raise body_max",
-                      request->job->body_max);
+        err = too_large(request->job);
     else if (size > BODIES_MAX - request->http->bytes)
         err = err_set(ERR_BUSY, "the responses in flight exceed %d MiB; lower body_max",
                       BODIES_MAX >> 20);
@@ -80,9 +86,10 @@ static bool set_options(struct request *request, int64_t timeout_ns)
     /* Without QUICK_EXIT, a timeout would wait for a stuck DNS lookup, and delay all targets. */
     return add_header(request, ACCEPT ",*/*;q=0.1") && add_header(request, timeout) &&
            SET(HTTPHEADER, request->headers) && SET(USERAGENT, "millrace-gateway") &&
-           SET(ACCEPT_ENCODING, "gzip") && SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
-           SET(PROTOCOLS_STR, "http,https") && SET(PROXY, "") && SET(NOSIGNAL, 1L) &&
-           SET(QUICK_EXIT, 1L) && SET(ERRORBUFFER, request->error) && SET(WRITEFUNCTION, on_data) &&
+           SET(ACCEPT_ENCODING, "gzip") && SET(HTTP_CONTENT_DECODING, 0L) &&
+           SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(PROTOCOLS_STR, "http,https") &&
+           SET(PROXY, "") && SET(NOSIGNAL, 1L) && SET(QUICK_EXIT, 1L) &&
+           SET(ERRORBUFFER, request->error) && SET(WRITEFUNCTION, on_data) &&
            SET(WRITEDATA, request) && SET(PRIVATE, request) &&
            SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(SSLCERT, job->tls_cert) &&
            SET(SSLKEY, job->tls_key) &&
@@ -184,14 +191,64 @@ static enum err follow(struct request *request, const char *location)
     return is_sent ? ERR_END : err_set(ERR_NO_MEMORY, "no memory to follow a redirect");
 }
 
-/* If only the end of the connection delimits a body, a last line of "x 12" may have been "x 1234".
- * libcurl does not notice a gzip stream that ends early either. */
+/* libcurl would accept a gzip stream that ends early, and refuse one of several members. */
+static enum err decompress(struct request *request)
+{
+    z_stream stream = {.next_in = request->body.data, .avail_in = (uInt)request->body.size};
+    struct bytes plain = {0};
+    int code = inflateInit2(&stream, 16 + MAX_WBITS); /* 16 selects the header of gzip. */
+
+    while (code == Z_OK && !plain.failed && plain.size <= request->job->body_max) {
+        Bytef part[INFLATE_STEP];
+
+        stream.next_out = part;
+        stream.avail_out = sizeof part;
+        code = inflate(&stream, Z_NO_FLUSH);
+        bytes_put(&plain, part, sizeof part - stream.avail_out);
+        if (code == Z_STREAM_END && stream.avail_in > 0)
+            code = inflateReset(&stream);
+    }
+    (void)inflateEnd(&stream);
+    request->http->bytes = request->http->bytes - request->body.size + plain.size;
+    bytes_fini(&request->body);
+    request->body = plain;
+    if (plain.failed || code == Z_MEM_ERROR)
+        return err_set(ERR_NO_MEMORY, "no memory for the response");
+    if (plain.size > request->job->body_max)
+        return too_large(request->job);
+    if (code != Z_STREAM_END)
+        return err_set(ERR_IO, "the gzip response is %s; check the target and any proxy",
+                       code == Z_BUF_ERROR ? "truncated" : "corrupt");
+    return ERR_OK;
+}
+
+/* If only the end of the connection delimits a body, a last line of "x 12" may have been
+ * "x 1234". */
 static bool may_be_truncated(const struct request *request)
 {
     return request->body.size > 0 && request->body.data[request->body.size - 1] != '\n' &&
-           (header_of(request, "Content-Encoding")[0] != '\0' ||
-            (header_of(request, "Content-Length")[0] == '\0' &&
-             header_of(request, "Transfer-Encoding")[0] == '\0'));
+           header_of(request, "Content-Length")[0] == '\0' &&
+           header_of(request, "Transfer-Encoding")[0] == '\0';
+}
+
+/* libcurl's messages say what has failed, but not what to do about it. */
+static const char *remedy_for(const struct scrape_job *job, CURLcode code)
+{
+    if (code == CURLE_COULDNT_RESOLVE_HOST || code == CURLE_COULDNT_CONNECT)
+        return "; check the address, and that the target runs";
+    if (code == CURLE_OPERATION_TIMEDOUT)
+        return "; check the target and the network, or raise timeout and every";
+    if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)
+        return "; check tls_ca, and that the target's certificate is valid for this address";
+    if (code == CURLE_SSL_CERTPROBLEM)
+        return "; check tls_cert and tls_key";
+    if (code == CURLE_SSL_CONNECT_ERROR)
+        return "; if the target has no TLS, use scheme: http, and otherwise check tls_cert";
+    if (code == CURLE_RECV_ERROR || code == CURLE_SEND_ERROR || code == CURLE_GOT_NOTHING ||
+        code == CURLE_UNSUPPORTED_PROTOCOL)
+        return job->has_tls ? "; check the port, and whether the target needs tls_cert"
+                            : "; check the port, and whether the target needs scheme: https";
+    return "";
 }
 
 static enum err check_response(struct request *request, CURLcode code)
@@ -202,7 +259,9 @@ static enum err check_response(struct request *request, CURLcode code)
     if (request->refusal.code != ERR_OK)
         return err_restore(&request->refusal);
     if (code != CURLE_OK)
-        return err_set(ERR_IO, "%s", request->error[0] ? request->error : curl_easy_strerror(code));
+        return err_set(ERR_IO, "%.170s%s",
+                       request->error[0] ? request->error : curl_easy_strerror(code),
+                       remedy_for(request->job, code));
     (void)curl_easy_getinfo(request->easy, CURLINFO_RESPONSE_CODE, &status);
     (void)curl_easy_getinfo(request->easy, CURLINFO_REDIRECT_URL, &location);
     if (status / 100 == 3 && location != NULL)
@@ -215,6 +274,8 @@ static enum err check_response(struct request *request, CURLcode code)
     /* It looks like the text format, but its timestamps are in seconds. */
     if (strcasestr(header_of(request, "Content-Type"), "openmetrics") != NULL)
         return err_set(ERR_INVALID, "the target sends OpenMetrics; make it offer text/plain");
+    if (strcasestr(header_of(request, "Content-Encoding"), "gzip") != NULL)
+        return decompress(request);
     if (may_be_truncated(request))
         return err_set(ERR_IO, "the connection ended within a line");
     return ERR_OK;

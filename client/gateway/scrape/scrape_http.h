@@ -6,7 +6,7 @@
  * REDIRECTS  Only those to the same scheme, host and port are followed, so that neither the token
  *            nor the request goes anywhere else.
  * Memory     A body has at most the job's `body_max` after decompression. All bodies in flight have
- *            at most twice SCRAPE_BODY_MAX.
+ *            at most twice SCRAPE_BODY_MAX, besides the one that is being decompressed.
  * Errors     No message contains a token or the query of a URL.
  * Thread     One at a time, except for scrape_http_wake().
  */

@@ -64,7 +64,9 @@ def attempt(folder, address, **keys):
 
 @pytest.mark.parametrize("page, error", [
     ((200, {"Content-Encoding": "gzip"}, gzip.compress(b"a 1\n" * 100000)), "raise body_max"),
-    ((200, {"Content-Encoding": "gzip"}, gzip.compress(b"a 1\nb 12345678\n", 0)[:-13]), "within a line"),
+    ((200, {"Content-Encoding": "gzip"}, gzip.compress(b"a 1\nb 12345678\n", 0)[:-13]), "truncated"),
+    ((200, {"Content-Encoding": "gzip"}, gzip.compress(b"a 1\nb 2\n", 0)[:-12]), "truncated"),
+    ((200, {"Content-Encoding": "gzip"}, b"a 1\n"), "corrupt"),
     ((200, {"Content-Length": None}, b"a 1\nb 12"), "within a line"),
     ((200, {"Content-Length": 99}, b"a 1\n"), "remaining|missing"),
     ((200, {}, b"<html>Log in</html>"), "line 1"),
@@ -78,6 +80,11 @@ def test_a_bad_response_gives_only_the_report(tmp_path, target, page, error):
     assert result.stdout.startswith("up{") and result.stdout.split()[1] == "0"
 
 
+def test_https_to_a_plain_target_names_the_remedy(tmp_path, target):
+    result = attempt(tmp_path, target.address, scheme="https")
+    assert result.returncode == 1 and "use scheme: http," in result.stderr, result
+
+
 def test_a_token_follows_redirects_only_within_its_server(tmp_path):
     pki = Pki(tmp_path / "pki")
     pki.node(1)
@@ -88,7 +95,7 @@ def test_a_token_follows_redirects_only_within_its_server(tmp_path):
     with Target(context=context) as target, Target(b"a 1\n", context) as other:
         keys = {"tls_ca": "pki/ca.crt", "token_file": "token"}
         target.pages = {"/metrics": (307, {"Location": "/metrics/"}, b"moved"),
-                        "/metrics/": (200, {"Content-Encoding": "gzip"}, gzip.compress(b"a 7\n")),
+                        "/metrics/": (200, {"Content-Encoding": "gzip"}, gzip.compress(b"a ") + gzip.compress(b"7")),
                         "/away": (302, {"Location": f"https://{other.address}/metrics?key=three-eels"}, b"")}
         result = attempt(tmp_path, target.address, **keys)
         assert result.returncode == 0 and result.stdout.split()[1] == "7", result
@@ -97,7 +104,8 @@ def test_a_token_follows_redirects_only_within_its_server(tmp_path):
         result = attempt(tmp_path, target.address, path="/away", **keys)
         assert result.returncode == 1 and other.address in result.stderr and "eels" not in result.stderr
         result = attempt(tmp_path, other.address, **{**keys, "tls_ca": "pki/other.crt"})
-        assert result.returncode == 1 and "certificate" in result.stderr
+        assert result.returncode == 1 and "check tls_ca" in result.stderr
+        assert "needs scheme: https" in attempt(tmp_path, other.address).stderr
         assert not other.requests
 
 
