@@ -30,6 +30,9 @@ enum {
     LINGER_MS = 10000,
 };
 
+#define NO_READER \
+    "gaps are neither filled nor counted; give the gateway's client the roles reader,writer"
+
 static_assert(2 * OPCUA_SERVERS_MAX <= GATEWAY_LEASES_MAX, "each server may need two leases");
 
 enum role { ROLE_NONE, ROLE_STANDBY, ROLE_HOLDER };
@@ -41,9 +44,11 @@ struct source {
     struct thread thread;
     uint32_t lease; /* The number of its lease. That of the standby follows. */
     enum role role;
-    bool is_ending; /* Its thread closes the session when it stops. Guarded by the mutex. */
-    bool has_read;  /* It knows where the last holder has stopped, or cannot find out. */
-    bool is_ready;  /* The last step succeeded. */
+    bool is_ending;        /* Its thread closes the session when it stops. Guarded by the mutex. */
+    bool has_read;         /* It knows where the last holder has stopped, or cannot find out. */
+    bool is_ready;         /* The last step succeeded. */
+    bool lacks_reader;     /* The site has denied it the last holder's status. */
+    bool has_lost_session; /* The server has ended a session since it last collected. */
     uint64_t role_ms, failing_ms; /* Since when it has had its role, and has failed; or 0. */
     uint64_t step_ms, read_ms, yield_ms, status_ms; /* When each of these is due again. */
     uint64_t pause_ms;
@@ -133,6 +138,8 @@ static void report(struct source *source)
     status->is_standby = is_standby;
     status->queue_size = collector->publish.queue_size;
     status->offset_s = collector->session.clock.offset_s;
+    if (status->counters[OPCUA_GAPS] != collector->series.counters[OPCUA_GAPS])
+        source->status_ms = 0;
     status->collected_ns = source->has_read ? opcua_collector_collected(collector) : 0;
     for (int i = 0; i < OPCUA_COUNTERS; i++)
         status->counters[i] = collector->series.counters[i];
@@ -168,8 +175,10 @@ static void note_success(struct source *source)
         return;
     source->status.variables = opcua_collector_survey(collector, count_problem, &survey);
     source->status.refused = survey.refused;
-    if (source->status.variables > 0)
+    if (source->status.variables > 0) {
         source->failing_ms = 0;
+        source->has_lost_session = false;
+    }
     if (survey.refused > 1) {
         (void)err_set(ERR_INVALID, "%s (millrace-gateway try %s lists the others)", survey.error,
                       server_of(source)->name);
@@ -177,21 +186,27 @@ static void note_success(struct source *source)
     }
     if (source->status.variables == 0)
         set_state(source, "error", survey.refused > 0 ? survey.error : OPCUA_NO_VARIABLES);
+    else if (source->lacks_reader)
+        set_state(source, "partial", NO_READER);
     else
         set_state(source, survey.refused > 0 ? "partial" : "ok", survey.error);
 }
 
-/* One failure after a success is retried at once, and is not worth a change of the state. */
+/* One failure after a success is retried at once, and is not worth a change of the state. Neither
+ * is the loss of one session, which follows every restart of the server. */
 static void note_failure(struct source *source, enum err err)
 {
     bool is_refusal = err != ERR_UNAVAILABLE && err != ERR_NOT_FOUND;
-    bool is_first = source->is_ready && source->failing_ms == 0;
+    bool is_first = (source->is_ready && source->failing_ms == 0) ||
+                    (err == ERR_NOT_FOUND && !source->has_lost_session);
 
+    source->has_lost_session |= err == ERR_NOT_FOUND;
     source->collector->series.counters[OPCUA_FAILURES]++;
     source->is_ready = false;
     if (source->failing_ms == 0)
         source->failing_ms = clk_coarse_ms();
     if (is_first) {
+        source->pause_ms = 0;
         log_every(10000, LOG_INFO, "server=%s retries: %s", server_of(source)->name, err_detail());
         return;
     }
@@ -301,7 +316,7 @@ static void change_role(struct source *source, enum role role)
     source->role = role;
     source->role_ms = clk_coarse_ms();
     source->failing_ms = source->read_ms = source->status_ms = 0;
-    source->has_read = false;
+    source->has_read = source->lacks_reader = false;
     source->collector->is_active = role == ROLE_HOLDER;
 }
 
@@ -311,15 +326,17 @@ static void read_predecessor(struct source *source)
     struct gateway_opcua_status last = {.server = server_of(source)};
     enum err err = gateway_opcua_status_read(source->opcua->site, &last);
 
-    source->has_read = err == ERR_OK || err == ERR_DENIED;
+    if (err == ERR_OK || err == ERR_DENIED) {
+        source->has_read = true;
+        source->lacks_reader = err == ERR_DENIED;
+    }
     source->read_ms = clk_coarse_ms() + READ_AGAIN_MS;
     if (err == ERR_OK && last.collected_ns != 0)
         opcua_collector_succeed(source->collector, last.collected_ns, last.offset_s);
-    if (err != ERR_OK)
+    if (!source->has_read)
         log_every(60000, LOG_WARN,
-                  "server=%s cannot read opcua_servers, and so cannot fill or count a gap: %s%s",
-                  last.server->name, err_detail(),
-                  err == ERR_DENIED ? "; the gateway's client needs the role reader" : "");
+                  "server=%s cannot read opcua_servers, and so cannot fill or count a gap: %s",
+                  last.server->name, err_detail());
 }
 
 /* ---- The thread of a server ---------------------------------------------------------------- */
@@ -328,7 +345,8 @@ static void collect(struct source *source)
 {
     enum err err;
 
-    if (source->role == ROLE_HOLDER && !source->has_read && clk_coarse_ms() >= source->read_ms)
+    if (source->role == ROLE_HOLDER && (!source->has_read || source->lacks_reader) &&
+        clk_coarse_ms() >= source->read_ms)
         read_predecessor(source);
     err = opcua_collector_step(source->collector);
     if (err == ERR_OK || err == ERR_END)

@@ -52,12 +52,17 @@ static void collect_problems(void *ctx, struct gateway_report *report)
 {
     struct gateway_run *run = ctx;
     struct gateway_opcua_status opcua;
+    char error[ERR_DETAIL_MAX];
 
     pthread_mutex_lock(&run->mutex);
     for (uint32_t i = 0; gateway_opcua_status(run->parts.opcua, i, &opcua); i++) {
         if (opcua.is_holder && opcua.error[0] != '\0')
             gateway_report_add(report, "opcua", opcua.server->database, opcua.server->name, 1,
                                opcua.error);
+        if (opcua.is_holder &&
+            gateway_writer_problem(run->parts.writer, opcua.server->database, error))
+            gateway_report_add(report, "opcua", opcua.server->database, opcua.server->name, 1,
+                               error);
     }
     gateway_scraper_report(run->parts.monitor, report);
     gateway_scraper_report(run->parts.scraper, report);

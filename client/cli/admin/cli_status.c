@@ -24,8 +24,9 @@ static const char usage[] =
     "once it has run for a minute. millrace cluster nodes shows zones, placement and moves.\n"
     "\n"
     "The exit code is 1 if a node is unreachable or cannot use a stored setting or the site's CA,\n"
-    "if a shard has no leader, or lacks replicas because no node has space for them, or if a\n"
-    "webhook fails or has lost notifications.\n"
+    "if a shard has no leader, or lacks replicas because no node has space for them, if a\n"
+    "webhook fails or has lost notifications, or if a gateway reports a problem of an\n"
+    "OPC UA server.\n"
     "\n"
     "Examples\n"
     "  millrace status\n"
@@ -616,15 +617,17 @@ static bool uses_documents(const json_t *node)
     return json_array_size(json_object_get(json_object_get(node, "documents"), "errors")) == 0;
 }
 
-/* An alarm that reaches nobody cannot report that itself. */
-static bool delivers_alerts(const json_t *node)
+/* An alarm that reaches nobody cannot report that itself, and the samples that a gateway
+ * does not collect are lost. */
+static bool tasks_work(const json_t *node)
 {
     const json_t *problems = json_object_get(node, "task_problems");
 
     for (size_t at = 0; at < json_array_size(problems); at++) {
         const char *kind = cli_json_string(json_array_get(problems, at), "kind");
 
-        if (text_starts_with(kind, "webhook") || strcmp(kind, "monitoring") == 0)
+        if (text_starts_with(kind, "webhook") || strcmp(kind, "monitoring") == 0 ||
+            strcmp(kind, "opcua") == 0)
             return false;
     }
     return true;
@@ -644,7 +647,7 @@ static bool is_healthy(const json_t *nodes, const json_t *unreachable)
     }
     for (at = 0; at < json_array_size(nodes); at++)
         healthy &=
-            uses_documents(json_array_get(nodes, at)) && delivers_alerts(json_array_get(nodes, at));
+            uses_documents(json_array_get(nodes, at)) && tasks_work(json_array_get(nodes, at));
     return healthy;
 }
 

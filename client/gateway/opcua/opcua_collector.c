@@ -110,22 +110,47 @@ static void follow_progress(struct opcua_collector *collector)
 
 /* ---- Browsing and monitoring --------------------------------------------------------------- */
 
+static enum err add_problem(struct opcua_collector *collector, const char *path, const char *reason)
+{
+    char *copy = NULL;
+
+    if (!ARRAY_GROW(collector->problems, collector->problem_capacity, collector->problem_count,
+                    16) ||
+        (copy = strdup(path)) == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory to browse the server");
+    collector->problems[collector->problem_count++] = (struct opcua_problem){copy, reason};
+    return ERR_OK;
+}
+
+static bool selects_any(const struct opcua_tree *tree, const char *pattern)
+{
+    struct opcua_patterns one = {&pattern, 1};
+
+    for (uint32_t i = 0; i < tree->count; i++) {
+        if (tree->nodes[i].is_selected &&
+            opcua_path_match(&one, slice_from_text(tree->nodes[i].path)) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* A typo in one pattern, or a renamed folder, would go unnoticed while the others match. */
 static enum err keep_problems(struct opcua_collector *collector)
 {
-    clear_problems(collector);
-    for (uint32_t i = 0; i < collector->tree.count; i++) {
-        struct opcua_node *node = &collector->tree.nodes[i];
+    const struct opcua_patterns *paths = &collector->session.server->paths;
+    const struct opcua_tree *tree = &collector->tree;
+    enum err err = ERR_OK;
 
-        if (node->problem == NULL)
-            continue;
-        if (!ARRAY_GROW(collector->problems, collector->problem_capacity, collector->problem_count,
-                        16))
-            return err_set(ERR_NO_MEMORY, "no memory to browse the server");
-        collector->problems[collector->problem_count++] =
-            (struct opcua_problem){node->path, node->problem};
-        node->path = NULL;
+    clear_problems(collector);
+    for (uint32_t i = 0; i < tree->count && err == ERR_OK; i++) {
+        if (tree->nodes[i].problem != NULL)
+            err = add_problem(collector, tree->nodes[i].path, tree->nodes[i].problem);
     }
-    return ERR_OK;
+    for (uint32_t i = 0; i < paths->count && err == ERR_OK; i++) {
+        if (!selects_any(tree, paths->all[i]))
+            err = add_problem(collector, paths->all[i], OPCUA_NO_MATCH);
+    }
+    return err;
 }
 
 /* An error that opcua_items.h has returned leaves the session in an unknown state. */

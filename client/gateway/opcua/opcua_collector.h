@@ -19,6 +19,8 @@
 
 #define OPCUA_NO_VARIABLES \
     "no variable can be collected; compare paths with what millrace-gateway browse NAME lists"
+#define OPCUA_NO_MATCH \
+    "it matches no variable; compare it with what millrace-gateway browse NAME lists"
 
 struct opcua_collector {
     struct opcua_session session;
@@ -64,8 +66,8 @@ int64_t opcua_collector_collected(const struct opcua_collector *collector);
 
 /** Take something that is left out. Both texts are borrowed for the call. */
 typedef void (*opcua_problem_fn)(void *ctx, const char *path, const char *reason);
-/** Call `take` for each variable or folder that is left out, wholly or in part. Returns the number
- * of monitored variables. */
+/** Call `take` for each variable or folder that is left out, wholly or in part, and for each
+ * pattern that selects nothing. Returns the number of monitored variables. */
 uint32_t opcua_collector_survey(const struct opcua_collector *collector, opcua_problem_fn take,
                                 void *ctx);
 

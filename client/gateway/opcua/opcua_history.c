@@ -32,8 +32,9 @@ static void count_gap(struct opcua_history *history, struct opcua_series *series
         return;
     history->is_counted = true;
     series->counters[OPCUA_GAPS]++;
-    log_every(10000, LOG_WARN, "server=%s may lack samples since %s: %s: %s",
-              series->session->server->name, quote_time(history->since_ns).text, path, cause);
+    if (log_line_allowed(&series->gap_log, 10000))
+        log_warn("server=%s may lack samples since %s: %s: %s", series->session->server->name,
+                 quote_time(history->since_ns).text, path, cause);
 }
 
 static enum err take_page(struct opcua_series *series, struct opcua_variable *variable,

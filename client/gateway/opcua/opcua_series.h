@@ -17,6 +17,7 @@
 
 #include "client/gateway/opcua/opcua_value.h"
 #include "storage/base/key_index.h"
+#include "storage/base/log_line.h"
 
 #define OPCUA_SERIES_FULL "the server has reached max_series; narrow paths, or raise it"
 
@@ -63,6 +64,7 @@ struct opcua_series {
     struct opcua_variable *variables;
     uint32_t variable_count, variable_capacity;
     uint64_t counters[OPCUA_COUNTERS];
+    struct log_line_limit gap_log; /* Servers often have a gap together, and each must be named. */
 
     struct opcua_series_entry *entries;
     uint32_t count, capacity;

@@ -487,7 +487,8 @@ enum err opcua_session_connect(struct opcua_session *session)
             return ERR_OK;
         if (classify(session->status) == ERR_UNAVAILABLE)
             return unreachable(session);
-        return err_set(ERR_NOT_FOUND, "the server has ended the session (%s)",
+        return err_set(ERR_NOT_FOUND,
+                       "the server has ended the session (%s); if that recurs, see its log",
                        UA_StatusCode_name(session->status));
     }
     err = opcua_session_endpoints(session, &endpoints);

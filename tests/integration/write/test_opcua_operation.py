@@ -39,6 +39,48 @@ def test_a_reload_keeps_the_session_or_applies_a_change(site, tmp_path):
             wait_until(lambda: line.rows("Quality/Doubtful"), gateway.said)
 
 
+def wait_status(site, code, text="", *options):
+    wait_until(lambda: (status := site.run("status", *options)).returncode == code and text in status.stdout,
+               lambda: site.run("status", *options).stdout, pause_max=0.5)
+
+
+def test_the_status_fails_until_a_restarted_server_is_back(site, tmp_path):
+    with Server(tmp_path / "server") as server:
+        line = Collection(site, server, "restarted")
+        with line.gateway() as gateway:
+            line.wait_next_tick()
+            server.kill()
+            wait_status(site, 1, f"opcua restarted: no connection to {server.url}")
+            server.start()
+            wait_status(site, 0)
+            wait_until(lambda: line.status()["gaps"] == 1, line.status)
+            assert "state=error" not in gateway.said()
+
+
+@pytest.mark.extra
+def test_the_status_names_a_missing_role_and_a_dropped_database(make_cluster, tmp_path):
+    site = make_cluster(nodes=1, shards=1, workers=1).start()
+    must(site.run("db", "create", "plant"))
+    must(site.run("role", "set", "gateway", "writer"))
+    (tmp_path / "token").write_text(must(site.run("token", "add", "gateway")))
+    must(site.run("role", "set", "me", "admin"))
+    admin = ("--token", must(site.run("token", "add", "me")).strip())
+    must(site.nodes[0].run("config", "set", "access.required=true"))
+    with Server(tmp_path / "server") as server:
+        gateway = Collection(site, server, "line", database="plant").gateway()
+        config = json.loads(gateway.path.read_text())
+        config["site"]["token_file"] = "token"
+        gateway.path.write_text(json.dumps(config))
+        with gateway:
+            wait_status(site, 1, "the roles reader,writer", *admin)
+            must(site.run("role", "set", "gateway", "reader,writer", *admin))
+            wait_status(site, 0, "", *admin)
+            must(site.run("db", "drop", "plant", "--yes", *admin))
+            wait_status(site, 1, "opcua line: rows are not stored", *admin)
+            must(site.run("db", "create", "plant", *admin))
+            wait_status(site, 0, "", *admin)
+
+
 @pytest.mark.extra
 def test_a_first_value_beyond_the_retention_is_no_error(site, tmp_path):
     must(site.run("db", "create", "brief", "--retention", "10m"))

@@ -381,3 +381,13 @@ Test(opcua_collector, variables_beyond_the_limit_are_named)
     run_until(2);
     expect_survey(VARIABLES - 1, "v4: " OPCUA_SERIES_FULL);
 }
+
+Test(opcua_collector, a_pattern_that_matches_nothing_is_named)
+{
+    /* The last one is no problem, although an earlier one has its variable too. */
+    const char *patterns[] = {"+", "w1/#", "v1"};
+
+    server.paths = (struct opcua_patterns){patterns, 3};
+    run_until(2);
+    expect_survey(VARIABLES, "w1/#: " OPCUA_NO_MATCH);
+}
