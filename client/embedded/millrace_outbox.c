@@ -211,6 +211,12 @@ enum millrace_outbox_result millrace_outbox_open(struct millrace_outbox *box,
     }
     box->device = device;
     box->clock_ms = device->clock_ms(device->context);
+    /* With ECC, a torn erase can make a torn header readable. That must not use up the page. */
+    if (box->sequence > 0 && !read_record(box, box->sequence * size + HEADER_SIZE, &record, NULL)) {
+        box->address = address_of(box, (box->sequence - 1) * size);
+        box->sequence--;
+        box->torn_pages++;
+    }
     box->head = box->tail = (box->sequence + 1) * size;
     if (box->sequence > 0) {
         live = box->sequence < device->page_count ? box->sequence : device->page_count - 1;

@@ -9,7 +9,7 @@
  * 1. The flash is a ring of pages, each with a sequence number and a checksum. A page is live if
  *    its number is within page_count - 2 of the highest valid one, so one page is always dead.
  *    Only that page is erased, and always before its use. Its header is programmed last, after
- *    its first record, so that repeated cuts cannot use up pages.
+ *    its first record, and it counts only with both, so that repeated cuts cannot use up pages.
  * 2. A torn or unreadable record ends its page.
  * 3. A record's mark is programmed only after an acknowledgment. A mark that is not all ones, or
  *    is unreadable, therefore means delivered. A failure to program it only causes a repeat.

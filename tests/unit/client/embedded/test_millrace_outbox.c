@@ -117,6 +117,20 @@ Test(millrace_outbox, full_outbox_without_the_time_drains_after_torn_anchors)
     cr_assert_eq(drain(), count);
 }
 
+Test(millrace_outbox, page_with_only_a_header_is_still_free_for_the_anchor)
+{
+    rig_init(&rig, 128, 3, 8);
+    while (put("t n=123456789012345678901234567890") == MILLRACE_OUTBOX_OK ||
+           put("t n=1") == MILLRACE_OUTBOX_OK)
+        continue;
+    set_time(RIG_TIME_MS);
+    cr_assert_eq(box->sequence, 2);
+    rig.unreadable[box->address + 16] = true;
+    rig_restart(&rig);
+    set_time(RIG_TIME_MS);
+    cr_assert_eq(drain(), 2);
+}
+
 Test(millrace_outbox, pop_of_a_dropped_row_marks_no_other)
 {
     uint32_t id = 0;
