@@ -1,0 +1,204 @@
+"""The library for microcontrollers: its size, a million power cuts, and its delivery to a real site."""
+import contextlib
+import os
+import random
+import select
+import signal
+import socket
+import subprocess
+import time
+
+import pytest
+
+from harness import ROOT, TIMEOUT, must, release_ports, reserve_ports, run, spawn, wait_until
+from harness.frames import ROW
+from harness.influxql import results
+
+SOURCE, HERE = ROOT / "client/embedded", ROOT / "tests/embedded"
+OUTBOX, SENDER = SOURCE / "millrace_outbox.c", SOURCE / "millrace_sender.c"
+FREESTANDING = ["-std=c99", "-ffreestanding", "-nostdlib", "-Wall", "-Wextra", "-Wconversion", "-Werror", f"-I{ROOT}"]
+ARM = ["arm-none-eabi-gcc", "-mcpu=cortex-m0plus", "-mthumb", "-Os", *FREESTANDING]
+
+
+@pytest.fixture
+def chance():
+    seed = int(os.environ.get("SEED", time.time_ns()))
+    print(f"SEED={seed}")
+    return random.Random(seed)
+
+
+def example(name, folder):
+    must(run("cc", "-o", folder / name, SOURCE / f"examples/{name}.c", OUTBOX, SENDER))
+    return folder / name
+
+
+def pressures(numbers):
+    return "".join(f"{100 * number}\n" for number in numbers)
+
+
+def stored(node, database="plant"):
+    """The pressure and time_estimated of each row, in the order of time."""
+    result, = results(node, database, "SELECT bar, time_estimated FROM pump")
+    return [tuple(row[1:]) for row in result["series"][0]["values"]]
+
+
+def relay(device, node, rows_max):
+    """Pass frames on until the device has sent that many rows, or either side is done. Returns the rows and the last
+    header, which is the result of the firmware if it has finished."""
+    rows, header = 0, b""
+    with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", node.native)) as site:
+        site.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        while rows < rows_max and (ready := select.select([device, site], [], [], TIMEOUT)[0]):
+            if site in ready:
+                if not (data := site.recv(4096)):
+                    break
+                device.sendall(data)
+            if device in ready:
+                if not (header := device.recv(24, socket.MSG_WAITALL)).startswith(b"MRF1"):
+                    break
+                site.sendall(header + device.recv(int.from_bytes(header[8:12], "little"), socket.MSG_WAITALL))
+                rows += header[12] == ROW
+    return rows, header
+
+
+# ---- Without a site ------------------------------------------------------------------------------
+
+
+def test_cortex_m0_needs_under_4_kb_of_code_and_512_bytes_of_state(tmp_path):
+    (tmp_path / "state.c").write_text('#include "client/embedded/millrace_sender.h"\n'
+                                      "struct millrace_outbox box;\nstruct millrace_sender sender;\n")
+    must(run(*ARM, "-Wl,-e,0", "-o", tmp_path / "all", OUTBOX, SENDER, tmp_path / "state.c"))
+    code, data, state = map(int, must(run("arm-none-eabi-size", tmp_path / "all")).splitlines()[1].split()[:3])
+    print(f"{code} bytes of code, {state} of state")
+    assert code < 4096 and data == 0 and state < 512
+
+
+def test_wasm32_needs_no_imports(tmp_path):
+    """The linker fails at any symbol that would have to be imported."""
+    must(run("clang", "--target=wasm32", "-Oz", *FREESTANDING, "-fvisibility=default", "-o", tmp_path / "all",
+             "-Wl,--no-entry,--export-dynamic,--strip-all,--compress-relocations", OUTBOX, SENDER))
+    module = (tmp_path / "all").read_bytes()
+    print(f"{len(module)} bytes")
+    assert b"millrace_sender_drain" in module and len(module) < 7168
+
+
+def power_cuts(folder, outbox):
+    must(run("cc", "-O2", f"-I{ROOT}", f"-I{SOURCE}", "-o", folder / "power_cuts", HERE / "power_cuts.c", outbox,
+             ROOT / "tests/support/seed.c"))
+    return folder / "power_cuts"
+
+
+@pytest.mark.parametrize("cuts, unit, pages, drop_oldest",
+                         [(340000, 4, 4, 0), (330000, 8, 3, 0), (330000, 16, 5, 0), (50000, 8, 4, 1)])
+def test_power_cuts_lose_and_change_no_row(tmp_path, cuts, unit, pages, drop_oldest):
+    print(must(run(power_cuts(tmp_path, OUTBOX), cuts, unit, pages, drop_oldest, timeout=5 * TIMEOUT)))
+
+
+def test_power_cuts_notice_a_missing_checksum(tmp_path):
+    source, check = OUTBOX.read_text(), "return crc == record->crc;"
+    assert check in source
+    (tmp_path / "outbox.c").write_text(source.replace(check, "return true;"))
+    assert "the outbox violates" in run(power_cuts(tmp_path, tmp_path / "outbox.c"), 100000, 4, 4, 0).stderr
+
+
+# ---- With a site ---------------------------------------------------------------------------------
+
+
+def test_microbit_stores_each_row_once_through_resets_and_killed_nodes(cluster, tmp_path, chance):
+    must(cluster.run("db", "create", "plant"))
+    must(run(*ARM, "-T", HERE / "microbit.ld", "-o", tmp_path / "firmware", HERE / "microbit.c", OUTBOX, SENDER))
+    with contextlib.ExitStack() as stack:
+        listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        listener.settimeout(TIMEOUT)
+        qemu = stack.enter_context(spawn(
+            "qemu-system-arm", "-M", "microbit", "-kernel", tmp_path / "firmware", "-display", "none", "-monitor",
+            "stdio", "-serial", f"tcp:127.0.0.1:{listener.getsockname()[1]},nodelay=on",
+            stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0))
+        stack.callback(qemu.kill)
+        uart = stack.enter_context(listener.accept()[0])
+        sent = []
+
+        def receive_until(end):
+            received = b""
+            while not received.endswith(end):
+                assert select.select([uart], [], [], TIMEOUT)[0] and (byte := uart.recv(1))
+                received += byte
+
+        def run_until_reset(number, node, rows_max, victim=None):
+            receive_until(b"ready to start")
+            uart.sendall(b"-........" + bytes([number]))
+            assert select.select([uart], [], [], TIMEOUT)[0]  # Its rows are in the flash.
+            if victim:
+                victim.kill()
+            rows, header = relay(uart, node, rows_max)
+            sent.append(rows)
+            qemu.stdin.write(b"system_reset\n")
+            return header == bytes(24)
+
+        for start in range(1, 22):
+            victim = cluster.nodes[start // 4 % 3] if start % 4 == 0 else None
+            run_until_reset(start, chance.choice(cluster.nodes), chance.randrange(170, 200), victim)
+            if victim:
+                victim.start()
+                victim.wait_ready()
+        wait_until(lambda: run_until_reset(0, cluster.nodes[0], 10**6), "the outbox is not empty")
+    print(f"4200 rows put, {sum(sent)} sent, {len(sent) - 1} resets, 5 nodes killed")
+    assert sum(sent) > 4200 and sorted(bar for bar, _ in stored(cluster.nodes[0])) == list(range(4200))
+
+
+def test_mqtt_client_that_is_killed_stores_each_row_once(make_cluster, tmp_path, chance, request):
+    port = reserve_ports(10)
+    request.addfinalizer(lambda: release_ports(port))
+    node = make_cluster(nodes=1, settings=f"mqtt: {{port: {port}, database: plant}}\n").start().nodes[0]
+    must(node.run("db", "create", "plant"))
+    device = [example("with_mqtt", tmp_path), tmp_path / "flash", "127.0.0.1"]
+    assert "NETWORK" in run(*device, port + 1, data=pressures(range(300))).stderr
+    kills = 0
+    while True:
+        with spawn(*device, port, stdin=subprocess.DEVNULL, start_new_session=True) as process:
+            try:
+                assert process.wait(chance.uniform(0, 0.3 + kills / 200)) == 0
+                break
+            except subprocess.TimeoutExpired:
+                os.killpg(process.pid, signal.SIGKILL)
+                kills += 1
+    print(f"300 rows, {kills} kills")
+    assert kills > 0 and stored(node) == [(bar, None) for bar in range(300)]
+
+
+def test_revoked_token_loses_no_row(make_cluster, tmp_path):
+    node = make_cluster(nodes=1, settings="access: {required: true}\n").start().nodes[0]
+    device = [example("with_sender", tmp_path), tmp_path / "flash", "127.0.0.1", node.native, "plant"]
+    must(node.run("db", "create", "plant"))
+    must(node.run("role", "set", "pump", "writer", "--db", "plant"))
+    old = {"MILLRACE_TOKEN": must(node.run("token", "add", "pump")).strip()}
+    must(run(*device, data=pressures(range(10)), environment=old))
+    new = {"MILLRACE_TOKEN": must(node.run("token", "add", "pump")).strip()}
+    must(node.run("token", "drop", "pump"))
+    wait_until(lambda: run(*device, data="", environment=old).returncode != 0, "the token is still valid")
+    refused = run(*device, data=pressures(range(10, 30)), environment=old)
+    assert "error 19: " in refused.stderr and refused.stdout.startswith("0 stored, 0 rejected"), refused
+    assert must(run(*device, data="", environment=new)).startswith("20 stored, 0 rejected")
+    lines = must(node.run("query", "SELECT bar FROM pump", "--db", "plant", "--format", "csv")).splitlines()
+    assert [float(line.split(",")[-1]) for line in lines[1:]] == list(range(30))
+
+
+def test_starts_without_the_time_are_ordered_marked_and_stored_once(make_cluster, tmp_path):
+    node = make_cluster(nodes=1).start().nodes[0]
+    must(node.run("db", "create", "plant"))
+    device = [example("with_sender", tmp_path), tmp_path / "flash", "127.0.0.1"]
+    with socket.socket() as listener:
+        listener.bind(("127.0.0.1", 0))
+        port = listener.getsockname()[1]
+        for start in range(3):
+            assert "NETWORK" in run(*device, port, "plant", data=pressures(range(start * 10, start * 10 + 10))).stderr
+        listener.listen()
+        listener.settimeout(TIMEOUT)
+        with spawn(*device, port, "plant", stdin=subprocess.PIPE, text=True) as process:
+            process.stdin.write(pressures(range(30, 40)))
+            process.stdin.close()
+            with listener.accept()[0] as connection:
+                assert relay(connection, node, 16)[0] == 16
+        assert process.returncode == 1
+    assert must(run(*device, node.native, "plant", data="")).endswith("0 rejected, 0 refused, 0 torn pages\n")
+    assert stored(node) == [(bar, True if bar < 30 else None) for bar in range(40)]
