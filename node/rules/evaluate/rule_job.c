@@ -11,13 +11,14 @@
 
 /* A step is limited by the clock, because one template can take as long as a thousand others. */
 enum { STEP_MS = 2 };
+enum { WIDENING = 32 }; /* Each further search for checkpoints covers so many times as much. */
 enum phase {
     STARTING,
     RESTORING,
     EVALUATING,
     LABELING,
     QUERYING, /* For a template. */
-    RESUMING, /* The queries of templates were stopped, and the labeling gets new time. */
+    RESUMING, /* Queries that the rule can do without were stopped, and it gets new time. */
     RESOLVING,
     WRITING,
     REPORTING
@@ -29,6 +30,7 @@ struct rule_job {
     const struct rule *rule;
     const struct rule_group *group;
     enum phase phase;
+    int64_t extra_ms; /* How much further back than usual the checkpoints are searched. */
     struct metric_scope scope;
     struct promql_tree tree;
     struct promql_eval *eval; /* Owned. */
@@ -130,7 +132,7 @@ static enum err begin(struct rule_job *self, struct job_env *env)
 
     if (self->request.restores)
         time_ms = rule_rows_query(self->request.set, self->rule, self->request.site,
-                                  self->outcome.now_ms, &text);
+                                  self->outcome.now_ms, self->extra_ms, &text);
     self->phase = RESTORING;
     err = text.failed      ? check_size(self, &text)
           : text.size == 0 ? begin_expression(self, env)
@@ -139,9 +141,63 @@ static enum err begin(struct rule_job *self, struct job_env *env)
     return err;
 }
 
+/* The length of an outage is not known, and a search of all checkpoints could read years of them.
+ * So the search widens in steps, until it finds the rule's last evaluation that has rows. Returns
+ * false if webhooks cannot have missed anything older. */
+static bool widen(struct rule_job *self)
+{
+    const struct rule_request *request = &self->request;
+    int64_t span_ms = RULE_OUTAGE_MS + self->extra_ms;
+    int64_t most_ms = self->outcome.now_ms - (request->known_ms > request->queued_since_ms
+                                                  ? request->known_ms
+                                                  : request->queued_since_ms);
+
+    if (!self->rule->is_alert || request->queued_since_ms == 0 || span_ms >= most_ms)
+        return false;
+    self->extra_ms = (span_ms * WIDENING < most_ms ? span_ms * WIDENING : most_ms) - RULE_OUTAGE_MS;
+    return true;
+}
+
+/* Return whether any restored alert has just fired. After a long outage, keep only those. */
+static bool sift(struct rule_job *self)
+{
+    struct slice rest = bytes_slice(&self->result);
+    struct bytes kept = {0};
+    struct rule_alert alert;
+    bool has_fired = false;
+
+    while (rule_state_next(&rest, &alert)) {
+        has_fired |= rule_state_has_just_fired(&alert);
+        if (self->extra_ms > 0 && rule_state_has_just_fired(&alert))
+            rule_state_put(&kept, &alert);
+    }
+    if (self->extra_ms > 0) {
+        bytes_fini(&self->result);
+        self->result = kept;
+    }
+    return has_fired;
+}
+
+/* The state is reported with its own time, since the present one has not been evaluated. */
+static void end_restored(struct rule_job *self, struct job_env *env)
+{
+    struct slice rest = bytes_slice(&self->state);
+    struct rule_alert alert;
+
+    end_query(self, env);
+    self->outcome.now_ms = self->request.known_ms;
+    while (rule_state_next(&rest, &alert)) {
+        if (alert.ms[RULE_EVALUATED] > self->outcome.now_ms)
+            self->outcome.now_ms = alert.ms[RULE_EVALUATED];
+    }
+    self->outcome.is_decided = self->outcome.only_restored = true;
+    self->phase = REPORTING;
+}
+
 static enum err restore(struct rule_job *self, struct job_env *env)
 {
     struct bytes merged = {0};
+    bool has_fired;
     struct rule_timing timing;
     enum err err = rule_rows_restore(self->request.set, self->rule, self->request.site,
                                      &promql_eval_result(self->eval)->set, &self->outcome.now_ms,
@@ -149,11 +205,22 @@ static enum err restore(struct rule_job *self, struct job_env *env)
 
     if (err != ERR_OK)
         return err;
+    if (self->result.size == 0 && widen(self))
+        return begin(self, env);
+    has_fired = sift(self);
+    if (self->result.failed)
+        return check_size(self, &self->result);
     timing = timing_of(self);
     rule_state_merge(bytes_slice(&self->state), self->request.known_ms, bytes_slice(&self->result),
                      &timing, &merged);
     err = replace_state(self, merged);
-    return err == ERR_OK ? begin_expression(self, env) : err;
+    if (err != ERR_OK)
+        return err;
+    if (!has_fired || self->request.queued_since_ms == 0 ||
+        self->state.size > self->request.state_bytes_max)
+        return begin_expression(self, env);
+    end_restored(self, env);
+    return ERR_OK;
 }
 
 /* ---- Deciding ------------------------------------------------------------------------------ */
@@ -251,8 +318,9 @@ static enum err query(struct rule_job *self, struct job_env *env, enum job_next 
     return err;
 }
 
-/* Deal with an error that only affects a template's query, or return false if it fails the whole
- * rule. If the time is up or the site is unavailable, no further query is started. */
+/* Deal with an error that only affects a template's query or a widened search, or return false if
+ * it fails the whole rule. If the time is up or the site is unavailable, no further
+ * query is started. */
 static bool survives(struct rule_job *self, struct job_env *env, enum err err)
 {
     struct rule_queries *queries = &self->queries;
@@ -260,6 +328,14 @@ static bool survives(struct rule_job *self, struct job_env *env, enum err err)
 
     if (self->phase == RESUMING) /* The task may see the old deadline once more. */
         return err == ERR_TIMEOUT;
+    if (self->phase == RESTORING && self->extra_ms > 0 && !is_retried(self, err)) {
+        err_save(&self->outcome.error,
+                 err_wrap(err, "webhooks may miss an earlier alert; see ALERTS"));
+        end_query(self, env);
+        self->request.restores = false;
+        self->phase = RESUMING;
+        return true;
+    }
     if (self->phase == QUERYING)
         rule_queries_fail(queries, env, err);
     else if (self->phase != LABELING || err != ERR_TIMEOUT || !queries->has_run ||
@@ -362,7 +438,7 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     } else if (self->phase == QUERYING) {
         err = query(self, env, &next);
     } else if (self->phase == RESUMING) {
-        self->phase = LABELING;
+        self->phase = self->eval != NULL ? LABELING : STARTING;
         env->lookup = (struct job_lookup){.database = NULL};
         next = JOB_LOOKUP;
     } else if (self->phase == RESOLVING) {

@@ -9,6 +9,10 @@
  * The job's output is a struct rule_outcome, followed by the rule's new state if `is_decided` is
  * set. Errors are part of the outcome.
  *
+ * A node can fail after it has stored that an alert fires, but before webhooks have queued that.
+ * So if there are webhooks, a job that restores an alert that has just fired ends there, before it
+ * overwrites the checkpoint. Such an alert is restored however long the outage was.
+ *
  * A template that fails does not hold back its alert. The rule gets a warning if the template is an
  * annotation, and an error if it is a label. The evaluation is abandoned only if a retry may give
  * the label its value.
@@ -30,6 +34,8 @@ struct rule_request {
     struct slice state; /* Copied. */
     int64_t known_ms;   /* The time of that state; 0: there is none. */
     bool restores;      /* Another node may have evaluated the rule since. */
+    /* When the oldest queue of a webhook was made; 0: there is none. */
+    int64_t queued_since_ms;
     /* If set, this lasting error prevents writes. The job decides without writing, and reports
      * it. */
     struct err_note dry;
@@ -48,6 +54,7 @@ struct rule_outcome {
      * and a retry would not help. The alerts are still sent, because a full disk is just what they
      * are for. */
     bool is_decided;
+    bool only_restored;  /* That state is the stored one, and the rule is yet to be evaluated. */
     bool has_transition; /* An alert has fired or was resolved. */
     bool write_failed;   /* The fence must be renewed. */
     int64_t now_ms;

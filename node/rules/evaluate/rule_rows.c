@@ -233,7 +233,7 @@ void rule_rows_put(const struct rule_set *set, const struct rule *rule, uint64_t
 /* ---- Restoring ----------------------------------------------------------------------------- */
 
 int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, uint64_t site,
-                        int64_t now_ms, struct bytes *text)
+                        int64_t now_ms, int64_t extra_ms, struct bytes *text)
 {
     const struct rule_group *group = &set->groups[rule->group];
 
@@ -242,7 +242,7 @@ int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, uin
                            "last_over_time({__table__=\"" CHECKPOINT "\", rule=\"%016" PRIx64
                            "\"}[%" PRId64 "ms])",
                            rule->id ^ site,
-                           RULE_OUTAGE_MS + RULE_AHEAD_MS + 2 * group->interval_ms);
+                           RULE_OUTAGE_MS + RULE_AHEAD_MS + 2 * group->interval_ms + extra_ms);
         /* The present is up to an interval later, and the previous one may have been shorter. */
         return now_ms + group->interval_ms + RULE_AHEAD_MS;
     }

@@ -62,9 +62,9 @@ void rule_rows_put(const struct rule_set *set, const struct rule *rule, uint64_t
 
 /** Append the PromQL query that finds what earlier evaluations have stored, and return the time at
  * which to evaluate it. Nothing is appended for a recording rule whose series cannot be told apart
- * from those of another rule. */
+ * from those of another rule. For an alerting rule, it looks `extra_ms` further back. */
 int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, uint64_t site,
-                        int64_t now_ms, struct bytes *text);
+                        int64_t now_ms, int64_t extra_ms, struct bytes *text);
 
 /** Turn the result of that query into a state, skipping series that no rule has written. *latest_ms
  * is raised to the last evaluation time found. Fails with ERR_NO_MEMORY. */

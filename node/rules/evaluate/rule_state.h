@@ -55,6 +55,13 @@ static inline enum rule_phase rule_state_phase(const struct rule_alert *alert)
                                                                          : RULE_PENDING;
 }
 
+/** Whether the alert began to fire in its last evaluation. */
+static inline bool rule_state_has_just_fired(const struct rule_alert *alert)
+{
+    return rule_state_phase(alert) == RULE_FIRING &&
+           alert->ms[RULE_FIRED] == alert->ms[RULE_EVALUATED];
+}
+
 static inline bool rule_state_has_rows(const struct rule_alert *alert)
 {
     return alert->ms[RULE_ACTIVE] != 0 || alert->left != RULE_INACTIVE;

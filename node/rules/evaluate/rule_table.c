@@ -210,6 +210,8 @@ static bool can_start(const struct rule_table *table, uint32_t at, int64_t now_m
     if (run->left == 0 || is_within(now_ms, run->retry_ms - RULE_RETRY_MS, RULE_RETRY_MS))
         return false;
     next = &table->rules[group->first + group->count - run->left];
+    if (next->observation > table->queued)
+        return false;
     return kind_for(table, next) != RULE_RUN_PROBE ||
            (table->running[RULE_RUN_PROBE] == 0 && !is_within(now_ms, next->cut_ms, RULE_PROBE_MS));
 }
@@ -280,8 +282,10 @@ static bool adopt(struct rule_table *table, uint32_t at, const struct rule_outco
     }
     if (!has_fired)
         run->unsent = run->sending = 0;
-    if (has_fired && (outcome->has_transition || was_restored ||
-                      outcome->now_ms - run->notified_ms >= table->resend_ms)) {
+    if (outcome->only_restored) { /* Its evaluation follows, and is sent in any case. */
+        run->notified_ms = 0;
+    } else if (has_fired && (outcome->has_transition || was_restored ||
+                             outcome->now_ms - run->notified_ms >= table->resend_ms)) {
         run->unsent = UINT8_MAX;
         run->notified_ms = outcome->now_ms;
     }
@@ -324,6 +328,8 @@ bool rule_table_finish(struct rule_table *table, uint32_t rule, const struct rul
     }
     if (evict_states(table, rule) != ERR_OK)
         err_save(&error, ERR_LIMIT);
+    if (outcome->only_restored && error.code == ERR_OK)
+        return false;
     if (!outcome->is_decided && error.code == ERR_TIMEOUT && group->kind != RULE_RUN_HEAVY) {
         run->is_heavy = true;
         run->cut_ms = now_ms;

@@ -45,6 +45,8 @@ struct rule_run {
     int64_t notified_ms;  /* The time of the last evaluation that set `unsent`. */
     uint64_t duration_ns;
     uint64_t generation; /* The table's generation when the state was last known to be current. */
+    /* Set by the owner. The rule does not run before the table's `queued` has reached it. */
+    uint64_t observation;
     uint32_t pending, firing;
     int64_t cut_ms; /* When it last reached the short limit; 0: it has not. */
     bool is_heavy;
@@ -80,6 +82,7 @@ struct rule_table {
     struct rule_run *rules;           /* Owned. One for each rule of the set. */
     /* The owner raises it whenever another node may have evaluated rules. */
     uint64_t generation;
+    uint64_t queued; /* Set by the owner: the last observation that all webhooks have stored. */
     uint64_t turns;
     /* Counts of rule evaluations, of those that failed, and of skipped group evaluations. */
     uint64_t evaluations, failures, missed;
@@ -95,8 +98,8 @@ void rule_table_fini(struct rule_table *table);
 /** Choose the rule to evaluate next, and fill in its time and state. Returns false if none can
  * start now. */
 bool rule_table_choose(struct rule_table *table, int64_t now_ms, struct rule_request *request);
-/** Record the outcome of a chosen rule. After a transient error, the rule will be chosen again.
- * Returns whether the rule has just begun to fail. */
+/** Record the outcome of a chosen rule. After a transient error, or if it was only restored, the
+ * rule will be chosen again. Returns whether the rule has just begun to fail. */
 bool rule_table_finish(struct rule_table *table, uint32_t rule, const struct rule_outcome *outcome,
                        struct slice state, int64_t now_ms, uint64_t duration_ns);
 

@@ -201,8 +201,9 @@ struct observation {
     struct webhook_queue *queue;
     struct webhook_rule before; /* The rule's record when the pass began. */
     int64_t now_ms;
-    uint32_t at;  /* The next episode. */
-    size_t added; /* Bytes of new episodes. */
+    uint32_t at;     /* The next episode. */
+    size_t added;    /* Bytes of new episodes. */
+    bool is_partial; /* The alerts that it skips have not vanished. */
 };
 
 static void resolve(struct webhook_queue *queue, struct webhook_episode *episode, int64_t time_ms)
@@ -269,9 +270,9 @@ static struct webhook_episode *advance_to(struct observation *pass, const struct
             continue;
         if (each->rule > pass->before.id || order > 0)
             break;
-        if (order < 0)
+        if (order < 0 && !pass->is_partial)
             resolve(pass->queue, each, pass->now_ms);
-        else if (each->resolved_ms == 0)
+        else if (order == 0 && each->resolved_ms == 0)
             open = each;
     }
     return open;
@@ -321,6 +322,20 @@ void webhook_queue_observe(struct webhook_queue *queue, uint64_t rule, struct sl
     after = get_rule(queue, rule);
     after.resolved_ms = resolved_ms > after.resolved_ms ? resolved_ms : after.resolved_ms;
     put_rule(queue, has_fired ? after : (struct webhook_rule){.id = rule});
+}
+
+void webhook_queue_recover(struct webhook_queue *queue, uint64_t rule, struct slice state,
+                           int64_t now_ms)
+{
+    struct observation pass = {
+        .queue = queue, .before = get_rule(queue, rule), .now_ms = now_ms, .is_partial = true};
+    struct rule_alert alert;
+
+    while (rule_state_next(&state, &alert)) {
+        if (rule_state_has_just_fired(&alert))
+            observe_alert(&pass, &alert);
+    }
+    trim(queue);
 }
 
 void webhook_queue_keep_rules(struct webhook_queue *queue, const struct rule_set *set,

@@ -85,6 +85,10 @@ void webhook_queue_fini(struct webhook_queue *queue);
 /** Compare a rule's state (rule_state.h) at an evaluation time with its episodes. */
 void webhook_queue_observe(struct webhook_queue *queue, uint64_t rule, struct slice state,
                            int64_t now_ms);
+/** Add the alerts of a restored state that have just fired, unless the queue has them. The other
+ * episodes are left to the next evaluation. */
+void webhook_queue_recover(struct webhook_queue *queue, uint64_t rule, struct slice state,
+                           int64_t now_ms);
 /** Resolve the episodes of rules that are not in a set. */
 void webhook_queue_keep_rules(struct webhook_queue *queue, const struct rule_set *set,
                               int64_t now_ms);

@@ -161,7 +161,8 @@ static void finish(const struct ruler_job *job, const struct rule_outcome *outco
     const struct rule *rule = &table->set->rules[job->rule];
 
     if (rule->is_alert && outcome->is_decided)
-        webhooks_observe(&job->ruler->webhooks, rule->id, state, outcome->now_ms);
+        table->rules[job->rule].observation =
+            webhooks_observe(&job->ruler->webhooks, rule->id, outcome, state);
     if (rule_table_finish(table, job->rule, outcome, state, now_ms_of(job->ruler),
                           clk_now_ns() - job->began_ns))
         log_warn("rules: %s in group %s failed: %s", rule->name.data,
@@ -221,7 +222,8 @@ static void evaluate(struct ruler *ruler)
 {
     const struct options *options = worker_options(ruler->worker);
     struct rule_request request = {.plain_tables = worker_plain_tables(ruler->worker),
-                                   .lookback_ms = options->prometheus.lookback_ms};
+                                   .lookback_ms = options->prometheus.lookback_ms,
+                                   .queued_since_ms = webhooks_since_ms(&ruler->webhooks)};
     int64_t now_ms = now_ms_of(ruler);
     struct job_fence fence = {0};
     struct ruler_job *idle;
@@ -276,7 +278,7 @@ static void advance(struct ruler *ruler)
     }
     rule_set_unref(set);
     if (!atomic_load(&node->takes_writes[META_GROUP]) || ruler->worker->phase != WORKER_RUNNING ||
-        node_level(node) < LEVEL_RULES || ruler->table.set == NULL ||
+        !ruler->webhooks.is_leading || node_level(node) < LEVEL_RULES || ruler->table.set == NULL ||
         ruler->table.set->rule_count == 0) {
         stand_by(ruler);
         return;
@@ -303,7 +305,7 @@ static void job_done(struct background_job *run, enum err err, struct slice outp
         cancel_jobs(ruler, false, outcome.error.detail);
         write_fence_drop(&ruler->fence);
         pause_claims(ruler, &outcome.error);
-    } else if (outcome.error.code == ERR_OK && state.size > 0) {
+    } else if (outcome.error.code == ERR_OK && state.size > 0 && !outcome.only_restored) {
         ruler->pause_ms = 0;
     }
     finish(job, &outcome, state);
@@ -449,6 +451,7 @@ static void tick(struct part *part, uint64_t now_ms)
     struct ruler *ruler = CONTAINER_OF(part, struct ruler, part);
 
     webhooks_tick(&ruler->webhooks, now_ms); /* A new leader needs the queues before a result. */
+    ruler->table.queued = webhooks_queued(&ruler->webhooks);
     advance(ruler);
     tick_notifiers(ruler, now_ms);
     publish(ruler);

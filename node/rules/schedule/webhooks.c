@@ -31,7 +31,8 @@ struct webhook {
         uint64_t version;      /* Of the document that it has read or written; 0: there is none. */
         uint64_t saved;        /* The queue's revision in that document. */
         struct bytes proposed; /* The body in the last change that this node has proposed. */
-        uint64_t proposed_revision;
+        uint64_t proposed_revision, proposed_observation;
+        uint64_t queued;            /* The observations up to this one are stored. */
         uint64_t store_ms;          /* It is not proposed again before this time. */
         uint64_t unsaved_ms;        /* Since when a change waits; 0: none does. */
         uint64_t logged_lost;       /* The queue's `lost` when that was last logged. */
@@ -179,6 +180,7 @@ static void follow_document(struct webhooks *webhooks, struct webhook *webhook)
     }
     own->version = document->version;
     own->saved = own->proposed_revision;
+    own->queued = own->proposed_observation;
     own->unsaved_ms = 0;
     own->error[0] = '\0';
     webhook_queue_stored(&own->queue, own->saved);
@@ -206,12 +208,53 @@ static void follow_rules(struct webhooks *webhooks, struct webhook *webhook,
     webhook_queue_keep_rules(&own->queue, set, site_ms(webhooks));
 }
 
-void webhooks_observe(struct webhooks *webhooks, uint64_t rule, struct slice state, int64_t time_ms)
+uint64_t webhooks_observe(struct webhooks *webhooks, uint64_t rule,
+                          const struct rule_outcome *outcome, struct slice state)
 {
+    bool has_changed = false;
+
     for (struct webhook *each = webhooks->first; each != NULL; each = each->next) {
-        if (each->own.is_loaded)
-            webhook_queue_observe(&each->own.queue, rule, state, time_ms);
+        struct webhook_queue *queue = &each->own.queue;
+        uint64_t revision = queue->revision;
+
+        if (!each->own.is_loaded)
+            continue;
+        if (queue->stored == revision)
+            each->own.queued = webhooks->observations;
+        if (outcome->only_restored)
+            webhook_queue_recover(queue, rule, state, outcome->now_ms);
+        else
+            webhook_queue_observe(queue, rule, state, outcome->now_ms);
+        has_changed |= queue->revision != revision;
     }
+    return has_changed ? ++webhooks->observations : 0;
+}
+
+uint64_t webhooks_queued(const struct webhooks *webhooks)
+{
+    uint64_t queued = webhooks->observations;
+
+    for (const struct webhook *each = webhooks->first; each != NULL; each = each->next) {
+        const struct stored_queue *own = &each->own;
+
+        if (own->queue.stored < own->queue.revision && !own->is_dropping && own->queued < queued)
+            queued = own->queued;
+    }
+    return queued;
+}
+
+int64_t webhooks_since_ms(const struct webhooks *webhooks)
+{
+    int64_t since_ms = 0;
+
+    for (const struct webhook *each = webhooks->first; each != NULL; each = each->next) {
+        /* A queue that was made before the site knew the time has 0. */
+        int64_t own_ms = each->own.queue.since_ms > 0 ? each->own.queue.since_ms : 1;
+
+        if (each->own.is_loaded && (since_ms == 0 || own_ms < since_ms))
+            since_ms = own_ms;
+    }
+    return since_ms;
 }
 
 /* ---- Storing ------------------------------------------------------------------------------- */
@@ -272,6 +315,7 @@ static void store(struct webhooks *webhooks, uint64_t now_ms)
         if (err == ERR_OK) {
             own->proposed = bodies[i];
             own->proposed_revision = own->queue.revision;
+            own->proposed_observation = webhooks->observations;
         } else if (!rule_job_is_transient(err)) {
             send_unsaved(due[i], err_detail());
         }

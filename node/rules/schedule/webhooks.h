@@ -10,6 +10,10 @@
  * A queue is stored whole, soon after it has changed. If the meta group cannot store it, as on a
  * full disk, its messages are sent from memory, and the status says so.
  *
+ * A rule stores its rows first, so until the queues are stored, only its checkpoints show that an
+ * alert has fired. The rule must not overwrite them meanwhile. Each *observation* that changes a
+ * queue therefore has a number, for which the rule's next evaluation waits.
+ *
  * A queue whose webhook this node lacks is an *orphan*. It keeps collecting and is reported, since
  * a file may just be missing here. It is dropped when an admin dismisses it, or when its document
  * was dropped and nothing is undelivered.
@@ -30,6 +34,7 @@ struct webhooks {
     struct worker *worker;
     const struct rule_table *table;
     struct webhook *first; /* Owned. */
+    uint64_t observations; /* The number of the last one. */
     bool is_leading;
 };
 
@@ -40,9 +45,13 @@ void webhooks_fini(struct webhooks *webhooks);
 void webhooks_tick(struct webhooks *webhooks, uint64_t now_ms);
 /** Cancel all requests, and forget the queues. */
 void webhooks_stop(struct webhooks *webhooks);
-/** Pass on a rule's new state. */
-void webhooks_observe(struct webhooks *webhooks, uint64_t rule, struct slice state,
-                      int64_t time_ms);
+/** Pass on a rule's new state. Returns the number of the observation, or 0 if nothing changed. */
+uint64_t webhooks_observe(struct webhooks *webhooks, uint64_t rule,
+                          const struct rule_outcome *outcome, struct slice state);
+/** The last observation that all queues have stored, or send from memory. */
+uint64_t webhooks_queued(const struct webhooks *webhooks);
+/** When the oldest queue was made, or 0 if there is none. */
+int64_t webhooks_since_ms(const struct webhooks *webhooks);
 
 /** Serve CONFIG_TEST_* or CONFIG_DISMISS for a privileged client, as `serve` of meta_service.h
  * does. ERR_NOT_FOUND, and the errors of webhook_sender_test(). */

@@ -7,6 +7,7 @@ import time
 import pytest
 
 from harness import BIN, must, run, wait_until
+from harness.clocks import DAY, Clocks
 from harness.disks import Disks
 from harness.managed import ManagedSite
 from harness.rules import api, evaluator
@@ -68,6 +69,32 @@ def test_an_alarm_arrives_although_its_evaluator_is_killed_and_the_receiver_is_d
         print(f"down for {returned - began:.1f} s; complete {time.monotonic() - returned:.1f} s later, "
               f"with {len(hook.accepted)} requests for 5 notifications")
         wait_until(lambda: counts(second, "phone")["waiting"] == 0 and not problem(node, "phone"), second.tail)
+
+
+@pytest.mark.parametrize("has_ended", [False, pytest.param(True, marks=pytest.mark.extra)])
+def test_an_alarm_arrives_although_the_site_fails_for_days_before_it_is_queued(make_cluster, tmp_path, has_ended):
+    with Hook() as hook:
+        hook.down()
+        cluster = make_cluster(nodes=1, shards=1, workers=1, settings=files(tmp_path, phone={"url": hook.url}))
+        (tmp_path / "rules.yml").write_text(RULES.replace("is", "is" * 2000))
+        clocks, node = Clocks(cluster), cluster.nodes[0]
+        clocks.start(node)
+        node.wait_ready()
+        # These make the queue so long that its next change is stored only after more than a second.
+        others = [f"o{number}" for number in range(44)]
+        heat(node, **dict.fromkeys(others, 300))
+        wait_firing(node, *others)
+        heat(node, last=300)
+        wait_firing(node, "last", *others)
+        if has_ended:
+            heat(node, last=20)
+            wait_firing(node, *others)
+        node.kill()
+
+        clocks.set(node, 3 * DAY, synchronized=True)
+        hook.up()
+        clocks.start(node)
+        wait_until(lambda: all(hook.told(oven) == BOTH for oven in ("last", *others)), lambda: hook.told("last"))
 
 
 def test_the_queue_survives_a_restart_and_a_node_that_lacks_the_file(make_cluster, tmp_path):

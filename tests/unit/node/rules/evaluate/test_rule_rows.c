@@ -38,7 +38,7 @@ Test(rule_rows, a_checkpoint_names_its_site_and_ignores_the_query_offset)
                   row.fields[i].bits == float_to_bits(values[i]));
     cr_assert_eq(job_rows_next(&reader, &head, &row), ERR_OK);
     cr_assert(is(row.table, "ALERTS") && row.time_ns == 8500000000);
-    (void)rule_rows_query(&set, &rule, 0x0f, 9000, &query);
+    (void)rule_rows_query(&set, &rule, 0x0f, 9000, 0, &query);
     bytes_put_u8(&query, 0);
     cr_assert_not_null(strstr((const char *)query.data, "rule=\"00000000000000ff\""));
     bytes_fini(&query);
@@ -121,7 +121,7 @@ Test(rule_rows, restoring_finds_checkpoints_that_are_newer_than_the_evaluation_t
     struct bytes query = {0};
 
     group.interval_ms = 300000;
-    cr_assert_eq(rule_rows_query(&set, &rule, 0, 9000, &query), 9000 + 300000 + RULE_AHEAD_MS);
+    cr_assert_eq(rule_rows_query(&set, &rule, 0, 9000, 0, &query), 9000 + 300000 + RULE_AHEAD_MS);
     bytes_put_u8(&query, 0);
     cr_assert_not_null(strstr((const char *)query.data, "[4260000ms]"));
     bytes_fini(&query);

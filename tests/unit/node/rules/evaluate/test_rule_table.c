@@ -69,6 +69,24 @@ Test(rule_table, groups_take_turns_at_aligned_times)
     cr_assert_eq(strlen(run(ERR_OK)), 4, "a clock that is set back must not stop the rules");
 }
 
+Test(rule_table, a_restored_rule_is_evaluated_once_the_webhooks_have_stored_its_alerts)
+{
+    struct rule_outcome outcome = {.is_decided = true, .only_restored = true, .now_ms = 1};
+    struct bytes state = {0};
+
+    use("groups: [" LONG ", {name: b, rules: [{alert: X, expr: up}]}]");
+    rule_state_put(&state, &(struct rule_alert){.ms = {1, 1, 1}});
+    cr_assert(rule_table_choose(&table, now_ms, &request));
+    table.rules[0].observation = 1;
+    (void)rule_table_finish(&table, 0, &outcome, bytes_slice(&state), now_ms, 1);
+    bytes_fini(&state);
+    cr_assert_str_eq(run(ERR_OK), "X");
+    cr_assert_eq(table.rules[0].unsent, 0);
+    table.queued = 1;
+    cr_assert_str_eq(run(ERR_OK), "ABC");
+    cr_assert_neq(table.rules[0].unsent, 0);
+}
+
 Test(rule_table, retries_are_bounded_and_a_failure_keeps_the_alerts)
 {
     use("groups: [" LONG "]");

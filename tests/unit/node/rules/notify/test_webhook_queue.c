@@ -97,6 +97,25 @@ Test(webhook_queue, an_alert_that_has_vanished_is_resolved_unless_it_is_pending_
     cr_assert(drain() == 2 && strcmp(told, "F40 R50 ") == 0, "%s", told);
 }
 
+Test(webhook_queue, a_restored_state_adds_what_has_just_fired_and_resolves_nothing)
+{
+    struct bytes first = {0};
+    struct rule_alert alert;
+
+    observe(1, 1, 10, 0, 10);
+    cr_assert_eq(drain(), 1);
+    put_alert(&first, 1, 20, 0, "");
+    cr_assert(rule_state_next(&(struct slice){(char *)first.data, first.size}, &alert));
+    alert.ms[RULE_EVALUATED] = 20;
+    bytes_clear(&state);
+    rule_state_put(&state, &alert);
+    put_alert(&state, 2, 5, 6, "");
+    bytes_fini(&first);
+    for (int i = 0; i < 2; i++)
+        webhook_queue_recover(&queue, 1, bytes_text(&state), 20);
+    cr_assert(drain() == 1 && strcmp(told, "F20 ") == 0, "%s", told);
+}
+
 Test(webhook_queue, a_new_webhook_gets_what_fires_but_not_what_is_over)
 {
     queue.since_ms = 100;
@@ -203,7 +222,7 @@ Test(webhook_queue, the_golden_queue_is_read_and_written)
 enum { ALERTS = 4, STEPS = 400, RUNS = 100 };
 
 /* A leader can die at any step, also between an evaluation and the change that stores its messages.
- * It cannot do so twice in a row, which is the limit that the manual states. */
+ * So can its successors, any number of times in a row. */
 static struct model {
     uint64_t seed;
     int64_t now_ms;
@@ -213,7 +232,7 @@ static struct model {
     unsigned received[ALERTS]; /* Distinct messages, which alternate between firing and resolved. */
     struct bytes proposed;
     uint64_t proposed_revision;
-    bool is_behind; /* A leader has died before it stored the last evaluation. */
+    bool is_new_leader; /* It has yet to restore the rule's state. */
     struct {
         uint64_t id;
         unsigned alert;
@@ -239,7 +258,10 @@ static void evaluate(void)
     struct rule_alert alert;
     struct slice rest;
 
-    commit();
+    if (model.is_new_leader)
+        webhook_queue_recover(&queue, 1, bytes_text(&state), model.now_ms);
+    model.is_new_leader = false;
+    commit(); /* The evaluation waits for the queue. */
     store();
     model.now_ms += seed_below(&model.seed, 20) == 0 ? 2 * RULE_RESOLVED_KEPT_MS : 1000;
     for (unsigned i = 0; i < ALERTS; i++) {
@@ -259,9 +281,6 @@ static void evaluate(void)
             model.fired_ms[at][model.episodes[at]++] = model.now_ms;
     }
     webhook_queue_observe(&queue, 1, bytes_text(&state), model.now_ms);
-    if (model.is_behind)
-        store();
-    model.is_behind = false;
 }
 
 static void start_request(void)
@@ -295,6 +314,19 @@ static void end_request(bool arrives, bool is_confirmed)
     model.sending[at] = model.sending[--model.sending_count];
 }
 
+static void stay_down_for_hours(void)
+{
+    struct bytes kept = {0};
+    struct rule_alert alert;
+
+    for (struct slice rest = bytes_text(&state); rule_state_next(&rest, &alert);) {
+        if (rule_state_has_just_fired(&alert))
+            rule_state_put(&kept, &alert);
+    }
+    bytes_fini(&state);
+    state = kept;
+}
+
 static void fail_over(void)
 {
     while (model.sending_count > 0)
@@ -302,9 +334,9 @@ static void fail_over(void)
     if (seed_below(&model.seed, 2))
         commit();
     bytes_fini(&model.proposed);
-    model.is_behind |= queue.revision > queue.stored;
-    if (!model.is_behind && seed_below(&model.seed, 4) == 0) /* The site is down for hours. */
-        bytes_clear(&state);
+    model.is_new_leader = true;
+    if (seed_below(&model.seed, 4) == 0)
+        stay_down_for_hours();
     reload();
 }
 
