@@ -39,7 +39,7 @@ enum err opcua_publish_subscribe(struct opcua_publish *publish)
     if (err != ERR_OK)
         return err;
     keep_alive_ms = response.revisedPublishingInterval * response.revisedMaxKeepAliveCount;
-    if (!(keep_alive_ms >= 0 && keep_alive_ms < LIFETIME_MS))
+    if (!(keep_alive_ms >= 0 && keep_alive_ms < (double)LIFETIME_MS))
         keep_alive_ms = LIFETIME_MS;
     publish->silence_ms = max_u32(publish->silence_ms, SILENCE_MS + (uint32_t)keep_alive_ms);
     publish->subscriptions[publish->count++] = (struct opcua_subscription){
