@@ -55,6 +55,8 @@
     X(METRIC_OTLP_POINTS, counter, "millrace_otlp_points_total", "OTLP data points stored")        \
     X(METRIC_OTLP_REJECTED, counter, "millrace_otlp_rejected_points_total",                        \
       "OTLP data points and target_info rows rejected because of their content")                   \
+    X(METRIC_OTLP_CONFLICTS, counter, "millrace_otlp_conflicts_total",                             \
+      "OTLP data points that showed that several streams write to the same series")                \
     X(METRIC_OTLP_ROUNDED, counter, "millrace_otlp_rounded_points_total",                          \
       "OTLP integers beyond 2^53 that were rounded to the nearest float")                          \
     X(METRIC_OTLP_FAILED, counter, "millrace_otlp_failed_requests_total",                          \

@@ -118,6 +118,7 @@ tests:
       - {series: 'millrace_otlp_failed_requests_total{job="millrace", site="steady"}', values: '0x1600'}
       - {series: 'millrace_otlp_rejected_points_total{job="millrace", site="grpc"}', values: '0x1600'}
       - {series: 'millrace_otlp_failed_requests_total{job="millrace", site="grpc"}', values: '0+1x1600'}
+      - {series: 'millrace_otlp_conflicts_total{job="millrace", site="forked"}', values: '0+1x1600'}
       - {series: 'millrace_raft_elections_total{job="millrace", site="restless"}', values: '0+2x1600'}
       - {series: 'millrace_shard_series{job="millrace", site="tags", shard="3"}', values: '9000000x1600'}
       - {series: 'millrace_tls_certificate_begins_seconds{job="millrace", site="steady", node="1"}', values: '0x1600'}
@@ -138,6 +139,7 @@ tests:
           - {labels: '{alertname="MillraceWritesRefused", site="busy"}', value: 1}
           - {labels: '{alertname="MillraceRowsRejected", site="wrong"}', value: 1}
           - {labels: '{alertname="MillraceOtlpLosses", site="grpc"}', value: 1}
+          - {labels: '{alertname="MillraceOtlpLosses", site="forked"}', value: 1}
           - {labels: '{alertname="MillraceLeadersChange", site="restless"}', value: 1}
           - {labels: '{alertname="MillraceSeriesLimitNear", site="tags"}', value: 1}
       - expr: count by (alertname, site) (ALERTS{alertstate="firing", alertname!="MillraceReleasesDiffer"})

@@ -152,8 +152,10 @@ static void respond_stored(struct http_conn *conn, const struct ingest_result *r
         return;
     }
     describe(result->errors, text);
-    log_every(LOG_MS, LOG_WARN, "otlp: rejected %" PRIu64 " of %" PRIu64 " data points: %s",
-              rejected, result->points.count, text);
+    /* A warning about streams has its own line, and must not displace the reason for a loss. */
+    if (result->rejected > 0 || result->errors->line == 0)
+        log_every(LOG_MS, LOG_WARN, "otlp: rejected %" PRIu64 " of %" PRIu64 " data points: %s",
+                  rejected, result->points.count, text);
     if (is_json) {
         (void)snprintf(number, sizeof number, "%" PRIu64, rejected);
         bytes_put_text(&body, "{\"partialSuccess\":{\"rejectedDataPoints\":");

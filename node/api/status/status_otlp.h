@@ -12,7 +12,7 @@
 #include <jansson.h>
 #include <stdint.h>
 
-/** Every second: add a problem if points were rejected or requests have failed recently. */
+/** Every second: add problems for recent rejected points, failed requests and mixed streams. */
 void status_otlp_add_problems(json_t *problems, uint64_t now_ms);
 
 #endif

@@ -10,7 +10,9 @@
 #include "node/write/decode/series_source.h"
 #include "node/write/ingest/ingest_decoder.h"
 #include "storage/base/clk.h"
+#include "storage/base/log_line.h"
 #include "storage/base/metric.h"
+#include "storage/text/quote.h"
 #include "storage/text/quoted_text.h"
 
 enum {
@@ -18,6 +20,7 @@ enum {
     ITEM_BYTES = 32,          /* The work that each series and each sample counts as. */
     JSON_TURN_BYTES = 256 * 1024,
     PREVIEW_BYTES = 256 * 1024, /* A dry run lists rows until it has this much text. */
+    LOG_MS = 60 * 1000,
 };
 
 struct message {
@@ -45,8 +48,12 @@ struct samples {
     uint64_t declared_to;         /* Types were declared ahead up to this step of the source. */
     struct bytes marks;           /* Owned: an `enum mark` for each item up to the last point. */
     struct bytes preview;         /* Owned. */
-    bool is_minor_error; /* The listed error is about exemplars, and yields to any other. */
+    uint64_t series_hash;         /* That of the current data point, with its database. */
+    bool is_minor_error; /* The listed error is about exemplars or streams, and yields to others. */
 };
+
+/* All workers share it, since each exporter has its own connection. */
+static struct otlp_streams streams;
 
 static struct samples *samples_of(struct ingest_request *request)
 {
@@ -294,6 +301,27 @@ static void report_exemplars(struct samples *samples)
     samples->is_minor_error = true;
 }
 
+/* Nothing says which of the streams is the right one, so the points of all are stored. */
+static void report_streams(struct samples *samples)
+{
+    static const char text[] =
+        "several streams write to the same series, which mixes their values: give each process its "
+        "own service.instance.id, or add the attribute that tells them apart to otlp.promote";
+    struct ingest_request *request = &samples->request;
+    const struct series_source *source = &samples->message->source;
+    const struct tag *identity = source->otlp.resource.identity;
+
+    metric_add(METRIC_OTLP_CONFLICTS, 1);
+    log_every(LOG_MS, LOG_WARN,
+              "otlp: database \"%s\", job \"%s\", instance \"%s\", metric \"%s\": %s",
+              quote(request->database).text, quote(identity[0].value).text,
+              quote(identity[1].value).text, quote(source->point.name).text, text);
+    if (request->result.error_count > 0)
+        return;
+    ingest_reject(request, source->number, ERR_INVALID, text, source->point.name, 0);
+    samples->is_minor_error = true;
+}
+
 static void row_rejected(struct ingest_request *request, uint32_t number,
                          const struct cached_series *series, const struct answer *response)
 {
@@ -373,6 +401,17 @@ static void declare_ahead(struct samples *samples)
     samples->declared_to = source.steps;
 }
 
+/* The first row of a data point of OTLP was accepted. */
+static void check_streams(struct samples *samples)
+{
+    const struct series_source *source = &samples->message->source;
+    struct otlp_streams_point point =
+        otlp_describe(&source->otlp, &source->point, samples->series_hash);
+
+    if (otlp_streams_add(&streams, &point, (uint32_t)(samples->request.began_ns / NS_PER_S)))
+        report_streams(samples);
+}
+
 static void take_sample(struct samples *samples)
 {
     struct ingest_request *request = &samples->request;
@@ -402,6 +441,8 @@ static void take_sample(struct samples *samples)
         request->result.points.rows++;
         if (source->point.is_rounded)
             metric_add(METRIC_OTLP_ROUNDED, 1);
+        if (source->is_otlp && source->next_row == 1 && request->state.now == INGEST_OPEN)
+            check_streams(samples);
     } else if (err == ERR_END) {
         source->series = before;
         declare_ahead(samples);
@@ -438,8 +479,14 @@ static bool next_series(struct samples *samples)
     if (source->item == SERIES_POINT && source->number > samples->marks.size &&
         is_final_pass(samples)) {
         mark_point(samples, source->number);
-        if (err == ERR_OK && source->is_otlp)
-            err = otlp_seen_add(&samples->message->seen, &source->point, source->otlp.content);
+        if (err == ERR_OK && source->is_otlp) {
+            struct slice database = samples->request.database;
+
+            samples->series_hash =
+                otlp_seen_series(&source->point) + key_hash(database.data, database.size);
+            err = otlp_seen_add(&samples->message->seen, samples->series_hash,
+                                source->point.time_ns, source->otlp.content);
+        }
     }
     if (err != ERR_OK)
         reject_series(samples, err);

@@ -2,12 +2,16 @@
 
 #include "node/write/decode/otlp_name.h"
 #include "node/write/decode/protobuf_fields.h"
+#include "storage/base/clk.h"
 
 enum {
     REQUEST_RESOURCES = PROTOBUF_BYTES(1),
     RESOURCES_RESOURCE = PROTOBUF_BYTES(1),
     RESOURCES_SCOPE = PROTOBUF_BYTES(2),
     RESOURCE_ATTRIBUTE = PROTOBUF_BYTES(1),
+    SCOPE_IDENTITY = PROTOBUF_BYTES(1),
+    IDENTITY_NAME = PROTOBUF_BYTES(1),
+    IDENTITY_VERSION = PROTOBUF_BYTES(2),
     SCOPE_METRIC = PROTOBUF_BYTES(2),
     METRIC_NAME = PROTOBUF_BYTES(1),
     METRIC_UNIT = PROTOBUF_BYTES(3),
@@ -17,6 +21,18 @@ enum {
 };
 
 enum { DELTA = 1, CUMULATIVE = 2 };
+
+static uint64_t hash_two(uint64_t first, uint64_t second)
+{
+    uint64_t parts[] = {first, second};
+
+    return key_hash(parts, sizeof parts);
+}
+
+static uint64_t hash_texts(struct slice first, struct slice second)
+{
+    return hash_two(key_hash(first.data, first.size), key_hash(second.data, second.size));
+}
 
 /* ---- Checking the structure ---------------------------------------------------------------- */
 
@@ -111,7 +127,9 @@ static enum err read_resource(struct otlp *otlp)
     enum err err = otlp_labels_attributes(otlp->resource.message, RESOURCE_ATTRIBUTE, &all);
 
     promoted.count = 0;
+    otlp->resource.hash = 0;
     for (uint32_t i = 0; i < all.count; i++) {
+        otlp->resource.hash += hash_texts(all.items[i].name, all.items[i].value);
         if (metric_name_is_plain(otlp->promote, all.items[i].name))
             promoted.items[promoted.count++] = all.items[i];
     }
@@ -130,7 +148,6 @@ static void begin_resource(struct otlp *otlp, struct slice message)
     otlp->scopes = rest;
     if (!protobuf_fields_next(&rest, RESOURCES_RESOURCE, &otlp->resource.message))
         otlp->resource.message = (struct slice){"", 0};
-    otlp->resource.hash = key_hash(otlp->resource.message.data, otlp->resource.message.size);
     otlp->resource.error.code = ERR_OK;
     if ((err = read_resource(otlp)) != ERR_OK)
         err_save(&otlp->resource.error, err);
@@ -178,6 +195,20 @@ static enum err read_target_info(struct otlp *otlp, struct classic_point *point)
 
 /* ---- Metrics ------------------------------------------------------------------------------- */
 
+static void begin_scope(struct otlp *otlp, struct slice message)
+{
+    struct reader rest = protobuf_on(message);
+    struct protobuf_fields fields;
+    struct slice identity;
+
+    otlp->metrics = rest;
+    otlp->scope_hash = 0;
+    if (protobuf_fields_next(&rest, SCOPE_IDENTITY, &identity) &&
+        protobuf_fields_read(&fields, identity))
+        otlp->scope_hash = hash_texts(protobuf_fields_bytes(&fields, IDENTITY_NAME),
+                                      protobuf_fields_bytes(&fields, IDENTITY_VERSION));
+}
+
 static enum err read_metric(struct otlp *otlp, struct slice message)
 {
     struct reader rest = protobuf_on(message);
@@ -208,6 +239,8 @@ static enum err read_metric(struct otlp *otlp, struct slice message)
             name_type = OTLP_NAME_COUNTER;
     }
     otlp->points = protobuf_on(data);
+    otlp->metric.hash = hash_two(otlp->resource.hash + otlp->scope_hash,
+                                 key_hash(otlp->metric.name.data, otlp->metric.name.size));
     otlp->metric.type = type;
     otlp->metric.is_delta = temporality == DELTA;
     if (temporality != DELTA && temporality != CUMULATIVE)
@@ -260,12 +293,30 @@ static enum err read_point(struct otlp *otlp, struct slice message, struct class
     otlp->content = otlp->resource.hash + key_hash(message.data, message.size);
     if (bad->code != ERR_OK)
         return err_set(bad->code, "%s", bad->detail);
-    err = otlp_point_read(otlp->metric.type, message, point);
+    err = otlp_point_read(otlp->metric.type, message, point, &otlp->start_ns);
     if (err == ERR_OK)
         err = read_labels(otlp, message, point);
     if (err == ERR_OK && point->time_ns > otlp->resource.latest_ns)
         otlp->resource.latest_ns = point->time_ns;
     return err;
+}
+
+struct otlp_streams_point otlp_describe(const struct otlp *otlp, const struct classic_point *point,
+                                        uint64_t series)
+{
+    /* Forked processes differ only in their start times. Those of gauges have no meaning. */
+    uint64_t stream =
+        hash_two(otlp->metric.hash, otlp->metric.type == OTLP_GAUGE ? 0 : otlp->start_ns);
+    /* Deltas add up, so they may interleave, but even an equal one must not replace another. */
+    uint64_t content = otlp->metric.is_delta ? stream : 0;
+
+    /* The last rows have the value, or the count and the sum. */
+    for (uint32_t i = point->row_count > 2 ? point->row_count - 2 : 0; i < point->row_count; i++)
+        content = hash_two(content, point->rows[i].bits);
+    return (struct otlp_streams_point){.series = series,
+                                       .stream = otlp->metric.is_delta ? 0 : (uint32_t)stream,
+                                       .content = (uint32_t)content,
+                                       .time_ms = point->time_ns / (int64_t)NS_PER_MS};
 }
 
 enum err otlp_next(struct otlp *otlp, struct classic_point *point, enum otlp_item *item,
@@ -283,7 +334,7 @@ enum err otlp_next(struct otlp *otlp, struct classic_point *point, enum otlp_ite
         begin_metric(otlp, message);
         *work += message.size - reader_left(&otlp->points);
     } else if (protobuf_fields_next(&otlp->scopes, RESOURCES_SCOPE, &message)) {
-        otlp->metrics = protobuf_on(message);
+        begin_scope(otlp, message);
     } else if (otlp->resource.latest_ns >= 0) {
         *item = OTLP_TARGET_INFO;
         err = read_target_info(otlp, point);

@@ -5,7 +5,7 @@
  *
  * Every point gets the labels `job` and `instance` of its resource, and the resource's promoted
  * attributes. After its points, a resource yields `target_info` with its other attributes. Scopes
- * are ignored. Deltas keep their values, and get the label temporality="delta".
+ * give no labels. Deltas keep their values, and get the label temporality="delta".
  *
  * Errors   otlp_check() covers the structure down to the data points. After that, an error concerns
  *          only one point. A bad metric or resource gives the same error for each of its points.
@@ -18,6 +18,7 @@
 
 #include "node/write/decode/otlp_labels.h"
 #include "node/write/decode/otlp_point.h"
+#include "node/write/decode/otlp_streams.h"
 
 /** What a step has read. */
 enum otlp_item { OTLP_NOTHING, OTLP_DATA_POINT, OTLP_TARGET_INFO };
@@ -27,13 +28,15 @@ struct otlp {
     const char *promote;                              /* Borrowed: the setting otlp.promote. */
     struct {
         struct slice message;
-        uint64_t hash; /* That of the message. */
+        uint64_t hash; /* That of its attributes, in any order. */
         struct err_note error;
         struct tag identity[2];    /* `job` and `instance`. An empty value is absent. */
         struct otlp_labels labels; /* The promoted attributes. */
         int64_t latest_ns;         /* The latest time of a point; -1: there is none. */
     } resource;
+    uint64_t scope_hash; /* That of the scope's name and version. */
     struct {
+        uint64_t hash; /* That of its resource, its scope, and its name as it was sent. */
         enum otlp_type type;
         bool is_delta;
         struct err_note error;
@@ -42,6 +45,7 @@ struct otlp {
     } metric;
     int64_t earlier_ns; /* What `latest_ns` was before the current point. */
     uint64_t content;   /* A hash of the current data point and its resource, as they were sent. */
+    uint64_t start_ns;  /* The start time of the current data point; 0: it has none. */
 };
 
 /** Check the structure of an ExportMetricsServiceRequest. Fails with ERR_INVALID. */
@@ -58,6 +62,10 @@ void otlp_init(struct otlp *otlp, struct slice message, const char *promote);
  */
 MUST_CHECK enum err otlp_next(struct otlp *otlp, struct classic_point *point, enum otlp_item *item,
                               uint64_t *work);
+
+/** Describe the data point that was just read, whose `series` has this hash. */
+struct otlp_streams_point otlp_describe(const struct otlp *otlp, const struct classic_point *point,
+                                        uint64_t series);
 
 /** The current point was rejected, perhaps for its time, which target_info must then not get. */
 static inline void otlp_forget_point(struct otlp *otlp)

@@ -17,13 +17,16 @@ struct otlp_json_field {
     enum kind kind;
     bool is_list;
     const struct otlp_json_field *fields; /* Those of a MESSAGE. */
+    bool is_hint; /* It only tells streams apart, so a wrong value is skipped. */
 };
 
 /* clang-format off */
-#define ONE(name, number, kind)        {{name, sizeof name - 1}, number, kind, false, NULL}
-#define LIST(name, number, kind)       {{name, sizeof name - 1}, number, kind, true, NULL}
-#define OBJECT(name, number, fields)   {{name, sizeof name - 1}, number, MESSAGE, false, fields}
-#define OBJECTS(name, number, fields)  {{name, sizeof name - 1}, number, MESSAGE, true, fields}
+#define ONE(name, number, kind)        {{name, sizeof name - 1}, number, kind, false, NULL, false}
+#define LIST(name, number, kind)       {{name, sizeof name - 1}, number, kind, true, NULL, false}
+#define OBJECT(name, number, of)       {{name, sizeof name - 1}, number, MESSAGE, false, of, false}
+#define OBJECTS(name, number, of)      {{name, sizeof name - 1}, number, MESSAGE, true, of, false}
+#define HINT(name, number, kind, of)   {{name, sizeof name - 1}, number, kind, false, of, true}
+#define START                          HINT("startTimeUnixNano", 2, FIXED64, NULL)
 #define END                            ONE("", 0, STRING)
 
 static const struct otlp_json_field array[2], map[2];
@@ -39,22 +42,24 @@ static const struct otlp_json_field map[2] = {OBJECTS("values", 1, pair), END};
 
 static const struct otlp_json_field number_point[] = {
     OBJECTS("attributes", 7, pair), ONE("timeUnixNano", 3, FIXED64), ONE("asDouble", 4, DOUBLE),
-    ONE("asInt", 6, SFIXED64), ONE("flags", 8, UINT64), END};
+    ONE("asInt", 6, SFIXED64), START, ONE("flags", 8, UINT64), END};
 static const struct otlp_json_field histogram_point[] = {
     OBJECTS("attributes", 9, pair), ONE("timeUnixNano", 3, FIXED64), ONE("count", 4, FIXED64),
     ONE("sum", 5, DOUBLE), LIST("bucketCounts", 6, FIXED64), LIST("explicitBounds", 7, DOUBLE),
-    ONE("flags", 10, UINT64), END};
+    START, ONE("flags", 10, UINT64), END};
 static const struct otlp_json_field buckets[] = {
     ONE("offset", 1, SINT32), LIST("bucketCounts", 2, UINT64), END};
 static const struct otlp_json_field exponential_point[] = {
     OBJECTS("attributes", 1, pair), ONE("timeUnixNano", 3, FIXED64), ONE("count", 4, FIXED64),
     ONE("sum", 5, DOUBLE), ONE("scale", 6, SINT32), ONE("zeroCount", 7, FIXED64),
-    OBJECT("positive", 8, buckets), OBJECT("negative", 9, buckets), ONE("flags", 10, UINT64), END};
+    OBJECT("positive", 8, buckets), OBJECT("negative", 9, buckets), START,
+    ONE("flags", 10, UINT64), END};
 static const struct otlp_json_field quantile[] = {
     ONE("quantile", 1, DOUBLE), ONE("value", 2, DOUBLE), END};
 static const struct otlp_json_field summary_point[] = {
     OBJECTS("attributes", 7, pair), ONE("timeUnixNano", 3, FIXED64), ONE("count", 4, FIXED64),
-    ONE("sum", 5, DOUBLE), OBJECTS("quantileValues", 6, quantile), ONE("flags", 8, UINT64), END};
+    ONE("sum", 5, DOUBLE), OBJECTS("quantileValues", 6, quantile), START,
+    ONE("flags", 8, UINT64), END};
 
 #define TEMPORALITY ONE("aggregationTemporality", 2, UINT64)
 
@@ -71,7 +76,10 @@ static const struct otlp_json_field metric[] = {
     ONE("name", 1, STRING), ONE("unit", 3, STRING), OBJECT("gauge", 5, gauge),
     OBJECT("sum", 7, sum), OBJECT("histogram", 9, histogram),
     OBJECT("exponentialHistogram", 10, exponential), OBJECT("summary", 11, summary), END};
-static const struct otlp_json_field scope_metrics[] = {OBJECTS("metrics", 2, metric), END};
+static const struct otlp_json_field scope[] = {
+    HINT("name", 1, STRING, NULL), HINT("version", 2, STRING, NULL), END};
+static const struct otlp_json_field scope_metrics[] = {
+    HINT("scope", 1, MESSAGE, scope), OBJECTS("metrics", 2, metric), END};
 static const struct otlp_json_field resource[] = {OBJECTS("attributes", 1, pair), END};
 static const struct otlp_json_field resource_metrics[] = {
     OBJECT("resource", 1, resource), OBJECTS("scopeMetrics", 2, scope_metrics), END};
@@ -301,6 +309,12 @@ static enum err read_member(struct otlp_json *json, struct otlp_json_object *obj
     if (field->kind == OTHER_SIGNAL)
         return err_set(ERR_INVALID, "the request has %s, but only metrics are stored",
                        field->name.data);
+    if (field->is_hint) {
+        if (put_value(json, field, out) == ERR_OK)
+            return ERR_OK;
+        json->text.at = rest.data;
+        return skip_unknown(json, field->name, out);
+    }
     if (!field->is_list)
         return put_value(json, field, out);
     object->list = field;

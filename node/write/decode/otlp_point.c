@@ -7,6 +7,7 @@
 #include "storage/base/clk.h"
 
 enum {
+    START_TIME = PROTOBUF_FIXED64(2),
     TIME = PROTOBUF_FIXED64(3),
     NUMBER_DOUBLE = PROTOBUF_FIXED64(4),
     NUMBER_INT = PROTOBUF_FIXED64(6),
@@ -155,7 +156,8 @@ static enum err read_time(const struct protobuf_fields *fields, struct classic_p
     return ERR_OK;
 }
 
-enum err otlp_point_read(enum otlp_type type, struct slice message, struct classic_point *point)
+enum err otlp_point_read(enum otlp_type type, struct slice message, struct classic_point *point,
+                         uint64_t *ret_start_ns)
 {
     bool is_histogram = type == OTLP_HISTOGRAM || type == OTLP_EXPONENTIAL;
     struct protobuf_fields fields;
@@ -168,6 +170,7 @@ enum err otlp_point_read(enum otlp_type type, struct slice message, struct class
         return malformed();
     if (read_time(&fields, point) != ERR_OK)
         return ERR_INVALID;
+    *ret_start_ns = protobuf_fields_number(&fields, START_TIME);
     point->is_stale = (protobuf_fields_number(&fields, is_histogram ? HISTOGRAM_FLAGS : FLAGS) &
                        NO_RECORDED_VALUE) != 0;
     if (type == OTLP_GAUGE || type == OTLP_SUM)

@@ -1,7 +1,7 @@
 /*
  * otlp_point.h - reads one data point of OTLP as a classic point.
  *
- * Start times, exemplars, minimums and maximums are ignored. The timestamp is cut to milliseconds.
+ * Exemplars, minimums and maximums are ignored. The timestamp is cut to milliseconds.
  *
  * Thread   Any.
  */
@@ -22,8 +22,9 @@ enum otlp_type {
 /** The key of the attributes in a data point. */
 unsigned otlp_point_attributes_key(enum otlp_type type);
 
-/** Set the time and the rows of a point that has its name. ERR_INVALID, ERR_LIMIT. */
+/** Set the time and the rows of a point that has its name, and get its start time, which is 0 if it
+ * has none. ERR_INVALID, ERR_LIMIT. */
 MUST_CHECK enum err otlp_point_read(enum otlp_type type, struct slice message,
-                                    struct classic_point *point);
+                                    struct classic_point *point, uint64_t *ret_start_ns);
 
 #endif

@@ -22,21 +22,21 @@ void otlp_seen_init(struct otlp_seen *seen, void *slots, size_t size)
 }
 
 /* Labels are not sorted, and their order must not matter, so their hashes are added. */
-static uint64_t hash_row(const struct classic_point *point)
+uint64_t otlp_seen_series(const struct classic_point *point)
 {
     struct reader rest = protobuf_on((struct slice){point->head, point->labels_size});
-    uint64_t parts[] = {0, key_hash(point->name.data, point->name.size), point->rows[0].kind,
-                        (uint64_t)point->time_ns};
+    uint64_t parts[] = {0, key_hash(point->name.data, point->name.size), point->rows[0].kind};
     struct protobuf_field label;
 
     while (protobuf_next(&rest, &label))
         parts[0] += key_hash(label.bytes.data, label.bytes.size);
-    return key_hash(parts, sizeof parts) | UINT64_C(1) << 63;
+    return key_hash(parts, sizeof parts);
 }
 
-enum err otlp_seen_add(struct otlp_seen *seen, const struct classic_point *point, uint64_t content)
+enum err otlp_seen_add(struct otlp_seen *seen, uint64_t series, int64_t time_ns, uint64_t content)
 {
-    uint64_t row = hash_row(point);
+    uint64_t parts[] = {series, (uint64_t)time_ns};
+    uint64_t row = key_hash(parts, sizeof parts) | UINT64_C(1) << 63;
     size_t mask = seen->capacity - 1, at = (size_t)(row & mask);
 
     if (seen->count == seen->capacity / 4 * 3)

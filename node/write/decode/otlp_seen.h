@@ -27,9 +27,11 @@ struct otlp_seen {
 size_t otlp_seen_size(size_t message_size);
 /** Begin without points. `slots` has the `size` that otlp_seen_size() gave. */
 void otlp_seen_init(struct otlp_seen *seen, void *slots, size_t size);
+/** A hash of the name and the labels of a point that has rows. */
+uint64_t otlp_seen_series(const struct classic_point *point);
 /** Remember a point and the hash of its `content`. Fails with ERR_INVALID if an earlier point has
  * the same rows and another content. */
-MUST_CHECK enum err otlp_seen_add(struct otlp_seen *seen, const struct classic_point *point,
+MUST_CHECK enum err otlp_seen_add(struct otlp_seen *seen, uint64_t series, int64_t time_ns,
                                   uint64_t content);
 
 #endif

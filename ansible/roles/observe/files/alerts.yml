@@ -187,11 +187,12 @@ groups:
         expr: >-
           rate(millrace_otlp_rejected_points_total{job="millrace"}[5m])
           + rate(millrace_otlp_failed_requests_total{job="millrace"}[5m]) > 0
+          or rate(millrace_otlp_conflicts_total{job="millrace"}[5m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} of site {{ $labels.site }} rejects OpenTelemetry metrics"
-          action: "They are lost until the exporter is fixed. Search the node's log for 'otlp:'."
+          summary: "{{ $labels.node }} of site {{ $labels.site }} rejects or mixes OpenTelemetry metrics"
+          action: "They are lost or wrong until the exporter is fixed. Search the node's log for 'otlp:'."
 
       - alert: MillraceRowsRejected
         expr: rate(millrace_ingest_rejected_rows_total{job="millrace"}[5m]) > 0

@@ -27,6 +27,7 @@ Test(otlp_json, spellings_of_one_value_give_the_same_protobuf)
         {"\"asDouble\":\"1e3\"", "\"as_double\" : 1000"},
         {"\"timeUnixNano\":1.7e18", "\"time_unix_nano\":\"1700000000000000000\""},
         {"\"asDouble\":null,\"exemplars\":[{\"a\":\"]\"}],\"attributes\":null", ""},
+        {"\"startTimeUnixNano\":-1", "\"startTimeUnixNano\":{\"low\":1}"},
         {"\"attributes\":[{\"k\\u0065y\":\"\\u00e4\"}]", "\"attributes\":[{\"key\":\"ä\"}]"},
     };
 
