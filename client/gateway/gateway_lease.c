@@ -23,8 +23,8 @@ enum {
     REOPEN_MS = 5000,
     LOG_EVERY_MS = 10000,
     PLAIN_MS = 10000, /* After a site has rejected scopes, before they are tried again. */
-    /* Refusals are logged after this long. Shorter ones come from a new leader or a release. */
-    STANDBY_LOG_MS = 5500,
+    /* Shorter refusals come from a new leader, a release, or the lease of a killed process. */
+    LASTING_MS = 5500,
     REPEAT_LOG_MS = 600000,
 };
 
@@ -36,12 +36,15 @@ struct entry {
     char name[GATEWAY_LEASE_NAME_MAX + 1], machine[GATEWAY_LEASE_NAME_MAX + 1];
     char database[NAME_SIZE_MAX + 1];
     uint64_t refused_ns;     /* Since when the site has refused it, or 0. */
+    enum lease_verdict last; /* The verdict of the previous response. */
+    uint64_t last_ns;        /* Since when all responses have had that verdict, or 0. */
     enum lease_verdict told; /* The verdict that was logged last. */
     uint64_t told_ns;
 };
 
 struct gateway_leases {
     struct thread thread;
+    struct gateway_leases *next; /* Guarded by `running_mutex`. */
 
     pthread_mutex_t mutex; /* Guards the members of this paragraph. */
     pthread_cond_t wake;
@@ -63,6 +66,10 @@ struct gateway_leases {
     bool is_stale;           /* The client was opened with an earlier `site`. */
     bool complained;         /* A failure was logged since `responded_ns`. */
 };
+
+/* Each kind of source has its own leases, and stored uplinks start theirs on another thread. */
+static pthread_mutex_t running_mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct gateway_leases *running;
 
 /* ---- Requests ------------------------------------------------------------------------------ */
 
@@ -87,17 +94,55 @@ static void change_node(struct gateway_leases *leases)
     pthread_mutex_unlock(&io->mutex);
 }
 
+/* Returns why the lease is refused until an operator acts, or NULL. */
+static const char *problem_of(const struct lease_claim *claim)
+{
+    if (claim->is_contested)
+        return "another gateway uses the same machine name, as on a cloned image, so only one of "
+               "them runs it; give each machine its own host name, label machine and invitation, "
+               "or stop the second gateway";
+    if (claim->verdict == LEASE_DENIED)
+        return "permission denied; the gateway's client needs the role writer for the database, "
+               "and for an uplink also reader; see millrace role set";
+    if (claim->verdict == LEASE_TABLE_FULL)
+        return "the site has its maximum number of leases; remove some sources or uplinks";
+    return NULL;
+}
+
+/* Returns whether the claim has had its verdict for a while, without a failed request. */
+static bool note_verdict(struct lease_claim *claim, struct entry *entry, uint64_t now_ns)
+{
+    bool is_lasting;
+
+    if (claim->verdict != entry->last || entry->last_ns == 0)
+        entry->last_ns = now_ns;
+    entry->last = claim->verdict;
+    is_lasting = now_ns - entry->last_ns > MS(LASTING_MS);
+    if (claim->verdict == LEASE_GRANTED || claim->verdict == LEASE_DENIED) {
+        claim->is_contested = false;
+    } else if (claim->verdict == LEASE_TAKEN && claim->machine.size > 0 && is_lasting &&
+               !claim->is_contested) {
+        claim->is_contested = true;
+        log_error("%s gets no lease: %s", entry->label, problem_of(claim));
+    }
+    return is_lasting;
+}
+
 /* The lease of a dead bus rotates among the machines, so the same message is suppressed for a
  * while. */
-static void explain_verdict(const struct lease_claim *claim, struct entry *entry, uint64_t now_ns)
+static void explain_verdict(struct lease_claim *claim, struct entry *entry, bool is_plain,
+                            uint64_t now_ns)
 {
+    bool is_lasting = note_verdict(claim, entry, now_ns);
     enum lease_verdict verdict = claim->verdict;
 
     if (verdict == LEASE_GRANTED || entry->refused_ns == 0)
         entry->refused_ns = verdict == LEASE_GRANTED ? 0 : now_ns;
-    if (verdict == LEASE_NOT_HELD && now_ns - entry->refused_ns > MS(STANDBY_LOG_MS))
+    /* With scopes, the site says when there is another holder. */
+    if (verdict == LEASE_NOT_HELD && is_plain && is_lasting)
         verdict = LEASE_TAKEN;
     if (verdict == LEASE_GRANTED || verdict == LEASE_NOT_HELD || entry->label[0] == '\0' ||
+        (verdict == LEASE_TAKEN && claim->machine.size > 0 && !is_plain) ||
         (verdict == entry->told &&
          (now_ns - entry->told_ns < MS(REPEAT_LOG_MS) ||
           (verdict == LEASE_TAKEN && entry->told_ns >= entry->refused_ns))))
@@ -125,7 +170,8 @@ static void take_response(struct gateway_leases *leases, const struct lease_resp
     if (!leases->changed) {
         lease_holder_take(&leases->holder, response, now_ns);
         for (uint32_t i = 0; i < response->count && !leases->stopping; i++)
-            explain_verdict(&leases->holder.claims[i], &leases->entries[i], now_ns);
+            explain_verdict(&leases->holder.claims[i], &leases->entries[i], leases->holder.is_plain,
+                            now_ns);
     }
     pthread_mutex_unlock(&leases->mutex);
 }
@@ -183,6 +229,8 @@ static uint64_t note_failure(struct gateway_leases *leases, enum err err)
     pthread_mutex_lock(&leases->mutex);
     if (err != ERR_DENIED)
         lease_holder_fail(&leases->holder, clk_boot_ns());
+    for (uint32_t i = 0; i < leases->holder.count; i++)
+        leases->entries[i].last_ns = 0;
     pthread_mutex_unlock(&leases->mutex);
     if (lasting) {
         leases->complained = true;
@@ -375,14 +423,25 @@ enum err gateway_leases_start(const struct local_site *site, const struct gatewa
         free_leases(leases);
         return err;
     }
+    pthread_mutex_lock(&running_mutex);
+    leases->next = running;
+    running = leases;
+    pthread_mutex_unlock(&running_mutex);
     *ret_leases = leases;
     return ERR_OK;
 }
 
 void gateway_leases_stop(struct gateway_leases *leases)
 {
+    struct gateway_leases **link = &running;
+
     if (leases == NULL)
         return;
+    pthread_mutex_lock(&running_mutex);
+    while (*link != leases)
+        link = &(*link)->next;
+    *link = leases->next;
+    pthread_mutex_unlock(&running_mutex);
     pthread_mutex_lock(&leases->mutex);
     for (uint32_t i = 0; i < leases->holder.count; i++)
         lease_holder_release(&leases->holder, i, clk_boot_ns());
@@ -391,6 +450,27 @@ void gateway_leases_stop(struct gateway_leases *leases)
     pthread_mutex_unlock(&leases->mutex);
     thread_join(&leases->thread);
     free_leases(leases);
+}
+
+void gateway_lease_report(const char *host, struct gateway_report *report)
+{
+    char error[GATEWAY_REPORT_ERROR_MAX + 1];
+
+    pthread_mutex_lock(&running_mutex);
+    for (struct gateway_leases *leases = running; leases != NULL; leases = leases->next) {
+        pthread_mutex_lock(&leases->mutex);
+        for (uint32_t i = 0; i < leases->holder.count; i++) {
+            const struct entry *entry = &leases->entries[i];
+            const char *problem = problem_of(&leases->holder.claims[i]);
+
+            if (problem == NULL || entry->label[0] == '\0')
+                continue;
+            (void)snprintf(error, sizeof error, "%s gets no lease: %s", entry->label, problem);
+            gateway_report_add(report, "gateway", entry->database, host, 1, error);
+        }
+        pthread_mutex_unlock(&leases->mutex);
+    }
+    pthread_mutex_unlock(&running_mutex);
 }
 
 bool gateway_lease_held(struct gateway_leases *leases, uint32_t at)

@@ -6,13 +6,15 @@
  * site whenever it has to, so no function here waits for the site.
  *
  * A lease belongs to a database, and the site grants it only to a client that may do the work.
- * The thread logs when a lease is denied, and when this gateway stands by.
+ * The thread logs when a lease is denied, and when this gateway stands by. A lease for one machine
+ * has no standby, so another holder means that two machines have the same name.
  *
  * Thread   The functions gateway_leases_*() on the main thread; the others on any.
  */
 #ifndef CLIENT_GATEWAY_GATEWAY_LEASE_H
 #define CLIENT_GATEWAY_GATEWAY_LEASE_H
 
+#include "client/common/protocol/gateway_report.h"
 #include "client/uplink/local_site.h"
 
 enum { GATEWAY_LEASE_NAME_MAX = 255, GATEWAY_LEASES_MAX = 256 };
@@ -45,6 +47,10 @@ MUST_CHECK enum err gateway_leases_change(struct gateway_leases *leases,
                                           const struct gateway_lease *all, uint32_t count);
 /** Release all leases, end the thread, and free. NULL is allowed. */
 void gateway_leases_stop(struct gateway_leases *leases);
+
+/** Add a problem for each lease of this process that it cannot get until an operator acts. `host`
+ * names this gateway. */
+void gateway_lease_report(const char *host, struct gateway_report *report);
 
 /** Whether this machine holds the lease now. Cheap enough to call before each request. */
 bool gateway_lease_held(struct gateway_leases *leases, uint32_t at);

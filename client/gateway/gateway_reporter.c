@@ -30,7 +30,7 @@ struct gateway_reporter {
 
 /* These outlive a reload, so that the next report replaces the previous one. */
 static uint64_t process_id;
-static bool had_problems; /* The previous report had any. */
+static bool had_entries; /* The site may still have some of an earlier report. */
 
 static enum err exchange(struct gateway_reporter *reporter, const struct gateway_report *report,
                          struct bytes *plan)
@@ -51,9 +51,9 @@ static enum err report_once(struct gateway_reporter *reporter)
     enum err err = ERR_OK;
 
     reporter->ops->collect(reporter->ctx, &report);
-    if (reporter->site->has_joined || report.count > 0 || had_problems)
+    if (reporter->site->has_joined || report.count > 0 || had_entries)
         err = exchange(reporter, &report, &plan);
-    had_problems = report.count > 0;
+    had_entries = report.count > 0 || err != ERR_OK;
     if (err == ERR_OK)
         err = reporter->ops->follow(reporter->ctx, bytes_text(&plan), reporter->site);
     bytes_fini(&plan);
@@ -81,13 +81,16 @@ static void run(void *arg)
     do {
         enum err err = report_once(reporter);
 
+        /* A site before release 0.8.0 takes no reports, which is no fault. */
+        if (err == ERR_INVALID && !reporter->site->has_joined && reporter->client != NULL)
+            err = ERR_OK;
         if (err == ERR_OK)
             responded_ms = clk_coarse_ms();
         else if (clk_coarse_ms() - responded_ms > QUIET_MS)
             log_every(REPEAT_LOG_MS, LOG_WARN, "cannot report to the site's status: %s",
                       err_detail());
         /* A restored site needs a new client. */
-        if (err != ERR_OK || !(reporter->site->has_joined || had_problems)) {
+        if (err != ERR_OK || !(reporter->site->has_joined || had_entries)) {
             (void)millrace_close(reporter->client);
             reporter->client = NULL;
         }

@@ -1,8 +1,8 @@
 /*
  * gateway_reporter.h - sends this gateway's problems to the site, and gets the plan for monitoring.
  *
- * A gateway that has joined its site reports every GATEWAY_REPORT_MS, which also shows that it
- * runs. Any other reports only while it has problems.
+ * A gateway reports every GATEWAY_REPORT_MS, which also shows that it runs. One that has neither
+ * joined a site nor anything to report makes no connection.
  *
  * Thread   The main one. The callbacks run on a thread of this module.
  */

@@ -1,11 +1,16 @@
 #include "client/gateway/gateway_run.h"
 
 #include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "client/gateway/gateway_lease.h"
 #include "client/gateway/gateway_metrics.h"
 #include "client/gateway/gateway_reporter.h"
+#include "client/gateway/gateway_sources.h"
 #include "storage/base/thread.h"
 
 struct gateway_run {
@@ -16,6 +21,8 @@ struct gateway_run {
     struct gateway_parts parts;
     /* Like the exporter, these read `parts` on their threads, so they stop without the mutex. */
     struct gateway_reporter *reporter;
+    const struct gateway_config *reported; /* Borrowed: the one that `reporter` was started with. */
+    char host[HOST_NAME_MAX + 1];
     struct gateway_monitor monitor; /* Only the reporter changes it. */
 };
 
@@ -48,12 +55,29 @@ static void write_metrics(void *ctx, struct bytes *out)
     pthread_mutex_unlock(&run->mutex);
 }
 
+static void collect_buses(struct gateway_run *run, struct gateway_report *report)
+{
+    char cause[ERR_DETAIL_MAX], error[GATEWAY_BUS_NAME_MAX + ERR_DETAIL_MAX + sizeof "bus=: "];
+    struct gateway_modbus_counts counts;
+
+    for (uint32_t i = 0; gateway_modbus_counts(run->parts.modbus, i, &counts); i++) {
+        if (!gateway_writer_problem(run->parts.writer, counts.bus->database, cause))
+            continue;
+        (void)snprintf(error, sizeof error, "bus=%s: %s", counts.bus->name, cause);
+        gateway_report_add(report, "gateway", counts.bus->database, run->host, 1, error);
+    }
+}
+
 static void collect_problems(void *ctx, struct gateway_report *report)
 {
     struct gateway_run *run = ctx;
     struct gateway_opcua_status opcua;
     char error[ERR_DETAIL_MAX];
 
+    /* This comes first, because a report may get full. */
+    if (!run->reported->site.has_joined)
+        gateway_sources_report(run->reported, run->host, report);
+    gateway_lease_report(run->host, report);
     pthread_mutex_lock(&run->mutex);
     for (uint32_t i = 0; gateway_opcua_status(run->parts.opcua, i, &opcua); i++) {
         if (opcua.is_holder && opcua.error[0] != '\0')
@@ -66,6 +90,7 @@ static void collect_problems(void *ctx, struct gateway_report *report)
     }
     gateway_scraper_report(run->parts.monitor, report);
     gateway_scraper_report(run->parts.scraper, report);
+    collect_buses(run, report);
     pthread_mutex_unlock(&run->mutex);
 }
 
@@ -100,6 +125,7 @@ static enum err apply(struct gateway_run *run, const struct gateway_config *conf
 
     gateway_reporter_stop(run->reporter);
     run->reporter = NULL;
+    run->reported = config;
     err = move_exporter(run, &config->metrics);
     pthread_mutex_lock(&run->mutex);
     if (err == ERR_OK)
@@ -167,6 +193,7 @@ enum err gateway_run_start(struct gateway_config *config, struct gateway_run **r
         return err_set(ERR_NO_MEMORY, "no memory to start");
     }
     *run->config = *config;
+    (void)gethostname(run->host, sizeof run->host - 1);
     pthread_mutex_init(&run->mutex, NULL);
     run->parts.writer = gateway_writer_new(&config->site);
     run->parts.modbus = gateway_modbus_new(run->parts.writer);

@@ -199,20 +199,6 @@ static void swap_set(struct gateway_scraper *scraper, struct set next)
     free(old.jobs);
 }
 
-/* The order of the labels does not matter. */
-static uint64_t identity_of(const struct scrape_job *job, const struct scrape_target *target)
-{
-    uint64_t identity = key_hash(job->database, strlen(job->database));
-
-    for (const struct tag *at = target->labels; at < target->labels + target->label_count; at++) {
-        uint64_t pair[] = {key_hash(at->name.data, at->name.size),
-                           key_hash(at->value.data, at->value.size)};
-
-        identity += key_hash(pair, sizeof pair);
-    }
-    return identity;
-}
-
 /* Add a job and its targets to `set`, and move the state that they have so far. */
 static void add_job(struct gateway_scraper *scraper, const struct scrape_job *config,
                     struct set *set)
@@ -231,7 +217,7 @@ static void add_job(struct gateway_scraper *scraper, const struct scrape_job *co
         struct target *target = &set->targets[set->target_count++], *same = old->targets;
 
         *target = (struct target){scraper, job, &config->targets[i],
-                                  .identity = identity_of(config, &config->targets[i])};
+                                  .identity = scrape_config_identity(config, &config->targets[i])};
         for (uint32_t left = old->target_count; left > 0; left--, same++) {
             if (same->identity != target->identity)
                 continue;

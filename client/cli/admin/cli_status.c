@@ -11,6 +11,7 @@
 #include "client/cli/common/cli_size.h"
 #include "client/cli/common/cli_time.h"
 #include "client/cli/output/cli_table.h"
+#include "client/common/protocol/gateway_report.h"
 #include "client/common/protocol/level.h"
 
 static const char usage[] =
@@ -25,8 +26,8 @@ static const char usage[] =
     "\n"
     "The exit code is 1 if a node is unreachable or cannot use a stored setting or the site's CA,\n"
     "if a shard has no leader, or lacks replicas because no node has space for them, if a\n"
-    "webhook fails or has lost notifications, or if a gateway reports a problem of an\n"
-    "OPC UA server.\n"
+    "webhook fails or has lost notifications, if a gateway has stopped or cannot get a lease, if\n"
+    "the rows of a bus are not stored, or if a scrape job or an OPC UA server has a problem.\n"
     "\n"
     "Examples\n"
     "  millrace status\n"
@@ -276,7 +277,7 @@ static void note_rules(struct cli_table *table, const json_t *node)
 
 static void note_gateways(struct cli_table *table, const json_t *node)
 {
-    static const char *const kinds[] = {"monitoring", "scrape", "opcua"};
+    static const char *const kinds[] = {"monitoring", "gateway", "scrape", "opcua"};
 
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
         note_tasks(table, node, cli_json_integer(node, "server"), kinds[i]);
@@ -627,7 +628,7 @@ static bool tasks_work(const json_t *node)
         const char *kind = cli_json_string(json_array_get(problems, at), "kind");
 
         if (text_starts_with(kind, "webhook") || strcmp(kind, "monitoring") == 0 ||
-            strcmp(kind, "opcua") == 0)
+            gateway_report_is_kind(slice_from_text(kind)))
             return false;
     }
     return true;

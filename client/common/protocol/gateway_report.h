@@ -29,8 +29,13 @@ enum {
  * node's, since a problem such as `rule_file` makes the meta leader step down. */
 static inline bool gateway_report_is_kind(struct slice kind)
 {
-    return slice_is(kind, "scrape") || slice_is(kind, "opcua");
+    return slice_is(kind, "scrape") || slice_is(kind, "opcua") || slice_is(kind, "gateway");
 }
+
+/** The kind of an entry that is no problem. A gateway that has not joined its site adds one, so
+ * that the leader notices when it stops. `name` is its host, `count` a hash of its sources, and
+ * `error` and `database` describe one of them. A leader of release 0.8.0 ignores it. */
+#define GATEWAY_REPORT_RUNNING "running"
 
 /** A report that is being written. */
 struct gateway_report {

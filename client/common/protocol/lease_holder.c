@@ -95,8 +95,11 @@ void lease_holder_take(struct lease_holder *holder, const struct lease_response 
 void lease_holder_fail(struct lease_holder *holder, uint64_t now_ns)
 {
     for (uint32_t i = 0; i < holder->count; i++) {
-        if (lease_holder_keeps(holder, i, now_ns) || holder->claims[i].machine.size > 0)
-            holder->claims[i].kept_ns = now_ns + KEEP_NS;
+        struct lease_claim *claim = &holder->claims[i];
+
+        if (lease_holder_keeps(holder, i, now_ns) ||
+            (claim->machine.size > 0 && !claim->is_contested))
+            claim->kept_ns = now_ns + KEEP_NS;
     }
 }
 

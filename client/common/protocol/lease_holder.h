@@ -38,9 +38,10 @@ struct lease_holder {
     uint32_t count;
     struct lease_claim {
         /* These are borrowed for the holder's lifetime. The caller may set the scope. A lease for
-         * one machine is kept in an outage even if it was not held. */
+         * one machine is kept in an outage even if it was not held, unless `is_contested`. */
         struct slice name, machine, database;
-        enum lease_op op; /* In the last request; LEASE_RELEASE also after a release since. */
+        bool is_contested; /* For the caller to set: another holder uses the same machine name. */
+        enum lease_op op;  /* In the last request; LEASE_RELEASE also after a release since. */
         enum lease_verdict verdict; /* In the last response. */
         uint64_t until_ns;          /* The lease is valid before this time. */
         uint64_t kept_ns;           /* It is kept before this time. */

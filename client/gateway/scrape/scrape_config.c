@@ -1,6 +1,7 @@
 #include "client/gateway/scrape/scrape_config.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +16,7 @@ enum {
     LABEL_SIZE_MAX = 255,
     DROP_SIZE_MAX = 2048,
     COUNT_MAX = 1000000,
+    IDENTITY_SIZE = 17, /* A hash in hexadecimal, and a NUL. */
 };
 
 struct scrape_job scrape_config_default(void)
@@ -78,9 +80,15 @@ static const char *read_address(struct yaml_value target)
 
 static bool is_loopback(const char *address)
 {
-    return slice_starts_with_any_case(slice_from_text(address), "localhost:") ||
-           text_starts_with(address, "127.") || text_starts_with(address, "[::1]:") ||
-           text_starts_with(address, "0.0.0.0:");
+    static const char *const starts[] = {"localhost:",     "localhost.:", "localhost.localdomain:",
+                                         "ip6-localhost:", "127.",        "0.0.0.0:",
+                                         "[::1]:",         "[::]:",       "[::ffff:127."};
+
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
+        if (slice_starts_with_any_case(slice_from_text(address), starts[i]))
+            return true;
+    }
+    return false;
 }
 
 static const char *host_name(struct yaml_config *yaml)
@@ -107,6 +115,41 @@ static void read_target(struct yaml_value entry, struct yaml_value value,
     }
 }
 
+uint64_t scrape_config_identity(const struct scrape_job *job, const struct scrape_target *target)
+{
+    uint64_t identity = key_hash(job->database, strlen(job->database));
+
+    for (const struct tag *at = target->labels; at < target->labels + target->label_count; at++) {
+        uint64_t pair[] = {key_hash(at->name.data, at->name.size),
+                           key_hash(at->value.data, at->value.size)};
+
+        identity += key_hash(pair, sizeof pair);
+    }
+    return identity;
+}
+
+/* If the file replaces the label `machine`, the host name no longer says whether two machines write
+ * the same series. Then the labels of the loopback targets do. */
+static void identify_machine(struct yaml_config *yaml, struct scrape_job *job)
+{
+    uint64_t identity = 0;
+    bool is_replaced = false;
+    char *text;
+
+    for (struct scrape_target *at = job->targets; at < job->targets + job->target_count; at++) {
+        if (!is_loopback(at->address))
+            continue;
+        identity += scrape_config_identity(job, at);
+        for (uint32_t i = 0; i < at->label_count; i++)
+            is_replaced |=
+                slice_is(at->labels[i].name, "machine") && at->labels[i].value.data != job->machine;
+    }
+    if (is_replaced && (text = yaml_config_alloc(yaml, IDENTITY_SIZE, 1)) != NULL) {
+        (void)snprintf(text, IDENTITY_SIZE, "%016" PRIx64, identity);
+        job->machine = text;
+    }
+}
+
 static void read_targets(struct yaml_value entry, uint32_t capacity, struct scrape_job *job)
 {
     struct yaml_value list = yaml_config_need(entry, "targets");
@@ -124,6 +167,8 @@ static void read_targets(struct yaml_value entry, uint32_t capacity, struct scra
     }
     for (uint32_t i = 0; i < job->target_count; i++)
         read_target(entry, yaml_config_at(list, i), job, &job->targets[i]);
+    if (!yaml_config_failed(entry.yaml))
+        identify_machine(entry.yaml, job);
 }
 
 static bool has_same_labels(const struct scrape_target *a, const struct scrape_target *b)
@@ -165,6 +210,7 @@ static void read_request(struct yaml_value entry, struct scrape_job *job)
     if (job->path[0] != '/' || strpbrk(job->path, " #") != NULL)
         yaml_config_fail(path, "expected a path that begins with /, and has neither spaces nor #");
     job->token = local_site_token(yaml_config_get(entry, "token_file"));
+    job->token_file = yaml_config_path(yaml_config_get(entry, "token_file"), NULL);
     job->tls_ca = yaml_config_path(yaml_config_get(entry, "tls_ca"), NULL);
     job->tls_cert = yaml_config_path(yaml_config_get(entry, "tls_cert"), NULL);
     job->tls_key = yaml_config_path(yaml_config_get(entry, "tls_key"), NULL);

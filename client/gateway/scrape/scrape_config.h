@@ -7,7 +7,8 @@
  * docs/write/scraping.md has all keys.
  *
  * LOOPBACK  All machines get the same file, but "localhost" is another target on each. Such a job
- *           runs on every machine, and its series get the label `machine` to keep them apart.
+ *           runs on every machine, and its series get the label `machine` to keep them apart. Two
+ *           machines whose series would be the same compete for one lease, which gets reported.
  * Memory    Everything lives as long as the yaml_config.
  * Thread    Any, once it is read.
  */
@@ -45,6 +46,7 @@ struct scrape_job {
     int64_t every_ns, timeout_ns;
     bool has_tls;
     const char *tls_ca, *tls_cert, *tls_key, *token; /* Each may be NULL. */
+    const char *token_file;                          /* NULL, or where a newer `token` may be. */
     const char *drop;                                /* A regular expression, or NULL. */
     /* The limits of each target: for one response, and for the distinct ones of a day. */
     size_t body_max;
@@ -69,6 +71,9 @@ MUST_CHECK enum err scrape_config_check(const struct scrape_jobs *jobs);
 
 /** Compile a job's `drop` to match whole names. The caller uses regfree(). ERR_INVALID. */
 MUST_CHECK enum err scrape_config_compile(const char *drop, regex_t *ret_regex);
+
+/** A hash of the database and the labels of a target, in whatever order. */
+uint64_t scrape_config_identity(const struct scrape_job *job, const struct scrape_target *target);
 
 /** The job with this name, or NULL. */
 const struct scrape_job *scrape_config_find(const struct scrape_jobs *jobs, const char *name);

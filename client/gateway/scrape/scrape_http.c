@@ -1,8 +1,10 @@
 #include "client/gateway/scrape/scrape_http.h"
 
 #include <curl/curl.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 #include <zlib.h>
 
 #include "storage/base/bytes.h"
@@ -13,6 +15,7 @@
     "Accept: text/plain;version=1.0.0;escaping=allow-utf-8,text/plain;version=0.0.4;q=0.9"
 
 enum { REDIRECTS_MAX = 3, BODIES_MAX = 2 * SCRAPE_BODY_MAX, INFLATE_STEP = 16384 };
+enum { TOKEN_SIZE_MAX = 16384, TLS_LIFETIME_S = 300 };
 
 struct request {
     struct request *next;
@@ -76,6 +79,37 @@ static bool add_header(struct request *request, const char *line)
     return headers != NULL;
 }
 
+/* While the file is missing or empty, as it may be during a rotation, the token of the last reload
+ * is sent. pread() fails on a pipe, which must not block the other targets. */
+static bool set_token(struct request *request)
+{
+    const struct scrape_job *job = request->job;
+    int fd =
+        job->token_file != NULL ? open(job->token_file, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+    char token[TOKEN_SIZE_MAX + 1];
+    ssize_t size = fd >= 0 ? pread(fd, token, TOKEN_SIZE_MAX, 0) : 0;
+
+    if (fd >= 0)
+        (void)close(fd);
+    token[size > 0 && size < TOKEN_SIZE_MAX ? size : 0] = '\0';
+    token[strcspn(token, " \t\r\n")] = '\0';
+    return SET(HTTPAUTH, CURLAUTH_BEARER) &&
+           SET(XOAUTH2_BEARER, token[0] != '\0' ? token : job->token);
+}
+
+/* libcurl would cache the CAs for a day, and a resumed session or a connection that never ends
+ * would keep the certificates that it began with. */
+static bool set_tls(struct request *request)
+{
+    const struct scrape_job *job = request->job;
+
+    return SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(SSLCERT, job->tls_cert) &&
+           SET(SSLKEY, job->tls_key) && SET(SSL_SESSIONID_CACHE, 0L) &&
+           SET(MAXLIFETIME_CONN, (long)TLS_LIFETIME_S) &&
+           (job->tls_ca == NULL ||
+            (SET(CAINFO, job->tls_ca) && SET(CAPATH, (char *)NULL) && SET(CA_CACHE_TIMEOUT, 0L)));
+}
+
 static bool set_options(struct request *request, int64_t timeout_ns)
 {
     const struct scrape_job *job = request->job;
@@ -91,11 +125,7 @@ static bool set_options(struct request *request, int64_t timeout_ns)
            SET(PROXY, "") && SET(NOSIGNAL, 1L) && SET(QUICK_EXIT, 1L) &&
            SET(ERRORBUFFER, request->error) && SET(WRITEFUNCTION, on_data) &&
            SET(WRITEDATA, request) && SET(PRIVATE, request) &&
-           SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(SSLCERT, job->tls_cert) &&
-           SET(SSLKEY, job->tls_key) &&
-           (job->tls_ca == NULL || (SET(CAINFO, job->tls_ca) && SET(CAPATH, (char *)NULL))) &&
-           (job->token == NULL ||
-            (SET(HTTPAUTH, CURLAUTH_BEARER) && SET(XOAUTH2_BEARER, job->token)));
+           (!job->has_tls || set_tls(request)) && (job->token == NULL || set_token(request));
 }
 
 /* Send the request, with the time that is left. */

@@ -3,6 +3,8 @@
  *
  * Connections stay open between scrapes, and no proxy is used. A response may be gzipped.
  *
+ * ROTATION   The token's file is read for each request, and the TLS files for each connection. A
+ *            TLS connection serves new requests for at most five minutes.
  * REDIRECTS  Only those to the same scheme, host and port are followed, so that neither the token
  *            nor the request goes anywhere else.
  * Memory     A body has at most the job's `body_max` after decompression. All bodies in flight have

@@ -7,9 +7,13 @@
 #include "client/common/protocol/gateway_mark.h"
 #include "node/cluster/meta/meta.h"
 #include "node/cluster/replica/replica.h"
+#include "node/site/config/config_roster.h"
 #include "node/worker/node.h"
+#include "storage/text/quote.h"
 
 enum { PROBLEMS_MAX = 64 };
+
+static_assert((int)ACCESS_NAME_MAX <= (int)GATEWAY_REPORT_NAME_MAX, "a client names a problem");
 
 static struct kept {
     uint64_t process, until_ms;
@@ -23,7 +27,9 @@ static struct heard {
     uint64_t until_ms;
 } heard[GATEWAY_MARKS_MAX];
 
-static uint64_t leading_since_ms; /* It is 0 while this node is not the meta leader. */
+static struct config_roster roster;
+static uint64_t monitored_until_ms; /* Until then, a gateway that follows the plan counts as up. */
+static uint64_t leading_since_ms;   /* It is 0 while this node is not the meta leader. */
 
 /* ---- Reports ------------------------------------------------------------------------------- */
 
@@ -43,30 +49,73 @@ static void copy_text(char *to, struct slice text)
     to[text.size] = '\0';
 }
 
-static void keep_problems(const struct worker *worker, struct slice client,
-                          const struct gateway_problems *report, uint64_t now_ms)
+static void forget_problems(uint64_t process)
 {
-    struct kept *kept;
-
-    for (kept = problems; kept < problems + PROBLEMS_MAX; kept++) {
-        if (kept->process == report->process)
+    for (struct kept *kept = problems; kept < problems + PROBLEMS_MAX; kept++) {
+        if (kept->process == process)
             kept->until_ms = 0;
     }
-    kept = problems;
+}
+
+static void keep_problem(uint64_t process, const struct gateway_problem *problem, uint64_t now_ms)
+{
+    struct kept *kept = problems;
+
+    while (kept < problems + PROBLEMS_MAX && kept->until_ms > now_ms)
+        kept++;
+    if (kept == problems + PROBLEMS_MAX)
+        return;
+    kept->process = process;
+    kept->until_ms = now_ms + GATEWAY_REPORT_VALID_MS;
+    kept->count = problem->count;
+    copy_text(kept->kind, problem->kind);
+    copy_text(kept->database, problem->database);
+    copy_text(kept->name, problem->name);
+    copy_text(kept->error, problem->error);
+}
+
+/* A gateway that lacks a role collects nothing, so the status must show it. But such a client may
+ * neither choose the text nor crowd out the problems of others, so it gets a single fixed one. */
+static void keep_denial(struct slice client, struct slice database, uint64_t now_ms)
+{
+    uint64_t hash = key_hash(client.data, client.size);
+    char error[GATEWAY_REPORT_ERROR_MAX + 1];
+    struct quote shown = quote(database);
+
+    (void)snprintf(error, sizeof error,
+                   "its client may not write to the database \"%s\"; correct gateway.yaml, or give "
+                   "the client the role writer for it with millrace role set",
+                   shown.text);
+    forget_problems(hash);
+    keep_problem(hash,
+                 &(struct gateway_problem){slice_from_text("gateway"), slice_from_text(shown.text),
+                                           client, slice_from_text(error), 1},
+                 now_ms);
+}
+
+/* Returns whether the report is that of a gateway which has not joined. */
+static bool keep_report(const struct worker *worker, struct slice client,
+                        const struct gateway_problems *report, uint64_t now_ms)
+{
+    struct gateway_problem running = {0};
+
+    forget_problems(report->process);
     for (const struct gateway_problem *at = report->all; at < report->all + report->count; at++) {
-        while (kept < problems + PROBLEMS_MAX && kept->until_ms > now_ms)
-            kept++;
-        if (kept == problems + PROBLEMS_MAX || !gateway_report_is_kind(at->kind) ||
-            !may_write(worker, client, at->database))
-            continue;
-        kept->process = report->process;
-        kept->until_ms = now_ms + GATEWAY_REPORT_VALID_MS;
-        kept->count = at->count;
-        copy_text(kept->kind, at->kind);
-        copy_text(kept->database, at->database);
-        copy_text(kept->name, at->name);
-        copy_text(kept->error, at->error);
+        bool is_allowed = may_write(worker, client, at->database);
+
+        if (slice_is(at->kind, GATEWAY_REPORT_RUNNING)) {
+            /* This is no denial, since the rules for CoAP may never use its default database.
+             * Without a database, only admins see the text. */
+            running = *at;
+            running.database.size = is_allowed ? running.database.size : 0;
+        } else if (gateway_report_is_kind(at->kind) && is_allowed) {
+            keep_problem(report->process, at, now_ms);
+        } else if (gateway_report_is_kind(at->kind)) {
+            keep_denial(client, at->database, now_ms);
+        }
     }
+    config_roster_note(&roster, report->process, running.kind.size > 0 ? &running : NULL, now_ms);
+    return running.kind.size > 0;
 }
 
 /* Return the entry of a client, or else the oldest. */
@@ -80,6 +129,14 @@ static struct heard *find_heard(uint64_t client)
         oldest = at->until_ms < oldest->until_ms ? at : oldest;
     }
     return oldest;
+}
+
+void config_gateways_note_running(const struct worker *worker, struct slice client)
+{
+    uint64_t hash = key_hash(client.data, client.size);
+
+    if (may_write(worker, client, slice_from_text("")))
+        *find_heard(hash) = (struct heard){hash, worker_now_ms() + GATEWAY_REPORT_VALID_MS};
 }
 
 static bool is_new_leader(uint64_t now_ms)
@@ -156,18 +213,21 @@ enum err config_gateways_serve(const struct worker *worker, struct slice client,
                                struct slice report, struct bytes *out)
 {
     const struct documents *documents = &meta_state(worker->node->meta)->documents;
-    uint64_t now_ms = worker_now_ms(), hash = key_hash(client.data, client.size);
+    uint64_t now_ms = worker_now_ms();
+    bool follows_plan;
     struct gateway_problems decoded;
     struct monitoring monitoring;
     enum err err = gateway_report_get(report, &decoded);
 
     if (err != ERR_OK)
         return err;
-    keep_problems(worker, client, &decoded, now_ms);
+    follows_plan = !keep_report(worker, client, &decoded, now_ms);
     bytes_clear(out);
     if (!gateway_mark_exists(documents, client))
         return ERR_OK;
-    *find_heard(hash) = (struct heard){hash, now_ms + GATEWAY_REPORT_VALID_MS};
+    config_gateways_note_running(worker, client);
+    if (follows_plan)
+        monitored_until_ms = now_ms + GATEWAY_REPORT_VALID_MS;
     err = monitoring_document_find(documents, &monitoring);
     if (err == ERR_OK)
         put_plan(worker, &monitoring, client, now_ms, out);
@@ -176,13 +236,40 @@ enum err config_gateways_serve(const struct worker *worker, struct slice client,
 
 /* ---- Status -------------------------------------------------------------------------------- */
 
-static bool hears_any(uint64_t now_ms)
+static void give(config_gateways_fn take, void *ctx, const char *kind, const char *database,
+                 const char *name, const char *error)
 {
-    for (const struct heard *at = heard; at < heard + GATEWAY_MARKS_MAX; at++) {
-        if (now_ms < at->until_ms)
-            return true;
+    take(ctx, &(struct gateway_problem){slice_from_text(kind), slice_from_text(database),
+                                        slice_from_text(name), slice_from_text(error), 1});
+}
+
+static void give_stopped(const struct meta_state *state, uint64_t now_ms, config_gateways_fn take,
+                         void *ctx)
+{
+    char error[2 * GATEWAY_REPORT_ERROR_MAX];
+    struct gateway_plan silent = {0};
+
+    add_silent(state, now_ms, &silent);
+    for (uint32_t i = 0; i < silent.count; i++) {
+        const char *client = silent.members[i].name.data; /* It ends the name of its mark. */
+
+        (void)snprintf(error, sizeof error,
+                       "the site does not hear from it; start millrace-gateway on its machine and "
+                       "read its log, or if it is gone for good, run millrace role drop %s",
+                       client);
+        give(take, ctx, "gateway", "", client, error);
     }
-    return false;
+    config_roster_sweep(&roster, now_ms);
+    for (const struct config_roster_entry *at = roster.all; at < roster.all + roster.count; at++) {
+        if (!config_roster_is_silent(at, now_ms))
+            continue;
+        (void)snprintf(error, sizeof error,
+                       "the site no longer hears from it, and no other gateway has the same "
+                       "sources, such as %s; start millrace-gateway there and read its log. If it "
+                       "is gone for good, this ends after a day",
+                       at->example);
+        give(take, ctx, "gateway", at->database, at->host, error);
+    }
 }
 
 void config_gateways_problems(const struct worker *worker, config_gateways_fn take, void *ctx)
@@ -193,6 +280,7 @@ void config_gateways_problems(const struct worker *worker, config_gateways_fn ta
 
     if (!replica_leads(replica_of(node, META_GROUP))) {
         leading_since_ms = 0;
+        roster.count = 0; /* It would miss the reloads that the next leader hears of. */
         return;
     }
     if (leading_since_ms == 0)
@@ -203,10 +291,17 @@ void config_gateways_problems(const struct worker *worker, config_gateways_fn ta
                           slice_from_text(at->kind), slice_from_text(at->database),
                           slice_from_text(at->name), slice_from_text(at->error), at->count});
     }
-    if (!is_new_leader(now_ms) && !hears_any(now_ms) &&
-        monitoring_document_find(&meta_state(node->meta)->documents, &monitoring) == ERR_OK)
-        take(ctx, &(struct gateway_problem){
-                      slice_from_text("monitoring"), slice_from_text(monitoring.database),
-                      slice_from_text(""),
-                      slice_from_text("no gateway runs; start millrace-gateway on the nodes"), 1});
+    if (is_new_leader(now_ms))
+        return;
+    give_stopped(meta_state(node->meta), now_ms, take, ctx);
+    if (monitoring_document_find(&meta_state(node->meta)->documents, &monitoring) != ERR_OK)
+        return;
+    if (!schema_map_has_database(&meta_state(node->meta)->map,
+                                 slice_from_text(monitoring.database)))
+        give(take, ctx, "monitoring", monitoring.database, "",
+             "its database does not exist; run millrace monitor on to create it, or monitor off");
+    if (now_ms >= monitored_until_ms)
+        give(take, ctx, "monitoring", monitoring.database, "",
+             "no gateway runs that can monitor the site; on the nodes, install millrace-gateway "
+             "0.8.0 or later, start it, and run sudo millrace join");
 }

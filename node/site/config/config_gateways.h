@@ -4,8 +4,10 @@
  * It is only in memory. A new leader learns it again within GATEWAY_REPORT_MS, and takes no gateway
  * for down before it has led for GATEWAY_REPORT_VALID_MS.
  *
- * LIMITS   The leader keeps 64 problems, and ignores those of a database that the client may not
- *          write to.
+ * STOPPED  A gateway that has joined has a mark, so any leader misses it. For the others, see
+ *          config_roster.h.
+ * LIMITS   The leader keeps 64 problems. Those of a database that the client may not write to
+ *          become one for that client, in the leader's own words.
  * Thread   Worker 0.
  */
 #ifndef NODE_SITE_CONFIG_CONFIG_GATEWAYS_H
@@ -18,6 +20,10 @@ struct worker;
 /** Keep a client's report, and replace `out` with its plan. ERR_INVALID. */
 MUST_CHECK enum err config_gateways_serve(const struct worker *worker, struct slice client,
                                           struct slice report, struct bytes *out);
+
+/** Note that a client with a mark runs. A gateway of release 0.7.0 makes no reports. One that is no
+ * writer cannot, and does not count. */
+void config_gateways_note_running(const struct worker *worker, struct slice client);
 
 /** Each text of the problem is followed by a NUL. */
 typedef void (*config_gateways_fn)(void *ctx, const struct gateway_problem *problem);

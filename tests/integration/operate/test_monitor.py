@@ -132,3 +132,31 @@ def test_killing_the_machine_with_the_lease_and_the_rules_fires_node_down(monito
     own.wait_up("millrace", "1", "1")
     standby.process.kill()
     wait_until(lambda: "monitoring: no gateway runs" in own.node().run("status").stdout, "the status is silent")
+
+
+@pytest.mark.extra
+def test_the_status_fails_for_a_dropped_database_a_missing_role_and_a_stopped_gateway(monitored):
+    def wait_status(code, text=""):
+        wait_until(lambda: (status := own.node().run("status")).returncode == code and text in status.stdout,
+                   lambda: own.node().run("status").stdout, pause_max=0.5)
+
+    own = monitored(1)
+    site, gateway = own.site, own.add_gateway("gateway")
+    client, = set(re.findall(r"gateway-\S+", site.admin("role", "list")))
+    site.admin("monitor", "on", "--every", "1s")
+    own.wait_up("millrace", "1")
+    site.admin("db", "drop", "monitoring", "--yes")
+    wait_status(1, "run millrace monitor on")
+    site.admin("monitor", "on")
+    wait_status(0)
+    site.admin("role", "set", client, "reader,writer", "--db", "default")
+    wait_status(1, f'gateway {client}: its client may not write to the database "monitoring"')
+    site.admin("role", "set", client, "reader")
+    wait_status(1, "monitoring: no gateway runs")
+    site.admin("role", "set", client, "reader,writer")
+    wait_status(0)
+    site.admin("monitor", "off")
+    gateway.process.kill()
+    wait_status(1, f"run millrace role drop {client}")
+    site.admin("role", "drop", client)
+    wait_status(0)

@@ -9,7 +9,7 @@ import threading
 
 import pytest
 
-from harness import reserve_ports, wait_until
+from harness import must, reserve_ports, wait_until
 from harness.modbus import Gateway
 from harness.rules import api
 from harness.tls import Pki
@@ -21,6 +21,8 @@ class Target(http.server.ThreadingHTTPServer):
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             self.server.requests.append((self.path, self.headers))
+            if isinstance(self.connection, ssl.SSLSocket):
+                self.server.client_certificate = self.connection.getpeercert(True)
             status, headers, body = self.server.pages.get(self.path, (404, {}, b""))
             with contextlib.suppress(OSError):
                 self.send_response(status)
@@ -35,11 +37,14 @@ class Target(http.server.ThreadingHTTPServer):
 
     def __init__(self, body=b"", context=None):
         super().__init__(("127.0.0.1", 0), self.Handler)
-        if context:
-            self.socket = context.wrap_socket(self.socket, server_side=True)
+        self.context, self.client_certificate = context, None
         self.address, self.requests, self.pages = f"127.0.0.1:{self.server_port}", [], {}
         self.serve(body)
         threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
+
+    def get_request(self):
+        connection, address = super().get_request()
+        return self.context.wrap_socket(connection, server_side=True) if self.context else connection, address
 
     def serve(self, body):
         self.pages["/metrics"] = (200, {}, body)
@@ -120,6 +125,11 @@ def wait_values(node, query, *wanted):
     wait_until(lambda: sorted(value for _, value in values(node, query)) == sorted(wanted), lambda: values(node, query))
 
 
+def wait_status(site, code, text="", *options):
+    wait_until(lambda: (status := site.run("status", *options)).returncode == code and text in status.stdout,
+               lambda: site.run("status", *options).stdout, pause_max=0.5)
+
+
 def test_series_begin_and_end_and_the_status_names_a_problem(make_cluster, tmp_path, target):
     site = make_cluster(nodes=1, shards=1, workers=1).start()
     node, port = site.nodes[0], reserve_ports(1)
@@ -136,7 +146,7 @@ def test_series_begin_and_end_and_the_status_names_a_problem(make_cluster, tmp_p
         wait_values(node, '{__name__=~"a|b"}', "3")
         problem, = wait_until(lambda: node.status()["task_problems"], "the status has no problem")
         assert (problem["kind"], problem["name"], problem["database"]) == ("scrape", "j", "default")
-        assert f"scrape j: {target.address}: left out b in line 2" in site.run("status").stdout
+        wait_status(site, 1, f"scrape j: {target.address}: left out b in line 2")
         metrics = node.get("/metrics", port)[1]
         assert 'scrape_active{scrape_job="j",database="default"} 1\n' in metrics
         assert 'scrape_left_out_samples_total{scrape_job="j",database="default"} 0\n' not in metrics
@@ -150,6 +160,64 @@ def test_series_begin_and_end_and_the_status_names_a_problem(make_cluster, tmp_p
         wait_until(lambda: not node.status()["task_problems"], node.status)
     times = [time for series in api(node, "query", query="up[1h]")["result"] for time, _ in series["values"]]
     assert times and all(round(time * 1000) % 200 == 0 for time in times)
+
+
+def test_rotated_credentials_need_no_reload(make_cluster, tmp_path):
+    def server_context():
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(pki.path("node1.crt"), pki.path("node1.key"))
+        context.load_verify_locations(pki.path("ca.crt"))
+        context.verify_mode = ssl.CERT_REQUIRED
+        return context
+
+    def issue(token):
+        pki.ca("ca")
+        pki.node(1)
+        pki.node(2)
+        (tmp_path / "token").write_text(token)
+
+    node, pki = make_cluster(nodes=1, shards=1, workers=1).start().nodes[0], Pki(tmp_path / "pki")
+    issue("old\n")
+    with Target(b"a 1\n", server_context()) as target:
+        job = {"job": "j", "every": "200ms", "targets": [target.address], "token_file": "token",
+               "tls_ca": "pki/ca.crt", "tls_cert": "pki/node2.crt", "tls_key": "pki/node2.key"}
+        with Gateway(tmp_path / "gateway.yaml", {"site": {"nodes": f"127.0.0.1:{node.native}"}, "scrape": [job]}):
+            wait_values(node, "a", "1")
+            issue("new\n")
+            target.context = server_context()
+            wait_until(lambda: target.requests[-1][1]["Authorization"] == "Bearer new" and target.client_certificate ==
+                       ssl.PEM_cert_to_DER_cert(pki.path("node2.crt").read_text()), node.status)
+
+
+@pytest.mark.extra
+def test_the_status_names_a_clone_a_denied_lease_and_a_stopped_gateway(make_cluster, tmp_path, target):
+    site = make_cluster(nodes=1, shards=1, workers=1).start()
+    must(site.run("db", "create", "plant"))
+    must(site.run("role", "set", "gateway", "writer", "--db", "default"))
+    (tmp_path / "token").write_text(must(site.run("token", "add", "gateway")))
+    must(site.run("role", "set", "me", "admin"))
+    admin = ("--token", must(site.run("token", "add", "me")).strip())
+    must(site.nodes[0].run("config", "set", "access.required=true"))
+    job = {"job": "j", "targets": [target.address], "every": "1s", "database": "plant"}
+    config = {"site": {"nodes": f"127.0.0.1:{site.nodes[0].native}", "token_file": "token"}, "scrape": [job]}
+    with Gateway(tmp_path / "first.yaml", config) as first:
+        wait_status(site, 1, 'gateway gateway: its client may not write to the database "plant"', *admin)
+        must(site.run("role", "set", "gateway", "writer", *admin))
+        first.wait_said("scraping began")
+        wait_status(site, 0, "", *admin)
+        with Gateway(tmp_path / "clone.yaml", config) as clone:
+            wait_status(site, 1, "scrape job j gets no lease: another gateway uses the same machine name", *admin)
+            job["labels"] = {"machine": "clone"}
+            clone.path.write_text(json.dumps(config))
+            clone.process.send_signal(signal.SIGHUP)
+            clone.wait_said("scraping began")
+            wait_status(site, 0, "", *admin)
+            clone.path.write_text(json.dumps({"site": config["site"]}))
+            clone.process.send_signal(signal.SIGHUP)
+            wait_until(lambda: clone.said().count("reloaded") == 2, clone.said)
+    wait_status(site, 1, "no other gateway has the same sources, such as scrape job j on ", *admin)
+    with Gateway(tmp_path / "first.yaml", config):
+        wait_status(site, 0, "", *admin)
 
 
 @pytest.mark.extra

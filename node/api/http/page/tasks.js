@@ -51,6 +51,7 @@ const TASK_PROBLEMS = {
     webhook_lost : ({name, count}) => `Webhook ${name} has lost ${plural(count, 'notification')}`,
     scrape : ({name}) => `Scrape job ${name} has a problem`,
     opcua : ({name}) => `OPC UA server ${name} has a problem`,
+    gateway : ({name}) => `Gateway ${name} has a problem`,
     monitoring : () => 'The site is not monitored',
     continuous_query : ({name}) => `Continuous query ${name} fails`,
     continuous_query_rows : ({name, count}) =>

@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 #include <semaphore.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "client/common/protocol/lease_wire.h"
 #include "client/lib/call.h"
@@ -21,6 +22,7 @@ static _Atomic uint64_t boot_ns = NS_PER_S;
 static unsigned requests_left, opens, site_id = 1, client_site_id;
 static bool refuses_open, has_quorum = true, takes_scopes = true, had_scope;
 static enum lease_op last_op;
+static enum lease_verdict verdict = LEASE_GRANTED;
 static bool has_begun;
 
 uint64_t clk_boot_ns(void)
@@ -82,7 +84,7 @@ enum millrace_code millrace_close(struct millrace *client)
 
 enum err io_call_with(struct io *io, struct call *call, struct bytes *bytes, const char *what)
 {
-    struct lease_response response = {.time_ns = 1, .count = 1, .verdicts = {LEASE_GRANTED}};
+    struct lease_response response = {.time_ns = 1};
     struct lease_request request;
     enum err err;
 
@@ -96,6 +98,7 @@ enum err io_call_with(struct io *io, struct call *call, struct bytes *bytes, con
     had_scope = request.items[0].database.size > 0;
     take_turn();
     response.count = request.count;
+    response.verdicts[0] = (uint8_t)verdict;
     bytes_clear(bytes);
     lease_wire_put_response(&response, bytes);
     err = has_quorum && client_site_id == site_id
@@ -174,5 +177,84 @@ Test(gateway_lease, a_kept_lease_and_the_time_survive_a_change, .init = start)
     cr_assert_eq(gateway_lease_state(leases, 0), GATEWAY_LEASE_IDLE);
     cr_assert_eq(gateway_lease_state(leases, 1), GATEWAY_LEASE_KEPT);
     cr_assert(gateway_lease_time(leases, &time_ns));
+    stop();
+}
+
+static bool reports(const char *text)
+{
+    struct gateway_report report = gateway_report_begin(1);
+    bool is_found;
+
+    gateway_lease_report("host", &report);
+    is_found = memmem(report.bytes.data, report.bytes.size, text, strlen(text)) != NULL;
+    bytes_fini(&report.bytes);
+    return is_found;
+}
+
+/* Let some seconds pass, and return whether the log has got the text meanwhile. */
+static bool logs(unsigned seconds, const char *text)
+{
+    FILE *file = tmpfile();
+    int saved = dup(STDERR_FILENO);
+    char lines[4096] = "";
+
+    cr_assert(file != NULL && saved >= 0 && dup2(fileno(file), STDERR_FILENO) >= 0);
+    log_line_set_level(LOG_INFO);
+    (void)play(seconds);
+    log_line_set_level(LOG_ERROR);
+    cr_assert(dup2(saved, STDERR_FILENO) >= 0);
+    cr_assert_geq(pread(fileno(file), lines, sizeof lines - 1, 0), 0);
+    (void)close(saved);
+    (void)fclose(file);
+    return strstr(lines, text) != NULL;
+}
+
+Test(gateway_lease, only_another_holder_is_logged_as_a_standby, .init = start)
+{
+    verdict = LEASE_NOT_HELD; /* Each new leader of a site that restarts refuses for a while. */
+    cr_assert_not(logs(10, "standby"));
+    verdict = LEASE_TAKEN;
+    cr_assert(logs(10, "is on standby"));
+    cr_assert_not(reports("gets no lease"));
+    stop();
+}
+
+Test(gateway_lease, an_outage_of_an_old_site_is_not_logged_as_a_standby, .init = start)
+{
+    takes_scopes = false;
+    verdict = LEASE_NOT_HELD;
+    cr_assert_not(logs(3, "standby"));
+    has_quorum = false;
+    cr_assert_not(play(10));
+    has_quorum = true;
+    cr_assert_not(logs(3, "standby"));
+    cr_assert(logs(8, "is on standby"));
+    stop();
+}
+
+Test(gateway_lease, a_denial_is_reported_while_it_lasts, .init = start)
+{
+    verdict = LEASE_DENIED;
+    cr_assert(!play(4) && reports("bus=a gets no lease: permission denied"));
+    verdict = LEASE_GRANTED;
+    cr_assert(play(2) && !reports("gets no lease"));
+    stop();
+    cr_assert_not(reports("gets no lease"));
+}
+
+Test(gateway_lease, a_clone_is_reported_and_stays_idle_in_an_outage, .init = start)
+{
+    const struct gateway_lease own = {"bus=a", "a", "raspberrypi", "plant"};
+
+    verdict = LEASE_TAKEN;
+    cr_assert_eq(gateway_leases_change(leases, &site, &own, 1), ERR_OK);
+    cr_assert(!play(4) && !reports("gets no lease")); /* It may be that of a killed process. */
+    cr_assert(!play(8) && reports("same machine name"));
+    has_quorum = false;
+    cr_assert_not(play(5));
+    cr_assert_eq(gateway_lease_state(leases, 0), GATEWAY_LEASE_IDLE);
+    has_quorum = true;
+    verdict = LEASE_GRANTED;
+    cr_assert(play(4) && !reports("gets no lease"));
     stop();
 }

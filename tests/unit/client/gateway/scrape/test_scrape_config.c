@@ -1,4 +1,5 @@
 #include <criterion/criterion.h>
+#include <stdlib.h>
 
 #include "client/gateway/scrape/scrape_config.h"
 
@@ -28,6 +29,16 @@ Test(scrape_config, a_loopback_target_is_kept_apart_by_its_machine)
     cr_assert(jobs.all[0].machine == NULL && jobs.all[0].targets[0].label_count == 2);
     cr_assert(slice_is(jobs.all[1].targets[0].labels[2].name, "machine"));
     cr_assert(slice_is(jobs.all[1].targets[0].labels[2].value, jobs.all[1].machine));
+}
+
+Test(scrape_config, a_label_machine_decides_who_shares_a_lease)
+{
+    cr_assert_eq(read_jobs("[{job: a, targets: ['[::]:1']},"
+                           " {job: b, targets: ['[::]:1'], labels: {machine: x}}]"),
+                 ERR_OK);
+    cr_assert_str_neq(jobs.all[0].machine, jobs.all[1].machine);
+    cr_assert_eq(strtoull(jobs.all[1].machine, NULL, 16),
+                 scrape_config_identity(&jobs.all[1], &jobs.all[1].targets[0]));
 }
 
 Test(scrape_config, a_slip_is_an_error_that_shows_no_password)
