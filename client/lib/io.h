@@ -78,7 +78,7 @@ struct io {
     struct io_counts counts;
     /* Relaxed. A node that knows RESOLVE has greeted. */
     _Atomic bool can_resolve;
-    /* Relaxed. The highest feature level of the site that a greeting has reported, or 0. */
+    /* Relaxed. The highest feature level of the site that a node has reported, or 0. */
     _Atomic uint32_t site_level;
     /* Relaxed. The recovery generation of the node that greeted last. */
     _Atomic uint32_t site_era;

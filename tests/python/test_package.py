@@ -631,6 +631,19 @@ def test_connection_string_with_tls_and_a_token(tmp_path):
         millrace.connect(str(tmp_path / "no.sock"), connect_timeout=0.05)
 
 
+def test_a_client_that_connects_before_the_site_is_finalized_loses_no_infinity(tmp_path):
+    with Cluster(tmp_path, nodes=1, shards=1, upgraded=True) as site, millrace.connect(url(site.start())) as db:
+        db.write_columns("t", [1, 2], {"v": [math.inf, 1.5]})
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always", millrace.QueryWarning)
+            assert [row[-1] for row in rows(db, "SELECT v FROM t")] == [None if IS_NATIVE else math.inf, 1.5]
+            assert len(rows(db, "SELECT v FROM t WHERE time = 2")) == 1
+        assert ['"v", may be infinities' in str(warning.message) for warning in caught] == [True] * IS_NATIVE
+        site.finalize()
+        assert rows(db, "SELECT v FROM t") == [(1, math.inf), (2, 1.5)]
+        assert list(db.promql("1", 0, lookback=60)) == [(0, 1)]
+
+
 @pytest.mark.skipif(not IS_NATIVE, reason="test_http.py has the earlier release for HTTP")
 @pytest.mark.skipif("MILLRACE_LEVEL_4_BIN" not in os.environ, reason="MILLRACE_LEVEL_4_BIN is not set")
 def test_node_of_an_earlier_release(tmp_path):

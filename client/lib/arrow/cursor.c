@@ -8,6 +8,7 @@
 #include "client/lib/call.h"
 #include "client/lib/client.h"
 #include "client/lib/query.h"
+#include "client/lib/status.h"
 #include "storage/base/clk.h"
 
 /* This is added to the client's timeout, which by default equals limits.query_time, so that the
@@ -119,14 +120,27 @@ static enum err send_statement(struct millrace_cursor *cursor, const struct stat
     return err;
 }
 
+/* A node reports the site's level only in the handshake. A client that has connected in the first
+ * moments of a new site, or before an upgrade was finalized, would keep the lower level and get
+ * nulls for infinities. So the level is read again if it is too low but may have risen. */
+static enum err refresh_level(struct millrace *m, const struct statement *statement)
+{
+    uint32_t wanted = statement->lookback_ms != 0 ? LEVEL_LOOKBACK : LEVEL_TYPED;
+
+    if (millrace_feature_level(m) >= wanted ||
+        atomic_load_explicit(&m->io->node_level, memory_order_relaxed) < wanted)
+        return ERR_OK;
+    return status_refresh_level(m->io);
+}
+
 static enum err complete_statement(struct millrace *m, const struct millrace_text_options *options,
                                    struct statement *statement)
 {
     struct millrace_query named = {.about = "tables", .consistency = options->consistency};
     bool is_promql = statement->language == STATEMENT_PROMQL;
-    uint32_t level = millrace_feature_level(m);
     struct query *checked = NULL;
     enum err err = query_make(m, &named, &checked);
+    uint32_t level;
 
     if (err != ERR_OK)
         return err;
@@ -136,6 +150,10 @@ static enum err complete_statement(struct millrace *m, const struct millrace_tex
     statement->params = slice_from_text(options->params != NULL ? options->params : "");
     if (is_promql && HAS_OPTION(options, lookback_ms))
         statement->lookback_ms = options->lookback_ms;
+    err = refresh_level(m, statement);
+    if (err != ERR_OK)
+        return err;
+    level = millrace_feature_level(m);
     if (statement->lookback_ms != 0 && level < LEVEL_LOOKBACK)
         return err_set(ERR_VERSION,
                        "a lookback requires feature level %d: upgrade the site to 0.7.0, run "
@@ -168,6 +186,7 @@ static enum err start(struct millrace_cursor *cursor, const struct millrace_text
     cursor->timeout_ns = options->timeout_ms > 0 ? options->timeout_ms * (uint64_t)NS_PER_MS
                                                  : m->timeout_ns + GRACE_NS;
     err = complete_statement(m, options, statement);
+    cursor->is_untyped = statement->language == STATEMENT_UNTYPED;
     if (err == ERR_OK)
         err = send_statement(cursor, statement);
     if (err == ERR_OK && (cursor->flags & STATEMENT_CHANGES) != 0 &&

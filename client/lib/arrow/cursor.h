@@ -23,7 +23,8 @@ struct millrace_cursor {
     _Atomic uint32_t references; /* The caller's, and one for each stream. */
     uint64_t timeout_ns;
     bool plain_tags;
-    bool changes; /* A statement changes something. */
+    bool is_untyped; /* The response has no shapes, and has nulls in place of infinities. */
+    bool changes;    /* A statement changes something. */
     struct err_note failed;
 
     /* Where the newest part came from. The I/O thread sets these and `items` during a fetch. */

@@ -9,6 +9,7 @@
 #include "client/lib/call.h"
 #include "client/lib/client.h"
 #include "client/lib/query.h"
+#include "client/lib/status.h"
 
 enum { SERVER = 7, CALLS_MAX = 8 };
 
@@ -28,7 +29,7 @@ static struct {
     struct call call;
     struct statement statement; /* Without its texts. */
 } sent[CALLS_MAX];
-static uint32_t calls;
+static uint32_t calls, refreshes, present_level;
 
 enum err io_call(struct io *io, struct call *call, uint32_t count)
 {
@@ -57,6 +58,13 @@ enum err io_call(struct io *io, struct call *call, uint32_t count)
     err = call->on_answer(call->ctx, FRAME_INFLUXQL_PART, part.data, part.size);
     bytes_fini(&part);
     return err == ERR_END ? ERR_OK : err;
+}
+
+enum err status_refresh_level(struct io *io)
+{
+    refreshes++;
+    io->site_level = present_level;
+    return ERR_OK;
 }
 
 uint64_t session_server(const struct session *session)
@@ -202,6 +210,28 @@ Test(cursor, an_older_site_gets_only_what_it_supports)
     cr_assert_eq(calls, 0);
     cr_assert_eq(start(parts), MILLRACE_OK);
     cr_assert_eq(sent[0].statement.language, STATEMENT_UNTYPED);
+}
+
+Test(cursor, a_level_that_is_too_low_is_read_again_if_the_node_supports_more)
+{
+    static const struct part parts[] = {{.flags = STATEMENT_LAST, .value = 1}};
+    static const struct {
+        uint32_t node_level, present_level, refreshes;
+        bool is_untyped;
+    } steps[] = {{LEVEL_TYPED - 1, LEVEL_TYPED - 1, 0, true},
+                 {LEVEL, LEVEL_TYPED - 1, 1, true},
+                 {LEVEL, LEVEL_TYPED, 2, false},
+                 {LEVEL, LEVEL_TYPED, 2, false}};
+
+    fake_io.site_level = LEVEL_TYPED - 1;
+    for (size_t i = 0; i < 4; i++) {
+        fake_io.node_level = steps[i].node_level;
+        present_level = steps[i].present_level;
+        millrace_cursor_close(cursor);
+        cr_assert_eq(start(parts), MILLRACE_OK);
+        cr_assert_eq(refreshes, steps[i].refreshes);
+        cr_assert_eq(cursor->is_untyped, steps[i].is_untyped);
+    }
 }
 
 Test(cursor, a_lookback_needs_its_level_and_options_that_are_large_enough)
