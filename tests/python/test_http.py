@@ -95,6 +95,22 @@ def test_a_truncated_result_is_fetched_again(db, far, proxy, is_json):
     assert list(far.promql("t_v", 1, precision="s")) == [(10**9, "t_v", "a", 4)]
 
 
+@pytest.mark.filterwarnings("error::millrace.QueryWarning")
+def test_text_that_json_cannot_express_gets_a_warning(site, address, far, proxy):
+    lines = b't,k=\xe4 v=1,s="a" 1\nt,k=a s="\xf6" 2\nu,k=\xc3\xa4 v=1 1'
+    assert site.nodes[0].post(f"/write?encoding=bytes&db={address.rpartition('/')[2]}", lines)[0] == 204
+    assert list(far.query("SELECT s FROM t GROUP BY k")) == [(2, "a", "ö"), (1, "ä", "a")]
+    proxy.hides_accept = True
+    for read in (lambda: far.query("SELECT s FROM t"), lambda: far.query("SELECT v FROM t GROUP BY k"),
+                 lambda: far.query("SHOW TAG VALUES WITH KEY = k"), lambda: list(far.stream("SELECT s FROM t")),
+                 lambda: far.write_frame("copy", far.stream("SELECT s FROM t"), tags=[])):
+        with pytest.warns(millrace.QueryWarning, match="not UTF-8") as caught:
+            read()
+        assert caught[0].filename == __file__
+    assert list(far.query("SELECT v FROM u GROUP BY k")) == [(1, "ä", 1)]
+    assert list(far.promql("t_v", 1, precision="s")) == [(10**9, "t_v", "ä", 1)]
+
+
 def test_no_prefix_of_a_response_is_a_result_and_no_corruption_hangs(db, far, proxy):
     from millrace._http import items, nodes
 

@@ -189,6 +189,14 @@ def test_frame_with_gaps_a_zone_and_categories_comes_back(db):
     (lambda db: db.write_columns("t", [1], {"v": np.ones(1, "M8[s]")}), millrace.InvalidError, "second timestamp"),
     (lambda db: db.write_columns("t", [1], {"v": [1]}, {"a": np.ones(1)}), millrace.InvalidError, "has floats"),
     (lambda db: db.write_columns("t", [1], {"v": [1]}, {"a": "x\0y"}), millrace.InvalidError, "NUL"),
+    (lambda db: db.write_columns("t", [1], {"v": [1]}, {"a\0": "x"}), millrace.InvalidError, "NUL"),
+    (lambda db: db.write_columns("t", [1], {"v\0": [1]}), millrace.InvalidError, "NUL"),
+    (lambda db: db.write_columns("t\0", [1], {"v": [1]}), millrace.InvalidError, "NUL"),
+    (lambda db: db.write("t\0", {"v": 1}), millrace.InvalidError, "NUL"),
+    (lambda db: db.write("t", {"v\0": 1}), millrace.InvalidError, "NUL"),
+    (lambda db: db.write("t", {"v": 1}, {"a\0": "x"}), millrace.InvalidError, "NUL"),
+    (lambda db: db.write("t", {"v": 1}, {"a": "x\0"}), millrace.InvalidError, "NUL"),
+    (lambda db: db.query("SELECT v FROM t\0"), millrace.InvalidError, "NUL"),
     (lambda db: db.write_columns("t", [1], {"v": [1]}, {"v": "x"}), millrace.InvalidError, "occurs twice"),
     (lambda db: db.write_columns("t", [1], {}), millrace.InvalidError, "no field"),
     (lambda db: db.write_frame("t", pd.DataFrame({"v": [1]})), millrace.InvalidError, '"time" is missing'),
@@ -199,6 +207,18 @@ def test_bad_input_is_rejected_before_a_row_is_taken(db, write, error, text):
     with pytest.raises(error, match=text):
         write(db)
     assert db.counts.written == 0
+
+
+def test_an_oversized_tag_fails_its_own_call(site):
+    with millrace.connect(url(site), database="k") as db:
+        db.write("t", {"v": 1}, {"a": "x" * 16376}, 1)  # Its series key has exactly the maximum size.
+        for size, error in (16377, millrace.InvalidError), (16385, millrace.LimitError):
+            with pytest.raises(error, match="16384"):
+                db.write("t", {"v": 1}, {"a": "x" * size})
+            with pytest.raises(error, match="row 0: .*16384"):
+                db.write_columns("t", [2], {"v": [1]}, {"a": "x" * size}, flush=False)
+        db.flush()
+        assert db.counts == (1, 1, 0)
 
 
 def test_failed_write_says_how_far_it_got(db):
@@ -639,6 +659,11 @@ def test_a_client_that_connects_before_the_site_is_finalized_loses_no_infinity(t
             assert [row[-1] for row in rows(db, "SELECT v FROM t")] == [None if IS_NATIVE else math.inf, 1.5]
             assert len(rows(db, "SELECT v FROM t WHERE time = 2")) == 1
         assert ['"v", may be infinities' in str(warning.message) for warning in caught] == [True] * IS_NATIVE
+        if IS_NATIVE:  # The library reads this stream as any other would, through Arrow's interface.
+            with pytest.warns(millrace.QueryWarning, match="may be infinities"):
+                db.write_frame("copy", db.stream("SELECT v FROM t"), tags=["table"])
+            with warnings.catch_warnings(action="error"), pytest.raises(millrace.Error, match="may be infinities"):
+                db.write_frame("copy", db.stream("SELECT v FROM t"), tags=["table"])
         site.finalize()
         assert rows(db, "SELECT v FROM t") == [(1, math.inf), (2, 1.5)]
         assert list(db.promql("1", 0, lookback=60)) == [(0, 1)]

@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Literal, NamedTuple, TypeVar
 
 from . import _columns, _params, _transport, _values
-from ._errors import Error, InvalidError, TypeConflictError, warn_data
-from ._results import Result, Stream, warn
+from ._errors import Error, InvalidError, TypeConflictError, warn_data, warn_query
+from ._results import Result, Stream
 from ._transport import Transport
 from ._values import Duration, Precision, Time
 
@@ -241,7 +241,7 @@ class Client:
     def _query(self, request: Any) -> list[Result]:
         results = self._call(self._transport.query, request)
         for _, text in results:
-            warn(text, 3)
+            warn_query(text)
         return [Result(self._transport, handle) for handle, _ in results]
 
     def query(self, text: str, params: Params | None = None, *, consistency: Consistency = "leader",

@@ -56,12 +56,22 @@ class DataWarning(UserWarning):
     """Values are probably not stored or read as they were meant, for example seconds as nanoseconds."""
 
 
-def warn_data(text: str) -> None:
-    """Issue a DataWarning for the line that has called the package."""
+def _warn(text: str, category: type[Warning]) -> None:
+    """Issue a warning for the line that has called the package."""
     level, frame = 1, sys._getframe()
     while frame.f_back and (frame.f_globals.get("__package__") or "").partition(".")[0] == __package__:
         level, frame = level + 1, frame.f_back
-    warnings.warn(text, DataWarning, stacklevel=level)
+    warnings.warn(text, category, stacklevel=level)
+
+
+def warn_data(text: str) -> None:
+    _warn(text, DataWarning)
+
+
+def warn_query(text: str) -> None:
+    """Issue each line as a warning."""
+    for line in text.splitlines():
+        _warn(line, QueryWarning)
 
 
 _CLASSES: dict[str, type[Error]] = {

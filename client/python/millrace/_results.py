@@ -1,11 +1,10 @@
 """Query results: as rows, as pandas frames, and as Arrow streams for other libraries."""
 import itertools
 import sys
-import warnings
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ._errors import QueryWarning
+from ._errors import warn_query
 from ._transport import Transport
 
 if TYPE_CHECKING:
@@ -91,11 +90,6 @@ def _to_series(kind: str, chunks: list[_Chunk]) -> Any:
     return pandas.DatetimeIndex(values).tz_localize("UTC").array if kind == "t" else values
 
 
-def warn(text: str, level: int) -> None:
-    for line in text.splitlines():
-        warnings.warn(line, QueryWarning, stacklevel=level + 1)
-
-
 class _Rows:
     def __init__(self, transport: Transport, handle: object) -> None:
         self._transport, self._handle = transport, handle
@@ -170,12 +164,12 @@ class Stream(_Rows):
         """The remaining rows, in pieces of up to 65,536."""
         while batch := Result(self._transport, self._transport.read(self._handle, 1)):
             yield batch
-        warn(self._transport.warnings(self._handle), 2)
+        warn_query(self._transport.warnings(self._handle))
 
     def to_pandas(self) -> "pandas.DataFrame":
         """The remaining rows, as Result.to_pandas() returns them."""
         result = Result(self._transport, self._transport.read(self._handle, sys.maxsize))
-        warn(self._transport.warnings(self._handle), 2)
+        warn_query(self._transport.warnings(self._handle))
         return result.to_pandas()
 
     def close(self) -> None:

@@ -37,6 +37,17 @@ PyObject *native_raise(enum millrace_code code, const char *text, uint64_t rows)
     return NULL;
 }
 
+int native_text(PyObject *object, void *ret_text)
+{
+    if (PyArg_Parse(object, "s", ret_text))
+        return 1;
+    if (PyErr_Occurred() == PyExc_ValueError) { /* An error of encoding has a subclass. */
+        PyErr_Clear();
+        native_raise(MILLRACE_INVALID, "a name, a tag or a query must not contain a NUL byte", 0);
+    }
+    return 0;
+}
+
 bool native_end(struct native_client *client, PyThreadState *state, enum millrace_code code,
                 const char *text, uint64_t rows)
 {
@@ -155,7 +166,7 @@ static bool read_value(PyObject *pair, struct millrace_value *value)
     PyObject *object;
     Py_ssize_t size = 0;
 
-    if (!PyArg_ParseTuple(pair, "sO", &value->name, &object))
+    if (!PyArg_ParseTuple(pair, "O&O", native_text, &value->name, &object))
         return false;
     if (PyFloat_Check(object)) {
         *value = millrace_double(value->name, PyFloat_AsDouble(object));
@@ -202,8 +213,8 @@ static PyObject *write_one(PyObject *module, PyObject *args)
     bool ok = true;
 
     (void)module;
-    if (!PyArg_ParseTuple(args, "OsO!O!L", &capsule, &row.table, &PyList_Type, &tags, &PyList_Type,
-                          &values, &row.time_ns) ||
+    if (!PyArg_ParseTuple(args, "OO&O!O!L", &capsule, native_text, &row.table, &PyList_Type, &tags,
+                          &PyList_Type, &values, &row.time_ns) ||
         (client = native_client_of(capsule)) == NULL)
         return NULL;
     row.tag_count = PyList_Size(tags);
@@ -215,7 +226,8 @@ static PyObject *write_one(PyObject *module, PyObject *args)
         ok = false;
     }
     for (Py_ssize_t i = 0; ok && i < row.tag_count; i++)
-        ok = PyArg_ParseTuple(PyList_GetItem(tags, i), "ss", &row.tags[i].name, &row.tags[i].value);
+        ok = PyArg_ParseTuple(PyList_GetItem(tags, i), "O&O&", native_text, &row.tags[i].name,
+                              native_text, &row.tags[i].value);
     for (Py_ssize_t i = 0; ok && i < row.value_count; i++)
         ok = read_value(PyList_GetItem(values, i), &row.values[i]);
     ok = ok && write_row(client, &row);

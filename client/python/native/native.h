@@ -48,6 +48,8 @@ bool native_end(struct native_client *client, PyThreadState *state, enum millrac
                 const char *text, uint64_t rows);
 /** Raise the exception of an error. Returns NULL. */
 PyObject *native_raise(enum millrace_code code, const char *text, uint64_t rows);
+/** A converter for the format "O&". It is like "s", but raises InvalidError for a NUL. */
+int native_text(PyObject *object, void *ret_text);
 
 PyObject *native_write_stream(PyObject *module, PyObject *args);
 PyObject *native_write_columns(PyObject *module, PyObject *args);

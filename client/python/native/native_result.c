@@ -231,9 +231,9 @@ static struct millrace_cursor *start(PyObject *args, struct native_client **ret_
     const char *text;
     int is_promql;
 
-    if (!PyArg_ParseTuple(args, "O(spLLLKzzII)", &capsule, &text, &is_promql, &start_ns, &end_ns,
-                          &step_ns, &lookback_ms, &options.params, &options.consistency,
-                          &options.timeout_ms, &options.plain_tags) ||
+    if (!PyArg_ParseTuple(args, "O(O&pLLLKzzII)", &capsule, native_text, &text, &is_promql,
+                          &start_ns, &end_ns, &step_ns, &lookback_ms, &options.params,
+                          &options.consistency, &options.timeout_ms, &options.plain_tags) ||
         (client = native_client_of(capsule)) == NULL)
         return NULL;
     options.lookback_ms = lookback_ms;
@@ -525,6 +525,32 @@ static int check_signals(void *ctx)
     return raised;
 }
 
+/* Issue the warnings of a live result that has ended. If a filter turns one into an exception, the
+ * stream fails, since the reader does not expect an exception. */
+static bool pass_warnings(const struct result *live, struct failure *failure)
+{
+    const char *text = millrace_cursor_warnings(live->cursor);
+    PyGILState_STATE state;
+    bool ok = true;
+
+    if (text[0] == '\0')
+        return true;
+    state = PyGILState_Ensure();
+    if (PyErr_Occurred() == NULL) {
+        PyObject *errors = PyImport_ImportModule("millrace._errors");
+        PyObject *none = errors == NULL ? NULL
+                                        : PyObject_CallMethod(errors, "warn_query", "N",
+                                                              warnings_of(live->cursor));
+
+        ok = none != NULL || fail(failure, MILLRACE_INVALID, text);
+        PyErr_Clear();
+        Py_XDECREF(none);
+        Py_XDECREF(errors);
+    }
+    PyGILState_Release(state);
+    return ok;
+}
+
 static int export_schema(struct ArrowArrayStream *stream, struct ArrowSchema *ret_schema)
 {
     struct result *live = live_of(((struct outlet *)stream->private_data)->result);
@@ -540,7 +566,11 @@ static int export_next(struct ArrowArrayStream *stream, struct ArrowArray *ret_b
 
     if (result->origin == NULL) {
         millrace_cancel_when(is_python ? check_signals : NULL, NULL);
-        return read_batch(result, ret_batch, &outlet->failure) ? 0 : EIO;
+        if (!read_batch(result, ret_batch, &outlet->failure))
+            return EIO;
+        if (ret_batch->release != NULL || !is_python)
+            return 0;
+        return pass_warnings(result, &outlet->failure) ? 0 : EIO;
     }
     *ret_batch = (struct ArrowArray){0};
     if (outlet->at == result->count || share(result, &result->batches[outlet->at++], ret_batch))

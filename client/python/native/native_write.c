@@ -38,8 +38,8 @@ static PyObject *write_stream(PyObject *capsule, PyObject *target, struct ArrowA
     bool ok = true;
 
     if (client == NULL ||
-        !PyArg_ParseTuple(target, "ssOLIO", &layout.table, &layout.time, &tags, &unit_ns,
-                          &options.in_memory, &warn) ||
+        !PyArg_ParseTuple(target, "O&O&OLIO", native_text, &layout.table, native_text, &layout.time,
+                          &tags, &unit_ns, &options.in_memory, &warn) ||
         (count = tags == Py_None ? 0 : PyTuple_Size(tags)) < 0)
         return NULL;
     options.unit_ns = unit_ns;
@@ -47,7 +47,7 @@ static PyObject *write_stream(PyObject *capsule, PyObject *target, struct ArrowA
     if ((names = calloc((size_t)count + 1, sizeof *names)) == NULL)
         return PyErr_NoMemory();
     for (Py_ssize_t i = 0; ok && i < count; i++)
-        ok = PyArg_Parse(PyTuple_GetItem(tags, i), "s", &names[i]);
+        ok = native_text(PyTuple_GetItem(tags, i), (void *)&names[i]);
     layout.tags = tags == Py_None ? NULL : names;
     layout.tag_count = (size_t)count;
     if (ok) {
@@ -140,8 +140,9 @@ static bool read_column(PyObject *tuple, struct column *column, PyObject **ret_d
     PyObject *buffers[BUFFERS_MAX];
     Py_ssize_t length;
 
-    if (!PyArg_ParseTuple(tuple, "ssn(OOO)O", &column->schema.name, &column->schema.format, &length,
-                          &buffers[0], &buffers[1], &buffers[2], ret_dictionary))
+    if (!PyArg_ParseTuple(tuple, "O&sn(OOO)O", native_text, &column->schema.name,
+                          &column->schema.format, &length, &buffers[0], &buffers[1], &buffers[2],
+                          ret_dictionary))
         return false;
     for (size_t i = 0; i < BUFFERS_MAX; i++) {
         if (buffers[i] != Py_None &&

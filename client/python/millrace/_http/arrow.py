@@ -11,7 +11,7 @@ from collections.abc import Callable, Generator, Iterator
 from typing import Any, NamedTuple
 
 from .._columns import Column
-from .._errors import InvalidError, make
+from .._errors import InvalidError, make, warn_query
 from .lines import BOOLEAN, FLOAT, INTEGER, STRING, UNSIGNED
 from .query import Live
 from .result import Stored
@@ -166,6 +166,7 @@ def _batches(result: Stored | Live) -> Iterator[tuple[int, list[Any]]]:
     def read(live: Live) -> Iterator[tuple[int, list[Any]]]:
         while batches := live.read(1).batches:
             yield from batches
+        warn_query(live.warnings())
 
     if isinstance(result, Stored):
         return iter(result.batches)

@@ -110,11 +110,21 @@ class Untyped:
                            "null"] = None
         return Cells(set() if kind is None else {kind}, values)
 
+    def _check_texts(self, texts: list[Any]) -> None:
+        if any(type(text) is str and "\ufffd" in text for text in texts):
+            self._warnings["the result has the character U+FFFD, which may replace bytes that are not UTF-8: "
+                           f"{_OLD_NODE} cannot send those; upgrade it, or use the native protocol"] = None
+
     def _series(self, series: dict[str, Any], shows_table: bool) -> Iterator[Event]:
         table, names, rows = series.get("name", ""), series["columns"], series.get("values", [])
-        yield Series(table if shows_table else "", list(series.get("tags", {}).items()), names)
+        tags = list(series.get("tags", {}).items())
+        self._check_texts([table, *names, *(text for tag in tags for text in tag)])
+        yield Series(table if shows_table else "", tags, names)
         for start in range(0, len(rows), _ROWS_MAX):
             columns = list(map(list, zip(*rows[start:start + _ROWS_MAX])))
+            for values in columns:
+                if str in map(type, values):
+                    self._check_texts(values)
             if names[0] == "time":
                 yield Rows([Cells({TIME}, columns[0]), *map(self._cells, [table] * len(names), names[1:], columns[1:])])
             else:  # SHOW has no floats.

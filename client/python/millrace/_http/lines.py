@@ -14,7 +14,7 @@ FLOAT, INTEGER, UNSIGNED, BOOLEAN, STRING = "float", "integer", "unsigned", "boo
 NUMBERS = FLOAT, INTEGER, UNSIGNED
 TAGS_MAX, FIELDS_MAX = 64, 1024
 
-_NAME_MAX = 1024
+_NAME_MAX, _KEY_MAX = 1024, 16384
 _SPECIAL = {"table": re.compile(rb"[\\, ]"), "other": re.compile(rb"[\\, =]")}
 _NEEDS_HEX = {"table": re.compile(rb"\n|^(?:[#\t]|\xef(?=\xbb\xbf))"), "field": re.compile(rb"\n|^\t"),
               "other": re.compile(rb"\n")}
@@ -46,12 +46,26 @@ def name(text: str, role: str) -> Text:
     return _escape(text, role)
 
 
+def _size_in_key(text: str) -> int:
+    """In a series key, a text follows its size, which has seven bits in each byte."""
+    size = len(text.encode())
+    return size + (size.bit_length() + 6) // 7
+
+
 def head(table: str, tags: Iterable[tuple[str, str]]) -> Text:
+    """Only a node knows the name under which the database is stored, so the key is checked with the shortest one."""
     parts = [name(table, "table")]
+    key_size = _size_in_key("d") + _size_in_key(table)
     for key, value in tags:
         if "\0" in value:
             raise InvalidError(f'tag "{key}" has a NUL byte, which a tag cannot contain')
         parts += Text(b",", False), name(key, "tag"), Text(b"=", False), _escape(value, "value")
+        if (size := len(value.encode())) > _KEY_MAX:
+            raise make("limit", f'tag "{key}": its value has {size} bytes, at most {_KEY_MAX} are allowed: write long '
+                                "text as a string field")
+        key_size += _size_in_key(key) + _size_in_key(value)
+    if key_size > _KEY_MAX:
+        raise InvalidError(f"the series key is longer than {_KEY_MAX} bytes: write long text as a string field")
     return Text(b"".join(part.data for part in parts), any(part.is_extended for part in parts))
 
 
