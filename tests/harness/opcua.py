@@ -8,6 +8,7 @@ a port and options as NAME=NUMBER, and reads its certificate from the current fo
     sensors=N    add this many sensors
     shift=N      move the index of the plant's namespace, and all numeric IDs, by N
     clock=N      set the clock N seconds ahead
+    sha1=N       encrypt the password with Basic128Rsa15 or Basic256, for 128 or 256; only open62541
 
 Below Objects/Plant they have:
 
@@ -92,17 +93,25 @@ class Server:
         if failure:
             print(f"--- {self.log}\n" + re.sub(r"(?m)^(tick|round) .*\n", "", self.log.read_text())[-2000:])
 
-    def make_certificate(self):
+    def make_certificate(self, has_issuer=False):
+        """With an issuer, node-opcua sends both certificates from its next start on."""
         def openssl(*arguments):
             output_of("openssl", *arguments, cwd=self.folder)
 
-        openssl("req", "-x509", "-newkey", "rsa:2048", "-noenc", "-days", 3650, "-subj", "/CN=plc",
+        request = ["req", "-x509", "-newkey", "rsa:2048", "-noenc", "-days", 3650]
+        if has_issuer:
+            openssl(*request, "-subj", "/CN=company", "-keyout", "ca.key", "-out", "ca.pem")
+            request += ["-CA", "ca.pem", "-CAkey", "ca.key", "-addext", "basicConstraints=CA:FALSE"]
+        openssl(*request, "-subj", "/CN=plc",
                 "-addext", "subjectAltName=URI:urn:example:plc,IP:127.0.0.1",
                 "-addext", "keyUsage=digitalSignature,nonRepudiation,keyEncipherment,dataEncipherment,keyCertSign",
                 "-addext", "extendedKeyUsage=serverAuth,clientAuth", "-keyout", "server.key", "-out", "server.pem")
         openssl("x509", "-in", "server.pem", "-outform", "DER", "-out", "server.der")
         openssl("pkey", "-in", "server.key", "-outform", "DER", "-out", "server.key.der")
         self.sha256 = hashlib.sha256((self.folder / "server.der").read_bytes()).hexdigest()
+        if has_issuer:
+            with open(self.folder / "server.pem", "a") as chain:
+                chain.write((self.folder / "ca.pem").read_text())
 
     def trust(self, certificate):
         """From the next start on, trust only this file of DER."""

@@ -4,9 +4,11 @@ The servers keep a ledger of their samples. "Exact" means that the site has each
 time, and no other row in that period. With -rP, the tests print their figures.
 """
 import contextlib
+import hashlib
 import json
 import re
 import signal
+import ssl
 import time
 import urllib.parse
 
@@ -164,6 +166,21 @@ def test_a_refusal_says_what_to_do(site, collect, fault):
             line.server.start()
             must(gateway.run("try", line.name))
             line.wait_next_tick()
+
+
+def test_a_server_may_send_a_chain_of_certificates(site, tmp_path):
+    server = Server(tmp_path / "server", "node-opcua")
+    server.make_certificate(has_issuer=True)
+    with server, Link(server.port) as link:
+        line = Collection(site, server, "chain", url=f"opc.tcp://{link.address}")
+        issuer = hashlib.sha256(ssl.PEM_cert_to_DER_cert((server.folder / "ca.pem").read_text())).hexdigest()
+        tried = line.gateway(server_sha256=issuer).run("try", line.name)
+        assert tried.returncode == 1 and server.sha256 in tried.stderr
+        with line.gateway():
+            first = line.wait_next_tick()
+            link.cut()
+            link.restore()
+            print(f"{line.wait_exact(first)} samples are exact")
 
 
 @pytest.mark.parametrize("offset", [YEAR, -YEAR])

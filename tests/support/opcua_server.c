@@ -419,6 +419,30 @@ static void configure_security(UA_ServerConfig *config)
     must(UA_AccessControl_default(config, is_open, &policy, 1, &login), "adding the user");
 }
 
+static void demand_sha1_for_passwords(UA_ServerConfig *config)
+{
+    UA_ByteString certificate = read_file("server.der"), key = read_file("server.key.der");
+    bool is_128 = option("sha1") == 128;
+    /* The library expects the name of the policy at the end of the ID. */
+    UA_UserTokenPolicy login = {.policyId = text(is_128 ? "open62541-username-policy#Basic128Rsa15"
+                                                        : "open62541-username-policy#Basic256"),
+                                .tokenType = UA_USERTOKENTYPE_USERNAME};
+
+    must(is_128 ? UA_ServerConfig_addSecurityPolicyBasic128Rsa15(config, &certificate, &key)
+                : UA_ServerConfig_addSecurityPolicyBasic256(config, &certificate, &key),
+         "adding the policy of passwords");
+    login.securityPolicyUri = config->securityPolicies[config->securityPoliciesSize - 1].policyUri;
+    for (size_t i = 0; i < config->endpointsSize; i++) {
+        UA_EndpointDescription *endpoint = &config->endpoints[i];
+
+        must(UA_Array_appendCopy((void **)&endpoint->userIdentityTokens,
+                                 &endpoint->userIdentityTokensSize, &login, TYPE(USERTOKENPOLICY)),
+             "adding a login");
+    }
+    UA_ByteString_clear(&certificate);
+    UA_ByteString_clear(&key);
+}
+
 static void configure(UA_ServerConfig *config, const char *port)
 {
     static char address[64];
@@ -426,6 +450,8 @@ static void configure(UA_ServerConfig *config, const char *port)
 
     config->logging = UA_Log_Stdout_new(UA_LOGLEVEL_ERROR);
     configure_security(config);
+    if (option("sha1"))
+        demand_sha1_for_passwords(config);
     (void)snprintf(address, sizeof address, "opc.tcp://127.0.0.1:%s", port);
     url = text(address);
     config->serverUrls = &url;

@@ -2,10 +2,12 @@
 
 #include <open62541/client_config_default.h>
 #include <open62541/plugin/pki_default.h>
+#include <open62541/plugin/securitypolicy_default.h>
 #include <stdio.h>
 
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/base/log_line.h"
 
 #define POLICY "http://opcfoundation.org/UA/SecurityPolicy#"
@@ -13,9 +15,12 @@
 enum {
     POLL_MS = 100, /* The time between checks for cancellation. */
     CLOSE_MS = 1000,
-    HELLOS_MAX = 3, /* The library reconnects without a pause if a server just hangs up. */
+    NONCE_SIZE = 32,
     MESSAGE_MAX = 8 * 1024 * 1024,
 };
+
+typedef UA_StatusCode (*policy_init_fn)(UA_SecurityPolicy *policy, UA_ByteString cert,
+                                        UA_ByteString key, const UA_Logger *logger);
 
 /* A request in flight. */
 struct pending {
@@ -220,15 +225,7 @@ static void on_log(void *ctx, UA_LogLevel level, UA_LogCategory category, const 
         log_line_write(LOG_DEBUG, "open62541: %s", text);
 }
 
-static void on_state(UA_Client *client, UA_SecureChannelState channel, UA_SessionState state,
-                     UA_StatusCode status)
-{
-    struct opcua_session *session = UA_Client_getContext(client);
-
-    (void)state;
-    (void)status;
-    session->hellos += channel == UA_SECURECHANNELSTATE_HEL_SENT;
-}
+static UA_Logger logger = {.log = on_log};
 
 static bool is_pinned(const struct opcua_server *server, UA_ByteString certificate)
 {
@@ -249,17 +246,52 @@ static UA_StatusCode verify(const UA_CertificateVerification *verification,
                                                     : UA_STATUSCODE_BADCERTIFICATEUNTRUSTED;
 }
 
-static UA_StatusCode configure_security(struct opcua_session *session, UA_ClientConfig *config)
+/* These are built on SHA-1, so they never secure a channel. But many servers want one of them for
+ * the password, which the channel then encrypts once more. */
+static policy_init_fn find_old_policy(UA_String policy)
+{
+    struct slice uri = opcua_session_slice(policy);
+
+    if (slice_is(uri, POLICY "Basic256"))
+        return UA_SecurityPolicy_Basic256;
+    return slice_is(uri, POLICY "Basic128Rsa15") ? UA_SecurityPolicy_Basic128Rsa15 : NULL;
+}
+
+static UA_StatusCode add_policy(UA_SecurityPolicy **policies, size_t *count, policy_init_fn init,
+                                UA_ByteString cert, UA_ByteString key)
+{
+    UA_SecurityPolicy *grown = UA_realloc(*policies, (*count + 1) * sizeof *grown);
+    UA_StatusCode status;
+
+    if (grown == NULL)
+        return UA_STATUSCODE_BADOUTOFMEMORY;
+    *policies = grown;
+    status = init(&grown[*count], cert, key, &logger);
+    *count += status == UA_STATUSCODE_GOOD;
+    return status;
+}
+
+static UA_StatusCode configure_security(struct opcua_session *session, UA_ClientConfig *config,
+                                        const UA_UserTokenPolicy *login)
 {
     const struct opcua_server *server = session->server;
     const struct opcua_identity *identity = server->identity;
-    UA_StatusCode status = UA_ClientConfig_setDefaultEncryption(
-        config, (UA_ByteString){identity->cert_size, (UA_Byte *)(uintptr_t)identity->cert},
-        (UA_ByteString){identity->key_size, (UA_Byte *)(uintptr_t)identity->key}, NULL, 0, NULL, 0);
+    UA_ByteString cert = {identity->cert_size, (UA_Byte *)(uintptr_t)identity->cert};
+    UA_ByteString key = {identity->key_size, (UA_Byte *)(uintptr_t)identity->key};
+    policy_init_fn old = find_old_policy(login->securityPolicyUri);
+    UA_StatusCode status =
+        UA_ClientConfig_setDefaultEncryption(config, cert, key, NULL, 0, NULL, 0);
 
     UA_CertificateVerification_AcceptAll(&config->certificateVerification);
     config->certificateVerification.context = session;
     config->certificateVerification.verifyCertificate = verify;
+    /* The library looks for the password's policy in both lists. */
+    if (status == UA_STATUSCODE_GOOD && old != NULL)
+        status =
+            add_policy(&config->securityPolicies, &config->securityPoliciesSize, old, cert, key);
+    if (status == UA_STATUSCODE_GOOD && old != NULL)
+        status = add_policy(&config->authSecurityPolicies, &config->authSecurityPoliciesSize, old,
+                            cert, key);
     if (status == UA_STATUSCODE_GOOD && server->user[0] != '\0')
         status = UA_ClientConfig_setAuthenticationUsername(config, server->user, server->password);
     return status;
@@ -267,23 +299,23 @@ static UA_StatusCode configure_security(struct opcua_session *session, UA_Client
 
 static enum err new_client(struct opcua_session *session, const UA_EndpointDescription *endpoint)
 {
-    static UA_Logger logger = {.log = on_log};
     bool is_secure = endpoint->securityMode == UA_MESSAGESECURITYMODE_SIGNANDENCRYPT;
     UA_EndpointDescription own = *endpoint;
     UA_ClientConfig config = {
-        .clientContext = session,
         .logging = &logger,
-        .stateCallback = on_state,
         .timeout = CLOSE_MS,
-        .requestedSessionTimeout = OPCUA_SESSION_TIMEOUT_S * 1000,
         .noNewSession = true,
-        .sessionName = UA_String_fromChars("millrace-gateway"),
+        .noReconnect = true,
+        /* The library calls FindServers on each new client, and closes the channel under our
+         * request if the server advertises another URL. With this filter it finds no server. */
+        .applicationUri = UA_String_fromChars("urn:millrace:none"),
         .clientDescription = {.applicationUri =
                                   UA_String_fromChars(is_secure ? session->server->identity->uri
                                                                 : "urn:millrace:gateway"),
                               .applicationName.text = UA_String_fromChars("millrace-gateway")}};
-    UA_StatusCode status =
-        is_secure ? configure_security(session, &config) : UA_ClientConfig_setDefault(&config);
+    UA_StatusCode status = is_secure
+                               ? configure_security(session, &config, endpoint->userIdentityTokens)
+                               : UA_ClientConfig_setDefault(&config);
 
     CHECK(session->client == NULL);
     own.endpointUrl = borrow(session->server->url);
@@ -308,24 +340,29 @@ static bool is_ready(struct opcua_session *session, bool has_session)
            (!has_session || state == UA_SESSIONSTATE_ACTIVATED);
 }
 
-/* Open a channel, and create or activate the session on it if `has_session`. */
-static bool open_channel(struct opcua_session *session, bool has_session)
+/* Wait for the handshake that has begun with `status`. */
+static bool await_ready(struct opcua_session *session, UA_StatusCode status, bool has_session)
 {
-    UA_ClientConfig *config = UA_Client_getConfig(session->client);
     uint64_t deadline_ms = clk_coarse_ms() + (uint64_t)(session->server->timeout_ns / NS_PER_MS);
 
-    session->hellos = 0;
-    config->noReconnect = false; /* The library reconnects once after it has called FindServers. */
-    session->status = (has_session ? UA_Client_connectAsync : UA_Client_connectSecureChannelAsync)(
-        session->client, session->server->url);
-    while (session->status == UA_STATUSCODE_GOOD && !is_ready(session, has_session))
-        session->status = session->hellos > HELLOS_MAX ? UA_STATUSCODE_BADCONNECTIONCLOSED
-                                                       : iterate(session, deadline_ms);
-    config->noReconnect = true;
-    session->is_connected = session->status == UA_STATUSCODE_GOOD;
+    while (status == UA_STATUSCODE_GOOD && !is_ready(session, has_session))
+        status = iterate(session, deadline_ms);
+    session->status = status;
+    session->is_connected = status == UA_STATUSCODE_GOOD;
     if (!session->is_connected)
         disconnect(session);
     return session->is_connected;
+}
+
+/* Open a channel, and activate the session on it if `has_session`. */
+static bool open_channel(struct opcua_session *session, bool has_session)
+{
+    const char *url = session->server->url;
+
+    return await_ready(session,
+                       has_session ? UA_Client_connectAsync(session->client, url)
+                                   : UA_Client_connectSecureChannelAsync(session->client, url),
+                       has_session);
 }
 
 void opcua_session_close(struct opcua_session *session)
@@ -354,7 +391,6 @@ enum err opcua_session_endpoints(struct opcua_session *session,
     return err;
 }
 
-/* The other policies are built on SHA-1, and the library does not offer them. */
 static bool is_strong(UA_String policy)
 {
     struct slice uri = opcua_session_slice(policy);
@@ -366,17 +402,21 @@ static bool is_strong(UA_String policy)
 
 static const UA_UserTokenPolicy *find_login(const UA_EndpointDescription *endpoint, bool has_user)
 {
+    const UA_UserTokenPolicy *old = NULL;
+
     for (size_t i = 0; i < endpoint->userIdentityTokensSize; i++) {
         const UA_UserTokenPolicy *login = &endpoint->userIdentityTokens[i];
         UA_String policy = login->securityPolicyUri;
 
-        if (!has_user ? login->tokenType == UA_USERTOKENTYPE_ANONYMOUS
-                      : login->tokenType == UA_USERTOKENTYPE_USERNAME &&
-                            (policy.length == 0 || is_strong(policy) ||
-                             slice_is(opcua_session_slice(policy), POLICY "None")))
+        if (login->tokenType != (has_user ? UA_USERTOKENTYPE_USERNAME : UA_USERTOKENTYPE_ANONYMOUS))
+            continue;
+        if (!has_user || policy.length == 0 || is_strong(policy) ||
+            slice_is(opcua_session_slice(policy), POLICY "None"))
             return login;
+        if (old == NULL && find_old_policy(policy) != NULL)
+            old = login;
     }
-    return NULL;
+    return old;
 }
 
 bool opcua_session_can_use(const UA_EndpointDescription *endpoint, bool is_secure, bool has_user)
@@ -393,20 +433,20 @@ bool opcua_session_can_use(const UA_EndpointDescription *endpoint, bool is_secur
            slice_is(opcua_session_slice(endpoint->securityPolicyUri), POLICY "None");
 }
 
-/* A certificate of the usual size begins with a tag, and with its length in two bytes. */
-static bool is_chain(UA_ByteString der)
+/* A server may append the certificates of its issuers to its own. One with an RSA key begins with a
+ * tag, and with its length in two bytes. */
+static UA_ByteString leaf_of(UA_ByteString chain)
 {
-    return der.length > 4 && der.data[1] == 0x82 &&
-           der.length > 4 + (size_t)(der.data[2] << 8 | der.data[3]);
+    if (chain.length > 4 && chain.data[1] == 0x82)
+        chain.length = min_size(chain.length, 4 + (size_t)(chain.data[2] << 8 | chain.data[3]));
+    return chain;
 }
 
 static enum err use_endpoint(struct opcua_session *session, UA_EndpointDescription endpoint)
 {
     UA_UserTokenPolicy login = *find_login(&endpoint, session->server->user[0] != '\0');
 
-    if (session->server->pin_count > 0 && is_chain(endpoint.serverCertificate))
-        return err_set(ERR_INVALID, "the server sends a chain of certificates, which open62541 1.4 "
-                                    "rejects; make it send only its own, or a self-signed one");
+    endpoint.serverCertificate = leaf_of(endpoint.serverCertificate);
     /* Release 1.4.11 wants to have this policy even when there is nothing to encrypt. */
     if (login.tokenType == UA_USERTOKENTYPE_ANONYMOUS)
         login.securityPolicyUri = UA_STRING_NULL;
@@ -450,6 +490,74 @@ static enum err choose_endpoint(struct opcua_session *session, const UA_GetEndpo
 
 /* ---- Sessions ------------------------------------------------------------------------------ */
 
+/* The policy of the channel, or NULL if it has no security. */
+static UA_SecurityPolicy *find_policy(const UA_ClientConfig *config)
+{
+    for (size_t i = 0; i < config->securityPoliciesSize; i++) {
+        UA_SecurityPolicy *policy = &config->securityPolicies[i];
+
+        if (is_strong(policy->policyUri) &&
+            UA_String_equal(&policy->policyUri, &config->endpoint.securityPolicyUri))
+            return policy;
+    }
+    return NULL;
+}
+
+/* The server has to sign our certificate and nonce with the key of the pinned certificate. */
+static bool is_signed(const UA_SecurityPolicy *policy, const UA_ByteString *pinned,
+                      const UA_CreateSessionRequest *request,
+                      const UA_CreateSessionResponse *response)
+{
+    UA_ByteString leaf = leaf_of(response->serverCertificate);
+    struct bytes challenge = {0};
+    void *context = NULL;
+    bool is_valid = false;
+
+    bytes_put(&challenge, request->clientCertificate.data, request->clientCertificate.length);
+    bytes_put(&challenge, request->clientNonce.data, request->clientNonce.length);
+    if (!challenge.failed && UA_ByteString_equal(&leaf, pinned) &&
+        policy->channelModule.newContext(policy, pinned, &context) == UA_STATUSCODE_GOOD) {
+        is_valid = policy->asymmetricModule.cryptoModule.signatureAlgorithm.verify(
+                       context, &(UA_ByteString){challenge.size, challenge.data},
+                       &response->serverSignature.signature) == UA_STATUSCODE_GOOD;
+        policy->channelModule.deleteContext(context);
+    }
+    bytes_fini(&challenge);
+    return is_valid;
+}
+
+/* The library needs the server's own certificate for the channel, but then compares the whole chain
+ * in the response to CreateSession with it. So it only gets to activate the session. */
+static bool create_session(struct opcua_session *session)
+{
+    UA_ClientConfig *config = UA_Client_getConfig(session->client);
+    const UA_SecurityPolicy *policy = find_policy(config);
+    UA_Byte nonce[NONCE_SIZE];
+    UA_CreateSessionRequest request = {.clientDescription = config->clientDescription,
+                                       .endpointUrl = config->endpoint.endpointUrl,
+                                       .sessionName = borrow("millrace-gateway"),
+                                       .requestedSessionTimeout = OPCUA_SESSION_TIMEOUT_S * 1000,
+                                       .maxResponseMessageSize = UA_INT32_MAX};
+    UA_CreateSessionResponse response;
+    UA_StatusCode status = UA_STATUSCODE_BADAPPLICATIONSIGNATUREINVALID;
+
+    if (policy != NULL) {
+        request.clientCertificate = policy->localCertificate;
+        request.clientNonce = (UA_ByteString){sizeof nonce, nonce};
+        session->status =
+            policy->symmetricModule.generateNonce(policy->policyContext, &request.clientNonce);
+    }
+    if (session->status != UA_STATUSCODE_GOOD ||
+        OPCUA_CALL(session, CREATESESSION, &request, &response) != ERR_OK)
+        return false;
+    if (policy == NULL ||
+        is_signed(policy, &config->endpoint.serverCertificate, &request, &response))
+        status = UA_Client_activateSessionAsync(session->client, response.authenticationToken,
+                                                response.serverNonce);
+    UA_CreateSessionResponse_clear(&response);
+    return await_ready(session, status, true);
+}
+
 /* A server need not state its limits, so opcua_session_shrink() also finds them by trial. */
 static void read_limits(struct opcua_session *session)
 {
@@ -476,9 +584,26 @@ static void read_limits(struct opcua_session *session)
     UA_ReadResponse_clear(&response);
 }
 
-enum err opcua_session_connect(struct opcua_session *session)
+static enum err open_session(struct opcua_session *session)
 {
     UA_GetEndpointsResponse endpoints;
+    enum err err = opcua_session_endpoints(session, &endpoints);
+
+    if (err != ERR_OK)
+        return err;
+    err = choose_endpoint(session, &endpoints);
+    UA_GetEndpointsResponse_clear(&endpoints);
+    if (err == ERR_OK && !(open_channel(session, false) && create_session(session)))
+        err = explain_refusal(session);
+    if (err == ERR_OK)
+        read_limits(session);
+    else
+        opcua_session_close(session);
+    return err;
+}
+
+enum err opcua_session_connect(struct opcua_session *session)
+{
     enum err err;
 
     session->is_untrusted = false;
@@ -491,16 +616,10 @@ enum err opcua_session_connect(struct opcua_session *session)
                        "the server has ended the session (%s); if that recurs, see its log",
                        UA_StatusCode_name(session->status));
     }
-    err = opcua_session_endpoints(session, &endpoints);
-    if (err != ERR_OK)
-        return err;
-    err = choose_endpoint(session, &endpoints);
-    UA_GetEndpointsResponse_clear(&endpoints);
-    if (err == ERR_OK && !open_channel(session, true))
-        err = explain_refusal(session);
-    if (err == ERR_OK)
-        read_limits(session);
-    else
-        opcua_session_close(session);
+    err = open_session(session);
+    /* A server that hangs up looks like a link that fails. It has refused us only if it then lists
+     * its endpoints, and hangs up again. */
+    if (err != ERR_OK && err != ERR_UNAVAILABLE && classify(session->status) == ERR_UNAVAILABLE)
+        err = open_session(session);
     return err;
 }

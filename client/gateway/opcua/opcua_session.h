@@ -52,7 +52,6 @@ struct opcua_session {
     UA_Client *client;    /* Owned; NULL while there is no session. */
     bool is_connected;    /* The session has a channel, as far as is known. */
     bool is_untrusted;    /* The last attempt to open it found no pinned certificate. */
-    uint32_t hellos;      /* The connections that the library has made for the last attempt. */
     UA_StatusCode status; /* The outcome of the last request. */
     uint32_t batch;       /* The most operations for one request, from 1 to OPCUA_BATCH_MAX. */
 };

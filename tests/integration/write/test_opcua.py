@@ -1,6 +1,13 @@
 """What millrace-gateway stores from open62541's server, and whom it refuses. tests/opcua has the slow tests."""
+import contextlib
+import select
+import socket
+import socketserver
+import threading
+
 import pytest
 
+from harness import must
 from harness.opcua import CONSTANTS, Collection, Server
 
 
@@ -26,3 +33,54 @@ def test_try_reports_a_wrong_password_without_showing_it(line):
     tried = line.gateway(password_file="wrong").run("try", line.name)
     assert (tried.returncode, tried.stdout) == (1, "")
     assert "password_file" in tried.stderr and "three-eels" not in tried.stderr
+
+
+@pytest.mark.extra
+@pytest.mark.parametrize("policy", [128, 256])
+def test_a_password_may_have_an_older_policy_than_the_channel(line, tmp_path, policy):
+    with Server(tmp_path / "server", sha1=policy) as server:
+        assert "value=4.5" in must(line.gateway(url=server.url, server_sha256=server.sha256).run("try", line.name))
+
+
+@contextlib.contextmanager
+def relay(port, change):
+    """Yields the URL of a proxy. `change` gets the number of the connection and a message of the server, and returns
+    the message to pass on, or None to hang up."""
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self):
+            proxy.connections += 1
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as server:
+                while True:
+                    if self.request in select.select([self.request, server], [], [])[0]:
+                        sink, data = server, self.request.recv(65536)
+                    else:
+                        sink, data = self.request, server.recv(8, socket.MSG_WAITALL)
+                        data = data and change(proxy.connections, data + server.recv(
+                            int.from_bytes(data[4:], "little") - 8, socket.MSG_WAITALL))
+                    if not data:
+                        return
+                    sink.sendall(data)
+
+    with socketserver.TCPServer(("127.0.0.1", 0), Handler) as proxy:
+        proxy.connections = 0
+        threading.Thread(target=proxy.serve_forever, args=[0.01], daemon=True).start()
+        try:
+            yield f"opc.tcp://127.0.0.1:{proxy.server_address[1]}"
+        finally:
+            proxy.shutdown()
+
+
+def test_a_server_may_advertise_another_address(line):
+    with relay(line.server.port, lambda _, message: message.replace(b"//127.0.0.1:", b"//a.invalid:")) as url:
+        assert "value=4.5" in must(line.gateway(url=url).run("try", line.name))
+
+
+# The first connection lists the endpoints, and the second has the session.
+@pytest.mark.parametrize("is_cut, kind, advice", [
+    (lambda number: number >= 2, b"OPN", "no connection to"),
+    (lambda number: number >= 2, b"MSG", "no connection to"),
+    (lambda number: number % 2 == 0, b"OPN", "trust the gateway's certificate")])
+def test_a_failing_link_is_told_from_a_server_that_hangs_up(line, is_cut, kind, advice):
+    with relay(line.server.port, lambda number, message: None if is_cut(number) and message[:3] == kind
+               else message) as url:
+        assert advice in line.gateway(url=url).run("try", line.name).stderr
