@@ -263,6 +263,26 @@ static enum err inherit_labels(struct rule_set *set, struct slice inherited, str
     return err;
 }
 
+/* Find the first alerting rule whose alerts can have the same labels as those of the last rule. */
+static enum err note_alike(struct rule_set *set)
+{
+    struct rule *rule = &set->rules[set->rule_count - 1], *first;
+    uint64_t key = mix(0, rule->name);
+    struct tag label;
+
+    for (struct slice rest = rule->labels; promql_labels_next(&rest, &label);) {
+        if (!slice_contains(label.value, "{{"))
+            key = mix(mix(key, label.name), label.value);
+    }
+    if (rule_set_find(set, RULE_KEY_ALIKE, key) == RULE_NONE)
+        return rule_set_note(set, RULE_KEY_ALIKE, key, rule->first_alike);
+    rule->first_alike = rule_set_find(set, RULE_KEY_ALIKE, key);
+    first = &set->rules[rule->first_alike];
+    first->spans_databases |=
+        strcmp(rule_set_database(set, first->group), rule_set_database(set, rule->group)) != 0;
+    return ERR_OK;
+}
+
 /* Add a rule to the last group. Its labels must include those of the group already. Rules with
  * equal names and labels get consecutive IDs, in the order of the file. */
 static enum err add_rule(struct rule_set *set, struct rule rule)
@@ -278,6 +298,8 @@ static enum err add_rule(struct rule_set *set, struct rule rule)
     if (!ARRAY_GROW(set->rules, set->rule_capacity, set->rule_count, 16))
         return err_set(ERR_NO_MEMORY, "no memory for rules");
     rule.group = set->group_count - 1;
+    rule.first_alike = number;
+    rule.spans_databases = false;
     first_id = mix(mix(group->id + rule.is_alert, rule.name), rule.labels);
     equal = rule_set_find(set, RULE_KEY_EQUAL_RULE, first_id);
     rule.id = equal != RULE_NONE ? set->rules[equal].id + 1 : first_id;
@@ -288,6 +310,8 @@ static enum err add_rule(struct rule_set *set, struct rule rule)
     err = rule_set_note(set, RULE_KEY_RULE_NAME, name, number);
     if (err == ERR_OK)
         err = rule_set_note(set, RULE_KEY_EQUAL_RULE, first_id, number);
+    if (err == ERR_OK && rule.is_alert)
+        err = note_alike(set);
     return err == ERR_OK ? rule_set_note(set, RULE_KEY_RULE, rule.id, number) : err;
 }
 

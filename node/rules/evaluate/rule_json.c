@@ -256,23 +256,28 @@ void rule_json_link(const struct rule_set *set, const struct rule *rule, struct 
         generator->size = 0;
 }
 
-void rule_json_add_external(const struct rule_set *set, struct slice labels, struct bytes *all)
+void rule_json_add_external(const struct rule_set *set, struct slice labels,
+                            struct slice annotations, struct bytes *all)
 {
+    struct slice database = promql_labels_get(annotations, RULE_DATABASE_LABEL);
     struct slice external = set->external_labels;
     struct tag label;
 
     bytes_put(all, labels.data, labels.size);
+    if (database.size > 0)
+        rule_set_label(all, RULE_DATABASE_LABEL, database);
     while (promql_labels_next(&external, &label)) {
         if (promql_labels_get(labels, label.name).size == 0)
             rule_set_label(all, label.name, label.value);
     }
 }
 
-static void put_with_external(struct bytes *out, const struct rule_set *set, struct slice labels)
+static void put_with_external(struct bytes *out, const struct rule_set *set,
+                              const struct rule_alert *alert)
 {
     struct bytes all = {0};
 
-    rule_json_add_external(set, labels, &all);
+    rule_json_add_external(set, alert->labels, alert->annotations, &all);
     out->failed |= all.failed;
     if (!all.failed)
         put_labels(out, "labels", bytes_slice(&all));
@@ -303,7 +308,7 @@ uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct 
             break;
         }
         open_object(out);
-        put_with_external(out, set, alert.labels);
+        put_with_external(out, set, &alert);
         put_labels(out, "annotations", alert.annotations);
         put_time(out, "startsAt", alert.ms[RULE_FIRED]);
         put_time(out, "endsAt",

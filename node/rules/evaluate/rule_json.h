@@ -43,8 +43,10 @@ MUST_CHECK enum err rule_json_describe(const struct rule_table *table, struct sl
 /** Fill an empty buffer with the URL that opens a rule's expression in the web UI. It stays empty
  * without rules.external_url, or if the URL is too long. */
 void rule_json_link(const struct rule_set *set, const struct rule *rule, struct bytes *generator);
-/** Fill an empty buffer with an alert's labels, and the external labels that it lacks. */
-void rule_json_add_external(const struct rule_set *set, struct slice labels, struct bytes *all);
+/** Fill an empty buffer with the labels of a notification: those of the alert, its annotation
+ * RULE_DATABASE_LABEL, and the external labels that it lacks. */
+void rule_json_add_external(const struct rule_set *set, struct slice labels,
+                            struct slice annotations, struct bytes *all);
 
 /**
  * Append the firing and resolved alerts of a rule to the open array in `out`, in the format of

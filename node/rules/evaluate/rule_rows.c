@@ -76,10 +76,23 @@ static struct template_data data_of(const struct rule_set *set, struct slice lab
                                   .value = value};
 }
 
+/* A receiver knows an alert only by its labels, so it would take the resolution in one database for
+ * that in another. A label of the alert itself would resolve it and restart its timer whenever a
+ * rule is added elsewhere. So this is an annotation, of which notifications make a label. */
+static void name_database(const struct rule_set *set, const struct rule *rule,
+                          struct bytes *annotations)
+{
+    const char *database = rule_set_database(set, rule->group);
+
+    if (strcmp(database, set->options.database) != 0 &&
+        set->rules[rule->first_alike].spans_databases)
+        rule_set_label(annotations, RULE_DATABASE_LABEL, slice_from_text(database));
+}
+
 /* Append an alert, unless an annotation waits for a query that can run. */
-static void put_annotated(const struct rule *rule, const struct template_data *data,
-                          const char *label_error, struct rule_alert *alert, struct bytes *list,
-                          struct failures *failures)
+static void put_annotated(const struct rule_set *set, const struct rule *rule,
+                          const struct template_data *data, const char *label_error,
+                          struct rule_alert *alert, struct bytes *list, struct failures *failures)
 {
     struct bytes annotations = {0};
 
@@ -89,6 +102,7 @@ static void put_annotated(const struct rule *rule, const struct template_data *d
         text.size = encoding_valid(text); /* It may be cut off within a character. */
         rule_set_label(&annotations, slice_from_text("label_error"), text);
     }
+    name_database(set, rule, &annotations);
     apply(rule->annotations, data, &annotations, failures);
     alert->annotations = bytes_slice(&annotations);
     list->failed |= annotations.failed;
@@ -142,7 +156,7 @@ enum err rule_rows_label(const struct rule_set *set, const struct rule *rule, st
     if (of_labels.count > 0 && !of_labels.waits && !own.failed)
         alert.labels = find_previous(labeling, alert.labels, &of_labels);
     if (!of_labels.waits)
-        put_annotated(rule, &data, of_labels.count > 0 ? of_labels.error.detail : NULL, &alert,
+        put_annotated(set, rule, &data, of_labels.count > 0 ? of_labels.error.detail : NULL, &alert,
                       list, &of_annotations);
     bytes_fini(&own);
     if (of_labels.waits || (of_annotations.waits && data.query != NULL))
@@ -343,7 +357,7 @@ static void restore_alert(const struct rule_set *set, const struct rule *rule, s
 
         alert->labels = data.labels;
         if (alert->ms[RULE_FIRED] != 0)
-            put_annotated(rule, &data, NULL, alert, state, &(struct failures){.count = 0});
+            put_annotated(set, rule, &data, NULL, alert, state, &(struct failures){.count = 0});
         else
             rule_state_put(state, alert);
     }

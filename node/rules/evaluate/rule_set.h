@@ -23,6 +23,8 @@ enum { RULE_WEBHOOKS_MAX = 8, RULE_WEBHOOK_NAME_MAX = 100 };
 
 /* Stands for the empty value of a label in a rule, which removes that label from the results. */
 #define RULE_EMPTY_VALUE ((struct slice){"{{\"\"}}", 6})
+/* The annotation and label that tell apart the alerts of equal rules in different databases. */
+#define RULE_DATABASE_LABEL slice_from_text("rule_database")
 
 struct rule {
     /* A hash of its group's ID, its name, its labels and how many equal rules precede it. It is
@@ -31,6 +33,10 @@ struct rule {
     uint32_t group;
     bool is_alert;
     bool shares_name; /* Another rule of its group has the same name. */
+    /* Alerting rules with the same name and constant labels are alike. This is the first of them,
+     * whose `spans_databases` says whether they are in more than one database. */
+    uint32_t first_alike;
+    bool spans_databases;
     struct slice name, expression;
     /* For an alerting rule, these are templates. `labels` includes those of the group. */
     struct slice labels, annotations;
@@ -60,6 +66,7 @@ enum rule_key {
     RULE_KEY_RULE_NAME,   /* The group's ID and the rule's name. */
     RULE_KEY_EQUAL_GROUP, /* The ID that the first of several equal groups has. */
     RULE_KEY_EQUAL_RULE,  /* The ID that the first of several equal rules has. */
+    RULE_KEY_ALIKE,       /* The name and constant labels. It stands for `first_alike`. */
     RULE_KEY_DATABASE,    /* The name. It stands for the last group that uses it. */
 };
 

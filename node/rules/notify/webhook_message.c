@@ -103,7 +103,7 @@ static void writer_init(struct writer *writer, const struct webhook_message *mes
     const char *status = message->resolved_ms != 0 ? "resolved" : "firing";
 
     writer->message = message;
-    rule_json_add_external(set, message->labels, &writer->labels);
+    rule_json_add_external(set, message->labels, message->annotations, &writer->labels);
     if (rule != RULE_NONE)
         rule_json_link(set, &set->rules[rule], &writer->link);
     writer->data = (struct template_data){

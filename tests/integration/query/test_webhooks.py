@@ -133,6 +133,26 @@ def test_the_queue_survives_a_restart_and_a_node_that_lacks_the_file(make_cluste
         wait_until(lambda: counts(node, "phone") is None, node.tail)
 
 
+def test_the_same_rule_in_two_databases_makes_two_alerts(make_cluster, tmp_path):
+    with Hook() as hook:
+        cluster = make_cluster(nodes=1, shards=1, workers=1, settings=files(tmp_path, phone={"url": hook.url}))
+        (tmp_path / "rules.yml").write_text(RULES + RULES.replace("groups:", "").replace(
+            "name: ovens", "name: others\n    database: north"))
+        node = cluster.start().nodes[0]
+        heat(node, a=300)
+        node.write("/write?db=north", f"oven,id=a temp=300 {time.time_ns()}")
+        wait_until(lambda: len(hook.messages()) >= 2, node.tail)
+
+        # The resolution has the labels of its alert, although the rule is gone.
+        (tmp_path / "rules.yml").write_text(RULES)
+        node.process.send_signal(signal.SIGHUP)
+        wait_until(lambda: hook.messages()[-1]["status"] == "resolved", node.tail)
+        latest = {(alert["fingerprint"], alert["labels"].get("rule_database")): alert["status"]
+                  for message in hook.messages() for alert in message["alerts"]}
+        assert len(latest) == len({fingerprint for fingerprint, _ in latest}) == 2
+        assert {database: status for (_, database), status in latest.items()} == {None: "firing", "north": "resolved"}
+
+
 def test_neither_a_receiver_nor_a_message_nor_a_flood_holds_up_another(make_cluster, tmp_path):
     with Hook() as picky, Hook() as stalled:
         stalled.respond = lambda body: None

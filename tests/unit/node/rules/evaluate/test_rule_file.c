@@ -6,6 +6,8 @@
 
 #include "node/query/promql/series/promql_labels.h"
 #include "node/rules/evaluate/rule_file.h"
+#include "node/rules/evaluate/rule_json.h"
+#include "node/rules/evaluate/rule_rows.h"
 
 static const struct options_rules options = {.database = "default", .interval_ms = 60000};
 static struct rule_set *set;
@@ -40,6 +42,38 @@ Test(rule_file, a_group_may_name_its_database)
     cr_assert_eq(read_text("groups: [{name: a, database: ''}]"), ERR_INVALID);
     cr_assert_eq(read_text("groups: [{name: a, database: [a, b]}]"), ERR_INVALID);
     cr_assert_eq(read_text("groups: [{name: a, database: \"a\\0b\"}]"), ERR_INVALID);
+}
+
+Test(rule_file, notifications_name_the_database_only_where_equal_rules_would_be_confused)
+{
+    static const char *const expected[] = {"a", "", "a", "b", "", "", "", ""};
+
+    cr_assert_eq(read_text("groups:\n"
+                           "- {name: a, database: a, rules: &r [{alert: A, expr: up}]}\n"
+                           "- {name: b, rules: *r}\n"
+                           "- {name: c, database: a, rules: *r}\n"
+                           "- {name: d, database: b, rules: [{alert: A, expr: up,\n"
+                           "                                  labels: {x: '{{ $labels.y }}'}}]}\n"
+                           "- {name: e, database: b, rules: *r, labels: {hall: b}}\n"
+                           "- {name: f, database: b, rules: &s [{alert: B, expr: up}]}\n"
+                           "- {name: g, database: b, rules: *s}\n"
+                           "- {name: h, database: a, rules: [{record: B, expr: up}]}\n"),
+                 ERR_OK, "%s", err_detail());
+    for (uint32_t i = 0; i < set->rule_count; i++) {
+        struct bytes state = {0}, sent = {0};
+        struct rule_alert alert;
+        struct slice rest;
+
+        cr_assert_eq(rule_rows_label(set, &set->rules[i], slice_from_text("\1i\1j"), 1,
+                                     &(struct rule_labeling){.searched = 0}, &state),
+                     ERR_OK);
+        rest = bytes_slice(&state);
+        cr_assert(rule_state_next(&rest, &alert) && has(alert.labels, "rule_database", ""));
+        rule_json_add_external(set, alert.labels, alert.annotations, &sent);
+        cr_assert(has(bytes_slice(&sent), "rule_database", expected[i]), "rule %u", i);
+        bytes_fini(&state);
+        bytes_fini(&sent);
+    }
 }
 
 Test(rule_file, reads_every_key_with_anchors_and_merges)
