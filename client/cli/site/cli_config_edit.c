@@ -203,5 +203,9 @@ static enum err plan_drop(const struct cli_config *config, void *ctx, struct cli
 
 int cli_config_edit_drop(struct cli_config *config)
 {
-    return cli_config_apply(config, &(struct cli_config_planner){"", .plan = plan_drop});
+    /* A plain listing omits what a reader may not see, which would seem not to be stored. One with
+     * the history is refused instead. */
+    struct cli_config_planner planner = {"", .needs_history = true, .plan = plan_drop};
+
+    return cli_config_apply(config, &planner);
 }
