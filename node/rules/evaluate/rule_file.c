@@ -103,7 +103,7 @@ static enum err read_each(struct file *file, const struct yaml_node *node,
 {
     enum err err = ERR_OK;
 
-    if (yaml_tree_is_empty(node))
+    if (node == NULL || yaml_tree_is_empty(node))
         return ERR_OK;
     if (node->kind != YAML_LIST)
         return at(file, node, err_set(ERR_INVALID, "expected a list"));

@@ -82,7 +82,7 @@ struct rule_set {
     struct rule_webhook webhooks[RULE_WEBHOOKS_MAX];
     uint32_t webhook_count;
     uint32_t digest; /* A hash of the contents of all valid files, and the names of webhooks. */
-    struct bytes warnings; /* A line for each template that cannot be expanded. */
+    struct bytes warnings; /* A line for each template or setting that has no effect. */
     struct bytes errors;   /* For each file that was not loaded, its error and a NUL. */
     /* The paths that rules.files matches, and those of them that a stored file replaces. Each ends
      * with a NUL. */

@@ -266,7 +266,22 @@ enum err webhook_config_read(const char *path, struct slice text, struct webhook
     return err;
 }
 
-static enum err check(const char *path, struct slice name, struct slice text)
+/* Release 0.8.0 accepts these mistakes, so a webhook that has one must still load. */
+static const char *find_mistake(const struct webhook_target *config)
+{
+    const struct yaml_node *url = config->keys[WEBHOOK_URL];
+
+    if (slice_contains(url->text, "{{"))
+        return "url is not a template; put the values of an alert into headers, body or json";
+    if (slice_starts_with(url->text, "http://") &&
+        (config->keys[WEBHOOK_TLS_CA] != NULL || config->keys[WEBHOOK_TLS_CERT] != NULL))
+        return "an http:// url is not encrypted; change it to https://, or remove the tls_ keys";
+    return NULL;
+}
+
+/* A mistake is added to `warnings`, or is an error if that is NULL. */
+static enum err check(const char *path, struct slice name, struct slice text,
+                      struct bytes *warnings)
 {
     struct webhook_target config;
     enum err err;
@@ -276,9 +291,16 @@ static enum err check(const char *path, struct slice name, struct slice text)
                        "%s: the name of a webhook has up to %d letters, digits, '.', '_' and '-'",
                        path, RULE_WEBHOOK_NAME_MAX);
     err = webhook_config_read(path, text, &config);
-    if (err == ERR_OK)
-        yaml_tree_fini(&config.tree);
-    return err;
+    if (err != ERR_OK)
+        return err;
+    if (find_mistake(&config) != NULL)
+        err = refuse(&config, config.keys[WEBHOOK_URL], find_mistake(&config));
+    yaml_tree_fini(&config.tree);
+    if (err == ERR_OK || warnings == NULL)
+        return err;
+    bytes_put_text(warnings, err_detail());
+    bytes_put_u8(warnings, '\n');
+    return ERR_OK;
 }
 
 static enum err too_many(const char *path)
@@ -288,14 +310,17 @@ static enum err too_many(const char *path)
 
 enum err webhook_config_check(const char *name, struct slice text, const struct documents *stored)
 {
+    const struct document *old = documents_find(stored, slice_from_text(name));
     uint32_t count;
 
+    if (old != NULL && slice_equal(document_body(old), text))
+        return ERR_OK;
     if (text_has_suffix(name, ".yml") || text_has_suffix(name, ".yaml"))
         return err_set(ERR_INVALID, "%s: name a webhook without .yml or .yaml", name);
     (void)documents_with_prefix(stored, CONFIG_WEBHOOKS, &count);
-    if (count >= RULE_WEBHOOKS_MAX && documents_find(stored, slice_from_text(name)) == NULL)
+    if (count >= RULE_WEBHOOKS_MAX && old == NULL)
         return too_many(name);
-    return check(name, slice_from_text(name + strlen(CONFIG_WEBHOOKS)), text);
+    return check(name, slice_from_text(name + strlen(CONFIG_WEBHOOKS)), text, NULL);
 }
 
 /* ---- All webhooks -------------------------------------------------------------------------- */
@@ -323,7 +348,7 @@ static void load_one(struct rule_set *set, const char *path, struct rule_webhook
     const struct rule_webhook *old = rule_set_webhook(previous, webhook.name);
 
     if (err == ERR_OK)
-        err = check(path, webhook.name, webhook.text);
+        err = check(path, webhook.name, webhook.text, &set->warnings);
     if (err != ERR_OK)
         rule_set_note_error(set);
     if ((err == ERR_OK || old != NULL) && add(set, path, err == ERR_OK ? webhook : *old) != ERR_OK)
