@@ -92,7 +92,8 @@ static void post(const struct rule_set *set, struct slice settings, struct slice
     if (webhook_message_put(&target, &message, &head, &body, &url) == ERR_OK)
         CHECK(!slice_contains((struct slice){(const char *)head.data, head.size - 1}, "\r\n\r\n"));
     if (notifier_http_parse(text, true, &response) == ERR_OK)
-        CHECK(webhook_message_check(&target, &response) != ERR_OK || response.status / 100 == 2);
+        CHECK(webhook_message_check(&target, bytes_text(&head), &response) != ERR_OK ||
+              response.status / 100 == 2);
     yaml_tree_fini(&target.tree);
     bytes_fini(&annotations);
     bytes_fini(&head);

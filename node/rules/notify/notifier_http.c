@@ -93,8 +93,9 @@ enum err notifier_http_head(const struct options_alertmanager *options,
 
 struct response {
     struct slice head, body; /* The body is only its first chunk, if it has chunks. */
-    bool has_size;           /* Its end is not simply that of the connection. */
-    bool is_whole;           /* No more of that body is to come. */
+    bool is_chunked;
+    bool has_size; /* Its end is not simply that of the connection. */
+    bool is_whole; /* No more of that body is to come. */
 };
 
 /* Take what precedes `separator` off `rest`. Returns false if there is no separator. */
@@ -181,16 +182,15 @@ static bool split(struct slice text, struct response *ret_response)
     struct response response = {.body = text};
     struct slice line;
     uint32_t size;
-    bool is_chunked;
 
     if (!take_until(&response.body, "\r\n\r\n", &response.head))
         return false;
     response.head.size += strlen("\r\n");
     size = number_of(header_of(response.head, "Content-Length:"), 10, UINT32_MAX);
-    is_chunked =
+    response.is_chunked =
         slice_starts_with_any_case(header_of(response.head, "Transfer-Encoding:"), "chunked");
-    response.has_size = is_chunked || size != UINT32_MAX;
-    if (is_chunked)
+    response.has_size = response.is_chunked || size != UINT32_MAX;
+    if (response.is_chunked)
         size = take_until(&response.body, "\r\n", &line) ? number_of(line, 16, UINT32_MAX)
                                                          : UINT32_MAX;
     response.is_whole = response.body.size >= size;
@@ -242,6 +242,8 @@ enum err notifier_http_parse(struct slice text, bool is_complete,
                                    .type = header_of(response.head, "Content-Type:"),
                                    .location = header_of(response.head, "Location:"),
                                    .body = response.body,
+                                   .is_chunked = response.is_chunked,
+                                   .refreshes = header_of(response.head, "Refresh:").size > 0,
                                    .is_cut = response.has_size && !response.is_whole,
                                    .wait_s = code[0] != '2' ? wait_of(response.head) : 0};
     return ERR_OK;

@@ -23,8 +23,10 @@ struct notifier_response {
     int status;
     struct slice type, location; /* The values of Content-Type and Location. */
     struct slice body;           /* Only its first chunk, if it has chunks. */
-    bool is_cut;                 /* The body is shorter than the response says. */
-    uint32_t wait_s;             /* The Retry-After of a failure, or 0. */
+    bool is_chunked;
+    bool refreshes;  /* Its header Refresh sends a browser elsewhere. */
+    bool is_cut;     /* The body is shorter than the response says. */
+    uint32_t wait_s; /* The Retry-After of a failure, or 0. */
 };
 
 /** Parse http[s]://HOST[:PORT][/PATH]. Fails with ERR_INVALID, whose detail does not quote the URL,

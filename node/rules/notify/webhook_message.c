@@ -7,6 +7,7 @@
 #include "node/query/promql/promql_json.h"
 #include "node/query/promql/series/promql_labels.h"
 #include "node/rules/evaluate/rule_json.h"
+#include "node/rules/notify/webhook_response.h"
 #include "node/rules/template/template.h"
 #include "node/settings/secret_file.h"
 #include "storage/base/clk.h"
@@ -393,43 +394,35 @@ enum err webhook_message_put(const struct webhook_target *target,
     return err_restore(&writer.error);
 }
 
-/* The type alone does not tell, since Node-RED calls any text that it responds with HTML. */
-static bool is_web_page(const struct notifier_response *response)
-{
-    struct slice body = response->body;
-
-    while (body.size > 0 && (isspace((unsigned char)body.data[0]) || (body.data[0] & 0x80) != 0))
-        body = (struct slice){body.data + 1, body.size - 1}; /* Also a byte order mark. */
-    return slice_starts_with_any_case(body, "<!doctype html") ||
-           slice_starts_with_any_case(body, "<html") ||
-           (slice_starts_with(body, "<") &&
-            slice_starts_with_any_case(response->type, "text/html"));
-}
-
-static enum err check_success(const struct webhook_target *target,
+static enum err check_success(const struct webhook_target *target, struct slice request,
                               const struct notifier_response *response)
 {
     const struct yaml_node *expected = target->keys[WEBHOOK_EXPECT];
 
     if (expected != NULL && !slice_contains(response->body, expected->text.data))
         return err_set(ERR_IO, "HTTP status %d, but without the expected text", response->status);
-    if (expected == NULL && is_web_page(response))
+    if (expected == NULL && webhook_response_is_page(response))
         return err_set(ERR_IO,
                        "HTTP status %d with a web page, as from a proxy that asks for a login; if "
                        "that is the receiver's response, set expect",
+                       response->status);
+    if (expected == NULL && webhook_response_is_error(response, request))
+        return err_set(ERR_IO,
+                       "HTTP status %d with an error text, which millrace webhook test shows; if "
+                       "that text means success, set expect",
                        response->status);
     if (response->is_cut && response->body.size == 0)
         return err_set(ERR_IO, "HTTP status %d, but the response was cut off", response->status);
     return ERR_OK;
 }
 
-enum err webhook_message_check(const struct webhook_target *target,
+enum err webhook_message_check(const struct webhook_target *target, struct slice request,
                                const struct notifier_response *response)
 {
     int status = response->status;
 
     if (status / 100 == 2)
-        return check_success(target, response);
+        return check_success(target, request, response);
     if (status / 100 == 3)
         return err_set(ERR_IO,
                        "HTTP status %d: redirects are not followed; check the URL, and "

@@ -80,9 +80,10 @@ MUST_CHECK enum err webhook_message_put(const struct webhook_target *target,
                                         const struct webhook_message *message, struct bytes *head,
                                         struct bytes *body, struct notifier_url *ret_url);
 
-/** Check whether a response confirms a delivery. ERR_INVALID: the receiver rejects this message;
- * ERR_BUSY: it wants fewer requests; ERR_UNAVAILABLE: it is down; ERR_IO: any other failure. */
-MUST_CHECK enum err webhook_message_check(const struct webhook_target *target,
+/** Check whether a response confirms the delivery of the body `request`. ERR_INVALID: the receiver
+ * rejects this message; ERR_BUSY: it wants fewer requests; ERR_UNAVAILABLE: it is down; ERR_IO: any
+ * other failure. */
+MUST_CHECK enum err webhook_message_check(const struct webhook_target *target, struct slice request,
                                           const struct notifier_response *response);
 
 #endif

@@ -165,7 +165,7 @@ static enum err check(struct notifier_post *post, struct slice text, bool is_com
         return err;
     slot->has_response = true;
     slot->wait_s = response.wait_s < RETRY_AFTER_S_MAX ? response.wait_s : RETRY_AFTER_S_MAX;
-    return webhook_message_check(&slot->sender->target, &response);
+    return webhook_message_check(&slot->sender->target, bytes_text(&post->body), &response);
 }
 
 /* Errors of TLS name the host, which is the secret part of some URLs. */

@@ -213,8 +213,10 @@ def test_a_stored_webhook_uses_secrets_and_shows_them_to_nobody(tmp_path):
         put(node, "rules/ovens.yml", RULES.replace("oven_temp", "vector(300)"))
         wait_until(lambda: "status 404" in node.run("status").stdout, node.tail)
         assert "t0ps3cret" not in node.log.read_text() + node.run("status", "--json").stdout
-        for command in "webhook test chat", "webhook dismiss chat", "config get webhooks/chat":
-            assert "admin" in run(BIN / "millrace", *command.split(), *reader).stderr
+        for command in "webhook test chat", "webhook dismiss chat", "config get webhooks/chat", \
+                "config drop webhooks/chat":
+            refusal = run(BIN / "millrace", *command.split(), *reader).stderr
+            assert "admin" in refusal and "not stored" not in refusal
 
         hook.respond = lambda body: (200, b"")
         assert wait_until(hook.messages, node.tail)[0] == {"text": 'firing: Oven  is "hot"'}

@@ -104,6 +104,41 @@ Test(webhook_message, faulty_settings_are_refused_without_quoting_them)
     }
 }
 
+Test(webhook_message, settings_without_effect_are_refused_when_stored_but_still_load)
+{
+    static const char *const cases[][2] = {
+        {"url: http://h/{{$labels.id}}", "not a template"},
+        {"{url: 'http://h', tls_ca: {secret: a}}", "https://"},
+        {"{url: 'http://h', tls_cert: {secret: a}, tls_key: {secret: b}}", "https://"},
+    };
+    static const struct documents none;
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct slice text = slice_from_text(cases[i][0]);
+        struct document one = {.name = "webhooks/w"};
+        struct documents stored = {.items = &one, .count = 1};
+        struct bytes copy = {0};
+        struct rule_set *set;
+
+        cr_assert_eq(webhook_config_check(one.name, text, &none), ERR_INVALID);
+        cr_assert_not_null(strstr(err_detail(), cases[i][1]), "%s", err_detail());
+        bytes_put_text(&copy, cases[i][0]);
+        one.body = buf_from(&copy);
+        cr_assert_eq(webhook_config_check(one.name, text, &stored), ERR_OK);
+        cr_assert_eq(rule_set_new(&(struct options_rules){.interval_ms = 1000}, &set), ERR_OK);
+        webhook_config_load(set, &stored, NULL);
+        cr_assert(set->webhook_count == 1 && set->failed_files == 0);
+        cr_assert(slice_contains(bytes_text(&set->warnings), cases[i][1]));
+        rule_set_unref(set);
+        buf_unref(one.body);
+        bytes_fini(&copy);
+    }
+    cr_assert_eq(webhook_config_check("webhooks/w",
+                                      slice_from_text("{url: 'https://h', tls_ca: {secret: a}}"),
+                                      &none),
+                 ERR_OK);
+}
+
 static enum err respond(const char *rest)
 {
     struct notifier_response response;
@@ -111,7 +146,55 @@ static enum err respond(const char *rest)
 
     (void)snprintf(text, sizeof text, "HTTP/1.1 %s", rest);
     cr_assert_eq(notifier_http_parse(slice_from_text(text), true, &response), ERR_OK);
-    return webhook_message_check(&target, &response);
+    return webhook_message_check(&target, bytes_text(&body), &response);
+}
+
+#define OK "200 OK\r\n\r\n"
+
+Test(webhook_message, an_error_in_the_body_is_no_delivery)
+{
+    static const char *const failures[] = {
+        OK "Webhook message delivery failed with HTTP error 429",
+        OK "Summary or Text is required.",
+        OK "ERROR: 0x12",
+        OK "10 failed",
+        OK "Please log in",
+        OK "{\"errcode\":40058}",
+        OK " {\"a\": [1, {}], \"b\": \"\\n\", \"ok\": false}",
+        OK "{\"error\": {\"code\": 4",
+        OK "{\"status\": \"error\"}",
+        OK "<!-- portal --><form>",
+        OK "<?xml?><WISPAccessGatewayParam>",
+        "200 OK\r\nRefresh: 0; url=/portal\r\n\r\n",
+        "200 OK\r\nContent-Type: text/html\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n\n\r\n",
+    };
+    static const char *const successes[] = {
+        OK "1",
+        OK "Thanks, no error",
+        OK "sent 1, 0 failed, error=0",
+        OK "HighErrorRate is noted",
+        OK "{\"errcode\":0,\"ok\":true,\"error\":null,\"errors\":[ ],\"message\":\"failed\"}",
+        OK "{\"data\":{\"error\":\"an echo\"}}",
+        OK "<r><error/></r>",
+        OK "{",
+    };
+
+    cr_assert_eq(put("url: http://h", "hot"), ERR_OK);
+    for (size_t i = 0; i < sizeof failures / sizeof *failures; i++)
+        cr_assert_eq(respond(failures[i]), ERR_IO, "%s", failures[i]);
+    for (size_t i = 0; i < sizeof successes / sizeof *successes; i++)
+        cr_assert_eq(respond(successes[i]), ERR_OK, "%s", successes[i]);
+    cr_assert_eq(configure("{url: 'http://h', expect: error}"), ERR_OK);
+    cr_assert_eq(respond(OK "error"), ERR_OK);
+}
+
+Test(webhook_message, the_echo_of_an_alert_about_an_error_is_a_delivery)
+{
+    cr_assert_eq(put("{url: 'http://h', json: {error: '{{ $annotations.summary }}'}}", "P7 failed"),
+                 ERR_OK);
+    cr_assert_eq(respond(OK "{\"error\": \"P7 failed\"}"), ERR_OK);
+    cr_assert_eq(respond(OK "Got it: P7 failed"), ERR_OK);
+    cr_assert_eq(respond(OK "Webhook message delivery failed with HTTP error 429"), ERR_IO);
 }
 
 Test(webhook_message, neither_a_login_page_nor_a_redirect_is_a_delivery)

@@ -1,0 +1,22 @@
+/*
+ * webhook_response.h - recognizes responses that deny a delivery although their status is 2xx.
+ *
+ * A captive portal responds to any request with its login page, and chat services such as Teams
+ * report errors in the body. No standard says what success looks like, and a receiver may respond
+ * with any text. So this looks for known signs of failure. A webhook's `expect` replaces it.
+ *
+ * Thread   Any.
+ */
+#ifndef NODE_RULES_NOTIFY_WEBHOOK_RESPONSE_H
+#define NODE_RULES_NOTIFY_WEBHOOK_RESPONSE_H
+
+#include "node/rules/notify/notifier_http.h"
+
+/** Whether the response is a web page, or sends a browser to one. */
+bool webhook_response_is_page(const struct notifier_response *response);
+
+/** Whether the body reports an error, or requests a login. Receivers such as Node-RED echo the
+ * alert, so a sign that the body of the `request` has too does not count. */
+bool webhook_response_is_error(const struct notifier_response *response, struct slice request);
+
+#endif
