@@ -134,9 +134,12 @@ def test_a_removed_variable_ends_only_its_own_series(site, collect, every):
     with line.gateway():
         wait_until(lambda: promql(site, spare) == [1], line.status, pause_max=1)
         line.server.remove_spare()
+        after = max(line.server.ledger()) + 3  # The node is gone by this tick.
         removed = time.monotonic()
+        deadline = wait_until(lambda: line.server.ledger().get(after), "the server stands still")
         wait_until(lambda: not promql(site, spare), lambda: line.rows("Line/Spare")[-3:], pause_max=1)
         print(f"its series ends after {time.monotonic() - removed:.1f} s")
+        assert max(row["time"] for row in line.rows("Line/Spare") if row["quality"] == 0) < deadline
         wait_until(lambda: line.status()["variables"] == 2, line.status, pause_max=1)
         line.wait_next_tick()
         assert not promql(site, spare)

@@ -7,6 +7,8 @@
 
 /* The other work continues after this long, even if the live samples have not caught up. */
 #define STARVED_NS (5 * NS_PER_S)
+/* Without repeats, constant values are still read this often, to find the items that are dead. */
+#define CONFIRM_NS (60 * NS_PER_S)
 
 enum {
     WORK_MS = 1000,
@@ -36,6 +38,12 @@ static void clear_problems(struct opcua_collector *collector)
         free(collector->problems[--collector->problem_count].path);
 }
 
+static void restart_repeats(struct opcua_collector *collector)
+{
+    collector->series.slot_ns = collector->confirmed_ns = 0;
+    collector->confirmation = (struct opcua_confirmation){0};
+}
+
 void opcua_collector_close(struct opcua_collector *collector)
 {
     struct opcua_series *series = &collector->series;
@@ -43,7 +51,7 @@ void opcua_collector_close(struct opcua_collector *collector)
     opcua_session_close(&collector->session);
     for (uint32_t i = 0; i < series->variable_count; i++)
         opcua_series_retire(series, &series->variables[i]);
-    series->slot_ns = 0;
+    restart_repeats(collector);
     opcua_types_fini(&series->types);
     opcua_tree_fini(&collector->tree);
     opcua_history_restart(&collector->history, collector->publish.gap_ns);
@@ -91,6 +99,22 @@ int64_t opcua_collector_collected(const struct opcua_collector *collector)
     return collector->history.since_ns != 0 ? collector->history.since_ns : collector->collected_ns;
 }
 
+static void plan_repeats(struct opcua_collector *collector, int64_t through_ns)
+{
+    int64_t repeat_ns = collector->session.server->repeat_ns;
+    int64_t period_ns = repeat_ns > 0 ? repeat_ns : CONFIRM_NS;
+    int64_t slot_ns = opcua_series_due(through_ns, period_ns);
+
+    if (collector->confirmation.period_ns != 0 || slot_ns == collector->confirmed_ns)
+        return;
+    if (collector->confirmed_ns == 0)
+        opcua_series_repeat(&collector->series, through_ns); /* It only notes the first slot. */
+    else
+        collector->confirmation = (struct opcua_confirmation){
+            .slot_ns = slot_ns, .period_ns = period_ns, .through_ns = through_ns};
+    collector->confirmed_ns = slot_ns;
+}
+
 static void follow_progress(struct opcua_collector *collector)
 {
     struct opcua_publish *publish = &collector->publish;
@@ -105,7 +129,7 @@ static void follow_progress(struct opcua_collector *collector)
         opcua_history_restart(&collector->history, collector->collected_ns);
     collector->collected_ns = max_i64(through_ns, collector->began_ns);
     if (!publish->has_doubts)
-        opcua_series_repeat(&collector->series, through_ns);
+        plan_repeats(collector, through_ns);
 }
 
 /* ---- Browsing and monitoring --------------------------------------------------------------- */
@@ -212,6 +236,19 @@ static enum err verify(struct opcua_collector *collector)
     return err == ERR_INVALID ? close_after(collector, err) : err;
 }
 
+static enum err confirm(struct opcua_collector *collector)
+{
+    enum err err = opcua_items_confirm(&collector->publish, &collector->confirmation);
+
+    collector->is_monitoring = collector->publish.has_pending;
+    collector->publish.has_pending = false;
+    if (err != ERR_END)
+        return err;
+    opcua_series_repeat(&collector->series, collector->confirmation.through_ns);
+    collector->confirmation = (struct opcua_confirmation){0};
+    return ERR_OK;
+}
+
 /* Do one piece of the work besides Publish. Returns ERR_END if there is none. */
 static enum err work(struct opcua_collector *collector)
 {
@@ -219,6 +256,8 @@ static enum err work(struct opcua_collector *collector)
         return monitor(collector);
     if (collector->publish.has_doubts)
         return verify(collector);
+    if (collector->confirmation.period_ns != 0)
+        return confirm(collector);
     if (clk_coarse_ms() >= collector->browse_ms)
         return browse(collector);
     if (collector->publish.is_enabled && collector->began_ns != 0)
@@ -236,7 +275,7 @@ static enum err run(struct opcua_collector *collector)
     enum err err = ERR_OK;
 
     if (publish->is_enabled != collector->is_active) {
-        collector->series.slot_ns = 0;
+        restart_repeats(collector);
         err = opcua_publish_enable(publish, collector->is_active, collector->collected_ns);
     }
     if (publish->count == 0 || opcua_publish_through(publish) >= collector->paused_ns ||
@@ -290,8 +329,9 @@ uint32_t opcua_collector_survey(const struct opcua_collector *collector, opcua_p
         const struct opcua_variable *variable = &series->variables[i];
 
         count += variable->state == OPCUA_MONITORED;
-        if (variable->problem != NULL)
-            take(ctx, opcua_series_path(series, variable), variable->problem);
+        if (variable->problem != NULL || variable->is_unreadable)
+            take(ctx, opcua_series_path(series, variable),
+                 variable->problem != NULL ? variable->problem : OPCUA_UNREADABLE);
     }
     return count;
 }

@@ -2,7 +2,7 @@
  * opcua_collector.h - collects the variables of one server, in steps of about a second.
  *
  *     connect --> browse --> monitor --> history
- *                    '----------'-----------'-- between them: Publish, and repeats
+ *                    '----------'-----------'-- between them: Publish, and confirmed repeats
  *
  * Live samples come first: the other work pauses until they have caught up. The server is browsed
  * for each session, because node IDs change, and again after pauses that grow to an hour.
@@ -21,6 +21,8 @@
     "no variable can be collected; compare paths with what millrace-gateway browse NAME lists"
 #define OPCUA_NO_MATCH \
     "it matches no variable; compare it with what millrace-gateway browse NAME lists"
+#define OPCUA_UNREADABLE \
+    "reading it fails, so its value does not repeat; see the server's log, or raise timeout"
 
 struct opcua_collector {
     struct opcua_session session;
@@ -34,6 +36,9 @@ struct opcua_collector {
      * 0 if none ever was. */
     int64_t collected_ns;
     int64_t began_ns; /* When this session had monitored all variables, or 0. */
+
+    struct opcua_confirmation confirmation;
+    int64_t confirmed_ns; /* The slot of the last one, or 0 before the first. */
 
     bool has_tree, is_monitoring;
     struct opcua_problem {

@@ -1,9 +1,14 @@
 #include "client/gateway/opcua/opcua_items.h"
 
+#include <math.h>
+
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 
-enum { QUEUE_MIN = 10, QUEUE_MAX = 1000 };
+/* A working item has reported a change after this long, and two of its sampling intervals. */
+#define LATE_NS (10 * NS_PER_S)
+
+enum { QUEUE_MIN = 10, QUEUE_MAX = 1000, SAMPLING_MAX_MS = 86400000 };
 
 /* Variables that are monitored by one request. */
 struct batch {
@@ -129,16 +134,22 @@ static enum err take_value(struct opcua_series *series, struct opcua_variable *v
     return ERR_OK;
 }
 
-static enum err read_attribute(struct opcua_series *series, const struct batch *batch,
-                               UA_AttributeId attribute)
+static enum err read_batch(struct opcua_series *series, const struct batch *batch,
+                           UA_AttributeId attribute, UA_ReadResponse *ret_response)
 {
     UA_NodeId ids[OPCUA_BATCH_MAX];
-    UA_ReadResponse response;
-    enum err err;
 
     for (size_t i = 0; i < batch->count; i++)
         ids[i] = batch->variables[i]->id;
-    err = opcua_session_read(series->session, ids, batch->count, attribute, &response);
+    return opcua_session_read(series->session, ids, batch->count, attribute, ret_response);
+}
+
+static enum err read_attribute(struct opcua_series *series, const struct batch *batch,
+                               UA_AttributeId attribute)
+{
+    UA_ReadResponse response;
+    enum err err = read_batch(series, batch, attribute, &response);
+
     for (size_t i = 0; i < batch->count && err == ERR_OK; i++)
         err = attribute == UA_ATTRIBUTEID_VALUE
                   ? take_value(series, batch->variables[i], &response.results[i])
@@ -170,6 +181,10 @@ static void take_result(struct opcua_publish *publish, struct opcua_variable *va
         variable->state = OPCUA_MONITORED;
         variable->subscription = publish->count - 1;
         variable->item = result->monitoredItemId;
+        variable->sampling_ms =
+            result->revisedSamplingInterval > 0
+                ? (uint32_t)fmin(result->revisedSamplingInterval, SAMPLING_MAX_MS)
+                : 0;
         subscription->item_count++;
         if (publish->queue_size == 0 || result->revisedQueueSize < publish->queue_size)
             publish->queue_size = max_u32(1, result->revisedQueueSize);
@@ -289,4 +304,81 @@ enum err opcua_items_verify(struct opcua_publish *publish)
     publish->has_doubts = batch.count > 0;
     err = batch.count > 0 ? read_attribute(series, &batch, UA_ATTRIBUTEID_VALUE) : ERR_OK;
     return err == ERR_INVALID && opcua_session_shrink(series->session, batch.count) ? ERR_OK : err;
+}
+
+/* ---- Before a repeat ----------------------------------------------------------------------- */
+
+/* The item has missed a change, and so perhaps all since the last pass that agreed. */
+static enum err replace_item(struct opcua_publish *publish, struct opcua_variable *variable,
+                             int64_t since_ns)
+{
+    enum err err = retire(publish, variable);
+
+    log_every(10000, LOG_WARN, "server=%s did not report a change of %s, so it is monitored anew",
+              publish->series->session->server->name, opcua_series_path(publish->series, variable));
+    variable->state = OPCUA_PENDING;
+    publish->has_pending = true;
+    if (publish->gap_ns == 0 || since_ns < publish->gap_ns)
+        publish->gap_ns = since_ns;
+    /* It is unknown whether the item still exists, so the session has to end. */
+    return err == ERR_UNAVAILABLE ? err_wrap(ERR_NOT_FOUND, "cannot replace an item") : err;
+}
+
+/* A value that differs has usually just changed, and its sample is on the way. */
+static enum err confirm_value(struct opcua_publish *publish, const struct opcua_confirmation *pass,
+                              struct opcua_variable *variable, const UA_DataValue *read)
+{
+    int64_t sampling_ns = variable->sampling_ms * NS_PER_MS;
+
+    variable->is_withheld = variable->is_unreadable = false;
+    if (opcua_series_agrees(publish->series, variable, read)) {
+        variable->differs_ns = 0;
+        return ERR_OK;
+    }
+    if (read->status == UA_STATUSCODE_BADNODEIDUNKNOWN ||
+        read->status == UA_STATUSCODE_BADNODEIDINVALID) {
+        (void)opcua_series_put(publish->series, variable, &(UA_DataValue){.status = read->status},
+                               0);
+        publish->has_vanished = variable->has_vanished = true;
+        return ERR_OK;
+    }
+    /* With slow sampling, repeats are meant to bridge the time until the next sample. */
+    variable->is_withheld = UA_StatusCode_isBad(read->status) || sampling_ns < pass->period_ns;
+    if (variable->differs_ns == 0)
+        variable->differs_ns = opcua_session_now_ns(publish->series->session);
+    if (pass->through_ns - variable->differs_ns <= LATE_NS + 2 * sampling_ns)
+        return ERR_OK;
+    return replace_item(publish, variable, variable->differs_ns - pass->period_ns);
+}
+
+enum err opcua_items_confirm(struct opcua_publish *publish, struct opcua_confirmation *pass)
+{
+    struct opcua_series *series = publish->series;
+    struct batch batch = {.count = 0};
+    UA_ReadResponse response;
+    uint32_t at = pass->at;
+    enum err err;
+
+    for (; at < series->variable_count && batch.count < series->session->batch; at++) {
+        struct opcua_variable *variable = &series->variables[at];
+
+        if (variable->state == OPCUA_MONITORED && variable->last.time_ns < pass->slot_ns)
+            batch.variables[batch.count++] = variable;
+    }
+    if (batch.count == 0)
+        return ERR_END;
+    err = read_batch(series, &batch, UA_ATTRIBUTEID_VALUE, &response);
+    if (err == ERR_INVALID && opcua_session_shrink(series->session, batch.count))
+        return ERR_OK;
+    /* The link may have failed, but a Read that always times out must not stop the pass. */
+    pass->is_retrying = err == ERR_UNAVAILABLE && !pass->is_retrying;
+    if (pass->is_retrying)
+        return err;
+    pass->at = at;
+    for (size_t i = 0; i < batch.count && err != ERR_OK; i++)
+        batch.variables[i]->is_withheld = batch.variables[i]->is_unreadable = true;
+    for (size_t i = 0; i < batch.count && err == ERR_OK; i++)
+        err = confirm_value(publish, pass, batch.variables[i], &response.results[i]);
+    UA_ReadResponse_clear(&response);
+    return err == ERR_INVALID ? ERR_OK : err;
 }

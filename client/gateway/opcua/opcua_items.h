@@ -8,6 +8,9 @@
  * A variable that the server refuses does not affect the others. All items share one subscription,
  * unless the server limits their number in each.
  *
+ * Silence does not prove that a value is constant: some servers delete or replace a node without a
+ * word to its item. So the values that have not changed are read before they repeat.
+ *
  * Errors   Those of opcua_session.h, and ERR_NO_MEMORY. If one interrupts a change of the items,
  *          the session must be closed, because it is unknown which of them exist.
  * Thread   One at a time.
@@ -27,5 +30,18 @@ MUST_CHECK enum err opcua_items_step(struct opcua_publish *publish);
 
 /** Read some of the variables that are in doubt, and clear `has_doubts` if there are none. */
 MUST_CHECK enum err opcua_items_verify(struct opcua_publish *publish);
+
+/** A pass over the variables that have had no sample since a slot. Zeroed, none is in progress. */
+struct opcua_confirmation {
+    int64_t slot_ns, period_ns; /* The slot, and the time since the one before. */
+    int64_t through_ns;         /* All samples until then had been taken when the pass began. */
+    uint32_t at;                /* The next variable. */
+    bool is_retrying;           /* The last Read got no response, and is sent once more. */
+};
+
+/** Read some of these variables. One that differs is withheld, and becomes pending again if its item
+ * stays silent. Returns ERR_END after the last. After ERR_UNAVAILABLE the pass can continue. */
+MUST_CHECK enum err opcua_items_confirm(struct opcua_publish *publish,
+                                        struct opcua_confirmation *pass);
 
 #endif

@@ -42,6 +42,7 @@ struct opcua_publish {
     int64_t enabled_ns;  /* Overflows before this time happened on standby, and lost nothing. */
     int64_t gap_ns;      /* The start of the earliest gap, or 0. The caller resets it. */
     bool has_vanished;   /* A node no longer exists. The caller resets it. */
+    bool has_pending;    /* A variable needs a new item. The caller resets it. */
     UA_SubscriptionAcknowledgement acks[OPCUA_ACKS_MAX];
     uint32_t ack_count;
 };

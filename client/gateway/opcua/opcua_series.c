@@ -1,5 +1,6 @@
 #include "client/gateway/opcua/opcua_series.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #include "client/common/payload/payload_rule.h"
@@ -41,6 +42,13 @@ struct sample {
     bool is_first, is_past, is_known;
     const char *problem;
     uint32_t fed_count, fed[OPCUA_LEAVES_MAX];
+};
+
+/* A value that was read, on its way through the current values. */
+struct comparison {
+    const struct opcua_series *series;
+    uint32_t owner, equal_count;
+    double tolerance;
 };
 
 static const struct line_field no_value = {.type = FIELD_FLOAT, .bits = STALE_BITS};
@@ -123,6 +131,12 @@ const char *opcua_series_path(const struct opcua_series *series,
     return series->entries[variable->series].path;
 }
 
+static void trust(struct opcua_variable *variable)
+{
+    variable->is_withheld = variable->is_unreadable = false;
+    variable->differs_ns = 0;
+}
+
 void opcua_series_retire(struct opcua_series *series, struct opcua_variable *variable)
 {
     for (uint32_t i = 0; i < variable->fed_count; i++) {
@@ -132,6 +146,7 @@ void opcua_series_retire(struct opcua_series *series, struct opcua_variable *var
     variable->state = OPCUA_ABSENT;
     variable->problem = NULL;
     variable->has_sample = variable->refuses_deadband = false;
+    trust(variable);
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
@@ -140,6 +155,13 @@ static void add_field(struct line *row, const char *name, struct line_field fiel
 {
     field.name = slice_from_text(name);
     row->fields[row->field_count++] = field;
+}
+
+static double number_of(const struct line_field *value)
+{
+    if (value->type == FIELD_FLOAT)
+        return float_from_bits(value->bits);
+    return value->type == FIELD_INT ? (double)(int64_t)value->bits : (double)value->bits;
 }
 
 static void add_value(struct line *row, const struct line_field *value)
@@ -153,7 +175,7 @@ static void add_value(struct line *row, const struct line_field *value)
         add_field(row, "value", number);
     } else {
         number.type = FIELD_FLOAT;
-        number.bits = float_to_bits(is_signed ? (double)(int64_t)value->bits : (double)value->bits);
+        number.bits = float_to_bits(number_of(value));
         add_field(row, "value", number);
         add_field(row, is_signed ? "value_integer" : "value_unsigned", *value);
     }
@@ -320,6 +342,7 @@ int64_t opcua_series_put(struct opcua_series *series, struct opcua_variable *var
     series->counters[OPCUA_SAMPLES] += !sample.is_known;
     variable->has_sample = true;
     variable->problem = sample.problem;
+    trust(variable);
     if (sample.fed_count == 0)
         return time_ns;
     if (ARRAY_RESERVE(variable->fed, variable->fed_capacity, sample.fed_count)) {
@@ -351,12 +374,60 @@ void opcua_series_put_past(struct opcua_series *series, struct opcua_variable *v
 
 /* ---- Repeats ------------------------------------------------------------------------------- */
 
+static bool is_near(const struct line_field *a, const struct line_field *b, double tolerance)
+{
+    if (a->type == FIELD_STRING || b->type == FIELD_STRING)
+        return a->type == b->type && slice_equal(a->text, b->text);
+    return a->bits == b->bits || fabs(number_of(a) - number_of(b)) <= tolerance ||
+           (isnan(number_of(a)) && isnan(number_of(b)));
+}
+
+static bool is_current(const struct comparison *comparison, uint32_t at)
+{
+    const struct opcua_series_entry *entry = &comparison->series->entries[at];
+
+    return entry->is_live && entry->owner == comparison->owner;
+}
+
+static void compare_leaf(void *ctx, const struct line_field *leaf)
+{
+    struct comparison *comparison = ctx;
+    uint32_t at = find_entry(comparison->series, leaf->name);
+
+    comparison->equal_count +=
+        at != NONE && is_current(comparison, at) &&
+        is_near(&comparison->series->entries[at].value, leaf, comparison->tolerance);
+}
+
+bool opcua_series_agrees(const struct opcua_series *series, const struct opcua_variable *variable,
+                         const UA_DataValue *read)
+{
+    /* The server has applied the deadband to values that were not rounded to decimals. */
+    struct comparison comparison = {series, (uint32_t)(variable - series->variables), 0,
+                                    2 * series->session->server->deadband};
+    uint32_t count = 0;
+
+    if (UA_StatusCode_isBad(read->status) || variable->last.is_bad)
+        return UA_StatusCode_isBad(read->status) == variable->last.is_bad;
+    for (uint32_t i = 0; i < variable->fed_count; i++)
+        count += is_current(&comparison, variable->fed[i]);
+    (void)opcua_value_flatten(&series->types, path_of(series, variable->series), &read->value,
+                              compare_leaf, &comparison);
+    return comparison.equal_count >= count;
+}
+
+int64_t opcua_series_due(int64_t through_ns, int64_t period_ns)
+{
+    return floor_divide(through_ns - SETTLE_NS, period_ns) * period_ns;
+}
+
 static void repeat_slot(struct opcua_series *series, int64_t slot_ns)
 {
     for (uint32_t i = 0; i < series->count; i++) {
         struct opcua_series_entry *entry = &series->entries[i];
 
-        if (!entry->is_live || entry->time_ns >= slot_ns)
+        if (!entry->is_live || entry->time_ns >= slot_ns ||
+            series->variables[entry->owner].is_withheld)
             continue;
         if (entry->repeated_ns != slot_ns - series->session->server->repeat_ns)
             entry->began_ns = slot_ns - 1;
@@ -371,7 +442,7 @@ void opcua_series_repeat(struct opcua_series *series, int64_t through_ns)
 
     if (repeat_ns == 0)
         return;
-    due_ns = floor_divide(through_ns - SETTLE_NS, repeat_ns) * repeat_ns;
+    due_ns = opcua_series_due(through_ns, repeat_ns);
     /* The site's clock may have been set. */
     if (series->slot_ns == 0 || llabs(due_ns - series->slot_ns) / repeat_ns > SLOTS_MAX)
         series->slot_ns = floor_divide(through_ns, repeat_ns) * repeat_ns;

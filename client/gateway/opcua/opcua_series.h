@@ -42,8 +42,14 @@ struct opcua_variable {
     UA_NodeId id; /* Owned. */
     uint32_t members, subscription, item;
     bool is_listed, has_history, refuses_deadband;
-    bool is_in_doubt;  /* A lost message may have had a newer value. */
-    bool has_vanished; /* Its last sample said that the node no longer exists. */
+    bool is_in_doubt;     /* A lost message may have had a newer value. */
+    bool has_vanished;    /* Its last sample said that the node no longer exists. */
+    uint32_t sampling_ms; /* The interval that the server has granted. */
+
+    /* opcua_items_confirm() sets these, and a sample clears them. */
+    bool is_withheld;   /* The server has not confirmed its value, which must not repeat. */
+    bool is_unreadable; /* The server has failed to respond to the Read. */
+    int64_t differs_ns; /* Since when each Read has returned another value, or 0. */
 };
 
 enum opcua_counter {
@@ -91,6 +97,11 @@ int64_t opcua_series_put(struct opcua_series *series, struct opcua_variable *var
 /** Write the rows of a sample from the server's history. It does not affect the current values. */
 void opcua_series_put_past(struct opcua_series *series, struct opcua_variable *variable,
                            const UA_DataValue *sample);
+/** Whether a value that was read is the variable's current one, apart from the deadband. */
+bool opcua_series_agrees(const struct opcua_series *series, const struct opcua_variable *variable,
+                         const UA_DataValue *read);
+/** The last multiple of `period_ns` whose changes have arrived, if all until `through_ns` have. */
+int64_t opcua_series_due(int64_t through_ns, int64_t period_ns);
 /** Write the repeats that are due, given that all samples until `through_ns` have been put. */
 void opcua_series_repeat(struct opcua_series *series, int64_t through_ns);
 

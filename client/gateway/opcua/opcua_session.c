@@ -195,7 +195,9 @@ enum err opcua_session_read(struct opcua_session *session, const UA_NodeId *ids,
                             UA_AttributeId attribute, UA_ReadResponse *ret_response)
 {
     UA_ReadValueId items[OPCUA_BATCH_MAX];
-    UA_ReadRequest request = {.nodesToRead = items,
+    /* A server that has a value in its cache need not request it from a slow device. */
+    UA_ReadRequest request = {.maxAge = UA_INT32_MAX,
+                              .nodesToRead = items,
                               .nodesToReadSize = count,
                               .timestampsToReturn = UA_TIMESTAMPSTORETURN_BOTH};
     enum err err;

@@ -3,6 +3,7 @@
 #include "client/gateway/opcua/opcua_collector.h"
 
 #include <criterion/criterion.h>
+#include <math.h>
 #include <stdio.h>
 
 #include "storage/base/clk.h"
@@ -17,11 +18,15 @@ static struct {
     uint32_t item_counts[8], next[8], handles[8][VARIABLES], created, deleted;
     uint32_t tick, turn, acked, lose; /* It loses the next `lose` messages on the way. */
     uint32_t last_change;             /* The tick after which the values stay, or 0. */
+    uint32_t untold;                  /* A Read returns this value of v0 instead, or 0. */
+    UA_StatusCode untold_status;      /* Likewise its status. */
+    enum err read_error;              /* The outcome of each Read of values. */
     bool keeps_messages, has_history, has_restarted, is_enabled;
 } plc;
 static struct opcua_server server;
 static struct opcua_collector *collector;
 static uint32_t stored[TICKS_MAX]; /* The rows of each value. */
+static uint32_t markers;           /* The rows without a value. */
 
 static int64_t now_ns(void *ctx)
 {
@@ -33,7 +38,10 @@ static void put(void *ctx, const struct line *row, bool may_be_old)
 {
     (void)ctx;
     (void)may_be_old;
-    stored[(int)float_from_bits(row->fields[0].bits)]++;
+    if (isnan(float_from_bits(row->fields[0].bits)))
+        markers++;
+    else
+        stored[(int)float_from_bits(row->fields[0].bits)]++;
 }
 
 /* ---- The server ---------------------------------------------------------------------------- */
@@ -218,6 +226,8 @@ enum err opcua_session_call(struct opcua_session *session, void *request,
 
 bool opcua_session_shrink(struct opcua_session *session, size_t count)
 {
+    if (session->status != UA_STATUSCODE_BADTOOMANYOPERATIONS)
+        return false;
     session->batch = (uint32_t)count / 2;
     return true;
 }
@@ -228,12 +238,19 @@ enum err opcua_session_read(struct opcua_session *session, const UA_NodeId *ids,
     UA_Byte access = UA_ACCESSLEVELMASK_HISTORYREAD;
 
     (void)session;
-    (void)ids;
+    UA_ReadResponse_init(ret_response);
+    if (attribute == UA_ATTRIBUTEID_VALUE && plc.read_error != ERR_OK)
+        return err_set(plc.read_error, "no");
     *ret_response = (UA_ReadResponse){.results = NEW(count, DATAVALUE), .resultsSize = count};
     for (size_t i = 0; i < count && attribute == UA_ATTRIBUTEID_ACCESSLEVEL && plc.has_history; i++)
         (void)UA_Variant_setScalarCopy(&ret_response->results[i].value, &access, OPCUA_TYPE(BYTE));
-    for (size_t i = 0; i < count && attribute == UA_ATTRIBUTEID_VALUE; i++)
-        set_value(&ret_response->results[i], plc.last_change);
+    for (size_t i = 0; i < count && attribute == UA_ATTRIBUTEID_VALUE; i++) {
+        bool is_v0 = ids[i].identifier.numeric == plc.first_id;
+
+        set_value(&ret_response->results[i],
+                  is_v0 && plc.untold != 0 ? plc.untold : plc.last_change);
+        ret_response->results[i].status = is_v0 ? plc.untold_status : 0;
+    }
     return ERR_OK;
 }
 
@@ -309,6 +326,74 @@ Test(opcua_collector, a_value_whose_change_was_lost_is_not_repeated)
     run_until(12);
     cr_assert_eq(stored[2], VARIABLES);
     cr_assert_gt(stored[3], 5 * VARIABLES);
+}
+
+/* All variables stay at 3. Returns the rows that they have after the repeats until `tick`. */
+static uint32_t repeat_until(uint32_t tick)
+{
+    server.repeat_ns = NS_PER_S;
+    plc.last_change = 3;
+    run_until(tick);
+    return stored[3];
+}
+
+Test(opcua_collector, a_node_that_is_deleted_in_silence_does_not_repeat)
+{
+    uint32_t before = repeat_until(10);
+
+    plc.untold_status = UA_STATUSCODE_BADNODEIDUNKNOWN;
+    cr_assert_eq(repeat_until(30) - before, 20 * (VARIABLES - 1));
+    cr_assert_eq(markers, 1);
+    cr_assert_eq(plc.deleted, 0);
+}
+
+Test(opcua_collector, a_value_that_turns_bad_in_silence_does_not_repeat)
+{
+    uint32_t before = repeat_until(10);
+
+    plc.untold_status = UA_STATUSCODE_BADSENSORFAILURE;
+    cr_assert_eq(repeat_until(15) - before, 5 * (VARIABLES - 1));
+    before = stored[3];
+    plc.untold_status = UA_STATUSCODE_GOOD;
+    cr_assert_eq(repeat_until(30) - before, 15 * VARIABLES);
+    cr_assert_eq(plc.deleted, 0);
+}
+
+Test(opcua_collector, an_item_that_misses_a_change_is_replaced)
+{
+    uint32_t before = repeat_until(10);
+
+    plc.untold = 9;
+    cr_assert_eq(repeat_until(20) - before, 10 * (VARIABLES - 1));
+    cr_assert_eq(plc.deleted, 0);
+    run_until(30);
+    cr_assert_eq(plc.deleted, 1);
+    cr_assert_eq(plc.created, VARIABLES + 1);
+    cr_assert_eq(collector->series.counters[OPCUA_GAPS], 1);
+}
+
+Test(opcua_collector, a_change_within_the_deadband_still_repeats)
+{
+    uint32_t before;
+
+    server.deadband = 1;
+    before = repeat_until(10);
+    plc.untold = 4;
+    cr_assert_eq(repeat_until(30) - before, 20 * VARIABLES);
+}
+
+Test(opcua_collector, values_that_cannot_be_read_are_named_and_do_not_repeat)
+{
+    uint32_t before = repeat_until(10);
+
+    plc.read_error = ERR_UNAVAILABLE;
+    cr_assert_eq(repeat_until(15), before);
+    expect_survey(VARIABLES, "v4: " OPCUA_UNREADABLE);
+    plc.read_error = ERR_INVALID;
+    cr_assert_eq(repeat_until(20), before);
+    plc.read_error = ERR_OK;
+    cr_assert_gt(repeat_until(25), before);
+    expect_survey(VARIABLES, "");
 }
 
 Test(opcua_collector, history_fills_what_a_message_or_a_restart_lost)
