@@ -78,7 +78,9 @@ void otlp_init(struct otlp *otlp, struct slice message, const char *promote)
     otlp->resources = protobuf_on(message);
     otlp->scopes = otlp->metrics = otlp->points = (struct reader){0};
     otlp->promote = promote;
-    otlp->resource.latest_ns = otlp->earlier_ns = -1;
+    otlp->info.count = 0;
+    otlp->info.is_due = false;
+    otlp->time_ns = -1;
 }
 
 /* ---- Resources ----------------------------------------------------------------------------- */
@@ -149,6 +151,7 @@ static void begin_resource(struct otlp *otlp, struct slice message)
     if (!protobuf_fields_next(&rest, RESOURCES_RESOURCE, &otlp->resource.message))
         otlp->resource.message = (struct slice){"", 0};
     otlp->resource.error.code = ERR_OK;
+    otlp->info.is_empty = false;
     if ((err = read_resource(otlp)) != ERR_OK)
         err_save(&otlp->resource.error, err);
 }
@@ -168,6 +171,39 @@ static enum err finish_labels(const struct otlp *otlp, struct otlp_labels *label
     return err;
 }
 
+/* ---- target_info --------------------------------------------------------------------------- */
+
+static void note_time(struct otlp *otlp, int64_t time_ns)
+{
+    const int64_t minute_ns = 60 * (int64_t)NS_PER_S;
+    int64_t start_ns = time_ns - time_ns % minute_ns;
+
+    for (uint32_t i = otlp->info.count; i-- > 0;) {
+        struct otlp_minute *minute = &otlp->info.minutes[i];
+
+        if (minute->first_ns >= start_ns && minute->first_ns - start_ns < minute_ns) {
+            minute->first_ns = time_ns < minute->first_ns ? time_ns : minute->first_ns;
+            minute->last_ns = time_ns > minute->last_ns ? time_ns : minute->last_ns;
+            return;
+        }
+    }
+    otlp->info.minutes[otlp->info.count++] = (struct otlp_minute){time_ns, time_ns};
+    otlp->info.is_due = otlp->info.count == OTLP_MINUTES_MAX;
+}
+
+/* Remove one of the times that were noted, and return it. */
+static int64_t take_time(struct otlp *otlp)
+{
+    struct otlp_minute *minute = &otlp->info.minutes[otlp->info.count - 1];
+    int64_t time_ns = minute->first_ns;
+
+    if (time_ns == minute->last_ns)
+        otlp->info.count--;
+    minute->first_ns = minute->last_ns;
+    otlp->info.is_due = otlp->info.count > 0;
+    return time_ns;
+}
+
 /* The point gets no row if it would say nothing, or could not be joined with other series. */
 static enum err read_target_info(struct otlp *otlp, struct classic_point *point)
 {
@@ -178,8 +214,7 @@ static enum err read_target_info(struct otlp *otlp, struct classic_point *point)
     enum err err = otlp_labels_attributes(otlp->resource.message, RESOURCE_ATTRIBUTE, &attributes);
 
     classic_point_init(point, slice_from_text("target_info"));
-    point->time_ns = otlp->resource.latest_ns;
-    otlp->resource.latest_ns = otlp->earlier_ns = -1;
+    point->time_ns = take_time(otlp);
     for (uint32_t i = 0; i < attributes.count; i++) {
         if (!is_identity(attributes.items[i].name))
             attributes.items[kept++] = attributes.items[i];
@@ -191,6 +226,19 @@ static enum err read_target_info(struct otlp *otlp, struct classic_point *point)
         return err;
     classic_point_add(point, CLASSIC_VALUE, float_to_bits(1));
     return finish_labels(otlp, &labels, point);
+}
+
+static enum err next_target_info(struct otlp *otlp, struct classic_point *point, uint64_t *work)
+{
+    enum err err = read_target_info(otlp, point);
+
+    *work += otlp->resource.message.size;
+    if (err != ERR_OK || point->row_count == 0) { /* It would be the same at any other time. */
+        otlp->info.count = 0;
+        otlp->info.is_due = false;
+        otlp->info.is_empty = true;
+    }
+    return err;
 }
 
 /* ---- Metrics ------------------------------------------------------------------------------- */
@@ -289,15 +337,14 @@ static enum err read_point(struct otlp *otlp, struct slice message, struct class
     enum err err;
 
     classic_point_init(point, otlp->metric.name);
-    otlp->earlier_ns = otlp->resource.latest_ns;
     otlp->content = otlp->resource.hash + key_hash(message.data, message.size);
     if (bad->code != ERR_OK)
         return err_set(bad->code, "%s", bad->detail);
     err = otlp_point_read(otlp->metric.type, message, point, &otlp->start_ns);
     if (err == ERR_OK)
         err = read_labels(otlp, message, point);
-    if (err == ERR_OK && point->time_ns > otlp->resource.latest_ns)
-        otlp->resource.latest_ns = point->time_ns;
+    if (err == ERR_OK)
+        otlp->time_ns = point->time_ns;
     return err;
 }
 
@@ -326,7 +373,13 @@ enum err otlp_next(struct otlp *otlp, struct classic_point *point, enum otlp_ite
     enum err err = ERR_OK;
 
     *item = OTLP_NOTHING;
-    if (protobuf_fields_next(&otlp->points, DATA_POINT, &message)) {
+    if (otlp->time_ns >= 0 && !otlp->info.is_empty)
+        note_time(otlp, otlp->time_ns);
+    otlp->time_ns = -1;
+    if (otlp->info.is_due) {
+        *item = OTLP_TARGET_INFO;
+        err = next_target_info(otlp, point, work);
+    } else if (protobuf_fields_next(&otlp->points, DATA_POINT, &message)) {
         *item = OTLP_DATA_POINT;
         err = read_point(otlp, message, point);
         *work += message.size + point->labels_size;
@@ -335,9 +388,8 @@ enum err otlp_next(struct otlp *otlp, struct classic_point *point, enum otlp_ite
         *work += message.size - reader_left(&otlp->points);
     } else if (protobuf_fields_next(&otlp->scopes, RESOURCES_SCOPE, &message)) {
         begin_scope(otlp, message);
-    } else if (otlp->resource.latest_ns >= 0) {
-        *item = OTLP_TARGET_INFO;
-        err = read_target_info(otlp, point);
+    } else if (otlp->info.count > 0) {
+        otlp->info.is_due = true;
     } else if (protobuf_fields_next(&otlp->resources, REQUEST_RESOURCES, &message)) {
         begin_resource(otlp, message);
         *work += otlp->resource.message.size;

@@ -4,8 +4,11 @@
  *     request -> resources -> scopes -> metrics -> data points
  *
  * Every point gets the labels `job` and `instance` of its resource, and the resource's promoted
- * attributes. After its points, a resource yields `target_info` with its other attributes. Scopes
- * give no labels. Deltas keep their values, and get the label temporality="delta".
+ * attributes. Scopes give no labels. Deltas keep their values, and get temporality="delta".
+ *
+ * After its points, a resource yields `target_info` with its other attributes. A join must find it
+ * wherever it finds a point, and a batch may span days. It therefore gets the first and the last
+ * time of each minute that has points.
  *
  * Errors   otlp_check() covers the structure down to the data points. After that, an error concerns
  *          only one point. A bad metric or resource gives the same error for each of its points.
@@ -23,6 +26,13 @@
 /** What a step has read. */
 enum otlp_item { OTLP_NOTHING, OTLP_DATA_POINT, OTLP_TARGET_INFO };
 
+/* The minutes that a resource collects before it yields target_info for them. */
+enum { OTLP_MINUTES_MAX = 64 };
+
+struct otlp_minute {
+    int64_t first_ns, last_ns; /* The times of points. */
+};
+
 struct otlp {
     struct reader resources, scopes, metrics, points; /* What is left at each level. */
     const char *promote;                              /* Borrowed: the setting otlp.promote. */
@@ -32,8 +42,13 @@ struct otlp {
         struct err_note error;
         struct tag identity[2];    /* `job` and `instance`. An empty value is absent. */
         struct otlp_labels labels; /* The promoted attributes. */
-        int64_t latest_ns;         /* The latest time of a point; -1: there is none. */
     } resource;
+    struct {
+        struct otlp_minute minutes[OTLP_MINUTES_MAX];
+        uint32_t count;
+        bool is_due;   /* All minutes are yielded before the next point. */
+        bool is_empty; /* The resource gets no further target_info. */
+    } info;
     uint64_t scope_hash; /* That of the scope's name and version. */
     struct {
         uint64_t hash; /* That of its resource, its scope, and its name as it was sent. */
@@ -43,9 +58,9 @@ struct otlp {
         struct slice name; /* The name as it was sent, if there is an error. */
         char buffer[NAME_SIZE_MAX];
     } metric;
-    int64_t earlier_ns; /* What `latest_ns` was before the current point. */
-    uint64_t content;   /* A hash of the current data point and its resource, as they were sent. */
-    uint64_t start_ns;  /* The start time of the current data point; 0: it has none. */
+    int64_t time_ns;   /* That of the current data point; -1: there is none, or it was rejected. */
+    uint64_t content;  /* A hash of the current data point and its resource, as they were sent. */
+    uint64_t start_ns; /* The start time of the current data point; 0: it has none. */
 };
 
 /** Check the structure of an ExportMetricsServiceRequest. Fails with ERR_INVALID. */
@@ -70,7 +85,7 @@ struct otlp_streams_point otlp_describe(const struct otlp *otlp, const struct cl
 /** The current point was rejected, perhaps for its time, which target_info must then not get. */
 static inline void otlp_forget_point(struct otlp *otlp)
 {
-    otlp->resource.latest_ns = otlp->earlier_ns;
+    otlp->time_ns = -1;
 }
 
 #endif

@@ -102,12 +102,27 @@ def test_each_type_becomes_the_series_of_prometheus_and_a_repeat_changes_nothing
         series("bake_seconds_count", 6, exported_le="x"), series("bake_seconds_sum", 2.5, exported_le="x"),
         series("plain_bucket", 4, le="+Inf"), series("plain_count", 4),
         series("wait", 1, quantile="0"), series("wait", 3, quantile="0.5"), series("wait_count", 2),
-        series("wait_sum", 0), series("target_info", 1, host_name="panel")])
+        series("wait_sum", 0),
+        series("target_info", [(NOW - 1, bits(1)), (NOW, bits(1))], host_name="panel")])
     for _ in range(2):
         assert export(site, encoding, message, encoding) == (0, "")
         assert read(site, encoding) == expected
     (joined,) = query(site, encoding, "plain_count * on (job, instance) group_left (host_name) target_info")
     assert joined["metric"]["host_name"] == "panel" and joined["value"][1] == "4"
+
+
+def test_target_info_covers_each_point_of_a_long_batch(site):
+    start = (NOW // 60000 - 1000) * 60000
+    edges = [start + minute * 60000 + ms for minute in range(0, 1000, 7) for ms in (10, 50000)]
+    times = [*edges, start + 20, start + 49999]
+    random.Random(1).shuffle(times)
+    late = point(NOW + 10**7, asInt=1)
+    for db, batch in [("long", times), ("short", [start + 20, *edges[:4]])]:
+        points = [point(ms, asInt=1) for ms in batch]
+        assert export(site, db, request([metric("m", "gauge", [*points, late])], {**OVEN, "os": "x"}))[0] == 1
+    found = {db: {ms for ms, _ in read(site, db)[labels("target_info", job="north/oven", instance="7", os="x")]}
+             for db in ("long", "short")}
+    assert set(edges) <= found["long"] <= set(times) and found["short"] == set(edges[:4])
 
 
 def test_machines_without_an_instance_id_do_not_share_a_series(site):
