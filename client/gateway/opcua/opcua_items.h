@@ -39,8 +39,8 @@ struct opcua_confirmation {
     bool is_retrying;           /* The last Read got no response, and is sent once more. */
 };
 
-/** Read some of these variables. One that differs is withheld, and becomes pending again if its item
- * stays silent. Returns ERR_END after the last. After ERR_UNAVAILABLE the pass can continue. */
+/** Read some of these variables. One that differs is withheld, and becomes pending again if its
+ * item stays silent. Returns ERR_END after the last. The pass can go on after ERR_UNAVAILABLE. */
 MUST_CHECK enum err opcua_items_confirm(struct opcua_publish *publish,
                                         struct opcua_confirmation *pass);
 
