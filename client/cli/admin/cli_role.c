@@ -2,6 +2,7 @@
  * cli_role.c - `millrace role`: which clients there are, and what they may do.
  */
 #include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/admin/cli_admin.h"
@@ -15,7 +16,8 @@ static const char usage[] =
     "millrace role drop NAME                           remove the client and revoke its tokens\n"
     "millrace role list [--json]                       list all clients\n"
     "\n" CLI_NODE_HELP
-    "  --db DB                 set: restrict the client to one or more databases (default: all)\n"
+    "  --db DB                 set: restrict the client to this database; repeat it for more\n"
+    "                          (default: all)\n"
     "  --tag NAME=VALUE        set: make the client an uplink, limited to series with this tag\n"
     "  --rows-per-second N     set: rate limit for rows written\n"
     "  --bytes-per-second N    set: rate limit for bytes written, as blocks or line protocol\n"
@@ -205,6 +207,36 @@ static void warn_of_lifted(struct millrace *m, const struct access_order *order)
     bytes_fini(&answer);
 }
 
+static bool has_database(const struct millrace_database *all, size_t count, struct slice name)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (slice_is(name, all[i].name))
+            return true;
+    }
+    return false;
+}
+
+/* A database may be created later, so a name without one is no error. But it is often a typo. */
+static void warn_of_missing(struct millrace *m, struct slice databases)
+{
+    struct reader reader = reader_on(databases.data, databases.size);
+    struct millrace_database *all;
+    size_t count;
+
+    if (databases.size == 0 || millrace_databases(m, &all, &count) != MILLRACE_OK)
+        return;
+    while (reader_left(&reader) > 0 && !reader.bad) {
+        struct slice name;
+
+        name.data = reader_string(&reader, NAME_SIZE_MAX, &name.size);
+        if (!reader.bad && !has_database(all, count, name))
+            cli_error("role", 0, "warning: the database \"%.*s\" does not exist yet%s",
+                      (int)name.size, name.data,
+                      slice_contains(name, ",") ? "; to name several, repeat --db for each" : "");
+    }
+    free(all);
+}
+
 static int run(const struct arguments *arguments, const struct access_order *order)
 {
     struct bytes answer = {0};
@@ -221,6 +253,8 @@ static int run(const struct arguments *arguments, const struct access_order *ord
         code = cli_failed("role", m, got);
     else if (order->op == ACCESS_LIST)
         code = list(&answer, arguments->json);
+    else
+        warn_of_missing(m, order->databases);
     bytes_fini(&answer);
     millrace_close(m);
     return code;

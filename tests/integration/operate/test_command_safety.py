@@ -48,8 +48,15 @@ def test_an_option_without_effect_gets_a_warning_and_changes_nothing(site, tmp_p
     assert (given.returncode, given.stdout) == (without.returncode, without.stdout)
 
 
+def test_role_set_warns_of_a_database_that_does_not_exist(site):
+    result = command(site, "role", "set", "lathe", "writer", "--db", "default", "--db", "a,b", "--db", "shop")
+    several, typo = result.stderr.splitlines()
+    assert result.returncode == 0 and '"a,b" does not exist' in several and "repeat --db" in several
+    assert typo.endswith('"shop" does not exist yet')
+
+
 def test_role_set_warns_when_it_lifts_a_restriction(site):
-    limited = ["role", "set", "till", "writer", "--db", "shop", "--connections", 3]
+    limited = ["role", "set", "till", "writer", "--db", "default", "--connections", 3]
     assert [command(site, *limited).stderr for _ in range(2)] == ["", ""]
     result = command(site, *limited[:4])
     assert result.returncode == 0 and "access to all" in result.stderr and "limit connections" in result.stderr
