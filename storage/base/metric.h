@@ -60,7 +60,7 @@
     X(METRIC_OTLP_ROUNDED, counter, "millrace_otlp_rounded_points_total",                          \
       "OTLP integers beyond 2^53 that were rounded to the nearest float")                          \
     X(METRIC_OTLP_FAILED, counter, "millrace_otlp_failed_requests_total",                          \
-      "OTLP requests with metrics that got an error after which exporters do not retry")           \
+      "OTLP requests that got an error that exporters do not retry, or whose client left")         \
     X(METRIC_QUOTA_REFUSALS, counter, "millrace_quota_refusals_total",                             \
       "Declarations of names, and blocks with new series, that this node refused at a quota")      \
     X(METRIC_MQTT_TAKEOVERS, counter, "millrace_mqtt_takeovers_total",                             \

@@ -31,6 +31,7 @@
 #include "client/common/net/tls.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
+#include "storage/base/slice.h"
 #include "storage/base/thread.h"
 
 struct conn;
@@ -78,8 +79,10 @@ struct conn {
     void (*connected)(struct conn *conn, enum err err);
     struct conn_tls *tls;  /* Owned; NULL: bytes go as they are. */
     uint64_t queued_bytes; /* Bytes given to conn_write() that the kernel has not taken yet. */
-    bool reading;          /* The user wants bytes. */
-    bool polling;          /* The socket is being read. */
+    /* Borrowed while end() reports ERR_VERSION: the first bytes that came without TLS. */
+    struct slice refused;
+    bool reading; /* The user wants bytes. */
+    bool polling; /* The socket is being read. */
     bool closing;
     uint8_t handles; /* How many are not closed yet. */
 };

@@ -249,15 +249,18 @@ void conn_tls_take(struct conn_tls *of, char *room, ssize_t size)
 {
     bool session = of->sm.now == GREETING || of->sm.now == OPEN;
 
-    if (size <= 0 || of->conn->closing || !session)
+    if (size <= 0 || of->conn->closing)
         free(room);
     if (size == 0 || of->conn->closing)
         return;
     if (size < 0) {
         end(of, socket_end(of, size));
     } else if (!session) {
+        of->conn->refused = (struct slice){room, (size_t)size};
         end(of, of->sm.now == OVER ? err_set(ERR_NO_MEMORY, "a TLS session")
                                    : err_set(ERR_VERSION, "this port requires TLS"));
+        of->conn->refused = (struct slice){0};
+        free(room);
     } else {
         CHECK(of->held == NULL); /* The socket is not read while bytes wait here. */
         of->understood = of->understood || *room == RECORD_GREETING || *room == RECORD_ALERT;

@@ -5,6 +5,7 @@
 
 #include "client/common/net/conn.h"
 #include "node/api/http/http_internal.h"
+#include "node/api/http/http_otlp.h"
 #include "storage/base/metric.h"
 
 /*
@@ -189,8 +190,10 @@ static void end(struct conn *of, enum err err)
                                  "{\"error\":\"this port requires TLS: use https\"}\n";
     struct http_conn *conn = CONTAINER_OF(of, struct http_conn, conn);
 
-    if (err == ERR_VERSION)
+    if (err == ERR_VERSION) {
+        http_otlp_note_plaintext(of->refused);
         conn_try_write(of, demand, sizeof demand - 1);
+    }
     if (of->tls == NULL && (err == ERR_END ? owes_answer(conn) : conn->sm.now == HTTP_WAITING)) {
         conn->ended = true; /* The request counts, and the sender may still read. */
         return;
@@ -358,6 +361,10 @@ void http_conn_check_time(struct http_conn *conn, uint64_t now_ms)
 {
     uint64_t since_ms = conn->since_ms;
 
+    if (conn->sm.now == HTTP_WAITING) {
+        http_otlp_check_wait(conn, now_ms - since_ms);
+        return;
+    }
     if (conn->sm.now == HTTP_READING && conn->request.since_ms != 0)
         since_ms = conn->request.since_ms;
     if (now_ms - since_ms <= time_allowed(conn))

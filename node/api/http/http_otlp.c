@@ -9,7 +9,12 @@
 #include "storage/base/metric.h"
 #include "storage/text/quote.h"
 
-enum { LOG_MS = 60 * 1000, REASON_MAX = ERR_DETAIL_MAX + 128 };
+enum {
+    LOG_MS = 60 * 1000,
+    REASON_MAX = ERR_DETAIL_MAX + 128,
+    /* Longer than an election, and short enough for a retry within the 10 s that SDKs wait. */
+    SLOW_MS = 5000,
+};
 
 enum {
     RESPONSE_PARTIAL_SUCCESS = PROTOBUF_BYTES(1),
@@ -90,6 +95,19 @@ static void respond_http2(struct http_conn *conn)
     bytes_put(&conn->out, go_away, sizeof go_away);
     bytes_put_text(&conn->out, reason);
     http_conn_end_stream(conn);
+}
+
+void http_otlp_note_plaintext(struct slice start)
+{
+    const char *end = start.size > 0 ? memchr(start.data, '\n', start.size) : NULL;
+    struct slice line = {start.data, end != NULL ? (size_t)(end - start.data) : start.size};
+
+    if (!slice_starts_with(line, "POST ") || !slice_contains(line, "/v1/metrics") ||
+        slice_contains(line, TRY_PATH))
+        return;
+    metric_add(METRIC_OTLP_FAILED, 1);
+    log_every(LOG_MS, LOG_WARN,
+              "otlp: refused a request without TLS: begin the exporter's endpoint with https://");
 }
 
 /* Some settings of an endpoint get /v1/metrics appended and others do not, so it is often missing
@@ -236,6 +254,33 @@ static void metrics_begin(struct http_conn *conn)
 static void metrics_end(struct http_conn *conn)
 {
     http_prometheus_end_samples(conn, written);
+}
+
+/* An exporter that has timed out sends its request again, and the copies would slow each other down
+ * until none finishes in time. A client that has only shut down its sending side looks the same, so
+ * it gets a response. */
+void http_otlp_check_wait(struct http_conn *conn, uint64_t waited_ms)
+{
+    const struct http_handlers *handlers = &conn->server->handlers;
+    const struct http_route *route = conn->request.route;
+    char why[ERR_DETAIL_MAX] = "", text[REASON_MAX];
+
+    if (waited_ms < SLOW_MS || conn->write.ingest == NULL || route->end != metrics_end)
+        return;
+    if (handlers->ready(handlers->ctx, why, sizeof why) == ERR_OK) {
+        if (conn_now_side(&conn->conn) == CONN_NOW_THERE)
+            return;
+        (void)snprintf(why, sizeof why, "send smaller batches, or raise the exporter's timeout");
+    }
+    (void)snprintf(text, sizeof text,
+                   "the request was canceled after %" PRIu64 " s, and may be stored in part: %s",
+                   waited_ms / 1000, why);
+    if (conn_now_side(&conn->conn) != CONN_NOW_THERE && !is_try(route)) {
+        metric_add(METRIC_OTLP_FAILED, 1);
+        log_every(LOG_MS, LOG_WARN, "otlp: an exporter has disconnected, so %s", text);
+    }
+    http_write_reset(conn);
+    respond_error(conn, route, HTTP_STATUS_SERVICE_UNAVAILABLE, "Retry-After: 1\r\n", text);
 }
 
 static void other_signal(struct http_conn *conn)

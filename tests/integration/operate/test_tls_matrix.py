@@ -196,6 +196,16 @@ def test_no_tls_is_refused(node, plaintext):
     assert counter(node, "link_received_bytes") == parsed
 
 
+def test_an_exporter_without_tls_counts_as_a_failure(node):
+    before = counter(node, "otlp_failed_requests")
+    for line in b"POST /prometheus/d/v1/metrics", b"POST /v1/metrics/try", b"POST /write", b"GET /v1/metrics":
+        with socket.create_connection(("127.0.0.1", node.http), CLOSE_TIMEOUT) as plain:
+            plain.sendall(line + b" HTTP/1.1\r\nReferer: /v1/metrics\r\n\r\n")
+            assert b"this port requires TLS" in plain.recv(4096)
+        assert counter(node, "otlp_failed_requests") == before + 1
+    assert "otlp: refused a request without TLS" in node.log.read_text()
+
+
 def test_tls_bytes_to_the_admin_socket_are_refused(node):
     with socket.socket(socket.AF_UNIX) as admin:
         admin.settimeout(CLOSE_TIMEOUT)
