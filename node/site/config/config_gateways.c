@@ -131,14 +131,6 @@ static struct heard *find_heard(uint64_t client)
     return oldest;
 }
 
-void config_gateways_note_running(const struct worker *worker, struct slice client)
-{
-    uint64_t hash = key_hash(client.data, client.size);
-
-    if (may_write(worker, client, slice_from_text("")))
-        *find_heard(hash) = (struct heard){hash, worker_now_ms() + GATEWAY_REPORT_VALID_MS};
-}
-
 static bool is_new_leader(uint64_t now_ms)
 {
     return leading_since_ms == 0 || now_ms < leading_since_ms + GATEWAY_REPORT_VALID_MS;
@@ -213,7 +205,7 @@ enum err config_gateways_serve(const struct worker *worker, struct slice client,
                                struct slice report, struct bytes *out)
 {
     const struct documents *documents = &meta_state(worker->node->meta)->documents;
-    uint64_t now_ms = worker_now_ms();
+    uint64_t now_ms = worker_now_ms(), hash = key_hash(client.data, client.size);
     bool follows_plan;
     struct gateway_problems decoded;
     struct monitoring monitoring;
@@ -225,7 +217,7 @@ enum err config_gateways_serve(const struct worker *worker, struct slice client,
     bytes_clear(out);
     if (!gateway_mark_exists(documents, client))
         return ERR_OK;
-    config_gateways_note_running(worker, client);
+    *find_heard(hash) = (struct heard){hash, now_ms + GATEWAY_REPORT_VALID_MS};
     if (follows_plan)
         monitored_until_ms = now_ms + GATEWAY_REPORT_VALID_MS;
     err = monitoring_document_find(documents, &monitoring);
@@ -302,6 +294,6 @@ void config_gateways_problems(const struct worker *worker, config_gateways_fn ta
              "its database does not exist; run millrace monitor on to create it, or monitor off");
     if (now_ms >= monitored_until_ms)
         give(take, ctx, "monitoring", monitoring.database, "",
-             "no gateway runs that can monitor the site; on the nodes, install millrace-gateway "
-             "0.8.0 or later, start it, and run sudo millrace join");
+             "no gateway runs that can monitor the site; on the nodes, install millrace-gateway, "
+             "and run sudo millrace join");
 }

@@ -21,10 +21,6 @@ struct worker;
 MUST_CHECK enum err config_gateways_serve(const struct worker *worker, struct slice client,
                                           struct slice report, struct bytes *out);
 
-/** Note that a client with a mark runs. A gateway of release 0.7.0 makes no reports. One that is no
- * writer cannot, and does not count. */
-void config_gateways_note_running(const struct worker *worker, struct slice client);
-
 /** Each text of the problem is followed by a NUL. */
 typedef void (*config_gateways_fn)(void *ctx, const struct gateway_problem *problem);
 

@@ -94,10 +94,8 @@ static enum err put_response(struct config_service *service, const struct servic
         return ERR_OK;
     }
     err = config_uplinks_list(service->node, all, call->client, out);
-    if (err == ERR_OK) {
+    if (err == ERR_OK)
         service->gateway_until_ms = worker_now_ms() + CONFIG_GATEWAY_SEEN_MS;
-        config_gateways_note_running(service->worker, call->client);
-    }
     return err;
 }
 
