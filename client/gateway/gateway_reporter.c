@@ -82,7 +82,8 @@ static void run(void *arg)
         enum err err = report_once(reporter);
 
         /* A site before release 0.8.0 takes no reports, which is no fault. */
-        if (err == ERR_INVALID && !reporter->site->has_joined && reporter->client != NULL)
+        if ((err == ERR_VERSION || err == ERR_INVALID) && !reporter->site->has_joined &&
+            reporter->client != NULL)
             err = ERR_OK;
         if (err == ERR_OK)
             responded_ms = clk_coarse_ms();

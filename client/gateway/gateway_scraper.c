@@ -9,7 +9,8 @@
 #include "storage/base/log_line.h"
 #include "storage/base/thread.h"
 
-#define LATE_MAX_NS (5 * NS_PER_S)
+#define LATE_MAX_NS  (5 * NS_PER_S)
+#define PAUSE_MAX_NS (60 * NS_PER_S)
 
 enum { LEASE_CHECK_MS = 200, LOG_EVERY_MS = 10000 };
 
@@ -124,8 +125,11 @@ static int64_t start_if_due(struct target *target, int64_t now_ns)
 {
     const struct scrape_job *job = target->job->config;
     int64_t late_ns = now_ns % job->every_ns, left_ns = job->every_ns - late_ns;
+    int64_t back_ns = target->slot_ns - (now_ns - late_ns);
 
-    if (target->slot_ns != target->done_ns || target->slot_ns == now_ns - late_ns ||
+    /* After the clock was set back, a scrape would overwrite the samples of its slot. But waiting
+     * for a clock that was far ahead would leave the target unwatched. */
+    if (target->slot_ns != target->done_ns || (back_ns >= 0 && back_ns <= PAUSE_MAX_NS) ||
         late_ns > left_ns || late_ns > LATE_MAX_NS)
         return left_ns;
     target->slot_ns = now_ns - late_ns;
@@ -148,6 +152,11 @@ static void follow_leases(struct gateway_scraper *scraper)
         if (is_active != counts->is_active)
             log_info("job=%s scraping %s", counts->job, is_active ? "began" : "ended: no lease");
         pthread_mutex_lock(&scraper->mutex);
+        /* The successor may see the end of a problem, which must not return with the lease. */
+        for (uint32_t k = 0; is_active != counts->is_active && k < scraper->set.target_count; k++) {
+            if (scraper->set.targets[k].job == &scraper->set.jobs[i])
+                scraper->set.targets[k].outcome = (struct scrape_outcome){0};
+        }
         counts->is_active = is_active;
         pthread_mutex_unlock(&scraper->mutex);
     }

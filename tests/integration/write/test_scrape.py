@@ -10,6 +10,7 @@ import threading
 import pytest
 
 from harness import must, reserve_ports, wait_until
+from harness.clocks import Clocks
 from harness.modbus import Gateway
 from harness.rules import api
 from harness.tls import Pki
@@ -218,6 +219,26 @@ def test_the_status_names_a_clone_a_denied_lease_and_a_stopped_gateway(make_clus
     wait_status(site, 1, "no other gateway has the same sources, such as scrape job j on ", *admin)
     with Gateway(tmp_path / "first.yaml", config):
         wait_status(site, 0, "", *admin)
+
+
+@pytest.mark.extra
+def test_a_clock_that_is_set_back_a_little_overwrites_no_sample(make_cluster, tmp_path, target):
+    def samples():
+        return [sample for series in api(node, "query", query="a[1h]")["result"] for sample in series["values"]]
+
+    site = make_cluster(nodes=1, shards=1, workers=1)
+    node, clocks = site.nodes[0], Clocks(site)
+    clocks.start(node)
+    site.wait_ready()
+    config = {"site": {"nodes": f"127.0.0.1:{node.native}"},
+              "scrape": [{"job": "j", "targets": [target.address], "every": "200ms"}]}
+    with Gateway(tmp_path / "gateway.yaml", config) as gateway:
+        wait_until(lambda: len(samples()) >= 25, gateway.said)
+        before = samples()
+        target.serve(b"a 2\n")
+        clocks.set(node, -4)
+        wait_until(lambda: sum(value == "2" for _, value in samples()) >= 15, gateway.said)
+        assert all(sample in samples() for sample in before)
 
 
 @pytest.mark.extra
