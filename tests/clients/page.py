@@ -58,6 +58,7 @@ def first_visit(browser: Browser, site: Cluster) -> None:
         browser.see("#who", f"node {node.number}")
     browser.shoot("dark", "dark")
     browser.shoot("telephone", width=360)
+    assert browser.value("range.offsetWidth") > 170, "the unit of the range is cut off"
     browser.shoot("light")
     browser.click("#show-health")
     browser.see("#nodes", "this node")
@@ -329,7 +330,8 @@ def odd_results(browser: Browser, site: Cluster) -> None:
 
 
 def downloads(browser: Browser, site: Cluster) -> None:
-    write(site.nodes[0], 'notes,who=@me s="=1+1",v=-2,z=9007199254740993i 1\nnotes,who=Zoë s="a,\\"b\\"",v=0.1 2')
+    write(site.nodes[0], 'notes,who=@me s="=1+1",v=-2,z=9007199254740993i 1\nnotes,who=Zoë s="a,\\"b\\"",v=0.1 2\n'
+          'notes s="[12345678901234567]",v=-0.0,z=-9223372036854775807i 3')
     write(site.nodes[0], "".join(f"wide a=1,b=1,c=1,d=1,e=1,f=1,g=1,h=1,i=1 {n}\n" for n in range(25000)))
     open_waves(browser, site.nodes[0])
     browser.run("SELECT * FROM notes")
@@ -407,6 +409,8 @@ def failures(browser: Browser, site: Cluster) -> None:
     browser.open(site.nodes[0])
     browser.see("#state", "waiting")
     browser.see(LEGEND, "press")
+    assert browser.download(site.dir / "lagging").name.endswith("-incomplete.csv")
+    browser.see("#took", "may lack recent rows")
     browser.click("#show-health")
     site.nodes[0].kill()
     browser.see("#trouble", "is not responding")
@@ -439,7 +443,8 @@ def tokens(browser: Browser, site: Cluster) -> None:
     node.context = pki.context()
     site.start()
     output_of(BIN / "millrace", "cluster", "finalize", *socket)
-    token = {}
+    token, rules = {}, site.dir / "other.yml"
+    rules.write_text("groups: [{name: other, database: payroll, rules: [{alert: Late, expr: late > 0}]}]")
     for role in ("reader", "writer"):
         output_of(BIN / "millrace", "role", "set", role, role, *socket)
         token[role] = output_of(BIN / "millrace", "token", "add", role, *socket).strip()
@@ -454,6 +459,11 @@ def tokens(browser: Browser, site: Cluster) -> None:
     browser.press(token["reader"], browser.keys.ENTER)
     browser.see(LEGEND, "press")
     assert token["reader"] not in browser.value("JSON.stringify([performance.getEntries(), localStorage, location])")
+    output_of(BIN / "millrace", "config", "put", "rules/other.yml", rules, *socket)
+    output_of(BIN / "millrace", "role", "set", "reader", "reader", "--db", "plant", *socket)
+    browser.click("#show-alerts")
+    browser.see("#rules", "are left out")
+    assert "payroll" not in browser.value("document.body.innerText")
     browser.driver.find_element("id", "leave").click()
     browser.see("#login", "Authentication required")
 

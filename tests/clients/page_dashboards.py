@@ -127,6 +127,10 @@ def plant_dashboard(browser: Browser, node: Node) -> None:
     browser.driver.save_screenshot(str(browser.shots / "dashboard.png"))
     browser.find(".chart").send_keys(browser.keys.LEFT)
     assert browser.texts(".tooltip")
+    browser.press(browser.keys.TAB)
+    for hidden in ["north"], []:
+        browser.press(browser.keys.ENTER)
+        assert browser.texts(".u-off th") == hidden
 
     browser.select("variables", "south")
     wait_until(lambda: browser.texts(".u-legend th") == ["south", "south", "mains"], "the filter is not applied")
@@ -164,6 +168,32 @@ def misleading_values(browser: Browser, node: Node) -> None:
         assert browser.value("[...document.querySelectorAll('.tile data')].at(-1).getClientRects().length") == 1
 
 
+def ages_of_fields(browser: Browser, node: Node) -> None:
+    """The fields of a series can fall silent one by one, so each tile has the age of its own field."""
+    now = int(time.time())
+    node.write("/write?db=mill&precision=s", f'half,id=1 b=7,c\\,\\ from=8 {now - 7200}\nhalf,id=1 a=10 {now}')
+    new, old, unknown = "ago", "stale, 2 h", "computed, age unknown"
+    cases = {
+        "SELECT last(a), last(b) FROM half GROUP BY *": [("a10", new), ("b7", old)],
+        "SELECT last(*) FROM half WHERE time < $to": [("last_a10", new), ("last_b7", old), ("last_c, from8", old)],
+        'select LAST("c, from") -- x, y\n, last(/^(a|b),?$/) AS x, mean(a) from half where time > now() - 1d fill(0)':
+            [("c, from8", old), ("x_a10", new), ("x_b7", old), ("mean10", unknown)],
+        "SELECT last(a) - last(b) FROM half": [("3", old)],
+        "SELECT mean(a) FROM half WHERE time > now() - 1d": [("10", unknown)],
+        "SELECT last(b), id FROM half": [("last7", old), ("id1", old)],
+        "last_over_time(half_b[1d])": [("7", old)],
+        '{__name__=~"half_[ab]"}': [("half_a10", new), ("half_b7", old)]}
+    store(node, "ages", {"panels": [
+        value("", "", "", query=q, stale_after="1h", language="influxql" if " " in q else "instant") for q in cases]})
+    browser.open(node, "/#dashboard=ages")
+    settle(browser)
+    for number, (q, wanted) in enumerate(cases.items(), 1):
+        tiles = browser.texts(f".panel:nth-child({number}) :is(.tile, .error:not(:empty))")
+        assert len(tiles) == len(wanted), (q, tiles)
+        assert all(tile.startswith(start) and tile.endswith(end) for tile, (start, end) in zip(tiles, wanted)), tiles
+    browser.shoot("ages")
+
+
 def two_editors(browser: Browser, node: Node) -> None:
     mine, other = value(MARKUP, "mains", "kw", unit="<b>"), value("other", "air", "bar")
     store(node, "shared", {"title": MARKUP, "refresh": "1m", "panels": [mine, other]})
@@ -180,6 +210,7 @@ def two_editors(browser: Browser, node: Node) -> None:
 
     rename("mine", [mine, {**other, "title": "theirs"}])
     wait_until(lambda: browser.texts(".head a") == ["mine", "theirs"], "edits of different panels do not merge")
+    assert browser.value("document.activeElement.textContent") == "mine"
     rename("lost", [{**mine, "title": "first"}])
     browser.see("#panel-form .error", "someone else")
     assert [panel["title"] for panel in stored(node, "shared")["panels"]] == ["first"]
@@ -215,6 +246,11 @@ def zones(browser: Browser, node: Node) -> None:
     cells = browser.texts("#result td")
     days = [cells[cells.index(f"2024-10-{day} 00:00:00") + 1] for day in (27, 28, 29)]
     assert days == ["24", "25", "24"], cells
+    browser.run("count_over_time(hours_v[$interval]) + count_over_time(hours_v[60d] @ end())")
+    cells = browser.texts("#result td")
+    assert [cells[cells.index(f"2024-10-{day} 00:00:00") + 1] for day in (27, 28, 29)] == ["224", "225", "224"], cells
+    browser.run("count_over_time(hours_v[1d])")
+    browser.see("#result p", "[1d] keeps its length")
     browser.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "UTC"})
 
 
@@ -263,6 +299,30 @@ def alerts(browser: Browser, node: Node) -> None:
     browser.see(".u-legend th", "flour=wheat")
 
 
+def alert_history(browser: Browser, node: Node) -> None:
+    """A rule is evaluated less often than the history has steps. Its alert fires twice in the hour that is repeated."""
+    change = 1729990800  # At this moment, the clocks of Berlin go from 03:00 back to 02:00.
+    node.write("/write?db=mill&precision=s", "".join(
+        f"ALERTS,alertname=Slow,alertstate=firing value=1 {change + 60 * minute}\n"
+        for minute in (*range(-10, 6), *range(7, 21))) +
+        f"ALERTS,alertname=Slow,alertstate=firing value=1 {int(time.time()) - 1}\n")
+    must(node.run("config", "put", "rules/slow.yml", "-", data=json.dumps({"groups": [
+        {"name": "slow", "database": "mill", "interval": "1m", "rules": [{"alert": "Slow", "expr": "nothing > 1"}]}]})))
+
+    def history(span: str) -> list[str]:
+        browser.open(node, f"/#alerts=1&zone=Europe/Berlin&{span}")
+        browser.click(".rule summary", "Slow")
+        return browser.value("[...arguments[0].querySelectorAll('td:nth-child(n+3)')].map(cell => cell.textContent)",
+                             browser.find(".rule", "Slow"))
+
+    times = [text[11:] for text in history("from=2024-10-27T00:30Z&to=2024-10-27T01:30Z")]
+    assert times == ["02:06:50+01:00", "02:20:00+01:00", "02:49:50", "02:05:00+01:00"], times
+    times = [text[11:] for text in history("from=2024-10-27T00:52Z&to=2024-10-27T00:58Z")]
+    assert times == ["02:51:59 or earlier", "02:58:00 or later"], times
+    assert history("last=30d")[1].startswith("20"), "an alert that has ended is shown as ongoing"
+    browser.see(".rule[open]", "ongoing")
+
+
 def dashboards(browser: Browser, folder: pathlib.Path) -> None:
     with contextlib.closing(Cluster(folder / "mill", nodes=1, shards=2, name="bakery")) as site:
         node = site.nodes[0]
@@ -270,5 +330,6 @@ def dashboards(browser: Browser, folder: pathlib.Path) -> None:
         site.start()
         first_dashboard(browser, node)
         write_plant(node)
-        for part in plant_dashboard, misleading_values, two_editors, zones, silent_devices, alerts:
+        for part in (plant_dashboard, misleading_values, ages_of_fields, two_editors, zones, silent_devices, alerts,
+                     alert_history):
             part(browser, node)

@@ -29,9 +29,9 @@ async function findFiringAlerts(signal, status) {
 
 // ---- History ----
 
-// The periods in which alerts were pending or firing: {labels, state, from, to}. Each step covers the time since the
-// one before, so no short alert is missed. If there are too many series, their labels are left out.
-async function readEpisodes(db, span, signal) {
+// The series of ALERTS: {labels, state, times}. Each step covers the time since the one before, so no short alert is
+// missed. If there are too many series, their labels are left out.
+async function readAlertSeries(db, span, signal) {
   const all = 'max_over_time(ALERTS[$interval])', {step} = span;
   let result = await promqlRange({db, signal}, all, span, PANEL_CELLS_MAX);
   if (result.isCut) {
@@ -39,14 +39,35 @@ async function readEpisodes(db, span, signal) {
       {...span, to: span.to + step - 1}, CELLS_SHOWN);
   }
   if (result.isCut) throw Error('The history is too large. Choose a shorter range.');
-  return result.series.flatMap(({tags: {alertstate: state, ...labels}, values}) => {
+  return result.series.map(({tags: {alertstate: state, ...labels}, values}) =>
+    ({labels, state, times: values.map(row => Date.parse(row[0]))}));
+}
+
+// An alert has one sample for each evaluation. If steps are shorter than that, most are empty while it fires.
+const resolutionOf = (rule, {step}) => step * Math.max(1, Math.ceil((rule.interval ?? 0) * SECOND / step));
+
+// The periods in which the alerts of a rule were pending or firing: {labels, state, from, to}.
+const episodesOf = (rule, series, span) => series.filter(one => isOfRule(rule, one.labels))
+  .flatMap(({labels, state, times}) => {
     const episodes = [];
-    for (const time of values.map(row => Date.parse(row[0]))) {
-      if (episodes.at(-1)?.to == time - step) episodes.at(-1).to = time;
-      else episodes.push({labels, state, from: time - step, to: time});
+    for (const time of times) {
+      if (time - episodes.at(-1)?.to <= resolutionOf(rule, span)) episodes.at(-1).to = time;
+      else episodes.push({labels, state, from: time - span.step, to: time});
     }
     return episodes;
   });
+
+// The texts for the start and the end of an episode. One that reaches an edge of the span may continue beyond it.
+// `readAt` is the site's time at which the history was read.
+function edgesOf({labels, state, from, to}, rule, {span, readAt}) {
+  const resolution = resolutionOf(rule, span), end = Math.min(span.to, readAt);
+  const isAtStart = from + span.step - resolution < span.from, isAtEnd = to + resolution > end && end < readAt;
+  const isActive = rule.alerts?.some(alert => alert.state == state &&
+    Object.entries(labels).every(([name, value]) => (alert.labels[name] ?? value) == value));
+  // An evaluation may have been under way, and its sample is then missing.
+  const isOngoing = isActive && to + 2 * resolution > readAt;
+  return [localSecond(from) + (isAtStart ? ' or earlier' : ''),
+    isOngoing ? 'ongoing' : localSecond(Math.min(to, end)) + (isAtEnd ? ' or later' : '')];
 }
 
 // Rules can share a name, and then differ in their labels.
@@ -81,7 +102,8 @@ const annotationsOf = annotations => Object.entries(annotations ?? {}).map(([nam
   make('div', {}, make('span', {}, name + ' '),
     /^https?:\/\/\S+$/.test(text) ? make('a', {href: text, target: '_blank', rel: 'noreferrer'}, text) : text));
 
-function ruleElement(rule, episodes, span, range) {
+function ruleElement(rule, history, range) {
+  const {span} = history, episodes = episodesOf(rule, history.series, span);
   const state = stateOfRule(rule), key = JSON.stringify([rule.db, rule.file, rule.group, rule.name, rule.labels]);
   const alerts = rule.alerts ?? [], otherLabels = ({alertname, ...labels}) => detail(pairsOf(labels) || '–');
   const active = alerts.slice(0, ALERTS_SHOWN).map(one => [otherLabels(one.labels),
@@ -89,8 +111,7 @@ function ruleElement(rule, episodes, span, range) {
     Number.isFinite(+one.value) ? rounded(+one.value) : one.value,
     make('div', {class: 'detail'}, ...annotationsOf(one.annotations))]);
   const past = episodes.sort((a, b) => b.to - a.to).slice(0, ALERTS_SHOWN).map(one => [otherLabels(one.labels),
-    badge(RULE_STATES[one.state], one.state), localSecond(one.from),
-    one.to >= span.to ? 'ongoing' : localSecond(one.to)]);
+    badge(RULE_STATES[one.state], one.state), ...edgesOf(one, rule, history)]);
   const part = (title, names, rows, count) => !count ? []
     : [make('h3', {}, title, count > rows.length ? `: ${rows.length} of ${count}` : ''), cardTable(names, rows)];
   const summary = alerts[0]?.annotations?.summary ?? '';
@@ -104,8 +125,8 @@ function ruleElement(rule, episodes, span, range) {
       make('a', {href: chartAddress(rule, range)}, 'Show chart')),
     ...alerts.length ? [] : annotationsOf(rule.annotations),
     ...part('Active', ['labels', 'state', 'since', 'value', 'annotations'], active, alerts.length),
-    ...part(`History, to the nearest ${age(span.step / SECOND)}`, ['labels', 'state', 'from', 'to'], past,
-      episodes.length),
+    ...part(`History, to the nearest ${age(resolutionOf(rule, span) / SECOND)}`, ['labels', 'state', 'from', 'to'],
+      past, episodes.length),
     note(`Group ${rule.group} in ${rule.file}, database ${rule.db}`));
   element.open = openRules.get(key) ?? /firing|failing/.test(state);
   return element;
@@ -113,28 +134,32 @@ function ruleElement(rule, episodes, span, range) {
 
 // ---- The view ----
 
-// A history changes only once in a step, unless a rule changes its state.
+// A history changes only once in a step, unless an alert changes its state.
 async function historyOf(own, db, rules, signal) {
-  const span = spanOf(own.range), states = rules.map(rule => [rule.state, rule.alerts?.length]);
+  const span = spanOf(own.range), states = rules.map(rule => rule.alerts?.map(one => one.state + one.activeAt).sort());
   const known = own.histories.get(db);
   if (since(known?.at) < span.step && isSame(known.states, states)) return known;
-  const history = {span, states, at: moment(), episodes: await readEpisodes(db, span, signal)};
+  const readAt = own.range.last ? Math.min(span.to, now()) : now();
+  const history = {span, states, readAt, at: moment(), series: await readAlertSeries(db, span, signal)};
   own.histories.set(db, history);
   return history;
 }
 
 async function readAllRules(own, signal) {
   const all = [], remarks = [];
+  let isRestricted = false;
   for (const db of ruleDatabases(statusBefore)) {
     const {groups} = await readRules(db, 'rules', signal) ?? {};
-    const rules = groups?.flatMap(({name, file, rules}) => rules.map(rule => ({...rule, db, file, group: name}))) ?? [];
-    if (!groups) remarks.push(note(`This token cannot read the rules of the database ${db}.`));
+    const rules = groups?.flatMap(({name, file, interval, rules}) =>
+      rules.map(rule => ({...rule, db, file, interval, group: name}))) ?? [];
+    isRestricted ||= !groups;
     const history = rules.length && await historyOf(own, db, rules, signal).catch(error => {
       remarks.push(make('p', {class: 'error'}, `The history of ${db} is missing: ${error.message}`));
-      return {span: spanOf(own.range), episodes: []};
+      return {span: spanOf(own.range), series: []};
     });
     all.push(...rules.map(rule => ({rule, history})));
   }
+  if (isRestricted) remarks.push(note('Rules of databases that this token cannot read are left out.'));
   return {all, remarks};
 }
 
@@ -149,8 +174,7 @@ async function loadAlerts(own) {
   if (error) return;
   const rank = ({rule}) => 2 * Object.keys(RULE_STATES).indexOf(stateOfRule(rule)) + (rule.type != 'alerting');
   putScrolled('rules', ...remarks, ...all.sort((a, b) => rank(a) - rank(b)).slice(0, RULES_SHOWN)
-    .map(({rule, history: {episodes, span}}) =>
-      ruleElement(rule, episodes.filter(one => isOfRule(rule, one.labels)), span, own.range)),
+    .map(({rule, history}) => ruleElement(rule, history, own.range)),
   ...all.length > RULES_SHOWN ? [note(`These are the first ${RULES_SHOWN} of ${all.length} rules.`)] : []);
   $('no-rules').hidden = all.length + remarks.length > 0;
 }

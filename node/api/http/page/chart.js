@@ -114,6 +114,7 @@ class Chart {
       this.shape = shape;
       this.plot?.destroy();
       this.plot = new uPlot(this.optionsOf(names), data, this.area);
+      for (const name of [...this.legend.querySelectorAll('th')].slice(1)) name.tabIndex = 0;
       this.followTouch();
     }
     return all.length > LINES_MAX
@@ -129,10 +130,7 @@ class Chart {
     const toggle = (plot, line, {show}) => {
       if (show != null) this.hidden[show ? 'delete' : 'add'](plot.series[line].label);
     };
-    const mount = (plot, legend) => {
-      for (const name of [...legend.querySelectorAll('th')].slice(1)) name.tabIndex = 0;
-      this.legend.replaceChildren(legend);
-    };
+    const mount = (plot, legend) => this.legend.replaceChildren(legend);
     // A drag belongs to one chart, so only the movements are shared.
     const sync = {key: 'panels', scales: ['x', null], filters: {pub: type => /move|leave/.test(type)}};
     return {

@@ -75,16 +75,16 @@ function showControls() {
 
 // A panel whose definition is unchanged keeps what it shows.
 function setContent(version, content) {
-  const old = board.panels;
+  const old = board.panels, focused = document.activeElement, place = old.findIndex(({box}) => box.contains(focused));
   board.panels = (content?.panels ?? []).map(definition => {
     const at = old.findIndex(panel => isSame(panel.definition, definition));
     return at < 0 ? new Panel(definition, showBoardRange, toolsFor(definition)) : old.splice(at, 1)[0];
   });
   old.forEach(panel => panel.destroy());
   Object.assign(board, {version, content, valuesAt: undefined});
-  const focused = document.activeElement;
   put('panels', ...board.panels.map(panel => panel.box));
-  focused?.focus();
+  // If the panel with the focus was changed or removed, the keyboard continues with the one in its place.
+  (focused?.isConnected ? focused : (board.panels[place] ?? board.panels.at(-1))?.link)?.focus();
   showControls();
 }
 
@@ -117,7 +117,8 @@ async function loadDocument(own, signal) {
   if (response.error) return false;
   own.mayEdit = response.may_edit;
   followUpgrade();
-  if (version == own.version) return false;
+  // A site that was restored from a backup uses version numbers again.
+  if (version == own.version && isSame(dashboard, own.content)) return false;
   setContent(version, dashboard);
   return true;
 }

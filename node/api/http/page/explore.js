@@ -150,13 +150,16 @@ async function restore(state, signal) {
     make('code', {}, 'millrace collect'), '. The first rows then appear here.'));
 }
 
-// The download runs the query again, for the same span, because it may be larger than what is shown.
+// The download runs the query again, for the same span, because it may be larger than what is shown. A node that is
+// not ready may lack rows. The file outlives the notice on the page, so its name says so.
 async function download(signal) {
-  const results = await execute({...shown.state, signal}, shown.state, shown.span, CELLS_DOWNLOADED);
+  const {state, span} = shown, source = {...state, signal, consistency}, isLocal = consistency == 'any';
+  const results = await execute(source, state, span, CELLS_DOWNLOADED);
   if (results.some(result => result.isCut))
     throw Error('The result is too large to download here. Narrow the query, or use millrace query --format csv.');
-  save(`${shown.state.db}-${iso(shown.span.to).slice(0, 19).replaceAll(':', '')}.csv`, csvOf(results));
-  put('took');
+  const name = `${state.db}-${iso(span.to).slice(0, 19).replaceAll(':', '')}${isLocal ? '-incomplete' : ''}.csv`;
+  save(name, csvOf(results));
+  put('took', isLocal ? 'This node is not ready, so the file may lack recent rows.' : '');
 }
 
 // A refresh repeats what ran last, not what is being typed. It waits while the result is hidden or in use.

@@ -12,7 +12,7 @@ class Panel {
   constructor(definition, zoom, tools) {
     const {kind, title, unit} = this.definition = definition;
     this.zoom = zoom;
-    this.link = make('a', {title: 'Open in Explore'}, title || 'Untitled');
+    this.link = make('a', {title: 'Open in Explore', tabindex: 0}, title || 'Untitled');
     this.flag = badge('warn', '');
     this.body = make('div', {class: 'body'});
     this.remark = make('p', {class: 'remark'});

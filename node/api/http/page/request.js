@@ -55,8 +55,11 @@ const escaped = (text, mark) => mark + text.replaceAll('\\', '\\\\').replaceAll(
 const quote = name => escaped(name, '"');
 const literal = text => escaped(text, '\'');
 
-// Integers keep all their digits.
-const exact = (_, value, text) => /^-?\d{16,}$/.test(text?.source) ? BigInt(text.source) : value;
+// A double would round a long integer, and older browsers do not show a reviver the digits. So they pass as text.
+const LONG_INTEGER = /"[^"\\]*(?:\\.[^"\\]*)*"|([[,])(-?\d{16,})(?=[,\]])/g;
+const parseExact = line => !/[[,]-?\d{16}/.test(line) ? JSON.parse(line) : JSON.parse(
+  line.replace(LONG_INTEGER, (text, before, digits) => digits ? `${before}{"digits":"${digits}"}` : text),
+  (key, value) => value?.digits && /^\d+$/.test(key) ? BigInt(value.digits) : value);
 
 // The chunks of a response, as they arrive. Leaving the loop closes the connection, which ends the query.
 async function* chunksOf(response) {
@@ -66,7 +69,7 @@ async function* chunksOf(response) {
     for (let piece; !(piece = await reader.read()).done;) {
       const lines = (rest + piece.value).split('\n');
       rest = lines.pop();
-      yield* lines.map(line => JSON.parse(line, exact));
+      yield* lines.map(parseExact);
     }
   } finally {
     reader.cancel().catch(() => {});
@@ -173,10 +176,10 @@ async function promqlRange(source, q, span, cellsMax) {
 }
 
 // The steps of a range query have one length, but a day with a clock change has 23 or 25 hours. So the range is split
-// into runs of equal steps, each with its own $interval. In a run, @ start() and @ end() would mean other times.
+// into runs of equal steps, each with its own $interval.
 async function promqlLocalRange(source, q, span, cellsMax) {
   const {from, to, step} = span, runs = [];
-  if (step > HOUR && !/@\s*(start|end)/i.test(q)) {
+  if (step > HOUR) {
     for (let wall = Math.ceil(wallOf(from) / step) * step; ; wall += step) {
       const time = fromWall(wall), before = fromWall(wall - step);
       if (isSampledQuery(q) ? before >= to : time > to) break;
@@ -186,8 +189,14 @@ async function promqlLocalRange(source, q, span, cellsMax) {
   }
   if (runs.length < 2) return promqlRange(source, q, span, cellsMax);
   const parts = [], series = new Map();
+  // In a run, @ start() and @ end() would mean its own edges.
+  const pinned = q.replace(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|`[^`]*`|@\s*(start|end)\s*\(\s*\)/gi,
+    (text, edge) => edge ? `@ ${(/start/i.test(edge) ? runs[0].start : to) / SECOND}` : text);
+  // With steps of a day, [1d] looks like a local day, but leaves out an hour in autumn and repeats one in spring.
+  const [, range] = [...q.matchAll(/\[\s*(\d+[mhd])\s*[\]:]/g)].find(([, text]) => lengthOf(text) == step) ?? [];
+  const hint = range && `[${range}] keeps its length when the clocks change, as they do here. Use [$interval] instead.`;
   for (const run of runs) {
-    const part = await promqlRange(source, q, run, cellsMax);
+    const part = await promqlRange(source, pinned, run, cellsMax);
     if (part.isCut) return part;
     parts.push(part);
     for (const one of part.series) {
@@ -198,7 +207,7 @@ async function promqlLocalRange(source, q, span, cellsMax) {
     }
   }
   return {...parts[0], series: [...series.values()], step: Math.max(...runs.map(run => run.step)),
-    messages: [...new Set(parts.flatMap(part => part.messages))]};
+    messages: [...new Set(parts.flatMap(part => part.messages)), ...hint ? [hint] : []]};
 }
 
 // ---- Both languages ----

@@ -56,7 +56,7 @@ const csvQuoted = text => `"${text.replaceAll('"', '""')}"`;
 function csvLine(cells, hasTime) {
   const isMarked = hasTime && cells.some(isFormula);
   return cells.map((cell, at) => {
-    const text = String(cell ?? '');
+    const text = Object.is(cell, -0) ? '-0' : String(cell ?? '');
     if (isFormula(cell)) return csvQuoted('\'' + text);
     return cell === '' || /[",;\t\r\n]/.test(text) || isMarked && at == 0 ? csvQuoted(text) : text;
   }).join(',') + '\n';

@@ -31,7 +31,7 @@ function showUplinks(status) {
 function showRollups(status) {
   const queries = status.continuous_queries ?? [];
   const rows = queries.map(one => [one.name, one.database,
-    one.complete_ns ? localTime(one.complete_ns / 1e6).slice(0, 19) : '…', one.backlog_windows, one.rows,
+    one.complete_ns ? localSecond(one.complete_ns / 1e6) : '…', one.backlog_windows, one.rows,
     detail([one.error, one.rejected_rows && `${plural(one.rejected_rows, 'row')} rejected: ${one.rejection}`]
       .filter(Boolean).join('; '))]);
   $('rollups').parentNode.hidden = !rows.length;

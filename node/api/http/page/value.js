@@ -6,45 +6,127 @@ const READINGS_MAX = 24, STALE_AFTER = '5m';
 // How far PromQL looks back for the last sample of a selector.
 const VALUE_LOOKBACK_S = 7 * 86400;
 
+// ---- InfluxQL ----
+
 // The newest value in each column of each series. An aggregate has the start of its range as its time, or the epoch.
-const readingsOf = (series, span) => series.flatMap(splitByTags).flatMap(({name, tags, columns, values, tagColumns}) =>
-  columns.flatMap((column, at) => {
-    const isBar = /^time,min,\w+,max$/.test(columns) && at != 2, timeOfRow = row => Date.parse(row[0]);
-    const rows = values.filter(row => row[at] != null);
-    if (column == 'time' || isBar || tagColumns?.includes(column) || !rows.length) return [];
-    const newest = rows.reduce((a, b) => timeOfRow(b) > timeOfRow(a) ? b : a);
-    const time = columns[0] == 'time' ? timeOfRow(newest) : 0;
-    return {title: columns.length > 2 ? column : name, tags, value: newest[at], time: time != span.from && time};
-  }));
+// A series with `times` has one row, and the time of each of its columns.
+const readingsOf = (series, span) => series.flatMap(splitByTags).flatMap(one => one.columns.flatMap((column, at) => {
+  const {name, tags, columns, values, tagColumns, times} = one;
+  const isBar = /^time,min,\w+,max$/.test(columns) && at != 2, timeOfRow = row => Date.parse(row[0]);
+  const rows = values.filter(row => row[at] != null);
+  if (column == 'time' || isBar || tagColumns?.includes(column) || !rows.length) return [];
+  const newest = rows.reduce((a, b) => timeOfRow(b) > timeOfRow(a) ? b : a);
+  const time = times ? times[at] : columns[0] == 'time' ? timeOfRow(newest) : 0;
+  const title = columns.length == 2 ? name : name == series[0].name && name == series.at(-1).name ? column
+    : `${name}.${column}`;
+  return {title, tags, value: newest[at], time: time != span.from && time};
+}));
+
+// Matches a quoted text, a comment, or a regular expression together with what precedes it.
+const LITERAL = /'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|(--.*|\/\*[^]*?\*\/)|([(,~]\s*)\/(?!\*)(?:\\.|[^/\\])*\//g;
+// Alone in a statement, a selector returns the time of its row. The other functions never do.
+const SELECTOR = /\b(first|last|min|max|percentile)\s*\(/gi;
+const AGGREGATE = /\b(count|distinct|integral|mean|median|mode|spread|stddev|(exact_)?sum|(first|last)_time)\s*\(/i;
+// The names of the columns that withStamps() adds begin with these.
+const STAMP = '#time', STAMP_OF_EACH = '#times';
+
+// A text of the same length, in which a search finds only syntax. A regular expression becomes a wildcard.
+const syntaxOf = q => q.replace(LITERAL, (text, comment, before) =>
+  comment ? ' '.repeat(text.length) : (before ?? '').padEnd(text.length, before ? '*' : '"'));
+
+// Likewise, without what is in parentheses.
+function outerSyntaxOf(syntax) {
+  let depth = 0;
+  return syntax.replace(/[^]/g, letter => (letter == '(' ? depth++ : letter == ')' ? --depth : depth) ? ' ' : letter);
+}
+
+// Several functions in one statement share a row, whose time is that of none of them. For such a statement, this
+// returns one in which each expression is followed by last_time() for each of its calls of last().
+function withStamps(q) {
+  const syntax = syntaxOf(q), outer = outerSyntaxOf(syntax);
+  const [, head, list] = /^(\s*SELECT\b)([^]*?)\bFROM\b/i.exec(outer) ?? [];
+  if (!list || /\btime\s*\(/i.test(outer)) return;
+  const all = syntax.substr(head.length, list.length), selectors = all.match(SELECTOR)?.length ?? 0;
+  if (!AGGREGATE.test(all) && selectors + /\(\s*\*/.test(all) < 2) return;
+  let end = head.length - 1, count = 0;
+  const items = list.split(',').map(({length}) => {
+    const start = end + 1, item = syntax.slice(start, end = start + length);
+    const calls = [...item.matchAll(/(\blast\s*\(\s*)([^()]*)\)/gi)].map(({index, 1: name, 2: field}) =>
+      ({field: q.substr(start + index + name.length, field.length), isWildcard: field[0] == '*'}));
+    // Without names of their own, the tiles would be called last, last_1 and so on.
+    const alias = /^\s*last\s*\(\s*(\w+|"+)\s*\)\s*$/i.test(item) ? ` AS ${calls[0].field}` : '';
+    return [q.slice(start, end) + alias, ...calls.map(({field, isWildcard}) =>
+      `last_time(${field}) AS "${isWildcard ? STAMP_OF_EACH : STAMP} ${count++}"`)].join(', ');
+  });
+  return `${head}${items.join(',')} ${q.slice(end)}`;
+}
+
+// Moves the columns that withStamps() has added into `times`. An expression is as old as its oldest operand.
+function withoutStamps(one) {
+  const isStamp = at => one.columns[at]?.startsWith(STAMP), [row] = one.values, times = [];
+  for (let at = 1; at < row.length; at++) {
+    const stamps = [], isOfEach = one.columns[at].startsWith(STAMP_OF_EACH), first = at;
+    while (isStamp(at)) stamps.push(Math.floor(Number(row[at++]) / 1e6));
+    if (isOfEach) stamps.forEach((stamp, n) => times[first - stamps.length + n] = stamp);
+    else if (stamps.length) times[first - 1] = Math.min(...stamps);
+  }
+  const kept = cells => one.columns.flatMap((_, at) => isStamp(at) ? [] : [cells[at]]);
+  return {...one, columns: kept(one.columns), values: one.values.map(kept), times: kept(times)};
+}
 
 // Matches fill() with the option that invents rows up to the present, and skips over quoted text.
 const FILL = /'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|\bfill\s*\(\s*(previous|[-+.\d$][^)]*?)\s*\)/gi;
 
 // A window that fill() has filled is recent even if its device is silent. With fill(previous), the ages come from the
-// same query without filling. A constant has no age. `run` returns the result of a query.
-async function influxqlReadings(run, q, span) {
-  const fills = [...q.matchAll(FILL)].map(match => match[1]).filter(Boolean);
-  const isHeld = fills.length && fills.every(option => /previous/i.test(option));
+// same query without filling. A constant has no age.
+async function filledReadings(run, q, span, fills) {
+  const isHeld = fills.every(option => /previous/i.test(option));
   const unfilled = isHeld && await run(q.replace(FILL, (text, option) => option ? 'fill(none)' : text));
   const stamps = unfilled && !unfilled.isCut ? readingsOf(unfilled.series, span) : [], result = await run(q);
   const keyOf = ({title, tags}) => JSON.stringify([title, tags]);
   const times = new Map(stamps.sort((a, b) => b.time - a.time).map(one => [keyOf(one), one.time]));
-  return {...result, readings: readingsOf(result.series, span)
-    .map(one => fills.length ? {...one, time: times.get(keyOf(one))} : one)};
+  return {...result, readings: readingsOf(result.series, span).map(one => ({...one, time: times.get(keyOf(one))}))};
 }
 
-// The time of a PromQL result is that of its evaluation. Only a selector can be asked for the time of its sample.
+// `run` returns the result of a query.
+async function influxqlReadings(run, q, span) {
+  const fills = [...q.matchAll(FILL)].map(match => match[1]).filter(Boolean), stamped = withStamps(q);
+  if (fills.length && /\btime\s*\(/i.test(q)) return filledReadings(run, q, span, fills);
+  // last_time() has limits that last() lacks, and an error should be about the statement that the user has written.
+  const result = await run(stamped ?? q).catch(error => {
+    if (!stamped || error.message == NO_RESPONSE || error.cause == 503) throw error;
+    return run(q);
+  });
+  return {...result, readings: readingsOf(stamped ? result.series.map(withoutStamps) : result.series, span)};
+}
+
+// ---- PromQL ----
+
+// The time of a PromQL result is that of its evaluation. The time of a sample is known only for a selector, alone or in
+// last_over_time().
 async function promqlReadings(source, q, {to, step}, cellsMax) {
   const [, before, name, matchers, after] = SIMPLE_PROMQL.exec(q.trim()) ?? [];
-  const isSelector = (name || matchers) && !/^\d/.test(name) && !before && !after;
+  const isSelector = (name || matchers) && !/^\d/.test(name) && /^(last_over_time\(\[[^:]*\]\))?$/.test(before + after);
   const run = async text => (await promql(source, withInterval(text, step), {to}, cellsMax,
     isSelector && {lookback_delta: VALUE_LOOKBACK_S}))[0];
-  // The times are read first, so a sample that arrives between the two queries looks older, and not newer.
-  const stamps = isSelector ? (await run(`timestamp(${q})`)).series : [], result = await run(q);
-  const times = new Map(stamps.map(({tags, values}) => [pairsOf(tags), values[0][1] * SECOND]));
-  return {...result, readings: result.series.map(({name, tags, values}) =>
-    ({title: name, tags, value: values.at(-1)[1], time: times.get(pairsOf(tags))}))};
+  const timesOf = async (selector, prefix = '') => (await run(`timestamp(${selector})`)).series
+    .map(({tags, values}) => [prefix + pairsOf(tags), values[0][1] * SECOND]);
+  // timestamp() drops the name, so it fails for two metrics with the same labels. Each then needs its own query.
+  const timesByName = async error => {
+    if (name || error.cause != 422) throw error;
+    const all = [];
+    for (const each of [...new Set((await run(q)).series.map(one => one.name))].slice(0, READINGS_MAX))
+      all.push(...await timesOf(`{__name__=~${JSON.stringify(regexOf(each))}, ${matchers}}`, each + '\n'));
+    return all;
+  };
+  // The times are read first, so a sample that arrives between the queries looks older, and not newer.
+  const times = new Map(isSelector ? await timesOf(`${name}{${matchers ?? ''}}`).catch(timesByName) : []);
+  const result = await run(q);
+  return {...result, readings: result.series.map(({name, tags, values}) => ({title: name, tags, value: values.at(-1)[1],
+    time: times.get(pairsOf(tags)) ?? times.get(`${name}\n${pairsOf(tags)}`)}))};
 }
+
+// ---- Tiles ----
 
 // A number that wraps reads as two, so the style sheet shrinks it to fit. One that rounds to zero has no sign.
 function figureOf(value, decimals) {
@@ -58,7 +140,8 @@ function figureOf(value, decimals) {
 // The elements of the readings, and a function that brings their ages up to date. In a fixed range, they have times.
 function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTER}, isLive) {
   // If some must be left out, the oldest stay, so that no silent device is hidden.
-  const readings = all.length <= READINGS_MAX ? all : [...all].sort((a, b) => a.time - b.time).slice(0, READINGS_MAX);
+  const readings = all.length <= READINGS_MAX ? all
+    : [...all].sort((a, b) => (a.time || 0) - (b.time || 0)).slice(0, READINGS_MAX);
   const names = shortNames(readings);
   const tiles = readings.map(({value}, at) => make('div', {class: 'tile'},
     make('span', {class: 'name'}, readings.length > 1 ? names[at] : ''),

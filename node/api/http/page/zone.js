@@ -47,7 +47,6 @@ function fromWall(wall) {
 const midnightOf = (ms, daysLater = 0) => fromWall((Math.floor(wallOf(ms) / DAY) + daysLater) * DAY);
 
 const localTime = ms => iso(wallOf(ms)).replace('T', ' ').replace(/(\.000)?Z/, '');
-const localSecond = ms => localTime(ms).slice(0, 19);
 
 // The hour that occurs twice in autumn gets its offset the second time, so that the text names one moment.
 function uniqueTime(ms) {
@@ -55,6 +54,8 @@ function uniqueTime(ms) {
   return localTime(ms) +
     (fromWall(ms + offset) == ms ? '' : (offset < 0 ? '-' : '+') + iso(Math.abs(offset)).slice(11, 16));
 }
+
+const localSecond = ms => uniqueTime(Math.floor(ms / SECOND) * SECOND);
 
 setZone('');
 put('zone', new Option(`Local (${zone})`, ''),
