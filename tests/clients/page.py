@@ -197,10 +197,7 @@ def promql(browser: Browser, site: Cluster) -> None:
                                  (("a", (3000, 2700, 900, 600)), ("b", range(0, 3600, 10))) for age in ages))
     browser.run("last_over_time(gaps[10s])")
     browser.click(LEGEND, "line=b")
-    assert browser.value(  # Nothing but gray is drawn in the middle, where only the hidden line has values.
-        "new Promise(done => requestAnimationFrame(() => done(document.querySelector('canvas')))).then(canvas => "
-        "canvas.getContext('2d').getImageData(canvas.width / 2, 0, 1, canvas.height).data)"
-        ".then(data => data.every((red, at) => at % 4 || data[at + 2] - red < 60))")
+    assert (line := drawn(browser))[len(line) // 2] is None, "the line is drawn where only the hidden one has values"
     browser.select("language", "instant")
     for q, cell in (("count(cpu_usage_user)", "4"), ("1 / 0", "+Inf"), ('"text"', "text")):
         browser.run(q)
