@@ -29,8 +29,9 @@ struct row {
     struct row *next;
     gateway_writer_cb done;
     void *ctx;
-    enum err err;  /* The outcome of the last attempt. */
-    bool together; /* `err` is that of a batch in which another row may be at fault. */
+    uint64_t number; /* How many rows its destination got before it. */
+    enum err err;    /* The outcome of the last attempt. */
+    bool together;   /* `err` is that of a batch in which another row may be at fault. */
     bool may_be_old;
     char *cause; /* Owned: the detail of `err`, or NULL. */
     size_t size;
@@ -55,6 +56,9 @@ struct destination {
     bool is_stale;        /* The client was opened with an earlier `site`. */
     uint64_t trouble_ms;  /* Since when the rounds have failed, or 0. */
     uint64_t rejected_ms; /* When a row was last rejected, or 0. */
+    uint64_t put_count;   /* The rows that were ever queued. */
+    uint64_t retry_mark;  /* `put_count` at the last retry. The rows from there on are in order. */
+    uint64_t passed_mark; /* No row with a lower number waits. */
     char trouble_text[ERR_DETAIL_MAX], rejection[ERR_DETAIL_MAX];
 
     /* Only the destination's thread uses these. */
@@ -438,6 +442,10 @@ static struct row *take_round(struct destination *destination)
     size_t bytes = 0;
 
     pthread_mutex_lock(&writer->mutex);
+    if (destination->queue.first == NULL)
+        destination->passed_mark = destination->put_count;
+    else if (destination->queue.first->number >= destination->retry_mark)
+        destination->passed_mark = destination->queue.first->number;
     while (destination->queue.first == NULL && !writer->closing)
         pthread_cond_wait(&destination->work, &writer->mutex);
     for (int i = 0; i < ROUND_ROWS_MAX && bytes < ROUND_BYTES_MAX && destination->queue.first;
@@ -464,6 +472,7 @@ static bool requeue(struct destination *destination, struct row *row)
     for (struct row *next; row != NULL; row = next) {
         next = row->next;
         list_add(&destination->queue, row);
+        destination->retry_mark = destination->put_count;
     }
     for (;;) {
         uint64_t now_ms = clk_coarse_ms();
@@ -562,6 +571,7 @@ static enum err enqueue(struct destination *destination, const struct line *line
         return err_set(ERR_NO_MEMORY, "no memory for a row");
     row->done = done;
     row->ctx = ctx;
+    row->number = destination->put_count++;
     row->size = encoded->size;
     memcpy(row->data, encoded->data, row->size);
     list_add(&destination->queue, row);
@@ -612,6 +622,29 @@ bool gateway_writer_has_space(struct gateway_writer *writer, struct slice databa
                 destination->bytes < writer->site->buffer_bytes / 4 * 3;
     pthread_mutex_unlock(&writer->mutex);
     return has_space;
+}
+
+uint64_t gateway_writer_mark(struct gateway_writer *writer, struct slice database)
+{
+    struct destination *destination = NULL;
+    uint64_t mark;
+
+    pthread_mutex_lock(&writer->mutex);
+    mark = find_destination(writer, database, &destination) == ERR_OK ? destination->put_count : 0;
+    pthread_mutex_unlock(&writer->mutex);
+    return mark;
+}
+
+bool gateway_writer_has_passed(struct gateway_writer *writer, struct slice database, uint64_t mark)
+{
+    struct destination *destination = NULL;
+    bool has_passed;
+
+    pthread_mutex_lock(&writer->mutex);
+    has_passed = find_destination(writer, database, &destination) == ERR_OK &&
+                 destination->passed_mark >= mark;
+    pthread_mutex_unlock(&writer->mutex);
+    return has_passed;
 }
 
 bool gateway_writer_problem(struct gateway_writer *writer, const char *database,

@@ -61,6 +61,11 @@ MUST_CHECK enum err gateway_writer_put_old(struct gateway_writer *writer, struct
  * to the sources that are not. */
 bool gateway_writer_has_space(struct gateway_writer *writer, struct slice database);
 
+/** The position after the last row that was put for a database. Any thread. */
+uint64_t gateway_writer_mark(struct gateway_writer *writer, struct slice database);
+/** Whether none of the rows before a mark still waits. Any thread. */
+bool gateway_writer_has_passed(struct gateway_writer *writer, struct slice database, uint64_t mark);
+
 /** Whether rows of a database have waited for the site for some seconds, or were rejected within
  * the last minute. If so, `ret_text` says why. Any thread. */
 bool gateway_writer_problem(struct gateway_writer *writer, const char *database,

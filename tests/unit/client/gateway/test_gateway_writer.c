@@ -19,7 +19,7 @@ static enum err outcome;
 
 /* Set by a test while the writer's threads are idle, or else by its only thread. */
 static unsigned site_id = 1;
-static bool refuses_open, refuses_rows;
+static _Atomic bool refuses_open, refuses_rows;
 static unsigned failures_at_close; /* The site is back after this many; 0 for never. */
 static _Atomic bool is_closing;
 static _Atomic uint64_t stored_sum;
@@ -204,6 +204,25 @@ Test(gateway_writer, a_shutdown_waits_for_the_site_and_a_bad_row_costs_no_other)
               put("a", 200, NULL) == ERR_OK);
     cr_assert_eq(gateway_writer_free(writer), 0);
     cr_assert_eq(stored_sum, 300);
+}
+
+Test(gateway_writer, a_mark_is_passed_only_when_the_rows_before_it_are_stored)
+{
+    struct slice database = slice_from_text("a");
+    uint64_t mark;
+
+    refuses_rows = true;
+    cr_assert_eq(put("a", 1000000, NULL), ERR_OK);
+    mark = gateway_writer_mark(writer, database);
+    for (int i = 0; i < 20; i++) {
+        cr_assert_eq(store(), ERR_TIMEOUT);
+        cr_assert_not(gateway_writer_has_passed(writer, database, mark));
+    }
+    refuses_rows = false;
+    while (!gateway_writer_has_passed(writer, database, mark))
+        (void)store();
+    cr_assert_geq(stored_sum, 1000000);
+    gateway_writer_free(writer);
 }
 
 Test(gateway_writer, a_restored_site_gets_a_new_client)
