@@ -18,9 +18,10 @@ enum {
     RETRY_MAX_MS = 2000,
     REFUSED_MAX_MS = 30000, /* Frequent logins with a wrong password can lock an account. */
     STATUS_MS = 10000,
-    PATH_SHOWN_MAX = 100, /* The reason has to fit into the status too. */
-    READ_AGAIN_MS = 5000, /* After the last status could not be read. */
-    YIELD_MS = 1000,      /* The time between releases of a lease that is left to another. */
+    LOSS_SHOWN_MS = 3600000, /* As long as the alert MillraceOpcuaLosesSamples fires. */
+    PATH_SHOWN_MAX = 100,    /* The reason has to fit into the status too. */
+    READ_AGAIN_MS = 5000,    /* After the last status could not be read. */
+    YIELD_MS = 1000,         /* The time between releases of a lease that is left to another. */
     /* A failing gateway releases its lease after this long if it has no session, or else if a
      * standby has the samples too. Otherwise its session is worth keeping until it expires. */
     PATIENCE_MS = 5000,
@@ -52,6 +53,9 @@ struct source {
     uint64_t role_ms, failing_ms; /* Since when it has had its role, and has failed; or 0. */
     uint64_t step_ms, read_ms, yield_ms, status_ms; /* When each of these is due again. */
     uint64_t pause_ms;
+    uint64_t loss_ms;  /* When samples were last lost. */
+    uint64_t mark;     /* A position in the writer's queue. */
+    int64_t marked_ns; /* The rows before `mark` have all samples until this time. */
     struct gateway_opcua_status status;
     struct gateway_opcua_status shown; /* A copy for other threads. Guarded by the mutex. */
 };
@@ -123,6 +127,39 @@ static void set_state(struct source *source, const char *state, const char *erro
              server_of(source)->name, state, error[0] == '\0' ? "works" : error);
 }
 
+/* A status row can overtake samples that wait for another shard. If the gateway then died, its
+ * successor would see no gap. So `collected` only passes rows that have left the writer. */
+static void follow_writer(struct source *source)
+{
+    struct gateway_opcua_status *status = &source->status;
+    struct gateway_writer *writer = source->opcua->writer;
+    struct slice database = slice_from_text(server_of(source)->database);
+    int64_t queued_ns = source->has_read ? opcua_collector_collected(source->collector) : 0;
+
+    source->marked_ns = min_i64(source->marked_ns, queued_ns);
+    status->collected_ns = min_i64(status->collected_ns, queued_ns);
+    if (queued_ns == 0 || !gateway_writer_has_passed(writer, database, source->mark))
+        return;
+    if (status->collected_ns == 0 && source->marked_ns != 0)
+        source->status_ms = 0;
+    status->collected_ns = source->marked_ns;
+    source->marked_ns = queued_ns;
+    source->mark = gateway_writer_mark(writer, database);
+}
+
+static void follow_losses(struct source *source)
+{
+    char *loss = source->collector->series.loss;
+
+    if (loss[0] != '\0') {
+        memcpy(source->status.loss, loss, sizeof source->status.loss);
+        source->loss_ms = clk_coarse_ms();
+        loss[0] = '\0';
+    } else if (clk_coarse_ms() - source->loss_ms > LOSS_SHOWN_MS) {
+        source->status.loss[0] = '\0';
+    }
+}
+
 /* Show the status to other threads, and write it if that is due. */
 static void report(struct source *source)
 {
@@ -140,7 +177,8 @@ static void report(struct source *source)
     status->offset_s = collector->session.clock.offset_s;
     if (status->counters[OPCUA_GAPS] != collector->series.counters[OPCUA_GAPS])
         source->status_ms = 0;
-    status->collected_ns = source->has_read ? opcua_collector_collected(collector) : 0;
+    follow_writer(source);
+    follow_losses(source);
     for (int i = 0; i < OPCUA_COUNTERS; i++)
         status->counters[i] = collector->series.counters[i];
     pthread_mutex_lock(&source->opcua->mutex);
@@ -493,6 +531,7 @@ enum err gateway_opcua_change(struct gateway_opcua *opcua, const struct opcua_co
         source->collector->session.server = source->status.server = source->shown.server =
             &config->servers[opcua->count];
         source->step_ms = 0; /* Whoever reloads may have just fixed the server. */
+        source->status.loss[0] = source->shown.loss[0] = '\0';
     }
     err = request_leases(opcua);
     while (err == ERR_OK && opcua->started_count < opcua->count) {

@@ -15,12 +15,13 @@ struct gateway_opcua_status {
     const struct opcua_server *server;
     const char *state; /* A constant text, or NULL before the first attempt has ended. */
     char error[ERR_DETAIL_MAX];
-    bool is_holder;     /* This gateway is the one that should collect. */
-    bool is_collecting; /* It also receives samples. */
-    bool is_standby;    /* It has subscribed to all variables as the standby. */
+    char loss[OPCUA_LOSS_MAX]; /* The last loss of samples, while it is recent; or empty. */
+    bool is_holder;            /* This gateway is the one that should collect. */
+    bool is_collecting;        /* It also receives samples. */
+    bool is_standby;           /* It has subscribed to all variables as the standby. */
     uint32_t variables, refused, queue_size;
     int64_t offset_s;
-    int64_t collected_ns; /* See opcua_collector_collected(). 0 is left out of the row. */
+    int64_t collected_ns; /* The site has all samples before it. 0 is left out of the row. */
     uint64_t counters[OPCUA_COUNTERS];
 };
 

@@ -68,6 +68,22 @@ static void collect_buses(struct gateway_run *run, struct gateway_report *report
     }
 }
 
+/* A loss is still news after the lease has moved on. */
+static void collect_losses(struct gateway_run *run, struct gateway_report *report)
+{
+    char error[GATEWAY_REPORT_ERROR_MAX + 1];
+    struct gateway_opcua_status opcua;
+
+    for (uint32_t i = 0; gateway_opcua_status(run->parts.opcua, i, &opcua); i++) {
+        if (opcua.loss[0] == '\0')
+            continue;
+        (void)snprintf(error, sizeof error,
+                       "%s (shown for an hour, or until %s reloads its gateway)", opcua.loss,
+                       run->host);
+        gateway_report_add(report, "opcua", opcua.server->database, opcua.server->name, 1, error);
+    }
+}
+
 static void collect_problems(void *ctx, struct gateway_report *report)
 {
     struct gateway_run *run = ctx;
@@ -91,6 +107,7 @@ static void collect_problems(void *ctx, struct gateway_report *report)
     gateway_scraper_report(run->parts.monitor, report);
     gateway_scraper_report(run->parts.scraper, report);
     collect_buses(run, report);
+    collect_losses(run, report);
     pthread_mutex_unlock(&run->mutex);
 }
 

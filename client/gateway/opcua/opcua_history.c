@@ -2,8 +2,6 @@
 
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
-#include "storage/base/log_line.h"
-#include "storage/text/quote.h"
 
 /* It covers a clock that is not corrected, and samples that reach the server late. */
 #define OVERLAP_NS (10 * NS_PER_S)
@@ -26,15 +24,13 @@ void opcua_history_restart(struct opcua_history *history, int64_t since_ns)
 }
 
 static void count_gap(struct opcua_history *history, struct opcua_series *series, const char *path,
-                      const char *cause)
+                      const char *cause, const char *remedy)
 {
     if (history->is_counted)
         return;
     history->is_counted = true;
     series->counters[OPCUA_GAPS]++;
-    if (log_line_allowed(&series->gap_log, 10000))
-        log_warn("server=%s may lack samples since %s: %s: %s", series->session->server->name,
-                 quote_time(history->since_ns).text, path, cause);
+    opcua_series_lose(series, history->since_ns, path, cause, remedy);
 }
 
 static enum err take_page(struct opcua_series *series, struct opcua_variable *variable,
@@ -94,7 +90,8 @@ static void begin(struct opcua_history *history, struct opcua_series *series)
             oldest_ns = now_ns - session->server->history_ns;
 
     if (history->since_ns < oldest_ns)
-        count_gap(history, series, "all variables", "the gap is longer than the setting history");
+        count_gap(history, series, "all variables", "the gap is longer than the setting history",
+                  "raise that to fill such gaps");
     if (session->server->history_ns == 0)
         history->at = series->variable_count;
     history->from =
@@ -121,7 +118,9 @@ enum err opcua_history_step(struct opcua_history *history, struct opcua_series *
     if (err != ERR_OK && err != ERR_INVALID && ++history->failures < ATTEMPTS_MAX)
         return err;
     if (err != ERR_OK)
-        count_gap(history, series, opcua_series_path(series, variable), err_detail());
+        count_gap(history, series, opcua_series_path(series, variable), err_detail(),
+                  "to avoid gaps, enable history on the server, or run a second gateway with "
+                  "standby: true");
     if (history->continuation.length == 0) {
         history->at++;
         history->pages = history->failures = 0;

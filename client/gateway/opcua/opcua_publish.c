@@ -135,6 +135,10 @@ static void take_sample(struct opcua_publish *publish, struct opcua_subscription
     series->counters[OPCUA_OVERFLOWS]++;
     if (was_interrupted(publish, subscription->through_ns, opcua_session_now_ns(series->session)))
         note_gap(publish, subscription);
+    else
+        opcua_series_lose(series, subscription->through_ns, opcua_series_path(series, variable),
+                          "its queue on the server overflowed",
+                          "raise every, set a deadband, or allow longer queues on the server");
 }
 
 /* The body of a notification, if it has this type. */

@@ -1,6 +1,7 @@
 #include "client/gateway/opcua/opcua_series.h"
 
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "client/common/payload/payload_rule.h"
@@ -8,6 +9,7 @@
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
+#include "storage/text/quote.h"
 
 #define STALE_BITS UINT64_C(0x7ff0000000000002) /* The NaN that ends a series for PromQL. */
 #define NONE       KEY_INDEX_NONE
@@ -370,6 +372,16 @@ void opcua_series_put_past(struct opcua_series *series, struct opcua_variable *v
     series->counters[sample.time_ns != 0 ? OPCUA_HISTORY_SAMPLES : OPCUA_LEFT_OUT]++;
     if (sample.time_ns != 0)
         convert(&sample, data);
+}
+
+void opcua_series_lose(struct opcua_series *series, int64_t since_ns, const char *path,
+                       const char *cause, const char *remedy)
+{
+    (void)snprintf(series->loss, sizeof series->loss, "may lack samples since %s: %s: %.200s; %s",
+                   quote_time(since_ns).text, quote(slice_from_text(path)).text, cause, remedy);
+    if (log_line_allowed(&series->gap_log, 10000))
+        log_warn("server=%s may lack samples since %s: %s: %s; %s", series->session->server->name,
+                 quote_time(since_ns).text, path, cause, remedy);
 }
 
 /* ---- Repeats ------------------------------------------------------------------------------- */

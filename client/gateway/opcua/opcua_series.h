@@ -21,7 +21,7 @@
 
 #define OPCUA_SERIES_FULL "the server has reached max_series; narrow paths, or raise it"
 
-enum { OPCUA_TEXTS_BYTES_MAX = 32 * 1024 * 1024 };
+enum { OPCUA_TEXTS_BYTES_MAX = 32 * 1024 * 1024, OPCUA_LOSS_MAX = 400 };
 
 enum opcua_variable_state {
     OPCUA_ABSENT,    /* The server does not list it, or it is covered by its members. */
@@ -71,6 +71,8 @@ struct opcua_series {
     uint32_t variable_count, variable_capacity;
     uint64_t counters[OPCUA_COUNTERS];
     struct log_line_limit gap_log; /* Servers often have a gap together, and each must be named. */
+    char
+        loss[OPCUA_LOSS_MAX]; /* The last loss of samples, with its remedy. The caller clears it. */
 
     struct opcua_series_entry *entries;
     uint32_t count, capacity;
@@ -97,6 +99,10 @@ int64_t opcua_series_put(struct opcua_series *series, struct opcua_variable *var
 /** Write the rows of a sample from the server's history. It does not affect the current values. */
 void opcua_series_put_past(struct opcua_series *series, struct opcua_variable *variable,
                            const UA_DataValue *sample);
+/** Log that samples may be missing since a time, and keep that in `loss`. */
+void opcua_series_lose(struct opcua_series *series, int64_t since_ns, const char *path,
+                       const char *cause, const char *remedy);
+
 /** Whether a value that was read is the variable's current one, apart from the deadband. */
 bool opcua_series_agrees(const struct opcua_series *series, const struct opcua_variable *variable,
                          const UA_DataValue *read);

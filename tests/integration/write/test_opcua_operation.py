@@ -44,7 +44,7 @@ def wait_status(site, code, text="", *options):
                lambda: site.run("status", *options).stdout, pause_max=0.5)
 
 
-def test_the_status_fails_until_a_restarted_server_is_back(site, tmp_path):
+def test_the_status_names_an_unreachable_server_and_then_its_gap(site, tmp_path):
     with Server(tmp_path / "server") as server:
         line = Collection(site, server, "restarted")
         with line.gateway() as gateway:
@@ -52,6 +52,8 @@ def test_the_status_fails_until_a_restarted_server_is_back(site, tmp_path):
             server.kill()
             wait_status(site, 1, f"opcua restarted: no connection to {server.url}")
             server.start()
+            wait_status(site, 1, "run a second gateway with standby: true (shown for an hour")
+            reload(gateway)
             wait_status(site, 0)
             wait_until(lambda: line.status()["gaps"] == 1, line.status)
             assert "state=error" not in gateway.said()

@@ -20,6 +20,7 @@ static struct {
     uint32_t last_change;             /* The tick after which the values stay, or 0. */
     uint32_t untold;                  /* A Read returns this value of v0 instead, or 0. */
     UA_StatusCode untold_status;      /* Likewise its status. */
+    UA_StatusCode status;             /* That of each published sample. */
     enum err read_error;              /* The outcome of each Read of values. */
     bool keeps_messages, has_history, has_restarted, is_enabled;
 } plc;
@@ -116,6 +117,7 @@ static void fill(UA_NotificationMessage *message, uint32_t id, uint32_t number, 
     for (size_t i = 0; i < data->monitoredItemsSize; i++) {
         data->monitoredItems[i].clientHandle = plc.handles[id][i];
         set_value(&data->monitoredItems[i].value, tick);
+        data->monitoredItems[i].value.status = plc.status;
     }
     message->sequenceNumber = number;
     message->notificationData = NEW(message->notificationDataSize = 1, EXTENSIONOBJECT);
@@ -315,6 +317,18 @@ Test(opcua_collector, a_message_that_is_gone_is_counted)
     run_until(8);
     cr_assert_eq(stored[3], 0);
     cr_assert_eq(collector->series.counters[OPCUA_GAPS], 1);
+    cr_assert_not_null(strstr(collector->series.loss, "standby: true"));
+}
+
+Test(opcua_collector, an_overflow_is_a_loss_with_a_remedy)
+{
+    run_until(2);
+    cr_assert_str_empty(collector->series.loss);
+    plc.status = UA_STATUSCODE_INFOTYPE_DATAVALUE | UA_STATUSCODE_INFOBITS_OVERFLOW;
+    run_until(3);
+    cr_assert_eq(collector->series.counters[OPCUA_OVERFLOWS], VARIABLES);
+    cr_assert_not_null(
+        strstr(collector->series.loss, "v4: its queue on the server overflowed; raise every"));
 }
 
 Test(opcua_collector, a_value_whose_change_was_lost_is_not_repeated)
