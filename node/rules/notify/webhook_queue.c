@@ -69,19 +69,29 @@ static bool insert(struct webhook_queue *queue, uint32_t at, struct webhook_epis
     return true;
 }
 
-static void remove_at(struct webhook_queue *queue, uint32_t at)
+/* Removing takes two steps, so that many episodes cost only one pass. */
+static void release(struct webhook_queue *queue, struct webhook_episode *episode)
 {
-    struct webhook_episode *episode = &queue->episodes[at];
-
     queue->bytes -= size_of(episode);
     free(episode->texts);
-    memmove(episode, episode + 1, (--queue->count - at) * sizeof *episode);
+    episode->texts = NULL;
+}
+
+static void remove_released(struct webhook_queue *queue)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < queue->count; i++) {
+        if (queue->episodes[i].texts != NULL)
+            queue->episodes[kept++] = queue->episodes[i];
+    }
+    queue->count = kept;
 }
 
 void webhook_queue_fini(struct webhook_queue *queue)
 {
-    while (queue->count > 0)
-        remove_at(queue, queue->count - 1);
+    for (uint32_t i = 0; i < queue->count; i++)
+        free(queue->episodes[i].texts);
     free(queue->episodes);
     free(queue->rules);
     *queue = (struct webhook_queue){.count = 0};
@@ -138,9 +148,11 @@ static void drop(struct webhook_queue *queue, const struct webhook_episode *epis
         rule.dropped_ms = episode->fired_ms;
         put_rule(queue, rule);
     }
-    (void)err_set(ERR_LIMIT,
-                  "the queue was full, mostly of %s: repair the receiver, or aggregate that rule",
-                  quote(name_of(episode)).text);
+    (void)err_set(ERR_LIMIT, "the queue was full, mostly of %s: %s", quote(name_of(episode)).text,
+                  episode->resolved_ms == 0
+                      ? "too many of its alerts fire at once, so aggregate that rule"
+                      : "its alerts ended before the receiver took them, so check the receiver, or "
+                        "give that rule keep_firing_for");
     webhook_queue_lose(queue, WEBHOOK_FINISHED - episode->stage);
 }
 
@@ -153,45 +165,81 @@ static int64_t worth_of(const struct webhook_episode *episode)
     return episode->resolved_ms != 0 ? episode->fired_ms : 3 * TIME_MS_MAX - episode->fired_ms;
 }
 
-/* Find the least worthy episode of the rule that uses the most, and the bytes of all rules. A
- * finished episode is not encoded, so it does not count. */
-static uint32_t find_victim(const struct webhook_queue *queue, size_t *ret_bytes)
+struct rank {
+    int64_t key;
+    uint32_t at;
+};
+
+static int compare_ranks(const void *left, const void *right)
 {
-    size_t most = 0, all = 0, bytes = 0;
-    uint32_t victim = 0, least = 0;
+    const struct rank *a = left, *b = right;
 
-    for (uint32_t i = 0; i < queue->count; i++) {
-        const struct webhook_episode *each = &queue->episodes[i];
-
-        if (i > 0 && each->rule != each[-1].rule)
-            bytes = 0;
-        if (each->stage == WEBHOOK_FINISHED)
-            continue;
-        if (bytes == 0 || worth_of(each) < worth_of(&queue->episodes[least]))
-            least = i;
-        bytes += size_of(each);
-        all += size_of(each);
-        if (bytes > most) {
-            most = bytes;
-            victim = least;
-        }
-    }
-    *ret_bytes = all;
-    return victim;
+    if (a->key != b->key)
+        return a->key < b->key ? -1 : 1;
+    return (a->at > b->at) - (a->at < b->at);
 }
 
+/* Sort the episodes of one rule by worth. The key of each is then the bytes up to its end. */
+static void rank_rule(const struct webhook_queue *queue, struct rank *ranks, uint32_t count)
+{
+    int64_t bytes = 0;
+
+    qsort(ranks, count, sizeof *ranks, compare_ranks);
+    for (uint32_t i = 0; i < count; i++) {
+        bytes += (int64_t)size_of(&queue->episodes[ranks[i].at]);
+        ranks[i].key = bytes;
+    }
+}
+
+/* Flag the episodes that do not fit into so many bytes: the least worthy ones of the rules that use
+ * the most. A finished episode is not encoded, so it does not count. The caller frees the result,
+ * which is NULL if there is no memory. */
+static bool *find_excess(const struct webhook_queue *queue, size_t bytes_max)
+{
+    struct rank *ranks = calloc(queue->count + 1, sizeof *ranks);
+    bool *excess = ranks != NULL ? calloc(queue->count + 1, sizeof *excess) : NULL;
+    uint32_t count = 0, first = 0;
+    size_t bytes = 0;
+
+    for (uint32_t i = 0; excess != NULL && i < queue->count; i++) {
+        const struct webhook_episode *each = &queue->episodes[i];
+
+        if (each->stage != WEBHOOK_FINISHED)
+            ranks[count++] = (struct rank){-worth_of(each), i};
+        if (i + 1 == queue->count || each[1].rule != each->rule) {
+            rank_rule(queue, ranks + first, count - first);
+            first = count;
+        }
+    }
+    if (count > 0)
+        qsort(ranks, count, sizeof *ranks, compare_ranks);
+    for (uint32_t i = 0; i < count; i++) {
+        bytes += size_of(&queue->episodes[ranks[i].at]);
+        excess[ranks[i].at] = bytes > bytes_max;
+    }
+    free(ranks);
+    return excess;
+}
+
+/* Without memory, this is left to the next observation. */
 static void trim(struct webhook_queue *queue)
 {
-    for (size_t bytes = queue->bytes; bytes > WEBHOOK_QUEUE_BYTES_MAX;) {
-        uint32_t at = find_victim(queue, &bytes);
+    bool *excess = queue->bytes > WEBHOOK_QUEUE_MEMORY_MAX
+                       ? find_excess(queue, WEBHOOK_QUEUE_MEMORY_MAX)
+                       : NULL;
 
-        if (bytes <= WEBHOOK_QUEUE_BYTES_MAX)
-            break;
+    if (excess == NULL)
+        return;
+    for (uint32_t at = 0; at < queue->count; at++) {
+        if (!excess[at])
+            continue;
         drop(queue, &queue->episodes[at]);
         if (follows(queue, at + 1)) /* It must not overtake what a successor would still send. */
             queue->episodes[at + 1].revision = queue->revision;
-        remove_at(queue, at);
+        release(queue, &queue->episodes[at]);
     }
+    remove_released(queue);
+    free(excess);
 }
 
 /* ---- Observing ----------------------------------------------------------------------------- */
@@ -246,7 +294,7 @@ static void add(struct observation *pass, const struct rule_alert *alert)
 
     put_shortened(alert->annotations, &annotations);
     episode.annotations = bytes_text(&annotations);
-    if (!annotations.failed && pass->added + size_of(&episode) <= WEBHOOK_QUEUE_BYTES_MAX &&
+    if (!annotations.failed && pass->added + size_of(&episode) <= WEBHOOK_QUEUE_MEMORY_MAX &&
         insert(queue, pass->at, episode)) {
         pass->added += size_of(&episode);
         pass->at++;
@@ -431,13 +479,56 @@ uint32_t webhook_queue_waiting(const struct webhook_queue *queue, uint32_t *ret_
 
 /* ---- Storing ------------------------------------------------------------------------------- */
 
+enum err webhook_queue_check_size(const struct webhook_queue *queue)
+{
+    const struct webhook_episode *largest = NULL;
+    size_t most = 0, all = 0, bytes = 0;
+
+    for (uint32_t i = 0; i < queue->count; i++) {
+        const struct webhook_episode *each = &queue->episodes[i];
+        size_t size = each->stage != WEBHOOK_FINISHED ? size_of(each) : 0;
+
+        bytes = i > 0 && each->rule == each[-1].rule ? bytes + size : size;
+        all += size;
+        if (bytes > most) {
+            most = bytes;
+            largest = each;
+        }
+    }
+    if (largest == NULL || all <= WEBHOOK_QUEUE_BYTES_MAX)
+        return ERR_OK;
+    return err_set(ERR_LIMIT,
+                   "its queue is too long to be stored whole, mostly of %s, so a failover can lose "
+                   "notifications: aggregate that rule",
+                   quote(name_of(largest)).text);
+}
+
+/* A successor does not get the episodes that are left out, so to it they are lost. */
+static void put_losses(const struct webhook_queue *queue, const bool *excess, struct bytes *out)
+{
+    uint64_t lost = queue->lost;
+
+    for (uint32_t i = 0; excess != NULL && i < queue->count; i++)
+        lost += excess[i] ? WEBHOOK_FINISHED - queue->episodes[i].stage : 0;
+    bytes_put_varint(out, lost);
+    bytes_put_slice(
+        out, slice_from_text(lost == queue->lost
+                                 ? queue->loss
+                                 : "the queue was too long to be stored whole when its node "
+                                   "stopped; alerts that still fire are sent again, and ALERTS has "
+                                   "the others: aggregate the rule with the most"));
+}
+
 void webhook_queue_put(const struct webhook_queue *queue, struct bytes *out)
 {
+    bool is_long = queue->bytes > WEBHOOK_QUEUE_BYTES_MAX;
+    bool *excess = is_long ? find_excess(queue, WEBHOOK_QUEUE_BYTES_MAX) : NULL;
+
+    out->failed |= is_long && excess == NULL;
     bytes_put_u8(out, WEBHOOK_QUEUE_VERSION);
     bytes_put_u8(out, queue->is_of_document);
     bytes_put_varint(out, (uint64_t)queue->since_ms);
-    bytes_put_varint(out, queue->lost);
-    bytes_put_slice(out, slice_from_text(queue->loss));
+    put_losses(queue, excess, out);
     bytes_put_varint(out, queue->rule_count);
     for (uint32_t i = 0; i < queue->rule_count; i++) {
         bytes_put_u64(out, queue->rules[i].id);
@@ -447,7 +538,7 @@ void webhook_queue_put(const struct webhook_queue *queue, struct bytes *out)
     for (uint32_t i = 0; i < queue->count; i++) {
         const struct webhook_episode *each = &queue->episodes[i];
 
-        if (each->stage == WEBHOOK_FINISHED)
+        if (each->stage == WEBHOOK_FINISHED || (excess != NULL && excess[i]))
             continue;
         bytes_put_u64(out, each->rule);
         bytes_put_slice(out, each->labels);
@@ -457,15 +548,17 @@ void webhook_queue_put(const struct webhook_queue *queue, struct bytes *out)
         bytes_put_varint(out, (uint64_t)each->resolved_ms);
         bytes_put_u8(out, (uint8_t)each->stage);
     }
+    free(excess);
 }
 
 void webhook_queue_stored(struct webhook_queue *queue, uint64_t revision)
 {
     queue->stored = revision > queue->stored ? revision : queue->stored;
-    for (uint32_t i = queue->count; i-- > 0;) {
+    for (uint32_t i = 0; i < queue->count; i++) {
         if (queue->episodes[i].stage == WEBHOOK_FINISHED && queue->episodes[i].revision <= revision)
-            remove_at(queue, i);
+            release(queue, &queue->episodes[i]);
     }
+    remove_released(queue);
 }
 
 static int64_t get_time(struct reader *reader)

@@ -15,8 +15,11 @@
  * INVARIANTS  A message is chosen only once it is stored, and only once the end of the previous
  *             message of its alert is stored. So a successor may repeat the last message of an
  *             alert, but never an earlier one. Each message is delivered or counted in `lost`.
- * Memory      The episodes have at most WEBHOOK_QUEUE_BYTES_MAX. Beyond that, the rule that uses
- *             the most gives way.
+ * STORMS      Only WEBHOOK_QUEUE_BYTES_MAX of the episodes are stored. The others are sent from
+ *             memory, and the stored queue counts them as lost, in case that node fails. A successor
+ *             finds most of them in the rules' states, and then repeats them from their start.
+ * Memory      The episodes have at most WEBHOOK_QUEUE_MEMORY_MAX. At either limit, the rule that
+ *             uses the most gives way.
  * BYTES       See "Webhook queues" in docs/internals/formats.md.
  * Thread      One.
  */
@@ -28,6 +31,7 @@
 enum {
     WEBHOOK_QUEUE_VERSION = 1,
     WEBHOOK_QUEUE_BYTES_MAX = 192 * 1024,
+    WEBHOOK_QUEUE_MEMORY_MAX = 1024 * 1024,
     WEBHOOK_ANNOTATION_MAX = 4000, /* A longer one is cut off, and ends with "...". */
     /* After so many rejections, a message no longer holds up the next one of its alert. */
     WEBHOOK_REJECTIONS_MAX = 5,
@@ -106,6 +110,8 @@ uint32_t webhook_queue_waiting(const struct webhook_queue *queue, uint32_t *ret_
 /** Count messages as abandoned, for the reason in err_detail(). */
 void webhook_queue_lose(struct webhook_queue *queue, uint64_t count);
 
+/** ERR_LIMIT: some episodes are too many to be stored. */
+MUST_CHECK enum err webhook_queue_check_size(const struct webhook_queue *queue);
 void webhook_queue_put(const struct webhook_queue *queue, struct bytes *out);
 /** What was encoded at this revision is stored. */
 void webhook_queue_stored(struct webhook_queue *queue, uint64_t revision);

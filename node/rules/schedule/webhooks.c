@@ -433,6 +433,8 @@ void webhooks_status(const struct webhooks *webhooks, struct ruler_status *statu
         memcpy(one->loss, own->queue.loss, sizeof one->loss);
         if (one->error[0] == '\0')
             memcpy(one->error, own->error, sizeof one->error);
+        if (one->error[0] == '\0' && webhook_queue_check_size(&own->queue) != ERR_OK)
+            (void)snprintf(one->error, sizeof one->error, "%s", err_detail());
         if (own->is_loaded && !each->is_configured && !own->is_dropping &&
             (!own->queue.is_of_document || one->waiting > 0))
             (void)snprintf(

@@ -159,6 +159,7 @@ def test_neither_a_receiver_nor_a_message_nor_a_flood_holds_up_another(make_clus
         picky.respond = lambda body: None if b"stalls" in body else (400, b"") if b"bad" in body else (200, b"")
         settings = files(tmp_path, picky={"url": picky.url, "timeout": "2m"},
                          stalled={"url": stalled.url, "timeout": "2m"})
+        (tmp_path / "rules.yml").write_text(RULES.replace("is", "is" * 2000))
         node = make_cluster(nodes=1, shards=1, workers=1, settings=settings).start().nodes[0]
         heat(node, bad=300, stalls=300)
         wait_until(lambda: "status 400" in problem(node, "picky"), node.tail)
@@ -166,12 +167,26 @@ def test_neither_a_receiver_nor_a_message_nor_a_flood_holds_up_another(make_clus
         wait_until(lambda: picky.told("good") == FIRING, node.tail)
 
         picky.down()
-        heat(node, **{f"{number:0500}": 300 for number in range(300)})
+        heat(node, **{f"{number}": 300 for number in range(300)})
         wait_until(lambda: "mostly of Hot" in problem(node, "stalled", "webhook_lost"), node.tail)
         lost = counts(node, "stalled")["lost"]
         assert f'millrace_webhook_lost{{webhook="stalled"}} {lost}\n' in node.get("/metrics")[1]
         assert must(node.run("webhook", "dismiss", "stalled")) == f"dismissed {lost} notifications\n"
         wait_until(lambda: not problem(node, "stalled", "webhook_lost"), node.tail)
+
+
+@pytest.mark.extra
+def test_every_alert_of_a_storm_arrives(make_cluster, tmp_path):
+    with Hook() as hook:
+        cluster = make_cluster(nodes=1, shards=1, workers=1, settings=files(tmp_path, phone={"url": hook.url}))
+        (tmp_path / "rules.yml").write_text(RULES.replace("100ms", "2s"))
+        node, ovens = cluster.start().nodes[0], [f"o{number}" for number in range(3000)]
+        heat(node, **dict.fromkeys(ovens, 300))
+        wait_until(lambda: len(hook.accepted) >= len(ovens) and "too long" in problem(node, "phone"), node.tail)
+        heat(node, **dict.fromkeys(ovens, 20))
+        wait_until(lambda: len(hook.accepted) >= 2 * len(ovens) and not problem(node, "phone"), node.tail)
+        assert len({(each["status"], each["groupKey"]) for each in hook.messages()}) == 2 * len(ovens)
+        assert counts(node, "phone")["lost"] == 0
 
 
 @pytest.mark.extra

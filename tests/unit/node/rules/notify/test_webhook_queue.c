@@ -11,6 +11,14 @@
 static struct webhook_queue queue;
 static struct bytes state, document;
 static uint64_t clock_ms;
+static const char *summary = "too hot"; /* Of the alerts that observe() makes. */
+
+static const char *long_text(void)
+{
+    static char text[WEBHOOK_ANNOTATION_MAX];
+
+    return memset(text, 'x', sizeof text - 1);
+}
 
 static void release(void)
 {
@@ -18,19 +26,20 @@ static void release(void)
     bytes_fini(&state);
     bytes_fini(&document);
     clock_ms = 0;
+    summary = "too hot";
 }
 
 TestSuite(webhook_queue, .fini = release);
 
 static void put_alert(struct bytes *out, unsigned number, int64_t fired_ms, int64_t resolved_ms,
-                      const char *summary)
+                      const char *text)
 {
     struct bytes labels = {0}, annotations = {0};
     char name[16];
 
     (void)snprintf(name, sizeof name, "A%05u", number);
     promql_labels_put(&labels, slice_from_text("alertname"), slice_from_text(name));
-    promql_labels_put(&annotations, slice_from_text("summary"), slice_from_text(summary));
+    promql_labels_put(&annotations, slice_from_text("summary"), slice_from_text(text));
     rule_state_put(out, &(struct rule_alert){.labels = bytes_text(&labels),
                                              .annotations = bytes_text(&annotations),
                                              .value = 1.5,
@@ -60,7 +69,7 @@ static void observe(uint64_t rule, unsigned count, int64_t fired_ms, int64_t res
 {
     bytes_clear(&state);
     for (unsigned i = 0; i < count; i++)
-        put_alert(&state, i, fired_ms, resolved_ms, "too hot");
+        put_alert(&state, i, fired_ms, resolved_ms, summary);
     webhook_queue_observe(&queue, rule, bytes_text(&state), now_ms);
 }
 
@@ -146,36 +155,71 @@ Test(webhook_queue, a_rejected_message_is_abandoned_only_for_the_next_of_its_ale
     cr_assert(queue.lost == 1 && strstr(queue.loss, "A00000") != NULL);
 }
 
+Test(webhook_queue, a_storm_that_cannot_be_stored_whole_is_delivered_from_memory)
+{
+    enum { STORM = 200 };
+
+    summary = long_text();
+    observe(1, STORM, 10, 0, 10);
+    cr_assert(webhook_queue_check_size(&queue) == ERR_LIMIT && strstr(err_detail(), "A0") != NULL);
+    cr_assert_eq(drain(), STORM);
+    observe(1, STORM, 10, 20, 20);
+    cr_assert_eq(drain(), STORM);
+    cr_assert_eq(webhook_queue_check_size(&queue), ERR_OK);
+    reload();
+    cr_assert(queue.count == 0 && queue.lost == 0);
+}
+
+Test(webhook_queue, a_successor_reports_the_rest_of_a_storm_and_sends_what_still_fires)
+{
+    enum { STORM = 200 };
+
+    summary = long_text();
+    observe(1, STORM, 10, 0, 10);
+    observe(2, 1, 15, 0, 15);
+    store();
+    reload();
+    cr_assert(queue.lost > 0 && queue.lost == 2 * (STORM + 1 - queue.count));
+    cr_assert(queue.episodes[queue.count - 1].rule == 2 && strstr(queue.loss, "ALERTS") != NULL);
+    observe(1, STORM, 10, 0, 20);
+    cr_assert_eq(drain(), STORM + 1);
+}
+
 Test(webhook_queue, a_flood_is_counted_once_and_displaces_no_other_rule)
 {
-    enum { FLOOD = 5000 };
+    enum { FLOOD = 300 };
     unsigned delivered;
 
+    summary = long_text();
     observe(1, 1, 5, 0, 5);
     observe(2, FLOOD, 10, 0, 10);
     observe(3, 1, 15, 0, 15);
-    cr_assert_leq(queue.bytes, WEBHOOK_QUEUE_BYTES_MAX);
+    cr_assert_leq(queue.bytes, WEBHOOK_QUEUE_MEMORY_MAX);
     cr_assert(queue.episodes[0].rule == 1 && queue.episodes[queue.count - 1].rule == 3);
+    cr_assert(strstr(queue.loss, "aggregate") != NULL && strstr(queue.loss, "receiver") == NULL);
     delivered = drain();
-    reload();
     observe(2, FLOOD, 10, 0, 20);
     observe(2, FLOOD, 10, 30, 30);
     delivered += drain();
     cr_assert(queue.lost > 0 && delivered + queue.lost == 2 * FLOOD + 2);
+    reload();
+    observe(2, FLOOD, 10, 30, 35);
     observe(2, 1, 40, 0, 40);
     cr_assert_eq(drain(), 1);
 }
 
 Test(webhook_queue, an_alert_that_flaps_through_a_long_outage_keeps_its_latest_episodes)
 {
-    enum { FLAPS = 2500 };
+    enum { FLAPS = 300 };
 
+    summary = long_text();
     for (int64_t ms = 2; ms <= 2 * FLAPS; ms += 2) {
         observe(1, 1, ms, 0, ms);
         observe(1, 1, ms, ms + 1, ms + 1);
     }
     cr_assert_eq(queue.lost, 2 * (FLAPS - queue.count));
     cr_assert(queue.lost > 0 && queue.episodes[0].fired_ms == (int64_t)queue.lost + 2);
+    cr_assert_not_null(strstr(queue.loss, "receiver"));
     store();
     reload();
 }
