@@ -117,6 +117,8 @@ uint32_t status_rules_add_problems(json_t *problems)
                     status.receivers[i].error);
     for (uint32_t i = 0; i < status.webhook_count; i++)
         add_webhook_problems(problems, &status.webhooks[i]);
+    add_problem(problems, "", "webhook_lost", status.unsent.name, (uint32_t)status.unsent.lost,
+                status.unsent.loss);
     rule_set_unref(set);
     return rules;
 }
@@ -168,8 +170,10 @@ static void put_webhooks(struct bytes *out, const struct ruler_status *status)
         metric_put_header(out, metrics[m].name, metrics[m].type, metrics[m].help);
         for (uint32_t i = 0; i < status->webhook_count; i++) {
             const struct ruler_webhook *each = &status->webhooks[i];
-            uint64_t values[] = {each->delivered, each->failures, each->error[0] != '\0',
-                                 each->waiting, each->lost};
+            bool is_failing =
+                each->error[0] != '\0' || strcmp(each->name, status->unsent.name) == 0;
+            uint64_t values[] = {each->delivered, each->failures, is_failing, each->waiting,
+                                 each->lost};
 
             bytes_put_text(out, metrics[m].name);
             metric_put_label(out, "{webhook=", slice_from_text(each->name));

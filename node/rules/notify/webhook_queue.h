@@ -16,8 +16,8 @@
  *             message of its alert is stored. So a successor may repeat the last message of an
  *             alert, but never an earlier one. Each message is delivered or counted in `lost`.
  * STORMS      Only WEBHOOK_QUEUE_BYTES_MAX of the episodes are stored. The others are sent from
- *             memory, and the stored queue counts them as lost, in case that node fails. A successor
- *             finds most of them in the rules' states, and then repeats them from their start.
+ *             memory, and the stored queue counts them as lost, in case that node fails. A
+ *             successor finds most of them in the rules' states, and repeats them from their start.
  * Memory      The episodes have at most WEBHOOK_QUEUE_MEMORY_MAX. At either limit, the rule that
  *             uses the most gives way.
  * BYTES       See "Webhook queues" in docs/internals/formats.md.

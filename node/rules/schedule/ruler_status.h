@@ -43,6 +43,7 @@ struct ruler_status {
     struct ruler_receiver receivers[RULE_RECEIVERS_MAX];
     uint32_t webhook_count;
     struct ruler_webhook webhooks[RULER_WEBHOOKS_MAX];
+    struct ruler_webhook unsent; /* What this node had only in memory (webhook_unsent.h). */
 };
 
 /** Replace the set, taking over the caller's reference. `set` may be NULL. */

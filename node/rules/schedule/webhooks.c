@@ -3,7 +3,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "client/common/protocol/level.h"
 #include "node/cluster/meta/meta_service.h"
+#include "node/rules/evaluate/rule_state.h"
 #include "node/rules/schedule/webhook_sender.h"
 #include "node/worker/worker.h"
 #include "storage/base/log_line.h"
@@ -91,8 +93,20 @@ static void forget_queue(struct webhook *webhook)
     webhook->own = (struct stored_queue){.is_loaded = false};
 }
 
-static void unload(struct webhook *webhook)
+/* Count the messages that would be lost with this node, and list them unless `list` is NULL. */
+static uint32_t list_unsent(const struct webhook *webhook, struct bytes *list)
 {
+    const struct stored_queue *own = &webhook->own;
+
+    return own->error[0] == '\0' || own->is_dropping
+               ? 0
+               : webhook_unsent_list(webhook->name, &own->queue, own->saved, list);
+}
+
+static void unload(struct webhooks *webhooks, struct webhook *webhook)
+{
+    if (list_unsent(webhook, NULL) > 0)
+        webhook_unsent_abandon(&webhooks->unsent);
     webhook_sender_stop(webhook->sender);
     forget_queue(webhook);
 }
@@ -139,7 +153,7 @@ static void load(struct webhooks *webhooks, struct webhook *webhook,
     struct webhook_queue *queue = &webhook->own.queue;
     enum err err;
 
-    unload(webhook);
+    unload(webhooks, webhook);
     if (document == NULL && !webhook->is_configured)
         return;
     err = document != NULL ? webhook_queue_get(document_body(document), queue) : ERR_OK;
@@ -156,6 +170,10 @@ static void load(struct webhooks *webhooks, struct webhook *webhook,
         queue->since_ms = site_ms(webhooks);
         queue->revision++;
     }
+    /* No predecessor could store its queue, so all that the rules remember may be undelivered. */
+    if (node_level(webhooks->worker->node) < LEVEL_DOCUMENTS &&
+        queue->since_ms > RULE_RESOLVED_KEPT_MS)
+        queue->since_ms -= RULE_RESOLVED_KEPT_MS;
     for (uint32_t i = 0; table->set != NULL && i < table->set->rule_count; i++) {
         if (table->set->rules[i].is_alert && table->rules[i].known_ms != 0)
             webhook_queue_observe(queue, table->set->rules[i].id,
@@ -322,6 +340,21 @@ static void store(struct webhooks *webhooks, uint64_t now_ms)
     }
 }
 
+static void save_unsent(struct webhooks *webhooks, uint64_t now_ms)
+{
+    struct bytes list = {0};
+    uint32_t count = 0;
+
+    for (const struct webhook *each = webhooks->first; each != NULL; each = each->next)
+        count += list_unsent(each, NULL);
+    if (!webhook_unsent_is_due(&webhooks->unsent, count, now_ms) ||
+        webhooks->worker->phase != WORKER_RUNNING)
+        return;
+    for (const struct webhook *each = webhooks->first; each != NULL; each = each->next)
+        (void)list_unsent(each, &list);
+    webhook_unsent_save(&webhooks->unsent, webhooks->worker, list, now_ms);
+}
+
 /* ---- Running ------------------------------------------------------------------------------- */
 
 static void log_losses(struct webhook *webhook)
@@ -337,7 +370,7 @@ static void log_losses(struct webhook *webhook)
 void webhooks_stop(struct webhooks *webhooks)
 {
     for (struct webhook *each = webhooks->first; each != NULL; each = each->next)
-        unload(each);
+        unload(webhooks, each);
     webhooks->is_leading = false;
 }
 
@@ -365,12 +398,13 @@ void webhooks_tick(struct webhooks *webhooks, uint64_t now_ms)
         if (each->own.is_loaded)
             follow_rules(webhooks, each, set, is_complete);
         if (each->own.is_dropping && each->own.version == 0)
-            unload(each);
+            unload(webhooks, each);
         webhook_sender_tick(each->sender, now_ms);
         log_losses(each);
     }
     if (leads)
         store(webhooks, now_ms);
+    save_unsent(webhooks, now_ms);
     rule_set_unref(set);
 }
 
@@ -378,6 +412,7 @@ void webhooks_fini(struct webhooks *webhooks)
 {
     while (webhooks->first != NULL)
         remove_at(&webhooks->first);
+    webhook_unsent_fini(&webhooks->unsent);
 }
 
 /* ---- Clients ------------------------------------------------------------------------------- */
@@ -422,6 +457,7 @@ enum err webhooks_serve(struct webhooks *webhooks, const struct config_request *
 
 void webhooks_status(const struct webhooks *webhooks, struct ruler_status *status)
 {
+    status->unsent = webhooks->unsent.report;
     for (const struct webhook *each = webhooks->first;
          each != NULL && status->webhook_count < RULER_WEBHOOKS_MAX; each = each->next) {
         struct ruler_webhook *one = &status->webhooks[status->webhook_count++];

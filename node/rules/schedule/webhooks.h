@@ -8,7 +8,7 @@
  *                             the document site/webhook-NAME
  *
  * A queue is stored whole, soon after it has changed. If the meta group cannot store it, as on a
- * full disk, its messages are sent from memory, and the status says so.
+ * full disk, its messages are sent from memory and listed in a file (webhook_unsent.h).
  *
  * A rule stores its rows first, so until the queues are stored, only its checkpoints show that an
  * alert has fired. The rule must not overwrite them meanwhile. Each *observation* that changes a
@@ -25,9 +25,9 @@
 
 #include "client/common/protocol/config_wire.h"
 #include "node/rules/schedule/ruler_status.h"
+#include "node/rules/schedule/webhook_unsent.h"
 
 struct order_request;
-struct worker;
 
 /** Set the first two members, which are borrowed, and zero the rest. */
 struct webhooks {
@@ -36,6 +36,7 @@ struct webhooks {
     struct webhook *first; /* Owned. */
     uint64_t observations; /* The number of the last one. */
     bool is_leading;
+    struct webhook_unsent unsent;
 };
 
 /** Free everything, after the worker has exited. */

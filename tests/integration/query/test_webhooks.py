@@ -1,5 +1,6 @@
 """Webhooks on running sites. tests/unit/node/rules/notify has their requests, and a model of their queue."""
 import json
+import os
 import signal
 import ssl
 import time
@@ -10,6 +11,7 @@ from harness import BIN, must, run, wait_until
 from harness.clocks import DAY, Clocks
 from harness.disks import Disks
 from harness.managed import ManagedSite
+from harness.programs import cannot_run
 from harness.rules import api, evaluator
 from harness.tls import Pki
 from harness.webhooks import Hook, counts, problem, put
@@ -131,6 +133,40 @@ def test_the_queue_survives_a_restart_and_a_node_that_lacks_the_file(make_cluste
         wait_until(lambda: problem(node, "phone"), node.tail)
         must(node.run("webhook", "dismiss", "phone"))
         wait_until(lambda: counts(node, "phone") is None, node.tail)
+
+
+@pytest.mark.extra
+def test_a_queue_that_was_only_in_memory_is_not_lost_in_silence(make_cluster, tmp_path):
+    if "MILLRACE_LEVEL_7_BIN" not in os.environ:
+        cannot_run("it needs the programs of 0.7.0 in MILLRACE_LEVEL_7_BIN")
+    cluster = make_cluster(nodes=1, shards=1, workers=1, programs=os.environ["MILLRACE_LEVEL_7_BIN"]).start()
+    node = cluster.nodes[0]
+    heat(node, brief=20)
+    node.stop()
+    with Hook() as hook:
+        hook.down()
+        node.bin = cluster.bin = BIN
+        node.configure([node], settings=files(tmp_path, phone={"url": hook.url}))
+        node.start()
+        node.wait_ready()
+        heat(node, brief=300)
+        wait_firing(node, "brief")
+        heat(node, brief=20)
+        wait_until(lambda: any("resolved" in path.read_text() for path in node.dir.glob("unsent-*.txt")), node.tail)
+        assert not problem(node, "phone", "webhook_lost")
+        node.kill()
+        listed, = node.dir.glob("unsent-*.txt")
+        assert listed.read_text().count('{alertname="Hot", id="brief"}') == 2
+
+        hook.up()
+        node.start()
+        node.wait_ready()
+        wait_until(lambda: hook.told("brief") == BOTH and listed.name in problem(node, "phone", "webhook_lost"),
+                   node.tail)
+        assert "webhook phone, 2 lost" in node.run("status").stdout
+        listed.unlink()
+        wait_until(lambda: not problem(node, "phone", "webhook_lost") and not list(node.dir.glob("unsent-*")),
+                   node.tail)
 
 
 def test_the_same_rule_in_two_databases_makes_two_alerts(make_cluster, tmp_path):
