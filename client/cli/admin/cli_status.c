@@ -25,9 +25,10 @@ static const char usage[] =
     "once it has run for a minute. millrace cluster nodes shows zones, placement and moves.\n"
     "\n"
     "The exit code is 1 if a node is unreachable or cannot use a stored setting or the site's CA,\n"
-    "if a shard has no leader, or lacks replicas because no node has space for them, if a\n"
-    "webhook fails or has lost notifications, if a gateway has stopped or cannot get a lease, if\n"
-    "the rows of a bus are not stored, or if a scrape job or an OPC UA server has a problem.\n"
+    "if a shard has no leader, or lacks replicas because no node has space for them, if a rule\n"
+    "fails, if a webhook fails or has lost notifications, if a gateway has stopped or cannot get\n"
+    "a lease, if the rows of a bus are not stored, or if a scrape job or an OPC UA server has a\n"
+    "problem.\n"
     "\n"
     "Examples\n"
     "  millrace status\n"
@@ -627,8 +628,8 @@ static bool tasks_work(const json_t *node)
     for (size_t at = 0; at < json_array_size(problems); at++) {
         const char *kind = cli_json_string(json_array_get(problems, at), "kind");
 
-        if (text_starts_with(kind, "webhook") || strcmp(kind, "monitoring") == 0 ||
-            gateway_report_is_kind(slice_from_text(kind)))
+        if (text_starts_with(kind, "webhook") || strcmp(kind, "rule") == 0 ||
+            strcmp(kind, "monitoring") == 0 || gateway_report_is_kind(slice_from_text(kind)))
             return false;
     }
     return true;

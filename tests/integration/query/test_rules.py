@@ -159,6 +159,11 @@ def test_rules_each_group_reads_and_writes_its_own_database(make_cluster, tmp_pa
     node.process.send_signal(signal.SIGHUP)
     assert wait_until(lambda: halls("south"), node.tail) == ["south"] and halls("north") == []
 
+    path.write_text(text % "suoth")
+    node.process.send_signal(signal.SIGHUP)
+    wait_until(lambda: "database not found: suoth" in node.run("status").stdout, node.tail)
+    assert node.run("status").returncode == 1
+
 
 def test_rules_neither_stop_a_start_nor_fall_silent_on_a_full_disk(make_cluster, tmp_path):
     path = tmp_path / "rules.yml"
