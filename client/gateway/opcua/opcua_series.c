@@ -46,10 +46,10 @@ struct sample {
     uint32_t fed_count, fed[OPCUA_LEAVES_MAX];
 };
 
-/* A value that was read, on its way through the current values. */
+/* A value that is being compared with the current one of a variable. */
 struct comparison {
     const struct opcua_series *series;
-    uint32_t owner, equal_count;
+    uint32_t owner, leaf_count, equal_count;
     double tolerance;
 };
 
@@ -326,18 +326,63 @@ static void convert(struct sample *sample, const UA_DataValue *data)
         end_series(sample, variable->series);
 }
 
+static bool is_near(const struct line_field *a, const struct line_field *b, double tolerance)
+{
+    if (a->type == FIELD_STRING || b->type == FIELD_STRING)
+        return a->type == b->type && slice_equal(a->text, b->text);
+    return a->bits == b->bits ||
+           ((tolerance > 0 || a->type == FIELD_FLOAT) &&
+            fabs(number_of(a) - number_of(b)) <= tolerance) ||
+           (isnan(number_of(a)) && isnan(number_of(b)));
+}
+
+static bool is_current(const struct comparison *comparison, uint32_t at)
+{
+    const struct opcua_series_entry *entry = &comparison->series->entries[at];
+
+    return entry->is_live && entry->owner == comparison->owner;
+}
+
+static void compare_leaf(void *ctx, const struct line_field *leaf)
+{
+    struct comparison *comparison = ctx;
+    uint32_t at = find_entry(comparison->series, leaf->name);
+
+    comparison->leaf_count++;
+    comparison->equal_count +=
+        at != NONE && is_current(comparison, at) &&
+        is_near(&comparison->series->entries[at].value, leaf, comparison->tolerance);
+}
+
+/* A server may send its last sample again, as after a short cut. That must keep its time, unlike a
+ * change whose timestamps stand still. */
+static bool is_resent(const struct opcua_series *series, const struct opcua_variable *variable,
+                      const UA_DataValue *data)
+{
+    struct comparison comparison = {.series = series,
+                                    .owner = (uint32_t)(variable - series->variables)};
+
+    if (data->sourceTimestamp == 0 || data->sourceTimestamp != variable->last.source ||
+        variable->fed_count == 0 || series->entries[variable->fed[0]].quality != data->status)
+        return false;
+    (void)opcua_value_flatten(&series->types, path_of(series, variable->series), &data->value,
+                              compare_leaf, &comparison);
+    return comparison.equal_count == variable->fed_count &&
+           comparison.leaf_count == variable->fed_count;
+}
+
 int64_t opcua_series_put(struct opcua_series *series, struct opcua_variable *variable,
                          const UA_DataValue *data, int64_t known_ns)
 {
     const struct opcua_clock *clock = &series->session->clock;
     int64_t now_ns = opcua_session_now_ns(series->session);
-    int64_t time_ns =
-        opcua_clock_stamp(clock, &variable->last, data, !variable->has_sample, now_ns);
+    bool may_recur = !variable->has_sample || is_resent(series, variable, data);
+    int64_t time_ns = opcua_clock_stamp(clock, &variable->last, data, may_recur, now_ns);
     int64_t seen_ns = max_i64(time_ns, opcua_clock_to_site(clock, data->serverTimestamp, now_ns));
     struct sample sample = {.series = series,
                             .variable = variable,
                             .time_ns = time_ns,
-                            .is_first = !variable->has_sample,
+                            .is_first = may_recur,
                             .is_known = seen_ns < known_ns};
 
     convert(&sample, data);
@@ -386,37 +431,13 @@ void opcua_series_lose(struct opcua_series *series, int64_t since_ns, const char
 
 /* ---- Repeats ------------------------------------------------------------------------------- */
 
-static bool is_near(const struct line_field *a, const struct line_field *b, double tolerance)
-{
-    if (a->type == FIELD_STRING || b->type == FIELD_STRING)
-        return a->type == b->type && slice_equal(a->text, b->text);
-    return a->bits == b->bits || fabs(number_of(a) - number_of(b)) <= tolerance ||
-           (isnan(number_of(a)) && isnan(number_of(b)));
-}
-
-static bool is_current(const struct comparison *comparison, uint32_t at)
-{
-    const struct opcua_series_entry *entry = &comparison->series->entries[at];
-
-    return entry->is_live && entry->owner == comparison->owner;
-}
-
-static void compare_leaf(void *ctx, const struct line_field *leaf)
-{
-    struct comparison *comparison = ctx;
-    uint32_t at = find_entry(comparison->series, leaf->name);
-
-    comparison->equal_count +=
-        at != NONE && is_current(comparison, at) &&
-        is_near(&comparison->series->entries[at].value, leaf, comparison->tolerance);
-}
-
 bool opcua_series_agrees(const struct opcua_series *series, const struct opcua_variable *variable,
                          const UA_DataValue *read)
 {
     /* The server has applied the deadband to values that were not rounded to decimals. */
-    struct comparison comparison = {series, (uint32_t)(variable - series->variables), 0,
-                                    2 * series->session->server->deadband};
+    struct comparison comparison = {.series = series,
+                                    .owner = (uint32_t)(variable - series->variables),
+                                    .tolerance = 2 * series->session->server->deadband};
     uint32_t count = 0;
 
     if (UA_StatusCode_isBad(read->status) || variable->last.is_bad)

@@ -410,6 +410,20 @@ Test(opcua_collector, values_that_cannot_be_read_are_named_and_do_not_repeat)
     expect_survey(VARIABLES, "");
 }
 
+Test(opcua_collector, a_sample_that_is_sent_again_keeps_its_time_but_a_change_does_not)
+{
+    struct opcua_series *series = &collector->series;
+    UA_DataValue sample = {0};
+
+    run_until(3);
+    set_value(&sample, 3);
+    plc.tick = 5;
+    cr_assert_eq(opcua_series_put(series, series->variables, &sample, 0), (START_S + 3) * NS_PER_S);
+    *(uint32_t *)sample.value.data = 4;
+    cr_assert_eq(opcua_series_put(series, series->variables, &sample, 0), (START_S + 5) * NS_PER_S);
+    UA_DataValue_clear(&sample);
+}
+
 Test(opcua_collector, history_fills_what_a_message_or_a_restart_lost)
 {
     plc.has_history = true;
