@@ -18,8 +18,9 @@ case $release in
 0.5.0) commit=28766af254b7d8637594d7cbd42877b049a9d800 old=build/old-$release ;;
 0.6.0) commit=bc274354dd3c369fb6b8a174d0d1e9873df7b26f old=build/old-$release ;;
 0.7.0) commit=6845f7f6834b7541d48804ca9f479cd213a8b2aa old=build/old-$release ;;
+0.8.0) commit=bbf4b42bbebad0f7119a4262cfc7cbeebb256f4f old=build/old-$release ;;
 *)
-    echo "$release is no earlier release: name one from 0.1.0 to 0.7.0" >&2
+    echo "$release is no earlier release: name one from 0.1.0 to 0.8.0" >&2
     exit 2
     ;;
 esac
