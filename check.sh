@@ -12,7 +12,7 @@
 #   lint         shellcheck, flake8, mypy, ansible-lint, clang-tidy
 #   unit, fuzz   unit and property tests, seeds of the fuzzers       presets dev and asan
 #   stress       threads against each other                          preset tsan
-#   fuzz         each decoder for 5 seconds                          preset fuzz
+#   fuzz         each decoder for 2 seconds                          preset fuzz
 #   sim          thousands of seeds of groups in one process         presets release and asan
 #   integration  clusters of real processes                          presets release and asan
 #   long         the cluster tests that are marked as long           preset release

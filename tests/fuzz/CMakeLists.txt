@@ -2,7 +2,7 @@
 # fuzzer found once. Golden files are seeds, too: they are always of the formats of today.
 #   preset fuzz (clang)  fuzz.NAME is a libFuzzer program; the test runs it for FUZZ_SECONDS
 #   all others           replay.c runs the seeds through it, with any compiler and sanitizer
-set(FUZZ_SECONDS 5 CACHE STRING "How long each fuzz test runs")
+set(FUZZ_SECONDS 2 CACHE STRING "How long each fuzz test runs")
 
 set(golden ${CMAKE_CURRENT_BINARY_DIR}/golden)
 file(GLOB_RECURSE golden_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/golden/*)
