@@ -203,8 +203,11 @@ def test_a_restored_site_keeps_its_ca_with_the_site_key(machines, tmp_path):
     assert "--set-aside" in refusal(a.set_up("join", b.invite()))
     must(b.set_up("join", b.invite()))
 
+    # A restore refuses the old name, so it takes a second one to get that name back.
     namesake = machines.add()
-    must(millrace("restore", "--id", 1, "--cluster", "p", "--nodes", 1, tmp_path / "backup", namesake.dir))
+    assert b.stop() == 0
+    must(millrace("backup", b.dir, tmp_path / "second"))
+    must(millrace("restore", "--id", 1, "--cluster", "p", "--nodes", 1, tmp_path / "second", namesake.dir))
     namesake.complete("init", "--name", "p", *right)
     a.boot()
     assert "does not know the invitation" in refusal(a.set_up("join", namesake.invite()))
