@@ -8,10 +8,25 @@
 #error "The outbox and the sender need a little-endian CPU."
 #endif
 
-#define PAGE_MAGIC 0x314f524du /* MRO1 */
+/* Even when they optimize for size, compilers copy these functions into each caller. */
+#ifdef __GNUC__
+#define NOINLINE __attribute__((noinline))
+#else
+#define NOINLINE
+#endif
+
+#define PAGE_MAGIC  0x314f524du /* MRO1 */
+#define TIME_MIN_MS 1000000000000u
+#define TIME_MAX_MS 9000000000000u
+#define EXACT_MS    1000u     /* A timestamp that is this far ahead of the clock is an estimate. */
+#define RESET_MS    86400000u /* One that is further ahead than this is taken to be wrong. */
 
 enum { HEADER_SIZE = 16, UNIT_MAX = 16 }; /* The headers of pages and records have one size. */
 enum { TIMED_ROW = 1, UNTIMED_ROW = 2, ANCHOR = 3 };
+enum { ESTIMATED = 0 };    /* As the start of a record: its time is an estimate. */
+enum { TIME_DIGITS = 13 }; /* Of a time in ms, until the year 2286. */
+enum { TRIES = 8 };        /* A page that fails this often in a row is worn out, and is skipped. */
+enum { SKIP_MAX = 3 };     /* Adjacent pages. If more fail, the fault is not one of a page. */
 
 struct page_header {
     uint32_t magic, sequence, geometry, crc;
@@ -24,7 +39,10 @@ struct record {
     uint32_t time_low; /* In ms: a row's time or uptime, or the time of an anchor's start. */
     uint16_t time_high;
     uint8_t size, kind;
-    uint32_t at, end; /* Its position and the next. These two are not stored. */
+
+    uint32_t at, end; /* Its position and the next. These and the rest are not stored. */
+    bool is_pending;  /* It is a row that has not been delivered. */
+    bool is_torn;     /* If it is not valid: the flash at its position is not erased either. */
 };
 
 uint32_t millrace_outbox_crc(uint32_t crc, const void *data, size_t size)
@@ -40,13 +58,18 @@ uint32_t millrace_outbox_crc(uint32_t crc, const void *data, size_t size)
 
 uint32_t millrace_outbox_divide(uint64_t *number, uint32_t divisor)
 {
+    uint64_t bits = *number;
     uint32_t rest = 0;
 
-    for (int bit = 0; bit < 64; bit++) {
-        rest = rest << 1 | (uint32_t)(*number >> 63);
-        *number = *number << 1 | (rest >= divisor);
-        rest -= rest >= divisor ? divisor : 0;
+    for (int i = 0; i < 64; i++) {
+        rest = rest << 1 | (uint32_t)(bits >> 63);
+        bits += bits;
+        if (rest >= divisor) {
+            rest -= divisor;
+            bits |= 1;
+        }
     }
+    *number = bits;
     return rest;
 }
 
@@ -54,15 +77,24 @@ uint32_t millrace_outbox_divide(uint64_t *number, uint32_t divisor)
 
 static uint32_t page_end(const struct millrace_outbox *box, uint32_t at)
 {
-    return ((at - 1) | (box->device->page_size - 1)) + 1;
+    return ((at - 1) | (box->page_size - 1)) + 1;
 }
 
 static uint32_t address_of(const struct millrace_outbox *box, uint32_t at)
 {
-    uint32_t total = box->device->page_size * box->device->page_count;
-    uint32_t address = box->address + at - box->sequence * box->device->page_size;
+    uint32_t address = at + box->offset;
 
-    return address >> 31 ? address + total : address >= total ? address - total : address;
+    return address >> 31           ? address + box->total
+           : address >= box->total ? address - box->total
+                                   : address;
+}
+
+/* Make the page that is `pages` after the newest one the newest. */
+static void turn_pages(struct millrace_outbox *box, uint32_t pages)
+{
+    uint32_t at = (box->sequence += pages) * box->page_size;
+
+    box->offset = address_of(box, at) - at;
 }
 
 static bool flash_read(const struct millrace_outbox *box, uint32_t at, void *data, size_t size)
@@ -70,40 +102,34 @@ static bool flash_read(const struct millrace_outbox *box, uint32_t at, void *dat
     return box->device->read(box->device->context, address_of(box, at), data, size);
 }
 
-/* Whether up to UNIT_MAX bytes are readable and equal to `data`, or all ones if that is NULL. */
-static bool flash_holds(const struct millrace_outbox *box, uint32_t at, const void *data,
-                        size_t size)
-{
-    uint8_t found[UNIT_MAX];
-    bool equal = flash_read(box, at, found, size);
-
-    for (size_t i = 0; equal && i < size; i++)
-        equal = found[i] == (data != NULL ? ((const uint8_t *)data)[i] : 0xff);
-    return equal;
-}
-
-/* Pads the last unit with zeros. */
+/* Program and read back each unit. The last one is padded with zeros. */
 static bool flash_write(const struct millrace_outbox *box, uint32_t at, const void *data,
                         uint32_t size)
 {
-    const struct millrace_device *device = box->device;
-    uint32_t unit[UNIT_MAX / 4];
+    uint32_t words[2 * UNIT_MAX / 4];
+    uint8_t *unit = (uint8_t *)words, *found = unit + UNIT_MAX;
 
-    for (uint32_t done = 0; done < size; done += device->unit) {
-        for (uint32_t i = 0; i < device->unit; i++)
-            ((uint8_t *)unit)[i] = done + i < size ? ((const uint8_t *)data)[done + i] : 0;
-        if (!device->program(device->context, address_of(box, at + done), unit, device->unit) ||
-            !flash_holds(box, at + done, unit, device->unit))
+    for (uint32_t done = 0; done < size; at += box->unit) {
+        for (uint32_t i = 0; i < box->unit; i++, done++)
+            /* The analyzer does not follow the bytes of a header whose fields are all set. */
+            /* NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Assign) */
+            unit[i] = done < size ? ((const uint8_t *)data)[done] : 0;
+        if (!box->device->program(box->device->context, address_of(box, at), unit, box->unit) ||
+            !flash_read(box, at, found, box->unit))
             return false;
+        for (uint32_t i = 0; i < box->unit; i++) {
+            if (found[i] != unit[i])
+                return false;
+        }
     }
     return true;
 }
 
 /* ---- Reading records ---- */
 
-static uint32_t span_of(const struct millrace_outbox *box, uint32_t size)
+static NOINLINE uint32_t span_of(const struct millrace_outbox *box, uint32_t size)
 {
-    return HEADER_SIZE + ((size + 2 * box->device->unit - 1) & (0 - box->device->unit));
+    return HEADER_SIZE + ((size + 2 * box->unit - 1) & (0 - box->unit));
 }
 
 static uint64_t time_of(const struct record *record)
@@ -123,8 +149,11 @@ static bool read_record(const struct millrace_outbox *box, uint32_t at, struct r
     uint32_t left = page_end(box, at) - at, crc;
     char piece[16];
 
-    if (left < HEADER_SIZE || !flash_read(box, at, record, HEADER_SIZE) ||
-        record->kind < TIMED_ROW || record->kind > ANCHOR || span_of(box, record->size) > left)
+    record->is_torn = left >= HEADER_SIZE;
+    if (left < HEADER_SIZE || !flash_read(box, at, record, HEADER_SIZE))
+        return false;
+    record->is_torn = (record->crc & record->start) != UINT32_MAX;
+    if (record->kind < TIMED_ROW || record->kind > ANCHOR || span_of(box, record->size) > left)
         return false;
     record->at = at;
     record->end = at + span_of(box, record->size);
@@ -137,111 +166,140 @@ static bool read_record(const struct millrace_outbox *box, uint32_t at, struct r
             return false;
         crc = millrace_outbox_crc(crc, into, size);
     }
+    /* A mark can lose one bit or become unreadable by itself, which must not lose the row. */
+    record->is_pending =
+        record->kind != ANCHOR && (!flash_read(box, record->end - box->unit, piece, 1) ||
+                                   (uint8_t)(piece[0] | (piece[0] + 1)) == 255);
     return crc == record->crc;
 }
 
-/* Whether the lack of a record at `at` is due to anything but erased flash. */
-static bool is_torn(const struct millrace_outbox *box, uint32_t at)
-{
-    return page_end(box, at) - at >= HEADER_SIZE && !flash_holds(box, at, NULL, HEADER_SIZE);
-}
-
-/* Read the first valid record from `record->end` on. A tail that has no record moves along. */
+/* Read the first valid record from `record->end` on. The size of a bad record cannot be trusted,
+ * so the search tries each unit. The tail moves along, up to the oldest undelivered row. */
 static bool read_next(struct millrace_outbox *box, struct record *record, char *text)
 {
-    for (uint32_t at = record->end, next; at != box->head; at = next) {
-        if (read_record(box, at, record, text))
-            return true;
-        next = page_end(box, at) + HEADER_SIZE;
-        if (page_end(box, at) == page_end(box, box->head))
-            next = box->head = page_end(box, at); /* Nobody would find a later record here. */
-        if (at == box->tail) {
-            box->torn_pages += is_torn(box, at);
-            box->tail = next;
-        }
+    uint32_t from = record->end, at = from;
+    bool torn = false;
+
+    while (at != box->head && !read_record(box, at, record, text)) {
+        torn |= record->is_torn;
+        at = at == page_end(box, at) ? at + HEADER_SIZE : (at | (box->unit - 1)) + 1;
     }
-    return false;
+    if (from == box->tail) {
+        box->torn_pages += torn;
+        box->tail = at == box->head || record->is_pending ? at : record->end;
+    }
+    return at != box->head;
 }
 
-static bool is_pending(const struct millrace_outbox *box, const struct record *record)
+/* Read the first undelivered row from `at` on. */
+static bool read_pending(struct millrace_outbox *box, uint32_t at, struct record *record,
+                         char *text)
 {
-    return record->kind != ANCHOR &&
-           flash_holds(box, record->end - box->device->unit, NULL, box->device->unit);
-}
-
-/* Move the tail to the oldest undelivered row, and read that. */
-static bool read_oldest(struct millrace_outbox *box, struct record *record)
-{
-    for (record->end = box->tail; read_next(box, record, NULL); box->tail = record->end) {
-        if (is_pending(box, record))
+    for (record->end = at; read_next(box, record, text);) {
+        if (record->is_pending)
             return true;
     }
     return false;
 }
 
-static uint32_t geometry_of(const struct millrace_device *device)
+/* Account for the newest record. Starts without an anchor are taken to follow without a pause. */
+static void note_time(struct millrace_outbox *box, const struct record *record)
 {
-    return millrace_outbox_crc(0, device, 12); /* Its first three members. */
+    uint64_t time_ms = time_of(record) + (record->kind != ANCHOR);
+
+    if (record->start != box->noted_start)
+        box->used_ms = 0;
+    box->noted_start = record->start;
+    if (record->kind == UNTIMED_ROW) {
+        box->unused_ms += time_ms - box->used_ms;
+        box->used_ms = time_ms;
+        box->needs_anchor = true;
+    } else if (record->kind == ANCHOR) {
+        box->unused_ms = time_ms + box->used_ms;
+        box->needs_anchor = false;
+    } else {
+        box->unused_ms = time_ms;
+    }
+}
+
+/* The last record is in the page with the highest valid header, or in the next page if that one's
+ * header has become corrupt. A page without a record does not count, so cuts cannot use it up. */
+static void find_records(struct millrace_outbox *box)
+{
+    uint32_t size = box->page_size, at, end;
+    struct record record;
+
+    /* One record is no proof. 0.8.0 programs it before the header, and a torn erase can make a
+     * stale one valid, since a change of its start cancels one of its position in the checksum. */
+    if (read_record(box, (box->sequence + 1) * size + HEADER_SIZE, &record, NULL)) {
+        box->torn_pages++;
+        turn_pages(box, read_record(box, record.end, &record, NULL));
+    }
+    at = box->sequence * size;
+    end = box->head = at + size;
+    box->tail = at - 1; /* No search begins there, so nothing is counted twice. */
+    for (record.end = at; read_next(box, &record, NULL);)
+        at = record.end;
+    if (box->sequence == 0) {
+        at = end;
+    } else if (at == end - size) {
+        end = at;
+        turn_pages(box, UINT32_MAX);
+        box->torn_pages++;
+    }
+    read_record(box, at, &record, NULL);
+    box->start = box->head = record.is_torn ? end : at;
+    box->tail = box->sequence <= box->pages ? size : end - size - box->pages * size;
+    for (record.end = box->tail; read_next(box, &record, NULL);)
+        note_time(box, &record);
+    box->used_ms = 0;
 }
 
 enum millrace_outbox_result millrace_outbox_open(struct millrace_outbox *box,
                                                  const struct millrace_device *device)
 {
-    uint32_t size = device->page_size, unit = device->unit, at = 0, live;
+    uint32_t size = device->page_size, unit = device->unit, at = 0;
     struct page_header page;
-    struct record record;
 
     for (size_t i = 0; i < sizeof *box; i++)
         ((volatile char *)box)[i] = 0; /* A compiler would otherwise call memset(). */
     if (size < 64 || (size & (size - 1)) != 0 || device->page_count < 3 || unit - 1 >= UNIT_MAX ||
         (unit & (unit - 1)) != 0)
         return MILLRACE_OUTBOX_INVALID;
+    box->page_size = size;
+    box->unit = unit;
+    box->geometry = millrace_outbox_crc(0, device, 12); /* Its first three members. */
     for (uint32_t i = 0; i < device->page_count; i++, at += size) {
         if ((at + size) >> 30 != 0)
             return MILLRACE_OUTBOX_INVALID;
         if (!device->read(device->context, at, &page, HEADER_SIZE) || page.magic != PAGE_MAGIC ||
             page.crc != millrace_outbox_crc(0, &page, HEADER_SIZE - 4))
             continue;
-        if (page.geometry != geometry_of(device))
+        if (page.geometry != box->geometry)
             return MILLRACE_OUTBOX_INVALID;
         if (page.sequence > box->sequence) {
             box->sequence = page.sequence;
-            box->address = at;
+            box->offset = at - page.sequence * size;
         }
     }
+    box->total = at;
+    box->pages = device->page_count - 2;
     box->device = device;
     box->clock_ms = device->clock_ms(device->context);
-    /* With ECC, a torn erase can make a torn header readable. That must not use up the page. */
-    if (box->sequence > 0 && !read_record(box, box->sequence * size + HEADER_SIZE, &record, NULL)) {
-        box->address = address_of(box, (box->sequence - 1) * size);
-        box->sequence--;
-        box->torn_pages++;
-    }
-    box->head = box->tail = (box->sequence + 1) * size;
-    if (box->sequence > 0) {
-        live = box->sequence < device->page_count ? box->sequence : device->page_count - 1;
-        box->tail -= live * size - HEADER_SIZE;
-        for (at = box->head - size + HEADER_SIZE; read_record(box, at, &record, NULL);)
-            at = record.end;
-        box->head = is_torn(box, at) ? box->head : at;
-    }
-    box->start = box->head;
+    find_records(box);
     return MILLRACE_OUTBOX_OK;
 }
 
 /* ---- Writing records ---- */
 
-/* Whether a record may go to `at`. An anchor always may: the page that was kept free for it can
- * hold only repeats, unless an earlier anchor has become corrupt. */
-static bool make_space(struct millrace_outbox *box, uint32_t at, uint8_t kind)
+/* Whether all undelivered rows are at most `pages` before the page of `at`. */
+static bool make_space(struct millrace_outbox *box, uint32_t at, uint32_t pages, bool may_drop)
 {
-    const struct millrace_device *device = box->device;
-    uint32_t pages = device->page_count - 2 - (kind == UNTIMED_ROW && !device->drop_oldest);
     struct record oldest;
 
-    while (read_oldest(box, &oldest) &&
-           page_end(box, at) - page_end(box, box->tail) > pages * device->page_size) {
-        if (!device->drop_oldest && kind != ANCHOR)
+    while (read_pending(box, box->tail, &oldest, NULL) &&
+           page_end(box, at) - page_end(box, box->tail) > pages * box->page_size) {
+        if (!may_drop)
             return false;
         box->dropped++;
         box->tail = oldest.end;
@@ -249,89 +307,116 @@ static bool make_space(struct millrace_outbox *box, uint32_t at, uint8_t kind)
     return true;
 }
 
-/* Make the page that begins at the head live. A failed program may still have done that. */
-static bool commit_page(struct millrace_outbox *box)
+static bool begin_page(struct millrace_outbox *box, uint32_t sequence)
 {
-    struct page_header page = {PAGE_MAGIC, box->sequence + 1, geometry_of(box->device), 0};
-    bool written;
+    struct page_header page = {PAGE_MAGIC, sequence, box->geometry, 0};
+    uint32_t at = sequence * box->page_size;
 
     page.crc = millrace_outbox_crc(0, &page, HEADER_SIZE - 4);
-    written = flash_write(box, box->head, &page, HEADER_SIZE);
-    if (written || flash_holds(box, box->head, &page, HEADER_SIZE)) {
-        box->address = address_of(box, box->head);
-        box->sequence++;
-        box->head += box->device->page_size;
-    }
-    return written;
+    return box->device->erase(box->device->context, address_of(box, at)) &&
+           flash_write(box, at, &page, HEADER_SIZE);
 }
 
-static enum millrace_outbox_result append(struct millrace_outbox *box, uint8_t kind,
-                                          uint64_t time_ms, const char *text, uint8_t size)
+/* Write a record at the head, or else in one of the next pages, but at most `pages` after the
+ * oldest undelivered row. */
+static enum millrace_outbox_result append(struct millrace_outbox *box, struct record *record,
+                                          const char *text, uint32_t pages)
 {
-    const struct millrace_device *device = box->device;
-    uint32_t span = span_of(box, size), end = page_end(box, box->head), at;
-    struct record record;
+    enum millrace_outbox_result result = MILLRACE_OUTBOX_FULL;
+    uint32_t span = span_of(box, record->size), end = page_end(box, box->head);
 
-    read_oldest(box, &record); /* This can end the newest page. */
-    at = span > end - box->head ? end + HEADER_SIZE : box->head;
-    if (!make_space(box, at, kind))
-        return MILLRACE_OUTBOX_FULL;
-    record.at = at;
-    record.start = box->start;
-    record.time_low = (uint32_t)time_ms;
-    record.time_high = (uint16_t)(time_ms >> 32);
-    record.size = size;
-    record.kind = kind;
-    record.crc = millrace_outbox_crc(header_crc(&record), text, size);
-    box->head = end; /* A failure ends the page. */
-    if ((at == end + HEADER_SIZE && !device->erase(device->context, address_of(box, end))) ||
-        !flash_holds(box, at + span - device->unit, NULL, device->unit) ||
-        !flash_write(box, at, &record, HEADER_SIZE) ||
-        !flash_write(box, at + HEADER_SIZE, text, size) ||
-        (at == end + HEADER_SIZE && !commit_page(box))) {
+    for (uint32_t tries = 0; tries < TRIES * (SKIP_MAX + 1); tries++) {
+        uint32_t ahead = 0, at = box->head;
+        struct record found;
+        bool written;
+
+        if (span > end - at) {
+            ahead = tries / TRIES + 1;
+            at = (box->sequence + ahead) * box->page_size + HEADER_SIZE;
+        }
+        /* The page that is kept free for an anchor may be worn out, so leave space here too. */
+        if (ahead > box->pages + 1 ||
+            !make_space(box, record->kind == UNTIMED_ROW ? at + span + HEADER_SIZE + box->unit : at,
+                        pages, box->device->drop_oldest))
+            break;
+        record->at = at;
+        record->crc = millrace_outbox_crc(header_crc(record), text, record->size);
+        box->head = end; /* A failure ends the page. */
+        result = MILLRACE_OUTBOX_FLASH;
+        /* The next open ignores a single record in a page that has no valid header. */
+        if (ahead > 0 && !begin_page(box, box->sequence + ahead)) {
+            box->flash_errors++;
+            continue;
+        }
+        written = flash_write(box, at, record, HEADER_SIZE) &&
+                  flash_write(box, at + HEADER_SIZE, text, record->size);
+        /* A write that has failed may still be valid, and the next open would then find it. Any
+         * other record there has survived a failed erase. */
+        if (read_record(box, at, &found, NULL) && found.crc == record->crc) {
+            turn_pages(box, ahead);
+            box->head = found.end;
+            note_time(box, &found);
+            make_space(box, at, box->pages, true); /* An anchor may have displaced a page. */
+            if (written && found.is_pending == (text != NULL))
+                return MILLRACE_OUTBOX_OK;
+            tries = TRIES * (SKIP_MAX + 1);
+        }
         box->flash_errors++;
-        return MILLRACE_OUTBOX_FLASH;
     }
-    box->head = at + span;
-    return MILLRACE_OUTBOX_OK;
+    return result;
 }
 
-static uint64_t read_uptime(struct millrace_outbox *box)
+static void read_clock(struct millrace_outbox *box)
 {
     uint32_t before_ms = box->clock_ms;
 
     box->clock_ms = box->device->clock_ms(box->device->context);
-    return box->uptime_ms += box->clock_ms - before_ms;
+    box->now_ms += box->clock_ms - before_ms;
 }
 
-/* Only the flash can tell, since an anchor whose write has failed may still be valid. */
-static bool needs_anchor(struct millrace_outbox *box)
+/* Begin a record with `time_ms`, or with a later time if that one may have been used. For an
+ * anchor, it is the time at which the rows of this start end. An anchor that is an estimate poses
+ * as a later start, so that those rows are placed just before it, and marked. */
+static NOINLINE void stamp(const struct millrace_outbox *box, struct record *record,
+                           uint64_t time_ms, uint8_t kind)
 {
-    struct record record;
-    bool needed = false;
+    uint64_t ahead_ms = (kind == UNTIMED_ROW ? box->used_ms : box->unused_ms) - time_ms;
 
-    for (bool more = read_oldest(box, &record); more; more = read_next(box, &record, NULL)) {
-        if (record.kind != TIMED_ROW)
-            needed = record.kind == UNTIMED_ROW;
+    record->start = box->start;
+    record->size = 0;
+    record->kind = kind;
+    if (ahead_ms >> 63 == 0) {
+        time_ms += ahead_ms;
+        if (ahead_ms >= EXACT_MS && kind != UNTIMED_ROW)
+            record->start = ESTIMATED;
     }
-    return needed;
+    if (kind == ANCHOR && record->start != ESTIMATED)
+        time_ms -= box->used_ms;
+    record->time_low = (uint32_t)time_ms;
+    record->time_high = (uint16_t)(time_ms >> 32);
 }
 
 enum millrace_outbox_result millrace_outbox_set_time(struct millrace_outbox *box, uint64_t time_ms)
 {
-    uint64_t started_ms;
+    struct record anchor;
 
-    if (box->device == NULL || time_ms < 1000000000000 || time_ms > 9000000000000)
+    if (box->device == NULL || time_ms >> 32 < TIME_MIN_MS >> 32 ||
+        time_ms >> 32 > TIME_MAX_MS >> 32)
         return MILLRACE_OUTBOX_INVALID;
-    started_ms = time_ms - read_uptime(box);
-    if (!box->is_anchored && needs_anchor(box) &&
-        append(box, ANCHOR, started_ms, NULL, 0) != MILLRACE_OUTBOX_OK)
-        return MILLRACE_OUTBOX_FLASH;
-    /* Network delays move the time back and forth. That must not give two rows one timestamp. */
-    if (box->started_ms - started_ms < 1000)
-        box->unused_ms += box->started_ms - started_ms;
-    box->is_anchored = true;
-    box->started_ms = started_ms;
+    read_clock(box);
+    if (box->unused_ms > time_ms + RESET_MS) {
+        box->time_resets++;
+        box->unused_ms = box->used_ms;
+    }
+    if (box->needs_anchor) {
+        stamp(box, &anchor, time_ms - box->now_ms + box->used_ms, ANCHOR);
+        append(box, &anchor, NULL, box->pages + 1);
+        if (box->needs_anchor)
+            return MILLRACE_OUTBOX_FLASH;
+        append(box, &anchor, NULL, box->pages); /* A copy, in case it becomes corrupt. */
+    }
+    box->knows_time = true;
+    box->now_ms = time_ms;
     return MILLRACE_OUTBOX_OK;
 }
 
@@ -350,11 +435,13 @@ enum millrace_outbox_result millrace_outbox_put(struct millrace_outbox *box, con
 
     if (box->device != NULL && size <= MILLRACE_OUTBOX_TEXT_MAX && ends_with_field(text, size) &&
         span_of(box, (uint32_t)size) <= box->device->page_size - HEADER_SIZE) {
-        if (read_uptime(box) > box->unused_ms)
-            box->unused_ms = box->uptime_ms;
-        result = append(box, box->started_ms != 0 ? TIMED_ROW : UNTIMED_ROW,
-                        box->started_ms + box->unused_ms, text, (uint8_t)size);
-        box->unused_ms += result != MILLRACE_OUTBOX_FULL;
+        struct record row;
+
+        read_clock(box);
+        stamp(box, &row, box->now_ms, box->knows_time ? TIMED_ROW : UNTIMED_ROW);
+        row.size = (uint8_t)size;
+        result =
+            append(box, &row, text, box->pages - !(box->knows_time | box->device->drop_oldest));
     }
     box->refused += result == MILLRACE_OUTBOX_INVALID || result == MILLRACE_OUTBOX_FULL;
     return result;
@@ -362,51 +449,36 @@ enum millrace_outbox_result millrace_outbox_put(struct millrace_outbox *box, con
 
 /* ---- Delivering rows ---- */
 
+static bool is_queued(const struct millrace_outbox *box, uint32_t id)
+{
+    return id - box->tail < box->head - box->tail;
+}
+
 /* Find when the start of an untimed row began. Starts without an anchor are taken to have ended
  * with their last row, and to have followed each other without a pause. */
 static bool cache_start(struct millrace_outbox *box, const struct record *row)
 {
-    uint64_t earlier_ms = 0, last_ms = time_of(row);
-    uint32_t start = row->start, size = 0;
+    uint64_t last_ms = time_of(row);
+    uint32_t start = row->start;
     struct record later;
 
-    if (row->at - box->cached_at < box->cached_size)
+    if (box->cached_start == ~start)
         return true;
-    for (later.end = row->end; read_next(box, &later, NULL);) {
-        if (earlier_ms == 0)
-            size = later.at - row->at;
+    box->cached_start = 0;
+    box->cached_ms = 0;
+    for (later.end = row->end; read_next(box, &later, NULL); start = later.start) {
         if (later.start != start)
-            earlier_ms += last_ms + 1;
+            box->cached_ms -= last_ms + 1;
+        last_ms = later.kind == TIMED_ROW ? 0 : time_of(&later);
         if (later.kind == ANCHOR) {
-            box->cached_at = row->at;
-            box->cached_size = size;
-            box->cached_ms = time_of(&later) - earlier_ms;
-            box->cached_is_estimate = earlier_ms > 0;
+            box->cached_start = ~row->start;
+            box->cached_ms += last_ms;
+            box->cached_is_estimate = later.start != row->start;
             return true;
         }
-        start = later.start;
-        last_ms = later.kind == UNTIMED_ROW ? time_of(&later) : 0;
     }
-    box->is_anchored = false; /* An anchor may have been written, and become corrupt. */
+    box->needs_anchor = true; /* An anchor may have been written, and become corrupt. */
     return false;
-}
-
-/* Write the digits so that they end at `end`, and return their beginning. */
-static char *format_number(char *end, uint64_t number, unsigned decimals)
-{
-    for (unsigned count = 0; number > 0 || count <= decimals; count++) {
-        if (count == decimals && count > 0)
-            *--end = '.';
-        *--end = (char)('0' + millrace_outbox_divide(&number, 10));
-    }
-    return end;
-}
-
-static char *copy_text(char *to, const char *text)
-{
-    while ((*to = *text++) != '\0')
-        to++;
-    return to;
 }
 
 enum millrace_outbox_result millrace_outbox_next(struct millrace_outbox *box, uint32_t *id,
@@ -415,14 +487,10 @@ enum millrace_outbox_result millrace_outbox_next(struct millrace_outbox *box, ui
 {
     struct record row;
     uint64_t time_ms;
-    char digits[16], *end;
+    char *end;
 
-    read_oldest(box, &row);
-    row.end = *id != 0 && *id - box->tail < box->head - box->tail ? *id : box->tail;
-    do {
-        if (!read_next(box, &row, ret_line))
-            return MILLRACE_OUTBOX_EMPTY;
-    } while (row.at == *id || !is_pending(box, &row));
+    if (!read_pending(box, *id != 0 && is_queued(box, *id) ? *id + 1 : box->tail, &row, ret_line))
+        return MILLRACE_OUTBOX_EMPTY;
     time_ms = time_of(&row);
     end = ret_line + row.size;
     if (row.kind == UNTIMED_ROW) {
@@ -430,12 +498,15 @@ enum millrace_outbox_result millrace_outbox_next(struct millrace_outbox *box, ui
             return MILLRACE_OUTBOX_NO_TIME;
         time_ms += box->cached_ms;
         if (box->cached_is_estimate)
-            end = copy_text(end, ",time_estimated=true");
+            row.start = ESTIMATED;
     }
-    *end++ = ' ';
-    digits[15] = '\0'; /* 48 bits have at most 15 digits. */
-    end = copy_text(end, format_number(digits + 15, time_ms & 0xffffffffffff, 0));
-    *ret_size = (size_t)(end - ret_line);
+    for (const char *field = ",time_estimated=true"; row.start == ESTIMATED && *field != '\0';)
+        *end++ = *field++;
+    *end = ' ';
+    for (int i = TIME_DIGITS; i > 0; i--)
+        end[i] = (char)('0' + millrace_outbox_divide(&time_ms, 10));
+    end[TIME_DIGITS + 1] = '\0';
+    *ret_size = (size_t)(end - ret_line) + TIME_DIGITS + 1;
     *id = row.at;
     return MILLRACE_OUTBOX_OK;
 }
@@ -444,14 +515,20 @@ enum millrace_outbox_result millrace_outbox_pop(struct millrace_outbox *box, uin
 {
     struct record row;
 
-    if (id - box->tail >= box->head - box->tail || !read_record(box, id, &row, NULL) ||
-        !is_pending(box, &row))
+    if (!read_pending(box, box->tail, &row, NULL))
         return MILLRACE_OUTBOX_OK;
-    if (id == box->tail)
+    if (id == row.at)
         box->tail = row.end; /* A mark that cannot be programmed must not block the queue. */
-    if (flash_write(box, row.end - box->device->unit, "", 1))
+    else if (!is_queued(box, id) || !read_record(box, id, &row, NULL) || !row.is_pending)
+        return MILLRACE_OUTBOX_OK;
+    if (flash_write(box, row.end - box->unit, "", 1))
         return MILLRACE_OUTBOX_OK;
     box->flash_errors++;
+    /* The next open finds the row again, until the ring has moved past its page. If those rows
+     * fill the outbox at each start, no put can move the ring, so a spare anchor does that. */
+    stamp(box, &row, 0, ANCHOR);
+    if (!box->needs_anchor)
+        append(box, &row, NULL, box->pages);
     return MILLRACE_OUTBOX_FLASH;
 }
 
@@ -463,11 +540,11 @@ static void fail_if(struct millrace_line *line, bool mistake)
         line->size = MILLRACE_OUTBOX_TEXT_MAX + 1;
 }
 
-static void add_char(struct millrace_line *line, char c)
+static NOINLINE void add_char(struct millrace_line *line, char c)
 {
-    fail_if(line, line->size >= MILLRACE_OUTBOX_TEXT_MAX);
     if (line->size < MILLRACE_OUTBOX_TEXT_MAX)
-        line->text[line->size++] = c;
+        line->text[line->size] = c;
+    line->size++;
 }
 
 /* A backslash cannot be escaped in a name, and might escape the separator after it. */
@@ -500,7 +577,7 @@ void millrace_line_tag(struct millrace_line *line, const char *name, const char 
     add_name(line, value, ' ');
 }
 
-static void add_field(struct millrace_line *line, const char *name)
+static NOINLINE void add_field(struct millrace_line *line, const char *name)
 {
     if (line->has_field)
         add_char(line, ',');
@@ -512,14 +589,20 @@ void millrace_line_decimal(struct millrace_line *line, const char *name, int64_t
                            unsigned decimals)
 {
     uint64_t magnitude = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
-    char digits[20], *end = digits + sizeof digits;
+    char digits[19];
+    unsigned count = 0;
 
     add_field(line, name);
     fail_if(line, decimals > 18);
     if (value < 0)
         add_char(line, '-');
-    for (char *at = decimals > 18 ? end : format_number(end, magnitude, decimals); at < end; at++)
-        add_char(line, *at);
+    while (count < sizeof digits && (magnitude > 0 || count <= decimals))
+        digits[count++] = (char)('0' + millrace_outbox_divide(&magnitude, 10));
+    while (count > 0) {
+        if (count == decimals)
+            add_char(line, '.');
+        add_char(line, digits[--count]);
+    }
 }
 
 void millrace_line_integer(struct millrace_line *line, const char *name, int64_t value)

@@ -7,17 +7,21 @@
  * A power cut can tear any program or erase. These invariants make that harmless:
  *
  * 1. The flash is a ring of pages, each with a sequence number and a checksum. A page is live if
- *    its number is within page_count - 2 of the highest valid one, so one page is always dead.
- *    Only that page is erased, and always before its use. Its header is programmed last, after
- *    its first record, and it counts only with both, so that repeated cuts cannot use up pages.
- * 2. A torn or unreadable record ends its page.
- * 3. A record's mark is programmed only after an acknowledgment. A mark that is not all ones, or
- *    is unreadable, therefore means delivered. A failure to program it only causes a repeat.
- * 4. A repeat must have the same timestamp, or it would become a second row. A row that is put
+ *    its number is within page_count - 2 of the newest one, so one page is always dead. A page
+ *    counts only with a valid record, so that repeated cuts cannot use up pages.
+ * 2. A page is erased just before its use, and only if it has no undelivered row. A worn-out page
+ *    is skipped, together with its number.
+ * 3. Nothing is written to a page after a torn record. Readers search past bad records.
+ * 4. A record's mark is programmed only after an acknowledgment. A mark with two or more zeros in
+ *    its first byte therefore means delivered. A failure to program or read it only causes a
+ *    repeat.
+ * 5. A repeat must have the same timestamp, or it would become a second row. A row that is put
  *    while the time is known holds that time. Any other row holds its uptime, and its timestamp
  *    depends only on it and the later, immutable records up to the first anchor, which holds the
- *    time of a start. Such rows leave one more page free, so that their anchor always fits.
- * 5. Whatever is programmed is read back. A failure is counted and returned to the caller.
+ *    time of a start. Such rows leave one more page free, so that their anchor fits.
+ * 6. Two rows must not have the same timestamp, or one could overwrite the other. A row or anchor
+ *    therefore gets a time after that of the newest record, which each open reads from the flash.
+ * 7. Whatever is programmed is read back, and each failure is counted.
  */
 #ifndef CLIENT_EMBEDDED_MILLRACE_OUTBOX_H
 #define CLIENT_EMBEDDED_MILLRACE_OUTBOX_H
@@ -66,21 +70,27 @@ struct millrace_device {
 struct millrace_outbox {
     uint32_t refused; /* Rows that were not stored: the outbox was full, or they are invalid. */
     uint32_t dropped; /* Undelivered rows that gave way to newer ones. */
-    uint32_t flash_errors; /* Calls that returned MILLRACE_OUTBOX_FLASH. */
-    uint32_t torn_pages;   /* Live pages that a torn or corrupt record has ended early. */
+    uint32_t flash_errors; /* Failed tries to write a record or mark, even if a retry succeeded. */
+    uint32_t torn_pages;   /* Places with torn or corrupt records, which have been skipped. */
+    uint32_t time_resets;  /* The time went back by over a day, so timestamps may be reused. */
 
-    bool is_anchored;                     /* No row is waiting for an anchor. */
-    bool cached_is_estimate;              /* The cached rows are of a start without an anchor. */
+    bool knows_time;                      /* The time has been set since the open. */
+    bool needs_anchor;                    /* Rows are waiting for an anchor. */
+    bool cached_is_estimate;              /* The cached start has no anchor of its own. */
     const struct millrace_device *device; /* Borrowed for as long as the outbox is used. */
-    uint32_t sequence, address;           /* The number of the newest page, and where it is. */
-    uint32_t head, tail;                  /* The positions of the next record and the oldest row. */
-    uint32_t start;                       /* Identifies this start: `head` at the open. */
-    uint32_t clock_ms;                    /* The latest reading of the device's clock. */
-    uint32_t cached_at, cached_size;      /* The positions to which `cached_ms` applies. */
-    uint64_t cached_ms;                   /* The time at which their start began. */
-    uint64_t uptime_ms;                   /* Since the open, as of `clock_ms`. */
-    uint64_t unused_ms;                   /* The lowest uptime that the next row may get. */
-    uint64_t started_ms;                  /* The time of the open, since 1970; 0: unknown. */
+    uint32_t page_size, unit;             /* Copies from the device, which make the code smaller. */
+    uint32_t total, geometry;  /* The bytes of all pages, and the checksum of the sizes. */
+    uint32_t pages;            /* The number of live pages before the newest. */
+    uint32_t sequence, offset; /* The newest page's number, and address minus position. */
+    uint32_t head, tail;       /* The positions of the next record and the oldest row. */
+    uint32_t start;            /* Identifies this start: `head` at the open. */
+    uint32_t noted_start;      /* The start of the newest record. */
+    uint32_t clock_ms;         /* The latest reading of the device's clock. */
+    uint32_t cached_start;     /* The complement of a start that has rows to date. */
+    uint64_t cached_ms;        /* The time at which that start began. */
+    uint64_t now_ms;    /* As of `clock_ms`: since 1970 if that is known, or else since the open. */
+    uint64_t unused_ms; /* The earliest time that the next row may get. */
+    uint64_t used_ms;   /* The lowest uptime that the next row without the time may get. */
 };
 
 /** Find the rows in the flash, which may hold anything at first. Nothing is written.
@@ -89,11 +99,13 @@ enum millrace_outbox_result millrace_outbox_open(struct millrace_outbox *box,
                                                  const struct millrace_device *device);
 
 /** Set the current time, in ms since 1970. This also dates the rows that were put without it.
+ *  Later rows never get an earlier time, unless it goes back by over a day: see `time_resets`.
  *  Errors    INVALID: it is not between the years 2001 and 2255. FLASH: the time is not set. */
 enum millrace_outbox_result millrace_outbox_set_time(struct millrace_outbox *box, uint64_t time_ms);
 
 /** Store one line of line protocol, without a timestamp or a final newline. After OK, it survives
- *  a power cut. Its time is now, but at least 1 ms after that of the previous row.
+ *  a power cut. Its time is now, but at least 1 ms after that of the previous row, even of an
+ *  earlier start. If that is a second or more ahead, the row gets the field time_estimated=true.
  *  Errors    FULL, INVALID. FLASH: the row may or may not be stored. */
 enum millrace_outbox_result millrace_outbox_put(struct millrace_outbox *box, const char *text,
                                                 size_t size);
@@ -106,7 +118,7 @@ enum millrace_outbox_result millrace_outbox_next(struct millrace_outbox *box, ui
                                                  size_t *ret_size);
 
 /** Mark a row as delivered, once the site has acknowledged it. A row that is gone is ignored.
- *  Errors    FLASH: the row may be delivered again. */
+ *  Errors    FLASH: the row may be delivered again. Go on with the next row. */
 enum millrace_outbox_result millrace_outbox_pop(struct millrace_outbox *box, uint32_t id);
 
 /* ---- Formatting a row: the table, then any tags, then at least one field ---- */

@@ -5,7 +5,8 @@
 
 enum { MAGIC, CRC, SIZE, TYPE, REQUEST, REQUEST_HIGH, PAYLOAD }; /* The words of a frame. */
 enum { HELLO = 1, FAILURE = 3, AUTH = 30, USE = 58, ROW = 60, ROW_OK = 61, LEASE = 98 };
-enum { INVALID = 5, TYPE_CONFLICT = 12, TOO_LARGE = 14, TOO_OLD = 18 };
+enum { PENDING, STORED }; /* In place of the code of an error, which is never one of these. */
+enum { INVALID = 5, TYPE_CONFLICT = 12, LIMIT = 13, TOO_LARGE = 14, TOO_OLD = 18 };
 enum { WINDOW = 8, PAYLOAD_MAX = MILLRACE_OUTBOX_LINE_SIZE - 1, RESPONSE_MAX = 16384 };
 enum { MESSAGE_AT = 24 }; /* In an error: a varint size, and the text. */
 
@@ -38,20 +39,18 @@ static bool send_frame(struct millrace_sender *sender, uint32_t type, uint32_t s
 /* Receive a frame, and report it if it is an error. The end of a long payload is only checked. */
 static bool receive_frame(struct millrace_sender *sender)
 {
-    uint32_t *frame = sender->frame, crc, kept;
-    char *payload = payload_of(sender), *message = payload + MESSAGE_AT, extra;
+    uint32_t *frame = sender->frame, crc, kept = 0;
+    char *payload = payload_of(sender), *message = payload + MESSAGE_AT;
 
     if (!sender->receive(sender->context, frame, PAYLOAD * 4) || frame[MAGIC] != FRAME_MAGIC ||
         frame[SIZE] > RESPONSE_MAX)
         return false;
-    kept = frame[SIZE] < PAYLOAD_MAX ? frame[SIZE] : PAYLOAD_MAX;
-    if (kept > 0 && !sender->receive(sender->context, payload, kept))
-        return false;
-    crc = millrace_outbox_crc(0, frame + SIZE, 16 + kept);
-    for (uint32_t i = kept; i < frame[SIZE]; i++) {
-        if (!sender->receive(sender->context, &extra, 1))
+    crc = millrace_outbox_crc(0, frame + SIZE, 16);
+    for (uint32_t i = 0; i < frame[SIZE]; i++) {
+        if (!sender->receive(sender->context, payload + kept, 1))
             return false;
-        crc = millrace_outbox_crc(crc, &extra, 1);
+        crc = millrace_outbox_crc(crc, payload + kept, 1);
+        kept += kept < PAYLOAD_MAX;
     }
     if (crc != frame[CRC] || (frame[TYPE] == FAILURE && kept < MESSAGE_AT + 2))
         return false;
@@ -127,57 +126,72 @@ static bool is_rejection(uint32_t code)
     return code == INVALID || code == TYPE_CONFLICT || code == TOO_LARGE || code == TOO_OLD;
 }
 
-/* Receive the responses to the latest `count` rows, in any order. `ids` is cleared on the way. */
-static enum millrace_outbox_result
-collect(struct millrace_sender *sender, struct millrace_outbox *box, uint32_t *ids, uint32_t count)
+/* Receive the responses to the latest `count` rows, in any order. */
+static enum millrace_outbox_result collect(struct millrace_sender *sender, uint32_t *codes,
+                                           uint32_t count)
 {
-    enum millrace_outbox_result result = MILLRACE_OUTBOX_OK;
     const uint32_t *frame = sender->frame;
 
     for (uint32_t left = count; left > 0;) {
-        uint32_t at, rows;
+        uint32_t at, rows = 1, code = STORED;
 
         if (!receive_frame(sender))
-            return result == MILLRACE_OUTBOX_REFUSED ? result : MILLRACE_OUTBOX_NETWORK;
+            return MILLRACE_OUTBOX_NETWORK;
         at = frame[REQUEST] - (sender->request - count + 1);
-        rows = frame[TYPE] == ROW_OK && frame[SIZE] >= 4 ? frame[PAYLOAD] : frame[TYPE] == FAILURE;
-        if (at >= count || rows == 0 || rows > count - at)
-            return frame[TYPE] == FAILURE ? MILLRACE_OUTBOX_REFUSED : MILLRACE_OUTBOX_NETWORK;
-        for (; rows > 0; rows--, left--, ids[at++] = 0) {
-            if (ids[at] == 0)
+        if (frame[TYPE] == FAILURE) {
+            code = frame[PAYLOAD];
+            if (at >= count || code <= STORED)
+                return MILLRACE_OUTBOX_REFUSED;
+        } else if (frame[TYPE] == ROW_OK && frame[SIZE] >= 4) {
+            rows = frame[PAYLOAD];
+        } else {
+            return MILLRACE_OUTBOX_NETWORK;
+        }
+        if (at >= count || rows - 1 >= count - at)
+            return MILLRACE_OUTBOX_NETWORK;
+        for (; rows > 0; rows--, left--) {
+            if (codes[at] != PENDING)
                 return MILLRACE_OUTBOX_NETWORK;
-            if (frame[TYPE] == FAILURE && !is_rejection(sender->error)) {
-                result = MILLRACE_OUTBOX_REFUSED;
-                continue;
-            }
-            ++*(frame[TYPE] == FAILURE ? &sender->rejected : &sender->stored);
-            if (millrace_outbox_pop(box, ids[at]) != MILLRACE_OUTBOX_OK)
-                result = MILLRACE_OUTBOX_FLASH;
+            codes[at++] = code;
         }
     }
-    return result;
+    return MILLRACE_OUTBOX_OK;
 }
 
 enum millrace_outbox_result millrace_sender_drain(struct millrace_sender *sender,
                                                   struct millrace_outbox *box)
 {
-    for (;;) {
-        enum millrace_outbox_result result;
-        uint32_t ids[WINDOW], id = 0, count = 0;
+    enum millrace_outbox_result result, at_end = MILLRACE_OUTBOX_OK;
+    uint32_t id = 0;
+
+    do {
+        uint32_t ids[WINDOW], codes[WINDOW], count = 0;
         size_t size;
 
-        while ((result = millrace_outbox_next(box, &id, payload_of(sender), &size)) ==
-               MILLRACE_OUTBOX_OK) {
+        for (; count < WINDOW; count++) {
+            result = millrace_outbox_next(box, &id, payload_of(sender), &size);
+            if (result != MILLRACE_OUTBOX_OK)
+                break;
             if (!send_frame(sender, ROW, (uint32_t)size))
                 return MILLRACE_OUTBOX_NETWORK;
-            ids[count++] = id;
-            if (count == WINDOW)
-                break;
+            ids[count] = id;
+            codes[count] = PENDING;
         }
         if (count == 0)
-            return result == MILLRACE_OUTBOX_EMPTY ? MILLRACE_OUTBOX_OK : result;
-        result = collect(sender, box, ids, count);
-        if (result != MILLRACE_OUTBOX_OK)
-            return result;
-    }
+            return result == MILLRACE_OUTBOX_EMPTY ? at_end : result;
+        result = collect(sender, codes, count);
+        /* In order, because only the oldest row can leave the outbox if its mark fails. */
+        for (uint32_t i = 0; i < count; i++) {
+            if (codes[i] == STORED || is_rejection(codes[i])) {
+                ++*(codes[i] == STORED ? &sender->stored : &sender->rejected);
+                if (millrace_outbox_pop(box, ids[i]) != MILLRACE_OUTBOX_OK)
+                    at_end = MILLRACE_OUTBOX_FLASH;
+            } else if (codes[i] == LIMIT) {
+                at_end = MILLRACE_OUTBOX_REFUSED;
+            } else if (codes[i] != PENDING) {
+                result = MILLRACE_OUTBOX_REFUSED;
+            }
+        }
+    } while (result == MILLRACE_OUTBOX_OK);
+    return result;
 }

@@ -6,7 +6,8 @@
  * another node. Calls must not overlap with each other, or with calls for the outbox.
  *
  * A row leaves the outbox when the site has stored it, or has rejected it for its own fault:
- * invalid, type conflict, too large or too old. Every other error keeps it.
+ * invalid, type conflict, too large or too old. Every other error keeps it. A row that a limit
+ * refuses does not hold up the others until the outbox is full.
  */
 #ifndef CLIENT_EMBEDDED_MILLRACE_SENDER_H
 #define CLIENT_EMBEDDED_MILLRACE_SENDER_H
@@ -45,7 +46,7 @@ enum millrace_outbox_result millrace_sender_set_time(struct millrace_sender *sen
                                                      struct millrace_outbox *box);
 
 /** Send rows, eight at a time. OK means that the outbox is empty.
- *  Errors    NETWORK, REFUSED, FLASH, NO_TIME. */
+ *  Errors    NETWORK, REFUSED, FLASH, NO_TIME. After a limit or FLASH, the other rows are sent. */
 enum millrace_outbox_result millrace_sender_drain(struct millrace_sender *sender,
                                                   struct millrace_outbox *box);
 

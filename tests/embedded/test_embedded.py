@@ -18,6 +18,22 @@ SOURCE, HERE = ROOT / "client/embedded", ROOT / "tests/embedded"
 OUTBOX, SENDER = SOURCE / "millrace_outbox.c", SOURCE / "millrace_sender.c"
 FREESTANDING = ["-std=c99", "-ffreestanding", "-nostdlib", "-Wall", "-Wextra", "-Wconversion", "-Werror", f"-I{ROOT}"]
 ARM = ["arm-none-eabi-gcc", "-mcpu=cortex-m0plus", "-mthumb", "-Os", *FREESTANDING]
+WASM = ["clang", "--target=wasm32", "-Oz", *FREESTANDING, "-Wl,--no-entry,--strip-all,--compress-relocations"]
+
+# The host of wasm.c. Its standard input is the connection.
+WASM_HOST = """
+const fs = require("fs");
+const transfer = call => (context, at, size) => {
+    const bytes = new Uint8Array(firmware.memory.buffer, at, size);
+    for (let done = 0, count; done < size; done += count)
+        if (!(count = call(0, bytes, done, size - done)))
+            return false;
+    return true;
+};
+const env = {host_send: transfer(fs.writeSync), host_receive: transfer(fs.readSync)};
+const firmware = new WebAssembly.Instance(new WebAssembly.Module(fs.readFileSync(process.argv[1])), {env}).exports;
+process.exit(firmware.run());
+"""
 
 
 @pytest.fixture
@@ -42,7 +58,7 @@ def stored(node, database="plant"):
     return [tuple(row[1:]) for row in result["series"][0]["values"]]
 
 
-def relay(device, node, rows_max):
+def relay(device, node, rows_max, after_row=lambda rows: None):
     """Pass frames on until the device has sent that many rows, or either side is done. Returns the rows and the last
     header, which is the result of the firmware if it has finished."""
     rows, header = 0, b""
@@ -57,7 +73,8 @@ def relay(device, node, rows_max):
                 if not (header := device.recv(24, socket.MSG_WAITALL)).startswith(b"MRF1"):
                     break
                 site.sendall(header + device.recv(int.from_bytes(header[8:12], "little"), socket.MSG_WAITALL))
-                rows += header[12] == ROW
+                if header[12] == ROW:
+                    after_row(rows := rows + 1)
     return rows, header
 
 
@@ -69,17 +86,22 @@ def test_cortex_m0_needs_under_4_kb_of_code_and_512_bytes_of_state(tmp_path):
                                       "struct millrace_outbox box;\nstruct millrace_sender sender;\n")
     must(run(*ARM, "-Wl,-e,0", "-o", tmp_path / "all", OUTBOX, SENDER, tmp_path / "state.c"))
     code, data, state = map(int, must(run("arm-none-eabi-size", tmp_path / "all")).splitlines()[1].split()[:3])
-    print(f"{code} bytes of code, {state} of state")
+    must(run(*ARM, "-Wl,-e,0", "-o", tmp_path / "outbox", OUTBOX))
+    outbox = int(must(run("arm-none-eabi-size", tmp_path / "outbox")).splitlines()[1].split()[0])
+    print(f"{code} bytes of code ({outbox} outbox, {code - outbox} sender), {state} of state")
     assert code < 4096 and data == 0 and state < 512
 
 
 def test_wasm32_needs_no_imports(tmp_path):
-    """The linker fails at any symbol that would have to be imported."""
-    must(run("clang", "--target=wasm32", "-Oz", *FREESTANDING, "-fvisibility=default", "-o", tmp_path / "all",
-             "-Wl,--no-entry,--export-dynamic,--strip-all,--compress-relocations", OUTBOX, SENDER))
-    module = (tmp_path / "all").read_bytes()
-    print(f"{len(module)} bytes")
-    assert b"millrace_sender_drain" in module and len(module) < 7168
+    """The linker fails at any symbol that would have to be imported. The design's target of 4 KB is not met, and the
+    bound only prevents growth."""
+    def link(*sources):
+        must(run(*WASM, "-fvisibility=default", "-Wl,--export-dynamic", "-o", tmp_path / "module", *sources))
+        return (tmp_path / "module").read_bytes()
+
+    outbox, both = link(OUTBOX), link(OUTBOX, SENDER)
+    print(f"{len(both)} bytes ({len(outbox)} outbox, {len(both) - len(outbox)} sender)")
+    assert b"millrace_sender_drain" in both and len(both) < 7168
 
 
 def power_cuts(folder, outbox):
@@ -116,7 +138,7 @@ def test_microbit_stores_each_row_once_through_resets_and_killed_nodes(cluster, 
             stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0))
         stack.callback(qemu.kill)
         uart = stack.enter_context(listener.accept()[0])
-        sent = []
+        sent, killed = [], []
 
         def receive_until(end):
             received = b""
@@ -128,22 +150,37 @@ def test_microbit_stores_each_row_once_through_resets_and_killed_nodes(cluster, 
             receive_until(b"ready to start")
             uart.sendall(b"-........" + bytes([number]))
             assert select.select([uart], [], [], TIMEOUT)[0]  # Its rows are in the flash.
-            if victim:
-                victim.kill()
-            rows, header = relay(uart, node, rows_max)
+            kill_at = chance.randrange(9, 160)
+
+            def after_row(rows):
+                if victim and rows == kill_at:
+                    victim.kill()
+                    killed.append(victim)
+
+            rows, header = relay(uart, node, rows_max, after_row)
             sent.append(rows)
             qemu.stdin.write(b"system_reset\n")
             return header == bytes(24)
 
         for start in range(1, 22):
-            victim = cluster.nodes[start // 4 % 3] if start % 4 == 0 else None
-            run_until_reset(start, chance.choice(cluster.nodes), chance.randrange(170, 200), victim)
-            if victim:
+            node, kills = chance.choice(cluster.nodes), len(killed)
+            victim = None if start % 4 else node if start % 8 else chance.choice(cluster.nodes)
+            run_until_reset(start, node, chance.randrange(170, 200), victim)
+            if len(killed) > kills:
                 victim.start()
                 victim.wait_ready()
         wait_until(lambda: run_until_reset(0, cluster.nodes[0], 10**6), "the outbox is not empty")
-    print(f"4200 rows put, {sum(sent)} sent, {len(sent) - 1} resets, 5 nodes killed")
-    assert sum(sent) > 4200 and sorted(bar for bar, _ in stored(cluster.nodes[0])) == list(range(4200))
+    print(f"4200 rows put, {sum(sent)} sent, {len(sent) - 1} resets, {len(killed)} nodes killed during a delivery")
+    assert killed and sum(sent) > 4200 and sorted(bar for bar, _ in stored(cluster.nodes[0])) == list(range(4200))
+
+
+def test_wasm32_delivers_its_rows_under_node(make_cluster, tmp_path):
+    node = make_cluster(nodes=1).start().nodes[0]
+    must(node.run("db", "create", "plant"))
+    must(run(*WASM, "-Wl,--export=run,--allow-undefined", "-o", tmp_path / "firmware", HERE / "wasm.c", OUTBOX, SENDER))
+    with socket.create_connection(("127.0.0.1", node.native)) as site:
+        subprocess.run(["node", "-e", WASM_HOST, tmp_path / "firmware"], stdin=site, timeout=TIMEOUT, check=True)
+    assert stored(node) == [(bar, True if bar < 100 else None) for bar in range(200)]
 
 
 def test_mqtt_client_that_is_killed_stores_each_row_once(make_cluster, tmp_path, chance, request):

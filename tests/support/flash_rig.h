@@ -32,7 +32,8 @@ struct rig {
     uint8_t cells[RIG_BYTES];
     bool unreadable[RIG_BYTES], programmed[RIG_BYTES];
     uint64_t random, now_ms;
-    uint32_t countdown; /* Programs and erases until a fault; 0: never. */
+    uint32_t countdown;            /* Programs and erases until a fault; 0: never. */
+    uint32_t no_erase, no_program; /* Bit N is set if that always fails in page N. */
     bool off, knows_time;
     struct rig_row rows[RIG_ROWS]; /* By number, modulo RIG_ROWS. */
     uint64_t put, settled, stamp_ms;
@@ -83,7 +84,7 @@ static inline bool rig_program(void *context, uint32_t at, const void *data, siz
     bool again = rig->programmed[at];
     uint8_t wanted[16];
 
-    if (rig->off)
+    if (rig->off || rig->no_program >> at / rig->device.page_size & 1)
         return false;
     RIG_CHECK(size == rig->device.unit && at % size == 0);
     for (size_t i = 0; i < size; i++)
@@ -105,7 +106,7 @@ static inline bool rig_erase(void *context, uint32_t at)
     uint32_t size = rig->device.page_size;
     uint8_t ones[RIG_BYTES];
 
-    if (rig->off)
+    if (rig->off || rig->no_erase >> at / size & 1)
         return false;
     RIG_CHECK(at % size == 0 && at < size * rig->device.page_count);
     memset(ones, 0xff, size);

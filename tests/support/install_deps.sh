@@ -88,7 +88,7 @@ for purpose in "$@"; do
     python) more="git make libpython3-dev python3-influxdb python3-pandas python3-pip python3-pytest
         python3-setuptools python3-venv python3-wheel" ;;
     browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;
-    embedded) more="gcc-arm-none-eabi qemu-system-arm" ;;
+    embedded) more="gcc-arm-none-eabi nodejs qemu-system-arm" ;;
     node-opcua) more=
         install_node_opcua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"

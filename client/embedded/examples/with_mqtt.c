@@ -27,16 +27,15 @@ static enum millrace_outbox_result deliver(struct millrace_outbox *box, const ch
 {
     enum millrace_outbox_result result;
     char line[MILLRACE_OUTBOX_LINE_SIZE];
+    uint32_t id = 0;
     size_t size;
 
-    do {
-        uint32_t id = 0;
-
-        result = millrace_outbox_next(box, &id, line, &size);
-        if (result != MILLRACE_OUTBOX_OK)
-            break;
-        result = publish(host, port, line) ? millrace_outbox_pop(box, id) : MILLRACE_OUTBOX_NETWORK;
-    } while (result == MILLRACE_OUTBOX_OK);
+    while ((result = millrace_outbox_next(box, &id, line, &size)) == MILLRACE_OUTBOX_OK) {
+        if (!publish(host, port, line))
+            return MILLRACE_OUTBOX_NETWORK;
+        /* If this fails, the row is only sent again, so the others need not wait. */
+        succeeded("mark a row as delivered", millrace_outbox_pop(box, id));
+    }
     return result == MILLRACE_OUTBOX_EMPTY ? MILLRACE_OUTBOX_OK : result;
 }
 

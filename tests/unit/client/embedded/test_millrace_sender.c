@@ -41,7 +41,7 @@ static void respond(uint32_t type, uint32_t request, uint32_t value)
 /* Begin anew with three rows. */
 static void fill(void)
 {
-    rig_init(&rig, 256, 4, 4);
+    rig_init(&rig, 256, 6, 4);
     millrace_outbox_set_time(&rig.box, RIG_TIME_MS);
     for (int i = 0; i < 3; i++)
         millrace_outbox_put(&rig.box, "t n=1", 5);
@@ -72,6 +72,34 @@ Test(millrace_sender, row_is_dropped_only_for_its_own_fault)
         cr_assert(sender.stored == 2 && sender.rejected == dropped && sender.error == code);
         cr_assert_eq(rows_left(), !dropped);
     }
+}
+
+Test(millrace_sender, row_at_a_limit_is_kept_and_holds_up_no_other)
+{
+    fill();
+    rig_init(&rig, 256, 16, 4);
+    millrace_outbox_set_time(&rig.box, RIG_TIME_MS);
+    millrace_outbox_put(&rig.box, "limited n=1", 11);
+    for (uint32_t round = 1; round <= 10; round++) {
+        for (int i = 0; i < 10; i++)
+            cr_assert_eq(millrace_outbox_put(&rig.box, "t n=1", 5), MILLRACE_OUTBOX_OK);
+        read_at = write_at = 0;
+        respond(FAILURE, sender.request + 1, 13);
+        respond(ROW_OK, sender.request + 2, 7);
+        respond(ROW_OK, sender.request + 9, 3);
+        cr_assert_eq(millrace_sender_drain(&sender, &rig.box), MILLRACE_OUTBOX_REFUSED);
+        cr_assert(sender.stored == 10 * round && sender.rejected == 0 && rows_left() == 1);
+    }
+}
+
+Test(millrace_sender, marks_that_fail_hold_up_no_row)
+{
+    fill();
+    rig.no_program = 1 << 1;
+    respond(ROW_OK, 2, 2);
+    respond(ROW_OK, 1, 1);
+    cr_assert_eq(millrace_sender_drain(&sender, &rig.box), MILLRACE_OUTBOX_FLASH);
+    cr_assert(sender.stored == 3 && rows_left() == 0);
 }
 
 Test(millrace_sender, wrong_response_acknowledges_nothing)
