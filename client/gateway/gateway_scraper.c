@@ -132,6 +132,11 @@ static int64_t start_if_due(struct target *target, int64_t now_ns)
     if (target->slot_ns != target->done_ns || (back_ns >= 0 && back_ns <= PAUSE_MAX_NS) ||
         late_ns > left_ns || late_ns > LATE_MAX_NS)
         return left_ns;
+    if (back_ns > 0)
+        log_every(LOG_EVERY_MS, LOG_WARN,
+                  "job=%s: the site's time went back by %lld s, so new samples replace any that "
+                  "have the same timestamps; check the clocks of the nodes",
+                  job->name, (long long)(back_ns / NS_PER_S));
     target->slot_ns = now_ns - late_ns;
     if (target->config->source == SCRAPE_HTTP)
         scrape_http_start(target->scraper->http, job, target->config,

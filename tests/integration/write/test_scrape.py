@@ -239,6 +239,9 @@ def test_a_clock_that_is_set_back_a_little_overwrites_no_sample(make_cluster, tm
         clocks.set(node, -4)
         wait_until(lambda: sum(value == "2" for _, value in samples()) >= 15, gateway.said)
         assert all(sample in samples() for sample in before)
+        assert "went back" not in gateway.said()
+        clocks.set(node, -300)
+        wait_until(lambda: "job=j: the site's time went back by 29" in gateway.said(), gateway.said)
 
 
 @pytest.mark.extra
