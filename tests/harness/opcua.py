@@ -154,6 +154,7 @@ class Collection:
                         "user": "historian", "password_file": "password", "paths": ["Plant/Line/#"], "every": "0s",
                         **keys}
         self.identity = self.folder / "opcua.der"
+        self.since = 0  # A server that restarts counts from 0 again. Rows before this time are of the earlier one.
         self.sha256 = must(self.gateway().run("identity")).split("sha256 ")[1].split()[0]
 
     def gateway(self, name="gateway", **keys):
@@ -188,7 +189,7 @@ class Collection:
         return found()
 
     def ticks(self):
-        return [(row.get("value"), row["time"]) for row in self.rows("Line/Tick")]
+        return [(row.get("value"), row["time"]) for row in self.rows("Line/Tick") if row["time"] >= self.since]
 
     def wait_next_tick(self):
         """Wait until a tick that has not happened yet is stored, and return its number."""

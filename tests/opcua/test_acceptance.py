@@ -118,6 +118,7 @@ def test_the_series_continue_after_a_restart_with_other_ids(site, collect):
         before = {row["path"] for row in line.rows()}
         line.server.kill()
         line.wait_state("unreachable")
+        line.since = time.time_ns()
         line.server.start(shift=3)
         began, ready = line.server.ledger()[0], time.monotonic()
         first = line.wait_next_tick()
