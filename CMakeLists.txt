@@ -23,6 +23,7 @@ option(FUZZ "Build the fuzzers (clang only)" OFF)
 # A newer compiler has new warnings, which must not stop a user's build. Developers' presets set this.
 option(WERROR "Treat warnings as errors" OFF)
 option(LIBRARY_ONLY "Build the client library alone, and need only what it needs" OFF)
+option(GATEWAY "Build the gateway, which needs open62541, libmodbus, libcoap and libcurl" ON)
 
 # Flags live on interface targets, never in CMAKE_C_FLAGS: what a target gets can be read off its
 # own target_link_libraries() line.
@@ -80,9 +81,6 @@ if(NOT LIBRARY_ONLY)
     pkg_check_modules(RE2 REQUIRED re2)
     find_library(RE2_LIBRARY NAMES libre2.a re2 REQUIRED)
     pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
-    pkg_check_modules(MODBUS REQUIRED IMPORTED_TARGET libmodbus>=3.1.6)
-    pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.85)
-    pkg_check_modules(COAP REQUIRED IMPORTED_TARGET libcoap-3-notls>=4.3.1)
     pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
     pkg_check_modules(RAFT IMPORTED_TARGET raft=0.22.1)
     if(NOT RAFT_FOUND)
@@ -92,6 +90,13 @@ if(NOT LIBRARY_ONLY)
     endif()
     # Only the I/O-free core is linked from it.
     find_library(RAFT_STATIC libraft.a HINTS ${RAFT_LIBDIR} REQUIRED)
+    find_library(ROARING roaring REQUIRED)
+    find_library(JEMALLOC jemalloc REQUIRED)
+endif()
+if(GATEWAY AND NOT LIBRARY_ONLY)
+    pkg_check_modules(MODBUS REQUIRED IMPORTED_TARGET libmodbus>=3.1.6)
+    pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.85)
+    pkg_check_modules(COAP REQUIRED IMPORTED_TARGET libcoap-3-notls>=4.3.1)
     pkg_check_modules(OPEN62541 open62541>=1.4.11)
     if(NOT OPEN62541_VERSION MATCHES "^1\\.4\\.")
         message(FATAL_ERROR "The gateway needs open62541 1.4, from 1.4.11 on. On Debian and Ubuntu, "
@@ -103,8 +108,6 @@ if(NOT LIBRARY_ONLY)
     target_include_directories(open62541 SYSTEM INTERFACE ${OPEN62541_INCLUDE_DIRS})
     target_link_libraries(open62541
         INTERFACE ${OPEN62541_LIBRARY} PkgConfig::OPENSSL Threads::Threads m)
-    find_library(ROARING roaring REQUIRED)
-    find_library(JEMALLOC jemalloc REQUIRED)
 endif()
 
 # The allocator of programs; sanitizers bring their own. With link-time optimization the linker does
@@ -143,14 +146,17 @@ add_subdirectory(node)
 add_subdirectory(loadgen)
 
 add_custom_target(programs DEPENDS
-    millraced millrace_cli millrace-gateway millrace-loadgen millrace_shared millrace_static example
-    example_arrow)
-foreach(optional millrace_python millrace_postgresql)
+    millraced millrace_cli millrace-loadgen millrace_shared millrace_static example example_arrow)
+foreach(optional millrace-gateway millrace_python millrace_postgresql)
     if(TARGET ${optional})
         add_dependencies(programs ${optional})
     endif()
 endforeach()
 add_subdirectory(node/package) # Installs what the folders above have built.
+
+if(NOT GATEWAY) # The tests need all programs.
+    return()
+endif()
 
 # Who builds only what is shipped needs no test library.
 include(CTest)

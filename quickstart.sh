@@ -19,19 +19,21 @@ esac
 
 step() { printf '\n== %s\n' "$*"; }
 
-step "1/4 Installing missing packages and building (this can take a few minutes)"
-tests/support/install_deps.sh --log build/install.log build
-mkdir -p build
-for task in "cmake --preset release" \
-    "cmake --build --preset release --target millraced millrace_cli millrace-loadgen"; do
-    $task >build/quickstart-build.log 2>&1 || {
-        tail -n 30 build/quickstart-build.log >&2
-        echo "The build failed. The full output is in build/quickstart-build.log" >&2
-        exit 1
-    }
-done
+build() {
+    step "1/4 Installing missing packages and building (this can take a few minutes)"
+    tests/support/install_deps.sh --log build/install.log quickstart
+    mkdir -p build
+    for task in "cmake --preset quickstart" "cmake --build --preset quickstart"; do
+        $task >build/quickstart-build.log 2>&1 || {
+            tail -n 30 build/quickstart-build.log >&2
+            echo "The build failed. The full output is in build/quickstart-build.log" >&2
+            exit 1
+        }
+    done
+}
 
-bin=build/release/bin
+bin=${MILLRACE_BIN:-build/release/bin}
+if [ -n "${MILLRACE_BIN:-}" ]; then step "1/4 Using the programs in $bin (MILLRACE_BIN)"; else build; fi
 dir=$(mktemp -d "${TMPDIR:-/tmp}/millrace-quickstart.XXXXXX")
 
 # Prints the first of 30 free ports, moving up from $1 by 100 while one of them is in use.

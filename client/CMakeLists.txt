@@ -98,9 +98,6 @@ target_link_libraries(monitoring_document PUBLIC yaml_files wire base)
 add_folders(remote uplink/target)
 target_link_libraries(remote PUBLIC millrace_core)
 
-add_folders(remote_http uplink/target/http)
-target_link_libraries(remote_http PUBLIC remote PRIVATE PkgConfig::CURL PkgConfig::ZLIB)
-
 # Their configuration, positions, verification and sender.
 add_folders(uplink_core uplink uplink/send)
 target_link_libraries(uplink_core PUBLIC remote millrace_core uplink_document yaml_files)
@@ -128,15 +125,20 @@ install(DIRECTORY cli/sql DESTINATION share/millrace COMPONENT daemon
 
 # ---- The gateway --------------------------------------------------------------------------------
 
-add_folders(gateway_core gateway gateway/opcua gateway/scrape)
-target_link_libraries(gateway_core PUBLIC millrace_core payload uplink_core remote_http
-    PRIVATE PkgConfig::MODBUS PkgConfig::COAP PkgConfig::CURL PkgConfig::ZLIB open62541)
+if(GATEWAY)
+    add_folders(remote_http uplink/target/http)
+    target_link_libraries(remote_http PUBLIC remote PRIVATE PkgConfig::CURL PkgConfig::ZLIB)
 
-add_executable(millrace-gateway gateway/gateway_main.c)
-target_compile_definitions(millrace-gateway PRIVATE MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")
-target_link_libraries(millrace-gateway PRIVATE gateway_core warnings)
-# The static open62541 sets up clients and servers in one file, which would bring in its server.
-target_link_options(millrace-gateway PRIVATE -Wl,--gc-sections)
+    add_folders(gateway_core gateway gateway/opcua gateway/scrape)
+    target_link_libraries(gateway_core PUBLIC millrace_core payload uplink_core remote_http
+        PRIVATE PkgConfig::MODBUS PkgConfig::COAP PkgConfig::CURL PkgConfig::ZLIB open62541)
+
+    add_executable(millrace-gateway gateway/gateway_main.c)
+    target_compile_definitions(millrace-gateway PRIVATE MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")
+    target_link_libraries(millrace-gateway PRIVATE gateway_core warnings)
+    # The static open62541 sets up clients and servers in one file, which would bring in its server.
+    target_link_options(millrace-gateway PRIVATE -Wl,--gc-sections)
+endif()
 
 # ---- The header, as a stranger's program sees it ------------------------------------------------
 

@@ -12,7 +12,9 @@ include(GNUInstallDirs)
 # Who builds only the library can still install it: programs are optional.
 install(TARGETS millraced millrace_cli OPTIONAL COMPONENT daemon)
 install(TARGETS millrace-loadgen OPTIONAL COMPONENT loadgen)
-install(TARGETS millrace-gateway OPTIONAL COMPONENT gateway)
+if(GATEWAY)
+    install(TARGETS millrace-gateway OPTIONAL COMPONENT gateway)
+endif()
 install(FILES gateway/sysusers.conf DESTINATION lib/sysusers.d RENAME millrace-gateway.conf
     COMPONENT gateway)
 install(FILES sysusers.conf DESTINATION lib/sysusers.d RENAME millrace.conf COMPONENT daemon)
@@ -66,7 +68,7 @@ endif()
 set(CPACK_PACKAGE_NAME millrace)
 set(CPACK_SYSTEM_NAME linux-${CMAKE_SYSTEM_PROCESSOR}) # In the name of the tar archive.
 set(CPACK_PACKAGE_VENDOR Millrace)
-set(CPACK_PACKAGE_DIRECTORY ${PROJECT_SOURCE_DIR}/build/packages)
+set(CPACK_PACKAGE_DIRECTORY ${PROJECT_SOURCE_DIR}/build/packages CACHE PATH "Where packages go")
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_SET_DESTDIR ON) # For /etc.
 set(CPACK_STRIP_FILES ON)

@@ -13,17 +13,28 @@ if [ "${1:-}" = --log ]; then
     shift 2
 fi
 
-packages="
-    cmake ninja-build gcc g++ pkg-config libc6-dev python3
-    libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev libyaml-dev
-    libjansson-dev libre2-dev libssl-dev zlib1g-dev libmodbus-dev libcoap3-dev libcurl4-openssl-dev"
+[ $# != 0 ] || set -- package test lint
 
-# Debian 12 and Ubuntu 24.04 have llhttp only as C sources, in a package for Node.js.
-if grep -qsxE 'VERSION_CODENAME=(bookworm|noble)' /etc/os-release; then
-    packages="$packages node-llhttp"
-else
-    packages="$packages libllhttp-dev"
+# Two purposes must be quick: `style` compiles nothing, and `quickstart` no gateway.
+node=true gateway=true
+case $* in
+style) node=false gateway=false ;;
+quickstart) gateway=false ;;
+esac
+
+packages=python3
+if $node; then
+    packages="$packages cmake ninja-build gcc g++ pkg-config libc6-dev
+        libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev libyaml-dev
+        libjansson-dev libre2-dev libssl-dev zlib1g-dev"
+    # Debian 12 and Ubuntu 24.04 have llhttp only as C sources, in a package for Node.js.
+    if grep -qsxE 'VERSION_CODENAME=(bookworm|noble)' /etc/os-release; then
+        packages="$packages node-llhttp"
+    else
+        packages="$packages libllhttp-dev"
+    fi
 fi
+if $gateway; then packages="$packages libmodbus-dev libcoap3-dev libcurl4-openssl-dev"; fi
 
 # Debian has no control plane and no Helm. They come from conda-forge, into build/kubernetes.
 install_kubernetes() {
@@ -49,6 +60,17 @@ install_ntfy() {
     fi
 }
 
+# Debian 12 has no pyarrow either. A Python that has it goes into build/arrow.
+install_arrow() {
+    root=$(realpath "$(dirname "$0")/../..")
+    list=$root/tests/python/arrow_packages.txt folder=$root/build/arrow
+    if ! cmp -s "$list" "$folder/installed.txt" && command -v micromamba >/dev/null; then
+        rm -rf "$folder"
+        micromamba create -q -y --no-pyc -p "$folder" -c conda-forge --file "$list"
+        cp "$list" "$folder/installed.txt"
+    fi
+}
+
 # The server's headers come in a package for one major version, which is the distribution's own.
 case $(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release) in
 bookworm) postgresql=15 ;;
@@ -56,10 +78,11 @@ noble) postgresql=16 ;;
 *) postgresql=17 ;;
 esac
 
-[ $# != 0 ] || set -- package test lint
 for purpose in "$@"; do
     case $purpose in
     build) more= ;;
+    quickstart) more="curl mosquitto-clients" ;; # For the README's examples.
+    style) more="clang-format flake8 git mypy shellcheck" ;;
     quick) more="libcriterion-dev lld python3-pytest python3-pytest-xdist openssl tzdata" ;;
     package) more="dpkg-dev file libpython3-dev" ;;
     wheel) more="python3-pip python3-setuptools python3-wheel" ;;
@@ -89,11 +112,15 @@ for purpose in "$@"; do
         python3-setuptools python3-venv python3-wheel" ;;
     browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;
     embedded) more="gcc-arm-none-eabi nodejs qemu-system-arm" ;;
+    fleet) more="ansible iproute2 mmdebstrap mosquitto-clients openssh-client prometheus python3-cryptography
+        python3-pytest systemd-container" ;;
+    arrow) more=
+        install_arrow ;;
     node-opcua) more=
         install_node_opcua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quick, package, wheel, extension, arm64, armhf, test, lint, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, node-opcua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, arrow, node-opcua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"
@@ -109,10 +136,8 @@ uplot_sha256=4b8a8191e425658e3ea8c8c1314b0fc679c861ee3a1af2b20c7b16ba50b5133d
 uplot_folder=/usr/local/share/javascript/uplot
 
 missing_of() {
-    for package in "$@"; do
-        dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null | grep -qx installed ||
-            echo "$package"
-    done
+    installed=$(dpkg-query -W -f '${db:Status-Status} ${Package}\n' | sed -n 's/^installed //p')
+    printf '%s\n' "$@" | grep -vxF "$installed" || true
 }
 
 # The sanitizers' and libFuzzer's runtime has clang's version in its name.
@@ -125,16 +150,16 @@ clang_runtime() {
 }
 
 raft_is_there() {
-    pkg-config --exact-version="$raft_version" raft 2>/dev/null
+    ! $node || pkg-config --exact-version="$raft_version" raft 2>/dev/null
 }
 
 # Any release of the series 1.4 will do. The next series has another interface.
 open62541_is_there() {
-    pkg-config --exists 'open62541 >= 1.4.11' 'open62541 < 1.5' 2>/dev/null
+    ! $gateway || pkg-config --exists 'open62541 >= 1.4.11' 'open62541 < 1.5' 2>/dev/null
 }
 
 uplot_is_there() {
-    grep -qsF "(v$uplot_version)" "$uplot_folder/uPlot.iife.min.js"
+    ! $node || grep -qsF "(v$uplot_version)" "$uplot_folder/uPlot.iife.min.js"
 }
 
 if ! command -v dpkg-query >/dev/null; then
@@ -234,10 +259,8 @@ install_uplot() (
 # shellcheck source=/dev/null
 . /etc/os-release
 apt update
-# shellcheck disable=SC2086
-apt install --no-install-recommends $packages
-# shellcheck disable=SC2046
-apt install --no-install-recommends $(clang_runtime)
+# shellcheck disable=SC2046,SC2086  # Lists of words.
+apt install --no-install-recommends $(missing_of $packages $(clang_runtime))
 if ! uplot_is_there; then install_uplot; fi
 if ! open62541_is_there; then install_open62541; fi
 if ! raft_is_there; then
