@@ -21,8 +21,9 @@ import tempfile
 import textwrap
 import typing
 
-from harness import Cluster
-from harness.tls import Pki, configure, settings
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests"))
+from harness import Cluster  # noqa: E402
+from harness.tls import Pki, configure, settings  # noqa: E402
 
 DOCS = pathlib.Path(__file__).resolve().parent
 ROOT = DOCS.parent

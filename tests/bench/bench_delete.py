@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""What a delete of one host of many has written anew: bench_delete.py BIN [--rows N] [--json FILE]
+"""What a delete of one host of many has written anew: bench_delete BIN [--rows N] [--json FILE]
 
 Three nodes, one shard, a segment for each of 30 days with so many rows of so many hosts; one more host
 has rows on three of them, and is deleted, after one that has none. Beside the bytes that each of

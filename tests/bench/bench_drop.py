@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""What deletes by tags cost among many series: bench_drop.py BIN [SERIES]
+"""What deletes by tags cost among many series: bench_drop BIN [SERIES]
 
 One node, one shard, one worker, a row for each series, in random order. For each statement: the CPU time of the worker
 and of all threads, and the most CPU time that the worker took between two answers to /ping.

@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""How long writers wait when a leader dies: bench_failover.py BIN [--rounds N] [--json FILE]
+"""How long writers wait when a leader dies: bench_failover BIN [--rounds N] [--json FILE]
 
 Each round: three nodes and four shards under a fixed rate of rows; the leader of a shard is killed
 with SIGKILL. The longest latency of the round, from the time at which a row was due to its answer,

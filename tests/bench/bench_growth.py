@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""Nodes come and go under a verified load: bench_growth.py BIN [--only SCENARIO...] [--protocol NAME]
+"""Nodes come and go under a verified load: bench_growth BIN [--only SCENARIO...] [--protocol NAME]
 
 Each scenario runs on a site of its own, with one worker per node, while millrace-loadgen writes 50,000 rows/s and reads
 them all back afterward. It prints its own figures, the failed writes and the longest wait of any write. The program

@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""Loads within memory.limit: bench_memory.py BIN [LOAD...] [--seconds N] [--limit MIB] [--nodes N] [--json FILE]
+"""Loads within memory.limit: bench_memory BIN [LOAD...] [--seconds N] [--limit MIB] [--nodes N] [--json FILE]
 
 Each load runs twice, on a new site: with the machine's memory, and with the limit on node 1. Beside it a steady writer
 sends 2,000 rows a second, and reads them back. At the end node 1 is killed, and replays its log within the same limit.

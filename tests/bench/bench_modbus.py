@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""Modbus polling and its failover: bench_modbus.py BIN [--seconds N] [--buses N] [--rounds N] [--json FILE]
+"""Modbus polling and its failover: bench_modbus BIN [--seconds N] [--buses N] [--rounds N] [--json FILE]
 
 Three nodes and two gateways poll 100 devices of pymodbus, each for 100 words (50 floats) a second. It reports the share
 of slots that have a row, and the processor time of the polling gateway. Then that gateway is killed or frozen. The gap

@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""The MQTT port of three nodes: bench_mqtt.py BIN [--only rates|idle|kills] [--rounds N]
+"""The MQTT port of three nodes: bench_mqtt BIN [--only rates|idle|kills] [--rounds N]
 
 rates   Acknowledged QoS 1 messages a second, by turns with mosquitto (no disk, no subscriber) and with native messages.
 idle    The memory that each of 15,000 idle connections takes.

@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""Collecting from OPC UA: bench_opcua.py BIN [--server KIND] [--variables N] [--seconds N] [--json FILE]
+"""Collecting from OPC UA: bench_opcua BIN [--server KIND] [--variables N] [--seconds N] [--json FILE]
 
 A gateway subscribes with encryption to variables that all change once a second, and stores them in three nodes. It
 reports the gateway's processor time and memory, and compares the rows with the server's ledger.

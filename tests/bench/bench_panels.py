@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""What twenty panels cost writers: bench_panels.py BIN [--rounds N] [--seconds S] [--json FILE]
+"""What twenty panels cost writers: bench_panels BIN [--rounds N] [--seconds S] [--json FILE]
 
 Three nodes hold an hour of 200 hosts. Writers run at full speed, then at a steady rate: alone, beside
 panels that refresh each second, and beside panels without pause. These take turns in each round, and

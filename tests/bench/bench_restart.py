@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""How long writers wait when a site restarts node by node: bench_restart.py BIN [--rounds N] [--json FILE]
+"""How long writers wait when a site restarts node by node: bench_restart BIN [--rounds N] [--json FILE]
 
 Each round restarts one of three nodes with SIGTERM, under 400 single rows a second from clients that know
 all nodes. The longest latency of the round, from the time at which a row was due to its answer, is the

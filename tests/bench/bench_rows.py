@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""Rows in order through python3-influxdb: bench_rows.py BIN [SHAPE...] [--limit MIB] [--nodes N] [--scale X]
+"""Rows in order through python3-influxdb: bench_rows BIN [SHAPE...] [--limit MIB] [--nodes N] [--scale X]
 
 For each shape a new site gets the rows. Small questions are timed, best of 20. Then all rows are read in chunks, and
 each is checked. "cpu" is the time of all nodes together; "peak" the most resident memory that one has ever had.

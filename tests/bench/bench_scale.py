@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""What more nodes and more shards cost: bench_scale.py BIN [--only nodes|shards] [--before BIN]
+"""What more nodes and more shards cost: bench_scale BIN [--only nodes|shards] [--before BIN]
 
 nodes    Sites of 3, 6 and 12 nodes with 12 shards take the same 2 million points/s. Prints the mean and the largest CPU
          time, disk writes and stored bytes of a node. The rounds follow each other on one site, so stored bytes add up.

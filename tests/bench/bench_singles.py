@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What single rows cost in queries, memory and seals, depending on what else a node holds; prints a table.
 
   fresh    nothing

@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""Full load for minutes: bench_soak.py BIN [--minutes M] [--retention 2GiB] [--svg FILE]
+"""Full load for minutes: bench_soak BIN [--minutes M] [--retention 2GiB] [--svg FILE]
 
 Three nodes on this machine, sealing and whatever else runs in the background on, and the load
 generator at full speed. Each second: points acknowledged; resident memory of the largest node, that

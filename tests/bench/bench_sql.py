@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""SQL on Millrace beside a PostgreSQL table and DuckDB: bench_sql.py [--days N] [--duckdb PROGRAM] [--json FILE]
+"""SQL on Millrace beside a PostgreSQL table and DuckDB: bench_sql [--days N] [--duckdb PROGRAM] [--json FILE]
 
 100 devices report four fields every 10 seconds: in six days, 5.2 million rows. Each figure is the least CPU time of
 several runs in milliseconds, summed over the backend and the node. MILLRACE_BIN names the programs.

@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""From its start to serving: bench_start.py BIN [--warm] [--tail MIB] [--series N] [--nodes N]
+"""From its start to serving: bench_start BIN [--warm] [--tail MIB] [--series N] [--nodes N]
                                              [--rounds N] [--json FILE]
 
 Four shards, a million series under full load, until so many bytes of blocks stand in the log that

@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""The subscriber of three nodes is killed under load: bench_subscriber.py BIN [--rate N] [--kills N]
+"""The subscriber of three nodes is killed under load: bench_subscriber BIN [--rate N] [--kills N]
 
 Messages go through mosquitto with QoS 1. For each kill it prints how long the site took to finish messages again, and
 to work off the broker's queue. In the end it reads all rows back, and fails if a message is lost.

@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""What TLS costs at full load: bench_tls.py BIN [--rounds N] [--seconds S] [--json FILE]
+"""What TLS costs at full load: bench_tls BIN [--rounds N] [--seconds S] [--json FILE]
 
 Two sites of three nodes stand beside each other, one with TLS on all ports. Each round loads one and
 then the other, as fast as it acknowledges. Beside the rates: the CPU time of all processes for a

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """How long live rows wait behind 72 hours of backlog, over 1 Mbit/s with a round trip of 600 ms and `every: 1s`.
 
 The backlog has 200 series of five random walks at 1 Hz: 259.2 million values. The same series go on live, a tenth of

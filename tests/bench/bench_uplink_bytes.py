@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Bytes on the wire for each value: an uplink, gzipped line protocol and vmagent, for the same rows.
 
 The rows are 200 series of five random walks at 1 Hz. A round of N seconds is emulated by writing N seconds of rows at

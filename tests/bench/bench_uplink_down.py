@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What an uplink whose link is down costs its site, compared with a site that has none.
 
 Fresh sites of one node take turns under the heaviest load. The uplink has sent a row, so it has a position; then its

@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""How fast an uplink drains a backlog on loopback: bench_uplink_drain.py BIN [--values N] [--series N] [--json FILE]
+"""How fast an uplink drains a backlog on loopback: bench_uplink_drain BIN [--values N] [--series N] [--json FILE]
 
 One node with four shards holds the backlog, and one with seven is the center, behind TLS. The clock runs from the start
 of the gateway until the site's marks have no backlog. `millrace uplink verify` then has to find both ends equal.

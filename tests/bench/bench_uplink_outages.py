@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """How many values an uplink sends twice, over at least 50 seals with their compactions, and 20 outages.
 
 The site takes 5,000 rows a second, and seals each shard at 64 KiB. The link has a round trip of 100 ms, and rounds last

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What an idle uplink costs in a day, and how closely a busy one keeps to `bytes_per_second`.
 
 Three uplinks with TLS run at once, over links with a round trip of 600 ms. One is idle; its traffic is extrapolated

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What each site costs a center of three nodes: CPU, memory, connections and disk writes.
 
 Each simulated site is a database of one source node, with its own uplink, TLS connection and bound client. It has 200

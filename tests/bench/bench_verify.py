@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """How long `millrace uplink verify` takes to find one changed value, and how many bytes it sends.
 
 A site of 4 shards and a center of 7, one node each, with TLS. A gateway copies the rows: 1000 series of 10 fields, a

@@ -1,5 +1,4 @@
-#!/usr/bin/env python3
-"""Ten years of days in ten databases, at 1024 descriptors: bench_years.py BIN [--days N] [--memory SIZE]
+"""Ten years of days in ten databases, at 1024 descriptors: bench_years BIN [--days N] [--memory SIZE]
 
 One node with four shards gets 146,000 segments of one row each (600 MB of disk), from bench.years in BIN.
 It is timed while it starts, answers, idles, seals, scrubs and drops. A wrong answer fails the program.

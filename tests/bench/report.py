@@ -128,8 +128,10 @@ def measure(programs: pathlib.Path, results: pathlib.Path, trial: bool, resume: 
         if file.exists():
             continue
         script, *arguments = command = command_of(name, trial)
+        module = script.removesuffix(".py").replace("/", ".")
         with tempfile.NamedTemporaryFile("r") as figures:
-            run_logged([str(HERE / script), str(programs), *arguments, "--json", figures.name], results / f"{name}.out")
+            run_logged([str(HERE / "run"), module, str(programs), *arguments, "--json", figures.name],
+                       results / f"{name}.out")
             if not trial and clean_commit() != setup["commit"]:
                 sys.exit("Another commit was checked out during the run: start again.")
             file.write_text(json.dumps({"setup": setup, "command": command, "date": time.strftime("%F", time.gmtime()),

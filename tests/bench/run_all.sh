@@ -31,40 +31,40 @@ cmake --build --preset release --target programs bench.echo bench.codec bench.sc
     bench.payload bench.store bench.log bench.line_protocol >>"$results/build.log"
 git describe --always --dirty >"$results/commit.txt"
 
-run history tests/bench/peers/history.py $bin
-run frames tests/bench/peers/frames.py $bin
-run trickle tests/bench/peers/trickle.py $bin --only site budget victoria-metrics
-run floors tests/bench/peers/floors.py $bin --seconds 2
-run opentelemetry tests/bench/peers/opentelemetry.py $bin
-run singles tests/bench/bench_singles.py $bin --rows 40000
-run connections tests/bench/bench_mqtt.py $bin --only idle
-run kills tests/bench/bench_mqtt.py $bin --only kills
-run modbus tests/bench/bench_modbus.py $bin
-run opcua tests/bench/bench_opcua.py $bin
-run subscriber tests/bench/bench_subscriber.py $bin
-run verify tests/bench/bench_verify.py $bin
-run drain tests/bench/bench_uplink_drain.py $bin
-run backlog tests/bench/bench_uplink_backlog.py $bin
-run down tests/bench/bench_uplink_down.py $bin
+run history tests/bench/run peers.history $bin
+run frames tests/bench/run peers.frames $bin
+run trickle tests/bench/run peers.trickle $bin --only site budget victoria-metrics
+run floors tests/bench/run peers.floors $bin --seconds 2
+run opentelemetry tests/bench/run peers.opentelemetry $bin
+run singles tests/bench/run bench_singles $bin --rows 40000
+run connections tests/bench/run bench_mqtt $bin --only idle
+run kills tests/bench/run bench_mqtt $bin --only kills
+run modbus tests/bench/run bench_modbus $bin
+run opcua tests/bench/run bench_opcua $bin
+run subscriber tests/bench/run bench_subscriber $bin
+run verify tests/bench/run bench_verify $bin
+run drain tests/bench/run bench_uplink_drain $bin
+run backlog tests/bench/run bench_uplink_backlog $bin
+run down tests/bench/run bench_uplink_down $bin
 # These three count bytes, values and CPU time, and mostly wait, so they run at once.
-(run sites tests/bench/bench_uplink_sites.py $bin && exit $failed) &
+(run sites tests/bench/run bench_uplink_sites $bin && exit $failed) &
 sites=$!
-(run pace tests/bench/bench_uplink_pace.py $bin && exit $failed) &
+(run pace tests/bench/run bench_uplink_pace $bin && exit $failed) &
 pace=$!
-run outages tests/bench/bench_uplink_outages.py $bin
+run outages tests/bench/run bench_uplink_outages $bin
 wait $sites || failed=1
 wait $pace || failed=1
-run growth tests/bench/bench_growth.py $bin
-run shards tests/bench/bench_scale.py $bin --only shards
-run loads tests/bench/peers/compare.py $bin --only tsbs late new-series stored-tsbs --seconds 1.5
-run soak tests/bench/bench_soak.py $bin --minutes 2 --retention 1GiB --svg "$results/soak.svg"
-run queries tests/bench/peers/queries.py $bin
-run restart tests/bench/bench_restart.py $bin --rounds 6
-run start tests/bench/bench_start.py $bin --rounds 3
-run tls tests/bench/bench_tls.py $bin --rounds 5 --seconds 2
-run delete tests/bench/bench_delete.py $bin
-run drop tests/bench/bench_drop.py $bin
-run rows tests/bench/bench_rows.py $bin
+run growth tests/bench/run bench_growth $bin
+run shards tests/bench/run bench_scale $bin --only shards
+run loads tests/bench/run peers.compare $bin --only tsbs late new-series stored-tsbs --seconds 1.5
+run soak tests/bench/run bench_soak $bin --minutes 2 --retention 1GiB --svg "$results/soak.svg"
+run queries tests/bench/run peers.queries $bin
+run restart tests/bench/run bench_restart $bin --rounds 6
+run start tests/bench/run bench_start $bin --rounds 3
+run tls tests/bench/run bench_tls $bin --rounds 5 --seconds 2
+run delete tests/bench/run bench_delete $bin
+run drop tests/bench/run bench_drop $bin
+run rows tests/bench/run bench_rows $bin
 run codec $bin/bench.codec
 run payload $bin/bench.payload
 run scan $bin/bench.scan --runs 60 history
@@ -72,8 +72,8 @@ run catalog $bin/bench.catalog --case one
 run store $bin/bench.store
 run log $bin/bench.log --dir "$results/log.tmp"
 run lines $bin/bench.line_protocol
-run years tests/bench/bench_years.py $bin
-run panels tests/bench/bench_panels.py $bin
-run memory tests/bench/bench_memory.py $bin --seconds 10
-run steady tests/bench/peers/steady.py $bin
+run years tests/bench/run bench_years $bin
+run panels tests/bench/run bench_panels $bin
+run memory tests/bench/run bench_memory $bin --seconds 10
+run steady tests/bench/run peers.steady $bin
 exit $failed

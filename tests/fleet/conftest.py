@@ -11,10 +11,6 @@ def pytest_addoption(parser):
     parser.addoption("--one-site", action="store_true", help="one site, for long tests that are chosen with -k")
 
 
-def pytest_configure(config):
-    config.addinivalue_line("markers", "long: left out by --short")
-
-
 def pytest_collection_modifyitems(config, items):
     if config.getoption("--short"):
         items[:] = [item for item in items if not item.get_closest_marker("long")]

@@ -28,7 +28,8 @@ import tempfile
 import time
 from typing import Sequence
 
-from harness import wait_until
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))  # This runs under sudo, which drops PYTHONPATH.
+from harness import wait_until  # noqa: E402
 
 CACHE = pathlib.Path(os.environ.get("MILLRACE_LAB_CACHE", "/var/tmp/millrace-lab"))
 NETWORK = "198.18"  # RFC 2544 sets it aside for tests.

@@ -1,8 +1,7 @@
 """What the Python tests, the benchmarks and docs/reference.py share: local clusters, the programs, and waiting.
 
-Each folder that uses this package has a symbolic link to it, so its scripts run from any directory without
-PYTHONPATH. The package needs only the standard library. The names below are used almost everywhere; the other modules
-are imported by name.
+pytest finds this package through tests/pytest.ini; other programs need PYTHONPATH=tests. It needs only the standard
+library. The names below are used almost everywhere; the other modules are imported by name.
 """
 from .cluster import Cluster, Node, replica_files, shard_files, total
 from .ports import release_ports, reserve_ports

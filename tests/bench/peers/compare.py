@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Millrace beside Debian's victoria-metrics and influxdb; prints a table.
 
 The same lines go to each over HTTP. In every round the servers take turns, each fresh and alone, so that none takes
@@ -18,8 +17,8 @@ import sys
 import time
 from typing import Iterator
 
-from servers import (Database, InfluxDB, Node, Question, Site, Summary, VictoriaMetrics, errors_of, fresh, median_ms,
-                     print_table, short)
+from .servers import (Database, InfluxDB, Node, Question, Site, Summary, VictoriaMetrics, errors_of, fresh, median_ms,
+                      print_table, short)
 
 SECOND = 1_000_000_000
 START = 1_700_000_000 * SECOND

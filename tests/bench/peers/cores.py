@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What a row costs the workers of a node as they become more: perf stat on their threads, and the node's counters.
 
 One node of its own with 8 shards. Each worker brings its share of clients, as on a larger machine. With --same-load
@@ -12,8 +11,8 @@ import re
 import statistics
 import subprocess
 
-from probes import threads_of
-from servers import Node, ask, fresh, print_table, short
+from .probes import threads_of
+from .servers import Node, ask, fresh, print_table, short
 
 LOADS = {  # Flags, and the last one's value for each worker.
     "native": ("--connections", 1),

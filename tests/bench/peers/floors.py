@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Small loads on three nodes, each beside its floor; prints a table and the generator's flags.
 
 A floor is what this machine gives for the same load without Millrace: an echo of the frames, a 4 KiB write with its
@@ -18,8 +17,8 @@ import tempfile
 import time
 from typing import Callable, NamedTuple, Sequence
 
-from servers import (Echo, Nginx, Server, Site, Summary, SyncedEcho, VictoriaMetrics, errors_of, fresh, median_ms,
-                     print_table, short)
+from .servers import (Echo, Nginx, Server, Site, Summary, SyncedEcho, VictoriaMetrics, errors_of, fresh, median_ms,
+                      print_table, short)
 
 # Where a process may have few descriptors, idle connections are spread over more generators and more nodes.
 DESCRIPTORS = resource.getrlimit(resource.RLIMIT_NOFILE)[1]

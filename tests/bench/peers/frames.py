@@ -1,7 +1,6 @@
-#!/usr/bin/python3
 """A pandas frame into a database and out again: the package millrace with either transport, and python3-influxdb.
 
-    tests/bench/peers/frames.py build/release/bin [--rows 1000000] [--only http] [--rounds 3] [--json FILE]
+    tests/bench/run peers.frames build/release/bin [--rows 1000000] [--only http] [--rounds 3] [--json FILE]
 
 The frame has a tag with 100 hosts, and ten fields: eight floats with two decimals and two integer counters. A write
 ends when all rows are acknowledged, and a read when SELECT * has become a frame, which must equal the written one.
@@ -16,8 +15,8 @@ import sys
 import time
 from typing import Any, Callable
 
-import servers
-from figures import Figures, add_json_option
+from . import servers
+from .figures import Figures, add_json_option
 from harness import ROOT
 
 HOSTS = 100

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Dashboard panels beside victoria-metrics, after an import and among single rows; prints tables.
 
   import   200 sensors report every five minutes for a year (21 M values). The panels are drawn, devices send 300,000
@@ -23,9 +22,9 @@ import time
 import urllib.parse
 from typing import Iterator, NamedTuple, Sequence
 
-from figures import Figures, add_json_option
-from servers import Database, Site, VictoriaMetrics, ask, fresh, print_table, short, timed_get
-from usage import peak_memory_mib
+from .figures import Figures, add_json_option
+from .servers import Database, Site, VictoriaMetrics, ask, fresh, print_table, short, timed_get
+from .usage import peak_memory_mib
 
 SENSORS, STEP, DAY = 200, 300, 86400
 NOW = int(time.time())

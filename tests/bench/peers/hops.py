@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Draws where the time of one commit goes, hop by hop: three nodes of its own, one message under way. Takes root.
 
 The way goes over the follower that has the entry on its disk first. The leader writes its own log meanwhile. A hop's
@@ -12,9 +11,9 @@ import pathlib
 import statistics
 from typing import Callable, NamedTuple, Optional, Sequence
 
-from floors import LOADS
-from probes import Watch, places, threads_of
-from servers import Site, fresh
+from .floors import LOADS
+from .probes import Watch, places, threads_of
+from .servers import Site, fresh
 
 LOG_WRITER = ("log_taken", "log_written", "log_synced")
 HOPS = ("node: the row becomes a block", "to the leader, which admits it", "to a follower", "its log writer wakes",

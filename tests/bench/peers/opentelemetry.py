@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The CPU time of a server for the same samples through OTLP and through remote write; prints a table.
 
 Each of 100 hosts reports 80 counters and gauges with three attributes, and 2 histograms with 15 buckets. In "batched",
@@ -24,8 +23,8 @@ from typing import Any, Iterator
 
 from harness import Cluster, otlp_wire as otlp, prometheus_wire as wire, wait_until
 from harness.prometheus_wire import field
-from servers import Server, ask, fresh
-from usage import usage_of
+from .servers import Server, ask, fresh
+from .usage import usage_of
 
 HOSTS, BOUNDS = 100, [0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10]
 SAMPLES = HOSTS * (80 + 2 * (len(BOUNDS) + 3))  # In one round.

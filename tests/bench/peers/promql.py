@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """PromQL beside victoria-metrics and Prometheus, over the same samples; prints tables of times and memory.
 
 All servers get the same remote write requests, with a sample every 15 s:
@@ -29,10 +28,10 @@ from typing import Any, Iterator, NamedTuple, Sequence
 
 import numpy
 
-from figures import Figures, add_json_option
+from .figures import Figures, add_json_option
 from harness import prometheus_wire as wire
-from servers import Database, Node, Site, VictoriaMetrics, ask, fresh, print_table, program_of, short, timed_get
-from usage import memory_mib, peak_memory_mib, reset_peak_memory, usage_of
+from .servers import Database, Node, Site, VictoriaMetrics, ask, fresh, print_table, program_of, short, timed_get
+from .usage import memory_mib, peak_memory_mib, reset_peak_memory, usage_of
 
 INTERVAL, HOUR, DAY = 15, 3600, 86400
 END = int(time.time()) // 60 * 60 - 120

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Five questions of a dashboard over HTTP, beside Debian's influxdb and victoria-metrics; prints a table.
 
 Hosts report ten floats with two decimals every 10 s for 42 minutes, each at a millisecond of its own. Every server gets
@@ -18,8 +17,8 @@ import time
 import urllib.parse
 from typing import Any, Callable, Iterator, NamedTuple, Optional
 
-from servers import Database, InfluxDB, Node, Site, VictoriaMetrics, ask, fresh, print_table, timed_get
-from usage import memory_mib, peak_memory_mib, reset_peak_memory, usage_of
+from .servers import Database, InfluxDB, Node, Site, VictoriaMetrics, ask, fresh, print_table, timed_get
+from .usage import memory_mib, peak_memory_mib, reset_peak_memory, usage_of
 
 START = 1_700_000_040  # Seconds; a whole minute.
 END = START + 42 * 60

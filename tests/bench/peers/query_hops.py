@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Charts the latency of a dashboard panel by hop: three nodes of its own, one query in flight. Requires root.
 
 The panel is one sensor's day, over HTTP. The chart follows the scan that ends last. As in hops.py, the time of a hop is
@@ -12,10 +11,10 @@ import pathlib
 import statistics
 from typing import Optional
 
-from history import DAY, END, HISTORY, SENSORS, STEP
-from hops import Pass, draw, list_passes, sleeps, watch
-from probes import places, threads_of
-from servers import Site, ask, fresh, timed_get
+from .history import DAY, END, HISTORY, SENSORS, STEP
+from .hops import Pass, draw, list_passes, sleeps, watch
+from .probes import places, threads_of
+from .servers import Site, ask, fresh, timed_get
 
 STEPS, SCANS = {"step_begins", "step_ends"}, {"scan_begins", "scan_ends"}
 PROBES = {"queries": STEPS, "scans": SCANS,

@@ -20,7 +20,7 @@ import urllib.request
 from typing import Any, Callable, Iterator, NamedTuple, Optional, Sequence, TypeVar
 
 from harness import TIMEOUT, Cluster, must, release_ports, reserve_ports, run, wait_until
-from usage import peak_memory_mib
+from .usage import peak_memory_mib
 
 Summary = dict[str, Any]  # What millrace-loadgen --json writes.
 

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Whether a site stays flat while 200 devices post a line a second and twenty panels refresh; prints a table.
 
 The site first imports six hours of the same devices, so that each panel reads as many rows at the start as at the end.
@@ -16,9 +15,9 @@ import random
 import time
 import urllib.parse
 
-from devices import DEVICES, line_of, percentile_ms, run_devices
-from servers import BudgetSite, Site, ask, fresh, print_table, short, timed_get
-from usage import memory_mib, usage_of
+from .devices import DEVICES, line_of, percentile_ms, run_devices
+from .servers import BudgetSite, Site, ask, fresh, print_table, short, timed_get
+from .usage import memory_mib, usage_of
 
 IMPORTED_SECONDS = 6 * 3600
 REFRESH_SECONDS = 5

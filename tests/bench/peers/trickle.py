@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What a quiet site costs a node: first idle, then while 200 devices each post one line a second; prints a table.
 
 In every round the servers take turns, each fresh and alone. A site's figures are those of its most expensive node. The
@@ -14,10 +13,10 @@ import pathlib
 import statistics
 import time
 
-from devices import percentile_ms, run_devices
-from figures import Figures, add_json_option
-from servers import BudgetSite, Database, InfluxDB, Site, VictoriaMetrics, fresh, print_table, short
-from usage import Usage, usage_of
+from .devices import percentile_ms, run_devices
+from .figures import Figures, add_json_option
+from .servers import BudgetSite, Database, InfluxDB, Site, VictoriaMetrics, fresh, print_table, short
+from .usage import Usage, usage_of
 
 SETTLE_SECONDS = 3
 IDLE_SECONDS = 4

@@ -1,6 +1,6 @@
 """Odd lines of line protocol, written to InfluxDB and to Millrace, and read back from both.
 
-    MILLRACE_BIN=build/dev/bin PYTHONPATH=tests/integration python3 -m concepts.odd_lines
+    MILLRACE_BIN=build/dev/bin PYTHONPATH=tests:tests/integration python3 -m concepts.odd_lines
 
 installs Debian's influxdb if it is missing, runs it on loopback, and writes tests/golden/odd_lines.jsonl. It fails if a
 line differs without a reason, or has a reason and does not differ. test_text.py checks Millrace against that file.

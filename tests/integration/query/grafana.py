@@ -1,6 +1,6 @@
 """What Grafana's data source for InfluxDB sends, in its order, and what it reads from the responses.
 
-    MILLRACE_BIN=build/dev/bin PYTHONPATH=tests/integration python3 -m query.grafana
+    MILLRACE_BIN=build/dev/bin PYTHONPATH=tests:tests/integration python3 -m query.grafana
 
 queries Debian's influxdb, and records its responses for test_grafana.py. The requests are written after Grafana's
 sources: pkg/tsdb/influxdb (healthcheck.go, models/query.go, influxql/) and influxql_query_builder.ts.

@@ -1,6 +1,6 @@
 """Send the same requests to Debian's influxdb and to a site, and record the responses in tests/golden/influxql.jsonl.
 
-    MILLRACE_BIN=build/dev/bin PYTHONPATH=tests/integration python3 -m query.influxql_oracle
+    MILLRACE_BIN=build/dev/bin PYTHONPATH=tests:tests/integration python3 -m query.influxql_oracle
 
 It installs influxdb if that is missing, and fails if responses differ without a reason, or are equal in spite of one.
 Status and body are compared byte by byte, but for shardGroupDuration and replicaN. test_influxql.py replays the file.

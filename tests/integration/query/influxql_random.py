@@ -1,6 +1,6 @@
 """Send random SELECTs with aggregates to Debian's influxdb and to a site, and print those whose responses differ.
 
-    MILLRACE_BIN=build/dev/bin PYTHONPATH=tests/integration python3 -m query.influxql_random [COUNT [SEED]]
+    MILLRACE_BIN=build/dev/bin PYTHONPATH=tests:tests/integration python3 -m query.influxql_random [COUNT [SEED]]
 
 It avoids the differences that influxql_cases_select.py lists. Two errors are equal, whatever their texts.
 """

@@ -1,6 +1,6 @@
 """Compare statements about rows with Debian's influxdb, and record the responses in tests/golden/influxql_TOPIC.jsonl.
 
-    MILLRACE_BIN=build/dev/bin PYTHONPATH=tests/integration python3 -m query.influxql_topics [TOPIC...]
+    MILLRACE_BIN=build/dev/bin PYTHONPATH=tests:tests/integration python3 -m query.influxql_topics [TOPIC...]
 
 A topic is a file influxql_cases_TOPIC.py with a list CASES. Both servers get the rows of influxql_data.py in the
 database "d"; the site has three nodes, and half of the rows are sealed. A topic that changes rows, or wants more,

@@ -1,6 +1,6 @@
 """Send generated regular expressions to Debian's influxdb and to a site, and compare which values they match.
 
-    MILLRACE_BIN=build/dev/bin PYTHONPATH=tests/integration python3 -m query.pattern_oracle [COUNT [SEED]]
+    MILLRACE_BIN=build/dev/bin PYTHONPATH=tests:tests/integration python3 -m query.pattern_oracle [COUNT [SEED]]
 
 It fails if the site rejects a pattern that InfluxDB accepts, or matches other values. The site may accept more.
 """

@@ -1,6 +1,7 @@
 """Send random queries to this build and to the previous release, and print those whose responses differ.
 
-    PYTHONPATH=tests/integration MILLRACE_BIN=build/dev/bin MILLRACE_PREVIOUS_BIN=FOLDER python3 -m query.random_queries
+    PYTHONPATH=tests:tests/integration MILLRACE_BIN=build/dev/bin MILLRACE_PREVIOUS_BIN=FOLDER \\
+        python3 -m query.random_queries
 """
 import argparse
 import contextlib

@@ -10,11 +10,6 @@ from harness import Cluster, must, run
 from harness.disks import MIB, SmallDisk
 
 
-def pytest_configure(config):
-    config.addinivalue_line("markers", "long: takes long, so only the stage `long` of check.sh runs it")
-    config.addinivalue_line("markers", "extra: only the stage `extra` of check.sh runs it, which CI leaves out")
-
-
 @pytest.hookimpl(tryfirst=True, hookwrapper=True)
 def pytest_runtest_makereport(item):
     outcome = yield
