@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """releases.py FOLDER: the packages that were just built, three other releases made of them, and Debian's bundle.
 
-    FIRST    the daemon of commit 60f9892, which had no package; only where build/old has it
+    FIRST    the daemon of the first release, which had no package; only where it is built
     NEXT     today's daemon and gateway under another number
     BROKEN   a daemon that does not start
 """
@@ -13,13 +13,13 @@ import sys
 import tempfile
 from typing import Callable
 
+from harness.releases import FIRST, build_folder, is_built
 from lab import run
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-FIRST_DAEMON = ROOT / "build/old/bin/millraced"
+FIRST_DAEMON = build_folder(FIRST) / "bin/millraced"
 DAEMON = "usr/bin/millraced"
 
-FIRST = "0.1.0"
 TODAY = re.findall(r"project\(millrace VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
 NEXT, BROKEN = (digit + TODAY[1:] for digit in "89")  # As long as today's, whose place NEXT takes in the program.
 
@@ -65,7 +65,7 @@ def main() -> None:
     for name in ("millrace", "millrace-gateway", "millrace-loadgen"):
         shutil.copy(ROOT / f"build/packages/{name}_{TODAY}_{arch}.deb", folder)
     package = folder / f"millrace_{TODAY}_{arch}.deb"
-    if FIRST_DAEMON.exists():
+    if is_built(FIRST):
         repack(package, FIRST, make_first)
     repack(package, NEXT, make_next)
     repack(folder / f"millrace-gateway_{TODAY}_{arch}.deb", NEXT, lambda tree: None)

@@ -11,7 +11,7 @@ import tarfile
 import pytest
 
 from fleet import BIN
-from harness import wait_until
+from harness import releases, wait_until
 from lab import run
 from releases import ROOT
 
@@ -145,9 +145,9 @@ def test_nothing_is_erased_for_a_corrupt_backup(job, backup):
     expect_refused(job, settings_of(job.data), "'millrace fsck' failed")
 
 
-@pytest.mark.skipif("MILLRACE_PREVIOUS_BIN" not in os.environ, reason="needs the programs of the previous release")
+@releases.needs("0.6.0")
 def test_nothing_is_erased_for_a_backup_of_a_later_release(job, backup, monkeypatch):
-    monkeypatch.setenv("PATH", f"{os.path.abspath(os.environ['MILLRACE_PREVIOUS_BIN'])}:{os.environ['PATH']}")
+    monkeypatch.setenv("PATH", f"{releases.programs('0.6.0')}:{os.environ['PATH']}")
     unpack(job, backup)
     expect_refused(job, settings_of(job.data), "level|version")
 

@@ -12,6 +12,7 @@ import urllib.request
 import pytest
 
 from fleet import DEVICE, LOGS, PASSPHRASE, Fleet, changes, warnings
+from harness.releases import programs
 from lab import NETWORK
 from releases import BROKEN, FIRST, NEXT, ROOT, TODAY
 
@@ -29,6 +30,7 @@ def fleet(lab, hosts):
         "tcp": {"port": 9009, "database": "plant", "allow": f"{NETWORK}.1.1, {NETWORK}.2.1"}}
     fleet.hosts["s1n3"]["millrace_backup_schedule"] = "yearly"
     if "s2" in fleet.sites:
+        programs(FIRST)  # Its package exists only if they are built.
         fleet.sites["s2"]["millrace_version"] = FIRST
         fleet.hosts["s2n1"]["millrace_disk_device"] = "/dev/vdb"
         lab.add_disk("s2n1", 8 << 30)

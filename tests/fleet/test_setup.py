@@ -2,7 +2,6 @@
 as a single node of release 0.6.0. Each test continues from the previous one."""
 import concurrent.futures
 import json
-import os
 import pathlib
 import re
 import shutil
@@ -12,13 +11,12 @@ import time
 import pytest
 
 from fleet import Fleet
-from harness import TIMEOUT, wait_until
+from harness import TIMEOUT, releases, wait_until
 from lab import run
 from releases import DAEMON, ROOT, TODAY, edit, repack
 
 PACKAGES = ROOT / "build/fleet/packages"
-PREVIOUS = "0.6.0"
-PREVIOUS_BIN = pathlib.Path(os.environ.get("MILLRACE_PREVIOUS_BIN", ROOT / f"build/old-{PREVIOUS}/bin"))
+OLDER = "0.6.0"
 APT = "sudo DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Dpkg::Options::=--force-unsafe-io --no-install-recommends"
 COMMANDS_MAX = 6
 
@@ -171,16 +169,17 @@ def test_a_node_moves_to_another_address(lab, three):
     assert json.loads(must(lab, "s8n1", "sudo millrace cluster nodes --json"))["nodes"][2]["host"] == f"{old}0"
 
 
-def make_previous(tree):
+def make_older(tree):
     for program in (DAEMON, "usr/bin/millrace"):
-        run("strip", "-o", tree / program, PREVIOUS_BIN / pathlib.Path(program).name)
+        run("strip", "-o", tree / program, releases.programs(OLDER) / pathlib.Path(program).name)
     edit(tree / "usr/lib/systemd/system/millraced.service", r"^Environment=MILLRACE_NODE_MEMBERSHIP_FILE=.*\n", "")
 
 
 @pytest.mark.long
+@releases.needs(OLDER)
 def test_a_packaged_node_of_0_6_0_keeps_its_rows_and_grows(lab, two, tmp_path):
-    repack(pathlib.Path(shutil.copy(package("millrace"), tmp_path)), PREVIOUS, make_previous)
-    install(lab, "s9n1", next(tmp_path.glob(f"millrace_{PREVIOUS}_*.deb")))
+    repack(pathlib.Path(shutil.copy(package("millrace"), tmp_path)), OLDER, make_older)
+    install(lab, "s9n1", next(tmp_path.glob(f"millrace_{OLDER}_*.deb")))
     must(lab, "s9n1", "sudo systemctl enable --now millraced && echo 'pump v=4.25 1' | millrace write -")
     install(lab, "s9n1", package("millrace"))
     said = refusal(lab, "s9n1", "sudo millrace init --name old --nodes 2")

@@ -3,7 +3,6 @@ import ast
 import http.client
 import http.server
 import math
-import os
 import pathlib
 import sys
 import threading
@@ -12,7 +11,7 @@ import numpy as np
 import pytest
 
 import millrace
-from harness import Cluster, must, run
+from harness import Cluster, must, releases, run
 from transports import IS_NATIVE, http_url
 
 PACKAGE = pathlib.Path(millrace.__file__).parent
@@ -232,10 +231,10 @@ def test_no_row_is_lost_when_the_node_in_use_is_killed(tmp_path):
             assert list(db.query("SELECT count(v), sum(v) FROM t")) == [(0, len(n) + 1, n.sum())]
 
 
-@pytest.mark.skipif("MILLRACE_LEVEL_7_BIN" not in os.environ, reason="MILLRACE_LEVEL_7_BIN is not set")
+@releases.needs("0.7.0")
 @pytest.mark.filterwarnings("error::millrace.QueryWarning")
 def test_node_of_release_0_7_is_exact_or_says_so(tmp_path):
-    with Cluster(tmp_path, nodes=1, shards=1, programs=os.environ["MILLRACE_LEVEL_7_BIN"]) as site:
+    with Cluster(tmp_path, nodes=1, shards=1, programs=releases.programs("0.7.0")) as site:
         with millrace.connect(http_url(site.start())) as db:
             time = 1_700_000_000_123_456_789
             db.write_columns("t", [time, time + 1], {

@@ -20,7 +20,7 @@ import pandas as pd
 import pytest
 
 import millrace
-from harness import ROOT, Cluster, must, run, wait_until
+from harness import ROOT, Cluster, must, releases, run, wait_until
 from harness import millrace as cli
 from harness.tls import Pki, configure, settings
 from transports import IS_NATIVE, http_url, url
@@ -670,9 +670,9 @@ def test_a_client_that_connects_before_the_site_is_finalized_loses_no_infinity(t
 
 
 @pytest.mark.skipif(not IS_NATIVE, reason="test_http.py has the earlier release for HTTP")
-@pytest.mark.skipif("MILLRACE_LEVEL_4_BIN" not in os.environ, reason="MILLRACE_LEVEL_4_BIN is not set")
+@releases.needs("0.4.0")
 def test_node_of_an_earlier_release(tmp_path):
-    with Cluster(tmp_path, nodes=1, shards=1, programs=os.environ["MILLRACE_LEVEL_4_BIN"]) as site:
+    with Cluster(tmp_path, nodes=1, shards=1, programs=releases.programs("0.4.0")) as site:
         with millrace.connect(site.start().natives()) as db:
             db.write_lines('t,host=a v=1i 1\nt,host=a s="x" 2')
             assert rows(db, "SELECT * FROM t GROUP BY *") == [(1, "t", "a", None, 1), (2, "t", "a", "x", None)]

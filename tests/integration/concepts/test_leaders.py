@@ -1,13 +1,10 @@
 """Nodes agree on the preferred leaders, whatever the order of their cluster.nodes."""
-import os
-import pathlib
 import re
 
 import pytest
 
-from harness import wait_until
+from harness import releases, wait_until
 
-LEVEL_4 = os.environ.get("MILLRACE_LEVEL_4_BIN")
 BY_ID = [2, 3, 1, 2]  # The leader of each shard. The rotation begins with the meta group.
 
 
@@ -57,14 +54,14 @@ def test_nodes_with_lists_in_different_orders_prefer_the_same_leaders(make_clust
         assert [member["server"] for member in node.status()["nodes"]] == order
 
 
-@pytest.mark.skipif(not LEVEL_4, reason="MILLRACE_LEVEL_4_BIN is not set")
+@releases.needs("0.4.0")
 def test_an_unsorted_list_decides_until_the_last_node_is_upgraded(make_cluster):
     cluster = make_cluster()
     order = [3, 1, 2]
     for node in cluster.nodes:
         list_members(node, order)
     last = cluster.nodes[2]
-    last.bin = pathlib.Path(LEVEL_4).resolve()
+    last.bin = releases.programs("0.4.0")
     cluster.start()
     restart(last)
     wait_leaders(cluster, [1, 2, 3, 1])

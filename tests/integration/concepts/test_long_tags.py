@@ -1,16 +1,13 @@
 """Tag values up to the limit of the series key, before and after a rolling upgrade."""
 import json
-import os
-import pathlib
 
 import pytest
 
-from harness import Cluster, millrace, must, replica_files
+from harness import Cluster, millrace, must, releases, replica_files
 from harness.frames import ROW
 from harness.influxql import last_column, results, write
 from harness.messages import STORED, Device
 
-LEVEL_4 = os.environ.get("MILLRACE_LEVEL_4_BIN")
 VALUES = ["x" * 1025, "x" * 16300 + "a", "x" * 16300 + "b", "ü" * 4000]
 
 
@@ -68,11 +65,11 @@ def test_long_values_are_written_queried_exported_and_deleted(site):
     site.wait_equal()
 
 
-@pytest.mark.skipif(not LEVEL_4, reason="MILLRACE_LEVEL_4_BIN is not set")
+@releases.needs("0.4.0")
 def test_long_values_and_deletes_by_field_wait_for_level_5(site):
     current = site.nodes[0].bin
     for node in site.nodes:
-        node.bin = pathlib.Path(LEVEL_4)
+        node.bin = releases.programs("0.4.0")
     site.start()
     site.finalize()
 

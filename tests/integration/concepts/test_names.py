@@ -1,11 +1,9 @@
 """Table and field names have a budget: only lines with new ones are refused, and a drop always frees capacity."""
 import json
-import os
-import pathlib
 
 import pytest
 
-from harness import BIN, wait_until
+from harness import BIN, releases, wait_until
 from harness.influxql import Case, send
 
 MIB = 1 << 20
@@ -86,12 +84,12 @@ def test_a_full_budget_refuses_only_new_names_and_each_kind_of_drop_frees_it(mak
     assert post(small, "other", [wide_line("ok", 0)])[0] == 204
 
 
-@pytest.mark.parametrize("filled_by", ["this release", "release 0.4.0"])
+@pytest.mark.parametrize("filled_by", ["this release", releases.param("0.4.0")])
 def test_a_site_that_is_over_its_budget_keeps_working_and_can_be_cleaned_up(make_cluster, filled_by):
     site = make_cluster(nodes=1, shards=2)
     node = site.nodes[0]
-    if filled_by == "release 0.4.0":
-        node.bin = pathlib.Path(os.environ.get("MILLRACE_LEVEL_4_BIN") or pytest.skip("no release 0.4.0"))
+    if filled_by != "this release":
+        node.bin = releases.programs(filled_by)
     node.start(*(LARGE if node.bin == BIN else LARGE[:-len(NO_QUOTA)]))
     site.wait_ready()
     site.finalize()

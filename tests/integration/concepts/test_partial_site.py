@@ -1,17 +1,12 @@
-"""Any node takes any request, although it stores only some shards, or none.
-
-The test with old libraries needs MILLRACE_OLD_BIN and MILLRACE_LEVEL_4_BIN.
-"""
+"""Any node takes any request, although it stores only some shards, or none."""
 import concurrent.futures
-import os
-import pathlib
 import socket
 import struct
 import time
 
 import pytest
 
-from harness import TIMEOUT, Load, must, wait_until
+from harness import TIMEOUT, Load, must, releases, wait_until
 from harness import influxql
 from harness.frames import AUTH, ERROR, PING, PONG, WRITE, crc32c, exchange, frame, hello, read_frame
 from harness.rows import count_rows, post_times
@@ -187,11 +182,11 @@ def test_writes_that_are_forwarded_to_a_tenth_node_keep_permissions_and_limits(m
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("release", ["MILLRACE_OLD_BIN", "MILLRACE_LEVEL_4_BIN"])
+@pytest.mark.parametrize("release", [releases.FIRST, releases.param("0.4.0")])
 def test_an_old_library_writes_while_a_site_grows_to_twelve_nodes_and_loses_its_founders(make_cluster, release):
     cluster = make_cluster(shards=12, workers=1, settings=SMALL).start()
     load = Load("--nodes", cluster.natives(), "--rate", "500", "--batch", "50", "--series", "200", "--duration", "600",
-                "--verify", "--json", "-", programs=pathlib.Path(os.environ[release]))
+                "--verify", "--json", "-", programs=releases.programs(release))
     cluster.loads.append(load)
     site = grow(cluster, 9)
     assert max(shard["preferred_leader"] for shard in site["shards"]) > 9

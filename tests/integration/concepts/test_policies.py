@@ -1,7 +1,5 @@
 """Default retention policies: history stays where it is, and every protocol follows the default."""
 import json
-import os
-import pathlib
 import socket
 import subprocess
 import time
@@ -9,10 +7,9 @@ import urllib.parse
 
 import pytest
 
-from harness import BIN, prometheus_wire as wire, spawn, wait_until
+from harness import BIN, prometheus_wire as wire, releases, spawn, wait_until
 from harness.messages import STORED, Device
 
-LEVEL_4 = os.environ.get("MILLRACE_LEVEL_4_BIN")
 NOW, DAY = int(time.time()), 86400
 HISTORY = "".join(f"t v={days}i {(NOW - days * DAY) * 10**9}\n" for days in (300, 100, 1))
 
@@ -195,12 +192,12 @@ def test_below_level_5_a_default_policy_never_erases_history(make_cluster):
     assert (policies(node, "new"), values(node, "new.month.t")) == ([("month", "720h0m0s", True)], [1])
 
 
-@pytest.mark.skipif(not LEVEL_4, reason="MILLRACE_LEVEL_4_BIN is not set")
+@releases.needs("0.4.0")
 @pytest.mark.parametrize("protocol, db", [("native", "a/year"), ("http", "b")])
 def test_a_site_with_policies_is_upgraded_under_load_and_reads_the_same(make_cluster, protocol, db):
     cluster = make_cluster()
     for node in cluster.nodes:
-        node.bin = pathlib.Path(LEVEL_4).resolve()
+        node.bin = releases.programs("0.4.0")
     cluster.start()
     cluster.finalize()
     setup = ("CREATE DATABASE a WITH DURATION 400d NAME keep; CREATE RETENTION POLICY year ON a DURATION 52w; "

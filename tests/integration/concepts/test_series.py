@@ -1,16 +1,13 @@
 """Series limits: only rows of new series are rejected, and series without rows stop counting."""
 import concurrent.futures
 import json
-import os
-import pathlib
 import time
 
 import pytest
 
-from harness import BIN, must, prometheus_wire as wire, wait_until
+from harness import BIN, must, prometheus_wire as wire, releases, wait_until
 from harness.influxql import last_column
 
-LEVEL_4 = os.environ.get("MILLRACE_LEVEL_4_BIN")
 LIMIT = 40  # Ten for each shard.
 KNOWN = 10  # They fit however they are spread over the shards.
 
@@ -145,7 +142,7 @@ def test_expired_series_make_room_and_stay_retired_on_all_replicas_after_a_crash
     assert len(last_column(site.nodes[2], "churn", "SHOW SERIES")) == 10
 
 
-@pytest.mark.skipif(not LEVEL_4, reason="MILLRACE_LEVEL_4_BIN is not set")
+@releases.needs("0.4.0")
 def test_an_upgrade_keeps_existing_series_writable_and_retires_those_emptied_before(make_cluster):
     def upgrade(node):
         assert node.stop() == 0
@@ -155,7 +152,7 @@ def test_an_upgrade_keeps_existing_series_writable_and_retires_those_emptied_bef
 
     site = make_cluster()
     for node in site.nodes:
-        node.bin = pathlib.Path(LEVEL_4).resolve()
+        node.bin = releases.programs("0.4.0")
     site.start()
     site.finalize()
     must(site.run("db", "create", "plant", "--series-max", str(LIMIT)))

@@ -3,15 +3,13 @@ import contextlib
 import http.client
 import itertools
 import json
-import os
-import pathlib
 import socket
 import threading
 import urllib.parse
 
 import pytest
+from harness import releases
 from harness.influxql import results, write
-from harness.programs import cannot_run
 from harness.waiting import TIMEOUT, past_elections, wait_until
 
 SECOND = 10**9
@@ -128,10 +126,10 @@ def test_a_statement_restarts_if_its_snapshot_is_lost(make_cluster, path, parame
 
 
 @pytest.mark.long
-def test_every_node_serves_statements_beside_one_of_the_previous_release(make_cluster):
-    previous = os.environ.get("MILLRACE_PREVIOUS_BIN") or cannot_run("needs the programs of the previous release")
+@pytest.mark.parametrize("release", [releases.PREVIOUS, releases.param("0.6.0")])
+def test_every_node_serves_statements_beside_one_of_an_earlier_release(make_cluster, release):
     site = make_cluster(shards=3)
-    site.nodes[0].bin = pathlib.Path(previous).resolve()
+    site.nodes[0].bin = releases.programs(release)
     site.start().wait_preferred_leaders()
     write(site.nodes[1].http, "mixed", [f"m,id={i} v=10i,w=1i 1" for i in range(SERIES)])
     for node in site.nodes:

@@ -2,19 +2,15 @@
 import base64
 import gzip
 import json
-import os
-import pathlib
 import random
 import socket
 
 import pytest
 
 from concepts import odd_lines
-from harness import BIN, total, wait_until
+from harness import BIN, releases, total, wait_until
 
-OLD = os.environ.get("MILLRACE_OLD_BIN")
 MIB = 1 << 20
-needs_old = pytest.mark.skipif(not OLD, reason="MILLRACE_OLD_BIN names no programs of the first release")
 
 
 @pytest.fixture(scope="module")
@@ -130,11 +126,10 @@ def check_old_names(cluster):
     assert values("latin") == [{"ort": "Köln", "s": "°"}]
 
 
-@needs_old
 def test_what_the_first_release_takes_is_applied_read_and_moved(make_cluster):
     cluster = make_cluster(shards=1, workers=1, settings="storage: {seal_bytes: 1MiB}\n")
     old, new = cluster.nodes[0], cluster.nodes[1]
-    old.bin = pathlib.Path(OLD).resolve()
+    old.bin = releases.programs(releases.FIRST)
     cluster.start()
     body = (b'm,t\0a=x,t\0b=y v=1,v\0=2 1\nm\0 v=3 1\nlatin,ort=K\xf6ln s="\xb0" 1\n'
             + "alike v\0=4 1\nalike v␀=5 2".encode())

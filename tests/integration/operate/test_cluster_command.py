@@ -1,16 +1,12 @@
 """What an operator sees of scaling out: `millrace cluster`, `millrace local add`, status and the load generator."""
 import json
-import os
-import pathlib
 import re
 import subprocess
 
 import pytest
 
-from harness import (BIN, TIMEOUT, Load, millrace, must, past_elections, release_ports, reserve_ports, run, spawn,
-                     wait_success, wait_until)
-
-LEVEL_4 = os.environ.get("MILLRACE_LEVEL_4_BIN")
+from harness import (BIN, TIMEOUT, Load, millrace, must, past_elections, release_ports, releases, reserve_ports, run,
+                     spawn, wait_success, wait_until)
 
 
 @pytest.mark.parametrize("arguments, said", [
@@ -25,7 +21,9 @@ def test_bad_arguments_are_refused_before_connecting(arguments, said, tmp_path):
     assert result.returncode == 2 and said in result.stderr, result.stderr
 
 
-def test_changes_reach_the_leader_and_wait_says_what_is_missing(make_cluster):
+@pytest.mark.parametrize("release", ["this release", releases.param("0.4.0")])
+def test_changes_reach_the_leader_and_wait_says_what_is_missing(make_cluster, release):
+    checker = (BIN if release == "this release" else releases.programs(release)) / "millrace"
     cluster = make_cluster(workers=1).start()
     follower = next(node for node in cluster.nodes if node.status()["meta_leader"] != node.number)
 
@@ -74,9 +72,8 @@ def test_changes_reach_the_leader_and_wait_says_what_is_missing(make_cluster):
     wait_until(lambda: "is whole on 2 of 3 nodes" in cluster.run("cluster", "check").stdout, follower.tail)
     waited = follower.run("cluster", "wait")
     assert waited.returncode == 0 and re.search(r"warning: node \d is down", waited.stderr), waited
-    if LEVEL_4:
-        old = run(pathlib.Path(LEVEL_4) / "millrace", "cluster", "check", "--node", cluster.natives())
-        assert "no node may go down" in old.stdout, old
+    checked = run(checker, "cluster", "check", "--node", cluster.natives())
+    assert "no node may go down" in checked.stdout, checked
 
     # The last report of the meta leader is still valid here, but nobody confirms the map.
     for node in cluster.nodes:

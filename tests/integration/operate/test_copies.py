@@ -1,13 +1,12 @@
 """Stale data directories that are restored from copies, and sites that recover from one node."""
 import os
-import pathlib
 import re
 import shutil
 import subprocess
 
 import pytest
 
-from harness import BIN, TIMEOUT, TIME_SCALE, millrace, must, spawn, wait_until
+from harness import BIN, TIMEOUT, TIME_SCALE, millrace, must, releases, spawn, wait_until
 from harness.faults import put_back, snapshot, wait_rejoined
 from harness.rows import fill, read, write_rows
 
@@ -228,13 +227,12 @@ def test_a_writer_of_the_previous_recovery_generation_is_refused(site):
     assert not [line for line in read(site, a) if ",4711," in line]
 
 
-@pytest.mark.skipif("MILLRACE_OLD_BIN" not in os.environ, reason="needs the programs of the first release")
 def test_a_disk_that_was_replaced_under_the_first_release_is_no_copy(make_cluster):
     site = make_cluster(shards=2, settings=SMALL + "log: {file_bytes: 32MiB}\n", upgraded=True).start()
     write(site.nodes[0], 100)
     site.wait_equal()
     _, b, c = site.nodes
-    for programs in (pathlib.Path(os.environ["MILLRACE_OLD_BIN"]), BIN):
+    for programs in (releases.programs(releases.FIRST), BIN):
         for node in (c, b):
             assert node.stop() == 0
             if node is b and programs != BIN:

@@ -1,20 +1,12 @@
-"""A program, a script and a data directory of the first release work as they did.
-
-MILLRACE_OLD_BIN is as in test_upgrade.py; that release's source lies beside it.
-"""
+"""A program, a script and a data directory of the first release work as they did."""
 import json
 import os
 import pathlib
 import subprocess
 
-import pytest
+from harness import BIN, ENVIRONMENT, TIMEOUT, releases, total, wait_until
 
-from harness import BIN, ENVIRONMENT, TIMEOUT, total, wait_until
-
-OLD = pathlib.Path(os.environ.get("MILLRACE_OLD_BIN", "")).resolve()
 GOLDEN = pathlib.Path(__file__).parents[2] / "golden"
-pytestmark = pytest.mark.skipif(not os.environ.get("MILLRACE_OLD_BIN"),
-                                reason="MILLRACE_OLD_BIN names no programs of the first release")
 
 
 def script(cluster, verb):
@@ -25,7 +17,7 @@ def script(cluster, verb):
 
 def build_example(program):
     """That release's example, with its header and today's shared library."""
-    source, library = OLD.parent / "source", BIN.resolve().parent / "lib/libmillrace.so.0"
+    source, library = releases.build_folder(releases.FIRST) / "source", BIN.resolve().parent / "lib/libmillrace.so.0"
     sanitize = ["-fsanitize=address,undefined"] if b"__asan_init" in library.read_bytes() else []
     subprocess.run(["cc", *sanitize, "-I", source / "client", source / "docs/example.c", library,
                     f"-Wl,-rpath,{library.parent}", "-o", program], check=True)
@@ -34,7 +26,7 @@ def build_example(program):
 def test_a_script_and_a_program_work_on_its_data_directory(make_cluster, tmp_path):
     cluster = make_cluster(nodes=1, shards=2, settings="storage: {seal_bytes: 64KiB}\n")
     node = cluster.nodes[0]
-    node.bin = OLD
+    node.bin = releases.programs(releases.FIRST)
     cluster.start()
     script(cluster, "fill")
     wait_until(lambda: total(cluster, "segments")[0] > 0, "nothing is sealed")

@@ -1,15 +1,12 @@
 """Nodes whose identity is wrong: different fixed settings, or an ID or ports that are in use."""
 import copy
-import os
-import pathlib
 import re
 import shutil
 
 import pytest
 
-from harness import BIN, millrace, must, wait_until
+from harness import BIN, millrace, must, releases, wait_until
 
-OLD = os.environ.get("MILLRACE_OLD_BIN")
 SMALL = {"shards": 2, "settings": "log: {file_bytes: 32MiB}\n"}
 ROWS = 20
 
@@ -65,7 +62,7 @@ def test_a_directory_refuses_other_values_and_keeps_its_rows(make_cluster, progr
     cluster = make_cluster(nodes=1, **SMALL)
     node = cluster.nodes[0]
     if programs == "the first release":
-        node.bin = pathlib.Path(OLD or pytest.skip("MILLRACE_OLD_BIN names no programs")).resolve()
+        node.bin = releases.programs(releases.FIRST)
     cluster.start()
     write(cluster)
     assert node.stop() == 0

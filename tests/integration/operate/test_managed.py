@@ -11,12 +11,11 @@ import time
 
 import pytest
 
+from harness import releases
 from harness.clocks import DAY, YEAR, Clocks
 from harness.managed import ManagedSite, node_status, strict_context, wait_serving
 from harness.programs import BIN, ROOT, run, wait_success
 from harness.waiting import TIMEOUT, wait_until
-
-OLD_BIN = os.environ.get("MILLRACE_LEVEL_7_BIN")
 
 
 @pytest.fixture
@@ -132,7 +131,9 @@ def test_a_node_with_rows_becomes_managed_and_never_opens_or_founds_otherwise(tm
         fails_to_start(node, "invite --replace 1")
 
 
-def test_clients_keep_their_ca_for_three_rotations(site):
+@pytest.mark.parametrize("release", [releases.PREVIOUS, releases.param("0.7.0")])
+def test_clients_keep_their_ca_for_three_rotations(site, release):
+    old = releases.programs(release)
     node = site.found()
     first, token = site.ca.read_text(), site.new_token("me")
     assert certificate(node.native, first)["notAfter"] == "Dec 31 23:59:59 9999 GMT"
@@ -144,13 +145,54 @@ def test_clients_keep_their_ca_for_three_rotations(site):
     newest = site.admin("ca", "show")
     assert newest != first and certificate(node.http, first) and certificate(node.http, newest, "localhost")
     assert curl(node, site.ca, "-H", f"Authorization: Bearer {token}") == "200"
-    for programs in filter(None, [BIN, OLD_BIN]):
+    for programs in BIN, old:
         result = client(node, site.ca, token, "status", programs=programs)
         assert result.returncode == 0, result.stderr
     refused = node.run("ca", "rotate")
     assert refused.returncode == 1 and "--yes" in refused.stderr and site.admin("ca", "show") == newest
     site.admin("ca", "rotate", "--yes")
     assert certificate(node.http, newest) and not certificate(node.http, first)
+
+
+def test_a_site_of_the_previous_release_is_upgraded_node_by_node_and_rolled_back(tmp_path):
+    old = releases.programs(releases.PREVIOUS)
+    with ManagedSite(tmp_path, programs=old) as site:
+        first, second, third = site.found(), site.join(), site.join()
+        site.admin("cluster", "wait")
+        token, rows = site.new_token("me"), []
+
+        def old_client(node, *arguments, **options):
+            """It keeps the library, the token and the CA from before the upgrade."""
+            return wait_success(lambda: client(node, site.ca, token, *arguments, programs=old, **options))
+
+        def write_and_read(node):
+            lines = [f"pump,id={n % 8} v={n}i {n}" for n in range(len(rows), len(rows) + 8)]
+            old_client(node, "write", "-", "--db", "plant", data="\n".join(lines))
+            rows.extend(lines)
+            exported = old_client(node, "export", "--db", "plant").splitlines()
+            assert sorted(line for line in exported if line.startswith("pump")) == sorted(rows)
+
+        def change(programs, *nodes):
+            for node in nodes:
+                assert node.stop() == 0, node.tail()
+                node.bin = programs
+                node.start()
+                wait_serving(node)
+                wait_success(lambda: node.run("node", "wait", "--caught-up"))
+                write_and_read(node)
+
+        write_and_read(first)
+        change(BIN, first, second)
+        site.admin("ca", "rotate")  # The previous release must read the keys that this one stores.
+        rotated = site.admin("ca", "show")
+        assert rotated != site.ca.read_text()
+        change(old, second, first)
+        assert all(certificate(node.native, rotated) for node in (first, second))
+        change(BIN, first, second, third)
+        site.bin = BIN
+        wait_success(lambda: first.run("cluster", "finalize"))
+        write_and_read(site.join())
+        assert all(certificate(node.native, rotated) for node in site.nodes)
 
 
 def test_stored_settings_add_names_and_dates_but_no_date_of_a_wrong_clock(site):

@@ -1,12 +1,11 @@
 """`millrace node recover --lost`, and backups and restores of sites whose nodes hold different shards."""
 import json
-import os
 import random
 import shutil
 
 import pytest
 
-from harness import millrace, must, wait_until
+from harness import millrace, must, releases, wait_until
 from harness.faults import put_back, snapshot, wait_rejoined
 from harness.rows import count_rows, write_rows
 
@@ -384,9 +383,9 @@ def test_half_of_the_nodes_come_back_with_empty_disks(make_cluster, count):
 
 
 @pytest.mark.long
-@pytest.mark.skipif("MILLRACE_PREVIOUS_BIN" not in os.environ, reason="needs the programs of the previous release")
-def test_a_backup_of_the_previous_release_is_restored(make_cluster, tmp_path):
-    old = make_cluster(nodes=1, shards=2, settings=SMALL, programs=os.environ["MILLRACE_PREVIOUS_BIN"]).start()
+@pytest.mark.parametrize("release", [releases.PREVIOUS, releases.param("0.6.0")])
+def test_a_backup_of_an_earlier_release_is_restored(make_cluster, tmp_path, release):
+    old = make_cluster(nodes=1, shards=2, settings=SMALL, programs=releases.programs(release)).start()
     write_rows(old.nodes[0], 0)
     must(old.run("backup", old.nodes[0].dir, tmp_path / "copy"))
     site = make_cluster(nodes=1, shards=2, settings=SMALL)

@@ -1,28 +1,19 @@
 """Sites that are upgraded node by node from an earlier release, under load: they work on, may go back
 until the upgrade is ended, and then keep the old program out.
-
-MILLRACE_OLD_BIN, MILLRACE_LEVEL_4_BIN, MILLRACE_LEVEL_5_BIN, MILLRACE_PREVIOUS_BIN and MILLRACE_LEVEL_7_BIN are folders
-of such programs (tests/support/old_release.sh builds them).
 """
 import json
-import os
 import pathlib
 import re
 
 import pytest
 
-from harness import BIN, Load, mqtt, must, run, wait_success
+from harness import BIN, Load, mqtt, must, releases, run, wait_success
 
 REFUSED = 1  # Exit code of a program that cannot run with these files.
 LEVEL = 8
 # What it says then, by the level that it speaks.
 # Releases that know the charter read it first. It has its new version once the node has the site map.
 REFUSAL = r"(meta.mrc|charter): (written in version \d, this program|unsupported format version \d; this release) reads"
-
-
-def programs_of(release):
-    name = f"MILLRACE_{release}_BIN"
-    return pathlib.Path(os.environ.get(name) or pytest.skip(f"{name} is not set")).resolve()
 
 
 def change(node, programs):
@@ -47,15 +38,15 @@ def expect_level(cluster, level):
 
 # Native clients find the leaders themselves; over HTTP the nodes forward rows.
 @pytest.mark.parametrize("release, protocol", [
-    ("OLD", "native"), ("OLD", "http"), ("PREVIOUS", "native"), ("LEVEL_7", "http"),
-    pytest.param("LEVEL_4", "http", marks=pytest.mark.long), pytest.param("LEVEL_5", "http", marks=pytest.mark.long)])
+    releases.param(release, protocol) for release in releases.LEVELS for protocol in ("native", "http")])
 def test_a_site_is_upgraded_goes_back_and_is_finalized_under_load(make_cluster, release, protocol):
     cluster = make_cluster()
-    new, old = cluster.nodes[0].bin, programs_of(release)
+    new, old = cluster.nodes[0].bin, releases.programs(release)
     for node in cluster.nodes:
         node.bin = old
     cluster.start()
     level = cluster.nodes[0].status().get("speaks", 1)
+    assert level == releases.LEVELS[release]
     if level > 1:
         cluster.finalize()
     load = cluster.load("--protocol", protocol, "--duration", "3600", "--series", "500", "--batch", "100",
@@ -74,11 +65,16 @@ def test_a_site_is_upgraded_goes_back_and_is_finalized_under_load(make_cluster, 
     assert result.returncode == 0, result
     assert [node.status()["level"] for node in cluster.nodes] == [LEVEL] * 3
 
-    assert third.stop() == 0
-    third.bin = old
-    third.start()
-    assert third.wait_exit() == REFUSED, third.tail()
-    assert re.search(REFUSAL, third.tail())
+    if level == LEVEL:  # Finalizing has changed nothing, so the node can still be rolled back.
+        change(third, old)
+        cluster.wait_rows(load)
+        assert third.stop() == 0
+    else:
+        assert third.stop() == 0
+        third.bin = old
+        third.start()
+        assert third.wait_exit() == REFUSED, third.tail()
+        assert re.search(REFUSAL, third.tail())
     third.bin = new
     third.start()
     cluster.wait_ready()
@@ -87,15 +83,16 @@ def test_a_site_is_upgraded_goes_back_and_is_finalized_under_load(make_cluster, 
     cluster.wait_equal()
 
 
-@pytest.mark.parametrize("library", ["OLD", "LEVEL_4"])
+@releases.needs("0.4.0")
+@pytest.mark.parametrize("library", [releases.FIRST, "0.4.0"])
 def test_an_upgraded_site_grows_while_an_old_library_writes(make_cluster, library):
     cluster = make_cluster(workers=1)
     new = cluster.nodes[0].bin
     for node in cluster.nodes:
-        node.bin = programs_of("LEVEL_4")
+        node.bin = releases.programs("0.4.0")
     cluster.start().finalize()
     load = Load("--nodes", cluster.natives(), "--rate", "500", "--batch", "50", "--series", "200", "--duration", "3600",
-                "--verify", "--json", "-", programs=programs_of(library))
+                "--verify", "--json", "-", programs=releases.programs(library))
     cluster.loads.append(load)
     cluster.wait_rows(load)
     for node in cluster.nodes:
@@ -110,9 +107,10 @@ def test_an_upgraded_site_grows_while_an_old_library_writes(make_cluster, librar
     assert '"errors": {}' in load.stop().verified()
 
 
+@pytest.mark.parametrize("release", [releases.PREVIOUS, releases.param("0.6.0")])
 @pytest.mark.parametrize("nodes", ["previous", "current"])
-def test_both_releases_accept_the_tokens_of_both(make_cluster, nodes):
-    programs = {"previous": programs_of("PREVIOUS"), "current": BIN}
+def test_both_releases_accept_the_tokens_of_both(make_cluster, release, nodes):
+    programs = {"previous": releases.programs(release), "current": BIN}
     site = make_cluster(nodes=1, programs=programs[nodes], settings="access: {required: true}\n")
     node = site.nodes[0]
     node.config.write_text(node.config.read_text() + f"mqtt: {{port: {node.native + 4}}}\n")

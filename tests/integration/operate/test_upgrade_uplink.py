@@ -1,38 +1,34 @@
-"""A site of the previous release, with an uplink, a subscription and a continuous query, is upgraded under load.
-
-MILLRACE_PREVIOUS_BIN is the folder of that release's programs.
-"""
+"""A site of an earlier release, with an uplink, a subscription and a continuous query, is upgraded under load."""
 import concurrent.futures
 import contextlib
 import itertools
-import os
 import pathlib
 import threading
 import time
 
 import pytest
 
-from harness import BIN, must, run, wait_success, wait_until
+from harness import BIN, must, releases, run, wait_success, wait_until
 from harness.rollups import differences, do, values
 from harness.uplink import Center, Site
 
-PREVIOUS = os.environ.get("MILLRACE_PREVIOUS_BIN")
 SUMS = "SELECT sum(v) AS v {} FROM pump GROUP BY time(1m), * fill(none)"
 START_NS = (int(time.time()) - 86400) * 10**9
 
 
 class Writer:
-    """Writes numbered rows through the library of the previous release, and keeps those that are acknowledged."""
+    """Writes numbered rows through the library of an earlier release, and keeps those that are acknowledged."""
 
     def __init__(self, cluster):
         self.cluster, self.rows, self.is_over = cluster, [], threading.Event()
+        self.programs = cluster.bin  # The writer keeps them when the cluster is upgraded.
 
     def run(self):
         for first in itertools.count(0, 200):
             if self.is_over.wait(0.05):
                 return
             lines = [f"pump,id={n % 20} v={n}i {START_NS + n * 10**8}" for n in range(first, first + 200)]
-            wait_success(lambda: run(pathlib.Path(PREVIOUS) / "millrace", "write", "-", "--db", "plant", "--node",
+            wait_success(lambda: run(self.programs / "millrace", "write", "-", "--db", "plant", "--node",
                                      self.cluster.natives(), data="\n".join(lines)))
             self.rows += lines
 
@@ -48,12 +44,13 @@ def change(node, programs):
     node.cluster.wait_ready()
 
 
-@pytest.mark.skipif(not PREVIOUS, reason="MILLRACE_PREVIOUS_BIN is not set")
-@pytest.mark.long
-@pytest.mark.parametrize("first", ["site", "center"])
-def test_a_site_is_upgraded_node_by_node_before_or_after_its_center(make_cluster, first):
-    center = Center(make_cluster(shards=3, workers=1, programs=PREVIOUS))
-    site = Site(make_cluster(shards=2, workers=1, programs=PREVIOUS, settings="storage: {seal_bytes: 64KiB}\n"), center)
+@pytest.mark.parametrize("release, first", [
+    (releases.PREVIOUS, "center"), pytest.param(releases.PREVIOUS, "site", marks=pytest.mark.long),
+    releases.param("0.6.0", "center"), releases.param("0.6.0", "site")])
+def test_a_site_is_upgraded_node_by_node_before_or_after_its_center(make_cluster, release, first):
+    old = releases.programs(release)
+    center = Center(make_cluster(shards=3, workers=1, programs=old))
+    site = Site(make_cluster(shards=2, workers=1, programs=old, settings="storage: {seal_bytes: 64KiB}\n"), center)
     node = site.cluster.nodes[0]
     do(node, "plant", "CREATE RETENTION POLICY year ON plant DURATION INF REPLICATION 1")
     do(node, "plant", f"""CREATE CONTINUOUS QUERY sums ON plant RESAMPLE EVERY 300ms BEGIN
@@ -67,7 +64,7 @@ def test_a_site_is_upgraded_node_by_node_before_or_after_its_center(make_cluster
     def upgrade(end):
         # The first node is also rolled back, as it may until the upgrade is finalized.
         nodes = end.cluster.nodes
-        for changed, programs in (nodes[0], BIN), (nodes[0], PREVIOUS), *zip(nodes, [BIN] * 3):
+        for changed, programs in (nodes[0], BIN), (nodes[0], old), *zip(nodes, [BIN] * 3):
             change(changed, programs)
             writer.wait_more()
             follow()

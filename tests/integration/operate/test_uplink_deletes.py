@@ -1,14 +1,12 @@
 """A center loses only the rows that its site has sent and then deleted."""
-import os
 import random
 import time
 
 import pytest
 
-from harness import BIN, must, wait_until
+from harness import BIN, must, releases, wait_until
 from harness.uplink import Center, Site
 
-PREVIOUS = os.environ.get("MILLRACE_PREVIOUS_BIN")
 S = 10**9
 DAY = 86400 * S
 NOW = int(time.time()) * S
@@ -194,11 +192,11 @@ def test_a_new_leader_records_the_rows_and_a_site_without_a_record_says_so(make_
     assert center.rows_of(site.name) == days(2, 3)
 
 
-@pytest.mark.skipif(not PREVIOUS, reason="MILLRACE_PREVIOUS_BIN is not set")
+@releases.needs("0.6.0")
 @pytest.mark.long
 def test_the_center_keeps_its_rows_until_both_ends_and_the_gateway_are_at_level_7(make_cluster):
-    center = Center(make_cluster(nodes=1, programs=PREVIOUS))
-    site = Site(make_cluster(nodes=1, shards=1, programs=PREVIOUS), center)
+    center = Center(make_cluster(nodes=1, programs=releases.programs("0.6.0")))
+    site = Site(make_cluster(nodes=1, shards=1, programs=releases.programs("0.6.0")), center)
     old_gateway = site.gateway(2)
 
     def upgrade(end):

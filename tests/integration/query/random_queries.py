@@ -1,6 +1,7 @@
 """Send random queries to this build and to the previous release, and print those whose responses differ.
 
-    PYTHONPATH=tests:tests/integration MILLRACE_BIN=build/dev/bin MILLRACE_PREVIOUS_BIN=FOLDER \\
+    tests/support/old_release.sh previous
+    PYTHONPATH=tests:tests/integration MILLRACE_BIN=build/dev/bin \\
         python3 -m query.random_queries
 """
 import argparse
@@ -16,7 +17,7 @@ import tempfile
 from collections.abc import Iterator
 from typing import Any
 
-from harness import BIN, Cluster
+from harness import BIN, Cluster, releases
 from harness import prometheus_wire as wire
 from harness.influxql import Case, influxdb, send, write
 from harness.waiting import TIMEOUT, past_elections, wait_until
@@ -124,8 +125,8 @@ class Comparison:
 
 @contextlib.contextmanager
 def comparison(folder: pathlib.Path, seed: int, nodes: int = 1, upgrade: bool = False, with_influxdb: bool = False,
-               settings: str = "") -> Iterator[Comparison]:
-    previous = os.environ["MILLRACE_PREVIOUS_BIN"]
+               settings: str = "", release: str = releases.PREVIOUS) -> Iterator[Comparison]:
+    previous = releases.programs(release)
     with contextlib.ExitStack() as stack:
         site = stack.enter_context(Cluster(folder / "site", nodes, 3, settings=settings,
                                            programs=previous if upgrade else BIN)).start()
@@ -144,10 +145,11 @@ def main() -> int:
     parser.add_argument("--upgrade", action="store_true", help="compare during a rolling upgrade")
     parser.add_argument("--influxdb", action="store_true", help="also compare with Debian's influxdb")
     parser.add_argument("--settings", default="", help="YAML for the site, such as 'limits: {query_bytes: 4MiB}'")
+    parser.add_argument("--release", choices=releases.LEVELS, default=releases.PREVIOUS)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder, comparison(
             pathlib.Path(folder), options.seed, options.nodes, options.upgrade, options.influxdb,
-            options.settings + "\n") as compared:
+            options.settings + "\n", options.release) as compared:
         if options.upgrade:
             compared.run_through_upgrade(history(options.seed), options.count)
         else:

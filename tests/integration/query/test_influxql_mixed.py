@@ -1,27 +1,21 @@
 """/query at a new node whose leaders run an earlier release: the response is correct, or says what to do.
 
-MILLRACE_OLD_BIN is the folder of that release's programs. EVERY=1 sends all statements, not each tenth.
+EVERY=1 sends all statements, not each tenth.
 """
 import concurrent.futures
 import importlib
 import os
-import pathlib
-
-import pytest
 
 from query import influxql_data
-from harness import BIN, wait_until
+from harness import BIN, releases, wait_until
 from harness.influxql import Case, send, write
 from query.influxql_topics import TOPICS, same
-
-OLD = os.environ.get("MILLRACE_OLD_BIN")
-pytestmark = pytest.mark.skipif(not OLD, reason="MILLRACE_OLD_BIN names no programs of an earlier release")
 
 
 def test_a_site_of_two_releases_responds_correctly_or_requires_the_upgrade(make_cluster):
     mixed, new = make_cluster(shards=3), make_cluster(nodes=1, shards=1)
     for node in mixed.nodes:
-        node.bin = pathlib.Path(OLD).resolve()
+        node.bin = releases.programs(releases.FIRST)
     coordinator = mixed.nodes[2]
     coordinator.bin = BIN
     mixed.start()

@@ -1,14 +1,11 @@
 """Regular expressions as dashboards send them, on nodes with little memory."""
 import json
-import os
-import pathlib
 import urllib.parse
 
 import pytest
 
-from harness import millrace, must, prometheus_wire as wire, wait_until
+from harness import millrace, must, prometheus_wire as wire, releases, wait_until
 
-LEVEL_4 = os.environ.get("MILLRACE_LEVEL_4_BIN")
 HOSTS = [f"web-{i:05}.plant-7.example.com" for i in range(10100)]
 CHOSEN = HOSTS[:10000]
 
@@ -69,11 +66,11 @@ def test_the_syntax_of_go_and_of_perl(node):
     assert len(wire.results(wire.send(node.http, "/api/v1/read?db=d", wire.pack(message)))[0]) == 1
 
 
-@pytest.mark.skipif(not LEVEL_4, reason="MILLRACE_LEVEL_4_BIN is not set")
+@releases.needs("0.4.0")
 def test_a_node_of_level_4_gets_only_the_lists_that_it_takes(make_cluster):
     cluster = make_cluster(shards=1)
     for old in cluster.nodes[1:]:
-        old.bin = pathlib.Path(LEVEL_4).resolve()
+        old.bin = releases.programs("0.4.0")
     cluster.start()
     new = cluster.nodes[0]
     write(new, HOSTS[:100])

@@ -4,12 +4,26 @@ tests/python/test_package.py runs in an interpreter of its own, which must load 
 """
 import re
 
-from harness import BIN, ROOT, TIMEOUT, cannot_run, must, run
+import pytest
+
+from harness import BIN, ROOT, TIMEOUT, cannot_run, must, releases, run
 
 PYTHON = "/usr/bin/python3"  # It has Debian's NumPy and pandas.
 
 
-def test_python_package(tmp_path):
+def selection(release):
+    """The options that select the tests of this release, or those of an older one.
+
+    A skipped test does not show in the exit status of the other interpreter, so a missing build is detected here.
+    """
+    if release == "this release":
+        return "-m", "not older_release"
+    releases.programs(release)
+    return "-m", "older_release"
+
+
+@pytest.mark.parametrize("release", ["this release", releases.param("0.4.0")])
+def test_python_package(tmp_path, release):
     module = BIN.parent / "python/millrace/_native.abi3.so"
     if not module.exists() or run(PYTHON, "-c", "import importlib.util as u; assert u.find_spec('pandas')").returncode:
         cannot_run("the Python package needs libpython3-dev and python3-pandas")
@@ -20,16 +34,17 @@ def test_python_package(tmp_path):
             cannot_run("only gcc links the shared runtime of AddressSanitizer, which Python must preload")
         # The interpreter does not free everything at exit. The unit tests of client/lib/arrow look for leaks.
         environment |= {"LD_PRELOAD": runtime[1], "ASAN_OPTIONS": "detect_leaks=0:quarantine_size_mb=16:exitcode=99"}
-    must(run(PYTHON, "-B", "-m", "pytest", "-q", "--capture=sys", "-p", "no:cacheprovider",
+    must(run(PYTHON, "-B", "-m", "pytest", "-q", "--capture=sys", "-p", "no:cacheprovider", *selection(release),
              "--basetemp", tmp_path / "run", ROOT / "tests/python/test_package.py",
              ROOT / "tests/python/test_parquet_layout.py", environment=environment, timeout=10 * TIMEOUT))
 
 
-def test_python_package_without_its_extension_module(tmp_path):
+@pytest.mark.parametrize("release", ["this release", releases.param("0.7.0")])
+def test_python_package_without_its_extension_module(tmp_path, release):
     """Volume is slow in pure Python, so those tests are left to tests/clients/python_package.py."""
     if run(PYTHON, "-c", "import importlib.util as u; assert u.find_spec('pandas')").returncode:
         cannot_run("the tests of the Python package need python3-pandas")
-    must(run(PYTHON, "-B", "-m", "pytest", "-q", "--capture=sys", "-p", "no:cacheprovider",
+    must(run(PYTHON, "-B", "-m", "pytest", "-q", "--capture=sys", "-p", "no:cacheprovider", *selection(release),
              "--basetemp", tmp_path / "run", ROOT / "tests/python/test_package.py", ROOT / "tests/python/test_http.py",
              "-k", "not (large or across_batches)",
              environment={"PYTHONPATH": str(ROOT / "client/python"), "MILLRACE_BIN": str(BIN)}, timeout=10 * TIMEOUT))

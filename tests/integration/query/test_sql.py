@@ -7,7 +7,7 @@ from datetime import timedelta
 
 import pytest
 
-from harness import ROOT, cannot_run, must, release_ports, repetitions, reserve_ports, wait_success
+from harness import ROOT, must, release_ports, releases, repetitions, reserve_ports, wait_success
 from harness.postgresql import Postgresql
 from harness.sql_copy import Copy
 
@@ -73,10 +73,9 @@ def test_comparison_with_the_copy_can_fail(copy):
     assert differs
 
 
+@releases.needs("0.7.0")
 def test_site_of_release_0_7_gives_the_same_rows(server, make_cluster):
-    if "MILLRACE_LEVEL_7_BIN" not in os.environ:
-        cannot_run("it needs the programs of 0.7.0 in MILLRACE_LEVEL_7_BIN")
-    old = make_cluster(nodes=1, programs=os.environ["MILLRACE_LEVEL_7_BIN"]).start()
+    old = make_cluster(nodes=1, programs=releases.programs("0.7.0")).start()
     copy = Copy(server.new_database(), old, SEED, 200)
     assert list(copy.differences(60)) == []
     must(old.run("write", "--db", "copy", data="t unknown=1\n"))

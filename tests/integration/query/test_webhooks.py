@@ -1,17 +1,15 @@
 """Webhooks on running sites. tests/unit/node/rules/notify has their requests, and a model of their queue."""
 import json
-import os
 import signal
 import ssl
 import time
 
 import pytest
 
-from harness import BIN, must, run, wait_until
+from harness import BIN, must, releases, run, wait_until
 from harness.clocks import DAY, Clocks
 from harness.disks import Disks
 from harness.managed import ManagedSite
-from harness.programs import cannot_run
 from harness.rules import api, evaluator
 from harness.tls import Pki
 from harness.webhooks import Hook, counts, problem, put
@@ -136,10 +134,9 @@ def test_the_queue_survives_a_restart_and_a_node_that_lacks_the_file(make_cluste
 
 
 @pytest.mark.extra
+@releases.needs("0.7.0")
 def test_a_queue_that_was_only_in_memory_is_not_lost_in_silence(make_cluster, tmp_path):
-    if "MILLRACE_LEVEL_7_BIN" not in os.environ:
-        cannot_run("it needs the programs of 0.7.0 in MILLRACE_LEVEL_7_BIN")
-    cluster = make_cluster(nodes=1, shards=1, workers=1, programs=os.environ["MILLRACE_LEVEL_7_BIN"]).start()
+    cluster = make_cluster(nodes=1, shards=1, workers=1, programs=releases.programs("0.7.0")).start()
     node = cluster.nodes[0]
     heat(node, brief=20)
     node.stop()

@@ -1,15 +1,12 @@
 """How much of its disk a node occupies, and how much it writes to it: docs/operate/sizing.md."""
 import os
-import pathlib
 import re
 
 import pytest
 
-from harness import BIN, wait_until
+from harness import BIN, releases, wait_until
 from harness.disks import MIB
 from harness.rows import count_rows, post_rows
-
-PREVIOUS = os.environ.get("MILLRACE_PREVIOUS_BIN")
 
 
 def post_large(node, first):
@@ -32,13 +29,14 @@ def test_a_new_node_is_small_and_reports_what_it_writes(make_cluster):
     assert "\nmillrace_disk_written_bytes_per_day " in metrics and "written_bytes_per_day" in node.status()["disk"]
 
 
-@pytest.mark.skipif(not PREVIOUS, reason="MILLRACE_PREVIOUS_BIN is not set")
-@pytest.mark.parametrize("releases", [(BIN, PREVIOUS, BIN), (PREVIOUS, BIN, PREVIOUS)], ids=["new", "upgraded"])
-def test_the_previous_release_and_this_one_continue_each_others_log(make_cluster, releases):
+@pytest.mark.parametrize("release", [releases.PREVIOUS, releases.param("0.6.0")])
+@pytest.mark.parametrize("origin", ["new", "upgraded"])
+def test_an_earlier_release_and_this_one_continue_each_others_log(make_cluster, release, origin):
+    old = releases.programs(release)
     site = make_cluster(nodes=1, shards=1, upgraded=True, settings="storage: {seal_bytes: 1MiB}\n")
     node = site.nodes[0]
-    for turn, programs in enumerate(releases):
-        node.bin = pathlib.Path(programs).resolve()
+    for turn, programs in enumerate((BIN, old, BIN) if origin == "new" else (old, BIN, old)):
+        node.bin = programs
         site.start()
         post_large(node, 100 * turn)
         assert post_rows(node, 100 * turn, 100)[0] == 204

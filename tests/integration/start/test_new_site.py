@@ -1,16 +1,14 @@
 """A new site moves to the current feature level when all its nodes have met. No other site does so by itself."""
 import itertools
-import os
 import pathlib
 import shutil
 
 import pytest
 
-from harness import BIN, millrace, must, wait_until
+from harness import BIN, millrace, must, releases, wait_until
 
 NUMBERS = itertools.count()
-PREVIOUS = os.environ.get("MILLRACE_PREVIOUS_BIN")
-needs_previous = pytest.mark.skipif(not PREVIOUS, reason="MILLRACE_PREVIOUS_BIN is not set")
+OLDER = "0.6.0"  # A release with a lower feature level, which the previous one need not have.
 
 
 def write(node):
@@ -93,24 +91,24 @@ def test_an_upgraded_site_keeps_its_level_through_a_wiped_node_a_recovery_and_a_
     expect_first_level(restored.start())
 
 
-@needs_previous
+@releases.needs(OLDER)
 def test_a_new_site_with_an_older_node_works_and_counts_as_upgraded(make_cluster):
     site = make_cluster(shards=1)
     old = site.nodes[2]
-    old.bin = pathlib.Path(PREVIOUS).resolve()
+    old.bin = releases.programs(OLDER)
     site.start()
     write(old)
     expect_first_level(site)
     restart(old)
     expect_first_level(site)
-    restart(old, PREVIOUS)
+    restart(old, releases.programs(OLDER))
 
 
-@needs_previous
+@releases.needs(OLDER)
 def test_a_new_site_that_another_release_has_run_counts_as_upgraded(make_cluster):
     """All nodes change at once, so none of them meets a node of the other release."""
     site = make_cluster(shards=1)
-    for programs in BIN, pathlib.Path(PREVIOUS).resolve():
+    for programs in BIN, releases.programs(OLDER):
         for node in site.nodes[:2]:
             node.bin = programs
             node.start()
