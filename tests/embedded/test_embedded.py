@@ -6,11 +6,10 @@ import select
 import signal
 import socket
 import subprocess
-import time
 
 import pytest
 
-from harness import ROOT, TIMEOUT, must, release_ports, reserve_ports, run, spawn, wait_until
+from harness import ROOT, SEED, TIMEOUT, must, release_ports, reserve_ports, run, spawn, wait_until
 from harness.frames import ROW
 from harness.influxql import results
 
@@ -38,9 +37,8 @@ process.exit(firmware.run());
 
 @pytest.fixture
 def chance():
-    seed = int(os.environ.get("SEED", time.time_ns()))
-    print(f"SEED={seed}")
-    return random.Random(seed)
+    print(f"SEED={SEED}")
+    return random.Random(SEED)
 
 
 def example(name, folder):

@@ -11,6 +11,10 @@ from .waiting import COMMAND_PAUSE, TIMEOUT, wait_until
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(os.environ.get("MILLRACE_BIN", ROOT / "build/dev/bin")).resolve()
 
+# A commit must not pass once and fail later by chance, so all random choices of the tests derive from this number.
+# The sweep `search` runs each test file that mentions it with a new value below 2^31.
+SEED = int(os.environ.get("SEED") or 1)
+
 # A sanitizer's report must fail the test that provoked it.
 SANITIZERS = {"UBSAN_OPTIONS": "halt_on_error=1", "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":exitcode=99"}
 ENVIRONMENT = os.environ | SANITIZERS

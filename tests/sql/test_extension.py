@@ -1,6 +1,5 @@
 """The slow and exhaustive tests of the PostgreSQL extension, for ./check.sh sql."""
 import concurrent.futures
-import os
 import re
 import shutil
 import threading
@@ -8,7 +7,7 @@ import time
 
 import pytest
 
-from harness import Cluster, must, output_of, repetitions, tls, wait_success, wait_until
+from harness import SEED, Cluster, must, output_of, repetitions, tls, wait_success, wait_until
 from harness.postgresql import Postgresql
 from harness.sql_copy import Copy
 
@@ -52,7 +51,7 @@ def read_cursor(sql, first):
 
 @pytest.mark.parametrize("part", range(4))
 def test_random_queries_equal_those_on_a_local_copy(server, site, part):
-    copy = Copy(server.new_database(), site, int(os.environ.get("MILLRACE_SEED", 100)) + part, 300)
+    copy = Copy(server.new_database(), site, 100 * SEED + part, 300)
     if part % 2:
         copy.sql(f"ANALYZE {copy.remote}")  # The statistics lead to other plans.
     differences = list(copy.differences(repetitions("MILLRACE_SQL_QUERIES", 10000) // 4))

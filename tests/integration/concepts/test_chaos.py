@@ -14,13 +14,12 @@ import resource
 import shutil
 import time
 
-from harness import must, wait_until
+from harness import SEED, must, wait_until
 from harness.clocks import DAY, YEAR, Clocks
 from harness.disks import HANGS, Disks
 from harness.faults import put_back, snapshot
 from harness.messages import Library
 
-SEED = int(os.environ.get("SEED", random.randrange(1 << 30)))
 MINUTES = float(os.environ.get("CHAOS_MINUTES", "0"))
 GIVE_UP_S = 10  # BLOCK_SENDER_GIVE_UP_MS
 WRITERS = os.environ.get("CHAOS_WRITERS", "native,http,messages,library").split(",")

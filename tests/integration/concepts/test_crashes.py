@@ -7,10 +7,9 @@ import os
 import random
 import time
 
-from harness import wait_until
+from harness import SEED, wait_until
 
 CYCLES = int(os.environ.get("CYCLES", "2"))
-SEED = int(os.environ.get("SEED", str(random.randrange(1 << 30))))
 
 
 def load_for(cluster, seconds, *arguments):

@@ -10,14 +10,13 @@ import signal
 import subprocess
 import time
 
-from harness import BIN, TIMEOUT, replica_files, spawn, total, wait_until
+from harness import BIN, SEED, TIMEOUT, replica_files, spawn, total, wait_until
 
 # A node dies at a visit up to this one: renames are of segments, catalogs and manifests.
 POINTS = {"seal.segment": 3, "seal.catalog": 2, "seal.manifest": 3, "seal.remove": 3,
           "compact.merge": 1, "compact.segment": 1, "compact.manifest": 1, "compact.remove": 2,
           "disk.rename": 9}
 CYCLES = int(os.environ.get("CYCLES", str(len(POINTS))))
-SEED = int(os.environ.get("SEED", str(random.randrange(1 << 30))))
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB, erase_after: 1s}\n"
 
 

@@ -8,10 +8,10 @@ import shutil
 
 import pytest
 
+from harness import SEED
 from harness.ledger import Violation
 from harness.model import Model
 
-FIRST = int(os.environ.get("SEED", "1"))
 SEEDS = int(os.environ.get("MODEL_SEEDS", "3"))
 STEPS = int(os.environ.get("MODEL_STEPS", "60"))
 
@@ -42,7 +42,7 @@ def run(directory, seed, steps, script=(), **options):
     shutil.rmtree(directory)
 
 
-@pytest.mark.parametrize("seed", [FIRST, *(pytest.param(FIRST + n, marks=pytest.mark.long) for n in range(1, SEEDS))])
+@pytest.mark.parametrize("seed", [SEED, *(pytest.param(SEED + n, marks=pytest.mark.long) for n in range(1, SEEDS))])
 def test_only_what_a_command_covered_disappears(tmp_path, seed):
     run(tmp_path / "model", seed, STEPS)
 

@@ -3,7 +3,7 @@ import json
 import random
 import time
 
-from harness import must, replica_files, total, wait_until
+from harness import SEED, must, replica_files, total, wait_until
 from harness.rows import count_rows, post_times
 
 SECOND = 1_000_000_000
@@ -94,10 +94,10 @@ def test_the_oldest_rows_go_when_a_database_has_too_many_bytes(make_cluster):
     cluster = make_cluster(shards=1, settings=SMALL_HEADS)
     cluster.start()
     must(cluster.run("db", "create", "plant", "--retention-bytes", "64KiB"))
-    now, rows = time.time_ns(), 0
+    now, rows, chance = time.time_ns(), 0, random.Random(SEED)
     while rows < 2_000_000:
         times = [now - HOUR + (rows + i) * 1000 for i in range(5000)]
-        text = "".join(f"d,k=k{at % 97} v={random.random()} {at}\n" for at in times)
+        text = "".join(f"d,k=k{at % 97} v={chance.random()} {at}\n" for at in times)
         assert cluster.nodes[0].post("/write?db=plant", text.encode())[0] in (204, 400)
         rows += 5000
         sealed = rows > 50_000 and max(total(cluster, "segment_bytes")) > 0

@@ -8,8 +8,8 @@ import itertools
 import shutil
 import time
 
-from harness import must, wait_until
-from concepts.test_chaos import MINUTES, RATE, SEED, SETTINGS, Chaos, Generator, count
+from harness import SEED, must, wait_until
+from concepts.test_chaos import MINUTES, RATE, SETTINGS, Chaos, Generator, count
 
 STAGES = ("planned", "learner", "promoted", "removed")
 PARTIES = ("source", "destination", "shard leader", "meta leader")

@@ -1,12 +1,12 @@
 """Stale data directories that are restored from copies, and sites that recover from one node."""
-import os
+import random
 import re
 import shutil
 import subprocess
 
 import pytest
 
-from harness import BIN, TIMEOUT, TIME_SCALE, millrace, must, releases, spawn, wait_until
+from harness import BIN, SEED, TIMEOUT, TIME_SCALE, millrace, must, releases, spawn, wait_until
 from harness.faults import put_back, snapshot, wait_rejoined
 from harness.rows import fill, read, write_rows
 
@@ -254,9 +254,10 @@ def test_a_group_that_waits_for_its_state_keeps_its_log(make_cluster):
         path.write_bytes(b"nothing of the kind")
     node.start(environment={"MILLRACE_FAULT": "rejoin.manifest:broken:1"})
     first = node.dir / "log" / "00000001.log"
+    chance = random.Random(SEED)
 
     def has_grown():
-        a.post("/write", "".join(f'big,k={i} s="{os.urandom(20000).hex()}"\n' for i in range(100)).encode())
+        a.post("/write", "".join(f'big,k={i} s="{chance.randbytes(20000).hex()}"\n' for i in range(100)).encode())
         return (node.dir / "log" / "00000004.log").exists()
     wait_until(has_grown, "the log does not grow")
     assert first.exists()

@@ -4,9 +4,8 @@ import os
 import random
 import shutil
 
-from harness import BIN, run, wait_until
+from harness import BIN, SEED, run, wait_until
 
-SEED = int(os.environ.get("SEED", "1"))
 ROUNDS = int(os.environ.get("DAMAGES", "24"))
 SECOND = 1_700_000_000_000_000_000
 

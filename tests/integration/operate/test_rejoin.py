@@ -3,7 +3,6 @@ again from the other nodes, and are whole replicas afterwards: they carry the si
 
 DAMAGES (rounds) and SEED in the environment repeat or lengthen a run.
 """
-import os
 import random
 import shutil
 import signal
@@ -12,11 +11,10 @@ import time
 
 import pytest
 
-from harness import TIMEOUT, repetitions, replica_files, wait_until
+from harness import SEED, TIMEOUT, repetitions, replica_files, wait_until
 from harness.faults import HEADER, MAGIC, flip, logs, wait_rejoined
 from harness.rows import fill, read, write_rows
 
-SEED = int(os.environ.get("SEED", random.randrange(1 << 32)))
 ROUNDS = repetitions("DAMAGES", 3)
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB}\n"
 
@@ -187,7 +185,8 @@ def test_who_was_left_behind(make_cluster):
     node.kill()
     first = min((cluster.nodes[0].dir / "log").glob("*.log")).name
     # Random strings fill the log with far less work than numbers.
-    ballast = "".join(f'ballast,k=k{i} s="{os.urandom(16000).hex()}" 1\n' for i in range(32))
+    chance = random.Random(SEED)
+    ballast = "".join(f'ballast,k=k{i} s="{chance.randbytes(16000).hex()}" 1\n' for i in range(32))
     wait_until(lambda: all(min((n.dir / "log").glob("*.log")).name > first for n in cluster.nodes[:2]) or
                cluster.nodes[0].write("/write", ballast), "the log keeps it all", 2 * TIMEOUT, pause_max=0)
     node.start()

@@ -9,10 +9,9 @@ import time
 
 import pytest
 
-from harness import TIME_SCALE, repetitions, shard_files, wait_until
+from harness import SEED, TIME_SCALE, repetitions, shard_files, wait_until
 from harness.faults import flip
 
-SEED = int(os.environ.get("SEED", random.randrange(1 << 32)))
 # Damages of each kind of file: few for each change, 1000 by hand.
 COUNT = repetitions("DAMAGES", 4)
 NOW = time.time_ns()  # In a window that is not over: its few segments stay as they are.

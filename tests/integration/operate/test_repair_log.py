@@ -1,14 +1,12 @@
 """The log of a node is damaged on its disk while it runs: the scrub finds it, what stands in that file
 is sealed, the file goes away, and a restart has all rows."""
-import os
 import random
 import time
 
-from harness import TIME_SCALE, repetitions, wait_until
+from harness import SEED, TIME_SCALE, repetitions, wait_until
 from harness.faults import flip, logs
 from harness.rows import read, write_rows
 
-SEED = int(os.environ.get("SEED", random.randrange(1 << 32)))
 COUNT = repetitions("DAMAGES", 6)
 
 

@@ -10,9 +10,8 @@ import shutil
 
 import pytest
 
-from harness import millrace, wait_until
+from harness import SEED, millrace, wait_until
 
-SEED = int(os.environ.get("SEED", random.randrange(1 << 32)))
 FLIPS = int(os.environ.get("FLIPS", "60"))
 SECOND = 1_700_000_000_000_000_000
 DOUBLE = "\\"

@@ -20,11 +20,10 @@ import time
 
 import pytest
 
-from harness import total
+from harness import SEED, total
 from harness.link import Link
 from harness.uplink import Center, Site
 
-SEED = int(os.environ.get("SEED", random.randrange(1 << 30)))
 MINUTES = float(os.environ.get("UPLINK_CHAOS_MINUTES", "1"))
 SETTINGS = "storage: {seal_bytes: 64KiB, erase_after: 5s}\n"
 TABLES, HOSTS = ("pump", "valve"), 20

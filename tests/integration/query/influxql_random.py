@@ -7,6 +7,7 @@ It avoids the differences that influxql_cases_select.py lists. Two errors are eq
 import random
 import sys
 
+from harness import SEED
 from harness.influxql import Case, send
 from query.influxql_cases_select import AGGREGATES, FILLS, TRANSFORMS
 from query.influxql_data import START
@@ -52,7 +53,7 @@ def statement(dice: random.Random) -> str:
 
 def main() -> int:
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 3000
-    seed = int(sys.argv[2]) if len(sys.argv) > 2 else random.getrandbits(32)
+    seed = int(sys.argv[2]) if len(sys.argv) > 2 else SEED
     dice, different, with_rows = random.Random(seed), 0, 0
     with both() as (port, site):
         for q in sorted((statement(dice) for _ in range(count)), key=len):

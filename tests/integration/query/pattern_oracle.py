@@ -13,7 +13,7 @@ import sys
 import tempfile
 import urllib.request
 
-from harness import Cluster
+from harness import SEED, Cluster
 from harness.influxql import Case, influxdb, send
 
 VALUES = ["", "a", "b", "ab", "aab", "abab", "A", "Ab", "k", "K", "\u212a", "ſ", "é", "É", "aéa", "€", "日本", "1", "a1",
@@ -58,7 +58,7 @@ def matched(port: int, pattern: str) -> list[str] | None:
 
 def main() -> int:
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 5000
-    rng = random.Random(int(sys.argv[2]) if len(sys.argv) > 2 else 1)
+    rng = random.Random(int(sys.argv[2]) if len(sys.argv) > 2 else SEED)
     outcomes: collections.Counter[str] = collections.Counter()
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(Cluster(folder, nodes=1, shards=1)) as cluster:
         cluster.start()

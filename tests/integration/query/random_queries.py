@@ -11,13 +11,12 @@ import json
 import math
 import os
 import pathlib
-import random
 import sys
 import tempfile
 from collections.abc import Iterator
 from typing import Any
 
-from harness import BIN, Cluster, releases
+from harness import BIN, SEED, Cluster, releases
 from harness import prometheus_wire as wire
 from harness.influxql import Case, influxdb, send, write
 from harness.waiting import TIMEOUT, past_elections, wait_until
@@ -140,7 +139,7 @@ def comparison(folder: pathlib.Path, seed: int, nodes: int = 1, upgrade: bool = 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--count", type=int, default=10_000)
-    parser.add_argument("--seed", type=int, default=random.getrandbits(32))
+    parser.add_argument("--seed", type=int, default=SEED)
     parser.add_argument("--nodes", type=int, default=1)
     parser.add_argument("--upgrade", action="store_true", help="compare during a rolling upgrade")
     parser.add_argument("--influxdb", action="store_true", help="also compare with Debian's influxdb")

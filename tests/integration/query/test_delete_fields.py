@@ -1,11 +1,10 @@
 """DELETE FIELD and conditions on fields, in InfluxQL and with `millrace delete`. SEED repeats a run."""
-import os
 import random
 import shutil
 
 import pytest
 
-from harness import Cluster, millrace, must, total, wait_until
+from harness import SEED, Cluster, millrace, must, total, wait_until
 from harness.frames import FORGET
 from harness.influxql import last_column, results, write
 from harness.messages import STORED, Device
@@ -78,9 +77,8 @@ def test_more_rows_than_one_page(nodes):
 
 
 def test_random_deletes_agree_with_a_model_and_are_erased(site, nodes):
-    seed = int(os.environ.get("SEED", random.getrandbits(32)))
-    print(f"SEED={seed}")
-    dice = random.Random(seed)
+    print(f"SEED={SEED}")
+    dice = random.Random(SEED)
     conditions = [("v::field > 4", lambda h, t, row: row.get("v", 0) > 4),
                   ("v::field + w::field < 9 AND time >= 2",
                    lambda h, t, row: t >= 2 and row.get("v", 9) + row.get("w", 9) < 9),

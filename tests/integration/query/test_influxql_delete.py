@@ -10,7 +10,7 @@ import threading
 
 import pytest
 
-from harness import replica_files, total, wait_until
+from harness import SEED, replica_files, total, wait_until
 from harness.frames import FORGET, ROW
 from harness.influxql import last_column, results, write
 from harness.messages import STORED, Device
@@ -80,9 +80,8 @@ def condition(dice, depth):
 
 
 def test_random_deletes_take_what_a_model_takes(site):
-    seed = int(os.environ.get("SEED", random.getrandbits(32)))
-    print(f"SEED={seed}")
-    dice = random.Random(seed)
+    print(f"SEED={SEED}")
+    dice = random.Random(SEED)
     rows: dict[tuple[str, int], int] = {}
     for turn in range(6 * CYCLES):
         new = {}

@@ -17,6 +17,7 @@ import urllib.parse
 
 import pytest
 
+from harness import SEED
 from harness import TIMEOUT, prometheus_wire as wire, wait_until
 
 HOSTS, MINUTES = 300, 240
@@ -97,8 +98,7 @@ def misbehave(node, request, dice):
 
 
 def test_nodes_end_cleanly_amid_clients_that_leave_and_no_truncated_response_looks_complete(site):
-    seed = int(os.environ.get("SEED", random.randrange(1 << 30)))
-    print(f"SEED={seed}")
+    print(f"SEED={SEED}")
     right = {request: response_to(site.nodes[0], request) for request in REQUESTS}
     assert not [body[-200:] for status, body in right.values() if status > 204 or b'"error"' in body]
     over, outcomes = threading.Event(), []
@@ -127,10 +127,10 @@ def test_nodes_end_cleanly_amid_clients_that_leave_and_no_truncated_response_loo
                 time.sleep(0.02)
 
     with concurrent.futures.ThreadPoolExecutor(12) as pool:
-        clients = [pool.submit(client, random.Random(seed + i)) for i in range(12)]
+        clients = [pool.submit(client, random.Random(SEED + i)) for i in range(12)]
         try:
             for cycle in range(int(os.environ.get("CYCLES", 2))):
-                node, enough = site.nodes[(seed + cycle) % 3], len(outcomes) + 25
+                node, enough = site.nodes[(SEED + cycle) % 3], len(outcomes) + 25
                 wait_until(lambda: len(outcomes) >= enough, "clients get nowhere")
                 if cycle % 4 == 1:
                     node.kill()

@@ -1,11 +1,10 @@
 """Random queries return what the previous release returns. `python3 -m query.random_queries` runs many more."""
 import pytest
 
-from harness import releases
+from harness import SEED, releases
 from query.random_queries import comparison
 from query.random_rows import history
 
-SEED = 1
 # Some results have been corrected since 0.6.0, so it gets queries that are known to be unaffected.
 pytestmark = pytest.mark.parametrize("release, seed", [(releases.PREVIOUS, SEED), releases.param("0.6.0", 1)])
 

@@ -1,17 +1,14 @@
 """The PostgreSQL extension. tests/sql has its slow and exhaustive tests."""
 import math
-import os
 import re
 import signal
 from datetime import timedelta
 
 import pytest
 
-from harness import ROOT, must, release_ports, releases, repetitions, reserve_ports, wait_success
+from harness import ROOT, SEED, must, release_ports, releases, repetitions, reserve_ports, wait_success
 from harness.postgresql import Postgresql
 from harness.sql_copy import Copy
-
-SEED = int(os.environ.get("MILLRACE_SEED", 1))
 
 
 @pytest.fixture(scope="module")

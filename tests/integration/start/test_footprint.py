@@ -1,17 +1,18 @@
 """How much of its disk a node occupies, and how much it writes to it: docs/operate/sizing.md."""
-import os
+import random
 import re
 
 import pytest
 
-from harness import BIN, releases, wait_until
+from harness import BIN, SEED, releases, wait_until
 from harness.disks import MIB
 from harness.rows import count_rows, post_rows
 
 
 def post_large(node, first):
     """6 MB that do not compress, in one request."""
-    text = "".join(f'large s="{os.urandom(30000).hex()}" {first + i}\n' for i in range(100))
+    chance = random.Random(SEED + first)
+    text = "".join(f'large s="{chance.randbytes(30000).hex()}" {first + i}\n' for i in range(100))
     wait_until(lambda: node.post("/write", text.encode())[0] == 204, node.tail)
 
 

@@ -1,15 +1,13 @@
 """`millrace export` and `millrace import` on real clusters: every row comes back to the bit, whatever
 its names and values, also when a leader is killed on the way; no cut file is taken for whole."""
 import json
-import os
 import random
 import subprocess
 
 import pytest
 
-from harness import BIN, TIMEOUT, TIME_SCALE, spawn, wait_success, wait_until
+from harness import BIN, SEED, TIMEOUT, TIME_SCALE, spawn, wait_success, wait_until
 
-SEED = int(os.environ.get("SEED", random.randrange(1 << 32)))
 ODD = 'ab ,="\\:é{}[]#日\n\t\r'
 
 

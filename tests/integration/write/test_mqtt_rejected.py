@@ -2,7 +2,6 @@
 import collections
 import itertools
 import json
-import os
 import random
 import re
 import signal
@@ -12,13 +11,12 @@ import urllib.parse
 
 import pytest
 
-from harness import must, sparkplug, wait_success, wait_until
+from harness import SEED, must, sparkplug, wait_success, wait_until
 from harness.clocks import DAY, Clocks
 from harness.mqtt import BAD_PAYLOAD, Client
 from operate.test_access import SecuredSite
 from write.test_coap import FORMAT, running
 
-SEED = int(os.environ.get("SEED", 1))
 PACKET_BYTES = 128 * 1024
 RULES = [{"topic": f"{name}/#", "database": name} for name in ("bytes", "few", "gone", "flood", "any", "week")] + [
     {"topic": "debug/#", "ignore": True}, {"topic": "line/#", "format": "line", "database": "fixed"}]

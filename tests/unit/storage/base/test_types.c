@@ -4,9 +4,9 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "storage/base/types.h"
+#include "tests/support/seed.h"
 
 static struct slice word(const char *text)
 {
@@ -160,12 +160,10 @@ Test(types, finds_a_tag_by_its_whole_name)
 
 Test(types, what_parses_is_written_back_byte_for_byte)
 {
-    const char *from_env = getenv("SEED");
-    unsigned seed = from_env != NULL ? (unsigned)strtoul(from_env, NULL, 10) : (unsigned)time(NULL);
+    unsigned seed = (unsigned)seed_of_run("types");
     static const char whole[] = "\2db\3cpu\1a\1b\4host\1a\4rack\1b";
     unsigned parsed = 0;
 
-    cr_log_info("SEED=%u", seed);
     for (int round = 0; round < 200000; round++) {
         char key[sizeof whole];
         char back[sizeof whole];
