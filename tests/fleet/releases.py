@@ -13,8 +13,8 @@ import sys
 import tempfile
 from typing import Callable
 
+from lab import run  # It also makes the harness importable when this file runs as a script.
 from harness.releases import FIRST, build_folder, is_built
-from lab import run
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FIRST_DAEMON = build_folder(FIRST) / "bin/millraced"

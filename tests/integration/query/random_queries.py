@@ -1,8 +1,7 @@
 """Send random queries to this build and to the previous release, and print those whose responses differ.
 
     tests/support/old_release.sh previous
-    PYTHONPATH=tests:tests/integration MILLRACE_BIN=build/dev/bin \\
-        python3 -m query.random_queries
+    PYTHONPATH=tests:tests/integration MILLRACE_BIN=build/dev/bin python3 -m query.random_queries
 """
 import argparse
 import contextlib
