@@ -1,11 +1,13 @@
 """`millrace init`, `millrace join` and the meta leader are killed at a write to a file or a socket, and the command is
 repeated. Each machine must then be one member, and have every acknowledged row.
 
-CI kills at one random point. `./check.sh extra` kills at every point, or at every Nth with KILL_STRIDE=N.
+By default, each test kills at a few points, which SEED chooses. KILL_POINTS=all kills at every point, and
+KILL_POINTS=K/N at every Nth point from the Kth, so that the parts 1/N to N/N cover all points.
 """
 import itertools
 import os
 import random
+import re
 import shutil
 import struct
 import subprocess
@@ -16,8 +18,7 @@ from harness import ENVIRONMENT, ROOT, must, wait_success
 from harness.machines import Machines, token_in
 
 ROW = "pump,id=7 pressure=4.25 1700000000000000000\n"
-EVERYWHERE = pytest.param(int(os.environ.get("KILL_STRIDE", 1)), id="everywhere", marks=pytest.mark.extra)
-ONCE = pytest.param(0, id="once")
+SAMPLE_COUNT = 3
 
 
 class Trigger:
@@ -47,19 +48,29 @@ def build_library(tmp_path_factory):
     return library
 
 
-def sweep(trial, library, folder, stride, usual_points=0):
-    """Run a trial at each `stride`th point, until one ends before its point. With a stride of 0, run only one."""
-    seed = int(os.environ.get("SEED", random.randrange(1 << 32)))
+def kill_points(usual_count):
+    """The points in ascending order. Their number varies with timing, so only a sample relies on `usual_count`."""
+    wanted = os.environ.get("KILL_POINTS")
+    if wanted:
+        part = re.fullmatch(r"(\d+)/(\d+)", "1/1" if wanted == "all" else wanted)
+        assert part and 1 <= int(part[1]) <= int(part[2]), f"KILL_POINTS is {wanted}; use all, or K/N with 1 <= K <= N"
+        return itertools.count(int(part[1]), int(part[2]))
+    seed = int(os.environ.get("SEED", 1))
     print(f"SEED={seed}")
-    chance = random.Random(seed)
-    for point in itertools.count(chance.randint(1, stride), stride) if stride else [chance.randint(1, usual_points)]:
+    chance, width = random.Random(seed), usual_count // SAMPLE_COUNT
+    return [at * width + chance.randint(1, width) for at in range(SAMPLE_COUNT)]
+
+
+def sweep(trial, library, folder, usual_count):
+    """Run a trial at each point, until one ends before its point."""
+    for point in kill_points(usual_count):
         print(f"point {point}")
         with Machines(folder / str(point)) as machines:
             trigger = Trigger(library, machines.dir / "trigger")
             has_fired = trial(machines, trigger, point)
         shutil.rmtree(machines.dir)
         if not has_fired:
-            assert point > 5, "the library counts nothing"
+            assert point > 20, "the library counts too few points"
             break
 
 
@@ -83,8 +94,7 @@ def write_alone(machine):
     machine.kill()
 
 
-@pytest.mark.parametrize("stride", [ONCE, EVERYWHERE])
-def test_init_is_killed_on_a_node_with_rows(library, tmp_path, stride):
+def test_init_is_killed_on_a_node_with_rows(library, tmp_path):
     def trial(machines, trigger, point):
         a = machines.add()
         write_alone(a)
@@ -96,11 +106,10 @@ def test_init_is_killed_on_a_node_with_rows(library, tmp_path, stride):
         assert must(a.sudo("ca", "show")) in (a.etc / "tls/ca.crt").read_text()
         return has_fired
 
-    sweep(trial, library, tmp_path, stride, 110)
+    sweep(trial, library, tmp_path, 110)
 
 
-@pytest.mark.parametrize("stride", [ONCE, EVERYWHERE])
-def test_join_is_killed_on_a_node_with_rows(library, tmp_path, stride):
+def test_join_is_killed_on_a_node_with_rows(library, tmp_path):
     def trial(machines, trigger, point):
         a, b = machines.add(), machines.add()
         command = ("join", token_in(a.complete("init", "--name", "p", "--nodes", 2)), "--set-aside")
@@ -114,11 +123,11 @@ def test_join_is_killed_on_a_node_with_rows(library, tmp_path, stride):
         assert not list(b.dir.glob("joining-*"))
         return has_fired
 
-    sweep(trial, library, tmp_path, stride, 120)
+    sweep(trial, library, tmp_path, 120)
 
 
-@pytest.mark.parametrize("stride", [EVERYWHERE])
-def test_the_meta_leader_is_killed_during_join(library, tmp_path, stride):
+@pytest.mark.extra
+def test_the_meta_leader_is_killed_during_join(library, tmp_path):
     def trial(machines, trigger, point):
         a, b = machines.add(), machines.add()
         must(a.set_up("init", "--name", "p"))
@@ -138,4 +147,4 @@ def test_the_meta_leader_is_killed_during_join(library, tmp_path, stride):
         assert len(a.members()) == 2 and ROW in must(b.sudo("export"))
         return has_fired
 
-    sweep(trial, library, tmp_path, stride)
+    sweep(trial, library, tmp_path, 150)
