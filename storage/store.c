@@ -117,6 +117,8 @@ static enum err load(struct store *store)
     else if (err == ERR_OK)
         err = load_producers(store);
     if (err == ERR_OK)
+        err = store_rename_wrapped(disk, store->dir, manifest);
+    if (err == ERR_OK)
         err = load_catalog(store);
     if (err == ERR_OK)
         err = load_databases(store);

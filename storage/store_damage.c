@@ -53,6 +53,27 @@ void store_file_name(const struct store_file *file, char ret_name[STORE_FILE_NAM
         catalog_file_name(&file->run, ret_name);
 }
 
+enum err store_rename_wrapped(const struct disk *disk, const char *dir,
+                              const struct manifest *manifest)
+{
+    bool renamed = false;
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < manifest->segment_count && err == ERR_OK; i++) {
+        char name[SEGMENT_NAME_SIZE], found[SEGMENT_NAME_SIZE], from[PATH_SIZE], to[PATH_SIZE];
+
+        segment_name(manifest->segments[i].number, name);
+        err = segment_name_on_disk(disk, dir, manifest->segments[i].number, found);
+        if (err != ERR_OK || strcmp(found, name) == 0)
+            continue;
+        (void)snprintf(from, sizeof from, "%s/%s", dir, found);
+        (void)snprintf(to, sizeof to, "%s/%s", dir, name);
+        err = disk->rename(disk->ctx, from, to);
+        renamed = true;
+    }
+    return err == ERR_OK && renamed ? disk->sync_dir(disk->ctx, dir) : err;
+}
+
 enum err store_files_of(const struct manifest *manifest, struct store_file **ret_files,
                         uint32_t *ret_count)
 {

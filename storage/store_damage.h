@@ -41,7 +41,7 @@ struct store_file {
     struct catalog_file_info run; /* For STORE_FILE_CATALOG. */
 };
 
-enum { STORE_FILE_NAME_SIZE = 24 };
+enum { STORE_FILE_NAME_SIZE = SEGMENT_NAME_SIZE };
 
 /** Whether two files have the same name and contents. */
 bool store_file_is(const struct store_file *a, const struct store_file *b);
@@ -49,6 +49,11 @@ bool store_file_is(const struct store_file *a, const struct store_file *b);
 void store_file_resize(struct store_file *file, uint64_t size);
 /** The name in the shard's folder, such as "00000017.mrs". */
 void store_file_name(const struct store_file *file, char ret_name[STORE_FILE_NAME_SIZE]);
+struct manifest;
+/** Give the manifest's segments their full names (SEGMENT_NAME_WRAP). Call it before removing
+ * unlisted files from `dir`. It can be repeated after a crash. Errors: those of the disk. */
+MUST_CHECK enum err store_rename_wrapped(const struct disk *disk, const char *dir,
+                                         const struct manifest *manifest);
 
 /** As store_open(), for a shard whose catalog cannot be read: WAITING, above. The same errors. */
 MUST_CHECK enum err store_open_waiting(const struct store_options *options,

@@ -27,7 +27,7 @@ enum {
 /* ---- The folder ---------------------------------------------------------------------------- */
 
 struct named {
-    uint64_t number; /* The number in the file's name, which has only the last eight digits. */
+    uint64_t number;
     struct segment *segment;
     bool present;
 };
@@ -138,7 +138,7 @@ static enum err check_folder(const struct store *store)
         return err_set(ERR_NO_MEMORY, "%u segments", count);
     for (uint32_t i = 0; i < count; i++) {
         named[i].segment = store->segments[i];
-        named[i].number = strtoull(strrchr(segment_path(store->segments[i]), '/') + 1, NULL, 10);
+        named[i].number = segment_info(store->segments[i])->number;
     }
     qsort(named, count, sizeof *named, compare_named);
     err = disk->list(disk->ctx, store->dir, check_file, &walk);

@@ -49,7 +49,8 @@ enum {
     SEGMENT_GROUP_CHUNKS = 64,
     SEGMENT_FIELDS_MAX = 65535,           /* Fields of one table. */
     SEGMENT_FRAME_MAX = 64 * 1024 * 1024, /* Bytes, decompressed. Limits what a reader allocates. */
-    SEGMENT_NAME_SIZE = 24,
+    SEGMENT_NAME_SIZE = 32,
+    SEGMENT_NAME_WRAP = 100000000, /* Up to 0.8.1, a name has the number modulo this. */
 };
 
 struct segment_header {
@@ -146,8 +147,12 @@ struct segment_table {
     const struct segment_field *fields;
 };
 
-/** "NNNNNNNN.mrs". */
+/** "NNNNNNNN.mrs", with more digits if the number needs them. */
 void segment_name(uint64_t number, char ret_name[SEGMENT_NAME_SIZE]);
+/** Like segment_name(), but returns the wrapped name if the segment's file in `dir` still has it.
+ * A missing file is no error. Errors: those of open and read. */
+MUST_CHECK enum err segment_name_on_disk(const struct disk *disk, const char *dir, uint64_t number,
+                                         char ret_name[SEGMENT_NAME_SIZE]);
 
 /** What the manifest records about a segment. All of it except the size depends only on the log,
  * so it is the same on all replicas. */

@@ -37,11 +37,6 @@ struct segment_writer {
     char temporary[SEGMENT_PATH_SIZE];
 };
 
-void segment_name(uint64_t number, char ret_name[SEGMENT_NAME_SIZE])
-{
-    (void)snprintf(ret_name, SEGMENT_NAME_SIZE, "%08" PRIu64 ".mrs", number % 100000000);
-}
-
 /* ---- The file ------------------------------------------------------------------------------ */
 
 void segment_writer_free(struct segment_writer *writer)

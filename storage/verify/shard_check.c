@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "storage/catalog/catalog_file.h"
@@ -42,6 +43,7 @@ static void path_of(const struct shard *shard, const char *name, char ret_path[P
 
 static bool is_named(const struct shard *shard, const char *name)
 {
+    uint64_t in_name = strtoull(name, NULL, 10);
     char own[SEGMENT_NAME_SIZE];
 
     for (uint32_t i = 0; i < shard->manifest.catalog.count; i++) {
@@ -52,8 +54,11 @@ static bool is_named(const struct shard *shard, const char *name)
             return true;
     }
     for (uint32_t i = 0; i < shard->manifest.segment_count; i++) {
-        segment_name(shard->manifest.segments[i].number, own);
-        if (strcmp(name, own) == 0)
+        uint64_t number = shard->manifest.segments[i].number;
+
+        if ((number == in_name || number % SEGMENT_NAME_WRAP == in_name) &&
+            segment_name_on_disk(shard->disk, shard->dir, number, own) == ERR_OK &&
+            strcmp(name, own) == 0)
             return true;
     }
     return false;
@@ -154,10 +159,12 @@ static enum err check_segment(struct shard *shard, const struct segment_info *in
 {
     struct segment *segment;
     char name[SEGMENT_NAME_SIZE], path[PATH_SIZE];
-    enum err err = segment_open(shard->disk, shard->dir, shard->manifest.shard, info, &segment);
+    enum err err = segment_name_on_disk(shard->disk, shard->dir, info->number, name);
 
-    segment_name(info->number, name);
+    if (err != ERR_OK)
+        return failed(shard, err, shard->dir);
     path_of(shard, name, path);
+    err = segment_open_at(shard->disk, path, shard->manifest.shard, info, &segment);
     if (err != ERR_OK)
         return failed(shard, err, path);
     shard->found.segment_bytes += info->size;

@@ -11,6 +11,7 @@
 #include "storage/base/bytes.h"
 #include "storage/disk/meta_format.h"
 #include "storage/disk/twin.h"
+#include "storage/segment/segment.h"
 #include "storage/verify/shard_files.h"
 
 #define FIXED_SETTINGS_FILE "charter" /* node/cluster/repair/state/fixed_settings_file.h */
@@ -37,9 +38,18 @@ static enum err copy_file(const char *from, const char *to)
 static enum err copy_name(void *arg, const char *name)
 {
     const struct folder *folder = arg;
-    char from[PATH_SIZE], to[PATH_SIZE];
+    char from[PATH_SIZE], to[PATH_SIZE], on_disk[SEGMENT_NAME_SIZE];
+    const char *source = name;
 
-    if (snprintf(from, sizeof from, "%s/%s", folder->from, name) >= PATH_SIZE ||
+    if (text_has_suffix(name, ".mrs")) {
+        enum err err =
+            segment_name_on_disk(disk_system(), folder->from, strtoull(name, NULL, 10), on_disk);
+
+        if (err != ERR_OK)
+            return err;
+        source = on_disk;
+    }
+    if (snprintf(from, sizeof from, "%s/%s", folder->from, source) >= PATH_SIZE ||
         snprintf(to, sizeof to, "%s/%s", folder->to, name) >= PATH_SIZE)
         return err_set(ERR_INVALID, "the path %.64s... is too long", folder->to);
     if (folder->copy->link && link(from, to) == 0)

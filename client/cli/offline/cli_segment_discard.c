@@ -78,9 +78,13 @@ static enum err find_segment(struct discard *discard)
 
     if (err == ERR_OK)
         err = store_files_of(&discard->manifest, &files, &count);
-    for (uint32_t i = 0; i < count && found.kind != STORE_FILE_SEGMENT; i++) {
-        store_file_name(&files[i], discard->name);
-        if (strcmp(discard->name, slash != NULL ? slash + 1 : discard->path) == 0)
+    /* Search from the newest, since a wrapped name belongs to the later of two segments. */
+    for (uint32_t i = count; i-- > 0 && err == ERR_OK && found.kind != STORE_FILE_SEGMENT;) {
+        if (files[i].kind != STORE_FILE_SEGMENT)
+            continue;
+        err = segment_name_on_disk(discard->options->disk, discard->shard_dir, files[i].number,
+                                   discard->name);
+        if (err == ERR_OK && strcmp(discard->name, slash != NULL ? slash + 1 : discard->path) == 0)
             found = files[i];
     }
     free(files);

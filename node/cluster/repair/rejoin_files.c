@@ -68,7 +68,9 @@ static enum err read_own(struct round *round)
     err = manifest_load(round->thread->node->disk, round->dir, round->shard, &manifest);
     if (err != ERR_OK)
         return err == ERR_NO_MEMORY || err == ERR_NO_FILES ? err : ERR_OK;
-    err = store_files_of(&manifest, &round->own.files, &round->own.count);
+    err = store_rename_wrapped(round->thread->node->disk, round->dir, &manifest);
+    if (err == ERR_OK)
+        err = store_files_of(&manifest, &round->own.files, &round->own.count);
     manifest_fini(&manifest);
     return err;
 }
