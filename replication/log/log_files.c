@@ -353,8 +353,17 @@ enum err log_files_ensure_next(struct log *log)
         (void)pthread_mutex_unlock(&log->lock);
         return ERR_OK;
     }
-    log->preparing = true;
     number = log->files[log->file_count - 1]->part.number + 1;
+    /* Recovery would not find a file whose number has wrapped. The highest number stays unused, so
+     * that loops over the numbers end. */
+    if (number == 0 || number == UINT32_MAX) {
+        (void)pthread_mutex_unlock(&log->lock);
+        return err_set(ERR_LIMIT,
+                       "log %s cannot start another file, because all file numbers are used; "
+                       "replace this node with one that has an empty data directory",
+                       log->dir);
+    }
+    log->preparing = true;
     bytes = new_file_bytes(log);
     spare = take_spare(log, true);
     (void)pthread_mutex_unlock(&log->lock);

@@ -3,6 +3,7 @@
  * everything: term, vote, snapshot, entries.
  */
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "replication/raft/configuration.h"
@@ -269,6 +270,25 @@ static struct raft_entry *list_entries(const struct group *group, const struct n
     return entries;
 }
 
+/* libraft prints the count of the entries, and the first and last index and term, into a buffer of
+ * 64 bytes without checking its size. Other text takes 16 of them. */
+static enum err check_digits(const struct group *group)
+{
+    enum { DIGITS_MAX = 48 };
+    const struct mirror *mirror = &group->mirror;
+
+    if (mirror_count(mirror) < 2 ||
+        snprintf(NULL, 0, "%" PRIu64 "%" PRIu64 "%" PRIu64 "%" PRIu64 "%" PRIu64,
+                 mirror_count(mirror), mirror->first, group_term_at(group, mirror->first),
+                 mirror->last, group_term_at(group, mirror->last)) <= DIGITS_MAX)
+        return ERR_OK;
+    return err_set(
+        ERR_LIMIT,
+        "group %u cannot start, because log index %" PRIu64 " and term %" PRIu64
+        " have too many digits for libraft; keep the data directory and report this error",
+        group->options.number, mirror->last, group_term_at(group, mirror->last));
+}
+
 static enum err step_start(struct group *group, uint64_t term, uint64_t vote,
                            const struct newest *newest)
 {
@@ -324,6 +344,8 @@ enum err group_start(struct group *group, uint64_t applied)
         err = check_recovered(group, applied);
     if (err == ERR_OK)
         err = keep_snapshot_term(group);
+    if (err == ERR_OK)
+        err = check_digits(group);
     if (err == ERR_OK)
         err = choose_configuration(group, &newest);
     if (err != ERR_OK)

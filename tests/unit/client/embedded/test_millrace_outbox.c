@@ -2,6 +2,7 @@
 
 #include <criterion/criterion.h>
 
+#include "tests/support/boundaries.h"
 #include "tests/support/flash_rig.h"
 
 static struct rig rig;
@@ -434,4 +435,30 @@ Test(millrace_outbox, lines_are_escaped_or_refused)
     for (int i = 0; i < 100; i++)
         millrace_line_integer(&line, "n", 1);
     cr_assert_eq(millrace_outbox_put(box, line.text, line.size), MILLRACE_OUTBOX_INVALID);
+}
+
+/* Positions have 32 bits, so with these pages they also wrap at 2^25 and at 2^31. */
+Test(millrace_outbox, page_numbers_and_positions_pass_every_boundary)
+{
+    for (unsigned i = 0; i < BOUNDARIES_32 + 2; i++) {
+        uint32_t limit = i < BOUNDARIES_32 ? (uint32_t)boundary(i) : 1u << (24 + i - BOUNDARIES_32);
+        uint32_t header[4];
+
+        rig_init(&rig, 128, 6, 4);
+        put("t n=0");
+        memcpy(header, rig.cells + 128, sizeof header);
+        header[1] = limit - 3;
+        header[3] = millrace_outbox_crc(0, header, 12);
+        rig_init(&rig, 128, 6, 4);
+        memcpy(rig.cells, header, sizeof header);
+        rig_restart(&rig);
+        for (uint64_t turn = 0; turn < 12; turn++) {
+            set_time(RIG_TIME_MS + turn * 1000);
+            for (int row = 0; row < 5; row++) /* Four of them end exactly with a page. */
+                cr_assert_eq(put("t n=12345678"), MILLRACE_OUTBOX_OK);
+            rig_restart(&rig);
+            cr_assert_eq(drain(), 5, "at page %u", box->sequence);
+        }
+        cr_assert_gt(box->sequence, limit + 6);
+    }
 }

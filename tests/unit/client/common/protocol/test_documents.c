@@ -4,6 +4,8 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "tests/support/boundaries.h"
+
 static struct documents documents;
 static char large[DOCUMENT_SIZE_MAX + 1];
 
@@ -106,4 +108,15 @@ Test(documents, the_oldest_changes_are_forgotten_as_a_whole)
         cr_assert_leq(documents_size(&documents), DOCUMENTS_HISTORY_MAX + 300001);
     }
     cr_assert(documents.history_count == 12 && documents.history[11].version == 20);
+}
+
+Test(documents, versions_pass_every_boundary)
+{
+    for (unsigned i = 0; i < BOUNDARIES_64; i++) {
+        documents_fini(&documents);
+        documents = (struct documents){.version = boundary(i) - 2};
+        for (size_t size = 1; size <= 3; size++)
+            cr_assert_eq(put("a", size), ERR_OK);
+        cr_assert_eq(documents_find(&documents, slice_from_text("a"))->version, boundary(i) + 1);
+    }
 }

@@ -5,6 +5,7 @@
 
 #include "client/common/protocol/site_map.h"
 #include "storage/disk/file.h"
+#include "tests/support/boundaries.h"
 
 static struct site_map back,
     map = {.site = UINT64_C(0x0123456789abcdef),
@@ -132,4 +133,13 @@ Test(site_map, retiring_a_node_renumbers_the_sets)
     cr_assert_eq(map.nodes[map.groups[1].leader].id, 3);
     cr_assert(site_map_group_is_settled(&map, 0));
     cr_assert_not(site_map_group_is_settled(&map, 1));
+}
+
+Test(site_map, versions_and_indexes_pass_every_boundary)
+{
+    for (unsigned i = 0; i < 2 * BOUNDARIES_64; i++) {
+        map.version = map.groups[1].index = boundary(i / 2) - 1 + i % 2;
+        cr_assert_eq(round_trip(), ERR_OK);
+        cr_assert(back.version == map.version && back.groups[1].index == map.version);
+    }
 }
