@@ -6,6 +6,7 @@
 
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/compaction/reclaim.h"
 #include "storage/segment/segment.h"
 #include "storage/store_internal.h"
 
@@ -18,9 +19,14 @@ enum {
 
 /* ---- One at a time ------------------------------------------------------------------------- */
 
+bool store_has_pending_compaction(const struct store *store)
+{
+    return compactions_next(&store->compactions) != NULL;
+}
+
 bool store_wants_compaction(const struct store *store)
 {
-    return !store->compacting && compactions_next(&store->compactions) != NULL &&
+    return !store->compacting && store_has_pending_compaction(store) &&
            clk_now_ns() >= store->compact_retry_ns;
 }
 
@@ -208,6 +214,8 @@ static struct compact_segment describe(const struct store *store, const struct s
         .database = info->database,
         .window_first_ns = info->window_first_ns,
         .window_last_ns = info->window_last_ns,
+        .time_min_ns = info->time_min_ns,
+        .time_max_ns = info->time_max_ns,
         .last_index = info->last_index,
         .bytes = info->size,
         .busy = waits || store_is_gone(store, info),
@@ -283,6 +291,72 @@ static void find_stretches(const struct store *store, const struct compact_rules
     }
 }
 
+enum err store_replaced_bytes(const struct store *store, uint32_t database, uint64_t size_limit,
+                              uint64_t bytes_max, uint64_t *ret_bytes)
+{
+    struct compact_segment *segments =
+        malloc(((size_t)store->segment_count + 1) * sizeof *segments);
+    struct reclaim reclaim = {.size_limit = size_limit, .bytes_max = bytes_max};
+    uint32_t count = 0;
+
+    if (segments == NULL)
+        return err_set(ERR_NO_MEMORY, "a plan for %u segments", store->segment_count);
+    for (uint32_t i = 0; i < store->segment_count; i++) {
+        const struct segment_info *info = segment_info(store->segments[i]);
+
+        if (info->database == database && !store_is_gone(store, info))
+            segments[count++] = describe(store, info, false);
+    }
+    reclaim_plan(&reclaim, segments, count);
+    free(segments);
+    *ret_bytes = reclaim.replaced_bytes;
+    return ERR_OK;
+}
+
+static int compare_databases(const void *a, const void *b)
+{
+    const struct compact_segment *left = a, *right = b;
+
+    return (left->database > right->database) - (left->database < right->database);
+}
+
+static bool is_input(const struct seal_compaction *compactions, uint32_t count, uint64_t number)
+{
+    for (uint32_t i = 0; i < count; i++)
+        for (uint32_t at = 0; at < compactions[i].count; at++)
+            if (compactions[i].inputs[at] == number)
+                return true;
+    return false;
+}
+
+/* Append merges for the databases that exceed their size limits. This reorders the segments. */
+static void plan_reclaims(const struct store *store, const struct compact_rules *rules,
+                          struct compact_segment *segments, uint32_t count,
+                          struct seal_compaction *compactions, uint32_t *planned)
+{
+    qsort(segments, count, sizeof *segments, compare_databases);
+    for (uint32_t first = 0, end; first < count; first = end) {
+        uint32_t database = segments[first].database;
+        struct reclaim reclaim = {
+            .size_limit = rules->size_limit(rules->ctx, store->databases.names[database]),
+            .bytes_max = rules->bytes_max,
+            .compactions = compactions + *planned,
+            .capacity = SEAL_COMPACTIONS_MAX - *planned,
+        };
+        uint64_t bytes = 0;
+
+        for (end = first; end < count && segments[end].database == database; end++)
+            bytes += segments[end].bytes;
+        if (bytes <= reclaim.size_limit)
+            continue;
+        for (uint32_t i = first; i < end; i++)
+            segments[i].busy |= is_input(compactions, *planned, segments[i].number);
+        reclaim_plan(&reclaim, segments + first, end - first);
+        if (reclaim.replaced_bytes > reclaim.size_limit / RECLAIM_SLACK_PART)
+            *planned += reclaim.count;
+    }
+}
+
 enum err store_plan_compactions(const struct store *store, const struct compact_rules *rules,
                                 struct seal_compaction *ret_compactions, uint32_t *ret_count)
 {
@@ -292,13 +366,15 @@ enum err store_plan_compactions(const struct store *store, const struct compact_
 
     *ret_count = 0;
     /* Plan only once everything that was ordered is made. */
-    if (store->seals != NULL || compactions_next(&store->compactions) != NULL)
+    if (store->seals != NULL || store_has_pending_compaction(store))
         return ERR_OK;
     err = list_segments(store, &segments, &count);
     if (err == ERR_OK)
         find_stretches(store, rules, segments, count);
     if (err == ERR_OK)
         err = compact_plan(segments, count, rules, PLAN_MOST, ret_compactions, ret_count);
+    if (err == ERR_OK && rules->size_limit != NULL)
+        plan_reclaims(store, rules, segments, count, ret_compactions, ret_count);
     free(segments);
     return err;
 }

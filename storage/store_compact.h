@@ -12,6 +12,8 @@
 #include "storage/compaction/compact_plan.h"
 #include "storage/store.h"
 
+/** Whether a compaction is in the manifest, and this replica has not finished it. */
+bool store_has_pending_compaction(const struct store *store);
 /** Whether to begin a compaction: one was ordered and is not made yet, none is out, and none has
  * failed just now. */
 bool store_wants_compaction(const struct store *store);
@@ -49,5 +51,11 @@ MUST_CHECK enum err store_plan_compactions(const struct store *store,
                                            const struct compact_rules *rules,
                                            struct seal_compaction *ret_compactions,
                                            uint32_t *ret_count);
+
+/** Estimate the bytes of a database's replaced rows that merges can free (reclaim.h).
+ * ERR_NO_MEMORY. */
+MUST_CHECK enum err store_replaced_bytes(const struct store *store, uint32_t database,
+                                         uint64_t size_limit, uint64_t bytes_max,
+                                         uint64_t *ret_bytes);
 
 #endif

@@ -68,6 +68,19 @@ int64_t store_head_time_min(const struct store *store)
 
 /* ---- Bytes --------------------------------------------------------------------------------- */
 
+uint64_t store_bytes_after(const struct store *store, uint32_t number, int64_t time_ns)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < store->segment_count; i++) {
+        const struct segment_info *info = segment_info(store->segments[i]);
+
+        if (info->time_min_ns > time_ns && counts(store, i, number))
+            bytes += info->size;
+    }
+    return bytes;
+}
+
 struct aged {
     int64_t bound_ns;
     uint64_t bytes;

@@ -74,6 +74,27 @@ static void hold(const struct store *store, const struct erased *list, uint32_t 
     }
 }
 
+enum err store_deleted_bytes(const struct store *store, uint32_t database, uint64_t *ret_bytes)
+{
+    struct erased *list = NULL;
+    uint32_t count = 0;
+    enum err err = list_erased(store, store->applied_index, &list, &count);
+
+    if (err != ERR_OK)
+        return err;
+    *ret_bytes = 0;
+    for (uint32_t i = 0; i < store->segment_count && count > 0; i++) {
+        const struct segment *segment = store->segments[i];
+        const struct segment_info *info = segment_info(segment);
+
+        if (info->database == database && !store_is_gone(store, info) &&
+            (segment_proof(segment).hit || has_erased(list, count, known_index(segment), info)))
+            *ret_bytes += info->size;
+    }
+    free(list);
+    return ERR_OK;
+}
+
 /* ---- The job ------------------------------------------------------------------------------- */
 
 static enum err fill(const struct store *store, struct proof_job *job)

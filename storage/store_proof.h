@@ -34,4 +34,8 @@ MUST_CHECK enum err store_plan_cleans(const struct store *store, struct seal_cle
 /** Bytes of the deletes that segments still need. */
 size_t store_proof_backlog(const struct store *store);
 
+/** Sum the sizes of a database's segments that may still contain deleted rows. ERR_NO_MEMORY. */
+MUST_CHECK enum err store_deleted_bytes(const struct store *store, uint32_t database,
+                                        uint64_t *ret_bytes);
+
 #endif

@@ -40,14 +40,15 @@ struct compact_segment {
     uint64_t number;
     uint32_t database;
     int64_t window_first_ns, window_last_ns;
-    uint64_t last_index; /* The log index up to which it has rows. */
-    uint32_t stretch;    /* How many cuts of its database are below `last_index`. */
-    uint64_t bytes;      /* 0: it has no rows. */
-    bool busy;           /* Not to be chosen: it is not made yet, or waits to be dropped. */
-    bool corrupt;        /* It is left out of SPANS and OUTDATED, which can wait for its repair. */
-    bool dead;           /* To be rewritten: DEAD, above. */
-    bool permanent;      /* Its database has no retention: SPANS, above. */
-    bool outdated;       /* It may shrink in the current version: OUTDATED, above. */
+    int64_t time_min_ns, time_max_ns; /* The time range of its rows, for reclaim.h. */
+    uint64_t last_index;              /* The log index up to which it has rows. */
+    uint32_t stretch;                 /* How many cuts of its database are below `last_index`. */
+    uint64_t bytes;                   /* 0: it has no rows. */
+    bool busy;      /* Not to be chosen: it is not made yet, or waits to be dropped. */
+    bool corrupt;   /* It is left out of SPANS and OUTDATED, which can wait for its repair. */
+    bool dead;      /* To be rewritten: DEAD, above. */
+    bool permanent; /* Its database has no retention: SPANS, above. */
+    bool outdated;  /* It may shrink in the current version: OUTDATED, above. */
 };
 
 struct compact_rules {
@@ -58,6 +59,8 @@ struct compact_rules {
     uint64_t convert_bytes; /* The bytes that may be written for OUTDATED, above. */
     /* Whether a database has no retention, for store_plan_compactions(). NULL: all have one. */
     bool (*keeps_all)(const void *ctx, struct slice database);
+    /* The bytes that a database may have in this shard, or UINT64_MAX. NULL: none has a limit. */
+    uint64_t (*size_limit)(const void *ctx, struct slice database);
     const void *ctx;
 };
 

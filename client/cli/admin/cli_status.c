@@ -236,6 +236,9 @@ static void note_tasks(struct cli_table *table, const json_t *node, int64_t serv
         if (strcmp(what, "rule file") == 0)
             cli_table_note(table, "      rules were not loaded: %s\n",
                            cli_json_shown(problem, "error"));
+        else if (strcmp(what, "size limit") == 0)
+            cli_table_note(table, "      database %s: %s\n", cli_json_shown(problem, "database"),
+                           cli_json_shown(problem, "error"));
         else if (text_starts_with(what, "webhook"))
             cli_table_note(table, "      webhook %s, %" PRId64 " %s: %s\n",
                            cli_json_shown(problem, "name"), cli_json_integer(problem, "count"),
@@ -442,6 +445,7 @@ static bool print_nodes(struct cli_table *table, const json_t *nodes, const json
         note_rules(table, node);
         note_gateways(table, node);
         note_tasks(table, node, cli_json_integer(node, "server"), "otlp");
+        note_tasks(table, node, cli_json_integer(node, "server"), "size_limit");
         note_documents(table, node);
         note_disk(table, json_object_get(node, "disk"));
         note_write_budget(table, json_object_get(node, "write_budget"));

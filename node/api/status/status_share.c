@@ -11,6 +11,7 @@
 #include "node/cluster/health/peer_reports.h"
 #include "node/cluster/replica/replica.h"
 #include "node/site/config/config_gateways.h"
+#include "node/worker/future_rows.h"
 #include "storage/base/log_line.h"
 
 enum { MALFORMED_LINE_MS = 60 * 1000 };
@@ -49,6 +50,14 @@ static void add_gateway(void *problems, const struct gateway_problem *problem)
                      status_text_json(problem->error.data));
 }
 
+static void add_future_rows(void *problems, const char *database)
+{
+    status_tasks_add(problems, "size_limit", status_text_json(database), json_string(""), 1,
+                     json_string("rows with future timestamps take more than half of the size "
+                                 "limit in a shard, so current rows are evicted early; delete them "
+                                 "and set limits.future, or raise --retention-bytes"));
+}
+
 static void keep(uint64_t server, struct slice report)
 {
     if (status_tasks_put(server, report, worker_now_ms()) != ERR_OK)
@@ -83,6 +92,7 @@ void status_share_send(struct worker *worker, uint64_t now_ms)
     add_rollups(worker->node, problems);
     config_gateways_problems(worker, add_gateway, problems);
     status_otlp_add_problems(problems, now_ms);
+    future_rows_each(now_ms, add_future_rows, problems);
     has_news = rules > 0 || json_array_size(problems) > 0;
     report = json_pack("{s:I, s:o}", "rules", (json_int_t)rules, "problems", problems);
     if (has_news || had_news)

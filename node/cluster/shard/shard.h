@@ -105,6 +105,12 @@ struct shard {
     uint64_t compact_wanted_ms; /* Since when there is a compaction to order; 0: there is none. */
     uint64_t converted_ms;      /* When this replica last began to convert an old segment. */
 
+    /* ---- Size limits (shard_size_limit.c) ---- */
+
+    uint64_t reclaim_ms;  /* Since when dead rows keep a database over its limit; 0: they do not. */
+    bool reclaim_overdue; /* That has lasted too long. */
+    bool compact_lacks_space; /* The last compaction failed for lack of disk space. */
+
     /* ---- Corrupt files (shard_damage.c) ---- */
 
     uint64_t damaged_ms; /* Since when files of the shard are corrupt; 0: none is. */

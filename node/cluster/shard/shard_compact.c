@@ -245,14 +245,20 @@ void shard_compact_tick(struct shard *shard, uint64_t now_ms)
     age(&shard->quiet, index, now_ms, QUIET_MS);
     age(&shard->erase, index, now_ms, shard->worker->node->options.storage.erase_after_ms);
     repack(shard, now_ms);
+    if (shard->replica->led_since_ms == 0) {
+        shard->reclaim_ms = 0;
+        shard->reclaim_overdue = false;
+    }
     if (shard->worker->phase != WORKER_RUNNING || store_lacks_catalog(shard->store))
         return;
     if (shard->replica->led_since_ms != 0 && now_ms - shard->proved_ms >= PROVE_MS) {
         shard->proved_ms = now_ms;
-        if (is_crowded(shard))
+        if (shard_size_limit_tick(shard, now_ms) || is_crowded(shard))
             shard->erase.index = shard->erase.next = index;
         prove(shard);
     }
+    /* A compaction that failed may have been dropped with its inputs since. */
+    shard->compact_lacks_space &= store_has_pending_compaction(shard->store);
     if (store_wants_compaction(shard->store))
         begin(shard);
 }
@@ -266,6 +272,13 @@ static bool keeps_all(const void *ctx, struct slice name)
 
     return worker->access_current && database != NULL && database->retention_ns == 0 &&
            database->retention_bytes == 0;
+}
+
+static uint64_t size_limit(const void *ctx, struct slice name)
+{
+    const struct worker *worker = ctx;
+
+    return shard_size_limit(worker, schema_map_database(&worker->schema, name));
 }
 
 /* The allowance is saved up before it is spent, so restarts and new leaders cannot exceed it. */
@@ -289,13 +302,14 @@ uint32_t shard_compact_plan(struct shard *shard, struct seal_compaction *ret_com
         .bytes_max = shard->worker->node->options.storage.segment_bytes_max,
         .now_ns = clk_wall_ns(),
         .quiet_index = shard->quiet.index,
+        .size_limit = shard->reclaim_ms != 0 ? size_limit : NULL,
+        .ctx = shard->worker,
     };
     uint32_t count = 0;
 
     if (node_level(shard->worker->node) >= LEVEL_GRIDS) {
         rules.convert_bytes = convert_allowance(shard);
         rules.keeps_all = keeps_all;
-        rules.ctx = shard->worker;
     }
     if (store_plan_compactions(shard->store, &rules, ret_compactions, &count) != ERR_OK)
         return 0; /* There is no memory. The next seal tries again. */

@@ -12,6 +12,7 @@
  *    shard_forwarded.c   compares the deletes that other sites forward
  *    shard_seal.c        decides when the leader orders a seal
  *    shard_retention.c   decides what a seal drops; deletes
+ *    shard_size_limit.c  decides what a size limit evicts
  *    shard_removal.c     finds the rows that a delete has removed
  *    shard_rollups.c     holds rows back until their rollups are computed
  *    shard_compact.c     decides which segments are merged, and merges them
@@ -148,6 +149,16 @@ void shard_end_deletes(struct shard *shard, uint64_t index, enum err err);
 /** Tell all workers the oldest timestamps that are accepted: those that an applied seal sets, or
  * with NULL all that the store knows. */
 void shard_teach_cutoffs(struct shard *shard, const struct buf *seal);
+
+/* ---- shard_size_limit.c --------------------------------------------------------------------- */
+
+/** The bytes that a database, which may be NULL, may have in each shard. UINT64_MAX: no limit. */
+uint64_t shard_size_limit(const struct worker *worker, const struct schema_database *database);
+/** The cutoff that the limit requires for the store's database `number`. INT64_MIN: none. */
+int64_t shard_size_limit_cutoff(const struct shard *shard, const struct schema_database *database,
+                                uint32_t number, uint64_t stored_bytes);
+/** Every second on the leader: report future rows, and return whether to remove dead rows now. */
+bool shard_size_limit_tick(struct shard *shard, uint64_t now_ms);
 
 /* ---- shard_removal.c ------------------------------------------------------------------------ */
 

@@ -86,8 +86,10 @@ void shard_compact_end(struct shard *shard, struct compact_job *job, enum err er
         log_warn("shard=%u compaction failed; keeping its input segments and retrying every %d s: "
                  "%s: %s",
                  shard->id, COMPACT_RETRY_S, err_name(err), err_detail());
-    if (err != ERR_CANCELED)
+    if (err != ERR_CANCELED) {
         shard->compact_failed = err != ERR_OK;
+        shard->compact_lacks_space = err == ERR_DISK_FULL;
+    }
     shard_suspect(shard, err);
     store_compact_done(shard->store, job, err != ERR_OK);
 }

@@ -93,19 +93,6 @@ enum err shard_admits_from(void *ctx, struct slice name, int64_t oldest_ns, int6
     return ERR_OK;
 }
 
-static int64_t cutoff_by_bytes(const struct shard *shard, const struct schema_database *database,
-                               uint32_t number, const struct store_database *stored)
-{
-    uint64_t part = database->retention_bytes / shard->worker->node->shards;
-    int64_t now_ns = site_time_now(&shard->worker->node->time), cutoff_ns;
-
-    if (database->retention_bytes == 0 || stored->bytes <= part ||
-        store_cutoff_for(shard->store, number, part, now_ns + SITE_CLOCK_NEAR_NS, &cutoff_ns) !=
-            ERR_OK)
-        return INT64_MIN; /* There is no memory. The next look tries again. */
-    return cutoff_ns;
-}
-
 /* Take a cutoff back that is later than the retention asks for: that was shorter, or clocks were
  * ahead. One that may be there for the bytes waits until the retention is set anew. */
 static void reopen(const struct shard *shard, const struct schema_database *database,
@@ -140,7 +127,7 @@ static int64_t cutoff_wanted(const struct shard *shard, const struct schema_data
         by_age_ns = cutoff_by_age(shard, database, window_ns);
     if (number != DATABASE_NONE) {
         store_database(shard->store, number, &stored);
-        by_bytes_ns = cutoff_by_bytes(shard, database, number, &stored);
+        by_bytes_ns = shard_size_limit_cutoff(shard, database, number, stored.bytes);
         /* The oldest row in the head may belong to another database. That costs one needless seal
          * for each window at most. */
         is_due |= stored.time_min_ns < by_age_ns || store_head_time_min(shard->store) < by_age_ns;

@@ -46,6 +46,7 @@ const TASK_PROBLEMS = {
     slow_rule_group : ({count}) => `Evaluation is late for ${plural(count, 'rule group')}`,
     rule_file : ({server}) => `Node ${server} has not loaded all rule files`,
     otlp : ({server}) => `Node ${server} has lost OpenTelemetry metrics`,
+    size_limit : ({database}) => `Future rows fill the size limit of ${database}`,
     alertmanager : ({name}) => `Alerts are not sent to ${name}`,
     webhook : ({name}) => `Alerts are not delivered to webhook ${name}`,
     webhook_lost : ({name, count}) => `Webhook ${name} has lost ${plural(count, 'notification')}`,

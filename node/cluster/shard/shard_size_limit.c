@@ -1,0 +1,100 @@
+/*
+ * Enforces the size limits of databases on a shard's leader.
+ *
+ * Segments keep replaced and deleted rows until a compaction removes them. Eviction is final, so
+ * bytes that may be dead do not count against a limit. They are compacted early instead, and those
+ * that turn out to be live count afterwards.
+ */
+#include "node/cluster/shard/shard_internal.h"
+#include "node/worker/future_rows.h"
+#include "storage/base/integers.h"
+#include "storage/compaction/reclaim.h"
+#include "storage/store_proof.h"
+
+enum {
+    /* Constant deletes or a failing compaction could suspend a limit forever. After this time, the
+     * bytes that do not count are at most as many as the limit. */
+    RECLAIM_TIMEOUT_MS = 60 * 60 * 1000,
+    FUTURE_PART = 2, /* Future rows are reported once they take this fraction of a limit. */
+};
+
+uint64_t shard_size_limit(const struct worker *worker, const struct schema_database *database)
+{
+    if (database == NULL || database->dropped || database->retention_bytes == 0)
+        return UINT64_MAX;
+    return database->retention_bytes / worker->node->shards;
+}
+
+static bool is_disk_short(const struct shard *shard)
+{
+    const struct disk_state *state = &shard->worker->node->disk_state;
+
+    return shard->compact_lacks_space || atomic_load(&state->full) ||
+           atomic_load(&state->group_full[group_of_shard(shard->id)]);
+}
+
+static enum err estimate_dead(const struct shard *shard, uint32_t number, uint64_t limit,
+                              uint64_t *ret_bytes)
+{
+    uint64_t bytes_max = shard->worker->node->options.storage.segment_bytes_max;
+    uint64_t replaced = 0, deleted = 0;
+    enum err err = store_replaced_bytes(shard->store, number, limit, bytes_max, &replaced);
+
+    if (err == ERR_OK)
+        err = store_deleted_bytes(shard->store, number, &deleted);
+    if (err == ERR_OK)
+        *ret_bytes = replaced + deleted;
+    return err;
+}
+
+int64_t shard_size_limit_cutoff(const struct shard *shard, const struct schema_database *database,
+                                uint32_t number, uint64_t stored_bytes)
+{
+    uint64_t limit = shard_size_limit(shard->worker, database), dead = 0;
+    int64_t now_ns = site_time_now(&shard->worker->node->time), cutoff_ns = INT64_MIN;
+    enum err err = ERR_OK;
+
+    if (stored_bytes <= limit)
+        return INT64_MIN;
+    if (!is_disk_short(shard))
+        err = estimate_dead(shard, number, limit, &dead);
+    if (shard->reclaim_overdue)
+        dead = min_u64(dead, limit);
+    if (err == ERR_OK)
+        err = store_cutoff_for(shard->store, number, limit + dead, now_ns + SITE_CLOCK_NEAR_NS,
+                               &cutoff_ns);
+    return err == ERR_OK ? cutoff_ns : INT64_MIN; /* Without memory, the next check retries. */
+}
+
+bool shard_size_limit_tick(struct shard *shard, uint64_t now_ms)
+{
+    const struct schema_map *schema = &shard->worker->schema;
+    int64_t now_ns = site_time_now(&shard->worker->node->time);
+    bool reclaims = false;
+
+    for (uint32_t i = 0; i < schema->database_count; i++) {
+        const struct schema_database *database = &schema->databases[i];
+        uint64_t limit = shard_size_limit(shard->worker, database), dead = 0;
+        struct store_database stored;
+        uint32_t number;
+
+        if (limit == UINT64_MAX)
+            continue;
+        number = store_database_find(shard->store, slice_from_text(database->name));
+        if (number == UINT32_MAX)
+            continue;
+        store_database(shard->store, number, &stored);
+        if (stored.bytes > limit && estimate_dead(shard, number, limit, &dead) == ERR_OK)
+            reclaims |= dead > limit / RECLAIM_SLACK_PART;
+        if (now_ns > SITE_TIME_UNKNOWN &&
+            store_bytes_after(shard->store, number, now_ns + SITE_CLOCK_NEAR_NS) >
+                limit / FUTURE_PART)
+            future_rows_report(database->name, now_ms);
+    }
+    if (!reclaims)
+        shard->reclaim_ms = 0;
+    else if (shard->reclaim_ms == 0)
+        shard->reclaim_ms = now_ms;
+    shard->reclaim_overdue = reclaims && now_ms - shard->reclaim_ms >= RECLAIM_TIMEOUT_MS;
+    return reclaims;
+}
