@@ -7,9 +7,8 @@ import urllib.parse
 
 import pytest
 
-from harness import BIN, prometheus_wire as wire, wait_until
+from harness import BIN, prometheus_wire as wire, releases, wait_until
 from harness.rules import active, api
-from start.test_new_site import PREVIOUS, needs_previous
 
 ROWS = ["oven,车间=a,设备=1 温度=250,湿度=12", "net-io,if.name=a rx=1", "net-io,if.name=b rx=2", "a_b c=1", "a b_c=2"]
 RULES = """
@@ -143,9 +142,9 @@ def test_health_checks_and_a_database_in_the_body(node):
         assert status == 200 or "put it in the URL" in json.loads(response.body)["error"]
 
 
-@needs_previous
-def test_shards_of_the_previous_release_group_by_own_names(make_cluster):
-    site = make_cluster(shards=3, workers=1, programs=PREVIOUS).start()
+@pytest.mark.parametrize("release", [releases.PREVIOUS, releases.param("0.6.0")])
+def test_shards_of_an_earlier_release_group_by_own_names(make_cluster, release):
+    site = make_cluster(shards=3, workers=1, programs=releases.programs(release)).start()
     new = site.nodes[0]
     write(new, "plant", [f"net-io,if.name=e{i % 2},host-name=h,id={i} rx=1" for i in range(30)])
     new.stop()

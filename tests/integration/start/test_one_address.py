@@ -4,17 +4,16 @@ The site lists a proxy as the native port of each node, and the client is given 
 """
 import contextlib
 import json
-import pathlib
 import subprocess
 
 import pytest
+from harness import releases
 from harness.influxql import last_column
 from harness.link import Link
 from harness.modbus import Devices, Gateway
 from harness.programs import BIN, Load, must, spawn, wait_success
 from harness.waiting import TIMEOUT, wait_until
 from operate.test_access import SecuredSite
-from start.test_new_site import PREVIOUS, needs_previous
 
 SERIES = 40
 
@@ -184,10 +183,10 @@ def test_a_relay_permits_only_what_the_role_does(make_cluster, tmp_path):
         assert ": 3 shards" in must(run("admin", "backup", node.dir, tmp_path / "backup"))
 
 
-@needs_previous
-def test_a_relay_reaches_nodes_of_the_previous_release_except_for_a_scrub(make_cluster):
+@releases.needs("0.6.0")
+def test_a_relay_reaches_nodes_of_release_0_6_except_for_a_scrub(make_cluster):
     with behind_proxies(make_cluster(shards=3, workers=1, upgraded=True)) as site:
-        site.nodes[2].bin = pathlib.Path(PREVIOUS)
+        site.nodes[2].bin = releases.programs("0.6.0")
         site.start()
         for link in site.links:
             link.cut()
