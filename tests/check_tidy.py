@@ -4,13 +4,6 @@
 Sizes (a file, a header, a function, a line), calls that are banned, typedef'ed structs, leftovers,
 and of each header that it opens with what it is and guards itself.
 
-tests/tidy_ratchet.txt may excuse a file that is too large for now, one line each:
-
-    FILE RULE NUMBER        replication/log.c file-lines 640
-
-Its numbers only go down: a file that became smaller than its line says is a fault until the line
-is lowered or removed.
-
     check_tidy.py ROOT BUILD        prints one line a fault; exits 1 if there was any
     check_tidy.py --self-test       shows that each kind of fault is found
 """
@@ -25,7 +18,6 @@ LIMITS = {"file-lines": 1000, "header-lines": 400, "function-lines": 70, "test-l
           "manual-lines": 420}
 PUBLIC_HEADER = "client/millrace.h"
 LINE_COLUMNS = 100
-RATCHET = "tests/tidy_ratchet.txt"
 
 # Call: what to do instead.
 BANNED = {
@@ -123,41 +115,14 @@ def leftover_faults(root):
                 yield f'{name}:{number}: leftover "{leftover[0]}": do it now or say why not'
 
 
-def read_ratchet(root):
-    path = root / RATCHET
-    entries = {}
-    for line in path.read_text().splitlines() if path.exists() else []:
-        if line and not line.startswith("#"):
-            name, rule, number = line.split()
-            entries[name, rule] = int(number)
-    return entries
-
-
-def size_faults(found, ratchet):
-    """found: {(name, rule): (largest, line)}"""
-    for (name, rule), (size, line) in found.items():
-        excused = ratchet.get((name, rule))
-        if excused is None and size > LIMITS[rule]:
-            yield f"{name}:{line}: {rule} {size}, at most {LIMITS[rule]}"
-        elif excused is not None and size > excused:
-            yield f"{name}:{line}: {rule} {size}, it was {excused}: it may only shrink"
-    for (name, rule), excused in ratchet.items():
-        size = found.get((name, rule), (0, 1))[0]
-        if size < excused:
-            lower = f"lower its line to {size}" if size > LIMITS.get(rule, 0) else "remove its line"
-            yield f"{RATCHET}:1: {name} {rule} is {size} now, not {excused}: {lower}"
-
-
 def check(root, _build):
-    files, faults, found = 0, [], {}
+    files, faults = 0, []
     for path, name in checks.c_files(root, (*checks.PRODUCT, "tests")):
         files += 1
         text = path.read_text()
         faults += c_faults(name, text)
-        for rule, line, size in sizes_of(name, text.splitlines()):
-            if size > found.get((name, rule), (0, 0))[0]:
-                found[name, rule] = (size, line)
-    faults += size_faults(found, read_ratchet(root))
+        faults += [f"{name}:{line}: {rule} {size}, at most {LIMITS[rule]}"
+                   for rule, line, size in sizes_of(name, text.splitlines()) if size > LIMITS[rule]]
     faults += leftover_faults(root)
     return files, faults
 
@@ -188,13 +153,6 @@ def self_test():
         ("wrong guard", {"node/a.h": header.format("").replace("NODE_A", "A")}, "NODE_A_H"),
         ("no newline", {"node/b.c": "int x;"}, "has no end"),
         ("leftover", {"docs/a.md": "TO" "DO: say more\n"}, "docs/a.md:1: leftover"),
-        ("ratchet broken", {"node/b.c": function(80), RATCHET: "node/b.c function-lines 75\n"},
-         "it may only shrink"),
-        ("ratchet loose", {"node/b.c": function(80), RATCHET: "node/b.c function-lines 85\n"},
-         "lower its line to 80"),
-        ("ratchet done", {"node/b.c": function(60), RATCHET: "node/b.c function-lines 85\n"},
-         "remove its line"),
-        ("ratchet gone", {RATCHET: "node/gone.c file-lines 700\n"}, "remove its line"),
     ])
 
 
