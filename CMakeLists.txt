@@ -20,10 +20,17 @@ set(CMAKE_ARCHIVE_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
 
 set(SANITIZE "" CACHE STRING "Sanitizers to build with, such as address,undefined or thread")
 option(FUZZ "Build the fuzzers (clang only)" OFF)
+option(COVERAGE "Count the branches that run, for tests/gate/coverage.py (gcc only)" OFF)
 # A newer compiler has new warnings, which must not stop a user's build. Developers' presets set this.
 option(WERROR "Treat warnings as errors" OFF)
 option(LIBRARY_ONLY "Build the client library alone, and need only what it needs" OFF)
 option(GATEWAY "Build the gateway, which needs open62541, libmodbus, libcoap and libcurl" ON)
+
+# With relative paths, all clones share the cache. -D CMAKE_C_COMPILER_LAUNCHER= turns it off.
+find_program(CCACHE ccache)
+if(CCACHE AND NOT DEFINED CMAKE_C_COMPILER_LAUNCHER AND NOT COVERAGE)
+    set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_DEPEND=1 CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} ${CCACHE})
+endif()
 
 # Flags live on interface targets, never in CMAKE_C_FLAGS: what a target gets can be read off its
 # own target_link_libraries() line.
@@ -50,6 +57,10 @@ if(FUZZ)
     target_compile_options(sanitizers INTERFACE
         -O1 -g1 -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all)
     target_link_options(sanitizers INTERFACE -fsanitize=address,undefined)
+endif()
+if(COVERAGE)
+    target_compile_options(sanitizers INTERFACE --coverage)
+    target_link_options(sanitizers INTERFACE --coverage)
 endif()
 
 # The same source gives the same bytes in any folder. ccache can make paths relative: the second map.

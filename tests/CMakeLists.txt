@@ -16,7 +16,21 @@ if(NOT CMAKE_CROSSCOMPILING AND NOT CMAKE_INTERPROCEDURAL_OPTIMIZATION)
 endif()
 
 add_subdirectory(support)
-add_custom_target(quick) # What the quick suite runs besides the programs.
+add_custom_target(unit_tests)
+add_custom_target(quick DEPENDS unit_tests simulators) # All that the quick suite runs but the programs.
+
+add_library(criterion_start OBJECT support/criterion_start.c)
+target_link_libraries(criterion_start PUBLIC PkgConfig::CRITERION PRIVATE warnings)
+
+# LeakSanitizer reports when a test's process exits. By then Criterion has counted the test as
+# passed, and it exits with 0, so the report itself has to fail the test.
+function(add_criterion_test name)
+    target_link_libraries(${name} PRIVATE criterion_start)
+    add_dependencies(unit_tests ${name})
+    add_test(NAME ${name} COMMAND ${name})
+    set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 900 FAIL_REGULAR_EXPRESSION
+        "ERROR: (Leak|Address)Sanitizer;LeakSanitizer has encountered;: runtime error: ")
+endfunction()
 
 # Links a program to the target of every folder whose headers it includes.
 function(link_what_it_includes program file)
@@ -37,20 +51,18 @@ endfunction()
 function(unit_test folder module)
     string(REPLACE "/" "." name unit.${folder}.${module})
     add_executable(${name} unit/${folder}/test_${module}.c)
-    if(SANITIZE OR CMAKE_CROSSCOMPILING) # Optimizing the assertions doubles the time to compile them.
-        set_source_files_properties(unit/${folder}/test_${module}.c PROPERTIES COMPILE_OPTIONS -O0)
-    endif()
+    # Optimizing the assertions doubles the time to compile them.
+    set_source_files_properties(unit/${folder}/test_${module}.c PROPERTIES
+        COMPILE_OPTIONS "-O0;-U_FORTIFY_SOURCE")
     if(NOT CMAKE_CROSSCOMPILING_EMULATOR)
         target_compile_options(${name} PRIVATE -include tests/support/assertions.h)
     endif()
     link_what_it_includes(${name} ${CMAKE_CURRENT_SOURCE_DIR}/unit/${folder}/test_${module}.c)
     get_property(target GLOBAL PROPERTY "target of ${folder}")
-    target_link_libraries(${name} PRIVATE ${target} PkgConfig::CRITERION)
+    target_link_libraries(${name} PRIVATE ${target})
     target_compile_definitions(${name} PRIVATE
         GOLDEN_DIR="${PROJECT_SOURCE_DIR}/tests/golden" TESTS_DIR="${PROJECT_SOURCE_DIR}/tests")
-    add_dependencies(quick ${name})
-    add_test(NAME ${name} COMMAND ${name})
-    set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 900)
+    add_criterion_test(${name})
 endfunction()
 
 # Criterion's sandbox does not start under ThreadSanitizer; the stress programs do.
@@ -67,11 +79,18 @@ if(NOT SANITIZE MATCHES thread AND NOT FUZZ)
     target_link_libraries(unit.storage.text.quoted_text PRIVATE PkgConfig::JANSSON)
 endif()
 
+if(SANITIZE MATCHES address)
+    add_executable(unit.leak.self_test support/leak_test.c)
+    target_link_libraries(unit.leak.self_test PRIVATE sanitizers warnings)
+    add_criterion_test(unit.leak.self_test)
+    set_tests_properties(unit.leak.self_test PROPERTIES WILL_FAIL ON)
+endif()
+
 # The report goes to grep: summary.py would count the planted failures.
-if(NOT SANITIZE AND NOT FUZZ AND NOT CMAKE_CROSSCOMPILING_EMULATOR)
+if(NOT SANITIZE MATCHES thread AND NOT FUZZ AND NOT CMAKE_CROSSCOMPILING_EMULATOR)
     add_executable(assertions_test support/assertions_test.c)
-    target_link_libraries(assertions_test PRIVATE base warnings PkgConfig::CRITERION)
-    add_dependencies(quick assertions_test)
+    target_link_libraries(assertions_test PRIVATE base warnings criterion_start)
+    add_dependencies(unit_tests assertions_test)
     set(report "_test.c:20: .*one == 2 is false.*it is 1.*Passing: 1 . Failing: 5 . Crashing: 0")
     add_test(NAME unit.assertions.self_test COMMAND sh -c
         "$<TARGET_FILE:assertions_test> --jobs 1 --color=never 2>&1 | grep -qzE '${report}'")
@@ -85,7 +104,7 @@ foreach(sub stress sim fuzz bench integration)
 endforeach()
 
 # The rules a script can see. Each check also shows that it can fail.
-foreach(check layers tidy symbols format names words figures)
+foreach(check layers tidy symbols format names words figures releases)
     set(script ${CMAKE_CURRENT_SOURCE_DIR}/check_${check}.py)
     add_test(NAME style.${check}
         COMMAND ${Python3_EXECUTABLE} ${script} ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
@@ -111,12 +130,12 @@ set_tests_properties(style.reference style.reference.self_test PROPERTIES LABELS
 # The allocator says so itself at the end of a program that is asked to, and what it was told.
 if(NOT SANITIZE AND NOT FUZZ)
     foreach(program millraced millrace-loadgen)
-        add_test(NAME unit.allocator.${program} COMMAND ${program} --version)
-        set_tests_properties(unit.allocator.${program} PROPERTIES
+        add_test(NAME allocator.${program} COMMAND ${program} --version)
+        set_tests_properties(allocator.${program} PROPERTIES
             LABELS unit ENVIRONMENT MALLOC_CONF=stats_print:true
             PASS_REGULAR_EXPRESSION "End jemalloc statistics")
     endforeach()
-    set_tests_properties(unit.allocator.millraced PROPERTIES
+    set_tests_properties(allocator.millraced PROPERTIES
         PASS_REGULAR_EXPRESSION "opt.background_thread: true")
 endif()
 

@@ -1,4 +1,8 @@
-"""Clusters for one test or for one module. They are stopped at its end, and their logs are shown if a test failed."""
+"""The order and selection of tests, and clusters for one test or for one module.
+
+Clusters are stopped at the end of their test or module, and their logs are shown if a test failed.
+"""
+import collections
 import contextlib
 import itertools
 import shutil
@@ -8,6 +12,21 @@ import pytest
 
 from harness import Cluster, must, run
 from harness.disks import MIB, SmallDisk
+
+
+def pytest_addoption(parser):
+    parser.addoption("--part", metavar="K/N", default="1/1", help="run only every Nth test file, from the Kth on")
+
+
+def pytest_collection_modifyitems(config, items):
+    part, parts = map(int, config.getoption("--part").split("/"))
+    if not 1 <= part <= parts:
+        raise pytest.UsageError("--part K/N needs a K from 1 to N")
+    if hasattr(config, "workerinput"):  # A slow file that started last would leave the other workers idle.
+        slow = collections.Counter(item.path for item in items if {"long", "extra"} & set(item.keywords))
+        items.sort(key=lambda item: -slow[item.path])
+    files = set(list(dict.fromkeys(item.path for item in items))[part - 1::parts])
+    items[:] = [item for item in items if item.path in files]
 
 
 @pytest.hookimpl(tryfirst=True, hookwrapper=True)

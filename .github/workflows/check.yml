@@ -1,4 +1,4 @@
-# The stages of ./check.sh in parallel. Most that ./check.sh all leaves out run every night.
+# The gate for each change, and the sweeps every night.
 name: check
 
 on:
@@ -14,7 +14,7 @@ permissions:
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 180
     container:
       image: ${{ matrix.image }}
       options: --privileged --init # The test hosts and the manual's examples need namespaces.
@@ -24,14 +24,15 @@ jobs:
         image: ["debian:12"]
         stages: >-
           ${{ fromJSON(github.event_name == 'schedule'
-          && '["fleet", "debian", "cross", "clients", "extra", "sql", "opcua", "embedded"]'
-          || '["quick", "style lint", "unit stress fuzz", "sim", "integration", "long compilers", "package fleet-short"]') }}
+          && '["sanitizers", "search", "platforms", "deploy"]'
+          || '["all"]') }}
         include:
           - {image: "debian:13", stages: quick}
           - {image: "ubuntu:24.04", stages: quick}
           - {image: "ubuntu:24.04", stages: package}
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      - run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates git
+      - uses: mamba-org/setup-micromamba@v2 # For pyarrow and Kubernetes.
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # The upgrade tests build earlier releases.
@@ -53,10 +54,6 @@ jobs:
       options: --privileged --init
     env:
       MILLRACE_BIN: build/release/bin
-      MILLRACE_OLD_BIN: build/old/bin
-      MILLRACE_LEVEL_4_BIN: build/old-0.4.0/bin
-      MILLRACE_PREVIOUS_BIN: build/old-0.6.0/bin
-      MILLRACE_LEVEL_7_BIN: build/old-0.7.0/bin
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - uses: actions/checkout@v4
@@ -65,8 +62,8 @@ jobs:
       - run: git config --global --add safe.directory '*'
       - run: tests/support/install_deps.sh package test
       - run: cmake --preset release && cmake --build --preset release --target programs
-      - run: for release in 0.1.0 0.4.0 0.6.0 0.7.0; do tests/support/old_release.sh "$release"; done
-      - run: tests/support/repeat.py --rounds 5 tests/integration -m "not long and not extra" -n 4 | tee "$GITHUB_STEP_SUMMARY"
+      - run: for release in first previous; do tests/support/old_release.sh "$release"; done
+      - run: tests/support/repeat.py --rounds 5 tests/integration -m "not sweep and not older_release" -n 4 | tee "$GITHUB_STEP_SUMMARY"
         shell: bash # With pipefail.
       - if: failure()
         uses: actions/upload-artifact@v4

@@ -3,7 +3,7 @@
 # that none is forgotten when what it measures changes.
 pkg_check_modules(ZSTD IMPORTED_TARGET libzstd) # Only to compare with.
 set(when_asked EXCLUDE_FROM_ALL)
-if(CMAKE_BUILD_TYPE STREQUAL Debug AND NOT SANITIZE AND NOT FUZZ)
+if(CMAKE_BUILD_TYPE STREQUAL Debug AND NOT FUZZ)
     set(when_asked)
 endif()
 file(GLOB files CONFIGURE_DEPENDS bench_*.c)

@@ -15,11 +15,10 @@ from typing import Any, Iterator
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
-from harness import TIMEOUT
+from harness import BIN, TIMEOUT
 from lab import NETWORK, Lab, run
 from releases import ROOT, TODAY
 
-BIN = ROOT / "build/release/bin"
 LOGS = ROOT / "build/fleet/logs"
 PASSPHRASE = "seven-herons-at-the-weir"
 LOAD_SECONDS_MAX = 600

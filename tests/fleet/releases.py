@@ -5,6 +5,7 @@
     NEXT     today's daemon and gateway under another number
     BROKEN   a daemon that does not start
 """
+import os
 import pathlib
 import re
 import shutil
@@ -18,6 +19,7 @@ from harness.releases import FIRST, build_folder, is_built
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FIRST_DAEMON = build_folder(FIRST) / "bin/millraced"
+PACKAGES = ROOT / os.environ.get("MILLRACE_PACKAGES", "build/packages")
 DAEMON = "usr/bin/millraced"
 
 TODAY = re.findall(r"project\(millrace VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
@@ -63,7 +65,7 @@ def main() -> None:
     folder.mkdir(parents=True)
     arch = run("dpkg", "--print-architecture").strip()
     for name in ("millrace", "millrace-gateway", "millrace-loadgen"):
-        shutil.copy(ROOT / f"build/packages/{name}_{TODAY}_{arch}.deb", folder)
+        shutil.copy(PACKAGES / f"{name}_{TODAY}_{arch}.deb", folder)
     package = folder / f"millrace_{TODAY}_{arch}.deb"
     if is_built(FIRST):
         repack(package, FIRST, make_first)

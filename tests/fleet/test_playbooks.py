@@ -16,7 +16,7 @@ from harness.releases import programs
 from lab import NETWORK
 from releases import BROKEN, FIRST, NEXT, ROOT, TODAY
 
-long = pytest.mark.long
+long, sweep = pytest.mark.long, pytest.mark.sweep
 S1, S2 = "--limit=site_s1", "--limit=site_s2"
 PRESS = {"name": "press", "roles": ["writer"], "databases": ["plant"], "limits": {"rows_per_second": 500}}
 
@@ -66,6 +66,7 @@ def expect_watched(fleet):
 
 # ---- From bare machines ----
 
+@sweep
 def test_check_mode_leaves_bare_machines_bare(fleet):
     assert changes(fleet.play("site", "--check", "--diff")) > 0
     assert not fleet.pki.exists()
@@ -161,6 +162,7 @@ def test_a_load_test_leaves_nothing_behind_and_drops_no_other_database(fleet):
 
 # ---- Upgrades ----
 
+@sweep
 def test_an_upgrade_that_fails_goes_back(fleet):
     with fleet.load("s1"):
         output = fleet.play("upgrade", S1, fails=True, millrace_version=BROKEN)
@@ -191,6 +193,7 @@ def test_a_site_goes_back_until_its_upgrade_is_ended(fleet):
     assert fleet.versions("s1") == [TODAY] * 3 and fleet.versions("s2") == [FIRST] * 3
 
 
+@sweep
 def test_the_fleet_is_upgraded_while_devices_write(fleet):
     fleet.sites["s1"]["millrace_version"] = NEXT
     leader = f"s1n{fleet.nodes('s1')[0]['meta_leader']}"
@@ -313,6 +316,7 @@ def test_a_site_whose_certificates_have_expired_recovers_without_a_restart(fleet
 
 # ---- Accidents ----
 
+@sweep
 def test_a_client_is_added_during_a_power_cut_and_the_host_comes_back(fleet):
     fleet.sites["s1"]["millrace_clients"].append({**DEVICE, "name": "late"})
     with fleet.load("s1"):
@@ -389,6 +393,7 @@ def test_without_a_time_server_two_nodes_follow_the_third(fleet):
         fleet.lab.wait(host, f"chronyc -n tracking | grep -qF '({fleet.lab.addresses()['s2n1']})' || ! sleep 1")
 
 
+@sweep
 def test_the_installed_collection_finds_what_was_changed_by_hand_and_nothing_else(fleet, tmp_path):
     fleet.lab.ssh("s1n2", "echo 'workers: 1' | sudo tee -a /etc/millrace/millraced.yaml /usr/bin/millrace"
                           " && sudo systemctl stop millrace-firewall")

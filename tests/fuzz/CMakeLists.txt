@@ -2,7 +2,7 @@
 # fuzzer found once. Golden files are seeds, too: they are always of the formats of today.
 #   preset fuzz (clang)  fuzz.NAME is a libFuzzer program; the test runs it for FUZZ_SECONDS
 #   all others           replay.c runs the seeds through it, with any compiler and sanitizer
-set(FUZZ_SECONDS 2 CACHE STRING "How long each fuzz test runs")
+set(FUZZ_SECONDS 10 CACHE STRING "How long each fuzz test runs")
 
 set(golden ${CMAKE_CURRENT_BINARY_DIR}/golden)
 file(GLOB_RECURSE golden_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/golden/*)
@@ -31,7 +31,8 @@ foreach(file ${files})
         file(MAKE_DIRECTORY ${found}/inputs)
         target_link_options(fuzz.${name} PRIVATE -fsanitize=fuzzer)
         add_test(NAME fuzz.${name}
-            COMMAND fuzz.${name} -max_total_time=${FUZZ_SECONDS} -timeout=10 -rss_limit_mb=2048
+            COMMAND sh -c [[exec "$0" -seed="${SEED:-1}" "$@"]] $<TARGET_FILE:fuzz.${name}>
+                    -max_total_time=${FUZZ_SECONDS} -timeout=10 -rss_limit_mb=2048
                     -verbosity=0 -print_final_stats=1 -artifact_prefix=${found}/
                     ${found}/inputs ${seeds})
     else()

@@ -4,12 +4,13 @@
 set -eu
 cd "$(dirname "$0")/../.."
 ending=$(dpkg-parsechangelog -l node/package/debian/changelog -S Version)_$1.deb
+packages=${MILLRACE_PACKAGES:-build/packages}
 
-lintian --fail-on error,warning build/packages/*_"$ending"
+lintian --fail-on error,warning "$packages"/*_"$ending"
 
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
-dpkg-deb --extract "build/packages/millrace_$ending" "$tree"
+dpkg-deb --extract "$packages/millrace_$ending" "$tree"
 systemd-analyze security --offline=true --threshold=15 "$tree/usr/lib/systemd/system/millraced.service"
-dpkg-deb --extract "build/packages/millrace-gateway_$ending" "$tree"
+dpkg-deb --extract "$packages/millrace-gateway_$ending" "$tree"
 systemd-analyze security --offline=true --threshold=20 "$tree/usr/lib/systemd/system/millrace-gateway.service"

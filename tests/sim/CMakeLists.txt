@@ -6,15 +6,21 @@ add_executable(millrace-sim
     sim_members_site.c sim_net.c sim_node.c sim_order.c sim_rejoin.c sim_run.c sim_settings.c
     sim_store.c sim_sweep.c)
 target_link_libraries(millrace-sim PRIVATE node_core replication storage test_support warnings)
-add_dependencies(quick millrace-sim)
+
+# A test that any seeds must pass. The argument FIRST stands for SEED from the environment, or 1.
+function(sim_search name program)
+    list(JOIN ARGN " " arguments)
+    string(REPLACE FIRST "\${SEED:-1}" arguments ${arguments})
+    add_test(NAME sim.${name} COMMAND sh -c "exec \"$0\" ${arguments}" $<TARGET_FILE:${program}>)
+    set_tests_properties(sim.${name} PROPERTIES LABELS "sim;search" TIMEOUT 600)
+endfunction()
 
 # These seeds find nothing. An optimised build runs a hundred a second; others look at a tenth.
 function(sim_test name seeds)
     if(SANITIZE OR NOT CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
         math(EXPR seeds "${seeds} / 10")
     endif()
-    add_test(NAME sim.${name} COMMAND millrace-sim --seeds 1 ${seeds} ${ARGN})
-    set_tests_properties(sim.${name} PROPERTIES LABELS sim TIMEOUT 600)
+    sim_search(${name} millrace-sim --seeds FIRST ${seeds} ${ARGN})
 endfunction()
 
 sim_test(default 1000)
@@ -83,13 +89,11 @@ sim_members_finds(members --members ADMIT:1 LOST:3 EARLY:638 SURPLUS:362 TAIL:20
 # The sender of an uplink against models of a site and a center. Each safeguard must be missed.
 add_executable(millrace-uplink-sim uplink/model_center.c uplink/model_main.c uplink/model_site.c)
 target_link_libraries(millrace-uplink-sim PRIVATE uplink_core warnings)
-add_dependencies(quick millrace-uplink-sim)
 set(uplink_seeds 300)
 if(SANITIZE)
     set(uplink_seeds 40)
 endif()
-add_test(NAME sim.uplink COMMAND millrace-uplink-sim 1 ${uplink_seeds})
-set_tests_properties(sim.uplink PROPERTIES LABELS sim TIMEOUT 600)
+sim_search(uplink millrace-uplink-sim FIRST ${uplink_seeds})
 foreach(rule fence removed-rows delete-once)
     if(SANITIZE)
         break()
@@ -102,10 +106,9 @@ endforeach()
 # The identities of sites and centers, likewise.
 add_executable(millrace-identity-sim uplink/identity_main.c)
 target_link_libraries(millrace-identity-sim PRIVATE uplink_core warnings)
-add_dependencies(quick millrace-identity-sim)
-add_test(NAME sim.identity COMMAND millrace-identity-sim 1 ${uplink_seeds})
+sim_search(identity millrace-identity-sim FIRST ${uplink_seeds})
 add_test(NAME sim.identity_open_claim COMMAND millrace-identity-sim 708 1) # An image has one.
-set_tests_properties(sim.identity sim.identity_open_claim PROPERTIES LABELS sim TIMEOUT 600)
+set_tests_properties(sim.identity_open_claim PROPERTIES LABELS sim TIMEOUT 600)
 foreach(rule history cycles)
     add_test(NAME sim.identity_without_${rule} COMMAND millrace-identity-sim 1 30 --without-${rule})
     set_tests_properties(sim.identity_without_${rule} PROPERTIES

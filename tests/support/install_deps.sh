@@ -3,7 +3,7 @@
 # of it is there. Which servers packages come from is the machine's own configuration.
 #
 #   install_deps.sh [PURPOSE...]      what the programs need, and more for each purpose;
-#                                     default: package test lint
+#                                     default: package test lint inspect
 #   install_deps.sh --log FILE ...    the same, with the package manager's output in a file
 set -eu
 
@@ -13,7 +13,7 @@ if [ "${1:-}" = --log ]; then
     shift 2
 fi
 
-[ $# != 0 ] || set -- package test lint
+[ $# != 0 ] || set -- package test lint inspect
 
 # Two purposes must be quick: `style` compiles nothing, and `quickstart` no gateway.
 node=true gateway=true
@@ -39,8 +39,10 @@ if $gateway; then packages="$packages libmodbus-dev libcoap3-dev libcurl4-openss
 # Debian has no control plane and no Helm. They come from conda-forge, into build/kubernetes.
 install_kubernetes() {
     folder=$(realpath "$(dirname "$0")/../..")/build/kubernetes
-    [ -x "$folder/bin/helm" ] || micromamba create -q -y -p "$folder" -c conda-forge \
-        kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4 etcd coredns
+    if [ ! -x "$folder/bin/helm" ] && command -v micromamba >/dev/null; then
+        micromamba create -q -y -p "$folder" -c conda-forge \
+            kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4 etcd coredns
+    fi
 }
 
 # The OPC UA server that the gateway is tested against goes into build/node-opcua. None of the
@@ -96,8 +98,9 @@ for purpose in "$@"; do
         postgresql-$postgresql postgresql-server-dev-$postgresql python3-psycopg2
         libpython3-dev python3-numpy python3-pandas
         mosquitto mosquitto-clients python3-pymodbus python3-serial python3-serial-asyncio" ;;
-    lint) more="libpython3-dev ansible ansible-lint clang-tidy flake8 lintian mypy shellcheck systemd
+    lint) more="ansible ansible-lint clang-tidy flake8 git libcriterion-dev libpython3-dev mypy shellcheck
         postgresql-server-dev-$postgresql" ;;
+    inspect) more="lintian systemd" ;;
     trees) more="git mmdebstrap" ;;
     debian) more="docker-compose git mmdebstrap qemu-user python3-yaml" ;;
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
@@ -120,7 +123,7 @@ for purpose in "$@"; do
         install_node_opcua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, arrow, node-opcua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, arrow, node-opcua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

@@ -3,20 +3,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 uint64_t seed_of_run(const char *name)
 {
     const char *text = getenv("SEED");
-    struct timespec now;
-    uint64_t seed;
+    uint64_t seed = text != NULL ? strtoull(text, NULL, 0) : 1;
 
-    if (text != NULL) {
-        seed = strtoull(text, NULL, 0);
-    } else {
-        (void)clock_gettime(CLOCK_REALTIME, &now);
-        seed = (uint64_t)now.tv_sec * 1000000007u + (uint64_t)now.tv_nsec;
-    }
     (void)fprintf(stderr, "%s: SEED=%" PRIu64 "\n", name, seed);
     return seed;
 }

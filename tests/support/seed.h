@@ -6,7 +6,7 @@
 
 #include <stdint.h>
 
-/** The seed of this run: $SEED, or one of the clock. Printed to stderr with `name` each time. */
+/** The seed of this run: $SEED, or 1. Printed to stderr with `name` each time. */
 uint64_t seed_of_run(const char *name);
 
 /** The next of a stream of random numbers (splitmix64). */

@@ -29,9 +29,9 @@ CAUSE_COLUMNS = 200
 
 # Tests that CI may skip, as "STEP CLASS.NAME". A skip goes unnoticed, so any other would end as a test that never runs.
 MAY_SKIP = re.compile("|".join((
-    r"asan-integration .*\btest_install\.",  # What is shipped is not sanitized.
-    r"asan-integration .*\btest_sql_command\.",  # An ordinary PostgreSQL cannot load a sanitized extension.
-    r"-integration .*\btest_doctor\.",  # One needs a block device, which a container does not have.
+    r"(asan|coverage)-clusters.*\btest_install\.",  # What is shipped is not instrumented.
+    r"asan-clusters.*\btest_sql_command\.",  # An ordinary PostgreSQL cannot load a sanitized extension.
+    r"\btest_doctor\.",  # One needs a block device, which a container does not have.
     r"debian .*\.TestArm64\.",  # Only amd64 has a cross build.
 )))
 
@@ -77,7 +77,7 @@ def add_up(logs, may_skip_any=True):
     steps = logs / "failed-steps"
     failed_steps = steps.read_text().split() if steps.exists() else []
     if (logs / "passed-steps").exists():
-        passed += len(re.findall(r"^lint-|-inspect|-readme|^clients$|^compilers$", (logs / "passed-steps").read_text(),
+        passed += len(re.findall(r"^lint-|^style-|-inspect|-readme|^compilers$", (logs / "passed-steps").read_text(),
                                  re.MULTILINE))
     for path in sorted(logs.glob("*.xml")):
         bad_here = 0
@@ -164,7 +164,7 @@ def self_test():
             failures += 1
             print("the output ends with the log and the name of a failed step")
     with tempfile.TemporaryDirectory() as scratch:
-        pathlib.Path(scratch, "asan-integration.xml").write_text("<testsuite>" + "".join(
+        pathlib.Path(scratch, "asan-clusters-1.xml").write_text("<testsuite>" + "".join(
             f'<testcase classname="{module}" name="a"><skipped/></testcase>'
             for module in ("test_install", "test_recovery")) + "</testsuite>")
         if totals(*add_up(pathlib.Path(scratch), may_skip_any=False)) != "0 passed, 1 failed, 1 skipped":
@@ -174,14 +174,12 @@ def self_test():
     return 1 if failures else 0
 
 
-def main():
-    if sys.argv[1:] == ["--self-test"]:
-        return self_test()
-    passed, failed, lines = add_up(pathlib.Path(sys.argv[1]), may_skip_any=os.environ.get("CI") != "true")
+def report(logs: pathlib.Path) -> int:
+    passed, failed, lines = add_up(logs, may_skip_any=os.environ.get("CI") != "true")
     print(*lines, sep="\n", end="\n" if lines else "")
     print(totals(passed, failed, lines))
     return 1 if failed or not passed else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(self_test() if sys.argv[1:] == ["--self-test"] else report(pathlib.Path(sys.argv[1])))

@@ -9,7 +9,7 @@ from harness.tls import Pki
 
 BUILD = BIN.resolve().parent
 
-pytestmark = pytest.mark.skipif("asan" in BUILD.name, reason="what is shipped is not sanitized")
+pytestmark = pytest.mark.skipif(BUILD.name in ("asan", "coverage"), reason="what is shipped is not instrumented")
 
 
 @pytest.fixture(name="prefix", scope="module")

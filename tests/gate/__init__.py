@@ -1,0 +1,1 @@
+"""What check.sh runs. `stages` names sets of steps, `steps` creates those, and `runner` executes them."""

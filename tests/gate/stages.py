@@ -1,0 +1,223 @@
+"""The stages of check.sh: the gate, which tests each feature once, and the sweeps, which test other configurations.
+
+Within a lane, steps start in the order in which they are listed. Each part of a sweep must end within 20 minutes on
+two cores, including its builds.
+"""
+import os
+import random
+from typing import Any
+
+from harness import ROOT, releases
+
+from .runner import Lane, Step
+from .steps import AS_ROOT, CORES, build, ctest, isolated, provided, pytest, release, report
+
+# ---- Checks that need no build ----
+
+SOURCE_CHECKS = ("format", "tidy", "words", "names", "figures", "releases")
+STYLE_OF_SOURCES = [Step(f"style-{check}", f"/usr/bin/python3 tests/check_{check}.py . build/none", purposes="style",
+                         is_fatal=True) for check in (*SOURCE_CHECKS, "layers")]
+
+
+def lint(linter: str, purposes: str, lane: Lane) -> Step:
+    return Step(f"lint-{linter}", f"tests/lint.sh {linter}", purposes=purposes, lane=lane, is_fatal=True)
+
+
+LINT = [*(lint(linter, "style", Lane.IDLE) for linter in ("flake8", "shellcheck", "mypy")),
+        lint("ansible-lint", "lint", Lane.MAIN), lint("clang-tidy", "lint", Lane.IDLE)]
+SOURCES = STYLE_OF_SOURCES + LINT
+
+# ---- The gate ----
+
+QUICK_FILES = [f"tests/integration/{name}.py" for name in (
+    "concepts/test_crashes", "query/test_influxql_topics", "start/test_first_steps", "write/test_writes")]
+FIRST_AND_PREVIOUS = (release(releases.FIRST), release(releases.PREVIOUS))
+IN_GATE = "not sweep and not older_release"
+
+
+def unit(preset: str, **options: Any) -> Step:
+    """Many unit tests wait for timers, so there are more of them than cores."""
+    return ctest(f"{preset}-unit", build(preset, "unit_tests", Lane.IDLE), "-R '^unit[.]'", CORES + 2, **options)
+
+
+def clusters(name: str, preset: str, selection: str = "tests/integration", marks: str = IN_GATE,
+             **options: Any) -> Step:
+    """The tests of a file stay with one worker, because many of them share a cluster."""
+    options.setdefault("wants", FIRST_AND_PREVIOUS)
+    return pytest(name, preset, f"{selection} -m '{marks}' --dist loadfile", **options)
+
+
+def every_feature(preset: str, selection: str = "", **options: Any) -> Step:
+    return clusters(f"{preset}-clusters", preset, f"tests/clients tests/integration tests/gate {selection}",
+                    jobs=3 * CORES + 2, purposes="test browser arrow lint", **options)
+
+
+def quick(unit_preset: str) -> list[Step]:
+    return [pytest("quick-clusters", "checked", " ".join(QUICK_FILES), purposes="quick"),
+            ctest("quick-sim", build("checked", "simulators"), "-R '^sim.default$'"), unit(unit_preset)]
+
+
+def fleet(name: str, selection: str, packages: Step, environment: str = "", **options: Any) -> Step:
+    return isolated(name, f"{environment} tests/fleet/run {selection} --junit-xml {report(name)}", packages,
+                    purposes="fleet", **options)
+
+
+INSPECT = 'tests/package/inspect.sh "$(dpkg --print-architecture)"'
+OF_CHECKED = 'MILLRACE_BIN="$PWD/build/checked/bin" MILLRACE_PACKAGES="$PWD/build/checked/packages"'
+CHECKED_PACKAGES = Step("checked-packages", "cpack --config build/checked/CPackConfig.cmake -G DEB",
+                        (build("checked"),), purposes="package extension", lane=Lane.HOSTS, folder="checked")
+ASAN_ALL = build("asan", "all", Lane.IDLE)
+CORPORA = ctest("asan-corpora", ASAN_ALL, "-L fuzz", lane=Lane.IDLE)
+LIBRARY = [ctest("asan-library", ASAN_ALL, "-L unit -E '^unit[.]'", lane=Lane.IDLE),
+           ctest("checked-allocator", build("checked"), "-R '^allocator[.]'", lane=Lane.IDLE)]
+STYLE_OF_BUILD = ctest("checked-style", build("checked"), f"-L style -E '^style.({'|'.join(SOURCE_CHECKS)})$'",
+                       lane=Lane.IDLE, purposes="test")
+SIMULATORS = ctest("checked-sim", build("checked", "simulators"), "-L sim -E '^sim.default$'", lane=Lane.IDLE)
+REST = [
+    every_feature("checked", " ".join(f"--ignore {name}" for name in QUICK_FILES)),
+    fleet("fleet-deploy", f"--short -m '{IN_GATE}'", CHECKED_PACKAGES, OF_CHECKED, wants=FIRST_AND_PREVIOUS),
+    Step("checked-inspect", f"{OF_CHECKED} {INSPECT}", (CHECKED_PACKAGES,), purposes="inspect", lane=Lane.HOSTS),
+    STYLE_OF_BUILD, SIMULATORS, *LIBRARY, CORPORA]
+
+# ---- The sweep sanitizers ----
+
+
+def parts(count: int) -> list[tuple[int, str]]:
+    return [(number, f"{number}/{count}") for number in range(1, count + 1)]
+
+
+ASAN_CLUSTERS = [clusters(f"asan-clusters-{number}", "asan", f"tests/integration --part {part}")
+                 for number, part in parts(5)]
+ASAN_SIMULATORS = ctest("asan-sim", build("asan", "simulators"), "-L sim")
+STRESS = ctest("tsan-stress", build("tsan", "stress"), "-L stress")
+TSAN_CLUSTERS = pytest("tsan-clusters", "tsan", " ".join(QUICK_FILES), CORES)
+
+# ---- The sweep search ----
+
+FRESH_SEED = f"SEED={os.environ.get('SEED') or random.randrange(2, 1 << 30)}"
+SEEDED_FILES = " ".join(str(path.relative_to(ROOT)) for path in sorted(ROOT.glob("tests/integration/*/test_*.py"))
+                        if "SEED" in path.read_text())
+FUZZERS = build("fuzz", "fuzzers")
+KILL_POINTS = [pytest(f"kill-points-{number}", "checked", "tests/integration/start/test_setup_kills.py",
+                      environment=f"KILL_POINTS={part}") for number, part in parts(3)]
+
+# ---- The sweep platforms ----
+
+PACKAGES = Step("package-build", "cmake --workflow --preset package", purposes="package test", folder="release")
+PACKAGE = Step("package-inspect", INSPECT, (PACKAGES,), purposes="inspect")
+# These depend on the optimizer, the allocator or the installed files.
+SHIPPED = clusters("release-clusters", "release", "tests/integration/start/test_install.py tests/integration/query "
+                   "tests/integration/operate/test_memory.py")
+OLDER_RELEASES = clusters("older-releases", "checked", marks="older_release",
+                          wants=tuple(map(release, releases.LEVELS)))
+COMPILERS = isolated("compilers", AS_ROOT + "tests/support/debian_13.sh compilers", purposes="trees")
+ALL_PACKAGES = Step("debian-build", "node/package/build.sh", purposes="package wheel extension arm64 debian test",
+                    folder="release")
+EXTENSION_17 = isolated("debian-postgresql", AS_ROOT + "tests/support/debian_13.sh postgresql", purposes="trees")
+
+
+def fresh_trees(name: str, selection: str, *needs: Step) -> Step:
+    return isolated(name, f"{AS_ROOT}/usr/bin/python3 -B -m pytest {selection} --junit-xml {report(name)}", *needs,
+                    purposes="debian test")
+
+
+DEBIAN = [Step("debian-inspect-arm64", "tests/package/inspect.sh arm64", (ALL_PACKAGES,), purposes="inspect"),
+          fresh_trees("debian", "tests/package --ignore tests/package/test_container.py", ALL_PACKAGES, EXTENSION_17)]
+CONTAINER = fresh_trees("debian-container", "tests/package/test_container.py")
+README = isolated("debian-readme", AS_ROOT + "tests/support/debian_13.sh readme", purposes="trees")
+CROSS = [Step("cross", f"JUNIT={report('cross')} tests/cross/run.sh", purposes="armhf"),
+         pytest("armhf-clusters", "armhf/emulated", "tests/integration/write/test_writes.py")]
+ARMHF_UNIT = [ctest(f"armhf-unit-{number}", build("armhf", "unit_tests"), f"-L unit -I {number},,2",
+                    wants=(build("armhf"),)) for number in (1, 2)]
+
+# ---- The sweep deploy ----
+
+FLEET_RELEASES = (*FIRST_AND_PREVIOUS, release("0.6.0"))
+FLEET = [fleet(f"fleet-{name}", f"-k '{files}'", PACKAGES, wants=FLEET_RELEASES) for name, files in (
+    ("playbooks", "test_playbooks.py"), ("growth", "test_growth.py"), ("uplinks", "uplinks.py"),
+    ("others", "not (test_playbooks.py or test_growth.py or uplinks.py)"))]
+CLIENTS = clusters("clients", "checked", "tests/clients", "not older_release",
+                   purposes="test arrow browser clients devices prometheus python targets webhooks")
+OPCUA = pytest("opcua", "checked", "tests/opcua -rP", purposes="test node-opcua")
+EMBEDDED = pytest("embedded", "checked", "tests/embedded -rP", purposes="test embedded")
+SQL = pytest("sql", "checked", "tests/sql")
+BI = isolated("bi", f"tests/bi/run --junit-xml {report('bi')}", PACKAGES, purposes="fleet drivers")
+KUBERNETES = isolated(
+    "kubernetes", provided("test -x build/kubernetes/bin/helm", "it needs micromamba, to install Kubernetes and Helm")
+    + f"MILLRACE_BIN=build/checked/bin tests/kubernetes/run -rP --junit-xml {report('kubernetes')}", build("checked"),
+    purposes="kubernetes")
+
+# ---- Coverage ----
+
+RESET = Step("coverage-reset", "find build/coverage -name '*.gcda' -delete", (build("coverage"),))
+COVERAGE = Step("coverage", "/usr/bin/python3 -m gate.coverage build/coverage", wants=(
+    every_feature("coverage", wants=(RESET, *FIRST_AND_PREVIOUS)), unit("coverage", wants=(RESET,)),
+    ctest("coverage-corpora", build("coverage", "fuzzers", Lane.IDLE), "-L fuzz", wants=(RESET,), lane=Lane.IDLE)))
+
+# ---- The names ----
+
+Stage = tuple[str, list[Step]]
+
+SWEEPS: dict[str, list[Stage]] = {
+    "sanitizers": [
+        *(("a fifth of the cluster tests under ASan", [step]) for step in ASAN_CLUSTERS),
+        ("the simulators under ASan", [ASAN_SIMULATORS]),
+        ("stress tests and a real cluster under TSan", [STRESS, TSAN_CLUSTERS])],
+    "search": [
+        ("the simulators and property tests", [
+            ctest("search-sim", build("checked", "simulators"), "-L search", environment=FRESH_SEED),
+            ctest("search-unit", build("checked", "unit_tests"), "-R '^unit[.]'", environment=FRESH_SEED)]),
+        ("each fuzzer for 10 seconds", [ctest("search-fuzz", FUZZERS, "-L fuzz", environment=FRESH_SEED)]),
+        ("the cluster tests that have a seed", [
+            clusters("search-clusters", "checked", SEEDED_FILES, environment=FRESH_SEED)]),
+        *(("init and join, killed at a third of all points", [step]) for step in KILL_POINTS)],
+    "platforms": [
+        ("the shipped build, with link-time optimization, and its packages", [SHIPPED, PACKAGE]),
+        ("the releases between the first and the previous one", [OLDER_RELEASES]),
+        ("the compilers of Debian 13; clang-tidy on all files", [COMPILERS, lint("clang-tidy-all", "lint", Lane.IDLE)]),
+        ("the packages in fresh trees of Debian 12 and 13, and for arm64", DEBIAN),
+        ("the container image", [CONTAINER]),
+        ("both commands of the README on Debian 13", [README]),
+        ("a cluster on armhf, and the codec on arm64 and riscv64 too, emulated", CROSS),
+        *(("half of the unit tests on armhf, emulated", [step]) for step in ARMHF_UNIT)],
+    "deploy": [
+        *((f"real hosts: {step.name.removeprefix('fleet-')}", [step]) for step in FLEET),
+        ("the stage kubernetes", [KUBERNETES]),
+        ("the stage clients", [CLIENTS]),
+        ("the stage sql", [SQL, BI]),
+        ("the stages opcua and embedded", [OPCUA, EMBEDDED])],
+}
+
+STAGES: dict[str, Stage] = {
+    "quick": ("the default: all unit tests, a short simulation, a few clusters",
+              quick(os.environ.get("MILLRACE_UNIT_PRESET") or "checked")),
+    "all": ("the gate: sources, quick with its unit tests under ASan, and rest", SOURCES + quick("asan") + REST),
+    "sources": ("the linters, and the style checks that need no build", SOURCES),
+    "rest": ("the gate without sources and quick", REST),
+    "coverage": ("branch coverage, and the functions that never run", [COVERAGE]),
+    "style": ("layers, sizes, names and format", [*STYLE_OF_SOURCES, STYLE_OF_BUILD]),
+    "lint": ("shellcheck, flake8, mypy, ansible-lint and clang-tidy", LINT),
+    "unit": ("unit tests and the fuzzers' corpora, under ASan", [unit("asan"), *LIBRARY, CORPORA]),
+    "stress": ("threads against each other, under TSan", [STRESS]),
+    "fuzz": ("each fuzzer for 10 seconds", [ctest("fuzz-fuzz", FUZZERS, "-L fuzz")]),
+    "sim": ("the simulators, also under ASan", [quick("checked")[1], SIMULATORS, ASAN_SIMULATORS]),
+    "integration": ("the cluster tests without a mark", [
+        clusters("integration", "checked", marks=f"{IN_GATE} and not long and not extra")]),
+    "long": ("the cluster tests that are marked long", [clusters("long", "checked", marks=f"{IN_GATE} and long")]),
+    "extra": ("the cluster tests that are marked extra", [clusters("extra", "checked", marks=f"{IN_GATE} and extra")]),
+    "compilers": ("gcc and clang of Debian 13 compile the product", [COMPILERS]),
+    "package": ("the Debian packages, with lintian and systemd-analyze", [PACKAGE]),
+    "fleet-short": ("the playbooks on one site of real hosts", [
+        fleet("fleet-short", "--short", PACKAGES, wants=FLEET_RELEASES)]),
+    "fleet": ("all playbooks, init and join, on real hosts", FLEET),
+    "debian": ("the packages, the container image and the README in fresh trees", [*DEBIAN, CONTAINER, README]),
+    "cross": ("armhf, arm64 and riscv64, emulated", CROSS + ARMHF_UNIT),
+    "clients": ("other projects' clients and servers, and Chromium", [CLIENTS]),
+    "kubernetes": ("the Helm chart on a real control plane", [KUBERNETES]),
+    "opcua": ("the gateway against two OPC UA servers, through outages", [OPCUA]),
+    "embedded": ("the library for microcontrollers: its size, power cuts and QEMU", [EMBEDDED]),
+    "sql": ("the PostgreSQL extension under faults, and the drivers of BI tools", [SQL, BI]),
+}
+for sweep, stages in SWEEPS.items():
+    STAGES[sweep] = ("all parts of this sweep:", [step for _, steps in stages for step in steps])
+    STAGES |= {f"{sweep}:{number}": stage for number, stage in enumerate(stages, 1)}
