@@ -278,9 +278,10 @@ class Report:
                f"VictoriaMetrics {self.compared_rate(load, VICTORIA)}, InfluxDB {self.compared_rate(load, INFLUX)}"]
               for load, title in (("rows", "Ten-field rows over HTTP, 1000 per request"),
                                   ("sensors", "The same with one field"))),
-            ["MQTT with QoS 1, 64 connections with 20 in flight each",
-             f"{self.mqtt_rate('64 x 20', 'millrace')} messages/s",
-             f"mosquitto {self.mqtt_rate('64 x 20', 'mosquitto')}, without storing them"],
+            *([title, f"{self.mqtt_rate(load, 'millrace')} messages/s",
+               f"mosquitto {self.mqtt_rate(load, 'mosquitto')}, without storing them"]
+              for load, title in (("64 x 20", "MQTT with QoS 1, 64 connections with 20 in flight each"),
+                                  ("64 x 1", "MQTT with one in flight each"))),
             *([title, self.panel_time(panel, SITE), f"VictoriaMetrics {self.panel_time(panel, VICTORIA)}"]
               for panel, title in ((PANELS[0], "A panel of one sensor's day"), (year, "A year of 200 sensors"))),
             ["PromQL: `sum by` over the rates of 10,000 series, on one node", self.query_time(SUM_OF_RATES, NODE),
@@ -297,8 +298,11 @@ class Report:
         """Replace what stands between the two markers."""
         if text.count(BEGIN) != 1 or text.count(END) != 1:
             raise SystemExit(f"README.md needs each of these lines once:\n{BEGIN}\n{END}")
+        peers = self.setup["peers"]
         table = markdown([
             f"""These figures are from one short run of commit {self.setup['commit']}, with generated data. Three nodes
             and the load generator share {self.setup['machine'].split(' (')[0]}, and every write is synced on a quorum.
-            [Benchmarks](docs/reference/benchmarks.md) has the methods and more figures.""", self.summary()])
+            [Benchmarks](docs/reference/benchmarks.md) has the methods and more figures. The peers are VictoriaMetrics
+            {peers['victoria-metrics']}, InfluxDB {peers['influxdb']}, Prometheus {peers['prometheus']} and mosquitto
+            {peers['mosquitto']}.""", self.summary()])
         return f"{text[:text.index(BEGIN)]}{BEGIN}\n\n{table}\n{text[text.index(END):]}"
