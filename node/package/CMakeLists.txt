@@ -23,6 +23,12 @@ install(FILES millrace-sql-refresh.service millrace-sql-refresh.timer
     DESTINATION lib/systemd/system COMPONENT daemon)
 install(PROGRAMS first-certs.sh DESTINATION share/millrace COMPONENT daemon)
 
+# Many sites have no link, so the manual is installed with the programs.
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION share/doc/millrace COMPONENT daemon
+    PATTERN *.py EXCLUDE PATTERN __pycache__ EXCLUDE PATTERN CMakeLists.txt EXCLUDE)
+install(FILES ${PROJECT_SOURCE_DIR}/docs/example.c
+    DESTINATION share/doc/libmillrace-dev/examples COMPONENT development)
+
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(man ${CMAKE_CURRENT_BINARY_DIR}/man)
 execute_process(COMMAND ${Python3_EXECUTABLE} ${PROJECT_SOURCE_DIR}/docs/man_pages.py ${man}
