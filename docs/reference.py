@@ -114,8 +114,9 @@ def metrics_tables(text: str) -> str:
 
 def commands_text(programs: pathlib.Path) -> str:
     """What --help prints for each command and program. Connection options and usual exit codes are listed once."""
-    # `millrace token` has no other options. The description of an option can continue on further lines.
-    shared = re.findall(r"^  --.*(?:\n {3,}.*)*", run(programs / "millrace", "token", "--help"), re.MULTILINE)
+    # `millrace token` adds only --role. The description of an option can continue on further lines.
+    shared = re.findall(r"^  --(?!role ).*(?:\n {3,}.*)*", run(programs / "millrace", "token", "--help"),
+                        re.MULTILINE)
     overview = run(programs / "millrace", "--help")
     exit_codes = overview.splitlines()[-1]
 

@@ -13,47 +13,56 @@
 #include "client/cli/sql/cli_sql.h"
 
 static const struct {
-    const char *name;
+    const char *name; /* NULL for a heading in the help. */
     int (*run)(int argc, char **argv);
     const char *summary;
 } commands[] = {
-    {"status", cli_status, "show the nodes, shards and leaders of a site"},
+    {.summary = "Set up a site"},
+    {"local", cli_local, "run a site on this machine for evaluation and testing"},
+    {"init", cli_init, "make this machine the first node of a site"},
+    {"join", cli_join, "join a site with the token of an invitation"},
+    {.summary = "Write and read data"},
     {"write", cli_write, "write line protocol from files or standard input"},
+    {"import", cli_import, "import CSV, JSON or an export"},
+    {"collect", cli_collect, "collect and store system metrics of this machine"},
     {"query", cli_query, "query or plot rows, aggregates and latest values"},
     {"sql", cli_sql, "query with SQL in psql, or serve BI tools through PostgreSQL"},
     {"tail", cli_tail, "print rows as they are written, and resume from a saved position"},
     {"export", cli_export, "export a database as line protocol, CSV or JSON"},
-    {"import", cli_import, "import CSV, JSON or an export"},
     {"db", cli_db, "create, alter, drop and list databases, and set their retention"},
     {"delete", cli_delete, "delete rows from a table"},
+    {.summary = "Operate a site"},
+    {"status", cli_status, "show the nodes, shards and leaders of a site"},
+    {"cluster", cli_cluster, "add and remove nodes, check fault tolerance, finalize an upgrade"},
+    {"node", cli_node, "manage one node: status, wait, drain, undrain, recover"},
+    {"config", cli_config, "store settings, rule files, dashboards and secrets for all nodes"},
     {"mqtt", cli_mqtt, "try MQTT rules, or show brokers and rejections"},
     {"uplink", cli_uplink, "show, verify, rewind and remove the uplinks to a center"},
-    {"collect", cli_collect, "collect and store system metrics of this machine"},
-    {"local", cli_local, "run a site on this machine for evaluation and testing"},
-    {"init", cli_init, "make this machine the first node of a site"},
-    {"join", cli_join, "join a site with the token of an invitation"},
-    {"cluster", cli_cluster, "add and remove nodes, check fault tolerance, finalize an upgrade"},
-    {"config", cli_config, "store settings, rule files, dashboards and secrets for all nodes"},
     {"webhook", cli_webhook, "send a test alert to a webhook, or dismiss its lost notifications"},
     {"monitor", cli_monitor, "make a site store its own metrics, and alert on them"},
-    {"ca", cli_ca, "show or rotate the CA of a managed site"},
+    {.summary = "Control access"},
     {"role", cli_role, "manage clients, their permissions and their rate limits"},
     {"token", cli_token, "create and revoke authentication tokens"},
-    {"segment", cli_segment, "inspect segment files: info, cat, verify, salvage, discard"},
-    {"node", cli_node, "manage one node: status, wait, drain, undrain, recover"},
+    {"ca", cli_ca, "show or rotate the CA of a managed site"},
+    {.summary = "Check, back up and repair"},
     {"doctor", cli_doctor, "check this machine and the health of its site"},
     {"scrub", cli_scrub, "verify and repair the files of all nodes now"},
     {"fsck", cli_fsck, "verify a stopped node's data directory"},
+    {"segment", cli_segment, "inspect segment files: info, cat, verify, salvage, discard"},
     {"backup", cli_backup, "back up the data directory of a running or stopped node"},
     {"restore", cli_restore, "restore a backup to the nodes of a new site"},
 };
 
 static void help(FILE *out)
 {
-    fprintf(out, "millrace %s: command-line client for the Millrace time-series database\n\n",
+    fprintf(out, "millrace %s: command-line client for the Millrace time-series database\n",
             millrace_version());
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
-        fprintf(out, "  millrace %-8s  %s\n", commands[i].name, commands[i].summary);
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
+        if (commands[i].name == NULL)
+            fprintf(out, "\n%s\n", commands[i].summary);
+        else
+            fprintf(out, "  millrace %-8s  %s\n", commands[i].name, commands[i].summary);
+    }
     fputs("\n"
           "  millrace COMMAND --help   show the options and examples of a command\n"
           "  millrace --version\n"
@@ -89,7 +98,7 @@ static int run(int argc, char **argv)
     int code;
 
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
-        if (strcmp(argv[0], commands[i].name) == 0) {
+        if (commands[i].name != NULL && strcmp(argv[0], commands[i].name) == 0) {
             /* getopt begins its messages with this name. */
             snprintf(name, sizeof name, "millrace %s", commands[i].name);
             argv[0] = name;

@@ -486,12 +486,38 @@ static void check_site(struct doctor *doctor, const struct millrace_options *con
 
 /* ---- The command --------------------------------------------------------------------------- */
 
+static bool is_node(const struct millrace_options *connect)
+{
+    json_t *node = own_status(connect);
+    bool found = node != NULL;
+
+    json_decref(node);
+    return found;
+}
+
+/* `dir` is NULL if the user has named none. */
 static int run(struct doctor *doctor, const char *dir, const struct millrace_options *connect,
                uint16_t port)
 {
-    long pid = find_node(dir);
+    struct millrace_options local = *connect;
+    char address[32];
+    bool elsewhere;
+    long pid;
 
-    check_disk(doctor, dir);
+    /* A node of `millrace local` has its files elsewhere, so only its port reveals it. */
+    (void)snprintf(address, sizeof address, "127.0.0.1:%u", port);
+    local.nodes = address;
+    elsewhere = dir == NULL && access(DATA_DIR, F_OK) != 0 && !cli_port_is_free(INADDR_ANY, port) &&
+                is_node(&local);
+    dir = dir != NULL ? dir : DATA_DIR;
+    pid = find_node(dir);
+    if (elsewhere) {
+        report(doctor, RESULT_WARN, "data directory",
+               "the node at %s does not use %s: pass its DATA_DIR to check the disk", address, dir);
+        connect = connect->nodes != NULL ? connect : &local;
+    } else {
+        check_disk(doctor, dir);
+    }
     if (doctor->flash != NULL) {
         json_t *node = pid != 0 ? own_status(connect) : NULL;
 
@@ -502,7 +528,7 @@ static int run(struct doctor *doctor, const char *dir, const struct millrace_opt
     check_memory(doctor);
     if (pid != 0)
         check_files(doctor, pid);
-    for (uint16_t i = 0; i < PORTS && pid == 0; i++)
+    for (uint16_t i = 0; i < PORTS && pid == 0 && !elsewhere; i++)
         check_port(doctor, port + i);
     if (pid != 0 || connect->nodes != NULL)
         check_site(doctor, connect);
@@ -535,5 +561,5 @@ int cli_doctor(int argc, char **argv)
         return code;
     if (argc > 1)
         return cli_usage("doctor", "expected at most one DATA_DIR");
-    return run(&doctor, argc > 0 ? argv[0] : DATA_DIR, &connect, (uint16_t)port);
+    return run(&doctor, argc > 0 ? argv[0] : NULL, &connect, (uint16_t)port);
 }

@@ -247,7 +247,7 @@ static void print_status(const struct cli_site *site, bool json)
                    "127.0.0.1:%u",
                    (unsigned)i, (int)pid, port, port + 1, port + 3);
         else
-            printf("node %u  stopped", (unsigned)i);
+            printf("node %u  stopped (ID %u in millrace status)", (unsigned)i, (unsigned)i + 1);
         if (!site->removed[i] && pid && site->mqtt_port != 0)
             printf(strchr(mqtt.host, ':') != NULL ? "  mqtt [%s]:%u" : "  mqtt %s:%u", mqtt.host,
                    cli_site_mqtt_port(site, i));

@@ -31,6 +31,9 @@ enum err frame_check_header(const void *bytes, struct frame_header *ret_header)
     struct frame_header header;
 
     memcpy(&header, bytes, sizeof header);
+    if (memcmp(bytes, "HTTP", 4) == 0)
+        return err_set(ERR_INVALID, "this is an HTTP port, which does not use the native protocol: "
+                                    "connect to the node's native port (7400 by default)");
     if (header.magic != FRAME_MAGIC)
         return err_set(ERR_INVALID,
                        "frame starts with 0x%08" PRIx32

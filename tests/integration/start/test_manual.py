@@ -31,7 +31,7 @@ for n in 1 2 3; do ip address add 10.0.0.$n/32 dev lo; done
 """
 
 
-def run_alone(script, folder):
+def run_alone(script, folder, timeout=TIMEOUT):
     """Run it in bash, which ends at the first command that fails; what it prints."""
     if subprocess.run([*ALONE, "true"], capture_output=True, check=False).returncode != 0:
         cannot_run("the examples need network and process namespaces")
@@ -39,7 +39,7 @@ def run_alone(script, folder):
     environment.pop("MILLRACE_NODE", None)
     done = subprocess.run(
         [*ALONE, "bash", "-euo", "pipefail", "-c", NETWORK + script], cwd=folder, env=environment,
-        capture_output=True, text=True, timeout=TIMEOUT, check=False)
+        capture_output=True, text=True, timeout=timeout, check=False)
     assert done.returncode == 0, f"{done.stdout}\n{done.stderr}"
     return done.stdout
 
@@ -60,6 +60,33 @@ def test_manual_examples_do_what_the_page_says(page, tmp_path):
                      "! test -e site || millrace local down --dir site >&2\n", tmp_path)
     for (code, promised), printed in zip(examples, said.split("--- next\n")[1:], strict=False):
         assert not promised or matches(printed, promised), f"{code}\nprinted\n{printed}"
+
+
+@pytest.mark.parametrize("option", ["--keep", ""], ids=["keep", "plain"])
+def test_first_examples_work_in_the_order_of_reading(option, tmp_path):
+    pages = ["README.md"] * bool(option) + ["docs/start/quick-start.md"]
+    examples = [example for page in pages for example in EXAMPLE.findall((ROOT / page).read_text())]
+    said = run_alone(f"MILLRACE_BIN='{BIN.resolve()}' TMPDIR=$PWD '{ROOT}/quickstart.sh' {option}\n"
+                     + "".join(f"echo '--- next'\n{code}" for code, _ in examples), tmp_path, 3 * TIMEOUT)
+    demonstration, *outputs = said.split("--- next\n")
+    assert " 0 lost, 0 duplicated" in demonstration
+    for (code, promised), printed in zip(examples, outputs, strict=True):
+        assert not promised or matches(printed, promised), f"{code}\nprinted\n{printed}"
+
+
+def test_first_commands_have_no_dead_ends(tmp_path):
+    said = run_alone("""
+        test ! -e /var/lib/millrace || mount -t tmpfs none /var/lib  # Hide an installed package.
+        millrace --help
+        millrace local up --nodes 1 --shards 1 --dir site
+        millrace doctor
+        ! millrace status --node 127.0.0.1:7401 2>&1
+        millrace local kill 0 --dir site
+        """, tmp_path)
+    assert "\nControl access\n  millrace role " in said
+    assert "pass its DATA_DIR" in said and "is ready, release" in said
+    assert "this is an HTTP port" in said
+    assert "node 0  stopped (ID 1 in millrace status)" in said
 
 
 def test_manual_can_fail():
