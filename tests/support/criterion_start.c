@@ -1,7 +1,7 @@
 /*
  * Criterion starts a process for each test, and initializes libgit2 in it, which parses all of the
  * system's CA certificates. That takes longer than most tests. Criterion needs the library only to
- * print the differences for <criterion/new/assert.h>, which no test includes, so these definitions
+ * print the differences in its newer style of assertions, which no test uses, so these definitions
  * take the place of the library's.
  */
 int git_libgit2_init(void);
